@@ -201,6 +201,9 @@ pub enum ClusterError {
         /// The bound that passed.
         within: Duration,
     },
+    /// The plan needs something that its runtime or cluster cannot do. The plan's fault: exit code 2.
+    #[error("the plan needs to {0}, which this cluster does not support; change the plan or use another cluster")]
+    Unsupported(String),
 }
 
 /// What is at the root of an error: HTTP clients say no more than "client error" at the top.
@@ -224,6 +227,7 @@ impl ClusterError {
                 | Self::RunExists(_)
                 | Self::NotAsStarted(_)
                 | Self::SecuredCannotStay
+                | Self::Unsupported(_)
         )
     }
 }

@@ -208,18 +208,7 @@ mod tests {
 
     #[test]
     fn the_digest_changes_with_everything_that_changes_a_cluster() {
-        let base = ClusterSpec {
-            kafka: "4.3.0".into(),
-            layout: Layout::Combined { nodes: 3 },
-            config: BTreeMap::new(),
-            memory_bytes: 1 << 29,
-            heap_bytes: 1 << 28,
-            network: NetworkMode::Bridge,
-            joining: 0,
-            links: LinkNeeds::default(),
-            disk: None,
-            security: None,
-        };
+        let base = crate::cluster::fixtures::spec(Layout::Combined { nodes: 3 }, NetworkMode::Bridge);
         let others = [
             ClusterSpec { kafka: "4.0.2".into(), ..base.clone() },
             ClusterSpec { layout: Layout::Dedicated { brokers: 3, controllers: 1 }, ..base.clone() },

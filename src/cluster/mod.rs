@@ -1,6 +1,6 @@
 //! Kafka nodes in containers: up, ready, down, and what can be done to one node.
 //!
-//! [`Cluster`] is what `fault`, `run` and later engines see. Not here: when a fault happens (`fault`), what it costs (`analyze`).
+//! [`Cluster`] is what `fault` sees, `runtime` what `run` sees. Not here: when a fault happens (`fault`), what it costs (`analyze`).
 //!
 //! ```text
 //! docker (up, attach, one node, logs) -> ready
@@ -18,6 +18,8 @@ pub mod docker;
 mod error;
 #[cfg(test)]
 mod fake;
+#[cfg(test)]
+pub(crate) mod fixtures;
 pub mod guest;
 pub mod image;
 pub mod inventory;
@@ -32,6 +34,7 @@ mod properties;
 mod ready;
 pub mod relay;
 pub mod remove;
+pub(crate) mod runtime;
 mod security;
 mod subnet;
 
@@ -70,6 +73,22 @@ pub struct Node {
     pub controller_listener: Option<SocketAddr>,
     /// It is no part of the cluster before a step adds it ([`NodeState::NotStarted`]): until then nobody may expect anything of it.
     pub joins_later: bool,
+}
+
+/// The listeners for the load's clients, by initial broker: the relay's if there is one, else the broker's own.
+pub(crate) fn load_listeners(nodes: &[Node]) -> Vec<(BrokerId, HostPort)> {
+    let listener = |node: &Node| Some((node.id, node.relay_listener.clone().or_else(|| node.client_listener.clone())?));
+    nodes.iter().filter(|node| !node.joins_later).filter_map(listener).collect()
+}
+
+/// [`load_listeners`] as a bootstrap list.
+pub(crate) fn load_bootstrap(nodes: &[Node]) -> Vec<HostPort> {
+    load_listeners(nodes).into_iter().map(|(_, listener)| listener).collect()
+}
+
+/// The initial brokers' own client listeners, for probes and admin requests.
+pub(crate) fn bootstrap(nodes: &[Node]) -> Vec<HostPort> {
+    nodes.iter().filter(|node| !node.joins_later).filter_map(|node| node.client_listener.clone()).collect()
 }
 
 /// What the container engine says of a node.

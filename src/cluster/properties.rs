@@ -232,22 +232,8 @@ fn cluster_id(run: &RunId) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::plan::model::{Layout, LinkNeeds};
-
-    fn spec(layout: Layout, network: NetworkMode) -> ClusterSpec {
-        ClusterSpec {
-            kafka: "4.3.0".into(),
-            layout,
-            config: BTreeMap::new(),
-            memory_bytes: 768 << 20,
-            heap_bytes: 384 << 20,
-            network,
-            joining: 0,
-            links: LinkNeeds::default(),
-            disk: None,
-            security: None,
-        }
-    }
+    use crate::cluster::fixtures::spec;
+    use crate::plan::model::Layout;
 
     fn run() -> RunId {
         RunId::new("r1").unwrap()

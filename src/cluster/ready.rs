@@ -146,19 +146,11 @@ async fn all_telling_lines(cluster: &DockerCluster) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::ids::{LeaderEpoch, PartitionIndex, TopicName};
+    use crate::ids::{LeaderEpoch, TopicName};
     use crate::kafka::admin::{BrokerView, PartitionView, ReplicaView, TopicView};
 
     fn nodes() -> Vec<Node> {
-        let node = |id, is_broker| Node {
-            id: BrokerId(id),
-            is_broker,
-            is_controller: !is_broker,
-            client_listener: None,
-            relay_listener: None,
-            controller_listener: None,
-            joins_later: false,
-        };
+        let node = |id, is_broker| Node { is_broker, is_controller: !is_broker, ..crate::cluster::fixtures::node(id, None) };
         vec![node(1, true), node(2, true), node(3, false)]
     }
 
@@ -174,16 +166,7 @@ mod tests {
     }
 
     fn view(brokers: &[i32], isr: &[i32]) -> ClusterView {
-        let ids = |ids: &[i32]| ids.iter().copied().map(BrokerId).collect::<Vec<_>>();
-        let partition = PartitionView {
-            partition: PartitionIndex(0),
-            error: None,
-            leader: Some(BrokerId(1)),
-            leader_epoch: None,
-            replicas: ids(&[1, 2]),
-            isr: ids(isr),
-            offline: Vec::new(),
-        };
+        let partition = PartitionView { leader: Some(BrokerId(1)), ..PartitionView::sample(0, None, &[1, 2], isr) };
         let topic = TopicView { name: TopicName::from("orders"), id: None, is_internal: false, error: None, partitions: vec![partition] };
         let broker = |id: &i32| BrokerView { id: BrokerId(*id), listener: HostPort::new("127.0.0.1", 1), rack: None, is_fenced: false };
         ClusterView { cluster_id: None, controller: None, brokers: brokers.iter().map(broker).collect(), topics: vec![topic] }

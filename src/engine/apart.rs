@@ -5,19 +5,36 @@
 use std::thread::JoinHandle;
 use std::time::Duration;
 
-use tokio::sync::oneshot;
+use futures_util::future::BoxFuture;
+use tokio::sync::{oneshot, watch};
+use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
-use crate::clock::Moment;
-use crate::engine::{EngineContext, EngineError};
-use crate::record::second::{second_end, second_of};
+use crate::clock::{Clock, Moment};
+use crate::engine::{EngineContext, EngineError, GroupHandle};
+use crate::record::second::each_second;
 
 /// How long the thread may take to end once it is told to.
 const LAST_TURN: Duration = Duration::from_secs(1);
 
+/// Emits a group's metrics for one second. Called by [`each_second`].
+pub(super) type Reporter = Box<dyn FnMut(i64, Moment, bool) + Send>;
+
+/// The tasks of a workload.
+pub(super) struct Work {
+    pub(super) clients: Vec<BoxFuture<'static, ()>>,
+    pub(super) reporters: Vec<Reporter>,
+    /// What the drain waits for; `None`: the end of all clients.
+    pub(super) drained: Option<BoxFuture<'static, ()>>,
+    /// Publishes the earliest moment given to [`GroupHandle::stop_sending`].
+    pub(super) end: watch::Sender<Moment>,
+}
+
 /// A thread at work. Dropping it ends the work at once.
 #[derive(Debug)]
 pub(super) struct Apart {
+    clock: Clock,
+    end: watch::Sender<Moment>,
     /// Told how long the rest is waited for.
     drain: Option<oneshot::Sender<Duration>>,
     /// Ends everything at once.
@@ -26,44 +43,59 @@ pub(super) struct Apart {
     over: oneshot::Receiver<()>,
 }
 
-impl Apart {
-    /// Starts the work. It is handed what will tell it that the load is over, and how long the rest may be waited for; if that is dropped, there is
-    /// nothing to wait for. `group` is named if the thread cannot be started.
-    ///
-    /// # Errors
-    /// A thread could not be started.
-    pub(super) fn start<W: Future<Output = ()>>(
-        thread: &str,
-        group: &str,
-        work: impl FnOnce(oneshot::Receiver<Duration>) -> W + Send + 'static,
-    ) -> Result<Self, EngineError> {
-        let failed = |source| EngineError::Thread { group: group.to_owned(), source };
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(failed)?;
-        let (drain, draining) = oneshot::channel();
-        let (told_over, over) = oneshot::channel();
-        let cut = CancellationToken::new();
-        let stop = cut.clone();
-        let body = move || {
-            runtime.block_on(async {
-                tokio::select! {
-                    () = work(draining) => {}
-                    () = stop.cancelled() => {}
-                }
-            });
-            // Nobody listens if the run was cut off.
-            let _ = told_over.send(());
-        };
-        let thread = std::thread::Builder::new().name(thread.to_owned()).spawn(body).map_err(failed)?;
-        Ok(Self { drain: Some(drain), cut, thread: Some(thread), over })
+impl Work {
+    pub(super) fn new() -> Self {
+        Self { clients: Vec::new(), reporters: Vec::new(), drained: None, end: watch::Sender::new(Moment(u64::MAX)) }
     }
 
-    /// Tells the work that the load is over, and waits for its end, a little longer than it may wait itself.
-    pub(super) async fn finish(mut self, drain: Duration) {
-        if let Some(told) = self.drain.take() {
-            // It may have ended by itself.
-            let _ = told.send(drain);
-        }
-        let _ = tokio::time::timeout(drain + LAST_TURN, &mut self.over).await;
+    /// Starts the work on a new thread. The error names `group` if the thread cannot be started.
+    pub(super) fn start(self, thread: &str, group: &str, context: &EngineContext) -> Result<Box<dyn GroupHandle>, EngineError> {
+        let failed = |source| EngineError::Thread { group: group.to_owned(), source };
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(failed)?;
+        let (mut handle, work) = self.split(context.clone());
+        handle.thread = Some(std::thread::Builder::new().name(thread.to_owned()).spawn(move || runtime.block_on(work)).map_err(failed)?);
+        Ok(Box::new(handle))
+    }
+
+    /// The handle, and the future that runs all tasks until the drain ends or the handle is dropped.
+    pub(super) fn split(mut self, context: EngineContext) -> (Apart, impl Future<Output = ()>) {
+        let (drain, draining) = oneshot::channel();
+        let (finished, over) = oneshot::channel();
+        let (cut, closed) = (CancellationToken::new(), CancellationToken::new());
+        let handle = Apart { clock: context.clock.clone(), end: self.end, drain: Some(drain), cut: cut.clone(), thread: None, over };
+        let work = async move {
+            let clients = async {
+                let mut clients = JoinSet::from_iter(self.clients);
+                let drain = draining.await.unwrap_or_default();
+                let all_ended = Box::pin(async { while clients.join_next().await.is_some() {} });
+                let _ = tokio::time::timeout(drain, self.drained.unwrap_or(all_ended)).await;
+                clients.shutdown().await;
+                closed.cancel();
+            };
+            let report = |second, at, is_last| self.reporters.iter_mut().for_each(|report| report(second, at, is_last));
+            let seconds = each_second(&context.clock, context.clock.now().max(context.load_start), context.steady, &closed, report);
+            cut.run_until_cancelled(async { tokio::join!(clients, seconds) }).await;
+            // Nobody listens if the run was cut off.
+            let _ = finished.send(());
+        };
+        (handle, work)
+    }
+}
+
+impl GroupHandle for Apart {
+    fn stop_sending(&self, end: Moment) {
+        self.end.send_modify(|known| *known = end.min(*known));
+    }
+
+    fn finish(mut self: Box<Self>, drain: Duration) -> BoxFuture<'static, ()> {
+        self.stop_sending(self.clock.now());
+        Box::pin(async move {
+            if let Some(told) = self.drain.take() {
+                // It may have ended by itself.
+                let _ = told.send(drain);
+            }
+            let _ = tokio::time::timeout(drain + LAST_TURN, &mut self.over).await;
+        })
     }
 }
 
@@ -74,24 +106,5 @@ impl Drop for Apart {
             // A panic there has been told by the panic hook.
             let _ = thread.join();
         }
-    }
-}
-
-/// Calls `tell` at the end of each second of the load, and a last time when it is told enough: with the second, the moment up to which it is told,
-/// and whether it is the last.
-pub(super) async fn each_second(context: &EngineContext, told_enough: CancellationToken, mut tell: impl FnMut(i64, Moment, bool)) {
-    let (clock, steady) = (&context.clock, context.steady);
-    let mut second = second_of(clock.now().max(context.load_start), steady);
-    loop {
-        let end = second_end(second, steady);
-        let is_last = tokio::select! {
-            () = tokio::time::sleep_until(clock.instant_of(end)) => false,
-            () = told_enough.cancelled() => true,
-        };
-        tell(second, if is_last { clock.now() } else { end }, is_last);
-        if is_last {
-            return;
-        }
-        second += 1;
     }
 }

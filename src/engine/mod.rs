@@ -1,20 +1,24 @@
 //! Which client makes a group's load, and the group's figures.
 //!
 //! An [`Engine`] starts a whole producer group and hands back a [`GroupHandle`]; whatever the group does and meets goes to the run's
-//! [`FactSink`]. Not here: when records are due and what they hold (`load`), what facts mean (`analyze`). Called by `run` alone.
+//! [`FactSink`]. Not here: when records are due and what they hold (`load`), what facts mean (`analyze`). `run` calls it through `workload`.
 
 mod apart;
 pub mod consumers;
+#[cfg(test)]
+pub(crate) mod fixtures;
 pub mod generator;
 mod group;
 pub mod java;
 #[cfg(feature = "librdkafka")]
 pub mod librdkafka;
 pub mod native;
+mod producers;
 pub mod recorder;
 pub mod registry;
 pub mod requesters;
 mod schedule;
+pub(crate) mod workload;
 
 use std::fmt::Debug;
 use std::sync::Arc;

@@ -9,15 +9,17 @@ use futures_util::future::BoxFuture;
 
 use crate::clock::Clock;
 use crate::cluster::relay::Leg;
-use crate::cluster::{Cluster, ClusterError, Limits, Node, NodeState, NodeUsage, Relay};
+use crate::cluster::{Cluster, ClusterError, Limits, Node, NodeState, NodeUsage, Relay, fixtures};
 use crate::ids::BrokerId;
 use crate::kafka::admin::fake::{FakeBroker, Shared, shared};
 
 /// Combined nodes with ids from 1; node 1 is the active controller.
-#[derive(Debug)]
-pub(super) struct FakeCluster {
-    pub(super) state: Shared,
-    nodes: Vec<Node>,
+#[derive(Debug, Default)]
+pub(crate) struct FakeCluster {
+    pub(crate) state: Shared,
+    pub(crate) nodes: Vec<Node>,
+    /// A node whose state query never returns.
+    pub(crate) unresponsive: Option<BrokerId>,
     up: Mutex<BTreeMap<BrokerId, Up>>,
     /// Nodes that are off the network; their brokers are frozen.
     off: Mutex<BTreeSet<BrokerId>>,
@@ -29,7 +31,7 @@ pub(super) struct FakeCluster {
     /// Links that are cut: from whom, to whom.
     cut: Mutex<BTreeSet<(BrokerId, BrokerId)>>,
     /// What was done, in order.
-    calls: Mutex<Vec<String>>,
+    pub(crate) calls: Mutex<Vec<String>>,
 }
 
 #[derive(Debug)]
@@ -41,45 +43,26 @@ enum Up {
 }
 
 impl FakeCluster {
-    pub(super) async fn start(nodes: i32) -> Self {
+    pub(crate) async fn start(nodes: i32) -> Self {
         Self::start_slow(nodes, Duration::ZERO).await
     }
 
     /// Nodes that, started again, serve only after `boot`.
-    pub(super) async fn start_slow(nodes: i32, boot: Duration) -> Self {
+    pub(crate) async fn start_slow(nodes: i32, boot: Duration) -> Self {
         let state = shared(1);
         let mut up = BTreeMap::new();
         let mut known = Vec::new();
         for id in 1..=nodes {
             let broker = FakeBroker::start(id, 0, &state).await;
             let client_listener = Some(broker.host_port());
-            known.push(Node {
-                id: BrokerId(id),
-                is_broker: true,
-                is_controller: true,
-                client_listener,
-                relay_listener: None,
-                controller_listener: None,
-                joins_later: false,
-            });
+            known.push(fixtures::node(id, client_listener));
             up.insert(BrokerId(id), Up::Running(broker));
         }
-        let up = Mutex::new(up);
-        Self {
-            state,
-            nodes: known,
-            up,
-            off: Mutex::default(),
-            limits: Mutex::default(),
-            boot,
-            relay: None,
-            cut: Mutex::default(),
-            calls: Mutex::default(),
-        }
+        Self { state, nodes: known, up: Mutex::new(up), boot, ..Self::default() }
     }
 
     /// With a relay before every broker.
-    pub(super) fn with_relay(mut self) -> Self {
+    pub(crate) fn with_relay(mut self) -> Self {
         let target = |node: &Node| (Ipv4Addr::LOCALHOST, node.client_listener.as_ref().unwrap().port).into();
         let legs: Vec<Leg> = self.nodes.iter().map(|node| Leg { broker: node.id, port: 0, target: target(node) }).collect();
         let relay = Relay::start(&legs, &Clock::real(), 7).unwrap();
@@ -89,19 +72,11 @@ impl FakeCluster {
     }
 
     /// One more broker, which has not been started.
-    pub(super) async fn with_joiner(mut self) -> Self {
+    pub(crate) async fn with_joiner(mut self) -> Self {
         let id = self.nodes.len() as i32 + 1;
         let broker = FakeBroker::start(id, 0, &self.state).await;
         let client_listener = Some(broker.host_port());
-        self.nodes.push(Node {
-            id: BrokerId(id),
-            is_broker: true,
-            is_controller: false,
-            client_listener,
-            relay_listener: None,
-            controller_listener: None,
-            joins_later: true,
-        });
+        self.nodes.push(Node { is_controller: false, joins_later: true, ..fixtures::node(id, client_listener) });
         broker.stop().await;
         self.state.lock().unwrap().brokers.remove(&id);
         self.up.lock().unwrap().insert(BrokerId(id), Up::NotStarted);
@@ -109,12 +84,12 @@ impl FakeCluster {
     }
 
     /// Replicas of a topic's partitions; the first leads.
-    pub(super) fn topic(&self, name: &str, partitions: &[&[i32]]) {
+    pub(crate) fn topic(&self, name: &str, partitions: &[&[i32]]) {
         let partitions = partitions.iter().map(|replicas| replicas.to_vec()).collect();
         self.state.lock().unwrap().topics.insert(name.to_owned(), partitions);
     }
 
-    pub(super) fn calls(&self) -> Vec<String> {
+    pub(crate) fn calls(&self) -> Vec<String> {
         self.calls.lock().unwrap().clone()
     }
 
@@ -219,6 +194,7 @@ impl Cluster for FakeCluster {
 
     fn state(&self, node: BrokerId) -> BoxFuture<'_, Result<NodeState, ClusterError>> {
         let state = match self.up.lock().unwrap().get(&node) {
+            _ if self.unresponsive == Some(node) => return Box::pin(std::future::pending()),
             None => NodeState::Absent,
             Some(Up::Running(_)) if self.off.lock().unwrap().contains(&node) => NodeState::Disconnected,
             Some(Up::Running(_)) => NodeState::Running,
@@ -250,8 +226,8 @@ impl Cluster for FakeCluster {
         Box::pin(async move { Ok(cut) })
     }
 
-    fn usage(&self, _node: BrokerId) -> BoxFuture<'_, Result<NodeUsage, ClusterError>> {
-        Box::pin(async { Ok(NodeUsage::default()) })
+    fn usage(&self, node: BrokerId) -> BoxFuture<'_, Result<NodeUsage, ClusterError>> {
+        Box::pin(async move { Ok(NodeUsage { memory_bytes: u64::try_from(node.0).ok(), ..NodeUsage::default() }) })
     }
 
     fn logs(&self, _node: BrokerId) -> BoxFuture<'_, Result<Vec<u8>, ClusterError>> {

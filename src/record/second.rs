@@ -4,8 +4,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use tokio_util::sync::CancellationToken;
 
-use crate::clock::Moment;
+use crate::clock::{Clock, Moment};
 
 const SECOND_US: i64 = 1_000_000;
 
@@ -18,6 +19,23 @@ pub fn second_of(at: Moment, steady: Moment) -> i64 {
 pub fn second_end(second: i64, steady: Moment) -> Moment {
     let from_steady = Duration::from_micros((second + 1).unsigned_abs() * SECOND_US.unsigned_abs());
     if second < -1 { steady - from_steady } else { steady + from_steady }
+}
+
+/// Calls `report(second, end, is_last)` at the end of each second after `from`, and at `stop` for the last, partial second.
+pub(crate) async fn each_second(
+    clock: &Clock,
+    from: Moment,
+    steady: Moment,
+    stop: &CancellationToken,
+    mut report: impl FnMut(i64, Moment, bool),
+) {
+    for second in second_of(from, steady).. {
+        let end = second_end(second, steady);
+        tokio::select! {
+            () = tokio::time::sleep_until(clock.instant_of(end)) => report(second, end, false),
+            () = stop.cancelled() => return report(second, clock.now(), true),
+        }
+    }
 }
 
 /// Records by what became of them. `due` counts what should have been sent by now, sent or not.

@@ -6,6 +6,9 @@
 //!
 //! Whatever happens on the way, the cluster goes down at the end: in order here, by its own guard if this future is dropped or panics.
 
+#[cfg(test)]
+mod tests;
+
 use std::net::SocketAddr;
 use std::panic::AssertUnwindSafe;
 use std::path::PathBuf;
@@ -18,25 +21,26 @@ use futures_util::future::try_join_all;
 
 use super::intake::{Intake, Taken};
 use super::layers::NudgingSteps;
-use super::load::{GroupWithEngine, Load};
+use super::load::Load;
 use super::metrics::Endpoint;
 use super::phases::Phases;
 use super::requests::REQUESTS;
 use super::steps::StepFacts;
 use super::stop::{Stop, StopCause};
-use super::{RunError, audit, brokers, layers, requests, scope, started, topics};
+use super::{RunError, audit, brokers, capabilities, layers, requests, scope, started, topics};
 use crate::analyze::expectation_fact;
 use crate::audit::Ledger;
 use crate::audit::ledger::RECORDS_MAX;
 use crate::clock::{Clock, Moment};
-use crate::cluster::{Cluster, ClusterError, DockerCluster, Progress, Relay, RunId, SavedLog, SavedLogs, UpOptions};
+use crate::cluster::runtime::{self, Deployment, Runtime};
+use crate::cluster::{self, ClusterError, Progress, Relay, RunId, SavedLog, SavedLogs, UpOptions};
+use crate::engine::EngineContext;
 use crate::engine::generator::Generator;
-use crate::engine::{EngineContext, Stage};
+use crate::engine::workload::Workload;
 use crate::fault::{Guards, StepRunner};
-use crate::ids::TopicName;
 use crate::kafka::admin::Admin;
 use crate::plan::model::Plan;
-use crate::probe::{BrokerProbe, WatchedTopic};
+use crate::probe::BrokerProbe;
 use crate::record::fact::Fact;
 use crate::record::folder::RunFolder;
 use crate::record::sink::{self, FactSink};
@@ -66,7 +70,7 @@ pub struct Request {
     /// Use a kept cluster that fits, if there is one.
     pub reuse: bool,
     /// Use this cluster, which was started from the plan's own `[cluster]`, and leave it: whoever lends it removes it.
-    pub lent: Option<Arc<DockerCluster>>,
+    pub lent: Option<Arc<cluster::DockerCluster>>,
     /// Let the brokers log each request, save their logs in any case, and count requests by client.
     pub request_log: bool,
     /// Serve live figures to Prometheus at this address.
@@ -91,11 +95,26 @@ pub struct Ended {
 /// # Errors
 /// The environment or the plan does not allow it, or results could not be written. What was measured until then is in the folder.
 pub async fn run(request: &Request, screen: &Screen, clock: &Clock, stop: &Stop) -> Result<Ended, RunError> {
-    let (groups, mut warnings) = started::groups(&request.plan)?;
-    let (watched, unwatched) = scope::watched(&request.plan);
-    let (followed, unfollowed) = scope::followed(&request.plan);
-    warnings.splice(0..0, request.warnings.iter().cloned());
-    warnings.extend(unwatched.into_iter().chain(unfollowed));
+    let source = request.lent.clone().map_or(Source::Runtime(runtime::DEFAULT), |cluster| Source::Lent(cluster));
+    run_on(source, request, screen, clock, stop).await
+}
+
+/// Where a run gets its cluster.
+pub(super) enum Source<'a> {
+    /// The run starts or attaches to a cluster, and tears it down.
+    Runtime(&'a dyn Runtime),
+    /// The run resets this cluster; the caller tears it down.
+    Lent(Arc<dyn Deployment>),
+}
+
+/// [`run`] on any runtime: `source` takes the place of [`Request::lent`].
+pub(super) async fn run_on(source: Source<'_>, request: &Request, screen: &Screen, clock: &Clock, stop: &Stop) -> Result<Ended, RunError> {
+    let mut warnings = request.warnings.clone();
+    let workloads = started::workloads(&request.plan, &mut warnings)?;
+    capabilities::check(&request.plan, |capability| match &source {
+        Source::Runtime(runtime) => runtime.supports(&request.plan.cluster, capability),
+        Source::Lent(cluster) => cluster.supports(capability),
+    })?;
     for warning in &warnings {
         screen.note(Tone::Warning, warning);
     }
@@ -113,20 +132,8 @@ pub async fn run(request: &Request, screen: &Screen, clock: &Clock, stop: &Stop)
         None => RunFolder::create("results".as_ref(), clock.wall_time_of(clock.now()), &request.plan.name)?,
     };
     stop.catch_panics();
-    let run = Run {
-        request,
-        screen,
-        clock,
-        stop,
-        groups,
-        warnings,
-        watched,
-        followed,
-        metrics,
-        folder,
-        id: RunId::fresh(clock),
-        is_healed: AtomicBool::new(true),
-    };
+    let id = RunId::fresh(clock);
+    let run = Run { source, request, screen, clock, stop, workloads, warnings, metrics, folder, id, is_healed: AtomicBool::new(true) };
     tracing::info!(run = %run.id, folder = %run.folder.path().display(), "the run begins");
     let outcome = run.carry_out().await;
     if outcome.is_err() {
@@ -154,16 +161,13 @@ pub(super) fn up_options(screen: &Screen, clock: &Clock) -> UpOptions {
 }
 
 struct Run<'a> {
+    source: Source<'a>,
     request: &'a Request,
     screen: &'a Screen,
     clock: &'a Clock,
     stop: &'a Stop,
-    groups: Vec<GroupWithEngine<'a>>,
+    workloads: Vec<Box<dyn Workload + 'a>>,
     warnings: Vec<String>,
-    /// What brokers are asked about once a second.
-    watched: Vec<WatchedTopic>,
-    /// What is followed through controller and brokers.
-    followed: Vec<TopicName>,
     /// Where live figures can be had, if they are wanted.
     metrics: Option<Endpoint>,
     folder: RunFolder,
@@ -184,18 +188,17 @@ impl Run<'_> {
         let is_panic = matches!(self.stop.cause(), Some(StopCause::Panic(_)));
         let is_failure = is_panic || measured.as_ref().map_or(true, Taken::is_failure);
         if (is_failure || self.request.request_log) && !self.stop.is_hurried() {
-            self.save_logs(&cluster).await;
+            self.save_logs(&*cluster).await;
         }
-        if self.request.lent.is_some() {
+        if matches!(self.source, Source::Lent(_)) {
             return self.ended(measured, None);
         }
-        if cluster.is_kept() {
-            let line = format!("the cluster stays up; remove it with: chaos cluster down {}", cluster.run_id());
-            self.screen.note(Tone::Plain, &line);
+        if let Some(id) = cluster.kept_as() {
+            self.screen.note(Tone::Plain, &format!("the cluster stays up; remove it with: chaos cluster down {id}"));
         } else {
             self.screen.stage("removing the cluster");
         }
-        let down = cluster.down().await.err();
+        let down = cluster.teardown().await.err();
         self.ended(measured, down)
     }
 
@@ -221,48 +224,47 @@ impl Run<'_> {
     }
 
     /// A cluster that is ready: the one that is lent, a kept one that fits, or a new one.
-    async fn cluster(&self) -> Result<Arc<DockerCluster>, RunError> {
+    async fn cluster(&self) -> Result<Arc<dyn Deployment>, RunError> {
         let mut options = up_options(self.screen, self.clock);
         options.keep = self.request.keep;
         options.request_log = self.request.request_log;
         options.seed = self.request.plan.seed;
         options.logs_on_failure = Some(self.folder.file(LOGS));
         let spec = &self.request.plan.cluster;
-        if let Some(cluster) = &self.request.lent {
-            self.screen.stage("making the cluster whole");
-            cluster.make_whole(spec, &options).await?;
-            return Ok(Arc::clone(cluster));
-        }
+        let runtime = match &self.source {
+            Source::Runtime(runtime) => runtime,
+            Source::Lent(cluster) => {
+                self.screen.stage("making the cluster whole");
+                cluster.reset(spec, &options).await?;
+                return Ok(Arc::clone(cluster));
+            }
+        };
         if self.request.reuse {
-            if let Some(cluster) = DockerCluster::attach(spec, &options).await? {
+            if let Some(cluster) = runtime.attach(spec, &options).await? {
                 if self.request.request_log {
                     self.screen.note(Tone::Warning, &format!("there will be no {REQUESTS}: {SERVED_BEFORE}"));
                 }
-                return Ok(Arc::new(cluster));
+                return Ok(cluster);
             }
             self.screen.note(Tone::Warning, "no kept cluster fits this plan: starting one");
         }
         self.screen.stage(&format!("starting {} nodes of Kafka {}", spec.layout.nodes().len(), spec.kafka));
-        Ok(Arc::new(DockerCluster::up(spec, &self.id, &options).await?))
+        Ok(runtime.start(spec, &self.id, &options).await?)
     }
 
-    async fn measure(&self, cluster: &Arc<DockerCluster>) -> Result<Taken, RunError> {
-        match self.unless_stopped(self.make_topics(cluster)).await {
-            Some(made) => made?,
-            None => return self.nothing_measured(Some(cluster)).await,
-        }
-        match self.unless_stopped(self.prepare(cluster)).await {
+    async fn measure(&self, cluster: &Arc<dyn Deployment>) -> Result<Taken, RunError> {
+        match self.unless_stopped(self.prepare(&**cluster)).await {
             Some(prepared) => prepared?,
-            None => return self.nothing_measured(Some(cluster)).await,
+            None => return self.nothing_measured(Some(&**cluster)).await,
         }
         let load_start = self.clock.now() + LOAD_LEAD;
         let plan = &self.request.plan;
         let phases = Phases::start(plan.phases, !plan.steps.is_empty(), load_start);
-        let (facts, intake) = self.open(phases.steady_at(), Some(cluster))?;
+        let (facts, intake) = self.open(phases.steady_at(), Some(&**cluster))?;
         let ledger = Arc::new(Ledger::new(if plan.audit.is_on { RECORDS_MAX } else { 0 }));
         let loaded = self.load(cluster, load_start, phases, &ledger, facts.clone()).await;
         if loaded.is_ok() {
-            self.audit(cluster, &ledger, &facts).await;
+            self.audit(&**cluster, &ledger, &facts).await;
         }
         self.close(&facts, loaded.as_ref().err());
         drop(facts);
@@ -271,37 +273,25 @@ impl Run<'_> {
         Ok(taken)
     }
 
-    async fn make_topics(&self, cluster: &DockerCluster) -> Result<(), RunError> {
+    /// Creates the topics and prepares the workloads, before the start time of the load is fixed.
+    async fn prepare(&self, cluster: &dyn Deployment) -> Result<(), RunError> {
         let plan = &self.request.plan;
         self.screen.stage("making topics");
-        let admin = Admin::new(cluster.bootstrap(), cluster.access().clients.named("chaos-admin"), self.clock.clone());
-        if self.request.lent.is_some() {
+        let admin = Admin::new(cluster::bootstrap(cluster.nodes()), cluster.access().clients.named("chaos-admin"), self.clock.clone());
+        if matches!(self.source, Source::Lent(_)) {
             topics::delete_all(&admin, cluster.nodes()).await?;
         } else if self.request.reuse {
             topics::delete_left_over(&admin, cluster.nodes(), plan).await?;
         }
-        topics::create(&admin, cluster.nodes(), &plan.topics).await
-    }
-
-    /// Makes ready what groups need before the load's start is settled.
-    async fn prepare(&self, cluster: &DockerCluster) -> Result<(), RunError> {
-        let plan = &self.request.plan;
+        topics::create(&admin, cluster.nodes(), &plan.topics).await?;
         self.screen.stage("making producers ready");
-        let stage = Stage {
-            clock: self.clock.clone(),
-            bootstrap: cluster.load_bootstrap(),
-            access: cluster.access(),
-            seed: plan.seed,
-            kafka: plan.cluster.kafka.clone(),
-            guests: cluster.guest_host(),
-        };
-        try_join_all(self.groups.iter().map(|(group, engine)| engine.prepare(group, &stage))).await?;
+        try_join_all(self.workloads.iter().map(|workload| workload.prepare(cluster, self.clock))).await?;
         Ok(())
     }
 
     async fn load(
         &self,
-        cluster: &Arc<DockerCluster>,
+        cluster: &Arc<dyn Deployment>,
         load_start: Moment,
         phases: Phases,
         ledger: &Arc<Ledger>,
@@ -311,7 +301,7 @@ impl Run<'_> {
         let security = cluster.access().clients;
         let context = EngineContext {
             clock: self.clock.clone(),
-            bootstrap: cluster.load_bootstrap(),
+            bootstrap: cluster::load_bootstrap(cluster.nodes()),
             security: security.clone(),
             load_start,
             steady: phases.steady_at(),
@@ -323,12 +313,12 @@ impl Run<'_> {
         };
         let guards = Arc::new(Guards::default());
         let step_facts = Arc::new(StepFacts::new(facts.clone()));
-        let prober = layers::look(&**cluster, self.followed.clone(), self.clock, facts.clone())?;
-        let (steps_at, relay_facts) = (phases.steps_at(), facts.clone());
+        let prober = layers::look(&**cluster, scope::followed(plan).0, self.clock, facts.clone())?;
+        let steps_at = phases.steps_at();
         // The relay of a lent cluster has served others.
         let refused_before = cluster.relay().map_or(0, Relay::refused);
         let runner = StepRunner::new(
-            Arc::<DockerCluster>::clone(cluster),
+            Arc::clone(cluster) as _,
             self.clock.clone(),
             plan.seed,
             Arc::clone(&guards),
@@ -338,21 +328,11 @@ impl Run<'_> {
             // What failed is in the facts, and with them in the verdict.
             let _summary = runner.run(&plan.steps, steps_at).await;
         };
-        let led = BrokerProbe::new(self.watched.clone(), brokers::WITHIN, &security, self.clock.clone(), prober.traffic());
-        let looking = brokers::watch(Arc::<DockerCluster>::clone(cluster), led, self.clock.clone(), facts.clone());
+        let led = BrokerProbe::new(scope::watched(plan).0, brokers::WITHIN, &security, self.clock.clone(), prober.traffic());
+        let looking = brokers::watch(Arc::clone(cluster) as _, led, self.clock.clone(), facts.clone());
         let watch = context.generator.watch(self.clock.clone(), facts.clone());
-        let load = Load {
-            clock: self.clock,
-            screen: self.screen,
-            stop: self.stop,
-            facts,
-            phases,
-            groups: self.groups.clone(),
-            requesters: &plan.requesters,
-            consumers: &plan.consumers,
-            brokers: cluster.load_listeners(),
-            context: &context,
-        };
+        let brokers = cluster::load_listeners(cluster.nodes());
+        let load = Load { screen: self.screen, stop: self.stop, phases, workloads: &self.workloads, brokers, context: &context };
         let outcome = load.run(steps).await;
         watch.finish().await;
         looking.abort();
@@ -362,10 +342,10 @@ impl Run<'_> {
         step_facts.cancel_open(self.clock.now());
         let connections = cluster.relay().map_or(0, Relay::refused).saturating_sub(refused_before);
         if connections > 0 {
-            relay_facts.emit(self.clock.now(), Fact::RelayRefused { connections });
+            facts.emit(self.clock.now(), Fact::RelayRefused { connections });
         }
         // After a stop a lent cluster serves no other run.
-        let stays = cluster.is_kept() || (self.request.lent.is_some() && self.stop.cause().is_none());
+        let stays = cluster.kept_as().is_some() || (matches!(self.source, Source::Lent(_)) && self.stop.cause().is_none());
         for failure in guards.heal_all(cluster.as_ref(), self.clock, stays).await {
             self.is_healed.store(false, Ordering::Relaxed);
             self.screen.note(Tone::Warning, &failure.to_string());
@@ -374,7 +354,7 @@ impl Run<'_> {
     }
 
     /// Reads the topics back, unless the run is to end.
-    async fn audit(&self, cluster: &DockerCluster, ledger: &Ledger, facts: &FactSink) {
+    async fn audit(&self, cluster: &dyn Deployment, ledger: &Ledger, facts: &FactSink) {
         let plan = &self.request.plan;
         let why = if plan.audit.is_on {
             self.screen.stage("reading the topics back");
@@ -390,12 +370,12 @@ impl Run<'_> {
     }
 
     /// The stream of facts, with its first ones, and its reader.
-    fn open(&self, steady: Moment, cluster: Option<&DockerCluster>) -> Result<(FactSink, Intake), RunError> {
+    fn open(&self, steady: Moment, cluster: Option<&dyn Deployment>) -> Result<(FactSink, Intake), RunError> {
         let (facts, source) = sink::channel(steady, 0, sink::CAPACITY);
         let page = self.metrics.as_ref().map(Endpoint::page);
         let intake = Intake::start(self.folder.clone(), source, self.screen.clone(), self.stop.clone(), page)?;
         let now = self.clock.now();
-        let run = started::fact(&self.request.plan, &self.groups, &self.id, cluster, &self.warnings, self.clock.wall_time_of(steady));
+        let run = started::fact(&self.request.plan, &self.workloads, &self.id, cluster, &self.warnings, self.clock.wall_time_of(steady));
         facts.emit(now, Fact::RunStarted(Box::new(run)));
         for expectation in &self.request.plan.expectations {
             facts.emit(now, expectation_fact(expectation));
@@ -410,7 +390,7 @@ impl Run<'_> {
     }
 
     /// The end of a run that was stopped before its load began.
-    async fn nothing_measured(&self, cluster: Option<&DockerCluster>) -> Result<Taken, RunError> {
+    async fn nothing_measured(&self, cluster: Option<&dyn Deployment>) -> Result<Taken, RunError> {
         let (facts, intake) = self.open(self.clock.now(), cluster)?;
         self.close(&facts, None);
         drop(facts);
@@ -426,7 +406,7 @@ impl Run<'_> {
         }
     }
 
-    async fn save_logs(&self, cluster: &DockerCluster) {
+    async fn save_logs(&self, cluster: &dyn Deployment) {
         let folder = self.folder.file(LOGS);
         self.screen.stage("saving the brokers' logs");
         let enough = async {
@@ -435,7 +415,7 @@ impl Run<'_> {
         };
         tokio::select! {
             () = enough => {}
-            saved = cluster.save_logs(&folder) => match saved {
+            saved = cluster.collect_logs(&folder) => match saved {
                 Ok(SavedLogs { logs, failed }) => {
                     failed.iter().for_each(|error| self.screen.note(Tone::Warning, &format!("a node's log could not be saved: {error}")));
                     if !logs.is_empty() {
@@ -449,7 +429,7 @@ impl Run<'_> {
     }
 
     /// What the brokers' own logs count, if they were to log requests. `None`: not all of them are there.
-    fn count_requests(&self, cluster: &DockerCluster, logs: Option<&Vec<SavedLog>>) {
+    fn count_requests(&self, cluster: &dyn Deployment, logs: Option<&Vec<SavedLog>>) {
         if !self.request.request_log {
             return;
         }
@@ -457,7 +437,7 @@ impl Run<'_> {
         let remark = match written {
             Ok(Some(true)) => return,
             Ok(None) => "a node's log is missing".to_owned(),
-            Ok(Some(false)) if cluster.is_reused() => SERVED_BEFORE.to_owned(),
+            Ok(Some(false)) if cluster.is_attached() => SERVED_BEFORE.to_owned(),
             Ok(Some(false)) => "the container engine has dropped the beginning of a node's log: its requests are not counted".to_owned(),
             Err(error) => error.to_string(),
         };

@@ -1,9 +1,9 @@
 //! The conductor: the only module that knows all others.
 //!
 //! ```text
-//! cli -> conductor -> load (phases, groups) -> engines
+//! cli -> conductor -> load (phases) -> workloads
 //!            |   \-> steps -> fault
-//!            |-> topics, started, machine              before the load
+//!            |-> capabilities, topics, started         before the load
 //!            |-> layers -> probe (a thread)            what controller and brokers believe
 //!            |-> brokers -> cluster, probe             once a second
 //!            |-> intake (a thread): files, analysis, screen (narrate)
@@ -15,6 +15,7 @@
 
 mod audit;
 mod brokers;
+mod capabilities;
 pub mod compare;
 mod conductor;
 mod error;

@@ -1,28 +1,25 @@
-//! What is settled before a run's load: which engine makes each group's load, and the facts that open the stream.
+//! What is settled before a run's load: its workloads, and the facts that open the stream.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, SystemTime};
 
-use super::load::GroupWithEngine;
 use super::{RunError, machine, scope};
-use crate::cluster::{DockerCluster, RunId};
-use crate::engine::registry;
-use crate::plan::model::{ConsumerGroup, Plan, RequesterGroup, TopicList};
-use crate::record::fact::{ConsumerInfo, GroupInfo, RequesterInfo, RunStarted};
+use crate::cluster::RunId;
+use crate::cluster::runtime::Deployment;
+use crate::engine::workload::{self, Workload};
+use crate::plan::model::Plan;
+use crate::record::fact::RunStarted;
 
-/// Each group with its engine, and remarks on their configurations.
-///
-/// # Errors
-/// A group could not be started with its configuration.
-pub(super) fn groups(plan: &Plan) -> Result<(Vec<GroupWithEngine<'_>>, Vec<String>), RunError> {
-    let mut groups = Vec::with_capacity(plan.producers.len());
-    let mut warnings = Vec::new();
-    for group in &plan.producers {
-        let engine = registry::engine(group.engine)?;
-        warnings.extend(engine.check(group)?.into_iter().map(|warning| format!("{}: {warning}", group.name)));
-        groups.push((group, engine));
+/// The plan's workloads, checked. Appends the plan's [`remarks`] to `warnings`.
+pub(super) fn workloads<'a>(plan: &'a Plan, warnings: &mut Vec<String>) -> Result<Vec<Box<dyn Workload + 'a>>, RunError> {
+    let mut workloads = Vec::new();
+    for workload in workload::of(plan) {
+        let workload = workload?;
+        warnings.extend(workload.check()?);
+        workloads.push(workload);
     }
-    Ok((groups, warnings))
+    warnings.extend(scope::watched(plan).1.into_iter().chain(scope::followed(plan).1));
+    Ok(workloads)
 }
 
 /// What a run of this plan would remark before it starts anything: properties without effect in an engine, and topics beyond what is watched.
@@ -30,29 +27,21 @@ pub(super) fn groups(plan: &Plan) -> Result<(Vec<GroupWithEngine<'_>>, Vec<Strin
 /// # Errors
 /// A group could not be started with its configuration, or by this build.
 pub fn remarks(plan: &Plan) -> Result<Vec<String>, RunError> {
-    let (_, mut remarks) = groups(plan)?;
-    remarks.extend(scope::watched(plan).1.into_iter().chain(scope::followed(plan).1));
+    let mut remarks = Vec::new();
+    workloads(plan, &mut remarks)?;
     Ok(remarks)
 }
 
 /// The fact that opens the stream.
 pub(super) fn fact(
     plan: &Plan,
-    groups: &[GroupWithEngine<'_>],
+    workloads: &[Box<dyn Workload + '_>],
     id: &RunId,
-    cluster: Option<&DockerCluster>,
+    cluster: Option<&dyn Deployment>,
     warnings: &[String],
     steady_at: SystemTime,
 ) -> RunStarted {
-    let mut versions = versions(plan, cluster);
-    versions.extend(groups.iter().filter_map(|(group, engine)| Some((group.engine.name().to_owned(), engine.version()?))));
-    let groups = plan.producers.iter().map(|group| GroupInfo {
-        name: group.name.clone(),
-        engine: group.engine.name().to_owned(),
-        producers: group.count,
-        share: group.share,
-    });
-    RunStarted {
+    let mut run = RunStarted {
         run_id: id.to_string(),
         plan: plan.name.clone(),
         plan_text: plan.source.text.clone(),
@@ -60,37 +49,22 @@ pub(super) fn fact(
         plan_path: plan.source.path.clone(),
         seed: plan.seed,
         steady_at: jiff::Timestamp::try_from(steady_at).unwrap_or_default().to_string(),
-        versions,
+        versions: versions(plan, cluster),
         machine: machine::machine(),
         phases_us: [plan.phases.warmup, plan.phases.steady, plan.phases.recovery].map(micros),
-        groups: groups.collect(),
-        requesters: plan.requesters.iter().map(requesters).collect(),
-        consumers: plan.consumers.iter().map(consumers).collect(),
+        groups: Vec::new(),
+        requesters: Vec::new(),
+        consumers: Vec::new(),
         warnings: warnings.to_vec(),
-    }
-}
-
-fn consumers(group: &ConsumerGroup) -> ConsumerInfo {
-    ConsumerInfo { name: group.name.clone(), topics: group.topics.iter().map(ToString::to_string).collect() }
-}
-
-fn requesters(group: &RequesterGroup) -> RequesterInfo {
-    let list = match &group.list {
-        TopicList::All => "all".to_owned(),
-        TopicList::Nothing => "none".to_owned(),
-        TopicList::Named(topics) if topics.len() == 1 => "1 topic".to_owned(),
-        TopicList::Named(topics) => format!("{} topics", topics.len()),
     };
-    RequesterInfo { name: group.name.clone(), requesters: group.count, list }
+    workloads.iter().for_each(|workload| workload.describe(&mut run));
+    run
 }
 
-fn versions(plan: &Plan, cluster: Option<&DockerCluster>) -> BTreeMap<String, String> {
+fn versions(plan: &Plan, cluster: Option<&dyn Deployment>) -> BTreeMap<String, String> {
     let mut versions =
         BTreeMap::from([("chaos".to_owned(), env!("CARGO_PKG_VERSION").to_owned()), ("kafka".to_owned(), plan.cluster.kafka.clone())]);
-    if let Some(cluster) = cluster {
-        versions.insert("image".to_owned(), cluster.image().to_owned());
-        versions.insert("docker".to_owned(), cluster.daemon().version().to_owned());
-    }
+    versions.extend(cluster.into_iter().flat_map(Deployment::versions));
     versions.extend(machine::kernel().map(|kernel| ("kernel".to_owned(), kernel)));
     versions
 }

@@ -121,6 +121,12 @@ impl Stop {
         }));
     }
 
+    /// One that installs no panic hook: the hook is process-wide and would see the panics of other tests.
+    #[cfg(test)]
+    pub(super) fn without_panic_hook() -> Self {
+        Self(Arc::new(Shared { catches: ().into(), ..Shared::default() }))
+    }
+
     fn panicked(&self, info: &PanicHookInfo<'_>) {
         let payload = info.payload();
         let said = payload.downcast_ref::<&str>().copied().or_else(|| payload.downcast_ref::<String>().map(String::as_str));

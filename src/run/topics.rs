@@ -161,7 +161,6 @@ mod tests {
 
     use super::*;
     use crate::clock::Clock;
-    use crate::ids::{LeaderEpoch, PartitionIndex};
     use crate::kafka::admin::fake::{FakeBroker, shared};
     use crate::kafka::admin::{PartitionView, TopicView};
 
@@ -170,15 +169,7 @@ mod tests {
     }
 
     fn view(isrs: &[&[i32]]) -> ClusterView {
-        let partition = |(index, isr): (usize, &&[i32])| PartitionView {
-            partition: PartitionIndex(index as i32),
-            error: None,
-            leader: isr.first().copied().map(BrokerId),
-            leader_epoch: Some(LeaderEpoch(0)),
-            replicas: vec![BrokerId(1), BrokerId(2)],
-            isr: isr.iter().copied().map(BrokerId).collect(),
-            offline: Vec::new(),
-        };
+        let partition = |(index, isr): (usize, &&[i32])| PartitionView::sample(index as i32, Some(0), &[1, 2], isr);
         let partitions = isrs.iter().enumerate().map(partition).collect();
         let topic = TopicView { name: "orders".into(), id: None, is_internal: false, error: None, partitions };
         ClusterView { cluster_id: None, controller: None, brokers: Vec::new(), topics: vec![topic] }
@@ -203,16 +194,7 @@ mod tests {
     async fn a_topic_is_made_when_its_leaders_serve_it() {
         let state = shared(1);
         let broker = FakeBroker::start(1, 0, &state).await;
-        let listener = Some(broker.host_port());
-        let node = Node {
-            id: BrokerId(1),
-            is_broker: true,
-            is_controller: true,
-            client_listener: listener,
-            relay_listener: None,
-            controller_listener: None,
-            joins_later: false,
-        };
+        let node = crate::cluster::fixtures::node(1, Some(broker.host_port()));
         let serving = Arc::clone(&state);
         tokio::spawn(async move {
             for index in 0..2 {

@@ -32,6 +32,7 @@ mod plan_steps;
 mod producer_config;
 mod program;
 mod runs;
+mod seams;
 mod security;
 mod shell;
 mod structure;

@@ -29,7 +29,7 @@ impl DockerCluster {
             return Ok(None);
         };
         (options.progress)(Progress::Attached { run: run.clone() });
-        let cluster = Self::from_objects(daemon, &run, &objects, spec.memory_bytes, options)?;
+        let cluster = Self::from_objects(daemon, &run, &objects, spec.clone(), options)?;
         cluster.mend(&objects, options).await?;
         cluster.ready(options).await?;
         (options.progress)(Progress::Ready { after: options.clock.now().since(began) });
@@ -57,7 +57,7 @@ impl DockerCluster {
         self.ready(options).await
     }
 
-    fn from_objects(daemon: Daemon, run: &str, objects: &RunObjects, memory_bytes: u64, options: &UpOptions) -> Result<Self, ClusterError> {
+    fn from_objects(daemon: Daemon, run: &str, objects: &RunObjects, spec: ClusterSpec, options: &UpOptions) -> Result<Self, ClusterError> {
         let run = RunId::new(run)?;
         let leash = Leash(LastResort::armed(daemon.address(), &run));
         // It was kept by whoever made it; this process has nothing to remove.
@@ -66,19 +66,7 @@ impl DockerCluster {
         let relay = Relay::before(&nodes, &options.clock, options.seed).map_err(|source| ClusterError::Relay { source })?;
         let image = objects.label(labels::IMAGE).unwrap_or_default().to_owned();
         let network = RunNetwork::default();
-        Ok(Self {
-            daemon,
-            run,
-            image,
-            nodes,
-            is_kept: true,
-            is_reused: true,
-            memory_bytes,
-            network,
-            relay,
-            access: Access::default(),
-            leash,
-        })
+        Ok(Self { daemon, run, image, nodes, is_kept: true, is_reused: true, spec, network, relay, access: Access::default(), leash })
     }
 
     /// Lets every node run, be reached and use what it used to; what holds its address first.
@@ -142,25 +130,14 @@ fn number<N: FromStr>(container: &Container, label: &str) -> Option<N> {
 
 #[cfg(test)]
 mod tests {
-    use std::collections::{BTreeMap, HashMap};
+    use std::collections::HashMap;
 
     use super::*;
     use crate::cluster::owner::Owner;
-    use crate::plan::model::{Layout, LinkNeeds, NetworkMode};
+    use crate::plan::model::{Layout, NetworkMode};
 
     fn spec() -> ClusterSpec {
-        ClusterSpec {
-            kafka: "4.3.0".into(),
-            layout: Layout::Dedicated { brokers: 1, controllers: 1 },
-            config: BTreeMap::new(),
-            memory_bytes: 1 << 29,
-            heap_bytes: 1 << 28,
-            network: NetworkMode::Bridge,
-            joining: 0,
-            links: LinkNeeds::default(),
-            disk: None,
-            security: None,
-        }
+        crate::cluster::fixtures::spec(Layout::Dedicated { brokers: 1, controllers: 1 }, NetworkMode::Bridge)
     }
 
     fn container(own: &[(&str, &str)], keep: &str, owner: &Owner) -> Container {

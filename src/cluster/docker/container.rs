@@ -123,22 +123,11 @@ fn published(node: &Wiring) -> HashMap<String, Option<Vec<PortBinding>>> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::plan::model::{Layout, LinkNeeds};
+    use crate::plan::model::Layout;
 
     /// A node's anchor and its Kafka container.
     fn requests(network: NetworkMode, node: &Wiring) -> (ContainerCreateBody, ContainerCreateBody) {
-        let spec = ClusterSpec {
-            kafka: "4.3.0".into(),
-            layout: Layout::Combined { nodes: 1 },
-            config: BTreeMap::new(),
-            memory_bytes: 768 << 20,
-            heap_bytes: 384 << 20,
-            network,
-            joining: 0,
-            links: LinkNeeds::default(),
-            disk: None,
-            security: None,
-        };
+        let spec = crate::cluster::fixtures::spec(Layout::Combined { nodes: 1 }, network);
         let labels = HashMap::from([(labels::RUN.to_owned(), "r1".to_owned())]);
         let run = RunId::new("r1").unwrap();
         let common = Common { spec: &spec, run: &run, image: "apache/kafka:4.3.0", labels };

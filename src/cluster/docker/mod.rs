@@ -18,6 +18,7 @@ mod logs;
 mod network;
 mod process;
 mod requests;
+mod runtime;
 mod up;
 mod usage;
 
@@ -34,9 +35,11 @@ use super::daemon::{Daemon, could_not, status_of};
 use super::remove::{self, Leash};
 use super::{Access, Cluster, ClusterError, GuestHost, Limits, Node, NodeState, NodeUsage, Relay, RunId};
 use crate::ids::{BrokerId, HostPort};
+use crate::plan::model::ClusterSpec;
 
 pub use logs::{SavedLog, SavedLogs};
 pub use requests::RequestCounts;
+pub(super) use runtime::DockerRuntime;
 pub use up::UpOptions;
 
 /// How often a node's processes are tried to be frozen again, and the pause before each.
@@ -52,8 +55,8 @@ pub struct DockerCluster {
     nodes: Vec<Node>,
     is_kept: bool,
     is_reused: bool,
-    /// Memory limit of each node at its start.
-    memory_bytes: u64,
+    /// What it was started from.
+    spec: ClusterSpec,
     network: RunNetwork,
     relay: Option<Relay>,
     access: Access,
@@ -100,20 +103,19 @@ impl DockerCluster {
     /// Where the load's clients enter, by broker: the relay before it, if there is one, else the broker's own listener.
     #[must_use]
     pub fn load_listeners(&self) -> Vec<(BrokerId, HostPort)> {
-        let listener = |node: &Node| Some((node.id, node.relay_listener.clone().or_else(|| node.client_listener.clone())?));
-        self.nodes.iter().filter(|node| !node.joins_later).filter_map(listener).collect()
+        super::load_listeners(&self.nodes)
     }
 
     /// The same, as a bootstrap list.
     #[must_use]
     pub fn load_bootstrap(&self) -> Vec<HostPort> {
-        self.load_listeners().into_iter().map(|(_, listener)| listener).collect()
+        super::load_bootstrap(&self.nodes)
     }
 
     /// Client listeners of all brokers that it was started with, for probes and admin requests.
     #[must_use]
     pub fn bootstrap(&self) -> Vec<HostPort> {
-        self.nodes.iter().filter(|node| !node.joins_later).filter_map(|node| node.client_listener.clone()).collect()
+        super::bootstrap(&self.nodes)
     }
 
     /// The orderly end: removes containers, their volumes and the network; leaves a kept cluster. Idempotent.
@@ -248,7 +250,7 @@ impl Cluster for DockerCluster {
     }
 
     fn usual_limits(&self) -> Limits {
-        Limits { cpu_thousandths: None, memory_bytes: Some(self.memory_bytes) }
+        Limits { cpu_thousandths: None, memory_bytes: Some(self.spec.memory_bytes) }
     }
 
     fn limits(&self, node: BrokerId) -> BoxFuture<'_, Result<Limits, ClusterError>> {

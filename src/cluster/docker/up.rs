@@ -121,7 +121,7 @@ impl DockerCluster {
                 nodes,
                 is_kept: options.keep,
                 is_reused: false,
-                memory_bytes: spec.memory_bytes,
+                spec: spec.clone(),
                 network: RunNetwork::default(),
                 relay,
                 access: secrets.as_ref().map(|secrets| secrets.access().clone()).unwrap_or_default(),
@@ -281,13 +281,11 @@ fn port_taken(error: &ClusterError) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeMap;
-
     use bollard::errors::Error;
 
     use super::*;
     use crate::ids::BrokerId;
-    use crate::plan::model::{Layout, LinkNeeds};
+    use crate::plan::model::Layout;
 
     fn engine_says(message: &str) -> ClusterError {
         let source = Error::DockerResponseServerError { status_code: 500, message: message.to_owned() };
@@ -312,18 +310,7 @@ mod tests {
 
     #[test]
     fn impossible_clusters_are_refused_before_anything_is_made() {
-        let spec = |layout| ClusterSpec {
-            kafka: "4.3.0".into(),
-            layout,
-            config: BTreeMap::new(),
-            memory_bytes: 1,
-            heap_bytes: 1,
-            network: NetworkMode::Bridge,
-            joining: 0,
-            links: LinkNeeds::default(),
-            disk: None,
-            security: None,
-        };
+        let spec = |layout| crate::cluster::fixtures::spec(layout, NetworkMode::Bridge);
         let run = RunId::new("r1").unwrap();
         for layout in [
             Layout::Combined { nodes: 0 },

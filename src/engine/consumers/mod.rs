@@ -19,20 +19,16 @@ mod tests;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::FutureExt;
-use futures_util::future::BoxFuture;
-use tokio::sync::oneshot;
-use tokio::task::JoinSet;
-use tokio_util::sync::CancellationToken;
-
 use positions::Positions;
 use second::Gathered;
 
 use crate::clock::Moment;
-use crate::engine::apart::Apart;
+use crate::engine::apart::Work;
+use crate::engine::workload::{Starting, Workload, Workloads};
 use crate::engine::{EngineContext, EngineError, GroupHandle};
 use crate::ids::{BrokerId, HostPort};
-use crate::plan::model::ConsumerGroup;
+use crate::plan::model::{ConsumerGroup, Plan};
+use crate::record::fact::{ConsumerInfo, RunStarted};
 
 /// At the end, a consumer to which nothing has come for so long has read what there is.
 const QUIET: Duration = Duration::from_secs(1);
@@ -47,9 +43,21 @@ struct Shared {
     gathered: Gathered,
 }
 
-/// All consumers of a run.
-#[derive(Debug)]
-struct Running(Apart);
+/// All consumers form one workload, because they share a thread.
+pub(super) fn workloads(plan: &Plan) -> Workloads<'_> {
+    if plan.consumers.is_empty() { Vec::new() } else { vec![Ok(Box::new(plan.consumers.as_slice()))] }
+}
+
+impl Workload for &[ConsumerGroup] {
+    fn describe(&self, run: &mut RunStarted) {
+        let topics = |group: &ConsumerGroup| group.topics.iter().map(ToString::to_string).collect();
+        run.consumers.extend(self.iter().map(|group| ConsumerInfo { name: group.name.clone(), topics: topics(group) }));
+    }
+
+    fn start<'a>(&'a self, brokers: &'a [(BrokerId, HostPort)], context: &'a EngineContext) -> Starting<'a> {
+        Box::pin(async { start(self, brokers, context) })
+    }
+}
 
 /// Starts all consumers. `brokers` are the listeners that clients use.
 ///
@@ -71,27 +79,17 @@ pub fn start(
         })
     };
     let consumers: Vec<Arc<Shared>> = groups.iter().map(shared).collect();
-    Ok(Box::new(Running(Apart::start("chaos-consumers", name, |draining| run(consumers, draining))?)))
-}
-
-/// Runs all consumers until the load is over and what was sent has come, or has been waited for long enough.
-async fn run(consumers: Vec<Arc<Shared>>, draining: oneshot::Receiver<Duration>) {
-    let mut readers = JoinSet::new();
-    let mut tellers = JoinSet::new();
-    let told_enough = CancellationToken::new();
+    let mut work = Work::new();
     for consumer in &consumers {
-        readers.spawn(read::follow(Arc::clone(consumer)));
-        for (node, listener) in consumer.brokers.clone() {
-            readers.spawn(read::read(Arc::clone(consumer), node, listener));
+        work.clients.push(Box::pin(read::follow(Arc::clone(consumer))));
+        for (node, listener) in brokers {
+            work.clients.push(Box::pin(read::read(Arc::clone(consumer), *node, listener.clone())));
         }
-        tellers.spawn(second::tell(Arc::clone(consumer), told_enough.clone()));
+        work.reporters.push(second::reporter(Arc::clone(consumer)));
     }
-    // Whoever holds the other end ends the run without a word: then there is nothing to wait for either.
-    let drain = draining.await.unwrap_or_default();
-    let _ = tokio::time::timeout(drain, all_quiet(&consumers)).await;
-    readers.shutdown().await;
-    told_enough.cancel();
-    while tellers.join_next().await.is_some() {}
+    // Consumers ignore the end of sending: records sent before it must still arrive.
+    work.drained = Some(Box::pin(async move { all_quiet(&consumers).await }));
+    work.start("chaos-consumers", name, context)
 }
 
 /// Nothing has come to any consumer for a while.
@@ -106,14 +104,5 @@ async fn all_quiet(consumers: &[Arc<Shared>]) {
         if consumers.iter().all(|consumer| consumer.gathered.last_arrival() <= last) {
             return;
         }
-    }
-}
-
-impl GroupHandle for Running {
-    /// What is sent until then must arrive, too: only [`GroupHandle::finish`] ends a consumer.
-    fn stop_sending(&self, _end: Moment) {}
-
-    fn finish(self: Box<Self>, drain: Duration) -> BoxFuture<'static, ()> {
-        self.0.finish(drain).boxed()
     }
 }

@@ -1,10 +1,11 @@
 //! Where a consumer is in each partition, and who leads it. Pure, behind a lock.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::Mutex;
 
 use tokio::sync::Notify;
 
+use crate::engine::recorder::lock;
 use crate::ids::{BrokerId, LeaderEpoch, TopicId, TopicName, TopicPartition};
 use crate::kafka::admin::{ClusterView, FetchFrom};
 
@@ -32,14 +33,10 @@ pub(super) struct Position {
 }
 
 impl Positions {
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<TopicPartition, Position>> {
-        self.by_partition.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Takes in what a broker says of these topics. An older epoch than one that is known is not believed. A topic that was made anew is read from
     /// its beginning.
     pub(super) fn follow(&self, view: &ClusterView, topics: &[TopicName]) {
-        let mut positions = self.lock();
+        let mut positions = lock(&self.by_partition);
         for name in topics {
             let Some((topic, id)) = view.topic(name).and_then(|topic| Some((topic, topic.id?))) else { continue };
             for seen in &topic.partitions {
@@ -66,7 +63,7 @@ impl Positions {
             leader_epoch: position.leader_epoch,
             offset: position.offset,
         };
-        let positions = self.lock();
+        let positions = lock(&self.by_partition);
         positions
             .iter()
             .filter(|(_, position)| position.leader == Some(node))
@@ -76,7 +73,7 @@ impl Positions {
 
     /// This partition was read up to there; `false`: somebody else has read it meanwhile, or the topic was made anew, and what was read does not count.
     pub(super) fn advance(&self, key: &TopicPartition, asked: &FetchFrom, next: i64, end: i64) -> bool {
-        let mut positions = self.lock();
+        let mut positions = lock(&self.by_partition);
         let Some(position) = positions.get_mut(key).filter(|position| position.topic == asked.topic && position.offset == asked.offset)
         else {
             return false;
@@ -87,7 +84,7 @@ impl Positions {
 
     /// This broker does not lead the partition, or cannot be reached.
     pub(super) fn doubt(&self, key: &TopicPartition, asked: &FetchFrom) {
-        if let Some(position) = self.lock().get_mut(key)
+        if let Some(position) = lock(&self.by_partition).get_mut(key)
             && position.leader_epoch == asked.leader_epoch
         {
             position.leader = None;
@@ -97,13 +94,13 @@ impl Positions {
 
     /// Whether somebody is to be asked soon: a leader is missing, or nothing is known yet.
     pub(super) fn are_doubted(&self) -> bool {
-        let positions = self.lock();
+        let positions = lock(&self.by_partition);
         positions.is_empty() || positions.values().any(|position| position.leader.is_none())
     }
 
     /// Records that could be read and were not, by the leaders' last word, and partitions without a leader.
     pub(super) fn behind(&self) -> (Option<u64>, u64) {
-        let positions = self.lock();
+        let positions = lock(&self.by_partition);
         let behind = positions.values().filter_map(|position| Some((position.end? - position.offset).max(0).unsigned_abs()));
         let is_known = positions.values().any(|position| position.end.is_some());
         let without = positions.values().filter(|position| position.leader.is_none()).count();

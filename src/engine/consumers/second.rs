@@ -1,12 +1,11 @@
 //! What a consumer has read since it was last told, and telling it once a second.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-
-use tokio_util::sync::CancellationToken;
+use std::sync::{Arc, Mutex};
 
 use super::Shared;
 use crate::clock::Moment;
-use crate::engine::apart::each_second;
+use crate::engine::apart::Reporter;
+use crate::engine::recorder::lock;
 use crate::kafka::admin::{AdminError, ErrorCode};
 use crate::record::consumers::ConsumerSecond;
 use crate::record::fact::Fact;
@@ -24,13 +23,9 @@ struct Figures {
 }
 
 impl Gathered {
-    fn lock(&self) -> MutexGuard<'_, Figures> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Records have come, so long after they were due.
     pub(super) fn arrived(&self, at: Moment, ages_us: &[u64], undated: u64, bytes: u64) {
-        let mut figures = self.lock();
+        let mut figures = lock(&self.0);
         let records = ages_us.len() as u64 + undated;
         figures.told.records += records;
         figures.told.undated += undated;
@@ -60,17 +55,17 @@ impl Gathered {
     }
 
     fn error(&self, kind: &str) {
-        *self.lock().told.errors.entry(kind.to_owned()).or_default() += 1;
+        *lock(&self.0).told.errors.entry(kind.to_owned()).or_default() += 1;
     }
 
     /// When the last record came.
     pub(super) fn last_arrival(&self) -> Moment {
-        self.lock().last_arrival
+        lock(&self.0).last_arrival
     }
 
     /// All since the last time.
     pub(super) fn take(&self) -> ConsumerSecond {
-        let mut figures = self.lock();
+        let mut figures = lock(&self.0);
         let mut told = std::mem::take(&mut figures.told);
         // Encoding into memory has no way to fail; a histogram that is missing all the same shows as such.
         let _ = told.put_times(&figures.ages);
@@ -79,14 +74,13 @@ impl Gathered {
     }
 }
 
-/// Tells each second of the load, and the last one when it is told enough.
-pub(super) async fn tell(consumer: Arc<Shared>, told_enough: CancellationToken) {
-    let tell = |second, at, _| {
+/// Emits the consumer's metrics for each second.
+pub(super) fn reporter(consumer: Arc<Shared>) -> Reporter {
+    Box::new(move |second, at, _| {
         let mut told = consumer.gathered.take();
         told.group.clone_from(&consumer.spec.name);
         told.second = second;
         (told.behind, told.without_leader) = consumer.positions.behind();
         consumer.context.facts.emit(at, Fact::ConsumerSecond(Box::new(told)));
-    };
-    each_second(&consumer.context, told_enough, tell).await;
+    })
 }

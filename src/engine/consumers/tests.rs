@@ -1,7 +1,7 @@
 use super::positions::Positions;
 use super::second::Gathered;
 use crate::clock::Moment;
-use crate::ids::{BrokerId, LeaderEpoch, PartitionIndex, TopicId, TopicName, TopicPartition};
+use crate::ids::{BrokerId, PartitionIndex, TopicId, TopicName, TopicPartition};
 use crate::kafka::admin::{AdminError, ClusterView, ErrorCode, PartitionView, TopicView};
 
 const ORDERS: u128 = 7;
@@ -10,17 +10,9 @@ fn orders(partition: i32) -> TopicPartition {
     TopicPartition { topic: "orders".into(), partition: PartitionIndex(partition) }
 }
 
-/// A view of `orders`: id, and of each partition leader (0: none) and epoch.
+/// A view of `orders`: id, and of each partition leader and epoch.
 fn view(id: u128, partitions: &[(i32, i32)]) -> ClusterView {
-    let partition = |(index, (leader, epoch)): (i32, &(i32, i32))| PartitionView {
-        partition: PartitionIndex(index),
-        error: None,
-        leader: (*leader > 0).then_some(BrokerId(*leader)),
-        leader_epoch: Some(LeaderEpoch(*epoch)),
-        replicas: Vec::new(),
-        isr: Vec::new(),
-        offline: Vec::new(),
-    };
+    let partition = |(index, (leader, epoch)): (i32, &(i32, i32))| PartitionView::sample(index, Some(*epoch), &[*leader], &[*leader]);
     let topic = TopicView {
         name: "orders".into(),
         id: Some(TopicId(uuid::Uuid::from_u128(id))),

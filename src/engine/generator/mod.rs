@@ -17,7 +17,7 @@ use crate::engine::recorder::lock;
 use crate::kafka::net::exhausted;
 use crate::record::fact::{Fact, GeneratorSecond};
 use crate::record::histogram::LatencyHistogram;
-use crate::record::second::{second_end, second_of};
+use crate::record::second::each_second;
 use crate::record::sink::FactSink;
 
 /// Collects the process's own health.
@@ -98,27 +98,16 @@ impl GeneratorWatch {
 }
 
 async fn tell_seconds(generator: Arc<Generator>, clock: Clock, facts: FactSink, stop: CancellationToken) {
-    let steady = facts.origin();
     let mut sum = LatencyHistogram::new();
-    let mut second = second_of(clock.now(), steady);
-    loop {
-        let end = second_end(second, steady);
-        let stopped = tokio::select! {
-            () = tokio::time::sleep_until(clock.instant_of(end)) => false,
-            () = stop.cancelled() => true,
-        };
+    let report = |second, at: Moment, _| {
         let now = clock.now();
-        let at: Moment = if stopped { now } else { end };
         let mut told = generator.take_second(second, &mut sum);
         told.wall_set_by_us = clock.wall_set_by_us();
         // No wait lasts as long as the greatest value: 500,000 years.
         told.told_late_us = u64::try_from(now.since(at).as_micros()).unwrap_or(u64::MAX);
         facts.emit(at, Fact::Generator(Box::new(told)));
-        if stopped {
-            return;
-        }
-        second += 1;
-    }
+    };
+    each_second(&clock, clock.now(), facts.origin(), &stop, report).await;
 }
 
 #[cfg(test)]

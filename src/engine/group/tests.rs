@@ -12,7 +12,7 @@ use super::*;
 use crate::audit::Ledger;
 use crate::clock::{Clock, Moment};
 use crate::engine::GroupHandle;
-use crate::engine::generator::Generator;
+use crate::engine::fixtures;
 use crate::engine::group::client::Client;
 use crate::engine::group::client::View;
 use crate::engine::recorder::client::ClientRecorder;
@@ -21,9 +21,8 @@ use crate::engine::recorder::tells::Tells;
 use crate::ids::{PartitionIndex, TopicName};
 use crate::kafka::event::{BatchDelivery, BlockedOn, ClientEvent, ClientObserver, Failure, Outcome, RecordTag, UpdateReason};
 use crate::kafka::net::producer::{Record, TrySendError};
-use crate::kafka::net::security::Security;
 use crate::load::payload;
-use crate::plan::model::{Active, Arrivals, EngineKind, Load, RecordSpec};
+use crate::plan::model::{Active, Arrivals, Load, RecordSpec};
 use crate::record::fact::{GroupSecond, Totals};
 use crate::record::sink::{self, FactSource};
 
@@ -163,19 +162,7 @@ struct Rig {
 }
 
 fn spec(load: Load) -> ProducerGroup {
-    ProducerGroup {
-        name: "g".to_owned(),
-        count: 2,
-        engine: EngineKind::Native,
-        share: None,
-        topics: vec![TopicName::from("orders")],
-        load,
-        record: RecordSpec { size_bytes: 40, keys: NonZeroU32::new(10) },
-        active: Active { from: Duration::ZERO, until: None },
-        ramp: Duration::ZERO,
-        config: BTreeMap::new(),
-        bootstrap: None,
-    }
+    ProducerGroup { count: 2, load, record: RecordSpec { size_bytes: 40, keys: NonZeroU32::new(10) }, ..fixtures::group() }
 }
 
 fn open(rate_per_second: f64) -> ProducerGroup {
@@ -196,18 +183,7 @@ impl Rig {
             values: Arc::clone(&values),
             closed: Arc::clone(&closed),
         };
-        let context = EngineContext {
-            clock: clock.clone(),
-            bootstrap: Vec::new(),
-            security: Security::plaintext(),
-            load_start: start,
-            steady: start + Duration::from_secs(1),
-            seed: 7,
-            facts,
-            ledger: Arc::new(Ledger::new(0)),
-            worker: 0,
-            generator: Arc::new(Generator::new()),
-        };
+        let context = fixtures::context(&clock, start, facts);
         let handle = start_group(spec, &context, fakes);
         Self { clock, handle, source, moods, made, values, closed, start }
     }

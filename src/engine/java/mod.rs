@@ -26,6 +26,7 @@ use crate::engine::java::program::{Program, ProgramError};
 use crate::engine::recorder::second::SecondTeller;
 use crate::engine::recorder::tells::Tells;
 use crate::engine::recorder::{GroupRecorder, lock};
+use crate::engine::workload::Starting;
 use crate::engine::{Engine, EngineContext, EngineError, GroupHandle, Stage, schedule};
 use crate::plan::model::ProducerGroup;
 use crate::record::fact::Fact;
@@ -81,11 +82,7 @@ impl Engine for JavaEngine {
         .boxed()
     }
 
-    fn start<'a>(
-        &'a self,
-        group: &'a ProducerGroup,
-        context: &'a EngineContext,
-    ) -> BoxFuture<'a, Result<Box<dyn GroupHandle>, EngineError>> {
+    fn start<'a>(&'a self, group: &'a ProducerGroup, context: &'a EngineContext) -> Starting<'a> {
         let started = match lock(&self.prepared).take() {
             Some(program) => Ok(Box::new(start(program, group, context)) as Box<dyn GroupHandle>),
             None => Err(EngineError::Process { group: group.name.clone(), source: Box::new(NotPrepared) }),

@@ -1,33 +1,18 @@
 //! The engine without a JVM: lines as the program writes them, and the figures that they make.
 
-use std::collections::BTreeMap;
-
 use std::time::Duration;
 
 use super::*;
 use crate::audit::Ledger;
 use crate::clock::Moment;
 use crate::engine::generator::Generator;
-use crate::ids::TopicName;
-use crate::plan::model::{Active, Arrivals, EngineKind, Load, RecordSpec};
+use crate::plan::model::{Arrivals, EngineKind, Load};
 use crate::record::fact::{GroupSecond, Stamped, Totals};
 use crate::record::sink::{self, FactSource};
 
 /// A group of two producers.
 pub(in crate::engine) fn group(load: Load) -> ProducerGroup {
-    ProducerGroup {
-        name: "steady".into(),
-        count: 2,
-        engine: EngineKind::Java,
-        share: None,
-        topics: vec![TopicName::from("orders")],
-        load,
-        record: RecordSpec { size_bytes: 100, keys: None },
-        active: Active { from: Duration::ZERO, until: None },
-        ramp: Duration::ZERO,
-        config: BTreeMap::new(),
-        bootstrap: None,
-    }
+    ProducerGroup { name: "steady".into(), count: 2, engine: EngineKind::Java, load, ..crate::engine::fixtures::group() }
 }
 
 /// When the group becomes active; second 0 begins then too.

@@ -11,13 +11,14 @@ mod requests;
 mod statistics;
 
 use futures_util::FutureExt;
-use futures_util::future::{BoxFuture, ready};
+use futures_util::future::ready;
 use rdkafka::config::{ClientConfig, RDKafkaLogLevel};
 use rdkafka::producer::BaseProducer;
 
 use crate::engine::group::start_group;
 use crate::engine::librdkafka::client::MakeLibrdkafka;
 use crate::engine::librdkafka::poller::Pollers;
+use crate::engine::workload::Starting;
 use crate::engine::{Engine, EngineContext, EngineError, GroupHandle, schedule};
 use crate::ids::HostPort;
 use crate::plan::model::ProducerGroup;
@@ -38,11 +39,7 @@ impl Engine for LibrdkafkaEngine {
         Some(rdkafka::util::get_rdkafka_version().1)
     }
 
-    fn start<'a>(
-        &'a self,
-        group: &'a ProducerGroup,
-        context: &'a EngineContext,
-    ) -> BoxFuture<'a, Result<Box<dyn GroupHandle>, EngineError>> {
+    fn start<'a>(&'a self, group: &'a ProducerGroup, context: &'a EngineContext) -> Starting<'a> {
         let bootstrap = group.bootstrap.as_deref().unwrap_or(&context.bootstrap);
         let started = Pollers::start(&group.name, schedule::clients(group) as usize, &context.clock).map(|pollers| {
             let make = MakeLibrdkafka {

@@ -1,16 +1,12 @@
 //! Groups on librdkafka without any broker: what a client does that reaches nobody.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::time::Duration;
 
 use super::*;
-use crate::audit::Ledger;
 use crate::clock::Clock;
-use crate::engine::generator::Generator;
-use crate::ids::TopicName;
-use crate::kafka::net::security::Security;
-use crate::plan::model::{Active, Arrivals, EngineKind, Load, RecordSpec};
+use crate::engine::fixtures;
+use crate::plan::model::{Arrivals, EngineKind, Load};
 use crate::record::fact::{Fact, GroupSecond, Totals};
 use crate::record::sink;
 
@@ -19,14 +15,10 @@ pub(super) fn group(config: &[(&str, &str)]) -> ProducerGroup {
         name: "c".to_owned(),
         count: 2,
         engine: EngineKind::Librdkafka,
-        share: None,
-        topics: vec![TopicName::from("orders")],
         load: Load::Open { rate_per_second: 100.0, arrivals: Arrivals::Constant },
-        record: RecordSpec { size_bytes: 100, keys: None },
-        active: Active { from: Duration::ZERO, until: None },
-        ramp: Duration::ZERO,
         config: config.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect(),
         bootstrap: Some(vec![HostPort::new("127.0.0.1", 9)]),
+        ..fixtures::group()
     }
 }
 
@@ -64,18 +56,7 @@ async fn run(group: &ProducerGroup, load: Duration, drain: Duration) -> (Vec<Gro
     let clock = Clock::real();
     let start = clock.now();
     let (facts, mut source) = sink::channel(start, 0, 100_000);
-    let context = EngineContext {
-        clock: clock.clone(),
-        bootstrap: Vec::new(),
-        security: Security::plaintext(),
-        load_start: start,
-        steady: start,
-        seed: 7,
-        facts,
-        ledger: Arc::new(Ledger::new(0)),
-        worker: 0,
-        generator: Arc::new(Generator::new()),
-    };
+    let context = fixtures::context(&clock, start, facts);
     let handle = LibrdkafkaEngine.start(group, &context).await.unwrap();
     handle.stop_sending(start + load);
     tokio::time::sleep_until(clock.instant_of(start + load)).await;

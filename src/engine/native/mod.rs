@@ -3,10 +3,11 @@
 mod client;
 
 use futures_util::FutureExt;
-use futures_util::future::{BoxFuture, ready};
+use futures_util::future::ready;
 
 use crate::engine::group::start_group;
 use crate::engine::native::client::MakeProducer;
+use crate::engine::workload::Starting;
 use crate::engine::{Engine, EngineContext, EngineError, GroupHandle};
 use crate::kafka::core::config::ProducerConfig;
 use crate::plan::model::ProducerGroup;
@@ -32,11 +33,7 @@ impl Engine for NativeEngine {
         None
     }
 
-    fn start<'a>(
-        &'a self,
-        group: &'a ProducerGroup,
-        context: &'a EngineContext,
-    ) -> BoxFuture<'a, Result<Box<dyn GroupHandle>, EngineError>> {
+    fn start<'a>(&'a self, group: &'a ProducerGroup, context: &'a EngineContext) -> Starting<'a> {
         let started = Self::config(group).map(|config| {
             let bootstrap = group.bootstrap.clone().unwrap_or_else(|| context.bootstrap.clone());
             let make = MakeProducer { config, bootstrap, security: context.security.clone(), clock: context.clock.clone() };

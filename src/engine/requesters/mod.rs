@@ -3,7 +3,7 @@
 //! ```text
 //! start -> a thread, for all groups: decoding megabytes must not make producers' records late
 //!            |-> requester (a task each): due time -> connection -> request -> answer
-//!            \-> second (a task per group): what figures gathered, told as facts
+//!            \-> second (one per group): what figures gathered, told as facts
 //! ```
 //!
 //! A requester has one request on its way at a time, as Kafka's own clients do; what becomes due meanwhile is sent right after, none is
@@ -17,24 +17,21 @@ mod second;
 mod tests;
 
 use std::sync::Arc;
-use std::time::Duration;
 
-use futures_util::FutureExt;
-use futures_util::future::BoxFuture;
-use tokio::sync::{oneshot, watch};
-use tokio::task::JoinSet;
-use tokio_util::sync::CancellationToken;
+use tokio::sync::watch;
 
 use figures::Gathered;
 use requester::Requester;
 
-use crate::clock::{Clock, Moment};
-use crate::engine::apart::Apart;
+use crate::clock::Moment;
+use crate::engine::apart::Work;
+use crate::engine::workload::{Starting, Workload, Workloads};
 use crate::engine::{EngineContext, EngineError, GroupHandle};
 use crate::ids::{BrokerId, HostPort, ProducerIndex};
 use crate::kafka::admin::MetadataQuestion;
 use crate::load::arrivals::DueTimes;
-use crate::plan::model::{RequesterGroup, TopicList};
+use crate::plan::model::{Plan, RequesterGroup, TopicList};
+use crate::record::fact::{RequesterInfo, RunStarted};
 
 /// What all requesters of a group share.
 #[derive(Debug)]
@@ -56,12 +53,29 @@ impl Shared {
     }
 }
 
-/// All requester groups of a run.
-#[derive(Debug)]
-struct Running {
-    end: watch::Sender<Moment>,
-    apart: Apart,
-    clock: Clock,
+/// All requester groups form one workload, because they share a thread.
+pub(super) fn workloads(plan: &Plan) -> Workloads<'_> {
+    if plan.requesters.is_empty() { Vec::new() } else { vec![Ok(Box::new(plan.requesters.as_slice()))] }
+}
+
+impl Workload for &[RequesterGroup] {
+    fn describe(&self, run: &mut RunStarted) {
+        run.requesters.extend(self.iter().map(info));
+    }
+
+    fn start<'a>(&'a self, brokers: &'a [(BrokerId, HostPort)], context: &'a EngineContext) -> Starting<'a> {
+        Box::pin(async { start(self, brokers, context) })
+    }
+}
+
+fn info(group: &RequesterGroup) -> RequesterInfo {
+    let list = match &group.list {
+        TopicList::All => "all".to_owned(),
+        TopicList::Nothing => "none".to_owned(),
+        TopicList::Named(topics) if topics.len() == 1 => "1 topic".to_owned(),
+        TopicList::Named(topics) => format!("{} topics", topics.len()),
+    };
+    RequesterInfo { name: group.name.clone(), requesters: group.count, list }
 }
 
 /// Starts all groups. `brokers` are the listeners that clients use.
@@ -73,11 +87,17 @@ pub fn start(
     brokers: &[(BrokerId, HostPort)],
     context: &EngineContext,
 ) -> Result<Box<dyn GroupHandle>, EngineError> {
-    let name = groups.first().map_or("", |group| &group.name);
-    let (end, until) = watch::channel(Moment(u64::MAX));
-    let groups: Vec<Arc<Shared>> = groups.iter().map(|group| shared(group, brokers, context, &until)).collect();
-    let apart = Apart::start("chaos-requesters", name, |draining| run(groups, draining))?;
-    Ok(Box::new(Running { end, apart, clock: context.clock.clone() }))
+    work(groups, brokers, context).start("chaos-requesters", groups.first().map_or("", |group| &group.name), context)
+}
+
+fn work(groups: &[RequesterGroup], brokers: &[(BrokerId, HostPort)], context: &EngineContext) -> Work {
+    let mut work = Work::new();
+    for group in groups {
+        let group = shared(group, brokers, context, &work.end.subscribe());
+        work.clients.extend((0..group.spec.count).map(|index| Box::pin(Requester::new(Arc::clone(&group), index).run()) as _));
+        work.reporters.push(second::reporter(group));
+    }
+    work
 }
 
 fn shared(group: &RequesterGroup, brokers: &[(BrokerId, HostPort)], context: &EngineContext, end: &watch::Receiver<Moment>) -> Arc<Shared> {
@@ -95,34 +115,4 @@ fn shared(group: &RequesterGroup, brokers: &[(BrokerId, HostPort)], context: &En
         end: end.clone(),
         gathered: Gathered::default(),
     })
-}
-
-/// Runs all groups until the load is over and their answers are there, or have been waited for long enough.
-async fn run(groups: Vec<Arc<Shared>>, draining: oneshot::Receiver<Duration>) {
-    let mut requesters = JoinSet::new();
-    let mut tellers = JoinSet::new();
-    let told_enough = CancellationToken::new();
-    for group in &groups {
-        for index in 0..group.spec.count {
-            requesters.spawn(Requester::new(Arc::clone(group), index).run());
-        }
-        tellers.spawn(second::tell(Arc::clone(group), told_enough.clone()));
-    }
-    // Whoever holds the other end ends the run without a word: then there is nothing to wait for either.
-    let drain = draining.await.unwrap_or_default();
-    let _ = tokio::time::timeout(drain, async { while requesters.join_next().await.is_some() {} }).await;
-    requesters.shutdown().await;
-    told_enough.cancel();
-    while tellers.join_next().await.is_some() {}
-}
-
-impl GroupHandle for Running {
-    fn stop_sending(&self, end: Moment) {
-        self.end.send_modify(|known| *known = end.min(*known));
-    }
-
-    fn finish(self: Box<Self>, drain: Duration) -> BoxFuture<'static, ()> {
-        self.stop_sending(self.clock.now());
-        self.apart.finish(drain).boxed()
-    }
 }

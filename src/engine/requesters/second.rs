@@ -2,18 +2,16 @@
 
 use std::sync::Arc;
 
-use tokio_util::sync::CancellationToken;
-
 use super::Shared;
 use crate::clock::Moment;
-use crate::engine::apart::each_second;
+use crate::engine::apart::Reporter;
 use crate::load::arrivals::DueTimes;
 use crate::record::fact::Fact;
 
-/// Tells each second of the load, and the last one when it is told enough.
-pub(super) async fn tell(group: Arc<Shared>, told_enough: CancellationToken) {
+/// Emits the group's metrics for each second.
+pub(super) fn reporter(group: Arc<Shared>) -> Reporter {
     let mut due_times: Vec<DueTimes> = (0..group.spec.count).map(|index| group.due_times(index)).collect();
-    let tell = |second, at: Moment, is_last| {
+    Box::new(move |second, at: Moment, is_last| {
         let mut told = {
             let mut figures = group.gathered.lock();
             if is_last {
@@ -26,8 +24,7 @@ pub(super) async fn tell(group: Arc<Shared>, told_enough: CancellationToken) {
         // Counted after what was sent, so that no sum shows more sent than due.
         told.due = due_by(&group, group.context.clock.now().max(at), &mut due_times);
         group.context.facts.emit(at, Fact::RequesterSecond(Box::new(told)));
-    };
-    each_second(&group.context, told_enough, tell).await;
+    })
 }
 
 /// Requests that have become due since the last time.

@@ -1,13 +1,12 @@
 //! Requesters against brokers on the loopback, in real time.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use super::*;
-use crate::audit::Ledger;
 use crate::clock::Clock;
-use crate::engine::generator::Generator;
+use crate::engine::fixtures;
 use crate::kafka::admin::fake::{FakeBroker, Shared as FakeState, shared as fake_state};
-use crate::kafka::net::security::Security;
 use crate::plan::model::Active;
 use crate::record::fact::{Fact, RequesterSecond};
 use crate::record::histogram::LatencyHistogram;
@@ -29,18 +28,7 @@ impl Bench {
         let clock = Clock::real();
         let load_start = clock.now() + Duration::from_millis(20);
         let (facts, source) = sink::channel(load_start, 0, 1_024);
-        let context = EngineContext {
-            clock,
-            bootstrap: Vec::new(),
-            security: Security::plaintext(),
-            load_start,
-            steady: load_start,
-            seed: 7,
-            facts,
-            ledger: Arc::new(Ledger::new(0)),
-            worker: 0,
-            generator: Arc::new(Generator::new()),
-        };
+        let context = fixtures::context(&clock, load_start, facts);
         Self { state, brokers, context, source }
     }
 

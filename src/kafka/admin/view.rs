@@ -93,6 +93,14 @@ pub struct PartitionView {
 }
 
 impl PartitionView {
+    /// A partition without errors, led by the first replica of its ISR.
+    #[cfg(test)]
+    pub(crate) fn sample(index: i32, epoch: Option<i32>, replicas: &[i32], isr: &[i32]) -> Self {
+        let [replicas, isr] = [replicas, isr].map(|ids| ids.iter().copied().map(BrokerId).collect::<Vec<_>>());
+        let (leader, leader_epoch) = (isr.first().copied(), epoch.map(LeaderEpoch));
+        Self { partition: PartitionIndex(index), error: None, leader, leader_epoch, replicas, isr, offline: Vec::new() }
+    }
+
     /// Whether it has a leader and every replica is in sync.
     #[must_use]
     pub fn is_full(&self) -> bool {

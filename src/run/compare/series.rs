@@ -18,10 +18,11 @@ use super::order::Role;
 use super::pace::{self, Pace};
 use super::state::{State, set_aside, state_of, states};
 use crate::clock::Clock;
-use crate::cluster::{DockerCluster, RunId};
+use crate::cluster::RunId;
+use crate::cluster::runtime::{self, Deployment, Runtime};
 use crate::plan::vary::Cell;
-use crate::run::conductor::up_options;
-use crate::run::{self, Ended, Request, RunError, Stop};
+use crate::run::conductor::{Source, run_on, up_options};
+use crate::run::{Ended, Request, RunError, Stop, capabilities};
 use crate::ui::Screen;
 use crate::ui::colour::Tone;
 
@@ -47,18 +48,24 @@ pub struct Series<'a> {
     pub stop: &'a Stop,
 }
 
+/// The runtime of all runs, and the cluster that they share while there is one.
+struct Shared<'a> {
+    runtime: &'a dyn Runtime,
+    cluster: Option<Arc<dyn Deployment>>,
+}
+
 impl Series<'_> {
     /// Carries out all runs that are not finished. Ends early, without an error, when it is stopped. The cluster is gone afterwards.
     ///
     /// # Errors
     /// A run could not be carried out, or the cluster not be removed.
     pub async fn carry_out(&self) -> Result<(), CompareError> {
-        let mut shared = None;
+        let mut shared = Shared { runtime: runtime::DEFAULT, cluster: None };
         let outcome = self.runs(&mut shared).await;
-        let down = match shared.take() {
+        let down = match shared.cluster.take() {
             Some(cluster) => {
                 self.screen.stage("removing the cluster");
-                cluster.down().await
+                cluster.teardown().await
             }
             None => Ok(()),
         };
@@ -74,7 +81,10 @@ impl Series<'_> {
         }
     }
 
-    async fn runs(&self, shared: &mut Option<Arc<DockerCluster>>) -> Result<(), CompareError> {
+    async fn runs(&self, shared: &mut Shared<'_>) -> Result<(), CompareError> {
+        for plan in self.cells.iter().map(|cell| &cell.checked.plan) {
+            capabilities::check(plan, |capability| shared.runtime.supports(&plan.cluster, capability))?;
+        }
         let missing = self.missing()?;
         let mut pace = Pace::new(self.manifest.one_cluster);
         let loads: Vec<_> = missing.iter().map(|run| pace::load_of(&self.cells[run.cell].checked.plan)).collect();
@@ -82,7 +92,7 @@ impl Series<'_> {
             if self.stop.cause().is_some() {
                 break;
             }
-            let left = pace.expects(loads[index..].iter().copied(), shared.is_none());
+            let left = pace.expects(loads[index..].iter().copied(), shared.cluster.is_none());
             self.screen.note(Tone::Plain, &format!("{}: begins, about {} left", self.head(run), pace::words(left)));
             let Some((ended, took)) = self.make(run, shared).await? else { break };
             pace.took(loads[index], took);
@@ -118,7 +128,7 @@ impl Series<'_> {
 
     /// Makes a run, and makes it once more if the environment did not allow it; with the time that it took, the start of a shared cluster
     /// and an attempt in vain left out. `None`: it was stopped before it began.
-    async fn make(&self, run: &RunEntry, shared: &mut Option<Arc<DockerCluster>>) -> Result<Option<(Ended, Duration)>, CompareError> {
+    async fn make(&self, run: &RunEntry, shared: &mut Shared<'_>) -> Result<Option<(Ended, Duration)>, CompareError> {
         let folder = self.folder.join(RUNS).join(&run.folder);
         let mut attempt = 1;
         loop {
@@ -140,18 +150,13 @@ impl Series<'_> {
         }
     }
 
-    async fn attempt(
-        &self,
-        run: &RunEntry,
-        folder: &Path,
-        shared: &mut Option<Arc<DockerCluster>>,
-    ) -> Result<Option<(Ended, Duration)>, RunError> {
+    async fn attempt(&self, run: &RunEntry, folder: &Path, shared: &mut Shared<'_>) -> Result<Option<(Ended, Duration)>, RunError> {
         let checked = &self.cells[run.cell].checked;
-        let lent = if self.manifest.one_cluster {
+        let source = if self.manifest.one_cluster {
             let Some(cluster) = self.cluster(shared).await? else { return Ok(None) };
-            Some(cluster)
+            Source::Lent(cluster)
         } else {
-            None
+            Source::Runtime(shared.runtime)
         };
         let request = Request {
             plan: checked.plan.clone(),
@@ -159,18 +164,18 @@ impl Series<'_> {
             out: Some(folder.to_owned()),
             keep: false,
             reuse: false,
-            lent,
+            lent: None,
             request_log: false,
             metrics: None,
         };
         let began = self.clock.now();
-        let ended = run::run(&request, &self.screen.of_a_part(), self.clock, self.stop).await?;
+        let ended = run_on(source, &request, &self.screen.of_a_part(), self.clock, self.stop).await?;
         Ok(Some((ended, self.clock.now().since(began))))
     }
 
     /// The cluster that all runs share, started if need be. `None`: stopped meanwhile.
-    async fn cluster(&self, shared: &mut Option<Arc<DockerCluster>>) -> Result<Option<Arc<DockerCluster>>, RunError> {
-        if shared.is_none() {
+    async fn cluster(&self, shared: &mut Shared<'_>) -> Result<Option<Arc<dyn Deployment>>, RunError> {
+        if shared.cluster.is_none() {
             let (plan, id) = (&self.cells[0].checked.plan, RunId::fresh(self.clock));
             let mut options = up_options(self.screen, self.clock);
             options.seed = plan.seed;
@@ -178,15 +183,15 @@ impl Series<'_> {
             let logs = self.folder.join(LOGS);
             let are_new = !logs.exists() || std::fs::remove_dir_all(&logs).is_ok();
             options.logs_on_failure = Some(logs);
-            let up = DockerCluster::up(&plan.cluster, &id, &options);
+            let up = shared.runtime.start(&plan.cluster, &id, &options);
             let cluster = tokio::select! {
                 biased;
                 () = self.stop.requested() => return Ok(None),
                 cluster = up => cluster.inspect_err(|_| self.tell_logs(are_new))?,
             };
-            *shared = Some(Arc::new(cluster));
+            shared.cluster = Some(cluster);
         }
-        Ok(shared.clone())
+        Ok(shared.cluster.clone())
     }
 
     /// Where the logs of a cluster are that did not start, if it left any: those of an earlier one that could not be removed are no word of it.
@@ -198,9 +203,9 @@ impl Series<'_> {
     }
 
     /// Removes the shared cluster, so that the next run starts another one.
-    async fn give_up(&self, shared: &mut Option<Arc<DockerCluster>>) {
-        if let Some(cluster) = shared.take()
-            && let Err(error) = cluster.down().await
+    async fn give_up(&self, shared: &mut Shared<'_>) {
+        if let Some(cluster) = shared.cluster.take()
+            && let Err(error) = cluster.teardown().await
         {
             self.screen.note(Tone::Bad, &error.to_string());
         }

@@ -5,7 +5,6 @@
 #[cfg(test)]
 mod tests;
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::FutureExt;
@@ -16,11 +15,10 @@ use super::RunError;
 use super::phases::{DRAIN_MAX, Input, Phases};
 use super::stop::Stop;
 use crate::clock::{Clock, Moment};
-use crate::engine::{Engine, EngineContext, EngineError, GroupHandle, consumers, requesters};
+use crate::engine::workload::Workload;
+use crate::engine::{EngineContext, EngineError, GroupHandle};
 use crate::ids::{BrokerId, HostPort};
-use crate::plan::model::{ConsumerGroup, ProducerGroup, RequesterGroup};
 use crate::record::fact::{Fact, Phase};
-use crate::record::sink::FactSink;
 use crate::ui::Screen;
 
 /// Bound on closing the groups when the run is to end at once.
@@ -29,20 +27,13 @@ const CLOSE_MAX: Duration = Duration::from_secs(5);
 /// What is left of the drain when the run is to end at once.
 const DRAIN_CUT_MAX: Duration = Duration::from_secs(1);
 
-/// A group with the engine that makes its load.
-pub(super) type GroupWithEngine<'a> = (&'a ProducerGroup, Arc<dyn Engine>);
-
 /// What the load needs.
 #[derive(Debug)]
 pub(super) struct Load<'a> {
-    pub(super) clock: &'a Clock,
     pub(super) screen: &'a Screen,
     pub(super) stop: &'a Stop,
-    pub(super) facts: FactSink,
     pub(super) phases: Phases,
-    pub(super) groups: Vec<GroupWithEngine<'a>>,
-    pub(super) requesters: &'a [RequesterGroup],
-    pub(super) consumers: &'a [ConsumerGroup],
+    pub(super) workloads: &'a [Box<dyn Workload + 'a>],
     /// The listeners that clients use, by broker.
     pub(super) brokers: Vec<(BrokerId, HostPort)>,
     pub(super) context: &'a EngineContext,
@@ -54,7 +45,10 @@ impl Load<'_> {
     /// # Errors
     /// A group could not be started, or has failed. The other groups are ended.
     pub(super) async fn run(mut self, steps: impl Future<Output = ()>) -> Result<(), RunError> {
-        let mut handles = self.start_groups().await?;
+        let mut handles = Vec::new();
+        for workload in self.workloads {
+            handles.push(workload.start(&self.brokers, self.context).await?);
+        }
         let mut failed = first_failure(&handles);
         self.tell(self.phases.phase());
         let mut steps = std::pin::pin!(steps);
@@ -78,9 +72,9 @@ impl Load<'_> {
                 }
                 () = &mut drain => Input::Settled,
                 () = &mut steps, if in_steps => Input::StepsOver,
-                () = at(self.clock, until) => Input::Tick,
+                () = at(&self.context.clock, until) => Input::Tick,
             };
-            let Some(phase) = self.phases.on(input, self.clock.now()) else { continue };
+            let Some(phase) = self.phases.on(input, self.context.clock.now()) else { continue };
             self.tell(phase);
             match phase {
                 Phase::Drain => drain = finish(std::mem::take(&mut handles), DRAIN_MAX),
@@ -104,25 +98,10 @@ impl Load<'_> {
         failure.map_or(Ok(()), |error| Err(error.into()))
     }
 
-    async fn start_groups(&self) -> Result<Vec<Box<dyn GroupHandle>>, RunError> {
-        let mut handles = Vec::with_capacity(self.groups.len());
-        // The first, so that they read from the first record on.
-        if !self.consumers.is_empty() {
-            handles.push(consumers::start(self.consumers, &self.brokers, self.context)?);
-        }
-        for (group, engine) in &self.groups {
-            handles.push(engine.start(group, self.context).await?);
-        }
-        if !self.requesters.is_empty() {
-            handles.push(requesters::start(self.requesters, &self.brokers, self.context)?);
-        }
-        Ok(handles)
-    }
-
     /// Tells that a phase has begun.
     fn tell(&self, phase: Phase) {
-        let now = self.clock.now();
-        self.facts.emit(now, Fact::PhaseStarted { phase });
+        let now = self.context.clock.now();
+        self.context.facts.emit(now, Fact::PhaseStarted { phase });
         tracing::debug!(?phase, "a phase begins");
         let length = match phase {
             Phase::Drain => Some(DRAIN_MAX),

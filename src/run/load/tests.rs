@@ -1,13 +1,12 @@
-//! The load with a made-up engine, under paused time.
+//! The load with a fake workload, under paused time.
 
-use std::sync::Mutex;
+use std::sync::{Arc, Mutex};
 
 use super::*;
-use crate::audit::Ledger;
-use crate::engine::EngineError;
-use crate::engine::generator::Generator;
-use crate::kafka::net::security::Security;
-use crate::plan::model::{self, Active, EngineKind, RecordSpec};
+use crate::engine::fixtures;
+use crate::engine::workload::Starting;
+use crate::plan::model;
+use crate::record::fact::RunStarted;
 use crate::record::sink::{self, FactSource};
 use crate::run::stop::StopCause;
 use crate::ui::Style;
@@ -15,19 +14,12 @@ use crate::ui::Style;
 /// What was asked of the made-up group, with the second since the load's start.
 type Asked = Arc<Mutex<Vec<(u64, String)>>>;
 
-#[derive(Debug)]
-struct FakeEngine {
+#[derive(Clone, Debug)]
+struct FakeGroup {
     asked: Asked,
     /// How long outcomes keep coming after the last record.
     outstanding: Duration,
     /// When the group fails, since its start.
-    fails_after: Option<Duration>,
-}
-
-#[derive(Debug)]
-struct FakeGroup {
-    asked: Asked,
-    outstanding: Duration,
     fails_after: Option<Duration>,
     clock: Clock,
     load_start: Moment,
@@ -39,20 +31,11 @@ impl FakeGroup {
     }
 }
 
-impl Engine for FakeEngine {
-    fn check(&self, _: &ProducerGroup) -> Result<Vec<String>, EngineError> {
-        Ok(Vec::new())
-    }
+impl Workload for FakeGroup {
+    fn describe(&self, _: &mut RunStarted) {}
 
-    fn version(&self) -> Option<String> {
-        None
-    }
-
-    fn start<'a>(&'a self, _: &'a ProducerGroup, context: &'a EngineContext) -> BoxFuture<'a, Result<Box<dyn GroupHandle>, EngineError>> {
-        let (clock, load_start) = (context.clock.clone(), context.load_start);
-        let group =
-            FakeGroup { asked: Arc::clone(&self.asked), outstanding: self.outstanding, fails_after: self.fails_after, clock, load_start };
-        async move { Ok(Box::new(group) as Box<dyn GroupHandle>) }.boxed()
+    fn start<'a>(&'a self, _: &'a [(BrokerId, HostPort)], _: &'a EngineContext) -> Starting<'a> {
+        Box::pin(async { Ok(Box::new(self.clone()) as _) })
     }
 }
 
@@ -87,22 +70,6 @@ fn seconds(at: Moment, start: Moment) -> u64 {
     at.since(start).as_secs_f64().round() as u64
 }
 
-fn group() -> ProducerGroup {
-    ProducerGroup {
-        name: "steady".into(),
-        count: 1,
-        engine: EngineKind::Native,
-        share: None,
-        topics: vec!["orders".into()],
-        load: model::Load::Max,
-        record: RecordSpec { size_bytes: 100, keys: None },
-        active: Active { from: Duration::ZERO, until: None },
-        ramp: Duration::ZERO,
-        config: std::collections::BTreeMap::new(),
-        bootstrap: None,
-    }
-}
-
 /// A load of 2 s warm-up, 3 s steady, perhaps some seconds of steps, and 4 s recovery, stopped after `stop_after_s` if given: what was asked
 /// of the group, and the phases that began, each with its second.
 async fn run(steps_s: Option<u64>, outstanding_s: u64, stop_after_s: Option<f64>) -> (Vec<(u64, String)>, Vec<(u64, Phase)>) {
@@ -121,37 +88,11 @@ async fn outcome(steps_s: Option<u64>, outstanding_s: u64, stop_after_s: Option<
     let phases = Phases::start(plan, steps_s.is_some(), load_start);
     let (facts, mut source) = sink::channel(load_start, 0, 64);
     let asked = Asked::default();
-    let engine: Arc<dyn Engine> = Arc::new(FakeEngine {
-        asked: Arc::clone(&asked),
-        outstanding: Duration::from_secs(outstanding_s),
-        fails_after: fails_after_s.map(Duration::from_secs),
-    });
-    let context = EngineContext {
-        clock: clock.clone(),
-        bootstrap: Vec::new(),
-        security: Security::plaintext(),
-        load_start,
-        steady: phases.steady_at(),
-        seed: 7,
-        facts: facts.clone(),
-        ledger: Arc::new(Ledger::new(0)),
-        worker: 0,
-        generator: Arc::new(Generator::new()),
-    };
-    let (group, screen) = (group(), Screen::new(Style::Quiet, false, clock.clone()));
-    let groups = vec![(&group, engine)];
-    let load = Load {
-        clock: &clock,
-        screen: &screen,
-        stop: &stop,
-        facts,
-        phases,
-        groups,
-        requesters: &[],
-        consumers: &[],
-        brokers: vec![],
-        context: &context,
-    };
+    let (outstanding, fails_after) = (Duration::from_secs(outstanding_s), fails_after_s.map(Duration::from_secs));
+    let workloads = [Box::new(FakeGroup { asked: Arc::clone(&asked), outstanding, fails_after, clock: clock.clone(), load_start }) as _];
+    let context = fixtures::context(&clock, load_start, facts);
+    let screen = Screen::new(Style::Quiet, false, clock);
+    let load = Load { screen: &screen, stop: &stop, phases, workloads: &workloads, brokers: vec![], context: &context };
     let steps = async { tokio::time::sleep(Duration::from_secs(steps_s.unwrap_or_default())).await };
     let stopper = async {
         if let Some(after) = stop_after_s {

@@ -1,25 +1,9 @@
 use super::*;
 use crate::audit::Ledger;
+use crate::engine::fixtures::group;
 use crate::engine::recorder::tells::Tells;
 use crate::ids::{LeaderEpoch, UpdateVersion};
-use crate::plan::model::{Active, EngineKind, Load, ProducerGroup, RecordSpec};
 use crate::record::sink;
-
-fn group() -> ProducerGroup {
-    ProducerGroup {
-        name: "g".to_owned(),
-        count: 1,
-        engine: EngineKind::Native,
-        share: None,
-        topics: vec!["orders".into()],
-        load: Load::Max,
-        record: RecordSpec { size_bytes: 100, keys: None },
-        active: Active { from: Duration::ZERO, until: None },
-        ramp: Duration::ZERO,
-        config: BTreeMap::new(),
-        bootstrap: None,
-    }
-}
 
 #[test]
 fn the_first_ack_after_another_leader_or_route_is_told_once() {

@@ -33,15 +33,7 @@ pub(crate) fn unheard(why: Silence) -> Unheard {
 }
 
 pub(crate) fn partition(index: i32) -> PartitionView {
-    PartitionView {
-        partition: PartitionIndex(index),
-        error: None,
-        leader: Some(BrokerId(index + 1)),
-        leader_epoch: Some(LeaderEpoch(4)),
-        replicas: ids(&[1, 2, 3]),
-        isr: ids(&[1, 2, 3]),
-        offline: vec![],
-    }
+    PartitionView { leader: Some(BrokerId(index + 1)), ..PartitionView::sample(index, Some(4), &[1, 2, 3], &[1, 2, 3]) }
 }
 
 pub(crate) fn topic(name: &str, partitions: Vec<PartitionView>) -> TopicView {

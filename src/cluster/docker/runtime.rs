@@ -1,0 +1,66 @@
+//! The local container engine as a [`Runtime`], on top of the public methods of [`DockerCluster`].
+
+use std::path::Path;
+use std::sync::Arc;
+
+use super::{DockerCluster, SavedLogs, UpOptions};
+use crate::cluster::runtime::{Capability, Deployment, Operation, Runtime};
+use crate::cluster::{GuestHost, RunId};
+use crate::plan::model::{ClusterSpec, NetworkMode};
+
+/// Runs each node in a container on this machine.
+pub(in crate::cluster) struct DockerRuntime;
+
+impl Runtime for DockerRuntime {
+    fn supports(&self, spec: &ClusterSpec, capability: Capability) -> bool {
+        match capability {
+            Capability::Restart | Capability::Pause | Capability::Limit | Capability::ClientContainers => true,
+            Capability::Disconnect => spec.network == NetworkMode::Bridge,
+            Capability::AddBroker => spec.joining > 0,
+            Capability::NodeLinks => spec.network == NetworkMode::Bridge && spec.links.nodes,
+            Capability::ClientLinks => spec.links.clients,
+        }
+    }
+
+    fn start<'a>(&'a self, spec: &'a ClusterSpec, run: &'a RunId, options: &'a UpOptions) -> Operation<'a, Arc<dyn Deployment>> {
+        Box::pin(async { Ok(Arc::new(DockerCluster::up(spec, run, options).await?) as _) })
+    }
+
+    fn attach<'a>(&'a self, spec: &'a ClusterSpec, options: &'a UpOptions) -> Operation<'a, Option<Arc<dyn Deployment>>> {
+        Box::pin(async { Ok(DockerCluster::attach(spec, options).await?.map(|cluster| Arc::new(cluster) as _)) })
+    }
+}
+
+impl Deployment for DockerCluster {
+    fn supports(&self, capability: Capability) -> bool {
+        DockerRuntime.supports(&self.spec, capability)
+    }
+
+    fn versions(&self) -> Vec<(String, String)> {
+        vec![("image".to_owned(), self.image.clone()), ("docker".to_owned(), self.daemon.version().to_owned())]
+    }
+
+    fn guests(&self) -> Option<GuestHost> {
+        Some(self.guest_host())
+    }
+
+    fn kept_as(&self) -> Option<&RunId> {
+        self.is_kept.then_some(&self.run)
+    }
+
+    fn is_attached(&self) -> bool {
+        self.is_reused
+    }
+
+    fn reset<'a>(&'a self, spec: &'a ClusterSpec, options: &'a UpOptions) -> Operation<'a, ()> {
+        Box::pin(self.make_whole(spec, options))
+    }
+
+    fn collect_logs<'a>(&'a self, folder: &'a Path) -> Operation<'a, SavedLogs> {
+        Box::pin(self.save_logs(folder))
+    }
+
+    fn teardown(&self) -> Operation<'_, ()> {
+        Box::pin(self.down())
+    }
+}

@@ -1,0 +1,68 @@
+//! Where Kafka runs: a [`Runtime`] starts or attaches to a cluster, and the resulting [`Deployment`] lasts until teardown.
+//!
+//! `run` sees clusters only through these traits. Node actions are in the supertrait [`Cluster`]; `docker::runtime` implements both.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use futures_util::future::BoxFuture;
+
+use super::{Cluster, ClusterError, GuestHost, RunId, SavedLogs, UpOptions};
+use crate::plan::model::ClusterSpec;
+
+/// The runtime of `chaos run` and `chaos compare`.
+pub(crate) const DEFAULT: &dyn Runtime = &super::docker::DockerRuntime;
+
+/// An operation in progress. Dropping it cancels it.
+pub(crate) type Operation<'a, T> = BoxFuture<'a, Result<T, ClusterError>>;
+
+/// Something that a plan may need and a runtime may lack. Its text completes "the plan needs to".
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum Capability {
+    #[error("stop and start nodes")]
+    Restart,
+    #[error("pause nodes")]
+    Pause,
+    #[error("disconnect nodes from their network")]
+    Disconnect,
+    #[error("limit the CPU or memory of nodes")]
+    Limit,
+    #[error("add brokers")]
+    AddBroker,
+    #[error("cut links between nodes")]
+    NodeLinks,
+    #[error("inject faults between clients and brokers")]
+    ClientLinks,
+    #[error("run clients in containers")]
+    ClientContainers,
+}
+
+/// A provider of clusters.
+pub(crate) trait Runtime: Send + Sync {
+    /// Whether its cluster for `spec` would have a capability. Does no I/O.
+    fn supports(&self, spec: &ClusterSpec, capability: Capability) -> bool;
+    /// Starts a cluster and waits until it is ready. Leaves nothing behind if it fails or is cancelled.
+    fn start<'a>(&'a self, spec: &'a ClusterSpec, run: &'a RunId, options: &'a UpOptions) -> Operation<'a, Arc<dyn Deployment>>;
+    /// Attaches to a running cluster that matches `spec`, if there is one, and waits until it is ready.
+    fn attach<'a>(&'a self, spec: &'a ClusterSpec, options: &'a UpOptions) -> Operation<'a, Option<Arc<dyn Deployment>>>;
+}
+
+/// A running cluster, as its owner sees it. Dropping it must clean up whatever [`Self::teardown`] has not.
+pub(crate) trait Deployment: Cluster {
+    /// Whether it has a capability. Does no I/O.
+    fn supports(&self, capability: Capability) -> bool;
+    /// Its entries for `versions` in `run.json`.
+    fn versions(&self) -> Vec<(String, String)>;
+    /// Where client containers run; `None` without [`Capability::ClientContainers`].
+    fn guests(&self) -> Option<GuestHost>;
+    /// The id under which it outlives this process, if it does.
+    fn kept_as(&self) -> Option<&RunId>;
+    /// Whether it was attached to, so that its logs include earlier runs.
+    fn is_attached(&self) -> bool;
+    /// Undoes the faults of an earlier run and waits until the cluster is ready.
+    fn reset<'a>(&'a self, spec: &'a ClusterSpec, options: &'a UpOptions) -> Operation<'a, ()>;
+    /// Saves each node's log into `folder`.
+    fn collect_logs<'a>(&'a self, folder: &'a Path) -> Operation<'a, SavedLogs>;
+    /// Removes what the runtime created, unless the cluster is kept. Idempotent.
+    fn teardown(&self) -> Operation<'_, ()>;
+}

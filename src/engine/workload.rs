@@ -1,0 +1,52 @@
+//! The lifecycle that all kinds of clients share: check, prepare, describe, start, then [`GroupHandle`].
+//!
+//! `run` drives it without knowing the kinds. A kind is a module that implements [`Workload`], and one entry in [`KINDS`].
+
+use std::fmt::Debug;
+
+use futures_util::future::BoxFuture;
+
+use super::{EngineContext, EngineError, GroupHandle, consumers, producers, requesters};
+use crate::clock::Clock;
+use crate::cluster::runtime::{Capability, Deployment};
+use crate::ids::{BrokerId, HostPort};
+use crate::plan::model::Plan;
+use crate::record::fact::RunStarted;
+
+/// Every kind, in start order. Readers come first, so that they see the first record arrive.
+const KINDS: &[fn(&Plan) -> Workloads<'_>] = &[consumers::workloads, producers::workloads, requesters::workloads];
+
+/// Workloads of a plan, with an error in place of each one that this build cannot run.
+pub(crate) type Workloads<'a> = Vec<Result<Box<dyn Workload + 'a>, EngineError>>;
+
+/// A workload that is starting.
+pub(crate) type Starting<'a> = BoxFuture<'a, Result<Box<dyn GroupHandle>, EngineError>>;
+
+/// Clients that start and stop together.
+pub(crate) trait Workload: Debug + Send + Sync {
+    /// Validates the configuration without starting anything, and returns warnings.
+    fn check(&self) -> Result<Vec<String>, EngineError> {
+        Ok(Vec::new())
+    }
+
+    /// What it needs from the runtime.
+    fn needs(&self) -> &[Capability] {
+        &[]
+    }
+
+    /// Does slow set-up before the start time of the load is fixed. Sends no load, and may be cancelled.
+    fn prepare<'a>(&'a self, _cluster: &'a dyn Deployment, _clock: &'a Clock) -> BoxFuture<'a, Result<(), EngineError>> {
+        Box::pin(async { Ok(()) })
+    }
+
+    /// Adds itself to the run's first event. An interrupted run calls this without [`Self::prepare`].
+    fn describe(&self, run: &mut RunStarted);
+
+    /// Starts the clients. `brokers` are the listeners that they use.
+    fn start<'a>(&'a self, brokers: &'a [(BrokerId, HostPort)], context: &'a EngineContext) -> Starting<'a>;
+}
+
+/// All workloads of a plan, in start order. Does no I/O.
+pub(crate) fn of(plan: &Plan) -> Workloads<'_> {
+    KINDS.iter().flat_map(|kind| kind(plan)).collect()
+}

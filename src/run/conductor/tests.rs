@@ -1,0 +1,86 @@
+//! The order of start, log collection and teardown on each exit path, on a fake runtime.
+
+use super::*;
+use crate::cluster::GuestHost;
+use crate::cluster::runtime::{Capability, Operation};
+use crate::fault::fake::FakeCluster;
+use crate::plan::model::ClusterSpec;
+use crate::ui::Style;
+
+/// Provides one cluster, and calls the function when it starts it.
+struct FakeRuntime<'a>(Arc<FakeCluster>, &'a (dyn Fn() + Sync));
+
+fn record<T: Send + 'static>(cluster: &FakeCluster, call: &str, value: T) -> Operation<'static, T> {
+    cluster.calls.lock().unwrap().push(call.to_owned());
+    Box::pin(async { Ok(value) })
+}
+
+impl Runtime for FakeRuntime<'_> {
+    fn supports(&self, _: &ClusterSpec, capability: Capability) -> bool {
+        self.0.supports(capability)
+    }
+    fn start(&self, _: &ClusterSpec, _: &RunId, _: &UpOptions) -> Operation<'_, Arc<dyn Deployment>> {
+        self.1();
+        record(&self.0, "start", Arc::clone(&self.0) as _)
+    }
+    fn attach(&self, _: &ClusterSpec, _: &UpOptions) -> Operation<'_, Option<Arc<dyn Deployment>>> {
+        record(&self.0, "attach", None)
+    }
+}
+
+impl Deployment for FakeCluster {
+    fn supports(&self, capability: Capability) -> bool {
+        capability == Capability::Restart
+    }
+    fn versions(&self) -> Vec<(String, String)> {
+        Vec::new()
+    }
+    fn guests(&self) -> Option<GuestHost> {
+        None
+    }
+    fn kept_as(&self) -> Option<&RunId> {
+        None
+    }
+    fn is_attached(&self) -> bool {
+        false
+    }
+    fn reset(&self, _: &ClusterSpec, _: &UpOptions) -> Operation<'_, ()> {
+        record(self, "reset", ())
+    }
+    fn collect_logs(&self, _: &std::path::Path) -> Operation<'_, SavedLogs> {
+        record(self, "logs", SavedLogs::default())
+    }
+    fn teardown(&self) -> Operation<'_, ()> {
+        record(self, "teardown", ())
+    }
+}
+
+#[tokio::test]
+async fn a_run_starts_only_what_is_supported_and_tears_down_only_what_it_started() {
+    const PLAN: &str = "name = 'p'\nabout = 'x'\n[cluster]\nnodes = 1\n[[topic]]\nname = 't'\npartitions = 1\nreplication = 1\n\
+                        [[producers]]\nname = 'g'\ntopics = ['t']\nrate = '1/s'\n";
+    const PAUSE: &str = "[[step]]\nat = '0s'\npause = { broker = 1 }";
+    let (signal, panic) = (|| StopCause::Signal("SIGINT"), || StopCause::Panic("a bug".into()));
+    // The cluster has no brokers, so a run that is not stopped fails to create its topics.
+    for (more, is_lent, stops, calls, end) in [
+        ("", false, vec![], "attach start logs teardown", "topics could not be made"),
+        ("", false, vec![signal()], "attach start teardown", "SIGINT"),
+        ("", false, vec![panic()], "attach start logs teardown", "a bug"),
+        ("", false, vec![panic(), signal()], "attach start teardown", "a bug"),
+        ("", true, vec![], "reset logs", "topics could not be made"),
+        (PAUSE, false, vec![], "", "needs to pause nodes"),
+        (PAUSE, true, vec![], "", "needs to pause nodes"),
+        ("engine = 'java'", false, vec![], "", "needs to run clients in containers"),
+    ] {
+        let (folder, clock, stop) = (tempfile::tempdir().unwrap(), Clock::real(), Stop::without_panic_hook());
+        let (plan, out) = (crate::plan::parse("p.toml", &[PLAN, more].concat()).unwrap().plan, Some(folder.path().join("run")));
+        let request = Request { plan, warnings: Vec::new(), out, keep: false, reuse: true, lent: None, request_log: false, metrics: None };
+        let runtime = FakeRuntime(Arc::default(), &|| stops.iter().for_each(|cause| stop.request(cause.clone())));
+        let source = if is_lent { Source::Lent(Arc::clone(&runtime.0) as _) } else { Source::Runtime(&runtime) };
+        let outcome = run_on(source, &request, &Screen::new(Style::Quiet, false, clock.clone()), &clock, &stop).await;
+        assert_eq!(outcome.as_ref().is_err_and(RunError::is_request_fault), calls.is_empty(), "{outcome:?}");
+        let outcome = outcome.map_or_else(|error| error.to_string(), |ended| ended.interrupted.unwrap().to_owned());
+        assert!(outcome.contains(end), "{outcome}");
+        assert_eq!(runtime.0.calls().join(" "), calls, "{outcome}");
+    }
+}
