@@ -3,6 +3,9 @@
 //! Everything else takes a [`Moment`] (pure code) or a [`Clock`] (shells). Not a scheduler: sleeping is the caller's, through
 //! [`Clock::instant_of`]. The real clock reads tokio's, so that a test with tokio's paused time drives it too.
 
+#[cfg(test)]
+pub(crate) mod loopback;
+
 use std::ops::{Add, Sub};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};

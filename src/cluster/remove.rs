@@ -290,8 +290,9 @@ mod tests {
     }
 
     /// A container that the engine fails to remove for good, beside one that it removes, a network and a volume.
-    #[tokio::test]
+    #[tokio::test(start_paused = true)]
     async fn what_fails_for_good_is_said_and_keeps_nothing_else_from_being_removed() {
+        crate::clock::loopback::pace_time();
         let object =
             |name: &str| format!(r#"{{"Id":"{name}","Names":["/{name}"],"Name":"{name}","Labels":{{"{}":"some-run"}}}}"#, labels::RUN);
         let volume = object("mark").replace(r#""Labels""#, r#""Driver":"local","Mountpoint":"","Scope":"local","Options":{},"Labels""#);

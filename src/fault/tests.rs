@@ -95,7 +95,7 @@ fn spec(name: &str, partitions: u32) -> TopicSpec {
     TopicSpec { name: name.into(), partitions, replication: Replication::Factor(1), config: [].into() }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_kill_tells_whom_it_hit_and_is_seen_when_the_listener_is_silent() {
     let cluster = Arc::new(FakeCluster::start(3).await);
     cluster.topic("orders", &[&[1, 2], &[2, 3], &[1, 3]]);
@@ -109,7 +109,7 @@ async fn a_kill_tells_whom_it_hit_and_is_seen_when_the_listener_is_silent() {
     assert_eq!(run.guards.in_force(), [Heal::Start(BrokerId(1))]);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_start_is_observed_when_the_node_serves_and_meanwhile_the_next_step_fires() {
     let boot = Duration::from_millis(150);
     let cluster = Arc::new(FakeCluster::start_slow(2, boot).await);
@@ -122,7 +122,7 @@ async fn a_start_is_observed_when_the_node_serves_and_meanwhile_the_next_step_fi
     assert_eq!(run.guards.in_force(), [Heal::Unpause(BrokerId(1))], "the started node needs no healing");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_rolling_restart_goes_through_every_node() {
     let cluster = Arc::new(FakeCluster::start(3).await);
     cluster.topic("orders", &[&[1, 2, 3]]);
@@ -142,7 +142,7 @@ async fn a_rolling_restart_goes_through_every_node() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_topic_is_observed_when_every_running_broker_shows_it() {
     let cluster = Arc::new(FakeCluster::start(2).await);
     cluster.state.lock().unwrap().blind.insert(2);
@@ -157,7 +157,7 @@ async fn a_topic_is_observed_when_every_running_broker_shows_it() {
     assert!(observed.unwrap().since(acknowledged.unwrap()) >= Duration::from_millis(50), "broker 2 did not show it before");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_step_that_nobody_can_see_is_not_done() {
     let cluster = Arc::new(FakeCluster::start(2).await);
     cluster.state.lock().unwrap().blind.insert(2);
@@ -166,7 +166,7 @@ async fn a_step_that_nobody_can_see_is_not_done() {
     assert_eq!(run.only_failure(), Outcome::NotObserved("broker 2: does not show topic orders".to_owned()));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_step_that_would_change_nothing_is_a_no_op_and_stops_the_plan() {
     let rows = [
         Action::Start { target: node(1) },
@@ -185,14 +185,14 @@ async fn a_step_that_would_change_nothing_is_a_no_op_and_stops_the_plan() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn growing_a_topic_that_does_not_exist_is_no_no_op_but_a_failure() {
     let cluster = Arc::new(FakeCluster::start(1).await);
     let run = run(&cluster, [Action::AddPartitions { topic: "orders".into(), to: 2 }]).await;
     assert_eq!(run.only_failure(), Outcome::Failed("topic orders: UNKNOWN_TOPIC_OR_PARTITION (3)".to_owned()));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_target_that_does_not_exist_fails_under_a_number() {
     let cluster = Arc::new(FakeCluster::start(1).await);
     let run = run(&cluster, [Action::Kill { target: Target::LeaderOf(orders(0)) }]).await;
@@ -200,7 +200,7 @@ async fn a_target_that_does_not_exist_fails_under_a_number() {
     assert!(run.log.times(1)[0].is_some());
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_condition_that_does_not_come_fails_with_what_is_missing() {
     let cluster = Arc::new(FakeCluster::start(2).await);
     cluster.topic("orders", &[&[1, 2]]);
@@ -216,7 +216,7 @@ fn link(from: Target, to: Target, act: LinkAct, lasts: Option<Duration>) -> Acti
     Action::NodeLink { from, to, act, lasts }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_link_that_is_cut_stays_so_and_is_healed_by_its_guard() {
     let cluster = Arc::new(FakeCluster::start(3).await);
     let run = run(&cluster, [link(node(2), Target::All, LinkAct::Cut, None), link(node(2), node(1), LinkAct::Mend, None)]).await;
@@ -227,7 +227,7 @@ async fn a_link_that_is_cut_stays_so_and_is_healed_by_its_guard() {
     assert_eq!(cluster.calls()[2..], ["mend 2 -> 3"]);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_link_with_a_time_is_cut_and_mended_between_the_same_two_nodes() {
     let cluster = Arc::new(FakeCluster::start(2).await);
     cluster.topic("orders", &[&[2, 1]]);
@@ -240,7 +240,7 @@ async fn a_link_with_a_time_is_cut_and_mended_between_the_same_two_nodes() {
     assert_eq!(run.guards.in_force(), []);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_link_that_is_so_already_is_a_no_op_and_a_link_to_itself_fails() {
     let cut = || link(node(2), node(1), LinkAct::Cut, None);
     let cluster = Arc::new(FakeCluster::start(2).await);
@@ -292,7 +292,7 @@ async fn a_link_from_clients_that_is_so_already_is_a_no_op() {
     assert_eq!(run.guards.in_force(), []);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn all_nodes_are_hit_at_once_as_parts_of_a_group() {
     let cluster = Arc::new(FakeCluster::start(3).await);
     let run = run(&cluster, [Action::Restart { target: Target::All, how: Down::Kill, down: Duration::ZERO }]).await;
@@ -303,7 +303,7 @@ async fn all_nodes_are_hit_at_once_as_parts_of_a_group() {
     assert_eq!(calls, ["kill 1", "kill 2", "kill 3", "start 1", "start 2", "start 3"]);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_node_off_the_network_is_asked_by_nobody_until_it_is_back() {
     let cluster = Arc::new(FakeCluster::start(3).await);
     cluster.topic("orders", &[&[1, 2]]);
@@ -319,7 +319,7 @@ async fn a_node_off_the_network_is_asked_by_nobody_until_it_is_back() {
     assert!(cluster.is_connected(BrokerId(1)).await.unwrap());
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_limit_changes_what_it_names_and_is_undone_where_the_cluster_stays() {
     let cluster = Arc::new(FakeCluster::start(1).await);
     let limit = |cpu_thousandths, memory_bytes| Action::Limit { target: node(1), change: LimitChange { cpu_thousandths, memory_bytes } };
@@ -332,7 +332,7 @@ async fn a_limit_changes_what_it_names_and_is_undone_where_the_cluster_stays() {
     assert_eq!(cluster.calls()[2..], ["limit to every core, 768 MiB: 1"]);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_broker_that_joins_is_expected_from_then_on() {
     let cluster = Arc::new(FakeCluster::start_slow(2, Duration::from_millis(100)).await.with_joiner().await);
     cluster.topic("orders", &[&[1, 2]]);
@@ -348,14 +348,14 @@ async fn a_broker_that_joins_is_expected_from_then_on() {
     assert!(observed.unwrap().since(acknowledged.unwrap()) >= Duration::from_millis(100), "it does not answer before");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_node_that_is_on_its_network_cannot_be_brought_back() {
     let cluster = Arc::new(FakeCluster::start(1).await);
     let run = run(&cluster, [Action::Connect { target: node(1) }]).await;
     assert_eq!(run.only_failure(), Outcome::NoOp("node 1 is on its network".to_owned()));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_run_that_is_cut_off_leaves_guards_that_heal_in_reverse_order() {
     let cluster = Arc::new(FakeCluster::start(3).await);
     let guards = Arc::new(Guards::default());
@@ -383,7 +383,7 @@ async fn a_run_that_is_cut_off_leaves_guards_that_heal_in_reverse_order() {
     assert_eq!(guards.in_force(), []);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn leaders_are_elected_where_it_is_needed_and_shown_by_every_broker() {
     let cluster = Arc::new(FakeCluster::start(3).await);
     cluster.topic("orders", &[&[1, 2], &[2, 3]]);
@@ -404,7 +404,7 @@ async fn leaders_are_elected_where_it_is_needed_and_shown_by_every_broker() {
     assert_eq!((state.leaders.len(), state.epochs[&("orders".to_owned(), 1)]), (0, 5));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_move_is_seen_when_it_is_over() {
     let cluster = Arc::new(FakeCluster::start(3).await);
     cluster.topic("orders", &[&[1, 2], &[2, 1]]);
@@ -419,7 +419,7 @@ async fn a_move_is_seen_when_it_is_over() {
     assert_eq!(run.only_failure(), Outcome::NoOp("every one of these partitions is where it shall be".to_owned()));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_topic_comes_back_as_another_one_with_what_it_had() {
     let cluster = Arc::new(FakeCluster::start(2).await);
     let mut spec = spec("orders", 3);
@@ -437,7 +437,7 @@ async fn a_topic_comes_back_as_another_one_with_what_it_had() {
     assert_eq!((state.topics["orders"].len(), state.configs[&(2, "orders".to_owned())].len()), (1, 0));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_broker_that_lags_does_not_take_a_topics_properties_away() {
     let cluster = Arc::new(FakeCluster::start(2).await);
     let mut spec = spec("orders", 3);
@@ -450,7 +450,7 @@ async fn a_broker_that_lags_does_not_take_a_topics_properties_away() {
     assert_eq!((state.unheard[&1], state.configs[&(2, "orders".to_owned())].len()), (0, 1));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn properties_change_on_a_topic_and_on_brokers_and_brokers_get_them_back() {
     let cluster = Arc::new(FakeCluster::start(2).await);
     cluster.topic("orders", &[&[1, 2]]);

@@ -98,7 +98,7 @@ mod tests {
         WatchedTopic { name: name.into(), probed }
     }
 
-    #[tokio::test]
+    #[tokio::test(start_paused = true)]
     async fn a_broker_tells_what_it_leads_and_where_that_ends() {
         let state = shared(1);
         let broker = FakeBroker::start(1, 0, &state).await;
@@ -122,7 +122,7 @@ mod tests {
         assert!(state.lock().unwrap().asked.iter().all(|(client_id, ..)| client_id == CLIENT_ID));
     }
 
-    #[tokio::test]
+    #[tokio::test(start_paused = true)]
     async fn a_broker_that_leads_nothing_is_asked_for_no_offsets() {
         let state = shared(1);
         let broker = FakeBroker::start(1, 0, &state).await;
@@ -132,7 +132,7 @@ mod tests {
         assert!(state.lock().unwrap().asked.iter().all(|(_, api, _)| *api != ApiKey::ListOffsets));
     }
 
-    #[tokio::test]
+    #[tokio::test(start_paused = true)]
     async fn a_silent_broker_has_no_answer() {
         let state = shared(1);
         let broker = FakeBroker::start(1, 0, &state).await;

@@ -10,17 +10,17 @@ use std::time::Duration;
 
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;
-use tokio::time::{sleep_until, timeout};
+use tokio::time::timeout;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
 use super::board::Board;
 use super::{CLIENT_ID, broker, cost, quorum};
-use crate::clock::{Clock, Moment};
+use crate::clock::Clock;
 use crate::ids::{BrokerId, HostPort, TopicName};
 use crate::kafka::admin::{Identity, Security, Traffic};
 use crate::kafka::raft::{Tail, TailConfig};
 use crate::record::fact::Fact;
-use crate::record::second::{second_end, second_of};
+use crate::record::second::each_second;
 use crate::record::sink::FactSink;
 
 /// Bound on the end. Nothing on the thread waits for long without giving way.
@@ -83,8 +83,15 @@ impl Prober {
     /// # Errors
     /// The system gives none.
     pub fn start(config: ProbeConfig, clock: &Clock) -> io::Result<Self> {
-        let board = Arc::new(Board::new(config.topics, clock.clone(), config.facts));
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+        let (prober, work) = Self::split(config, clock);
+        thread::Builder::new().name("chaos-probes".to_owned()).spawn(move || runtime.block_on(work))?;
+        Ok(prober)
+    }
+
+    /// The handle, and the future that runs the probes.
+    pub(super) fn split(config: ProbeConfig, clock: &Clock) -> (Self, impl Future<Output = ()> + use<>) {
+        let board = Arc::new(Board::new(config.topics, clock.clone(), config.facts));
         let stop = CancellationToken::new();
         let (tx, ended) = oneshot::channel();
         let traffic = Traffic::default();
@@ -96,13 +103,12 @@ impl Prober {
             traffic: traffic.clone(),
         };
         let until = stop.clone();
-        let look = move || {
-            runtime.block_on(probes.look(until));
+        let look = async move {
+            probes.look(until).await;
             // Nobody may be listening any more.
             let _ = tx.send(());
         };
-        thread::Builder::new().name("chaos-probes".to_owned()).spawn(look)?;
-        Ok(Self { board, traffic, stop: stop.drop_guard(), ended })
+        (Self { board, traffic, stop: stop.drop_guard(), ended }, look)
     }
 
     /// What steps are to call.
@@ -158,50 +164,20 @@ impl Probes {
             Tail::start(config, self.board.clock.clone(), self.traffic.clone(), Arc::<Board>::clone(&self.board))
         });
         tasks.spawn(quorum::watch(Arc::clone(&self.board), controllers, self.to_controllers.clone(), self.traffic.clone()));
-        let mut meter = Meter::new(&self.board, &self.traffic);
-        meter.tell_seconds(&until).await;
+        let (clock, mut cpu_before, mut last_second) = (&self.board.clock, cost::thread_cpu(), 0);
+        let mut report_cost = |second, at| {
+            let cpu = cost::thread_cpu();
+            let used = cpu.zip(std::mem::replace(&mut cpu_before, cpu)).map(|(now, before)| now.saturating_sub(before));
+            let (fast, unsettled) = self.board.take_fast(at);
+            self.board.facts.emit(at, Fact::ProbeSecond(Box::new(cost::second(second, self.traffic.take(), used, fast, unsettled))));
+        };
+        // The last second is reported after the tasks have ended, so that it includes all their requests.
+        let report = |second, at, is_last| if is_last { last_second = second } else { report_cost(second, at) };
+        each_second(clock, clock.now(), self.board.facts.origin(), &until, report).await;
         if let Some(tail) = tail {
             tail.stop().await;
         }
         tasks.shutdown().await;
-        meter.tell(self.board.clock.now());
-    }
-}
-
-/// Tells what looking costs, second by second. Reads the CPU time of the thread that it runs on.
-struct Meter<'a> {
-    board: &'a Board,
-    traffic: &'a Traffic,
-    /// The second that is being measured.
-    second: i64,
-    /// CPU time at its start.
-    cpu: Option<Duration>,
-}
-
-impl<'a> Meter<'a> {
-    fn new(board: &'a Board, traffic: &'a Traffic) -> Self {
-        let second = second_of(board.clock.now(), board.facts.origin());
-        Self { board, traffic, second, cpu: cost::thread_cpu() }
-    }
-
-    /// Tells each second when it is over; returns in the middle of one.
-    async fn tell_seconds(&mut self, until: &CancellationToken) {
-        loop {
-            let end = second_end(self.second, self.board.facts.origin());
-            tokio::select! {
-                () = sleep_until(self.board.clock.instant_of(end)) => self.tell(end),
-                () = until.cancelled() => return,
-            }
-        }
-    }
-
-    /// Tells the present second up to this moment.
-    fn tell(&mut self, at: Moment) {
-        let cpu = cost::thread_cpu();
-        let used = cpu.zip(self.cpu).map(|(now, before)| now.saturating_sub(before));
-        let (fast, unsettled) = self.board.take_fast(at);
-        let told = cost::second(self.second, self.traffic.take(), used, fast, unsettled);
-        self.board.facts.emit(at, Fact::ProbeSecond(Box::new(told)));
-        (self.second, self.cpu) = (self.second + 1, cpu);
+        report_cost(last_second, clock.now());
     }
 }

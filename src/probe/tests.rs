@@ -79,13 +79,14 @@ async fn assert_told(source: &mut FactSource, expected: &[&str]) {
     assert_eq!(told, expected);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn each_broker_is_followed_by_its_own_word() {
     let (state, clock) = (cluster(), Clock::real());
     let (one, two) = (FakeBroker::start(1, 0, &state).await, FakeBroker::start(2, 0, &state).await);
     let (facts, mut source) = sink(&clock);
     let nodes = vec![node(1, Some(one.host_port())), node(2, Some(two.host_port())), node(3, None)];
-    let prober = Prober::start(config(nodes, facts), &clock).unwrap();
+    let (prober, work) = Prober::split(config(nodes, facts), &clock);
+    tokio::spawn(work);
     let all = |id: i32| ["2 brokers", "orders with 1", "orders/0 led by 1 in 3"].map(|what| format!("{id} shows {what}"));
     let (first, second) = (all(1), all(2));
     let mut expected: Vec<_> = first.iter().chain(&second).map(String::as_str).collect();
@@ -116,13 +117,14 @@ async fn each_broker_is_followed_by_its_own_word() {
     assert!(state.lock().unwrap().asked.iter().all(|(client_id, ..)| client_id == CLIENT_ID));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_broker_that_does_not_answer_keeps_its_one_question() {
     let (state, clock) = (cluster(), Clock::real());
     let one = FakeBroker::start(1, 0, &state).await;
     let (facts, mut source) = sink(&clock);
     let nodes = vec![node(1, Some(one.host_port()))];
-    let prober = Prober::start(config(nodes, facts), &clock).unwrap();
+    let (prober, work) = Prober::split(config(nodes, facts), &clock);
+    tokio::spawn(work);
     let all = ["1 serves orders/0 in 3: up to 40", "1 shows 1 brokers", "1 shows orders with 1", "1 shows orders/0 led by 1 in 3"];
     assert_told(&mut source, &all).await;
     one.freeze(true);
@@ -151,7 +153,7 @@ async fn a_broker_that_does_not_answer_keeps_its_one_question() {
     prober.finish().await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn only_the_active_controller_is_asked_how_far_nodes_have_fetched() {
     let (state, clock) = (cluster(), Clock::real());
     let (one, two) = (FakeBroker::start(1, 0, &state).await, FakeBroker::start(2, 0, &state).await);

@@ -190,7 +190,7 @@ mod tests {
         }
     }
 
-    #[tokio::test]
+    #[tokio::test(start_paused = true)]
     async fn a_topic_is_made_when_its_leaders_serve_it() {
         let state = shared(1);
         let broker = FakeBroker::start(1, 0, &state).await;

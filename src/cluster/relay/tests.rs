@@ -11,9 +11,9 @@ use super::*;
 use crate::plan::model::Pace;
 
 const ONE: BrokerId = BrokerId(1);
-/// Longer than anything takes that is not held up.
-const SOON: Duration = Duration::from_secs(5);
-/// What does not come within this does not come.
+/// Only turns a hang into a failure.
+const HANG: Duration = Duration::from_secs(60);
+/// How long a test watches for something that must not happen. A slow machine cannot fail such a check.
 const A_WHILE: Duration = Duration::from_millis(150);
 
 /// A relay before a listener that stands for a broker.
@@ -36,7 +36,7 @@ impl Bench {
     /// A client of a group that has sent its first request, and the broker's side of its connection, which has read it.
     async fn pair(&self, client_id: &str) -> (TcpStream, TcpStream) {
         let mut client = self.connect().await;
-        let (mut server, _) = timeout(SOON, self.broker.accept()).await.unwrap().unwrap();
+        let (mut server, _) = timeout(HANG, self.broker.accept()).await.unwrap().unwrap();
         client.write_all(&greeting(client_id)).await.unwrap();
         assert_eq!(read(&mut server, greeting(client_id).len()).await, greeting(client_id));
         (client, server)
@@ -57,13 +57,17 @@ fn greeting(client_id: &str) -> Vec<u8> {
 
 async fn read(stream: &mut TcpStream, count: usize) -> Vec<u8> {
     let mut bytes = vec![0; count];
-    timeout(SOON, stream.read_exact(&mut bytes)).await.expect("in time").unwrap();
+    timeout(HANG, stream.read_exact(&mut bytes)).await.expect("in time").unwrap();
     bytes
 }
 
 /// How a stream ends; `None`: it does not.
 async fn end(stream: &mut TcpStream) -> Option<Result<usize, ErrorKind>> {
-    timeout(A_WHILE, stream.read(&mut [0; 16])).await.ok().map(|read| read.map_err(|error| error.kind()))
+    timeout(HANG, stream.read(&mut [0; 16])).await.ok().map(|read| read.map_err(|error| error.kind()))
+}
+
+async fn is_silent(stream: &mut TcpStream) -> bool {
+    timeout(A_WHILE, stream.read(&mut [0; 16])).await.is_err()
 }
 
 /// How a new connection ends: the reset may come before or after the client knows that it is connected.
@@ -93,7 +97,7 @@ async fn without_a_fault_everything_is_handed_on_whole_and_in_order() {
         };
         let receive = async {
             let mut received = Vec::new();
-            timeout(SOON * 4, from.read_to_end(&mut received)).await.expect("in time").unwrap();
+            timeout(HANG, from.read_to_end(&mut received)).await.expect("in time").unwrap();
             received
         };
         let ((), received) = tokio::join!(send, receive);
@@ -136,14 +140,14 @@ async fn a_black_hole_for_one_group_leaves_the_others_alone_and_loses_nothing() 
     bench.set(Some("a"), ClientFault::BlackHole);
     hurt.write_all(b"held").await.unwrap();
     hurt_server.write_all(b"back").await.unwrap();
-    assert_eq!((end(&mut hurt_server).await, end(&mut hurt).await), (None, None));
+    assert!(is_silent(&mut hurt_server).await && is_silent(&mut hurt).await);
     passes(&mut other, &mut other_server).await;
 
     // A connection that is made meanwhile is known to be of the group only by its first request.
     let mut new = bench.connect().await;
     let (mut new_server, _) = bench.broker.accept().await.unwrap();
     new.write_all(&greeting("a-7")).await.unwrap();
-    assert_eq!(end(&mut new_server).await, None);
+    assert!(is_silent(&mut new_server).await);
 
     bench.set(None, ClientFault::None);
     assert_eq!((read(&mut hurt_server, 4).await, read(&mut hurt, 4).await), (b"held".to_vec(), b"back".to_vec()));
@@ -160,11 +164,11 @@ async fn in_a_black_hole_for_all_a_new_connection_reaches_no_broker_and_an_end_i
     new.write_all(&greeting("a-1")).await.unwrap();
     let given_up = bench.connect().await;
     drop((client, given_up));
-    assert_eq!(end(&mut server).await, None);
+    assert!(is_silent(&mut server).await);
     assert!(timeout(A_WHILE, bench.broker.accept()).await.is_err());
     bench.relay.heal();
     assert_eq!(end(&mut server).await, Some(Ok(0)));
-    let (mut new_server, _) = timeout(SOON, bench.broker.accept()).await.unwrap().unwrap();
+    let (mut new_server, _) = timeout(HANG, bench.broker.accept()).await.unwrap().unwrap();
     assert_eq!(read(&mut new_server, greeting("a-1").len()).await, greeting("a-1"));
     assert!(timeout(A_WHILE, bench.broker.accept()).await.is_err(), "the other had given up");
 }
@@ -197,7 +201,7 @@ async fn a_half_open_connection_has_no_broker_and_does_not_know_it() {
     bench.set(None, ClientFault::HalfOpen);
     assert_eq!(end(&mut server).await, Some(Ok(0)));
     client.write_all(&vec![0; 1_000_000]).await.unwrap();
-    assert_eq!(end(&mut client).await, None);
+    assert!(is_silent(&mut client).await);
     let (mut new, mut new_server) = bench.pair("a-0").await;
     passes(&mut new, &mut new_server).await;
     bench.relay.heal();
@@ -224,11 +228,10 @@ async fn a_delay_is_felt_each_way_and_a_rate_by_what_is_sent() {
     let took = clock.now().since(began);
     assert!(took >= Duration::from_millis(190), "{took:?}");
 
+    // At the limited rate this would take 200 s, which is longer than `HANG`.
     bench.relay.heal();
-    let began = clock.now();
-    client.write_all(&[0; 200_000]).await.unwrap();
-    read(&mut server, 200_000).await;
-    assert!(clock.now().since(began) < Duration::from_millis(1_000));
+    let bytes = vec![0; 20_000_000];
+    tokio::join!(client.write_all(&bytes), read(&mut server, bytes.len())).0.unwrap();
 }
 
 #[tokio::test]

@@ -17,7 +17,6 @@ pub(super) fn group(config: &[(&str, &str)]) -> ProducerGroup {
         engine: EngineKind::Librdkafka,
         load: Load::Open { rate_per_second: 100.0, arrivals: Arrivals::Constant },
         config: config.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect(),
-        bootstrap: Some(vec![HostPort::new("127.0.0.1", 9)]),
         ..fixtures::group()
     }
 }
@@ -51,31 +50,38 @@ fn every_name_of_the_table_is_one_of_librdkafkas() {
     }
 }
 
-/// Runs a group for so long and gives its seconds and its producers' totals.
-async fn run(group: &ProducerGroup, load: Duration, drain: Duration) -> (Vec<GroupSecond>, Vec<Totals>, BTreeMap<String, u64>) {
+/// A group's seconds, its producers' totals, and the counts of its errors.
+type Outcome = (Vec<GroupSecond>, Vec<Totals>, BTreeMap<String, u64>);
+
+/// Makes records due for `load`, and ends the group once its seconds satisfy `is_done`.
+async fn run(group: &ProducerGroup, load: Duration, mut is_done: impl FnMut(&[GroupSecond]) -> bool) -> Outcome {
+    let (_socket, closed) = crate::clock::loopback::closed_port();
     let clock = Clock::real();
     let start = clock.now();
     let (facts, mut source) = sink::channel(start, 0, 100_000);
-    let context = fixtures::context(&clock, start, facts);
+    let context = EngineContext { bootstrap: vec![closed], ..fixtures::context(&clock, start, facts) };
     let handle = LibrdkafkaEngine.start(group, &context).await.unwrap();
     handle.stop_sending(start + load);
-    tokio::time::sleep_until(clock.instant_of(start + load)).await;
-    handle.finish(drain).await;
     let (mut seconds, mut totals, mut errors) = (Vec::new(), Vec::new(), BTreeMap::new());
-    while let Some(stamped) = source.try_next() {
-        match stamped.fact {
-            Fact::Second(second) => seconds.push(*second),
-            Fact::ProducerTotals { totals: of_one, .. } => totals.push(of_one),
-            Fact::RecordErrors { outcome, kind, count, .. } => *errors.entry(format!("{outcome} {kind}")).or_default() += count,
-            _ => {}
-        }
+    let mut take = |fact, seconds: &mut Vec<_>| match fact {
+        Fact::Second(second) => seconds.push(*second),
+        Fact::ProducerTotals { totals: of_one, .. } => totals.push(of_one),
+        Fact::RecordErrors { outcome, kind, count, .. } => *errors.entry(format!("{outcome} {kind}")).or_default() += count,
+        _ => {}
+    };
+    while seconds.is_empty() || !is_done(&seconds) {
+        assert!(seconds.len() < 60, "the condition never held: {:?}", seconds.last());
+        take(source.next().await.unwrap().fact, &mut seconds);
     }
+    handle.finish(Duration::from_millis(100)).await;
+    std::iter::from_fn(|| source.try_next()).for_each(|stamped| take(stamped.fact, &mut seconds));
     (seconds, totals, errors)
 }
 
 #[tokio::test]
 async fn records_that_reach_nobody_are_all_accounted_for() {
-    let (seconds, totals, errors) = run(&group(&[]), Duration::from_millis(300), Duration::from_millis(200)).await;
+    let all_sent = |seconds: &[GroupSecond]| seconds.iter().map(|second| second.counts.sent).sum::<u64>() >= 60;
+    let (seconds, totals, errors) = run(&group(&[]), Duration::from_millis(300), all_sent).await;
     let mut sum = Totals::default();
     totals.iter().for_each(|totals| sum.add(totals));
     assert_eq!((sum.due, sum.sent, sum.ok), (60, 60, 0));
@@ -88,11 +94,12 @@ async fn records_that_reach_nobody_are_all_accounted_for() {
 async fn a_full_queue_blocks_and_skips_nothing() {
     let mut group = group(&[("buffer.memory", "1024"), ("max.block.ms", "200")]);
     group.count = 1;
-    let (seconds, totals, errors) = run(&group, Duration::from_millis(500), Duration::from_millis(300)).await;
+    let blocked = |seconds: &[GroupSecond]| seconds.iter().map(|second| second.blocked_memory.unwrap()).sum::<u64>();
+    let has_failed = |seconds: &[GroupSecond]| seconds.iter().any(|second| second.counts.failed > 0) && blocked(seconds) >= 2;
+    let (_, totals, errors) = run(&group, Duration::from_millis(500), has_failed).await;
     assert_eq!(totals[0].due, 50, "due is due, whatever the client takes");
     assert!(errors.get("failed QueueFull").is_some_and(|count| *count >= 1), "{errors:?}");
     assert_eq!(totals[0].sent, totals[0].failed + totals[0].indeterminate);
-    assert!(seconds.iter().map(|second| second.blocked_memory.unwrap()).sum::<u64>() >= 2);
 }
 
 /// CPU time of this process's thread of that name, in us, and how often it went to sleep (`proc_pid_stat(5)`, in ticks of 10 ms;
@@ -116,14 +123,14 @@ fn time_and_sleeps_of(name: &str) -> (u64, u64) {
 async fn waiting_for_a_single_client_is_sleeping() {
     let mut group = group(&[]);
     (group.name, group.count) = ("alone".to_owned(), 1);
-    let watch = async {
-        tokio::time::sleep(Duration::from_millis(500)).await;
-        let before = time_and_sleeps_of("poll-0-alone");
-        tokio::time::sleep(Duration::from_secs(1)).await;
-        let after = time_and_sleeps_of("poll-0-alone");
-        (after.0 - before.0, after.1 - before.1)
+    let (mut first, mut time_us, mut sleeps) = (None, 0, 0);
+    let has_slept = |_: &[GroupSecond]| {
+        let now = time_and_sleeps_of("poll-0-alone");
+        let before = first.get_or_insert(now);
+        (time_us, sleeps) = (now.0 - before.0, now.1 - before.1);
+        sleeps >= 200
     };
-    let (_, (time_us, sleeps)) = tokio::join!(run(&group, Duration::from_millis(1_800), Duration::from_millis(100)), watch);
+    run(&group, Duration::from_secs(60), has_slept).await;
     // A tick may be counted that began before.
     assert!(time_us <= sleeps * 300 + 10_000, "{time_us} us of the processor for {sleeps} sleeps");
 }

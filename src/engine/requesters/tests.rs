@@ -1,4 +1,4 @@
-//! Requesters against brokers on the loopback, in real time.
+//! Requesters against brokers on the loopback, in virtual time.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -32,9 +32,14 @@ impl Bench {
         Self { state, brokers, context, source }
     }
 
+    fn listeners(&self) -> Vec<(BrokerId, HostPort)> {
+        (1..).map(BrokerId).zip(self.brokers.iter().map(FakeBroker::host_port)).collect()
+    }
+
     fn start(&self, groups: &[RequesterGroup]) -> Box<dyn GroupHandle> {
-        let listeners: Vec<_> = (1..).map(BrokerId).zip(self.brokers.iter().map(FakeBroker::host_port)).collect();
-        start(groups, &listeners, &self.context).unwrap()
+        let (handle, work) = work(groups, &self.listeners(), &self.context).split(self.context.clone());
+        tokio::spawn(work);
+        Box::new(handle)
     }
 
     /// Sums over all seconds, by group; states are the last ones.
@@ -65,7 +70,7 @@ fn group(name: &str, count: u32, rate_per_second: f64, list: TopicList) -> Reque
     RequesterGroup { name: name.to_owned(), count, rate_per_second, list, active }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn every_request_that_is_due_is_sent_answered_and_counted_by_node() {
     let mut bench = Bench::new().await;
     let mut late = group("late", 1, 100.0, TopicList::Nothing);
@@ -90,7 +95,7 @@ async fn every_request_that_is_due_is_sent_answered_and_counted_by_node() {
     assert!(asked.contains(&"storm-3".to_owned()) && asked.contains(&"late-0".to_owned()));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn whoever_loses_its_broker_goes_to_the_next_and_skips_nothing() {
     let mut bench = Bench::new().await;
     let handle = bench.start(&[group("storm", 2, 50.0, TopicList::Named(vec!["nothing".into()]))]);
@@ -106,7 +111,7 @@ async fn whoever_loses_its_broker_goes_to_the_next_and_skips_nothing() {
     assert_eq!(storm.errors["3"], storm.ok, "each answer says that the topic is unknown");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn what_is_not_answered_by_the_end_is_told_as_failed() {
     let mut bench = Bench::new().await;
     bench.brokers.iter().for_each(|broker| broker.freeze(true));
@@ -127,7 +132,7 @@ async fn what_is_not_answered_by_the_end_is_told_as_failed() {
     assert_eq!((storm.in_flight, storm.failed, storm.errors["unanswered"]), (0, 2, 2), "{storm:?}");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_connection_that_takes_long_is_not_the_generators_lateness() {
     const FROZEN: Duration = Duration::from_millis(600);
     let mut bench = Bench::new().await;
@@ -139,12 +144,14 @@ async fn a_connection_that_takes_long_is_not_the_generators_lateness() {
     assert!(storm.ok >= 20 && storm.ok == storm.due, "{storm:?}");
     let mut lateness = LatencyHistogram::new();
     bench.context.generator.take_second(0, &mut lateness);
-    assert!(lateness.count() >= 1 && lateness.max_us() < 300_000, "{} us", lateness.max_us());
+    assert!(lateness.count() >= 1 && lateness.max_us() <= 1_000, "{} us", lateness.max_us());
 }
 
 #[tokio::test]
 async fn dropped_it_ends_at_once_and_tells_nothing_more() {
     let mut bench = Bench::new().await;
-    drop(bench.start(&[group("storm", 50, 10.0, TopicList::All)]));
+    // No second ends before the drop, however slow the machine is.
+    bench.context.load_start = bench.context.load_start + Duration::from_secs(3_600);
+    drop(start(&[group("storm", 50, 10.0, TopicList::All)], &bench.listeners(), &bench.context).unwrap());
     assert!(bench.told().is_empty());
 }

@@ -138,7 +138,7 @@ mod tests {
         state.lock().unwrap().asked.iter().filter(|(_, api, _)| *api == ApiKey::ApiVersions).count()
     }
 
-    #[tokio::test]
+    #[tokio::test(start_paused = true)]
     async fn one_connection_carries_all_questions() {
         let state = shared(1);
         let broker = FakeBroker::start(1, 0, &state).await;
@@ -159,7 +159,7 @@ mod tests {
         assert_eq!(connections(&state), 1);
     }
 
-    #[tokio::test]
+    #[tokio::test(start_paused = true)]
     async fn a_connection_whose_question_failed_is_not_used_again() {
         let state = shared(1);
         let broker = FakeBroker::start(1, 0, &state).await;

@@ -108,6 +108,7 @@ impl Drop for FakeBroker {
 impl FakeBroker {
     /// Serves on `port` (0: any), and is listed from now on.
     pub(crate) async fn start(id: i32, port: u16, state: &Shared) -> Self {
+        crate::clock::loopback::pace_time();
         let listener = TcpListener::bind(("127.0.0.1", port)).await.unwrap();
         let address = listener.local_addr().unwrap();
         state.lock().unwrap().brokers.insert(id, address.port());
@@ -153,6 +154,7 @@ async fn serve(id: i32, listener: TcpListener, state: Shared, is_frozen: Arc<Ato
     let mut connections = JoinSet::new();
     loop {
         let (stream, _) = listener.accept().await.unwrap();
+        stream.set_nodelay(true).unwrap();
         state.lock().unwrap().connections += 1;
         connections.spawn(converse(id, stream, Arc::clone(&state), Arc::clone(&is_frozen)));
     }

@@ -88,7 +88,7 @@ mod tests {
 
     const WITHIN: Duration = Duration::from_secs(5);
 
-    #[tokio::test]
+    #[tokio::test(start_paused = true)]
     async fn a_null_list_asks_for_all_an_empty_one_for_none_and_a_name_for_itself() {
         let state = shared(1);
         for topic in ["orders", "audit"] {
@@ -111,7 +111,7 @@ mod tests {
         );
     }
 
-    #[tokio::test]
+    #[tokio::test(start_paused = true)]
     async fn a_request_that_is_not_answered_has_its_cost_too() {
         let state = shared(1);
         let broker = FakeBroker::start(1, 0, &state).await;

@@ -28,7 +28,7 @@ fn asked(state: &FakeState, api: ApiKey) -> Vec<i16> {
     state.asked.iter().filter(|(_, key, _)| *key == api).map(|(_, _, version)| *version).collect()
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_broker_that_refuses_the_newest_api_versions_is_asked_again_in_its_own() {
     let state = shared(1);
     state.lock().unwrap().api_versions_max = 3;
@@ -38,7 +38,7 @@ async fn a_broker_that_refuses_the_newest_api_versions_is_asked_again_in_its_own
     assert_eq!(asked(&state.lock().unwrap(), ApiKey::ApiVersions), [4, 3]);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_view_is_the_very_brokers_own() {
     let state = shared(2);
     state.lock().unwrap().topics.insert("orders".to_owned(), vec![vec![2, 1], vec![1, 2]]);
@@ -56,7 +56,7 @@ async fn a_view_is_the_very_brokers_own() {
     assert_eq!(view.topic(&named[0]), None);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn connections_are_kept_and_replaced_when_they_died() {
     let state = shared(1);
     let broker = FakeBroker::start(1, 0, &state).await;
@@ -71,7 +71,7 @@ async fn connections_are_kept_and_replaced_when_they_died() {
     assert_eq!(asked(&state.lock().unwrap(), ApiKey::ApiVersions).len(), 2);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn calls_and_connections_are_counted() {
     let state = shared(1);
     let broker = FakeBroker::start(1, 0, &state).await;
@@ -85,7 +85,7 @@ async fn calls_and_connections_are_counted() {
     assert!(counts.request_bytes > 4 * 20 && counts.response_bytes > 4 * 20, "{counts:?}");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn any_bootstrap_broker_that_answers_will_do() {
     let state = shared(1);
     let broker = FakeBroker::start(1, 0, &state).await;
@@ -97,7 +97,7 @@ async fn any_bootstrap_broker_that_answers_will_do() {
     assert!(state.lock().unwrap().asked.iter().all(|(client_id, ..)| client_id == "chaos-admin"));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_cluster_without_a_controller_is_asked_again_until_patience_is_over() {
     let state = shared(1);
     let broker = FakeBroker::start(1, 0, &state).await;
@@ -114,7 +114,7 @@ async fn a_cluster_without_a_controller_is_asked_again_until_patience_is_over() 
     assert!(tokio::join!(patient.describe_quorum(), elected).0.is_ok());
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn fenced_brokers_are_left_out_where_the_broker_cannot_tell() {
     let state = shared(1);
     let broker = FakeBroker::start(1, 0, &state).await;
@@ -123,7 +123,7 @@ async fn fenced_brokers_are_left_out_where_the_broker_cannot_tell() {
     assert_eq!(asked(&state.lock().unwrap(), ApiKey::DescribeCluster), [1]);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_broker_says_for_itself_what_it_serves_and_who_may_lead() {
     let state = shared(1);
     let broker = FakeBroker::start(1, 0, &state).await;
@@ -142,7 +142,7 @@ async fn a_broker_says_for_itself_what_it_serves_and_who_may_lead() {
     assert_eq!((cluster.brokers.len(), cluster.includes_fenced), (1, false));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn only_what_is_still_passing_is_asked_again() {
     let state = shared(1);
     let broker = FakeBroker::start(1, 0, &state).await;
@@ -155,7 +155,7 @@ async fn only_what_is_still_passing_is_asked_again() {
     assert_eq!(asked(&state, ApiKey::CreateTopics).len(), 2);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_topic_that_an_answer_leaves_out_is_asked_for_again() {
     let state = shared(1);
     let broker = FakeBroker::start(1, 0, &state).await;
@@ -168,7 +168,7 @@ async fn a_topic_that_an_answer_leaves_out_is_asked_for_again() {
     admin(&[&broker]).create_topics(&[topic("c", 1), topic("d", 1)]).await.unwrap();
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_lost_response_counts_as_done_when_the_next_try_finds_it_done() {
     let state = shared(1);
     let broker = FakeBroker::start(1, 0, &state).await;
@@ -183,7 +183,7 @@ async fn a_lost_response_counts_as_done_when_the_next_try_finds_it_done() {
     assert!(state.lock().unwrap().topics.is_empty());
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_first_try_that_finds_it_done_is_an_error() {
     let state = shared(1);
     let broker = FakeBroker::start(1, 0, &state).await;
@@ -196,7 +196,7 @@ async fn a_first_try_that_finds_it_done_is_an_error() {
     assert_eq!(admin.delete_topics(&[orders]).await.unwrap_err().code(), Some(ErrorCode(3)));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn an_assignment_is_sent_as_it_is() {
     let state = shared(1);
     let broker = FakeBroker::start(1, 0, &state).await;
@@ -205,7 +205,7 @@ async fn an_assignment_is_sent_as_it_is() {
     assert_eq!(state.lock().unwrap().topics["pinned"], [[2], [3]]);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn failures_name_the_address_and_the_reason() {
     let state = shared(1);
     let dead = dead_address(&state).await;
@@ -219,7 +219,7 @@ async fn failures_name_the_address_and_the_reason() {
     assert!(matches!(hasty.describe_quorum().await, Err(AdminError::NoBootstrap)));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn an_election_tells_which_partitions_it_changed() {
     let state = shared(1);
     let broker = FakeBroker::start(1, 0, &state).await;
@@ -247,7 +247,7 @@ async fn an_election_tells_which_partitions_it_changed() {
     assert_eq!(elect(Election::Preferred, &[1]).await.unwrap(), [PartitionIndex(1)]);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_move_is_under_way_until_the_controller_says_no_more() {
     let state = shared(1);
     let (broker, _other) = (FakeBroker::start(1, 0, &state).await, FakeBroker::start(2, 0, &state).await);
@@ -265,7 +265,7 @@ async fn a_move_is_under_way_until_the_controller_says_no_more() {
     assert_eq!((error.code(), error.to_string().as_str()), (Some(ErrorCode(39)), "partition orders/1: INVALID_REPLICA_ASSIGNMENT (39)"));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn properties_are_told_and_taken_by_whose_they_are() {
     let state = shared(1);
     let (one, two) = (FakeBroker::start(1, 0, &state).await, FakeBroker::start(2, 0, &state).await);

@@ -380,10 +380,12 @@ mod tests {
 
     /// A peer that answers ApiVersions, and the next request with these bytes (and then nothing more).
     async fn connected(then: &'static [u8]) -> (Rpc, tokio::task::JoinHandle<TcpStream>) {
+        crate::clock::loopback::pace_time();
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = HostPort::new("127.0.0.1", listener.local_addr().unwrap().port());
         let peer = tokio::spawn(async move {
             let (mut stream, _) = listener.accept().await.unwrap();
+            stream.set_nodelay(true).unwrap();
             let metadata = ApiVersion::default().with_api_key(ApiKey::Metadata as i16).with_max_version(13);
             let mut answer = BytesMut::from(&[0, 0, 0, 1][..]);
             ApiVersionsResponse::default().with_api_keys(vec![metadata]).encode(&mut answer, 4).unwrap();
@@ -402,7 +404,7 @@ mod tests {
         stream.read_exact(&mut frame).await.unwrap();
     }
 
-    #[tokio::test]
+    #[tokio::test(start_paused = true)]
     async fn a_request_that_the_broker_does_not_know_leaves_the_connection_usable() {
         let (mut rpc, _peer) = connected(&[]).await;
         let refused = rpc.call(&ApiVersionsRequest::default(), TIMEOUT).await.unwrap_err();
@@ -410,7 +412,7 @@ mod tests {
         assert!(rpc.is_usable());
     }
 
-    #[tokio::test]
+    #[tokio::test(start_paused = true)]
     async fn after_a_failed_call_the_connection_is_spent() {
         let rows: [(&'static [u8], &str); 4] = [
             (&[], "did not answer Metadata within 1s"),
@@ -427,7 +429,7 @@ mod tests {
         }
     }
 
-    #[tokio::test]
+    #[tokio::test(start_paused = true)]
     async fn a_peer_that_closes_is_told_from_one_that_is_silent() {
         let (mut rpc, peer) = connected(&[]).await;
         let request = MetadataRequest::default();

@@ -193,13 +193,15 @@ mod tests {
         assert_eq!(held.borrow().current(), None);
     }
 
-    #[tokio::test]
+    #[tokio::test(start_paused = true)]
     async fn a_log_that_nobody_serves_is_waited_for_no_longer_than_told() {
         let clock = Clock::real();
-        let reader = LogReader::start(vec![HostPort::new("127.0.0.1", 1)], &Security::plaintext(), clock.clone());
+        crate::clock::loopback::pace_time();
+        let (_socket, closed) = crate::clock::loopback::closed_port();
+        let reader = LogReader::start(vec![closed.clone()], &Security::plaintext(), clock.clone());
         let began = clock.now();
         let told = reader.current(&clock, began + Duration::from_millis(200)).await;
-        assert!(told.unwrap_err().detail.contains("127.0.0.1:1"), "whom it asked");
-        assert!(clock.now().since(began) < Duration::from_secs(2));
+        assert!(told.unwrap_err().detail.contains(&closed.to_string()), "whom it asked");
+        assert_eq!(clock.now().since(began), Duration::from_millis(200));
     }
 }

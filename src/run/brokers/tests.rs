@@ -18,7 +18,7 @@ async fn next(source: &mut FactSource) -> Row {
     (seen.second, seen.node.0, seen.state, memory, seen.led.map(|led| led.leaders))
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn each_node_has_a_row_and_none_waits_for_another() {
     let mut cluster = FakeCluster::start(5).await;
     cluster.topic("orders", &[&[1], &[1]]);

@@ -66,6 +66,7 @@ impl Drop for FakeController {
 
 impl FakeController {
     pub(crate) async fn start(place: usize, quorum: &Shared) -> Self {
+        crate::clock::loopback::pace_time();
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = HostPort::new("127.0.0.1", listener.local_addr().unwrap().port());
         let quorum = Arc::clone(quorum);
@@ -73,6 +74,7 @@ impl FakeController {
             let mut connections = JoinSet::new();
             loop {
                 let (stream, _) = listener.accept().await.unwrap();
+                stream.set_nodelay(true).unwrap();
                 connections.spawn(converse(place, stream, Arc::clone(&quorum)));
             }
         });

@@ -1,4 +1,4 @@
-//! The task against controllers on loopback listeners.
+//! The task against controllers on loopback listeners, in virtual time.
 
 use super::fake::{FakeController, Quorum, Shared};
 use super::*;
@@ -52,7 +52,7 @@ async fn lines(told: &Told, count: usize) -> Vec<String> {
     lines
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn the_active_controller_is_found_among_all_and_followed_to_the_next() {
     let (quorum, mut controllers) = three(18).await;
     let traffic = Traffic::default();
@@ -83,7 +83,7 @@ async fn the_active_controller_is_found_among_all_and_followed_to_the_next() {
     assert_eq!((told.lines().len(), traffic.take().requests.len()), (0, 0), "it has ended");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_controller_that_steps_down_is_left() {
     let (quorum, controllers) = three(18).await;
     let (told, _tail) = start(addresses(&controllers), &Traffic::default());
@@ -94,7 +94,7 @@ async fn a_controller_that_steps_down_is_left() {
     assert_eq!(moved[1], "follows 2 in epoch 2");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_commit_is_awaited_by_long_polls_or_by_short_ones() {
     for (fetch_max, is_short) in [(18, false), (17, true)] {
         let (quorum, controllers) = three(fetch_max).await;
@@ -116,7 +116,7 @@ async fn a_commit_is_awaited_by_long_polls_or_by_short_ones() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn who_speaks_too_old_a_fetch_is_named() {
     let (_quorum, controllers) = three(11).await;
     let (told, _tail) = start(addresses(&controllers), &Traffic::default());
@@ -124,7 +124,7 @@ async fn who_speaks_too_old_a_fetch_is_named() {
     assert_eq!(lines[1], "follows nobody: the controller has no version of request 1 from 12 on that this client speaks");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn without_any_controller_that_is_told_once() {
     let (_quorum, controllers) = three(18).await;
     let dead = addresses(&controllers);
@@ -139,7 +139,7 @@ async fn without_any_controller_that_is_told_once() {
     assert_eq!(told.lines(), Vec::<String>::new());
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_silent_controller_holds_up_nobody() {
     let (quorum, mut controllers) = three(18).await;
     // It takes connections and never says a word.
@@ -157,10 +157,10 @@ async fn a_silent_controller_holds_up_nobody() {
     let elected = clock.now();
     assert_eq!(lines(&told, 1).await, ["follows 3 in epoch 2"]);
     let waited = clock.now().since(elected);
-    assert!(waited < Duration::from_millis(700), "{waited:?}");
+    assert!(waited < Duration::from_millis(60), "{waited:?}");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn one_that_was_cut_off_is_left_though_it_says_that_it_leads() {
     let (quorum, controllers) = three(18).await;
     // The second quorum is what the others have become since.
@@ -179,7 +179,7 @@ async fn one_that_was_cut_off_is_left_though_it_says_that_it_leads() {
     assert_eq!(moved[..4], expected);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn without_addresses_it_says_so() {
     let (told, _tail) = start(Vec::new(), &Traffic::default());
     assert_eq!(lines(&told, 1).await, ["follows nobody: no controller's address is known"]);

@@ -31,7 +31,7 @@ async fn look(bootstrap: Vec<HostPort>) -> Sighting {
     Tracer::new(bootstrap, vec![], Scope::default(), Security::plaintext(), Clock::real()).look(WITHIN).await
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn those_that_are_named_are_asked_each_once() {
     let (state, brokers) = cluster().await;
     let sighting = look(vec![brokers[0].host_port()]).await;
@@ -46,7 +46,7 @@ async fn those_that_are_named_are_asked_each_once() {
     assert!(topics.windows(2).all(|pair| pair[0] == pair[1]), "equal topics are kept once");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn the_silent_the_gone_and_the_half_open_delay_nobody() {
     let (_state, [one, two, three]) = cluster().await;
     two.freeze(true);
@@ -74,17 +74,19 @@ async fn the_silent_the_gone_and_the_half_open_delay_nobody() {
     assert_eq!(diagnosis.findings[0].nodes, [BrokerId(2), BrokerId(3)]);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn where_nobody_answers_it_still_ends() {
-    let nobody = HostPort::new("127.0.0.1", 1);
-    let sighting = look(vec![nobody.clone(), HostPort::new("no-such-host.invalid", 9092)]).await;
+    crate::clock::loopback::pace_time();
+    let (_socket, nobody) = crate::clock::loopback::closed_port();
+    // A name with a NUL fails to resolve without a DNS query.
+    let sighting = look(vec![nobody.clone(), HostPort::new("no-such-host\0", 9092)]).await;
     assert!(sighting.took <= WITHIN, "{:?}", sighting.took);
     let diagnosis = diagnose(&sighting);
     assert_eq!(diagnosis.outcome, Outcome::Unreachable);
-    assert!(diagnosis.sentence.contains("127.0.0.1:1 (no connection)"), "{}", diagnosis.sentence);
+    assert!(diagnosis.sentence.contains(&format!("{nobody} (no connection)")), "{}", diagnosis.sentence);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_cluster_without_an_active_controller_is_told_as_one() {
     let (state, brokers) = cluster().await;
     state.lock().unwrap().controller = None;
@@ -92,7 +94,7 @@ async fn a_cluster_without_an_active_controller_is_told_as_one() {
     assert_eq!(diagnose(&sighting).findings[0].cause, Cause::NoActiveController);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn later_rounds_know_whom_earlier_ones_have_found() {
     let (_state, [one, two, _three]) = cluster().await;
     let mut tracer = Tracer::new(vec![one.host_port()], vec![], Scope::default(), Security::plaintext(), Clock::real());
@@ -107,7 +109,7 @@ async fn later_rounds_know_whom_earlier_ones_have_found() {
     assert_eq!(shown(&first), shown(&second), "what has not changed is the same value");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn what_is_committed_once_brokers_are_asked_was_not_in_the_log_before() {
     let (state, [one, two, _three]) = cluster().await;
     // So the log has been read long before all brokers were heard.
