@@ -3,6 +3,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
+use crate::record::format::FORMAT;
 use crate::record::histogram::HistogramError;
 
 /// A result of this module.
@@ -75,6 +76,14 @@ pub enum RecordError {
         second: i64,
         /// What is wrong with it.
         source: HistogramError,
+    },
+    /// A newer version of `chaos` wrote the file.
+    #[error("{} has format {found}, and this version of chaos knows {FORMAT}\n  upgrade chaos to read it", path.display())]
+    Format {
+        /// The file.
+        path: PathBuf,
+        /// Its format.
+        found: u32,
     },
 }
 

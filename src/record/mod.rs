@@ -15,6 +15,7 @@ pub mod error_sums;
 pub mod fact;
 pub mod files;
 pub mod folder;
+pub(crate) mod format;
 pub mod histogram;
 pub mod last;
 pub mod layer;

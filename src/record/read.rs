@@ -21,8 +21,9 @@ impl FactReader {
     /// Opens the facts of a run's folder.
     ///
     /// # Errors
-    /// If there is no such file.
+    /// If there is no such file, or the run has a newer format.
     pub fn open(folder: &Path) -> Result<Self> {
+        super::format::check_run(folder)?;
         let path = folder.join(FACTS);
         let file = File::open(&path).map_err(RecordError::io("open", &path))?;
         Ok(Self { path, lines: BufReader::new(file), line: 0, cut: false })

@@ -11,6 +11,7 @@ use crate::record::fact::RunStarted;
 /// The file's content; names of fields are an interface.
 #[derive(Debug, Serialize)]
 struct RunFile<'a> {
+    format: u32,
     run_id: &'a str,
     plan: &'a str,
     plan_path: &'a str,
@@ -45,6 +46,7 @@ pub struct LeftOut {
 /// If the serializer refuses.
 pub fn run_file(run: &RunStarted, findings: &Findings, left_out: LeftOut) -> Result<String, serde_json::Error> {
     let file = RunFile {
+        format: crate::record::format::FORMAT,
         run_id: &run.run_id,
         plan: &run.plan,
         plan_path: &run.plan_path,

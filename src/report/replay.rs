@@ -40,6 +40,9 @@ pub enum ReplayError {
     /// The page could not be written.
     #[error("no page: {0}")]
     Page(#[from] RecordError),
+    /// A newer version of `chaos` wrote the run.
+    #[error(transparent)]
+    Format(RecordError),
 }
 
 /// A run as its facts tell it.
@@ -55,9 +58,12 @@ impl Replay {
     /// Reads all facts of a run's folder. A last line that is cut off is left, with a warning.
     ///
     /// # Errors
-    /// If there are none, or a line before the last is damaged.
+    /// If there are none, their format is newer, or a line before the last is damaged.
     pub fn read(folder: &Path) -> Result<Self, ReplayError> {
-        let no_facts = |source| ReplayError::NoFacts { folder: folder.to_path_buf(), source };
+        let no_facts = |source| match source {
+            RecordError::Format { .. } => ReplayError::Format(source),
+            _ => ReplayError::NoFacts { folder: folder.to_path_buf(), source },
+        };
         let mut facts = FactReader::open(folder).map_err(no_facts)?;
         let (mut analysis, mut budget, mut layers) = (Analysis::new(), RowBudget::default(), LayerRows::default());
         for stamped in facts.by_ref() {

@@ -31,6 +31,7 @@ mod plan_security;
 mod plan_steps;
 mod producer_config;
 mod program;
+mod released;
 mod runs;
 mod seams;
 mod security;

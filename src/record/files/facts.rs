@@ -5,10 +5,20 @@ use std::io::{BufWriter, Write};
 use std::path::PathBuf;
 
 use crate::record::error::{RecordError, Result};
-use crate::record::fact::Stamped;
+use crate::record::fact::{Fact, Stamped};
+use crate::record::format::FORMAT;
 
 /// Longest file: days of an ordinary run, and what a machine can still read again.
 const BYTES_MAX: u64 = 16 << 30;
+
+/// A line of the file. Only `run_started`, the first, names the format.
+#[derive(serde::Serialize)]
+struct Line<'a> {
+    #[serde(flatten)]
+    stamped: &'a Stamped,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    format: Option<u32>,
+}
 
 #[derive(Debug)]
 pub(super) struct FactsFile {
@@ -28,7 +38,8 @@ impl FactsFile {
 
     pub(super) fn write(&mut self, stamped: &Stamped) -> Result<()> {
         self.line.clear();
-        serde_json::to_writer(&mut self.line, stamped).map_err(|source| RecordError::Json { path: self.path.clone(), source })?;
+        let line = Line { stamped, format: matches!(stamped.fact, Fact::RunStarted(_)).then_some(FORMAT) };
+        serde_json::to_writer(&mut self.line, &line).map_err(|source| RecordError::Json { path: self.path.clone(), source })?;
         self.line.push(b'\n');
         self.room = self
             .room
@@ -45,7 +56,6 @@ impl FactsFile {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::record::fact::Fact;
 
     #[test]
     fn a_line_that_would_be_too_much_is_refused_whole() {

@@ -68,7 +68,7 @@ impl Ended {
 /// What has become of the run in this folder.
 ///
 /// # Errors
-/// The folder is there and cannot be read.
+/// The folder is there and cannot be read, or has a newer format: such a run must not be set aside as broken.
 pub(super) fn state_of(folder: &Path) -> Result<State, CompareError> {
     let file = |path: PathBuf| move |source| CompareError::File { path, source };
     let is_empty = match fs::read_dir(folder) {
@@ -79,6 +79,7 @@ pub(super) fn state_of(folder: &Path) -> Result<State, CompareError> {
     if is_empty {
         return Ok(State::Missing);
     }
+    crate::record::format::check_run(folder)?;
     let path = folder.join(RUN);
     let text = match fs::read_to_string(&path) {
         Ok(text) => text,

@@ -16,6 +16,7 @@ use crate::plan::model::Plan;
 use crate::plan::vary::{Cell, Change, Setting, VaryError};
 use crate::plan::{self, vary};
 use crate::record::files::replace;
+use crate::record::format::{FORMAT, Versioned, unversioned};
 
 /// The file's name, in the comparison's folder.
 pub const MANIFEST: &str = "comparison.json";
@@ -23,20 +24,13 @@ pub const MANIFEST: &str = "comparison.json";
 pub const RUNS: &str = "runs";
 /// The folder of the logs of a shared cluster that did not start, in the comparison's folder.
 pub(super) const LOGS: &str = "logs";
-/// Version of the file.
-const FORMAT: u32 = 1;
 /// Longest part of a folder's name that tells the cell.
 const SLUG_CHARACTERS_MAX: usize = 40;
-
-/// What every version of the file has.
-#[derive(Deserialize)]
-struct Versioned {
-    format: u32,
-}
 
 /// The file's content; names of fields are an interface.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Manifest {
+    #[serde(default = "unversioned")]
     format: u32,
     /// Version of `chaos` that began it.
     pub chaos: String,

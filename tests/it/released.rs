@@ -1,0 +1,85 @@
+//! Plans, runs and comparisons of release 0.1.0 (`tests/data/released`) still open with the same counts. No cluster is needed.
+
+mod format;
+mod runs;
+
+use std::fs;
+use std::path::Path;
+use std::process::{Command, Output};
+
+use serde_json::Value;
+use tempfile::TempDir;
+
+use crate::program::{chaos, text};
+
+/// Unpacks an archive's only folder into a temporary one.
+fn unpack(name: &str) -> TempDir {
+    let folder = tempfile::tempdir().unwrap();
+    let archive = format!("{}/tests/data/released/{name}.tar.xz", env!("CARGO_MANIFEST_DIR"));
+    let output = Command::new("tar").args(["-xJf", &archive, "--strip-components=1"]).current_dir(&folder).output().unwrap();
+    assert!(output.status.success(), "cannot unpack {archive}: {}", text(&output));
+    folder
+}
+
+/// Runs `chaos` in a folder, without a container engine, so that a regression cannot start a cluster.
+fn chaos_in(folder: &Path, arguments: &[&str]) -> Output {
+    chaos(arguments).current_dir(folder).env("DOCKER_HOST", format!("unix://{}/none.sock", folder.display())).output().unwrap()
+}
+
+fn printed_json(folder: &Path, arguments: &[&str]) -> Value {
+    let output = chaos_in(folder, arguments);
+    assert_eq!(output.status.code(), Some(0), "{arguments:?}: {}", text(&output));
+    serde_json::from_slice(&output.stdout).unwrap()
+}
+
+fn read_json(path: &Path) -> Value {
+    serde_json::from_slice(&fs::read(path).unwrap()).unwrap()
+}
+
+/// Asserts that `found` has every field of `stored` with the same value; it may have more fields.
+///
+/// A field whose path ends with an entry of `unpinned` need only exist. Integers are exact. Fractions agree to eight digits, because
+/// their last bits depend on the math library.
+fn assert_keeps(path: &str, stored: &Value, found: &Value, unpinned: &[&str]) {
+    match (stored, found) {
+        _ if unpinned.iter().any(|end| path.ends_with(&format!("/{end}"))) => {}
+        (Value::Object(stored), Value::Object(found)) => {
+            for (key, value) in stored {
+                let path = format!("{path}/{key}");
+                assert_keeps(&path, value, found.get(key).unwrap_or_else(|| panic!("{path} is missing")), unpinned);
+            }
+        }
+        (Value::Array(stored), Value::Array(found)) => {
+            assert_eq!(found.len(), stored.len(), "length of {path}");
+            for (index, (stored, found)) in stored.iter().zip(found).enumerate() {
+                assert_keeps(&format!("{path}/{index}"), stored, found, unpinned);
+            }
+        }
+        _ if stored.is_f64() && found.is_f64() => {
+            let (stored, found) = (stored.as_f64().unwrap(), found.as_f64().unwrap());
+            assert!((found - stored).abs() <= stored.abs() * 1e-8, "{path} is {found}, was {stored}");
+        }
+        _ => assert_eq!(found, stored, "{path}"),
+    }
+}
+
+#[test]
+fn released_plans_mean_the_same() {
+    let folder = unpack("plans");
+    let names = fs::read_dir(&folder).unwrap().map(|entry| entry.unwrap().file_name().into_string().unwrap());
+    let plans: Vec<String> = names.filter(|name| name.ends_with(".toml")).collect();
+    assert_eq!(plans.len(), 29);
+    for plan in plans {
+        let stored = read_json(&folder.path().join(&plan).with_extension("json"));
+        assert_keeps(&plan, &stored, &printed_json(folder.path(), &["plan", "show", "--json", &plan]), &[]);
+    }
+}
+
+#[test]
+fn a_stored_comparison_resumes_with_the_same_results() {
+    let folder = unpack("comparisons/max-age");
+    let stored = read_json(&folder.path().join("compare.json"));
+    let found = printed_json(folder.path(), &["compare", "--resume", ".", "--json"]);
+    assert_eq!([&found["cells"][0]["runs"], &found["cells"][1]["runs"]], [6, 6]);
+    assert_keeps("compare.json", &stored, &found, &["summary", "warnings", "about"]);
+}
