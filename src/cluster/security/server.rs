@@ -1,8 +1,6 @@
 //! A node's properties that hold secrets, as a file of Java's properties. Pure.
 
-use std::fmt::Write as _;
-
-use crate::kafka::net::security::{ClientCertificate, Credentials, Mechanism, Secret};
+use crate::kafka::net::security::{ClientCertificate, Credentials, Mechanism, Secret, property_line};
 use crate::plan::model::{NODE_USER, SecuritySpec};
 
 /// What Kafka's modules for logins are called.
@@ -16,9 +14,7 @@ pub(super) fn properties(
     users: Option<(&Credentials, &Secret)>,
 ) -> Secret {
     let mut lines = String::new();
-    let mut set = |name: &str, value: &str| {
-        let _ = writeln!(lines, "{name}={}", escaped(value));
-    };
+    let mut set = |name: &str, value: &str| lines.push_str(&property_line(name, value));
     if let Some((certificate, authority)) = identity {
         set("ssl.keystore.type", "PEM");
         set("ssl.keystore.certificate.chain", &certificate.chain);
@@ -60,24 +56,6 @@ fn entry(user: &str, password: &Secret) -> String {
 /// As it stands between quotes in a line of JAAS.
 fn quoted(text: &str) -> String {
     text.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n").replace('\r', "\\r").replace('\t', "\\t")
-}
-
-/// As it stands behind the equals sign of a properties file, which is read as ISO 8859-1.
-fn escaped(value: &str) -> String {
-    let mut text = String::with_capacity(value.len() + 16);
-    for (index, unit) in value.encode_utf16().enumerate() {
-        match u8::try_from(unit) {
-            Ok(b'\\') => text.push_str("\\\\"),
-            Ok(b'\n') => text.push_str("\\n"),
-            Ok(b'\r') => text.push_str("\\r"),
-            Ok(b' ') if index == 0 => text.push_str("\\ "),
-            Ok(byte @ b' '..=b'~') => text.push(char::from(byte)),
-            _ => {
-                let _ = write!(text, "\\u{unit:04x}");
-            }
-        }
-    }
-    text
 }
 
 #[cfg(test)]

@@ -1,20 +1,15 @@
 //! What the Java producer program is told of its group: lines of a Java properties file, then an empty one. Pure.
 
-use std::fmt::Write;
-
 use crate::cluster::AccessParts;
 use crate::engine::schedule;
 use crate::ids::HostPort;
-use crate::kafka::net::security::Secret;
+use crate::kafka::net::security::{Secret, property_line};
 use crate::plan::model::{Arrivals, Load, ProducerGroup};
 
 /// The settings of a group. They may hold what it takes to get into a secured cluster.
 pub(super) fn text(group: &ProducerGroup, bootstrap: &[HostPort], access: Option<&AccessParts>, seed: u64) -> Secret {
     let mut lines = String::new();
-    let mut set = |key: &str, value: &str| {
-        // Writing into memory has no way to fail.
-        let _ = writeln!(lines, "{}={}", escaped(key), escaped(value));
-    };
+    let mut set = |name: &str, value: &str| lines.push_str(&property_line(name, value));
     set("group", &group.name);
     set("seed", &seed.to_string());
     set("producers", &group.count.to_string());
@@ -48,21 +43,6 @@ pub(super) fn text(group: &ProducerGroup, bootstrap: &[HostPort], access: Option
     Secret::new(lines)
 }
 
-/// All but letters, digits and a few signs as `\uXXXX`, which means the same everywhere in a properties file.
-fn escaped(text: &str) -> String {
-    let mut escaped = String::with_capacity(text.len());
-    for unit in text.encode_utf16() {
-        match u8::try_from(unit) {
-            Ok(byte) if byte.is_ascii_alphanumeric() || b"._-,".contains(&byte) => escaped.push(char::from(byte)),
-            _ => {
-                // As above.
-                let _ = write!(escaped, "\\u{unit:04x}");
-            }
-        }
-    }
-    escaped
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -78,8 +58,8 @@ mod tests {
         let text = text(&group, &bootstrap, None, u64::MAX);
         let expected = "group=steady\nseed=18446744073709551615\nproducers=2\nshare=1\nload=OPEN\npoisson=true\nrate=0.30000000000000004\n\
                         wait=0\nevery=0\nramp=2500000\nsize=100\nkeys=0\ntopic.0=orders\n\
-                        config.metric.reporters=a\\u003d\\u0022\\u00fc\\u0022\\u0020\\u000a\\u003b\n\
-                        config.bootstrap.servers=127.0.0.1\\u003a20001,127.0.0.1\\u003a20003\n\n";
+                        config.metric.reporters=a=\"\\u00fc\" \\n;\n\
+                        config.bootstrap.servers=127.0.0.1:20001,127.0.0.1:20003\n\n";
         assert_eq!(text.expose(), expected);
     }
 
@@ -94,11 +74,7 @@ mod tests {
             ["config.security.protocol=SASL_SSL", "config.ssl.truststore.type=PEM", "config.ssl.truststore.certificates=authority"]
         );
         assert_eq!(lines[3], "config.sasl.mechanism=SCRAM-SHA-512");
-        assert!(
-            lines[4].starts_with("config.sasl.jaas.config=org.apache.kafka") && lines[4].contains("pen\\u005c\\u0022cil"),
-            "{}",
-            lines[4]
-        );
+        assert!(lines[4].starts_with("config.sasl.jaas.config=org.apache.kafka") && lines[4].contains(r#"pen\\"cil"#), "{}", lines[4]);
         assert!(!format!("{text:?}").contains("cil"));
     }
 }

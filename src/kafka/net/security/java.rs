@@ -192,6 +192,21 @@ fn token(chars: &mut std::iter::Peekable<std::str::Chars<'_>>) -> Option<String>
     }
 }
 
+/// One line of a properties file, in ASCII. The `java-properties` crate is not used: it writes malformed `\u` escapes, and cannot read
+/// surrogate pairs.
+pub(crate) fn property_line(name: &str, value: &str) -> String {
+    let escaped = |text: &str, reserved: &[u8]| -> String {
+        let escape = |(index, unit): (usize, u16)| match u8::try_from(unit) {
+            Ok(b'\\') => "\\\\".to_owned(),
+            Ok(b'\n') => "\\n".to_owned(),
+            Ok(byte @ b' '..=b'~') if !reserved.contains(&byte) && (index, byte) != (0, b' ') => char::from(byte).to_string(),
+            _ => format!("\\u{unit:04x}"),
+        };
+        text.encode_utf16().enumerate().map(escape).collect()
+    };
+    format!("{}={}\n", escaped(name, b" =:#!"), escaped(value, b""))
+}
+
 /// Lines of `name=value` as Java's `Properties.load` reads them: comments, escapes, lines that go on behind a backslash.
 fn parse(text: &str) -> BTreeMap<String, Secret> {
     let mut properties = BTreeMap::new();
@@ -270,6 +285,14 @@ mod tests {
         let read: Vec<(String, String)> = parse(text).into_iter().map(|(name, value)| (name, value.expose().to_owned())).collect();
         let expected = [("a", "b c "), ("empty", ""), ("long", "one two"), ("path with=signs", "value"), ("unicode", "€\n\\")];
         assert_eq!(read, expected.map(|(name, value)| (name.to_owned(), value.to_owned())));
+    }
+
+    #[test]
+    fn written_properties_are_read_back() {
+        for text in ["", " a = b: c ", "#!", "\\u\\", "\r\n\t\u{1}", "äЖ€😀"] {
+            let line = property_line(text, text);
+            assert!(line.is_ascii() && parse(&line)[text].expose() == text, "{line}");
+        }
     }
 
     #[test]
