@@ -206,7 +206,8 @@ impl DockerCluster {
     /// Puts the properties that hold secrets into a container that has not run yet: its environment can be read from outside, its files cannot.
     async fn hand_over(&self, name: &str, properties: &Secret) -> Result<(), ClusterError> {
         let into = UploadToContainerOptionsBuilder::new().path("/").build();
-        let archive = tarball(SERVER_PROPERTIES, properties.expose().as_bytes());
+        let archive = tarball(SERVER_PROPERTIES, properties.expose().as_bytes()).map_err(Into::into);
+        let archive = archive.map_err(could_not(format!("pack files for the container {name}")))?;
         // As a stream: the engine's client traces bodies that it has in whole, and this one nobody may see.
         let archive = body_stream(stream::iter([Bytes::from(archive)]));
         let uploaded = self.daemon.client().upload_to_container(name, Some(into), archive).await;

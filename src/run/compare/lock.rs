@@ -4,8 +4,10 @@
 //! process is of another machine or container, nobody takes over but whoever removes the file.
 
 use std::fs;
-use std::io;
+use std::io::{self, Seek, Write};
 use std::path::{Path, PathBuf};
+
+use rustix::fs::{FlockOperation, flock};
 
 use super::CompareError;
 use crate::cluster::owner::{Liveness, Owner, Place};
@@ -35,23 +37,21 @@ impl Lock {
         let Owner { pid, start_ticks, place } = Owner::current();
         let text = format!("{pid} {start_ticks} {}\n", place.to_label());
         for _ in 0..ATTEMPTS {
-            if put(&path, &text).map_err(at(&path))? {
-                return Ok(Self { path, text });
-            }
-            let found = match fs::read_to_string(&path) {
-                Ok(found) => found,
-                // It was given back meanwhile.
-                Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
-                Err(error) => return Err(at(&path)(error)),
-            };
-            if let Some(owner) = read(&found) {
+            let mut file = fs::File::options().read(true).write(true).create(true).truncate(false).open(&path).map_err(at(&path))?;
+            // Makes checking and replacing the owner atomic. The content decides, because a file lock may not reach other machines.
+            flock(&file, FlockOperation::LockExclusive).map_err(io::Error::from).map_err(at(&path))?;
+            if let Some(owner) = read(&io::read_to_string(&file).map_err(at(&path))?) {
                 match owner.liveness() {
                     Liveness::Alive => return Err(CompareError::InUse { folder: folder.to_owned(), pid: owner.pid }),
                     Liveness::Unknown => return Err(CompareError::PerhapsInUse { file: path, pid: owner.pid, host: owner.place.host }),
                     Liveness::Dead => {}
                 }
             }
-            clear(&path, &found).map_err(at(&path))?;
+            file.set_len(0).and_then(|()| file.rewind()).and_then(|()| file.write_all(text.as_bytes())).map_err(at(&path))?;
+            // The previous owner may have removed the file since it was opened.
+            if fs::read_to_string(&path).is_ok_and(|found| found == text) {
+                return Ok(Self { path, text });
+            }
         }
         Err(at(&path)(io::Error::other("others take it all the time")))
     }
@@ -68,44 +68,6 @@ impl Drop for Lock {
 
 fn at(path: &Path) -> impl Fn(io::Error) -> CompareError {
     move |source| CompareError::File { path: path.to_owned(), source }
-}
-
-/// Puts the file there, whole and only if there is none; `false`: there is one.
-fn put(path: &Path, text: &str) -> io::Result<bool> {
-    let own = own_name(path, "mine");
-    fs::write(&own, text)?;
-    // Unlike a rename, a link never takes the place of a file; unlike a file that is opened, it is never there without its content.
-    let linked = fs::hard_link(&own, path);
-    fs::remove_file(&own)?;
-    match linked {
-        Ok(()) => Ok(true),
-        Err(error) if error.kind() == io::ErrorKind::AlreadyExists => Ok(false),
-        Err(error) => Err(error),
-    }
-}
-
-/// Takes away the file of a process that is dead, if it still holds that text.
-fn clear(path: &Path, text: &str) -> io::Result<()> {
-    let own = own_name(path, "theirs");
-    match fs::rename(path, &own) {
-        Ok(()) => {}
-        // Another process was faster.
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
-        Err(error) => return Err(error),
-    }
-    if fs::read_to_string(&own)? != text {
-        // Another process took the folder between the look and the move: it gets its file back.
-        match fs::hard_link(&own, path) {
-            Err(error) if error.kind() != io::ErrorKind::AlreadyExists => return Err(error),
-            _ => {}
-        }
-    }
-    fs::remove_file(&own)
-}
-
-/// A name that no other process uses.
-fn own_name(path: &Path, what: &str) -> PathBuf {
-    path.with_file_name(format!("{IN_USE}.{what}-{}", std::process::id()))
 }
 
 /// The owner in the file; `None`: it names none, so nobody has the folder.
@@ -152,12 +114,11 @@ mod tests {
         let dead = Owner { start_ticks: 1, ..Owner::current() };
         let text = format!("{} 1 {}\n", dead.pid, dead.place.to_label());
         fs::write(folder.path().join(IN_USE), &text).unwrap();
-        // One looks, another takes the folder, and the first goes on with what it saw.
-        clear(&folder.path().join(IN_USE), &text).unwrap();
-        let lock = Lock::take(folder.path()).unwrap();
-        clear(&folder.path().join(IN_USE), &text).unwrap();
-        assert!(matches!(Lock::take(folder.path()), Err(CompareError::InUse { .. })), "what is no longer that of the dead stays");
-        drop(lock);
+        let take = || Lock::take(folder.path());
+        let results = std::thread::scope(|scope| [(); 16].map(|()| scope.spawn(take)).map(|thread| thread.join().unwrap()));
+        assert_eq!(results.iter().flatten().count(), 1);
+        assert!(results.iter().all(|result| matches!(result, Ok(_) | Err(CompareError::InUse { .. }))), "{results:?}");
+        drop(results);
         assert!(!folder.path().join(IN_USE).exists());
     }
 

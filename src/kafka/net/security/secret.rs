@@ -3,20 +3,30 @@
 use std::fmt;
 use std::sync::Arc;
 
+use secrecy::{ExposeSecret, SecretString};
+
 use super::scram::{self, ScramError};
 
 /// What stands in place of a secret wherever one would be shown.
 const HIDDEN: &str = "[hidden]";
 
 /// A secret. Neither `Debug` nor `Display` shows it, and nothing serialises it; it is read by [`Secret::expose`] alone, on the way to a connection or a broker's container.
-#[derive(Clone, PartialEq, Eq)]
-pub struct Secret(Arc<str>);
+#[derive(Clone)]
+pub struct Secret(Arc<SecretString>);
+
+impl PartialEq for Secret {
+    fn eq(&self, other: &Self) -> bool {
+        self.expose() == other.expose()
+    }
+}
+
+impl Eq for Secret {}
 
 impl Secret {
-    /// Takes a value into keeping.
+    /// Keeps a copy of the value, which is zeroed when the last clone is dropped.
     #[must_use]
     pub fn new(value: impl Into<Arc<str>>) -> Self {
-        Self(value.into())
+        Self(Arc::new(SecretString::from(&*value.into())))
     }
 
     /// A password that nobody knows yet.
@@ -30,7 +40,7 @@ impl Secret {
     /// The value itself. What is made of it must not be logged or written down.
     #[must_use]
     pub fn expose(&self) -> &str {
-        &self.0
+        self.0.expose_secret()
     }
 }
 
