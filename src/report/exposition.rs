@@ -7,7 +7,8 @@ mod families;
 #[cfg(test)]
 mod tests;
 
-use std::fmt::{Display, Write as _};
+use prometheus::TextEncoder;
+use prometheus::proto::{Bucket, Counter, Gauge, Histogram, LabelPair, Metric, MetricFamily, MetricType};
 
 use crate::analyze::live::LiveGroup;
 use crate::analyze::meters::{Classes, Meters};
@@ -25,79 +26,76 @@ pub fn text(meters: &Meters, live: &[LiveGroup]) -> String {
     families::requesters(&mut page, meters);
     families::steps(&mut page, meters);
     families::generator(&mut page, meters);
-    page.text
+    page.0
 }
 
 /// One more counter of the page, for what is known only where the page is given away.
 #[must_use]
 pub fn counter(name: &str, help: &str, value: u64) -> String {
     let mut page = Page::default();
-    page.family(name, "counter", help);
-    page.sample(name, &[], value);
-    page.text
+    page.single(name, MetricType::COUNTER, help, Some(value as f64));
+    page.0
 }
 
-/// The text as it grows. A family's samples follow its head without anything between.
+/// The text as it grows.
 #[derive(Debug, Default)]
-struct Page {
-    text: String,
-}
+struct Page(String);
 
 impl Page {
-    /// Begins a family. `kind`: `counter`, `gauge` or `histogram`.
-    fn family(&mut self, name: &str, kind: &str, help: &str) {
-        let help = help.replace('\\', "\\\\").replace('\n', "\\n");
-        self.put(format_args!("# HELP {name} {help}\n# TYPE {name} {kind}\n"));
-    }
-
-    fn sample(&mut self, name: &str, labels: &[(&str, &str)], value: impl Display) {
-        self.put(format_args!("{name}"));
-        for (at, (label, text)) in labels.iter().enumerate() {
-            let before = if at == 0 { '{' } else { ',' };
-            self.put(format_args!("{before}{label}=\"{}\"", escaped(text)));
+    fn family(&mut self, name: &str, kind: MetricType, help: &str, samples: impl IntoIterator<Item = Metric>) {
+        let mut family = MetricFamily::default();
+        family.set_name(name.to_owned());
+        family.set_help(help.to_owned());
+        family.set_field_type(kind);
+        family.set_metric(samples.into_iter().collect());
+        // The encoder rejects a family without samples, which the page still announces.
+        if TextEncoder.encode_utf8(&[family], &mut self.0).is_err() {
+            self.0 += &format!("# HELP {name} {help}\n# TYPE {name} {}\n", format!("{kind:?}").to_lowercase());
         }
-        let after = if labels.is_empty() { "" } else { "}" };
-        self.put(format_args!("{after} {value}\n"));
     }
 
     /// A family of one sample without labels; nothing if the value is unknown.
-    fn single(&mut self, name: &str, kind: &str, help: &str, value: Option<impl Display>) {
+    fn single(&mut self, name: &str, kind: MetricType, help: &str, value: Option<f64>) {
         if let Some(value) = value {
-            self.family(name, kind, help);
-            self.sample(name, &[], value);
+            self.family(name, kind, help, [sample(&[], value)]);
         }
-    }
-
-    /// A family with a sample for each group whose value is known.
-    fn of_groups<'g, V: Display>(&mut self, name: &str, kind: &str, help: &str, values: impl Iterator<Item = (&'g str, Option<V>)>) {
-        self.family(name, kind, help);
-        for (group, value) in values {
-            if let Some(value) = value {
-                self.sample(name, &[("group", group)], value);
-            }
-        }
-    }
-
-    /// The samples of one histogram, in seconds.
-    fn histogram(&mut self, name: &str, labels: &[(&str, &str)], classes: &Classes) {
-        let bucket = format!("{name}_bucket");
-        let bounds = classes.up_to().map(|(bound_us, count)| (seconds(bound_us).to_string(), count));
-        for (bound, count) in bounds.chain([("+Inf".to_owned(), classes.count())]) {
-            self.sample(&bucket, &[labels, &[("le", &bound)]].concat(), count);
-        }
-        self.sample(&format!("{name}_sum"), labels, seconds(classes.sum_us));
-        self.sample(&format!("{name}_count"), labels, classes.count());
-    }
-
-    fn put(&mut self, text: std::fmt::Arguments<'_>) {
-        // Writing to a string cannot fail.
-        let _ = self.text.write_fmt(text);
     }
 }
 
-/// A label's value as it stands between quotes.
-fn escaped(text: &str) -> String {
-    text.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n")
+fn labelled(labels: &[(&str, &str)]) -> Metric {
+    let pair = |&(name, value): &(&str, &str)| {
+        let mut pair = LabelPair::default();
+        pair.set_name(name.to_owned());
+        pair.set_value(value.to_owned());
+        pair
+    };
+    Metric::from_label(labels.iter().map(pair).collect())
+}
+
+/// A sample of a counter or a gauge: the family's type selects which is encoded.
+fn sample(labels: &[(&str, &str)], value: f64) -> Metric {
+    let (mut metric, mut counter, mut gauge) = (labelled(labels), Counter::default(), Gauge::default());
+    counter.set_value(value);
+    gauge.set_value(value);
+    metric.set_counter(counter);
+    metric.set_gauge(gauge);
+    metric
+}
+
+/// A histogram in seconds.
+fn histogram(labels: &[(&str, &str)], classes: &Classes) -> Metric {
+    let bucket = |(bound_us, count)| {
+        let mut bucket = Bucket::default();
+        bucket.set_upper_bound(seconds(bound_us));
+        bucket.set_cumulative_count(count);
+        bucket
+    };
+    let (mut metric, mut histogram) = (labelled(labels), Histogram::default());
+    histogram.set_bucket(classes.up_to().map(bucket).collect());
+    histogram.set_sample_sum(seconds(classes.sum_us));
+    histogram.set_sample_count(classes.count());
+    metric.set_histogram(histogram);
+    metric
 }
 
 fn seconds(us: u64) -> f64 {

@@ -45,6 +45,7 @@ pub struct LeftOut {
 /// # Errors
 /// If the serializer refuses.
 pub fn run_file(run: &RunStarted, findings: &Findings, left_out: LeftOut) -> Result<String, serde_json::Error> {
+    let text = |time_us| after_steady(run, time_us).map(|at| format!("{at:.3}"));
     let file = RunFile {
         format: crate::record::format::FORMAT,
         run_id: &run.run_id,
@@ -54,9 +55,9 @@ pub fn run_file(run: &RunStarted, findings: &Findings, left_out: LeftOut) -> Res
         seed: run.seed,
         versions: &run.versions,
         machine: &run.machine,
-        started_at: after_steady(run, -run.phases_us[0]),
+        started_at: text(-run.phases_us[0]),
         steady_at: &run.steady_at,
-        ended_at: findings.ended_ms.and_then(|ms| after_steady(run, ms * 1000)),
+        ended_at: findings.ended_ms.and_then(|ms| text(ms * 1000)),
         findings,
         left_out,
         plan_text: &run.plan_text,
@@ -65,7 +66,6 @@ pub fn run_file(run: &RunStarted, findings: &Findings, left_out: LeftOut) -> Res
 }
 
 /// Wall-clock time so many microseconds after the start of `steady`; `None` if the run told none.
-fn after_steady(run: &RunStarted, time_us: i64) -> Option<String> {
-    let steady_at: Timestamp = run.steady_at.parse().ok()?;
-    Some(format!("{:.3}", steady_at.checked_add(SignedDuration::from_micros(time_us)).ok()?))
+pub(super) fn after_steady(run: &RunStarted, time_us: i64) -> Option<Timestamp> {
+    run.steady_at.parse::<Timestamp>().ok()?.checked_add(SignedDuration::from_micros(time_us)).ok()
 }

@@ -8,8 +8,6 @@ mod xml;
 
 use std::path::Path;
 
-use jiff::{SignedDuration, Timestamp};
-
 use self::xml::Element;
 use super::text::{self, Place};
 use crate::analyze::findings::{CheckFinding, Findings, Verdict};
@@ -54,7 +52,7 @@ pub fn document(suites: impl IntoIterator<Item = Told>) -> String {
 /// The document of a run that has not come to an end, or to nothing at all: one case, with an error that says why.
 #[must_use]
 pub fn unfinished(plan: &str, why: &str) -> String {
-    let counts = |element: Element| element.attribute("tests", "1").attribute("failures", "0").attribute("errors", "1");
+    let counts = |element| counted(element, &[kind(Verdict::Interrupted)]);
     let error = Element::new("error").attribute("message", why).attribute("type", Verdict::Interrupted.word()).text(why);
     let case = Element::new("testcase").attribute("classname", plan).attribute("name", "the run came to its end").child(error);
     let suite = counts(Element::new("testsuite").attribute("name", plan)).child(case);
@@ -69,19 +67,13 @@ fn suite(suite: &Suite<'_>) -> Element {
     if let Some(length_ms) = findings.ended_ms.zip(run).map(|(ended_ms, run)| ended_ms + run.phases_us[0] / 1000) {
         element = element.attribute("time", &seconds(length_ms));
     }
-    if let Some(began_at) = run.and_then(began_at) {
+    if let Some(began_at) = run.and_then(|run| super::json::after_steady(run, -run.phases_us[0])) {
         // Strict readers take neither fractions nor a zone; it is UTC.
         element = element.attribute("timestamp", &began_at.strftime("%Y-%m-%dT%H:%M:%S").to_string());
     }
     element = element.child(properties(run, findings, folder));
     element = findings.checks.iter().fold(element, |element, check| element.child(case(name, check)));
     element.child(Element::new("system-out").text(&text::render(run, findings, Some(Place { folder, has_page: false }), false)))
-}
-
-/// When the load began, from which the suite's time counts, too.
-fn began_at(run: &RunStarted) -> Option<Timestamp> {
-    let steady_at: Timestamp = run.steady_at.parse().ok()?;
-    steady_at.checked_sub(SignedDuration::from_micros(run.phases_us[0])).ok()
 }
 
 fn properties(run: Option<&RunStarted>, findings: &Findings, folder: &Path) -> Element {

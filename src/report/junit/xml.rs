@@ -1,7 +1,8 @@
 //! XML, as far as JUnit's form needs it: elements with attributes, and either children or text. What XML 1.0 cannot hold at all, such as most
 //! control characters, is left out of names and texts.
 
-use std::fmt::Write;
+use quick_xml::Writer;
+use quick_xml::events::BytesText;
 
 /// An element and what is in it.
 #[derive(Clone, Debug)]
@@ -18,7 +19,7 @@ impl Element {
     }
 
     pub(super) fn attribute(mut self, name: &'static str, value: &str) -> Self {
-        self.attributes.push((name, value.to_owned()));
+        self.attributes.push((name, value.matches(is_allowed).collect()));
         self
     }
 
@@ -28,52 +29,26 @@ impl Element {
     }
 
     pub(super) fn text(mut self, text: &str) -> Self {
-        text.clone_into(&mut self.text);
+        self.text = text.matches(is_allowed).collect();
         self
     }
 
-    fn write(&self, depth: usize, out: &mut String) {
-        let indent = "  ".repeat(depth);
-        let _ = write!(out, "{indent}<{}", self.name);
-        for (name, value) in &self.attributes {
-            let _ = write!(out, " {name}=\"{}\"", escaped(value, true));
-        }
-        if self.children.is_empty() && self.text.is_empty() {
-            out.push_str("/>\n");
-            return;
-        }
-        let _ = write!(out, ">{}", escaped(&self.text, false));
-        if !self.children.is_empty() {
-            out.push('\n');
-            self.children.iter().for_each(|child| child.write(depth + 1, out));
-            out.push_str(&indent);
-        }
-        let _ = writeln!(out, "</{}>", self.name);
+    fn write(&self, writer: &mut Writer<Vec<u8>>) -> std::io::Result<()> {
+        let tag = writer.create_element(self.name).with_attributes(self.attributes.iter().map(|(name, value)| (*name, value.as_str())));
+        match (self.children.as_slice(), self.text.as_str()) {
+            ([], "") => tag.write_empty(),
+            ([], text) => tag.write_text_content(BytesText::new(text)),
+            (children, _) => tag.write_inner_content(|writer| children.iter().try_for_each(|child| child.write(writer))),
+        }?;
+        Ok(())
     }
 }
 
 /// The whole document.
 pub(super) fn document(root: &Element) -> String {
-    let mut out = String::from("<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n");
-    root.write(0, &mut out);
-    out
-}
-
-/// A reader makes spaces of line ends and tabs in attributes, unless they are written as numbers.
-fn escaped(text: &str, is_attribute: bool) -> String {
-    let mut out = String::with_capacity(text.len());
-    for character in text.chars().filter(|character| is_allowed(*character)) {
-        match character {
-            '&' => out.push_str("&amp;"),
-            '<' => out.push_str("&lt;"),
-            '>' => out.push_str("&gt;"),
-            '"' => out.push_str("&quot;"),
-            '\r' => out.push_str("&#13;"),
-            '\n' | '\t' if is_attribute => _ = write!(out, "&#{};", u32::from(character)),
-            other => out.push(other),
-        }
-    }
-    out
+    let mut writer = Writer::new_with_indent(Vec::new(), ' ', 2);
+    root.write(&mut writer).expect("writing to memory cannot fail");
+    format!("<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n{}\n", String::from_utf8_lossy(&writer.into_inner()))
 }
 
 /// XML 1.0's characters.

@@ -1,27 +1,26 @@
-//! The endpoint of `chaos run --metrics`: hands the latest page of figures to whoever asks, by a minimal HTTP on a thread of its own.
+//! The endpoint of `chaos run --metrics`: hands the latest page of figures to whoever asks, over HTTP/1 on a thread of its own.
 //!
 //! A thread, because neither those who make the load nor the one who reads the facts may wait for a stranger. Everything is bounded: how
 //! many are served at once, how long each may take, how much it may say; who goes beyond is refused and counted. Not here: what the page
 //! says (`report::exposition`). Started by the conductor; the page is set by `intake`.
 
-mod request;
 #[cfg(test)]
 mod tests;
 
-use std::io;
 use std::net::{SocketAddr, TcpListener};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::thread;
 use std::time::Duration;
 
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use hyper::server::conn::http1;
+use hyper::{Method, Request, Response, StatusCode, header};
+use hyper_util::rt::TokioIo;
 use tokio::net::TcpStream;
-use tokio::sync::{Semaphore, watch};
+use tokio::sync::{Notify, Semaphore, watch};
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
-use self::request::Answer;
 use super::RunError;
 use crate::report::exposition;
 
@@ -140,44 +139,47 @@ async fn accept(listener: TcpListener, shared: Arc<Shared>) {
     }
 }
 
-/// Serves one request; whether it was one that could be.
+/// Serves one request; `false` if it was rejected or timed out.
 async fn serve(mut stream: TcpStream, shared: &Shared) -> bool {
-    let answer = match timeout(shared.bounds.within, head(&mut stream, shared.bounds.head_bytes)).await {
-        Ok(Ok(answer)) => answer,
-        // It left before it had asked.
-        Ok(Err(_)) => return false,
-        Err(_) => Answer::TooLate,
-    };
-    let refused = shared.refused.load(Ordering::Relaxed);
-    let figures = [&**shared.latest.borrow(), &exposition::counter(REFUSED.0, REFUSED.1, refused)].concat();
-    let text = answer.text(exposition::MEDIA_TYPE, &figures);
-    let given = timeout(shared.bounds.within, async {
-        stream.write_all(text.as_bytes()).await?;
-        stream.shutdown().await
+    let (status, requested) = (OnceLock::new(), Notify::new());
+    let service = hyper::service::service_fn(|request| {
+        requested.notify_one();
+        std::future::ready(respond(&request, shared).inspect(|response| _ = status.set(response.status())))
     });
-    matches!(given.await, Ok(Ok(()))) && !answer.is_refusal()
+    let mut http = http1::Builder::new();
+    http.keep_alive(false).half_close(true).title_case_headers(true).auto_date_header(false).max_header_size(shared.bounds.head_bytes);
+    let deadline = async {
+        if timeout(shared.bounds.within, requested.notified()).await.is_ok() {
+            tokio::time::sleep(shared.bounds.within).await;
+        }
+    };
+    tokio::select! {
+        served = http.serve_connection(TokioIo::new(&mut stream), service) => return served.is_ok() && status.get() == Some(&StatusCode::OK),
+        () = deadline => {}
+    }
+    if status.get().is_none() {
+        // hyper cannot respond without a request. The connection is closed whether or not this arrives.
+        let _ = stream.try_write(b"HTTP/1.1 408 Request Timeout\r\nContent-Length: 0\r\nConnection: close\r\n\r\n");
+    }
+    false
+}
+
+fn respond<B>(request: &Request<B>, shared: &Shared) -> hyper::http::Result<Response<String>> {
+    let response = Response::builder();
+    let hint = ("text/plain; charset=utf-8", "the figures are at /metrics\n".to_owned());
+    let (response, (media_type, body)) = match (request.method(), request.uri().path()) {
+        (&Method::GET | &Method::HEAD, "/metrics") => {
+            let refused = exposition::counter(REFUSED.0, REFUSED.1, shared.refused.load(Ordering::Relaxed));
+            (response, (exposition::MEDIA_TYPE, [&**shared.latest.borrow(), &refused].concat()))
+        }
+        (_, "") => (response.status(StatusCode::BAD_REQUEST), hint),
+        (&Method::GET | &Method::HEAD, _) => (response.status(StatusCode::NOT_FOUND), hint),
+        _ => (response.status(StatusCode::METHOD_NOT_ALLOWED).header(header::ALLOW, "GET, HEAD"), hint),
+    };
+    let response = response.header(header::CONTENT_TYPE, media_type).header(header::CONTENT_LENGTH, body.len());
+    response.header(header::CACHE_CONTROL, "no-store").body(body)
 }
 
 /// The endpoint's own counter, with its help.
 const REFUSED: (&str, &str) =
     ("chaos_metrics_refused_total", "Requests to this endpoint that were malformed or too slow, and connections beyond its bound.");
-
-/// Reads a request's head, and what is to be answered.
-async fn head(stream: &mut TcpStream, bytes_max: usize) -> io::Result<Answer> {
-    const END: &[u8] = b"\r\n\r\n";
-    let mut head = Vec::new();
-    let mut part = [0; 1024];
-    while head.len() < bytes_max {
-        let count = stream.read(&mut part).await?;
-        if count == 0 {
-            return Err(io::ErrorKind::UnexpectedEof.into());
-        }
-        // The end may lie across two reads.
-        let from = head.len().saturating_sub(END.len() - 1);
-        head.extend_from_slice(&part[..count]);
-        if let Some(at) = head[from..].windows(END.len()).position(|window| window == END) {
-            return Ok(request::answer(&head[..from + at]));
-        }
-    }
-    Ok(Answer::TooLarge)
-}

@@ -1,6 +1,6 @@
 //! The endpoint over real sockets: what it serves, and that no client can hold it up.
 
-use std::io::{Read, Write};
+use std::io::{self, Read, Write};
 use std::net::TcpStream;
 
 use super::*;
@@ -70,6 +70,24 @@ fn the_latest_page_is_served_with_its_type_and_length() {
         body.starts_with("# HELP a x\n# HELP chaos_metrics_refused_total ") && body.ends_with("chaos_metrics_refused_total 0\n"),
         "{body}"
     );
+}
+
+#[test]
+fn only_get_and_head_of_the_page_succeed() {
+    let endpoint = endpoint(BOUNDS);
+    let ask = |head: &str| ask(&endpoint, &format!("{head}\r\n\r\n"));
+    assert_eq!(get(&endpoint).split_inclusive("\r\n\r\n").next().unwrap(), ask("HEAD /metrics HTTP/1.1"));
+    let rows: [(&str, &[&str]); 6] = [
+        (" 200 OK", &["GET /metrics HTTP/1.0", "GET /metrics?format=x HTTP/1.1\r\nX-Empty:"]),
+        (" 404 Not", &["GET / HTTP/1.1", "GET /metrics/ HTTP/1.1"]),
+        ("\r\nAllow: GET, HEAD\r\n", &["POST /metrics HTTP/1.1\r\nContent-Length: 3", "get /metrics HTTP/1.1"]),
+        (" 400 Bad", &["GET  /metrics HTTP/1.1", "GET /metrics HTTP/2", "GET /metrics", "GET metrics HTTP/1.1"]),
+        (" 400 Bad", &["GET /metrics HTTP/1.1\r\nno field", "GET /metrics HTTP/1.1\r\n folded: x"]),
+        (" 431 Request", &[&format!("GET /metrics HTTP/1.1\r\nX: {}", "x".repeat(BOUNDS.head_bytes))]),
+    ];
+    for (expected, heads) in rows {
+        heads.iter().for_each(|head| assert!(ask(head).contains(expected), "{head:?}"));
+    }
 }
 
 #[test]
