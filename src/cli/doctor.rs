@@ -6,6 +6,7 @@ use std::io::Write;
 use std::path::Path;
 
 use clap::Args;
+use procfs_core::{FromRead, Meminfo};
 use serde::Serialize;
 
 use super::Exit;
@@ -120,7 +121,7 @@ async fn examine(kafka: &str) -> Vec<Check> {
         Ok(_) => Check::good("ports", format!("{PORTS_WANTED} and more are free between {} and {}", range.start(), range.end())),
         Err(error) => Check::bad("ports", first_line(&error), "chaos clean"),
     });
-    checks.push(open_files(&std::fs::read_to_string("/proc/self/limits").unwrap_or_default()));
+    checks.push(open_files(rustix::process::getrlimit(rustix::process::Resource::Nofile).maximum));
     checks
 }
 
@@ -186,9 +187,7 @@ fn memory_available(daemon: &Daemon) -> Option<u64> {
     if !daemon.address().starts_with("unix://") {
         return None;
     }
-    let text = std::fs::read_to_string("/proc/meminfo").ok()?;
-    let line = text.lines().find_map(|line| line.strip_prefix("MemAvailable:"))?;
-    line.trim().strip_suffix(" kB")?.parse::<u64>().ok().map(|kib| kib << 10)
+    Meminfo::from_file("/proc/meminfo").ok()?.mem_available
 }
 
 fn memory(total: u64, available: Option<u64>) -> Check {
@@ -209,13 +208,10 @@ fn leftovers(runs: &[RunObjects]) -> Option<Check> {
     (count > 0).then(|| Check::bad("clusters", format!("{count} left over from runs that died"), "chaos clean"))
 }
 
-/// Judges the limit from `/proc/self/limits`: the hard one, for this process raises its own up to that.
-fn open_files(limits: &str) -> Check {
-    let line = limits.lines().find_map(|line| line.strip_prefix("Max open files"));
-    let hard = line.unwrap_or_default().split_ascii_whitespace().nth(1);
-    let is_enough = hard.is_none_or(|text| text == "unlimited" || text.parse().is_ok_and(|n: u64| n >= OPEN_FILES_WANTED));
-    let found = hard.unwrap_or("unknown");
-    if is_enough {
+/// Checks the hard limit, because this process raises its soft limit to that. `None`: unlimited.
+fn open_files(hard: Option<u64>) -> Check {
+    let found = hard.map_or_else(|| "unlimited".to_owned(), |limit| limit.to_string());
+    if hard.is_none_or(|limit| limit >= OPEN_FILES_WANTED) {
         return Check::good("open files", found);
     }
     let mend = format!("sudo prlimit --pid $$ --nofile={OPEN_FILES_WANTED}     (ulimit -n cannot go above the hard limit)");
@@ -267,14 +263,8 @@ mod tests {
 
     #[test]
     fn the_hard_limit_of_open_files_counts() {
-        let limits = |soft: &str, hard: &str| {
-            format!("Max cpu time  unlimited unlimited seconds\nMax open files            {soft}  {hard}  files\n")
-        };
-        assert!(open_files(&limits("20000", "20000")).ok);
-        assert!(open_files(&limits("unlimited", "unlimited")).ok);
-        assert!(open_files(&limits("1024", "1048576")).ok);
-        assert!(open_files(&limits("1024", "1024")).mend.unwrap().starts_with("sudo prlimit"));
-        assert!(open_files("").ok, "a system that does not say is not blamed");
+        assert!(open_files(Some(20_000)).ok && open_files(None).ok);
+        assert!(open_files(Some(1024)).mend.unwrap().starts_with("sudo prlimit"));
     }
 
     #[test]

@@ -29,6 +29,7 @@ pub mod labels;
 mod limits;
 pub mod owner;
 pub mod ports;
+pub(crate) mod process_usage;
 mod progress;
 mod properties;
 mod ready;

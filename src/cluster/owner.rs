@@ -5,6 +5,8 @@
 use std::fs;
 use std::path::Path;
 
+use procfs_core::FromRead;
+
 /// A process of one machine, by pid and by the time it started.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Owner {
@@ -96,16 +98,8 @@ impl Place {
 
 /// When a process started; `None` if there is none, or if it is dead and only waits to be reaped.
 fn start_ticks(proc: &Path, pid: u32) -> Option<u64> {
-    let stat = fs::read_to_string(proc.join(pid.to_string()).join("stat")).ok()?;
-    // The second field is the program's name in brackets, which may itself hold blanks and brackets.
-    let (_, rest) = stat.rsplit_once(')')?;
-    let mut fields = rest.split_ascii_whitespace();
-    let state = fields.next()?;
-    if matches!(state, "Z" | "X" | "x") {
-        return None;
-    }
-    // `state` was field 3, so field 22 is 18 further on after it.
-    fields.nth(18)?.parse().ok()
+    let stat = procfs_core::process::Stat::from_file(proc.join(pid.to_string()).join("stat")).ok()?;
+    (!matches!(stat.state, 'Z' | 'X' | 'x')).then_some(stat.starttime)
 }
 
 #[cfg(test)]
@@ -120,7 +114,8 @@ mod tests {
         let proc = tempfile::tempdir().unwrap();
         fs::create_dir(proc.path().join(pid.to_string())).unwrap();
         let before: String = (4..22).map(|field| format!("{field} ")).collect();
-        fs::write(proc.path().join(pid.to_string()).join("stat"), format!("{pid} ({name}) {state} {before}{ticks} 0 0\n")).unwrap();
+        fs::write(proc.path().join(pid.to_string()).join("stat"), format!("{pid} ({name}) {state} {before}{ticks} {before}{before}0\n"))
+            .unwrap();
         proc
     }
 

@@ -1,19 +1,13 @@
 //! What the probes cost, second by second.
 
-use std::fs;
 use std::time::Duration;
 
 use crate::kafka::admin::TrafficCounts;
 use crate::record::layer::ProbeSecond;
 
-/// CPU time of the calling thread so far; `None` where the system does not tell. Linux counts it in nanoseconds.
+/// CPU time of the calling thread so far; `None` where the system does not tell.
 pub(super) fn thread_cpu() -> Option<Duration> {
-    cpu_in(&fs::read_to_string("/proc/thread-self/schedstat").ok()?)
-}
-
-/// The first of three numbers: time on a CPU, time waited for one, times that it was given one.
-fn cpu_in(schedstat: &str) -> Option<Duration> {
-    schedstat.split_ascii_whitespace().next()?.parse().ok().map(Duration::from_nanos)
+    rustix::time::clock_gettime(rustix::time::ClockId::ThreadCPUTime).try_into().ok()
 }
 
 /// The figures of a second.
@@ -34,16 +28,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_first_number_is_the_time_on_a_cpu() {
-        assert_eq!(cpu_in("1500000 220 7\n"), Some(Duration::from_micros(1_500)));
-        assert_eq!(cpu_in(""), None);
-        assert_eq!(cpu_in("nonsense"), None);
-    }
-
-    #[test]
-    #[cfg(target_os = "linux")]
     fn work_shows_in_the_threads_own_time() {
-        let Some(before) = thread_cpu() else { return };
+        let before = thread_cpu().unwrap();
         let sum: u64 = (0..2_000_000_u64).map(|value| value.rotate_left(7) ^ std::hint::black_box(value)).sum();
         std::hint::black_box(sum);
         assert!(thread_cpu().unwrap() > before);

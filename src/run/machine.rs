@@ -4,29 +4,17 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::thread::available_parallelism;
 
-/// The first number after a label of a `/proc` file; 0 without one.
-fn field_of(text: &str, label: &str) -> u64 {
-    let line = text.lines().find_map(|line| line.strip_prefix(label)).unwrap_or_default();
-    line.split_whitespace().next().and_then(|value| value.parse().ok()).unwrap_or(0)
-}
+use procfs_core::{CpuInfo, FromRead, Meminfo};
 
 /// The machine, for `run.json`: `cores`, `memory_bytes`, `cpu`.
 #[must_use]
 pub(super) fn machine() -> BTreeMap<String, String> {
-    let mut facts = BTreeMap::new();
-    if let Ok(cores) = available_parallelism() {
-        facts.insert("cores".to_owned(), cores.to_string());
-    }
-    let memory_kib = field_of(&fs::read_to_string("/proc/meminfo").unwrap_or_default(), "MemTotal:");
-    if memory_kib > 0 {
-        facts.insert("memory_bytes".to_owned(), (memory_kib * 1024).to_string());
-    }
-    let cpuinfo = fs::read_to_string("/proc/cpuinfo").unwrap_or_default();
-    let model = cpuinfo.lines().find(|line| line.starts_with("model name")).and_then(|line| line.split_once(':'));
-    if let Some((_, model)) = model {
-        facts.insert("cpu".to_owned(), model.trim().to_owned());
-    }
-    facts
+    let facts = [
+        ("cores", available_parallelism().ok().map(|cores| cores.to_string())),
+        ("memory_bytes", Meminfo::from_file("/proc/meminfo").ok().map(|memory| memory.mem_total.to_string())),
+        ("cpu", CpuInfo::from_file("/proc/cpuinfo").ok().and_then(|cpus| cpus.model_name(0).map(str::to_owned))),
+    ];
+    facts.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?))).collect()
 }
 
 /// The kernel's release; `None` where it cannot be read.
@@ -38,13 +26,6 @@ pub(super) fn kernel() -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn a_figure_is_the_first_number_after_its_label() {
-        let text = "MemFree: 12 kB\nMemTotal:       24689764 kB\n";
-        assert_eq!(field_of(text, "MemTotal:"), 24_689_764);
-        assert_eq!(field_of(text, "SwapTotal:"), 0);
-    }
 
     #[test]
     #[cfg(target_os = "linux")]

@@ -3,15 +3,13 @@
 //! One [`Generator`] per process, shared by all groups: senders tell it their lateness, and its watch tells a fact once a second. Not here:
 //! what is too late or too much (`analyze`).
 
-mod process;
-
 use std::sync::{Arc, Mutex};
 
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::clock::{Clock, Moment};
-use crate::engine::generator::process::ProcessUsage;
+use crate::cluster::process_usage::ProcessUsage;
 use crate::engine::recorder::figures::{shard_count, thread_number};
 use crate::engine::recorder::lock;
 use crate::kafka::net::exhausted;
@@ -74,7 +72,7 @@ impl Generator {
             let _ = sum.merge(&shard);
             shard.reset();
         }
-        let usage = ProcessUsage::now();
+        let usage = ProcessUsage::read("/proc/self").unwrap_or_default();
         let mut told = GeneratorSecond {
             second,
             cpu_us_total: usage.cpu_us,
