@@ -267,8 +267,9 @@ mod tests {
     use crate::cluster::fake::FakeEngine;
     use crate::cluster::labels;
 
-    #[tokio::test]
+    #[tokio::test(start_paused = true)]
     async fn an_engine_that_is_just_restarting_is_asked_again() {
+        crate::clock::loopback::pace_time();
         let asked = AtomicUsize::new(0);
         let engine = FakeEngine::start(move |path| {
             let lists = [("/containers/", "[]"), ("/networks", "[]"), ("/volumes", r#"{"Volumes":[]}"#)];

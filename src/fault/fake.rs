@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
-use std::sync::{Mutex, MutexGuard};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
@@ -61,14 +61,14 @@ impl FakeCluster {
         Self { state, nodes: known, up: Mutex::new(up), boot, ..Self::default() }
     }
 
-    /// With a relay before every broker.
-    pub(crate) fn with_relay(mut self) -> Self {
+    /// With a relay before every broker, which runs while the future is polled.
+    pub(crate) fn with_relay(mut self) -> (Arc<Self>, impl Future<Output = ()>) {
         let target = |node: &Node| (Ipv4Addr::LOCALHOST, node.client_listener.as_ref().unwrap().port).into();
         let legs: Vec<Leg> = self.nodes.iter().map(|node| Leg { broker: node.id, port: 0, target: target(node) }).collect();
-        let relay = Relay::start(&legs, &Clock::real(), 7).unwrap();
+        let (relay, work) = Relay::split(&legs, &Clock::real(), 7).unwrap();
         self.nodes.iter_mut().for_each(|node| node.relay_listener = relay.listener(node.id));
         self.relay = Some(relay);
-        self
+        (Arc::new(self), work())
     }
 
     /// One more broker, which has not been started.

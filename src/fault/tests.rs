@@ -257,9 +257,9 @@ fn client_link(to: Target, group: Option<&str>, fault: ClientFault, lasts: Optio
     Action::ClientLink { to, group: group.map(str::to_owned), fault, lasts }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn links_from_clients_are_hurt_seen_and_healed() {
-    let cluster = Arc::new(FakeCluster::start(2).await.with_relay());
+    let (cluster, relay) = FakeCluster::start(2).await.with_relay();
     let delay = Duration::from_millis(30);
     let slow = ClientFault::Slow(Pace { delay, ..Pace::default() });
     let actions = [
@@ -268,7 +268,7 @@ async fn links_from_clients_are_hurt_seen_and_healed() {
         client_link(Target::Controller, None, ClientFault::Reset, None),
         client_link(node(2), None, ClientFault::HalfOpen, None),
     ];
-    let run = run(&cluster, actions).await;
+    let run = tokio::select! { run = run(&cluster, actions) => run, () = relay => panic!("the relay has ended") };
     assert_eq!(run.summary.failed, []);
     let details: Vec<String> = (1..=6).map(|step| run.log.detail(step)).collect();
     assert_eq!(details[0], "", "of a group only its parts are seen");
@@ -284,9 +284,9 @@ async fn links_from_clients_are_hurt_seen_and_healed() {
     assert!(relay.is_whole(), "also of a cluster that is about to go");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_link_from_clients_that_is_so_already_is_a_no_op() {
-    let cluster = Arc::new(FakeCluster::start(2).await.with_relay());
+    let (cluster, _relay) = FakeCluster::start(2).await.with_relay();
     let run = run(&cluster, [client_link(Target::All, None, ClientFault::None, None)]).await;
     assert_eq!(run.only_failure(), Outcome::NoOp("the links between these clients and broker 1, 2 are so already".to_owned()));
     assert_eq!(run.guards.in_force(), []);

@@ -76,6 +76,14 @@ impl Relay {
     /// # Errors
     /// A port is taken, or there is no thread to be had.
     pub fn start(legs: &[Leg], clock: &Clock, seed: u64) -> io::Result<Self> {
+        let (mut relay, work) = Self::split(legs, clock, seed)?;
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+        relay.thread = Some(std::thread::Builder::new().name("chaos-relay".to_owned()).spawn(move || runtime.block_on(work()))?);
+        Ok(relay)
+    }
+
+    /// The handle, and the function that serves its listeners on the calling thread.
+    pub(crate) fn split(legs: &[Leg], clock: &Clock, seed: u64) -> io::Result<(Self, impl AsyncFnOnce() + use<>)> {
         let mut listeners = BTreeMap::new();
         let mut doors = Vec::with_capacity(legs.len());
         for leg in legs {
@@ -85,18 +93,16 @@ impl Relay {
         }
         let (links, reader) = watch::channel(Arc::new(ClientLinks::default()));
         let (end, refused) = (CancellationToken::new(), Arc::new(AtomicU64::new(0)));
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         let (until, clock, counter) = (end.clone(), clock.clone(), Arc::clone(&refused));
-        let work = move || {
+        let work = async move || {
             let thread = Rc::new(OfThread::new(clock, counter));
             let all = LocalSet::new();
             for (leg, socket) in doors {
                 all.spawn_local(attend(leg, socket, reader.clone(), Rc::clone(&thread), seed));
             }
-            all.block_on(&runtime, until.cancelled());
+            all.run_until(until.cancelled()).await;
         };
-        let thread = std::thread::Builder::new().name("chaos-relay".to_owned()).spawn(work)?;
-        Ok(Self { links, listeners, refused, end, thread: Some(thread) })
+        Ok((Self { links, listeners, refused, end, thread: None }, work))
     }
 
     /// Starts the relay that these nodes advertise; `None`: they advertise none.
