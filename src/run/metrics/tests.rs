@@ -117,30 +117,43 @@ fn a_head_without_end_is_cut_off_at_the_bound() {
     assert!(get(&endpoint).contains("200 OK"));
 }
 
-#[test]
-fn who_says_nothing_is_given_up_and_others_are_served_meanwhile() {
-    let endpoint = endpoint(Bounds { within: Duration::from_millis(300), ..BOUNDS });
-    let mut silent = connect(&endpoint);
-    let mut slow = connect(&endpoint);
-    slow.write_all(b"GET /metr").unwrap();
-    assert!(get(&endpoint).contains("200 OK"));
-    assert!(rest(&mut silent).starts_with("HTTP/1.1 408 "));
-    assert!(rest(&mut slow).starts_with("HTTP/1.1 408 "));
+/// Calls `before`, lets one request deadline pass, and calls `after`. Paused time stands still during both calls.
+async fn across_deadline<T: Send + 'static>(bounds: Bounds, before: fn(&Endpoint) -> T, after: fn(&Endpoint, T)) {
+    let listener = tokio::net::TcpListener::bind(ANY_PORT).await.unwrap().into_std().unwrap();
+    let (address, (page, latest)) = (listener.local_addr().unwrap(), watch::channel("".into()));
+    let endpoint = Endpoint { address, page: Page(page), refused: Arc::default(), ended: CancellationToken::new() };
+    tokio::spawn(accept(listener, Arc::new(Shared { latest, refused: Arc::clone(&endpoint.refused), bounds })));
+    let (clients, endpoint) = tokio::task::spawn_blocking(move || (before(&endpoint), endpoint)).await.unwrap();
+    tokio::time::sleep(bounds.within).await;
+    tokio::task::spawn_blocking(move || after(&endpoint, clients)).await.unwrap();
 }
 
-#[test]
-fn who_does_not_read_is_given_up() {
-    let endpoint = endpoint(Bounds { connections: 1, within: Duration::from_millis(300), ..BOUNDS });
-    // More than the sockets of both ends hold.
-    endpoint.page().set("x".repeat(64 << 20));
-    let mut deaf = connect(&endpoint);
-    deaf.write_all(b"GET /metrics HTTP/1.1\r\n\r\n").unwrap();
-    // It is being served.
-    deaf.read_exact(&mut [0]).unwrap();
-    endpoint.page().set("# HELP small x\n".to_owned());
+#[tokio::test(start_paused = true)]
+async fn who_says_nothing_is_given_up_and_others_are_served_meanwhile() {
+    let before = |endpoint: &Endpoint| {
+        let (silent, mut slow) = (connect(endpoint), connect(endpoint));
+        slow.write_all(b"GET /metr").unwrap();
+        assert!(get(endpoint).contains("200 OK"));
+        [silent, slow]
+    };
+    across_deadline(BOUNDS, before, |_, mut both| assert!(both.iter_mut().all(|one| rest(one).starts_with("HTTP/1.1 408 ")))).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn who_does_not_read_is_given_up() {
+    let before = |endpoint: &Endpoint| {
+        // More than the sockets of both ends hold.
+        endpoint.page().set("x".repeat(64 << 20));
+        let mut deaf = connect(endpoint);
+        deaf.write_all(b"GET /metrics HTTP/1.1\r\n\r\n").unwrap();
+        // It is being served.
+        deaf.read_exact(&mut [0]).unwrap();
+        endpoint.page().set("# HELP small x\n".to_owned());
+        deaf
+    };
     // There is one place, and the deaf one has it until it is given up.
-    assert!(get_when_there_is_room(&endpoint).contains("small"));
-    assert!(endpoint.refused() >= 1);
+    let after = |endpoint: &Endpoint, _deaf| assert!(get_when_there_is_room(endpoint).contains("small") && endpoint.refused() >= 1);
+    across_deadline(Bounds { connections: 1, ..BOUNDS }, before, after).await;
 }
 
 #[test]
