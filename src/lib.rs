@@ -10,7 +10,8 @@
 //! | [`plan`] | the plan language: parsing, checking, the checked model |
 //! | [`kafka`] | the producer (a sans-IO core and its driver), the wire, admin requests; knows no plans, Docker or reports |
 //! | [`cluster`] | Kafka nodes in containers: up, ready, down, faults on a node |
-//! | [`fault`] | steps as values: inject, confirm from outside, heal |
+//! | `step` | one module per kind of step: grammar, checks, injection, confirmation, undo |
+//! | [`fault`] | schedules and runs steps, and undoes the faults that are left |
 //! | [`load`] | due times, keys and payloads (pure) |
 //! | [`audit`] | whether topics hold what clients were told, record by record |
 //! | [`engine`] | which client makes a group's load, and its figures |
@@ -38,4 +39,5 @@ pub mod probe;
 pub mod record;
 pub mod report;
 pub mod run;
+mod step;
 pub mod ui;

@@ -5,6 +5,7 @@ use std::fmt;
 use crate::clock::Moment;
 use crate::fault::target::ResolvedNode;
 use crate::ids::StepNumber;
+use crate::step::StepKind;
 
 /// Kind of a step, named as in plans.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -57,29 +58,7 @@ impl What {
     /// The name in plans.
     #[must_use]
     pub fn name(self) -> &'static str {
-        match self {
-            Self::Kill => "kill",
-            Self::Stop => "stop",
-            Self::Start => "start",
-            Self::Restart => "restart",
-            Self::Pause => "pause",
-            Self::Unpause => "unpause",
-            Self::Disconnect => "disconnect",
-            Self::Connect => "connect",
-            Self::Limit => "limit",
-            Self::AddBroker => "add-broker",
-            Self::Rolling => "rolling",
-            Self::Link => "link",
-            Self::AddPartitions => "add-partitions",
-            Self::CreateTopic => "create-topic",
-            Self::DeleteTopic => "delete-topic",
-            Self::RecreateTopic => "recreate-topic",
-            Self::ElectLeaders => "elect-leaders",
-            Self::Reassign => "reassign",
-            Self::Config => "config",
-            Self::Wait => "wait",
-            Self::Repeat => "repeat",
-        }
+        StepKind::of(self).name()
     }
 }
 

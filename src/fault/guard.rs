@@ -4,15 +4,16 @@
 //! Containers that are about to be removed need only their pauses undone: a paused process does not react to `stop`. Those that stay are to be
 //! as they were.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::any::Any;
+use std::fmt;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use super::config::client_listener_of;
-use super::primitive::NodeAct;
-use super::runner::ADMIN_CLIENT_ID;
+use futures_util::future::BoxFuture;
+
 use crate::clock::Clock;
 use crate::cluster::{Cluster, ClusterError};
 use crate::ids::BrokerId;
-use crate::kafka::admin::{Admin, AdminError, ConfigChange};
+use crate::kafka::admin::{AdminError, ConfigChange};
 
 /// What undoes a fault.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -43,23 +44,6 @@ pub enum Heal {
     },
 }
 
-impl Heal {
-    /// Undoes a fault; of a cluster that does not stay only what would hinder its end.
-    async fn carry_out(&self, cluster: &dyn Cluster, clock: &Clock, stays: bool) -> Result<(), HealFailure> {
-        match self {
-            Self::Unpause(node) => cluster.unpause(*node).await?,
-            Self::ClientLinks => cluster.relay().iter().for_each(|relay| relay.heal()),
-            _ if !stays => {}
-            Self::Start(node) => cluster.start(*node).await?,
-            Self::Connect(node) => cluster.connect(*node).await?,
-            Self::Limits(node) => cluster.limit(*node, cluster.usual_limits()).await?,
-            Self::MendLink { from, to } => cluster.mend_links(*from, &[*to]).await?,
-            Self::Properties { broker, back } => give_back(cluster, clock, *broker, back).await?,
-        }
-        Ok(())
-    }
-}
-
 /// A fault that could not be undone.
 #[derive(Debug, thiserror::Error)]
 #[error("{heal:?} failed: {source}")]
@@ -82,107 +66,85 @@ pub enum HealFailure {
     Admin(#[from] AdminError),
 }
 
+type Undoing<'a> = BoxFuture<'a, Result<(), HealFailure>>;
+type UndoCall = dyn for<'a> Fn(&'a dyn Cluster, &'a Clock) -> Undoing<'a> + Send + Sync;
+
+/// How to undo one fault. The step that injects the fault supplies it.
+#[derive(Clone)]
+pub(crate) struct Undo {
+    name: String,
+    public: Option<Heal>,
+    before_teardown: bool,
+    call: Arc<UndoCall>,
+}
+
+impl Undo {
+    /// The debug form of `key` identifies it, also in messages. The public methods of [`Guards`] list the keys that are a [`Heal`].
+    pub(crate) fn new(
+        key: &(impl Any + fmt::Debug),
+        call: impl for<'a> Fn(&'a dyn Cluster, &'a Clock) -> Undoing<'a> + Send + Sync + 'static,
+    ) -> Self {
+        Self { name: format!("{key:?}"), public: (key as &dyn Any).downcast_ref().cloned(), before_teardown: false, call: Arc::new(call) }
+    }
+
+    /// Also runs if the cluster is about to be removed.
+    pub(crate) fn before_teardown(self) -> Self {
+        Self { before_teardown: true, ..self }
+    }
+}
+
+impl fmt::Debug for Undo {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.name)
+    }
+}
+
 /// Faults in force. Outlives the [`super::StepRunner`] that fills it, which may be dropped half-way.
 #[derive(Debug, Default)]
-pub struct Guards(Mutex<Vec<Heal>>);
+pub struct Guards(Mutex<Vec<Undo>>);
 
 impl Guards {
     /// What would undo the faults in force, latest fault first.
     #[must_use]
     pub fn in_force(&self) -> Vec<Heal> {
-        self.lock().iter().rev().cloned().collect()
+        self.lock().iter().rev().filter_map(|undo| undo.public.clone()).collect()
     }
 
     /// Undoes the faults in force, latest first; of a cluster that does not stay only the pauses. Returns what failed; all the others are
     /// tried all the same, and none is kept.
     pub async fn heal_all(&self, cluster: &dyn Cluster, clock: &Clock, stays: bool) -> Vec<HealError> {
+        let failed = self.undo_all(cluster, clock, stays).await;
+        failed.into_iter().filter_map(|(undo, source)| Some(HealError { heal: undo.public?, source })).collect()
+    }
+
+    /// [`Self::heal_all`], with the failures of every kind of step.
+    pub(crate) async fn undo_all(&self, cluster: &dyn Cluster, clock: &Clock, stays: bool) -> Vec<(Undo, HealFailure)> {
         let mut failed = Vec::new();
         // One at a time, and each forgotten only afterwards: a caller that is dropped half-way can come back for it and the rest.
-        while let Some(heal) = self.latest() {
-            let healed = heal.carry_out(cluster, clock, stays).await;
-            self.lock().retain(|known| *known != heal);
-            if let Err(source) = healed {
-                failed.push(HealError { heal, source });
-            }
+        while let Some(undo) = self.latest() {
+            let undone = if stays || undo.before_teardown { (undo.call)(cluster, clock).await } else { Ok(()) };
+            self.release(&undo);
+            failed.extend(undone.err().map(|source| (undo, source)));
         }
         failed
     }
 
-    /// To be called before an act: a caller that is dropped in mid-call must still be healed.
-    pub(super) fn before(&self, act: NodeAct, node: BrokerId) {
-        if let Some(heal) = undoing(act, node) {
-            let mut in_force = self.lock();
-            // Several limits of a node are undone by one.
-            in_force.retain(|known| *known != heal);
-            in_force.push(heal);
-        }
+    /// Call this before injecting the fault, so that a step that is dropped in mid-call is still undone.
+    pub(crate) fn hold(&self, undo: Undo) {
+        self.release(&undo);
+        self.lock().push(undo);
     }
 
-    /// To be called with an act's result.
-    pub(super) fn after(&self, act: NodeAct, node: BrokerId, is_done: bool) {
-        let settled = match act {
-            NodeAct::Start if is_done => Some(Heal::Start(node)),
-            NodeAct::Unpause if is_done => Some(Heal::Unpause(node)),
-            NodeAct::Connect if is_done => Some(Heal::Connect(node)),
-            // An earlier limit may still be in force, and undoing none does no harm.
-            NodeAct::Limit(_) => None,
-            _ if !is_done => undoing(act, node),
-            _ => None,
-        };
-        if let Some(settled) = settled {
-            self.lock().retain(|heal| *heal != settled);
-        }
+    /// The fault is no longer in force.
+    pub(crate) fn release(&self, undo: &Undo) {
+        self.lock().retain(|held| held.name != undo.name);
     }
 
-    /// To be called before links between clients and brokers are hurt.
-    pub(super) fn before_client_links(&self) {
-        let mut in_force = self.lock();
-        in_force.retain(|heal| *heal != Heal::ClientLinks);
-        in_force.push(Heal::ClientLinks);
-    }
-
-    /// To be called when all links between clients and brokers are whole again.
-    pub(super) fn client_links_whole(&self) {
-        self.lock().retain(|heal| *heal != Heal::ClientLinks);
-    }
-
-    /// To be called before properties of a broker are changed; `back` undoes it.
-    pub(super) fn before_config(&self, broker: BrokerId, back: ConfigChange) {
-        self.lock().push(Heal::Properties { broker, back });
-    }
-
-    /// To be called before links are cut.
-    pub(super) fn before_cut(&self, from: BrokerId, to: &[BrokerId]) {
-        self.lock().extend(to.iter().map(|to| Heal::MendLink { from, to: *to }));
-    }
-
-    /// To be called when links are whole again.
-    pub(super) fn mended(&self, from: BrokerId, to: &[BrokerId]) {
-        self.lock().retain(|heal| !to.iter().any(|to| *heal == Heal::MendLink { from, to: *to }));
-    }
-
-    fn latest(&self) -> Option<Heal> {
+    fn latest(&self) -> Option<Undo> {
         self.lock().last().cloned()
     }
 
-    fn lock(&self) -> MutexGuard<'_, Vec<Heal>> {
+    fn lock(&self) -> MutexGuard<'_, Vec<Undo>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-}
-
-/// Asks a broker to take its properties back; one that is just coming up is waited for.
-async fn give_back(cluster: &dyn Cluster, clock: &Clock, broker: BrokerId, back: &ConfigChange) -> Result<(), AdminError> {
-    let listener = client_listener_of(cluster, broker).ok_or(AdminError::NoBootstrap)?;
-    let client = cluster.access().clients.named(ADMIN_CLIENT_ID);
-    Admin::new(vec![listener.clone()], client, clock.clone()).alter_broker_configs(broker, listener, back).await
-}
-
-fn undoing(act: NodeAct, node: BrokerId) -> Option<Heal> {
-    match act {
-        NodeAct::Pause => Some(Heal::Unpause(node)),
-        NodeAct::Kill | NodeAct::Stop(_) => Some(Heal::Start(node)),
-        NodeAct::Disconnect => Some(Heal::Connect(node)),
-        NodeAct::Limit(_) => Some(Heal::Limits(node)),
-        NodeAct::Start | NodeAct::Unpause | NodeAct::Connect | NodeAct::Add => None,
     }
 }

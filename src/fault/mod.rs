@@ -1,4 +1,4 @@
-//! Steps as values: what fires when, on whom, whether it took effect, and how to undo it.
+//! Runs steps: what fires when, on whom, whether it took effect, and how to undo it.
 //!
 //! ```text
 //! plan's steps -> schedule (pure) -> lookup + target (who is that now?) -> inject -> observe (background) -> StepEvent
@@ -6,24 +6,17 @@
 //!                                                                          guard (heals what is still in force)
 //! ```
 //!
-//! A step that changed nothing, or that nobody could see from outside, fails. Not here: what a step costs clients (`analyze`), which
-//! containers there are (`cluster`). Called by `run` through [`StepRunner`].
+//! A step that changed nothing, or that nobody could see from outside, fails. Not here: what each kind does (`step`), what it
+//! costs clients (`analyze`), which containers there are (`cluster`). Called by `run` through [`StepRunner`].
 
-mod client_link;
-mod condition;
-mod config;
 mod event;
 mod guard;
-mod inject;
+pub(crate) mod inject;
 mod lookup;
-mod observe;
-mod partitions;
 mod primitive;
-mod recreate;
 mod runner;
 pub mod schedule;
 pub mod target;
-mod text;
 mod watch;
 
 #[cfg(test)]
@@ -36,3 +29,8 @@ pub use guard::{Guards, Heal, HealError, HealFailure};
 pub use primitive::{NodeAct, Primitive};
 pub use runner::{FailedStep, StepRunner, StepSink, StepsSummary};
 pub use target::ResolvedNode;
+
+pub(crate) use guard::Undo;
+pub(crate) use inject::Hands;
+pub(crate) use runner::{ADMIN_CLIENT_ID, Attempt, Confirmed, PROBE_CLIENT_ID};
+pub(crate) use watch::{Look, Watch};

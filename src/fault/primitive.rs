@@ -1,11 +1,9 @@
-//! The smallest things that can be done: one call to the engine or one request to the cluster.
+//! The public description of what a schedule fires: one call to the engine or one request to the cluster.
 
 use std::time::Duration;
 
 use crate::fault::event::What;
-use crate::fault::partitions::Before;
-use crate::ids::{BrokerId, PartitionIndex, TopicId, TopicName};
-use crate::kafka::admin::Replicas;
+use crate::ids::{BrokerId, PartitionIndex, TopicName};
 use crate::plan::model::{ClientFault, Condition, Down, Election, LimitChange, LinkAct, PropertyChange, Reassignment, Reshape, TopicSpec};
 
 /// Something done to one node.
@@ -148,23 +146,5 @@ pub enum Primitive {
         until: Condition,
         /// Longest wait.
         within: Duration,
-    },
-}
-
-/// What an act found out on its way, for those who look for its effect.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Trace {
-    /// The primitive says it all.
-    Nothing,
-    /// Partitions that got a leader by it.
-    Elected(Vec<Before>),
-    /// Where partitions go.
-    Moving(Vec<Replicas>),
-    /// A topic of this name is another one.
-    Recreated {
-        /// Ids that topics of this name had, the latest last.
-        gone: Vec<TopicId>,
-        /// How many partitions the new one has.
-        partitions: u32,
     },
 }

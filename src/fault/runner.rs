@@ -4,7 +4,7 @@
 //! while the next fires. Dropping the future of [`StepRunner::run`] stops everything at once; what is in force then, the [`Guards`] know.
 
 use std::fmt::Debug;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use rand_chacha::ChaCha12Rng;
@@ -15,26 +15,28 @@ use tokio::task::JoinSet;
 use super::event::{Outcome, StepEvent, StepInfo};
 use super::guard::Guards;
 use super::inject::Hands;
-use super::primitive::Primitive;
-use super::schedule::{Firing, Next, Schedule};
+use super::schedule::{Next, Schedule, Turn};
 use super::target::{self, ResolvedNode};
-use super::watch::Watch;
+use super::watch::{Look, Watch};
 use crate::clock::{Clock, Moment};
 use crate::cluster::{Cluster, Node};
 use crate::ids::{HostPort, StepNumber};
-use crate::kafka::admin::Admin;
+use crate::kafka::admin::{Admin, AdminError, ErrorCode};
 use crate::plan::model::Step;
+use crate::step::{self, Call, Timed};
 
 /// Client id of changes to topics.
-pub(super) const ADMIN_CLIENT_ID: &str = "chaos-admin";
+pub(crate) const ADMIN_CLIENT_ID: &str = "chaos-admin";
 /// Client id of looking.
-pub(super) const PROBE_CLIENT_ID: &str = "chaos-observer";
+pub(crate) const PROBE_CLIENT_ID: &str = "chaos-observer";
 /// Longest wait for one broker's answer when looking.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
 /// Longest wait for a topic's change to be accepted by somebody.
 const CHANGE_PATIENCE: Duration = Duration::from_secs(30);
 /// Longest wait for a step to show from outside, unless [`StepRunner::with_observe_within`] says otherwise.
 const OBSERVE_WITHIN: Duration = Duration::from_secs(60);
+/// Interval between two attempts to confirm a step.
+const CONFIRM_EVERY: Duration = Duration::from_millis(20);
 /// Reports of running steps that may wait to be read.
 const REPORTS_MAX: usize = 64;
 /// The generator's stream for targets, so that other users of the plan's seed draw other numbers.
@@ -114,10 +116,15 @@ impl StepRunner {
 
     /// Runs steps, whose times count from `zero`, until all are finished, observations included. After the first that is not done, no more fire.
     pub async fn run(&self, steps: &[Step], zero: Moment) -> StepsSummary {
+        self.run_timed(&step::from_public(steps, &|_| None), zero).await
+    }
+
+    /// [`Self::run`] for steps of every kind.
+    pub(crate) async fn run_timed(&self, steps: &[Timed], zero: Moment) -> StepsSummary {
         let brokers = self.crew.hands.cluster.nodes().iter().filter(|node| node.is_broker);
         let (joiners, brokers): (Vec<&Node>, Vec<&Node>) = brokers.partition(|node| node.joins_later);
         let ids = |nodes: Vec<&Node>| nodes.into_iter().map(|node| node.id).collect();
-        let mut shift = Shift::new(self.crew.clone(), Schedule::new(steps, ids(brokers), ids(joiners), zero), self.seed);
+        let mut shift = Shift::new(self.crew.clone(), Schedule::of(steps, ids(brokers), ids(joiners), zero), self.seed);
         while shift.turn().await {}
         shift.summary.dropped = shift.schedule.dropped();
         shift.summary
@@ -145,7 +152,14 @@ impl Shift {
 
     /// Does what the schedule says; false when all is done.
     async fn turn(&mut self) -> bool {
-        match self.schedule.next(self.crew.clock.now()) {
+        let next = match self.schedule.turn(self.crew.clock.now()) {
+            Turn::Other(next) => next,
+            Turn::Fire(step, call, nodes) => {
+                self.tasks.spawn(self.crew.clone().perform(step, call, nodes, self.reporter.clone()));
+                return true;
+            }
+        };
+        match next {
             Next::Resolve { target, is_fault } => {
                 let sight = self.crew.watch.sight(&target, is_fault).await;
                 self.schedule.resolved(target::resolve(&target, &sight, &mut self.rng));
@@ -157,10 +171,7 @@ impl Shift {
                 self.crew.finished(step.number, outcome.clone());
                 self.summary.failed.push(FailedStep { step, outcome });
             }
-            Next::Fire(firing) => {
-                let (crew, reporter) = (self.crew.clone(), self.reporter.clone());
-                self.tasks.spawn(async move { crew.perform(firing, &reporter).await });
-            }
+            Next::Fire(_) => unreachable!("calls arrive as `Turn::Fire`"),
             Next::GroupAcknowledged(step) => self.crew.tell(StepEvent::Acknowledged { step, at: self.crew.clock.now() }),
             Next::GroupFinished(step, outcome) => self.crew.finished(step, outcome),
             Next::Until(moment) => {
@@ -205,47 +216,22 @@ impl Shift {
 
 impl Crew {
     /// A fired step from its request to its end.
-    async fn perform(self, firing: Firing, reports: &mpsc::Sender<Report>) {
-        let Firing { step, primitive, nodes } = firing;
-        let number = step.number;
-        let outcome = self.attempt(step.clone(), &primitive, nodes, reports).await.err().unwrap_or(Outcome::Done);
-        self.finished(number, outcome.clone());
+    async fn perform(self, step: StepInfo, call: Call, nodes: Vec<ResolvedNode>, reports: mpsc::Sender<Report>) {
+        let Self { hands, watch, observe_within: confirm_within, .. } = self.clone();
+        let attempt =
+            Attempt { hands, watch, confirm_within, sink: Arc::clone(&self.sink), step, nodes, reports, requested: Arc::default() };
+        let confirmed = (call.perform)(attempt.clone()).await;
+        // A step that failed its precondition has not been reported yet.
+        attempt.request();
+        let step = attempt.step.number;
+        let outcome = confirmed.map(|(at, detail)| self.tell(StepEvent::Observed { step, at, detail })).err().unwrap_or(Outcome::Done);
+        self.finished(step, outcome.clone());
         // The receiver lives as long as this task does.
-        let _ = reports.send(Report::Finished(step, outcome)).await;
-    }
-
-    async fn attempt(
-        &self,
-        step: StepInfo,
-        primitive: &Primitive,
-        nodes: Vec<ResolvedNode>,
-        reports: &mpsc::Sender<Report>,
-    ) -> Result<(), Outcome> {
-        let number = step.number;
-        let checked = self.hands.check(primitive).await;
-        self.requested(step, nodes);
-        checked?;
-        if let Primitive::Wait { until, within } = primitive {
-            let held = self.watch.condition(until, *within).await;
-            let (at, detail) = held.map_err(|why| Outcome::Failed(format!("it did not hold within {within:?}: {why}")))?;
-            self.acknowledged(number, at, reports).await;
-            self.tell(StepEvent::Observed { step: number, at, detail });
-            return Ok(());
-        }
-        let trace = self.hands.act(primitive).await?;
-        self.acknowledged(number, self.clock.now(), reports).await;
-        let (at, detail) = self.watch.confirm(primitive, &trace, self.observe_within).await.map_err(Outcome::NotObserved)?;
-        self.tell(StepEvent::Observed { step: number, at, detail });
-        Ok(())
+        let _ = attempt.reports.send(Report::Finished(attempt.step, outcome)).await;
     }
 
     fn requested(&self, step: StepInfo, nodes: Vec<ResolvedNode>) {
         self.tell(StepEvent::Requested { step, nodes, at: self.clock.now() });
-    }
-
-    async fn acknowledged(&self, step: StepNumber, at: Moment, reports: &mpsc::Sender<Report>) {
-        self.tell(StepEvent::Acknowledged { step, at });
-        let _ = reports.send(Report::Acknowledged(step, at)).await;
     }
 
     fn finished(&self, step: StepNumber, outcome: Outcome) {
@@ -254,5 +240,58 @@ impl Crew {
 
     fn tell(&self, event: StepEvent) {
         self.sink.on_step(event);
+    }
+}
+
+/// When a step was confirmed from outside and what was seen, or why it is not done.
+pub(crate) type Confirmed = Result<(Moment, String), Outcome>;
+
+/// One execution of a step: its access to the cluster, and the reporting of its progress.
+#[derive(Clone)]
+pub(crate) struct Attempt {
+    pub(crate) hands: Hands,
+    pub(crate) watch: Watch,
+    pub(crate) confirm_within: Duration,
+    sink: Arc<dyn StepSink>,
+    step: StepInfo,
+    nodes: Vec<ResolvedNode>,
+    reports: mpsc::Sender<Report>,
+    requested: Arc<OnceLock<()>>,
+}
+
+impl Attempt {
+    pub(crate) fn cluster(&self) -> &dyn Cluster {
+        &*self.hands.cluster
+    }
+
+    /// Reports the step as requested, once.
+    pub(crate) fn request(&self) {
+        let event = StepEvent::Requested { step: self.step.clone(), nodes: self.nodes.clone(), at: self.hands.clock.now() };
+        self.requested.get_or_init(|| self.sink.on_step(event));
+    }
+
+    /// Reports the step as acknowledged, which lets the next one fire.
+    pub(crate) async fn acknowledge(&self, at: Moment) {
+        self.sink.on_step(StepEvent::Acknowledged { step: self.step.number, at });
+        let _ = self.reports.send(Report::Acknowledged(self.step.number, at)).await;
+    }
+
+    /// Makes the step's change, between its request and its acknowledgement.
+    pub(crate) async fn inject<T>(&self, change: impl Future<Output = Result<T, Outcome>>) -> Result<T, Outcome> {
+        self.request();
+        let done = change.await?;
+        self.acknowledge(self.hands.clock.now()).await;
+        Ok(done)
+    }
+
+    /// Injects an admin request; `no_op` is Kafka's error code for "nothing to change".
+    pub(crate) async fn change<T>(&self, request: impl Future<Output = Result<T, AdminError>>, no_op: ErrorCode) -> Result<T, Outcome> {
+        let outcome = |error: AdminError| if error.code() == Some(no_op) { Outcome::NoOp(error.to_string()) } else { error.into() };
+        self.inject(async { request.await.map_err(outcome) }).await
+    }
+
+    /// Polls until the change is visible from outside.
+    pub(crate) async fn confirm<L: Future<Output = Look<String>>>(&self, look: impl FnMut() -> L) -> Confirmed {
+        self.watch.until(CONFIRM_EVERY, self.confirm_within, look).await.map_err(Outcome::NotObserved)
     }
 }

@@ -9,7 +9,7 @@ use tokio::time::{sleep_until, timeout_at};
 
 use crate::clock::{Clock, Moment};
 use crate::cluster::{Cluster, ClusterError, Node, NodeState};
-use crate::ids::{BrokerId, HostPort};
+use crate::ids::{BrokerId, HostPort, TopicName};
 use crate::kafka::admin::{Admin, AdminError, ClusterView, QuorumView};
 
 /// A look that took long is followed by a pause so many times as long at least: watching must not become the load.
@@ -19,7 +19,7 @@ const PAUSE_MAX: Duration = Duration::from_millis(500);
 
 /// What one look showed.
 #[derive(Debug)]
-pub(super) enum Look<T> {
+pub(crate) enum Look<T> {
     /// It is there.
     Seen(T),
     /// Not yet, and why.
@@ -28,18 +28,31 @@ pub(super) enum Look<T> {
     Never(String),
 }
 
+impl<T> Look<T> {
+    /// Inspects the result of a query. A query that fails shows nothing yet.
+    pub(crate) async fn after<V, L>(query: impl Future<Output = Result<V, impl ToString>>, look: impl FnOnce(V) -> L) -> Self
+    where
+        L: Future<Output = Self>,
+    {
+        match query.await.map_err(|error| error.to_string()) {
+            Ok(value) => look(value).await,
+            Err(why) => Self::NotYet(why),
+        }
+    }
+}
+
 /// Looks at one cluster.
 #[derive(Clone, Debug)]
-pub(super) struct Watch {
-    pub(super) cluster: Arc<dyn Cluster>,
+pub(crate) struct Watch {
+    pub(crate) cluster: Arc<dyn Cluster>,
     /// Asks once and gives up fast.
-    pub(super) probe: Arc<Admin>,
-    pub(super) clock: Clock,
+    pub(crate) probe: Arc<Admin>,
+    pub(crate) clock: Clock,
 }
 
 impl Watch {
     /// Looks until something is seen: what, and the end of the look that showed it. Else why not.
-    pub(super) async fn until<T, F, L>(&self, every: Duration, within: Duration, mut look: F) -> Result<(Moment, T), String>
+    pub(crate) async fn until<T, F, L>(&self, every: Duration, within: Duration, mut look: F) -> Result<(Moment, T), String>
     where
         F: FnMut() -> L,
         L: Future<Output = Look<T>>,
@@ -63,28 +76,55 @@ impl Watch {
         }
     }
 
+    /// Every running broker is asked for its own view; all must agree.
+    pub(crate) async fn look_at_topic(&self, topic: &TopicName, mut check: impl FnMut(&ClusterView) -> Result<(), String>) -> Look<String> {
+        self.look_at_views(Some(std::slice::from_ref(topic)), |_, view| check(view)).await
+    }
+
+    /// As [`Watch::look_at_topic`], over the topics named (`None`: all); `check` is also told which brokers run.
+    pub(crate) async fn look_at_views(
+        &self,
+        topics: Option<&[TopicName]>,
+        mut check: impl FnMut(&[BrokerId], &ClusterView) -> Result<(), String>,
+    ) -> Look<String> {
+        let running = match self.running_brokers().await {
+            Ok(running) if running.is_empty() => return Look::NotYet("no broker is running".to_owned()),
+            Ok(running) => running,
+            Err(error) => return Look::NotYet(error.to_string()),
+        };
+        let ids: Vec<_> = running.iter().map(|(id, _)| *id).collect();
+        let views = join_all(running.iter().map(|(_, listener)| self.probe.metadata_of(listener, topics))).await;
+        for (id, view) in ids.iter().zip(views) {
+            let checked = view.map_err(|error| error.to_string()).and_then(|view| check(&ids, &view));
+            if let Err(why) = checked {
+                return Look::NotYet(format!("broker {id}: {why}"));
+            }
+        }
+        Look::Seen(format!("seen by broker {}", crate::plan::describe::join(&ids)))
+    }
+
     /// Nodes with what the engine says of them.
-    pub(super) async fn states(&self) -> Result<Vec<(&Node, NodeState)>, ClusterError> {
+    pub(crate) async fn states(&self) -> Result<Vec<(&Node, NodeState)>, ClusterError> {
         states(&*self.cluster).await
     }
 
     /// Nodes that the engine says are running.
-    pub(super) async fn running(&self) -> Result<Vec<&Node>, ClusterError> {
+    pub(crate) async fn running(&self) -> Result<Vec<&Node>, ClusterError> {
         running(&*self.cluster).await
     }
 
     /// Running brokers with the listener to ask them at.
-    pub(super) async fn running_brokers(&self) -> Result<Vec<(BrokerId, &HostPort)>, ClusterError> {
+    pub(crate) async fn running_brokers(&self) -> Result<Vec<(BrokerId, &HostPort)>, ClusterError> {
         running_brokers(&*self.cluster).await
     }
 
     /// The view of all topics of whichever broker answers first.
-    pub(super) async fn any_view(&self, brokers: &[(BrokerId, &HostPort)]) -> Option<ClusterView> {
+    pub(crate) async fn any_view(&self, brokers: &[(BrokerId, &HostPort)]) -> Option<ClusterView> {
         first_answer(brokers.iter().map(|(_, listener)| Box::pin(self.probe.metadata_of(listener, None)) as BoxFuture<'_, _>)).await
     }
 
     /// The quorum, through whichever broker answers first.
-    pub(super) async fn any_quorum(&self, brokers: &[(BrokerId, &HostPort)]) -> Option<QuorumView> {
+    pub(crate) async fn any_quorum(&self, brokers: &[(BrokerId, &HostPort)]) -> Option<QuorumView> {
         first_answer(brokers.iter().map(|(_, listener)| Box::pin(self.probe.quorum_of(listener)) as BoxFuture<'_, _>)).await
     }
 }
@@ -101,7 +141,7 @@ async fn running(cluster: &dyn Cluster) -> Result<Vec<&Node>, ClusterError> {
 }
 
 /// Running brokers of a cluster with the listener to ask them at.
-pub(super) async fn running_brokers(cluster: &dyn Cluster) -> Result<Vec<(BrokerId, &HostPort)>, ClusterError> {
+pub(crate) async fn running_brokers(cluster: &dyn Cluster) -> Result<Vec<(BrokerId, &HostPort)>, ClusterError> {
     let running = running(cluster).await?;
     Ok(running.into_iter().filter_map(|node| Some((node.id, node.client_listener.as_ref()?))).collect())
 }

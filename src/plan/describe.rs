@@ -1,8 +1,10 @@
-//! Steps, targets and conditions in words, for time lines, progress lines and reports.
+//! Arguments of steps in words, for time lines, progress lines and reports.
 
 use std::fmt;
 
-use super::model::{Action, Ceiling, ClientFault, Condition, Down, Layout, LimitChange, Reassignment, Replication, Target};
+use super::model::{
+    Ceiling, ClientFault, Condition, Down, Layout, LimitChange, PropertyChange, Reassignment, Replication, Reshape, Target,
+};
 use super::units::{show_duration, show_size};
 
 impl fmt::Display for Target {
@@ -96,93 +98,40 @@ impl fmt::Display for ClientFault {
     }
 }
 
-impl Action {
-    /// The action's word in plans.
-    #[must_use]
-    pub fn name(&self) -> &'static str {
-        match self {
-            Self::Kill { .. } => "kill",
-            Self::Stop { .. } => "stop",
-            Self::Start { .. } => "start",
-            Self::Restart { .. } => "restart",
-            Self::Pause { .. } => "pause",
-            Self::Unpause { .. } => "unpause",
-            Self::Disconnect { .. } => "disconnect",
-            Self::Connect { .. } => "connect",
-            Self::Limit { .. } => "limit",
-            Self::AddBroker => "add-broker",
-            Self::Rolling { .. } => "rolling",
-            Self::NodeLink { .. } | Self::ClientLink { .. } => "link",
-            Self::AddPartitions { .. } => "add-partitions",
-            Self::CreateTopic { .. } => "create-topic",
-            Self::DeleteTopic { .. } => "delete-topic",
-            Self::RecreateTopic { .. } => "recreate-topic",
-            Self::ElectLeaders { .. } => "elect-leaders",
-            Self::Reassign { .. } => "reassign",
-            Self::ConfigureTopic { .. } | Self::ConfigureBroker { .. } => "config",
-            Self::Wait { .. } => "wait",
-            Self::Repeat { .. } => "repeat",
-        }
-    }
-}
-
-impl fmt::Display for Action {
+impl fmt::Display for Reshape {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let name = self.name();
+        let config = self.config.as_ref().map(|config| {
+            let each: Vec<String> = config.iter().map(|(key, value)| format!("{key} = {value}")).collect();
+            if each.is_empty() { "no properties".to_owned() } else { each.join(", ") }
+        });
+        let partitions = self.partitions.map(|partitions| format!("{partitions} partitions"));
+        let parts: Vec<String> = partitions.into_iter().chain(self.replication.as_ref().map(ToString::to_string)).chain(config).collect();
+        if parts.is_empty() { f.write_str("as it was") } else { f.write_str(&parts.join(", ")) }
+    }
+}
+
+impl fmt::Display for Reassignment {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Kill { target }
-            | Self::Start { target }
-            | Self::Pause { target }
-            | Self::Unpause { target }
-            | Self::Disconnect { target }
-            | Self::Connect { target } => {
-                write!(f, "{name} {target}")
+            Self::One(_, replicas) => write!(f, "to [{}]", join(replicas)),
+            Self::Each(rows) => {
+                let rows: Vec<String> = rows.iter().map(|row| format!("[{}]", join(row))).collect();
+                write!(f, "to {}", rows.join(", "))
             }
-            Self::Limit { target, change } => write!(f, "{name} {target}: {change}"),
-            Self::AddBroker => f.write_str(name),
-            Self::Stop { target, grace } => write!(f, "{name} {target}, grace {}", show_duration(*grace)),
-            Self::Restart { target, how, down } => write!(f, "{name} {target}: {how}, {} down", show_duration(*down)),
-            Self::Rolling { brokers, how, down, then, within } => {
-                let whom = if brokers.is_empty() { "all brokers".to_owned() } else { format!("brokers {}", join(brokers)) };
-                write!(f, "{name} {whom}: {how}, {} down", show_duration(*down))?;
-                match then {
-                    None => Ok(()),
-                    Some(Condition::Elapsed(time)) => write!(f, ", then {}", show_duration(*time)),
-                    Some(condition) => write!(f, ", then {condition} within {}", show_duration(*within)),
-                }
-            }
-            Self::NodeLink { from, to, act, lasts } => {
-                let to = if *to == Target::All { "all others".to_owned() } else { to.to_string() };
-                write!(f, "{name} from {from} to {to}: {}", act.name())?;
-                lasts.iter().try_for_each(|lasts| write!(f, " for {}", show_duration(*lasts)))
-            }
-            Self::ClientLink { to, group, fault, lasts } => {
-                let clients = group.as_ref().map_or("clients".to_owned(), |group| format!("clients of {group}"));
-                let to = if *to == Target::All { "all brokers".to_owned() } else { to.to_string() };
-                write!(f, "{name} from {clients} to {to}: {fault}")?;
-                lasts.iter().try_for_each(|lasts| write!(f, " for {}", show_duration(*lasts)))
-            }
-            Self::AddPartitions { topic, to } => write!(f, "{name} {topic} to {to}"),
-            Self::CreateTopic { topic } => write!(f, "{name} {}: {} partitions, {}", topic.name, topic.partitions, topic.replication),
-            Self::DeleteTopic { topic } => write!(f, "{name} {topic}"),
-            Self::RecreateTopic { topic, shape } => write!(f, "{name} {topic}: {shape}"),
-            Self::ElectLeaders { topic, partition: Some(partition), election } => {
-                write!(f, "{name} {topic}/{partition}: {}", election.name())
-            }
-            Self::ElectLeaders { topic, partition: None, election } => write!(f, "{name} {topic}: {}", election.name()),
-            Self::Reassign { topic, to, within } => {
-                let partition = if let Reassignment::One(partition, _) = to { format!("/{partition}") } else { String::new() };
-                write!(f, "{name} {topic}{partition}: {to} within {}", show_duration(*within))
-            }
-            Self::ConfigureTopic { topic, change } => write!(f, "{name} {topic}: {change}"),
-            Self::ConfigureBroker { target, change } => write!(f, "{name} {target}: {change}"),
-            Self::Wait { until: Condition::Elapsed(time), .. } => write!(f, "{name} {}", show_duration(*time)),
-            Self::Wait { until, within } => write!(f, "{name} for {until} within {}", show_duration(*within)),
-            Self::Repeat { times, steps } => write!(f, "{name} {} steps {times} times", steps.len()),
+            Self::Over(brokers) if brokers.is_empty() => f.write_str("over all brokers"),
+            Self::Over(brokers) => write!(f, "over brokers {}", join(brokers)),
         }
     }
 }
 
-fn join<T: fmt::Display>(items: &[T]) -> String {
+impl fmt::Display for PropertyChange {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let set = self.set.iter().map(|(key, value)| format!("{key} = {value}"));
+        let unset = self.unset.iter().map(|key| format!("unset {key}"));
+        f.write_str(&set.chain(unset).collect::<Vec<_>>().join(", "))
+    }
+}
+
+pub(crate) fn join<T: fmt::Display>(items: &[T]) -> String {
     items.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
 }

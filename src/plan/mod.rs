@@ -5,19 +5,19 @@
 //!   \-> vary: the same text with other values, for comparisons
 //! ```
 //!
-//! Not here: running anything. Called by `cli` and `run`; everything else reads only [`model`].
+//! Not here: running anything. Called by `cli` and `run`; `step` reads the arguments of steps; everything else reads only [`model`].
 
-mod check;
-mod describe;
-mod describe_topics;
+pub(crate) mod check;
+pub(crate) mod describe;
 mod diagnostic;
 pub mod forecast;
-mod grammar;
+pub(crate) mod grammar;
 pub mod model;
 mod problem;
 pub mod producer_config;
-mod raw;
+pub(crate) mod raw;
 pub mod reference;
+mod scenario;
 pub mod schema;
 pub mod show;
 mod syntax;
@@ -36,6 +36,7 @@ use crate::ids::HostPort;
 
 pub use diagnostic::Problems;
 pub use problem::{Problem, Severity};
+pub(crate) use scenario::Scenario;
 
 use model::{Plan, PlanSource};
 use problem::Collector;
@@ -100,6 +101,10 @@ pub fn load(path: &Path) -> Result<Checked, PlanError> {
 /// # Errors
 /// If it has problems that are more than warnings. All of them are in the error, in the order of the text.
 pub fn parse(path: &str, text: &str) -> Result<Checked, Problems> {
+    read(path, text).map(|(checked, _)| checked)
+}
+
+fn read(path: &str, text: &str) -> Result<(Checked, Scenario), Problems> {
     let syntax = syntax::parse(text);
     let invalid = |list| Err(Problems::new(path, text, list));
     if !syntax.sound {
@@ -109,7 +114,7 @@ pub fn parse(path: &str, text: &str) -> Result<Checked, Problems> {
     let start = 0..text.find('\n').unwrap_or(text.len());
     let root = Fields::new(&grammar::PLAN, syntax.tree.get_ref(), start, &problems);
     let source = PlanSource { path: path.to_owned(), text: text.to_owned(), sha256: sha256(text) };
-    let plan = check::check(&root, source);
+    let (plan, scenario) = check::check(&root, source);
     let mut found = problems.into_sorted();
     if !syntax.problems.is_empty() {
         found.retain(|problem| !syntax::is_consequence(problem, &syntax.problems, text));
@@ -119,7 +124,7 @@ pub fn parse(path: &str, text: &str) -> Result<Checked, Problems> {
     if found.iter().any(|problem| problem.severity == Severity::Error) {
         return invalid(found);
     }
-    Ok(Checked { plan, warnings: Problems::new(path, text, found) })
+    Ok((Checked { plan, warnings: Problems::new(path, text, found) }, scenario))
 }
 
 fn sha256(text: &str) -> String {

@@ -28,33 +28,33 @@ pub struct Problem {
     /// What to do about it.
     pub hints: Vec<String>,
     /// Whether something is absent, rather than there and wrong. After a slip of syntax it may be absent only because it could not be read.
-    pub(super) absent: bool,
+    pub(crate) absent: bool,
 }
 
 impl Problem {
     /// Something that forbids a run.
-    pub(super) fn error(span: Range<usize>, message: impl Into<String>) -> Self {
+    pub(crate) fn error(span: Range<usize>, message: impl Into<String>) -> Self {
         Self { severity: Severity::Error, span, message: message.into(), label: String::new(), hints: Vec::new(), absent: false }
     }
 
     /// Something worth a second look.
-    pub(super) fn warning(span: Range<usize>, message: impl Into<String>) -> Self {
+    pub(crate) fn warning(span: Range<usize>, message: impl Into<String>) -> Self {
         Self { severity: Severity::Warning, ..Self::error(span, message) }
     }
 
     /// Adds the words under the caret.
-    pub(super) fn label(self, label: impl Into<String>) -> Self {
+    pub(crate) fn label(self, label: impl Into<String>) -> Self {
         Self { label: label.into(), ..self }
     }
 
     /// Adds what to do.
-    pub(super) fn hint(mut self, hint: impl Into<String>) -> Self {
+    pub(crate) fn hint(mut self, hint: impl Into<String>) -> Self {
         self.hints.push(hint.into());
         self
     }
 
     /// Adds "did you mean", if something like `word` is among `known`; else the list of what is known, if that is short.
-    pub(super) fn did_you_mean<'k>(self, word: &str, known: impl IntoIterator<Item = &'k str>) -> Self {
+    pub(crate) fn did_you_mean<'k>(self, word: &str, known: impl IntoIterator<Item = &'k str>) -> Self {
         let known: Vec<&str> = known.into_iter().collect();
         match nearest(word, &known) {
             Some(near) => self.hint(format!("did you mean `{near}`?")),
@@ -65,7 +65,7 @@ impl Problem {
     }
 
     /// Marks the problem as one of absence.
-    pub(super) fn absent(self) -> Self {
+    pub(crate) fn absent(self) -> Self {
         Self { absent: true, ..self }
     }
 }
@@ -74,12 +74,12 @@ impl Problem {
 const KNOWN_SHOWN_MAX: usize = 24;
 
 /// Words in backquotes, with commas.
-pub(super) fn list(words: &[&str]) -> String {
+pub(crate) fn list(words: &[&str]) -> String {
     words.iter().map(|word| format!("`{word}`")).collect::<Vec<_>>().join(", ")
 }
 
 /// The known word most like `word`, if one is like it at all.
-pub(super) fn nearest<'k>(word: &str, known: &[&'k str]) -> Option<&'k str> {
+pub(crate) fn nearest<'k>(word: &str, known: &[&'k str]) -> Option<&'k str> {
     let folded = word.to_lowercase().replace('_', "-");
     let score = |candidate: &str| strsim::jaro_winkler(&folded, &candidate.to_lowercase());
     let edits = |candidate: &str| strsim::damerau_levenshtein(&folded, &candidate.to_lowercase());
@@ -92,11 +92,11 @@ pub(super) fn nearest<'k>(word: &str, known: &[&'k str]) -> Option<&'k str> {
 
 /// Gathers problems. Shared by reference, so that every reader of a part of the plan can add to it.
 #[derive(Debug, Default)]
-pub(super) struct Collector(RefCell<Vec<Problem>>);
+pub(crate) struct Collector(RefCell<Vec<Problem>>);
 
 impl Collector {
     /// Adds a problem. The same one twice counts once: steps inside `repeat` are looked at more than once.
-    pub(super) fn push(&self, problem: Problem) {
+    pub(crate) fn push(&self, problem: Problem) {
         let mut problems = self.0.borrow_mut();
         if !problems.contains(&problem) {
             problems.push(problem);
@@ -104,7 +104,7 @@ impl Collector {
     }
 
     /// All problems in the order of the text.
-    pub(super) fn into_sorted(self) -> Vec<Problem> {
+    pub(crate) fn into_sorted(self) -> Vec<Problem> {
         let mut problems = self.0.into_inner();
         problems.sort_by_key(|problem| (problem.span.start, problem.span.end));
         problems

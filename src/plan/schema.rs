@@ -7,10 +7,11 @@ use serde_json::{Map, Value, json};
 
 use super::grammar::{
     CPU_THOUSANDTHS, DURATION_PATTERN, Key, Kind, NAME_PATTERN, Need, PARTITION_MAX, PLAN, ROLE_PATTERN, SENDER_PATTERN, SIZE_PATTERN,
-    STEP, Table,
+    Table,
 };
 use super::model::{Metric, Window};
 use super::producer_config::{self, Support};
+use crate::step::{Effect, StepKind};
 
 /// The schema as a JSON value.
 #[must_use]
@@ -84,7 +85,7 @@ fn value(kind: &Kind, definitions: &mut Map<String, Value>) -> Value {
         Kind::Choice { words, .. } => json!({ "enum": words }),
         Kind::Metric => json!({ "enum": Metric::all().iter().map(|info| info.name).collect::<Vec<_>>() }),
         Kind::Window => {
-            let actions = STEP.keys.iter().map(|key| key.name).filter(|name| !matches!(*name, "at" | "wait"));
+            let actions = StepKind::ALL.iter().filter(|kind| kind.effect() != Effect::Wait).map(|kind| kind.name());
             let words: Vec<&str> = Window::NAMES.into_iter().chain(actions).collect();
             json!({ "anyOf": [{ "enum": words }, { "type": "string", "pattern": "^step [1-9][0-9]*$" }] })
         }

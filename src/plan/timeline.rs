@@ -6,24 +6,17 @@
 use std::ops::Add;
 use std::time::Duration;
 
-use super::model::{Action, Condition, Down, Phases, Plan, Step};
+use super::Scenario;
+use super::model::{Phases, Plan, Step};
+use crate::step::Timed;
 
 /// From the start of a container until its broker serves.
 const START: Duration = Duration::from_secs(8);
 /// The longest start that is waited for.
 const START_MOST: Duration = Duration::from_secs(60);
-/// A controlled shutdown.
-const STOP: Duration = Duration::from_secs(2);
-/// From a broker's return to full ISRs, after a kill (logs are recovered) and after a stop.
-const ISR_AFTER_KILL: Duration = Duration::from_secs(10);
-const ISR_AFTER_STOP: Duration = Duration::from_secs(4);
 /// A change of a topic, until it is observed.
 const TOPIC_CHANGE: Duration = Duration::from_secs(1);
 const TOPIC_CHANGE_MOST: Duration = Duration::from_secs(30);
-/// A move of little data to other brokers.
-const MOVE: Duration = Duration::from_secs(3);
-/// A condition that a step waits for with nothing known about why.
-const CONDITION: Duration = Duration::from_secs(5);
 
 /// A length of time that is only partly known.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -43,11 +36,11 @@ impl Estimate {
         Self { least: length, expected: length, most: length }
     }
 
-    fn between(expected: Duration, most: Duration) -> Self {
+    pub(crate) fn between(expected: Duration, most: Duration) -> Self {
         Self { least: Duration::ZERO, expected: expected.min(most), most }
     }
 
-    fn times(self, count: u32) -> Self {
+    pub(crate) fn times(self, count: u32) -> Self {
         let times = |length: Duration| length.saturating_mul(count);
         Self { least: times(self.least), expected: times(self.expected), most: times(self.most) }
     }
@@ -89,10 +82,15 @@ impl<'p> Timeline<'p> {
     /// Lays out a plan.
     #[must_use]
     pub fn of(plan: &'p Plan) -> Self {
+        Self::with(plan, &Scenario::of(plan))
+    }
+
+    pub(super) fn with(plan: &'p Plan, scenario: &Scenario) -> Self {
         let Phases { warmup, steady, recovery } = plan.phases;
         let brokers = plan.cluster.layout.brokers().len();
         let steps_at = warmup.saturating_add(steady);
-        let Course { fired: steps, length } = lay_out(&plan.steps, Estimate::exactly(steps_at), brokers);
+        let Course { fired, length } = lay_out(&scenario.steps, Estimate::exactly(steps_at), brokers);
+        let steps = fired.into_iter().zip(&plan.steps).collect();
         let recovery_at = length.observed.max(length.acknowledged);
         Self { steady_at: warmup, steps_at, steps, recovery_at, end_at: recovery_at + Estimate::exactly(recovery) }
     }
@@ -100,101 +98,60 @@ impl<'p> Timeline<'p> {
 
 /// How long an action takes: until the next step may fire, and until it is seen from outside.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-struct Length {
-    acknowledged: Estimate,
-    observed: Estimate,
+pub(crate) struct Length {
+    pub(crate) acknowledged: Estimate,
+    pub(crate) observed: Estimate,
 }
 
 impl Length {
-    fn both(length: Estimate) -> Self {
+    /// Acknowledged at once, and confirmed later.
+    pub(crate) fn background(expected: Duration, most: Duration) -> Self {
+        Self { acknowledged: Estimate::default(), observed: Estimate::between(expected, most) }
+    }
+
+    pub(crate) fn start() -> Self {
+        Self::background(START, START_MOST)
+    }
+
+    pub(crate) fn admin_change() -> Self {
+        Self::background(TOPIC_CHANGE, TOPIC_CHANGE_MOST)
+    }
+
+    pub(crate) fn both(length: Estimate) -> Self {
         Self { acknowledged: length, observed: length }
     }
 }
 
-/// Steps with the times at which they fire, and the length of all of them.
-struct Course<'p> {
-    fired: Vec<(Estimate, &'p Step)>,
-    length: Length,
+/// The times at which steps fire, and the length of all of them.
+pub(crate) struct Course {
+    fired: Vec<Estimate>,
+    pub(crate) length: Length,
 }
 
 /// Fires steps from `origin` on, none before the one before it is acknowledged.
-fn lay_out(steps: &[Step], origin: Estimate, brokers: usize) -> Course<'_> {
+pub(crate) fn lay_out(steps: &[Timed], origin: Estimate, brokers: usize) -> Course {
     let mut length = Length::both(origin);
     let mut fired = Vec::with_capacity(steps.len());
     for step in steps {
         let at = length.acknowledged.max(origin + Estimate::exactly(step.at));
-        let step_length = length_of(&step.action, brokers);
-        fired.push((at, step));
+        let step_length = (step.operation.length)(brokers);
+        fired.push(at);
         length.acknowledged = at + step_length.acknowledged;
         length.observed = length.observed.max(at + step_length.observed);
     }
     Course { fired, length }
 }
 
-/// How long an action takes in a cluster of so many brokers.
-fn length_of(action: &Action, brokers: usize) -> Length {
-    let start = Estimate::between(START, START_MOST);
-    match action {
-        Action::Kill { .. }
-        | Action::Pause { .. }
-        | Action::Unpause { .. }
-        | Action::Disconnect { .. }
-        | Action::Connect { .. }
-        | Action::Limit { .. } => Length::default(),
-        Action::Stop { grace, .. } => Length::both(Estimate::between(STOP, *grace)),
-        Action::Start { .. } | Action::AddBroker => Length { acknowledged: Estimate::default(), observed: start },
-        Action::Restart { how, down, .. } => {
-            let acknowledged = outage(*how, *down);
-            Length { acknowledged, observed: acknowledged + start }
-        }
-        Action::Rolling { brokers: listed, how, down, then, within } => {
-            let count = if listed.is_empty() { brokers } else { listed.len() };
-            let count = u32::try_from(count).unwrap_or(u32::MAX);
-            let isr = if *how == Down::Kill { ISR_AFTER_KILL } else { ISR_AFTER_STOP };
-            let then = then.as_ref().map_or_else(Estimate::default, |condition| wait(condition, START + isr, *within));
-            let acknowledged = (outage(*how, *down) + then).times(count);
-            Length { acknowledged, observed: acknowledged.max(outage(*how, *down).times(count) + start) }
-        }
-        Action::NodeLink { lasts, .. } | Action::ClientLink { lasts, .. } => Length::both(Estimate::exactly(lasts.unwrap_or_default())),
-        Action::AddPartitions { .. } | Action::CreateTopic { .. } | Action::DeleteTopic { .. } => {
-            Length { acknowledged: Estimate::default(), observed: Estimate::between(TOPIC_CHANGE, TOPIC_CHANGE_MOST) }
-        }
-        Action::RecreateTopic { .. } | Action::ElectLeaders { .. } | Action::ConfigureTopic { .. } | Action::ConfigureBroker { .. } => {
-            Length { acknowledged: Estimate::default(), observed: Estimate::between(TOPIC_CHANGE, TOPIC_CHANGE_MOST) }
-        }
-        Action::Reassign { within, .. } => Length { acknowledged: Estimate::default(), observed: Estimate::between(MOVE, *within) },
-        Action::Wait { until, within } => Length::both(wait(until, CONDITION, *within)),
-        Action::Repeat { times, steps } => repeat(*times, lay_out(steps, Estimate::default(), brokers).length),
-    }
-}
-
-/// Every round counts from its own start, so one is like the other.
-fn repeat(times: u32, round: Length) -> Length {
-    let before_last = round.acknowledged.times(times.saturating_sub(1));
-    Length { acknowledged: round.acknowledged.times(times), observed: before_last + round.observed }
-}
-
-/// From the order to go down until the order to start.
-fn outage(how: Down, down: Duration) -> Estimate {
-    let stop = match how {
-        Down::Kill => Estimate::default(),
-        Down::Stop { grace } => Estimate::between(STOP, grace),
-    };
-    stop + Estimate::exactly(down)
-}
-
-fn wait(condition: &Condition, expected: Duration, within: Duration) -> Estimate {
-    match condition {
-        Condition::Elapsed(time) => Estimate::exactly(*time),
-        Condition::IsrFull | Condition::CaughtUp | Condition::LeaderOf { .. } => Estimate::between(expected, within),
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::ids::BrokerId;
-    use crate::plan::model::Target;
+    use crate::plan::model::{Action, Condition, Down, Target};
+    use crate::step::from_public;
+
+    fn length_of(action: &Action, brokers: usize) -> Length {
+        (from_public(&[step(0, action.clone())], &|_| None)[0].operation.length)(brokers)
+    }
 
     fn seconds(seconds: u64) -> Duration {
         Duration::from_secs(seconds)
@@ -208,8 +165,8 @@ mod tests {
     fn a_step_that_still_runs_delays_the_next() {
         let wait = |time| Action::Wait { until: Condition::Elapsed(seconds(time)), within: seconds(time) };
         let steps = [step(0, wait(10)), step(4, wait(1)), step(20, wait(1))];
-        let Course { fired, length } = lay_out(&steps, Estimate::exactly(seconds(15)), 3);
-        let at: Vec<u64> = fired.iter().map(|(at, _)| at.expected.as_secs()).collect();
+        let Course { fired, length } = lay_out(&from_public(&steps, &|_| None), Estimate::exactly(seconds(15)), 3);
+        let at: Vec<u64> = fired.iter().map(|at| at.expected.as_secs()).collect();
         assert_eq!(at, [15, 25, 35]);
         assert_eq!(length, Length::both(Estimate::exactly(seconds(36))));
     }
@@ -218,8 +175,8 @@ mod tests {
     fn being_seen_from_outside_holds_nobody_up() {
         let target = Target::Node(BrokerId(2));
         let steps = [step(0, Action::Start { target: target.clone() }), step(1, Action::Pause { target })];
-        let Course { fired, length } = lay_out(&steps, Estimate::default(), 3);
-        assert_eq!(fired[1].0, Estimate::exactly(seconds(1)));
+        let Course { fired, length } = lay_out(&from_public(&steps, &|_| None), Estimate::default(), 3);
+        assert_eq!(fired[1], Estimate::exactly(seconds(1)));
         assert_eq!((length.acknowledged.expected, length.observed.expected), (seconds(1), START));
     }
 

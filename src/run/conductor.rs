@@ -39,6 +39,7 @@ use crate::engine::generator::Generator;
 use crate::engine::workload::Workload;
 use crate::fault::{Guards, StepRunner};
 use crate::kafka::admin::Admin;
+use crate::plan::Scenario;
 use crate::plan::model::Plan;
 use crate::probe::BrokerProbe;
 use crate::record::fact::Fact;
@@ -326,7 +327,7 @@ impl Run<'_> {
         );
         let steps = async {
             // What failed is in the facts, and with them in the verdict.
-            let _summary = runner.run(&plan.steps, steps_at).await;
+            let _summary = runner.run_timed(&Scenario::of(plan).steps, steps_at).await;
         };
         let led = BrokerProbe::new(scope::watched(plan).0, brokers::WITHIN, &security, self.clock.clone(), prober.traffic());
         let looking = brokers::watch(Arc::clone(cluster) as _, led, self.clock.clone(), facts.clone());
@@ -346,9 +347,9 @@ impl Run<'_> {
         }
         // After a stop a lent cluster serves no other run.
         let stays = cluster.kept_as().is_some() || (matches!(self.source, Source::Lent(_)) && self.stop.cause().is_none());
-        for failure in guards.heal_all(cluster.as_ref(), self.clock, stays).await {
+        for (undo, failure) in guards.undo_all(cluster.as_ref(), self.clock, stays).await {
             self.is_healed.store(false, Ordering::Relaxed);
-            self.screen.note(Tone::Warning, &failure.to_string());
+            self.screen.note(Tone::Warning, &format!("{undo:?} failed: {failure}"));
         }
         outcome
     }

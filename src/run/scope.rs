@@ -3,8 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::ids::TopicName;
-use crate::plan::model::{Action, Plan, Reshape, Step};
+use crate::plan::{Scenario, model::Plan};
 use crate::probe::WatchedTopic;
+use crate::step;
 
 /// Partitions whose leaders are watched: each broker lists all of them once a second.
 const WATCHED_MAX: u32 = 1_000;
@@ -68,7 +69,9 @@ fn sizes(plan: &Plan) -> Vec<(TopicName, u32)> {
     for topic in &plan.topics {
         sizes.add(&topic.name, topic.partitions);
     }
-    sizes.add_steps(&plan.steps);
+    for (topic, partitions) in step::flatten(&Scenario::of(plan).steps).iter().filter_map(|step| step.operation.topic.as_ref()) {
+        sizes.add(topic, *partitions);
+    }
     for topic in plan.producers.iter().flat_map(|group| &group.topics) {
         // Nobody makes it, unless a broker does so because it is asked for.
         if !sizes.index.contains_key(topic) {
@@ -91,18 +94,6 @@ impl Sizes {
             self.topics.len() - 1
         });
         self.topics[index].1 = self.topics[index].1.max(partitions);
-    }
-
-    fn add_steps(&mut self, steps: &[Step]) {
-        for step in steps {
-            match &step.action {
-                Action::CreateTopic { topic } => self.add(&topic.name, topic.partitions),
-                Action::AddPartitions { topic, to } => self.add(topic, *to),
-                Action::RecreateTopic { topic, shape: Reshape { partitions: Some(partitions), .. } } => self.add(topic, *partitions),
-                Action::Repeat { steps, .. } => self.add_steps(steps),
-                _ => {}
-            }
-        }
     }
 }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::{Mutex, PoisonError};
 
 use crate::clock::Moment;
-use crate::fault::{Outcome, StepEvent, StepInfo, StepSink};
+use crate::fault::{Outcome, StepEvent, StepSink};
 use crate::ids::StepNumber;
 use crate::record::fact::{Fact, StepOutcome};
 use crate::record::sink::FactSink;
@@ -50,12 +50,14 @@ fn fact_of(event: StepEvent) -> (Moment, Fact) {
         StepEvent::Requested { step, nodes, at } => {
             let was_controller =
                 nodes.iter().map(|node| node.was_controller).reduce(|any, one| any.zip(one).map(|(a, b)| a || b)).flatten();
+            // The kind's name comes first; the details after it are recorded with the target.
+            let (kind, details) = step.action.split_once(' ').unwrap_or((&step.action, ""));
             let fact = Fact::StepRequested {
                 step: step.number,
                 parent: step.scope.parent,
                 round: step.scope.round,
-                action: step.what.name().to_owned(),
-                target: target_of(&step),
+                action: kind.to_owned(),
+                target: format!("{} {details}", step.target).trim().to_owned(),
                 nodes: nodes.into_iter().map(|node| node.id).collect(),
                 was_controller,
             };
@@ -76,16 +78,10 @@ fn fact_of(event: StepEvent) -> (Moment, Fact) {
     }
 }
 
-/// The target, with what the action says beyond its kind.
-fn target_of(step: &StepInfo) -> String {
-    let rest = step.action.strip_prefix(step.what.name()).unwrap_or(&step.action).trim();
-    [step.target.as_str(), rest].into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join(" ")
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::fault::{ResolvedNode, Scope, What};
+    use crate::fault::{ResolvedNode, Scope, StepInfo, What};
     use crate::ids::BrokerId;
     use crate::record::fact::Stamped;
     use crate::record::sink;

@@ -12,8 +12,10 @@ use futures_util::future::join_all;
 use super::RunError;
 use crate::cluster::Node;
 use crate::ids::{BrokerId, HostPort, PartitionIndex, TopicName, TopicPartition};
-use crate::kafka::admin::{Admin, ClusterView, End, NewTopic, Placement};
-use crate::plan::model::{Action, Plan, Replication, Step, TopicSpec};
+use crate::kafka::admin::{Admin, ClusterView, End, NewTopic};
+use crate::plan::Scenario;
+use crate::plan::model::{Plan, TopicSpec};
+use crate::step::{self, StepKind, Timed, new_topic};
 
 /// Longest wait until the brokers agree.
 const AGREED_WITHIN: Duration = Duration::from_secs(60);
@@ -45,7 +47,7 @@ pub(super) async fn create(admin: &Admin, nodes: &[Node], topics: &[TopicSpec]) 
 /// A topic could not be deleted, or a broker still shows it.
 pub(super) async fn delete_left_over(admin: &Admin, nodes: &[Node], plan: &Plan) -> Result<(), RunError> {
     let mut names: Vec<TopicName> = plan.topics.iter().map(|topic| topic.name.clone()).collect();
-    names.extend(created_by(&plan.steps));
+    names.extend(created_by(&Scenario::of(plan).steps));
     // Brokers make a topic that is merely asked for, where the plan lets them.
     names.extend(plan.producers.iter().flat_map(|group| &group.topics).cloned());
     names.sort();
@@ -79,23 +81,9 @@ async fn delete(admin: &Admin, nodes: &[Node], names: &[TopicName]) -> Result<()
     until_none(async || in_views(admin, &listeners, left).await).await
 }
 
-fn created_by(steps: &[Step]) -> Vec<TopicName> {
-    let of = |step: &Step| match &step.action {
-        Action::CreateTopic { topic } => vec![topic.name.clone()],
-        Action::Repeat { steps, .. } => created_by(steps),
-        _ => Vec::new(),
-    };
-    steps.iter().flat_map(of).collect()
-}
-
-fn new_topic(spec: &TopicSpec) -> NewTopic {
-    let placement = match &spec.replication {
-        Replication::Factor(replication_factor) => {
-            Placement::Counted { partitions: spec.partitions, replication_factor: *replication_factor }
-        }
-        Replication::Assignment(brokers) => Placement::Assigned(brokers.clone()),
-    };
-    NewTopic { name: spec.name.clone(), placement, config: spec.config.clone() }
+fn created_by(steps: &[Timed]) -> Vec<TopicName> {
+    let creating = step::flatten(steps).into_iter().filter(|step| step.operation.kind == StepKind::CreateTopic);
+    creating.filter_map(|step| Some(step.operation.topic.clone()?.0)).collect()
 }
 
 fn listeners(nodes: &[Node]) -> Vec<(BrokerId, &HostPort)> {
@@ -163,6 +151,7 @@ mod tests {
     use crate::clock::Clock;
     use crate::kafka::admin::fake::{FakeBroker, shared};
     use crate::kafka::admin::{PartitionView, TopicView};
+    use crate::plan::model::{Action, Replication, Step};
 
     fn spec(partitions: u32) -> TopicSpec {
         TopicSpec { name: "orders".into(), partitions, replication: Replication::Factor(2), config: BTreeMap::new() }
@@ -211,6 +200,6 @@ mod tests {
     fn topics_of_repeated_steps_are_found() {
         let create = Step { at: Duration::ZERO, action: Action::CreateTopic { topic: spec(1) }, line: 1 };
         let repeat = Step { at: Duration::ZERO, action: Action::Repeat { times: 2, steps: vec![create] }, line: 1 };
-        assert_eq!(created_by(&[repeat]), [TopicName::from("orders")]);
+        assert_eq!(created_by(&step::from_public(&[repeat], &|_| None)), [TopicName::from("orders")]);
     }
 }

@@ -14,23 +14,24 @@ const LINES_MAX: usize = 500;
 const COMMON: [&str; 3] = ["clock", "ids", "digits"];
 
 /// Module -> paths that it may use besides its own and [`COMMON`]. An entry allows everything below it.
-const ALLOWED: [(&str, &[&str]); 20] = [
+const ALLOWED: [(&str, &[&str]); 21] = [
     ("clock", &[]),
     ("ids", &[]),
     ("digits", &[]),
-    ("record", &[]),
-    ("plan", &[]),
+    ("record", &["step::Effect", "step::StepKind"]),
+    ("plan", &["step"]),
+    ("step", &["plan", "fault", "cluster", "kafka::admin"]),
     ("kafka", &[]),
     ("cluster", &["kafka", "plan::model"]),
-    ("fault", &["cluster", "kafka::admin", "plan::model"]),
+    ("fault", &["cluster", "kafka::admin", "plan::model", "plan::describe", "step"]),
     ("load", &["plan::model"]),
     ("audit", &["kafka", "load", "record"]),
     ("engine", &["audit", "kafka", "load", "record", "plan::model", "plan::producer_config", "cluster"]),
     ("probe", &["kafka", "record"]),
-    ("analyze", &["record", "plan::model", "kafka::wire::error"]),
-    ("report", &["analyze", "record"]),
+    ("analyze", &["record", "plan::model", "kafka::wire::error", "step::Effect", "step::NodeEffect", "step::StepKind"]),
+    ("report", &["analyze", "record", "step::Effect", "step::StepKind"]),
     ("ui", &["analyze"]),
-    ("run", &["audit", "plan", "cluster", "fault", "kafka", "load", "engine", "probe", "record", "analyze", "report", "ui"]),
+    ("run", &["audit", "plan", "step", "cluster", "fault", "kafka", "load", "engine", "probe", "record", "analyze", "report", "ui"]),
     ("cli", &["run", "plan", "analyze", "report", "ui", "cluster", "probe", "kafka"]),
     ("main", &["cli"]),
     ("lib", &[]),

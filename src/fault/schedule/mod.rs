@@ -5,22 +5,22 @@
 //! is acknowledged, whichever is later; being observed may take longer and holds nobody up. `rolling`, `restart` and `repeat` become
 //! children as they go. After the first failure nothing more fires: later steps would act on a cluster that the plan did not mean.
 
-mod expand;
 mod groups;
-mod link;
 #[cfg(test)]
 mod tests;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::fmt;
+use std::time::Duration;
 
-use self::expand::{Due, Item, Job, OnNode};
 use self::groups::Groups;
 use crate::clock::Moment;
 use crate::fault::event::{Outcome, Scope, StepInfo};
-use crate::fault::primitive::{NodeAct, Primitive};
+use crate::fault::primitive::Primitive;
 use crate::fault::target::{ResolvedNode, TargetError};
 use crate::ids::{BrokerId, StepNumber};
 use crate::plan::model::{Step, Target};
+use crate::step::{self, Call, Effect, Operation, Part, Timed, Work};
 
 /// What the shell is to do now.
 #[derive(Clone, Debug, PartialEq)]
@@ -71,17 +71,61 @@ pub struct Firing {
     pub nodes: Vec<ResolvedNode>,
 }
 
+/// [`Next`], with a call of any kind in place of [`Next::Fire`].
+pub(super) enum Turn {
+    Fire(StepInfo, Call, Vec<ResolvedNode>),
+    Other(Next),
+}
+
+/// An entry of the queue.
+enum Item {
+    Step(Due, Box<Pending>),
+    /// One round of a `repeat`: its steps' due times count from when it is taken.
+    Round(Scope, Vec<Timed>),
+    /// All parts of a group are acknowledged.
+    End(StepNumber),
+}
+
+/// When an item may be taken, once those before it are acknowledged.
+#[derive(Clone, Copy, Debug)]
+enum Due {
+    /// At once.
+    Now,
+    /// Not before this moment.
+    At(Moment),
+    /// So long after the acknowledgement before it, and not before every earlier part of the same scope is over: a node that is still going down
+    /// cannot be started.
+    AfterDown(Duration),
+}
+
+/// A step that has no number yet, with the nodes that are resolved so far.
+#[derive(Clone)]
+struct Pending {
+    scope: Scope,
+    line: usize,
+    operation: Operation,
+    nodes: Vec<ResolvedNode>,
+}
+
+fn item(due: Due, scope: Scope, line: usize, operation: Operation) -> Item {
+    Item::Step(due, Box::new(Pending { scope, line, operation, nodes: Vec::new() }))
+}
+
+/// Steps as items, due from `origin` on.
+fn items(steps: &[Timed], origin: Moment, scope: Scope) -> impl DoubleEndedIterator<Item = Item> {
+    steps.iter().map(move |step| item(Due::At(origin + step.at), scope, step.line, step.operation.clone()))
+}
+
 /// The steps of a plan, and how far they are.
-#[derive(Debug)]
 pub struct Schedule {
     brokers: Vec<BrokerId>,
     /// Brokers that can still join, next first.
     joiners: VecDeque<BrokerId>,
     queue: VecDeque<Item>,
     /// What is to be told or fired before the queue goes on.
-    outbox: VecDeque<Next>,
+    outbox: VecDeque<Turn>,
     /// What waits for [`Schedule::resolved`].
-    resolving: Option<Item>,
+    resolving: Option<Pending>,
     last_number: u32,
     /// Fired, not yet acknowledged: they hold the queue up.
     acting: BTreeSet<StepNumber>,
@@ -92,15 +136,25 @@ pub struct Schedule {
     dropped: usize,
 }
 
+impl fmt::Debug for Schedule {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Schedule").field("queued", &self.queue.len()).field("unfinished", &self.unfinished).finish_non_exhaustive()
+    }
+}
+
 impl Schedule {
     /// A schedule of `steps` (in order of `at`), counted from `zero`; `brokers` are those that an empty `rolling` means, and `joiners` those that
     /// steps add to them.
     #[must_use]
     pub fn new(steps: &[Step], brokers: Vec<BrokerId>, joiners: Vec<BrokerId>, zero: Moment) -> Self {
+        Self::of(&step::from_public(steps, &|_| None), brokers, joiners, zero)
+    }
+
+    pub(super) fn of(steps: &[Timed], brokers: Vec<BrokerId>, joiners: Vec<BrokerId>, zero: Moment) -> Self {
         Self {
             brokers,
             joiners: joiners.into(),
-            queue: expand::steps(steps, zero, Scope::default()).collect(),
+            queue: items(steps, zero, Scope::default()).collect(),
             outbox: VecDeque::new(),
             resolving: None,
             last_number: 0,
@@ -114,61 +168,69 @@ impl Schedule {
 
     /// What to do now.
     pub fn next(&mut self, now: Moment) -> Next {
-        loop {
-            if let Some(next) = self.outbox.pop_front() {
-                return next;
+        match self.turn(now) {
+            Turn::Fire(step, Call { public: Some(primitive), .. }, nodes) => Next::Fire(Firing { step, primitive, nodes }),
+            Turn::Fire(..) => unreachable!("every `Action` consists of primitives"),
+            Turn::Other(next) => next,
+        }
+    }
+
+    pub(super) fn turn(&mut self, now: Moment) -> Turn {
+        Turn::Other(loop {
+            if let Some(turn) = self.outbox.pop_front() {
+                return turn;
             }
             if self.resolving.is_some() || !self.acting.is_empty() {
-                return Next::Idle;
+                break Next::Idle;
             }
-            let Some(item) = self.queue.front() else {
-                return if self.unfinished.is_empty() { Next::Done } else { Next::Idle };
-            };
-            let due = match item.due {
-                Due::Now => now,
-                Due::At(moment) => moment,
-                Due::AfterDown(_) if self.unfinished.values().any(|scope| *scope == item.scope) => return Next::Idle,
-                Due::AfterDown(span) => self.acknowledged_at + span,
+            let due = match self.queue.front() {
+                Some(Item::Step(Due::At(moment), _)) => *moment,
+                Some(Item::Step(Due::AfterDown(_), step)) if self.unfinished.values().any(|scope| *scope == step.scope) => {
+                    break Next::Idle;
+                }
+                Some(Item::Step(Due::AfterDown(span), _)) => self.acknowledged_at + *span,
+                _ => now,
             };
             if due > now {
-                return Next::Until(due);
+                break Next::Until(due);
             }
-            if let Some(item) = self.queue.pop_front() {
-                self.take(item, now);
+            match self.queue.pop_front() {
+                None => break if self.unfinished.is_empty() { Next::Done } else { Next::Idle },
+                Some(Item::Step(_, pending)) => self.take(*pending),
+                Some(Item::Round(scope, steps)) => items(&steps, now, scope).rev().for_each(|item| self.queue.push_front(item)),
+                Some(Item::End(group)) => {
+                    self.outbox.push_back(Turn::Other(Next::GroupAcknowledged(group)));
+                    if let Some(outcome) = self.groups.all_acknowledged(group) {
+                        self.finish_group(group, outcome);
+                    }
+                }
             }
-        }
+        })
     }
 
     /// The answer to [`Next::Resolve`].
     pub fn resolved(&mut self, nodes: Result<Vec<ResolvedNode>, TargetError>) {
-        let Some(item) = self.resolving.take() else { return };
-        let nodes = match nodes {
-            Ok(nodes) => nodes,
-            Err(error) => return self.unresolved(&item, error),
-        };
-        match &item.job {
-            Job::NodeLink(_) => self.link_resolved(&item, nodes),
-            Job::ClientLink(link) => self.client_link_resolved(&item, link, nodes),
-            Job::Restart { how, down, target } => {
-                let step = self.open(&item, true);
-                // The node that went down is the one to come up, whoever has the role by then.
-                let target = if let [node] = nodes[..] { Target::Node(node.id) } else { target.clone() };
-                let children = expand::restart(*how, *down, &target, Scope { parent: Some(step.number), round: None }, item.line);
-                self.begin(step, nodes, children.into());
-            }
-            Job::Node { act, .. } => match nodes[..] {
-                [node] => self.fire_at(&item, act, node),
-                _ => self.fan_out(&item, act, nodes),
-            },
-            _ => {}
+        let Some(mut pending) = self.resolving.take() else { return };
+        match nodes {
+            Ok(nodes) => pending.nodes.extend(nodes),
+            Err(error) => return self.unresolved(&pending, error),
+        }
+        let Work::EachNode(_, call) = &pending.operation.work else { return self.take(pending) };
+        if let [node] = pending.nodes[..] {
+            return self.fire(&pending, call(node.id));
+        }
+        // Several nodes: all at once, each a step of its own.
+        let scope = Scope { parent: Some(self.begin(&pending)), round: None };
+        for node in &pending.nodes {
+            self.fire_at(Pending { scope, ..pending.clone() }, *node, call(node.id));
         }
     }
 
     /// A target stands for nobody.
-    fn unresolved(&mut self, item: &Item, error: TargetError) {
-        let step = self.open(item, false);
+    fn unresolved(&mut self, pending: &Pending, error: TargetError) {
+        let step = self.open(pending, false);
         let number = step.number;
-        self.outbox.push_back(Next::Unresolved { step, error });
+        self.outbox.push_back(Turn::Other(Next::Unresolved { step, error }));
         self.finished(number, false);
     }
 
@@ -194,65 +256,47 @@ impl Schedule {
         self.dropped
     }
 
-    fn take(&mut self, item: Item, now: Moment) {
-        match &item.job {
-            Job::Node { act, target } => {
-                self.outbox.push_back(Next::Resolve { target: target.clone(), is_fault: act.is_fault() });
-                self.resolving = Some(item);
+    fn take(&mut self, mut pending: Pending) {
+        match pending.operation.work.clone() {
+            Work::Call(call) => self.fire(&pending, call),
+            Work::EachNode(target, _) => self.resolve(target, matches!(pending.operation.kind.effect(), Effect::Fault(_)), pending),
+            Work::Resolve { mut targets, is_fault, then } if !targets.is_empty() => {
+                let target = targets.remove(0);
+                pending.operation.work = Work::Resolve { targets, is_fault, then };
+                self.resolve(target, is_fault, pending);
             }
-            Job::ClientLink(link) => {
-                self.outbox.push_back(Next::Resolve { target: link.to.clone(), is_fault: link.is_fault() });
-                self.resolving = Some(item);
-            }
-            Job::NodeLink(link) => {
-                self.outbox.push_back(Next::Resolve { target: link.unresolved().clone(), is_fault: link.is_fault() });
-                self.resolving = Some(item);
-            }
-            Job::Restart { target, .. } => {
-                // What the node was is asked for the part that takes it down.
-                self.outbox.push_back(Next::Resolve { target: target.clone(), is_fault: false });
-                self.resolving = Some(item);
-            }
-            Job::Join => match self.joiners.pop_front() {
-                Some(node) => {
-                    self.brokers.push(node);
-                    let act = OnNode::Act(NodeAct::Add);
-                    let item = Item { job: Job::Node { act: act.clone(), target: Target::Node(node) }, ..item };
-                    self.fire_at(&item, &act, ResolvedNode { id: node, was_controller: None, led: None });
-                }
-                None => self.unresolved(&item, TargetError::NobodyJoins),
+            Work::Resolve { then, .. } => match then(pending.nodes.iter().map(|node| node.id).collect()) {
+                Ok(work) => self.take(Pending { operation: Operation { work, ..pending.operation }, ..pending }),
+                Err(error) => self.unresolved(&pending, error),
             },
-            Job::Plain(primitive) => {
-                let step = self.open(&item, false);
-                self.fire(Firing { step, primitive: primitive.clone(), nodes: vec![] });
+            Work::Join(call) => {
+                let Some(id) = self.joiners.pop_front() else { return self.unresolved(&pending, TargetError::NobodyJoins) };
+                self.brokers.push(id);
+                self.fire_at(pending, ResolvedNode { id, was_controller: None, led: None }, call(id));
             }
-            Job::Rolling(roll) => {
-                let step = self.open(&item, true);
-                let children = expand::rolling(roll, &self.brokers, step.number, item.line);
-                self.begin(step, vec![], children);
-            }
-            Job::Repeat { times, steps } => {
-                let step = self.open(&item, true);
-                let children = expand::rounds(*times, steps, step.number, item.line);
-                self.begin(step, vec![], children);
-            }
-            Job::Round(steps) => {
-                let children: Vec<_> = expand::steps(steps, now, item.scope).collect();
-                self.push_front(children);
-            }
-            Job::End(group) => {
-                self.outbox.push_back(Next::GroupAcknowledged(*group));
-                if let Some(outcome) = self.groups.all_acknowledged(*group) {
-                    self.finish_group(*group, outcome);
+            Work::Parts(parts) => {
+                let parent = Some(self.begin(&pending));
+                for Part { after, round, operation } in parts(self.brokers.clone()).into_iter().rev() {
+                    self.queue.push_front(item(after.map_or(Due::Now, Due::AfterDown), Scope { parent, round }, pending.line, operation));
                 }
+            }
+            Work::Repeat(times, steps) => {
+                let parent = Some(self.begin(&pending));
+                (1..=times).rev().for_each(|round| self.queue.push_front(Item::Round(Scope { parent, round: Some(round) }, steps.clone())));
             }
         }
     }
 
+    fn resolve(&mut self, target: Target, is_fault: bool, pending: Pending) {
+        self.outbox.push_back(Turn::Other(Next::Resolve { target, is_fault }));
+        self.resolving = Some(pending);
+    }
+
     /// Gives an item its number and a place among the unfinished.
-    fn open(&mut self, item: &Item, is_group: bool) -> StepInfo {
+    fn open(&mut self, pending: &Pending, is_group: bool) -> StepInfo {
         self.last_number += 1;
-        let step = item.info(StepNumber(self.last_number), is_group);
+        let Pending { scope, line, operation: Operation { kind, action, target, .. }, .. } = pending.clone();
+        let step = StepInfo { number: StepNumber(self.last_number), scope, what: kind.what(), is_group, action, target, line };
         self.unfinished.insert(step.number, step.scope);
         if let Some(parent) = step.scope.parent {
             self.groups.child_began(parent);
@@ -260,45 +304,30 @@ impl Schedule {
         step
     }
 
-    /// Starts a group: its children come before the rest of the queue.
-    fn begin(&mut self, step: StepInfo, nodes: Vec<ResolvedNode>, children: Vec<Item>) {
-        self.groups.begin(step.number);
-        self.queue.push_front(Item { due: Due::Now, scope: step.scope, line: step.line, job: Job::End(step.number) });
-        self.push_front(children);
-        self.outbox.push_back(Next::Begin { step, nodes });
+    /// Starts a group. The caller pushes its parts onto the front of the queue.
+    fn begin(&mut self, pending: &Pending) -> StepNumber {
+        let step = self.open(pending, true);
+        let number = step.number;
+        self.groups.begin(number);
+        self.queue.push_front(Item::End(number));
+        self.outbox.push_back(Turn::Other(Next::Begin { step, nodes: pending.nodes.clone() }));
+        number
     }
 
-    fn push_front(&mut self, items: Vec<Item>) {
-        for item in items.into_iter().rev() {
-            self.queue.push_front(item);
-        }
+    fn fire_at(&mut self, pending: Pending, node: ResolvedNode, call: Call) {
+        self.fire(&Pending { operation: pending.operation.on(node.id), nodes: vec![node], ..pending }, call);
     }
 
-    /// A fault on several nodes: all at once, each a step of its own.
-    fn fan_out(&mut self, item: &Item, act: &OnNode, nodes: Vec<ResolvedNode>) {
-        let group = self.open(item, true);
-        let scope = Scope { parent: Some(group.number), round: None };
-        self.begin(group, nodes.clone(), vec![]);
-        for node in nodes {
-            let part = Item { due: Due::Now, scope, line: item.line, job: Job::Node { act: act.clone(), target: Target::Node(node.id) } };
-            self.fire_at(&part, act, node);
-        }
-    }
-
-    fn fire_at(&mut self, item: &Item, act: &OnNode, node: ResolvedNode) {
-        let step = self.open(item, false);
-        self.fire(Firing { step, primitive: act.primitive(node.id), nodes: vec![node] });
-    }
-
-    fn fire(&mut self, firing: Firing) {
-        self.acting.insert(firing.step.number);
-        self.outbox.push_back(Next::Fire(firing));
+    fn fire(&mut self, pending: &Pending, call: Call) {
+        let step = self.open(pending, false);
+        self.acting.insert(step.number);
+        self.outbox.push_back(Turn::Fire(step, call, pending.nodes.clone()));
     }
 
     /// Lets nothing more fire; groups that have begun still end.
     fn give_up(&mut self) {
         let before = self.queue.len();
-        self.queue.retain(|item| matches!(item.job, Job::End(_)));
+        self.queue.retain(|item| matches!(item, Item::End(_)));
         self.dropped += before - self.queue.len();
     }
 
@@ -314,7 +343,7 @@ impl Schedule {
 
     fn finish_group(&mut self, group: StepNumber, outcome: Outcome) {
         let is_done = outcome.is_done();
-        self.outbox.push_back(Next::GroupFinished(group, outcome));
+        self.outbox.push_back(Turn::Other(Next::GroupFinished(group, outcome)));
         self.close(group, is_done);
     }
 }

@@ -367,8 +367,9 @@ fn texts_are_a_plans_words() {
         (Action::Wait { until: Condition::Elapsed(Duration::from_millis(1500)), within: s(2) }, "wait 1500ms", "", What::Wait),
     ];
     for (action, text, target, what) in actions {
-        let item = expand::steps(&[step(0, action)], Moment(0), Scope::default()).next().unwrap();
-        let info = item.info(StepNumber(1), false);
+        let mut schedule = Driver::new(&[step(0, action)]).schedule;
+        let Some(Item::Step(_, pending)) = schedule.queue.pop_front() else { panic!("{text} is not queued") };
+        let info = schedule.open(&pending, false);
         assert_eq!((info.action.as_str(), info.target.as_str(), info.what), (text, target, what));
     }
 }

@@ -119,7 +119,7 @@ impl Admin {
     }
 
     /// Asks one broker once. A kept connection that turns out to be dead is replaced: that it died says nothing about now.
-    async fn ask<R: Request>(&self, broker: &HostPort, request: &R) -> Result<R::Response, RpcError> {
+    pub(crate) async fn ask<R: Request>(&self, broker: &HostPort, request: &R) -> Result<R::Response, RpcError> {
         if let Some(mut kept) = self.take_idle(broker) {
             match kept.call(request, self.call_timeout).await {
                 Err(RpcError::Closed { .. }) => {}

@@ -1,9 +1,10 @@
 //! `[[expect]]`.
 
-use crate::plan::model::{AuditSpec, Expectation, Groups, Metric, Step, Unit};
+use crate::plan::model::{AuditSpec, Expectation, Groups, Metric, Unit};
 use crate::plan::problem::Problem;
 use crate::plan::raw::{At, Fields};
 use crate::plan::units;
+use crate::step::Timed;
 
 use super::expect_windows::PlanWindows;
 use super::scene::Scene;
@@ -22,7 +23,7 @@ pub(super) struct GroupLists<'a> {
 pub(super) fn read(
     sections: &[Fields<'_>],
     groups: GroupLists<'_>,
-    steps: Option<&[Step]>,
+    steps: Option<&[Timed]>,
     audit: AuditSpec,
     scene: &Scene<'_>,
 ) -> Vec<Expectation> {

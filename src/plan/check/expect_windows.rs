@@ -1,22 +1,22 @@
 //! `window` and `except` of `[[expect]]`: whether the plan has the window, and the metric knows it.
 
-use crate::plan::model::{Action, Metric, Step, Window, Windows};
+use crate::plan::model::{Metric, Window, Windows};
 use crate::plan::problem::{Problem, list};
 use crate::plan::raw::{At, Fields};
+use crate::step::{Effect, Timed};
 
 use super::extent::{Extent, Places};
 use super::scene::Scene;
 
 /// The windows of a plan.
-#[derive(Debug)]
 pub(super) struct PlanWindows<'a> {
     /// `None`: a step could not be read, so nothing can be said of any.
-    steps: Option<&'a [Step]>,
+    steps: Option<&'a [Timed]>,
     places: Places,
 }
 
 impl<'a> PlanWindows<'a> {
-    pub(super) fn of(steps: Option<&'a [Step]>) -> Self {
+    pub(super) fn of(steps: Option<&'a [Timed]>) -> Self {
         Self { steps, places: Places::of(steps.unwrap_or_default()) }
     }
 
@@ -101,7 +101,7 @@ impl<'a> PlanWindows<'a> {
             Window::Step(number) => {
                 let step = usize::try_from(*number).ok().and_then(|number| steps.get(number - 1));
                 match step {
-                    Some(Step { action: Action::Wait { .. }, .. }) => {
+                    Some(step) if step.operation.kind.effect() == Effect::Wait => {
                         Err(problem(format!("step {number} is a `wait`: it changes nothing")).hint("name the step before it"))
                     }
                     Some(_) => Ok(()),
@@ -127,9 +127,9 @@ fn is_of_outages(metric: Metric) -> bool {
 }
 
 /// The steps by number.
-fn describe(steps: &[Step]) -> String {
+fn describe(steps: &[Timed]) -> String {
     let named: Vec<String> =
-        steps.iter().take(STEPS_SHOWN_MAX).zip(1..).map(|(step, number)| format!("{number} {}", step.action)).collect();
+        steps.iter().take(STEPS_SHOWN_MAX).zip(1..).map(|(step, number)| format!("{number} {}", step.operation.summary)).collect();
     match steps.len() {
         0 => "write a `[[step]]`, or take another window".to_owned(),
         count if count > STEPS_SHOWN_MAX => format!("steps in the order in which they fire: {} and so on up to {count}", named.join("; ")),

@@ -5,7 +5,8 @@
 
 use std::collections::BTreeSet;
 
-use crate::plan::model::{Action, Down, Step, Window};
+use crate::plan::model::Window;
+use crate::step::{Effect, Operation, Timed, Work};
 
 /// A step that changes something and has no parts, or such a part of one: a step with parts has no time beside theirs.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -28,25 +29,21 @@ pub(super) struct Extent {
 }
 
 impl Places {
-    pub(super) fn of(steps: &[Step]) -> Self {
+    pub(super) fn of(steps: &[Timed]) -> Self {
         let mut places = Self::default();
         steps.iter().zip(1..).for_each(|(step, number)| places.add(step, number, &[]));
         places
     }
 
-    fn add(&mut self, step: &Step, number: usize, above: &[&'static str]) {
-        if matches!(step.action, Action::Wait { .. }) {
-            return;
-        }
+    fn add(&mut self, step: &Timed, number: usize, above: &[&'static str]) {
+        let Operation { kind, parts, work, .. } = &step.operation;
         let place = |actions: Vec<&'static str>| Place { step: number, actions };
-        let own = [above, &[step.action.name()]].concat();
-        match &step.action {
-            Action::Restart { how, .. } | Action::Rolling { how, .. } => {
-                let down = if *how == Down::Kill { "kill" } else { "stop" };
-                self.0.extend([down, "start"].map(|part| place([&own[..], &[part]].concat())));
-            }
-            Action::Repeat { steps, .. } => steps.iter().for_each(|step| self.add(step, number, &own)),
-            _ => self.0.push(place(own)),
+        let own = [above, &[kind.name()]].concat();
+        match work {
+            _ if kind.effect() == Effect::Wait => {}
+            Work::Repeat(_, steps) => steps.iter().for_each(|step| self.add(step, number, &own)),
+            _ if parts.is_empty() => self.0.push(place(own)),
+            _ => self.0.extend(parts.iter().map(|part| place([&own[..], &[part.name()]].concat()))),
         }
     }
 

@@ -3,36 +3,33 @@
 //! Pure. Each part reads its section, adds to the same bag of problems and goes on; what a broken section would have told the others
 //! stays unknown to them, so that one mistake is reported once. Called by `plan::parse` alone.
 
-mod actions;
-mod client_links;
 mod cluster;
 mod consumers;
-mod dynamic;
 mod expect;
 mod expect_windows;
 mod extent;
 mod group_names;
-mod links;
-mod nodes;
+pub(crate) mod nodes;
 mod producers;
 mod ramps;
 mod requesters;
-mod scene;
-mod security;
-mod steps;
-mod targets;
-mod topic_actions;
-mod topics;
-mod words;
+pub(crate) mod scene;
+pub(crate) mod security;
+pub(crate) mod steps;
+pub(crate) mod targets;
+pub(crate) mod topics;
+pub(crate) mod words;
 
 use std::time::Duration;
 
 use toml::de::DeTable;
 
+use super::Scenario;
 use super::grammar::{AUDIT, CLUSTER, PHASES};
-use super::model::{AuditSpec, Phases, Plan, PlanSource, Step};
+use super::model::{AuditSpec, Phases, Plan, PlanSource};
 use super::problem::Problem;
 use super::raw::Fields;
+use crate::step::{self, Timed};
 
 use scene::Scene;
 
@@ -40,7 +37,7 @@ pub(super) use cluster::kafka_version;
 pub(super) use words::host_port;
 
 /// Checks a whole plan. What could not be read has a stand-in: the result counts only if no error was found.
-pub(super) fn check(root: &Fields<'_>, source: PlanSource) -> Plan {
+pub(super) fn check(root: &Fields<'_>, source: PlanSource) -> (Plan, Scenario) {
     let empty = DeTable::new();
     let cluster_fields = root.table("cluster").unwrap_or_else(|| Fields::new(&CLUSTER, &empty, 0..0, root.problems));
     let mut cluster = cluster::read(&cluster_fields);
@@ -54,15 +51,18 @@ pub(super) fn check(root: &Fields<'_>, source: PlanSource) -> Plan {
     scene.topics.complete &= root.has("topic") == root.is_list("topic");
     let step_fields = root.tables("step");
     let steps = steps::read(&step_fields, &mut scene);
-    cluster.spec.links = links::needs(&steps);
+    for step in step::flatten(&steps) {
+        cluster.spec.links.nodes |= step.operation.links.nodes;
+        cluster.spec.links.clients |= step.operation.links.clients;
+    }
     // More than fit is a problem by now.
-    cluster.spec.joining = u16::try_from(steps::joining(&steps)).unwrap_or(u16::MAX);
+    cluster.spec.joining = u16::try_from(step::joining(&steps)).unwrap_or(u16::MAX);
     let producer_fields = root.tables("producers");
     let (producers, group_names) = producers::read(&producer_fields, &scene);
     let mut all_names = group_names.clone();
     let requesters = requesters::read(&root.tables("requesters"), &mut all_names, &scene);
     let consumers = consumers::read(&root.tables("consumers"), &mut all_names, &scene);
-    client_links::check_groups(&mut scene, all_names.all());
+    step::link::clients::check_groups(&mut scene, all_names.all());
     let consumer_names: Vec<String> = consumers.iter().map(|consumer| consumer.name.clone()).collect();
     let groups = expect::GroupLists { producers: group_names.all(), consumers: &consumer_names, all: all_names.all() };
     let all_read = steps.len() == step_fields.len() && root.has("step") == root.is_list("step");
@@ -77,14 +77,15 @@ pub(super) fn check(root: &Fields<'_>, source: PlanSource) -> Plan {
         requesters,
         consumers,
         phases: phases(&phase_fields, &steps),
-        steps,
+        steps: steps.iter().map(Timed::to_public).collect(),
         expectations,
         audit,
         source,
     };
     security::check(&plan, &cluster_fields, &producer_fields);
-    ramps::check(&plan, &producer_fields, root.problems);
-    plan
+    let scenario = Scenario { steps };
+    ramps::check(&plan, &scenario, &producer_fields, root.problems);
+    (plan, scenario)
 }
 
 fn audit(fields: &Fields<'_>) -> AuditSpec {
@@ -92,7 +93,7 @@ fn audit(fields: &Fields<'_>) -> AuditSpec {
     AuditSpec { is_on, within: fields.duration("within").unwrap_or_default() }
 }
 
-fn phases(fields: &Fields<'_>, steps: &[Step]) -> Phases {
+fn phases(fields: &Fields<'_>, steps: &[Timed]) -> Phases {
     let length = |key| fields.duration(key);
     let (warmup, steady, recovery) = (length("warmup"), length("steady"), length("recovery"));
     if steady == Some(Duration::ZERO) {

@@ -52,7 +52,7 @@ enum Link {
 
 /// What a step does to its nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Change {
+pub(crate) enum Change {
     TakeDown,
     Start,
     Restart,
@@ -65,14 +65,14 @@ pub(super) enum Change {
 
 impl Change {
     /// Whether it undoes another change: a role, which names a node that is well, cannot be its target.
-    pub(super) fn is_undoing(self) -> bool {
+    pub(crate) fn is_undoing(self) -> bool {
         matches!(self, Self::Start | Self::Unpause | Self::Connect)
     }
 }
 
 /// The nodes' states.
 #[derive(Debug)]
-pub(super) struct Nodes {
+pub(crate) struct Nodes {
     states: BTreeMap<BrokerId, Known>,
     brokers: Vec<BrokerId>,
     controllers: Vec<BrokerId>,
@@ -82,9 +82,9 @@ pub(super) struct Nodes {
 
 /// Why a step would change nothing, and what to do.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct NoEffect {
-    pub(super) message: String,
-    pub(super) hint: String,
+pub(crate) struct NoEffect {
+    pub(crate) message: String,
+    pub(crate) hint: String,
 }
 
 impl Nodes {
@@ -95,17 +95,17 @@ impl Nodes {
     }
 
     /// Whether there is such a node by now. Without a layout every id passes.
-    pub(super) fn has(&self, node: BrokerId) -> bool {
+    pub(crate) fn has(&self, node: BrokerId) -> bool {
         self.states.is_empty() || self.states.contains_key(&node)
     }
 
     /// The brokers that there are by now. Without a layout: none.
-    pub(super) fn brokers(&self) -> &[BrokerId] {
+    pub(crate) fn brokers(&self) -> &[BrokerId] {
         &self.brokers
     }
 
     /// Another broker; its id.
-    pub(super) fn join(&mut self) -> BrokerId {
+    pub(crate) fn join(&mut self) -> BrokerId {
         let next = self.next();
         self.states.insert(next, WELL);
         self.brokers.push(next);
@@ -113,17 +113,17 @@ impl Nodes {
     }
 
     /// The id of the next broker that joins.
-    pub(super) fn next(&self) -> BrokerId {
+    pub(crate) fn next(&self) -> BrokerId {
         BrokerId(1 + self.states.keys().last().map_or(0, |last| last.0))
     }
 
     /// How many nodes there are by now.
-    pub(super) fn count(&self) -> usize {
+    pub(crate) fn count(&self) -> usize {
         self.states.len()
     }
 
     /// Applies a step; answers why it cannot do anything, if that is sure.
-    pub(super) fn apply(&mut self, change: Change, target: &Target, line: usize) -> Option<NoEffect> {
+    pub(crate) fn apply(&mut self, change: Change, target: &Target, line: usize) -> Option<NoEffect> {
         match target {
             Target::Node(node) => self.apply_to_node(change, *node, line),
             Target::All => self.apply_to_all(change, line),
@@ -159,7 +159,7 @@ impl Nodes {
     }
 
     /// A step that could not be read may have done anything.
-    pub(super) fn forget_all(&mut self) {
+    pub(crate) fn forget_all(&mut self) {
         self.certain = false;
         for known in self.states.values_mut() {
             *known = ANYHOW;
@@ -180,7 +180,7 @@ impl Nodes {
     }
 
     /// The controllers that are surely out of the quorum, if the rest is no majority. `also`: one more that a step takes down for a while.
-    pub(super) fn lost_quorum(&self, also: Option<BrokerId>) -> Option<(Vec<BrokerId>, usize)> {
+    pub(crate) fn lost_quorum(&self, also: Option<BrokerId>) -> Option<(Vec<BrokerId>, usize)> {
         let out = |node: &BrokerId| also == Some(*node) || self.states.get(node).is_some_and(|known| known.is_out());
         let lost: Vec<BrokerId> = self.controllers.iter().copied().filter(out).collect();
         let total = self.controllers.len();

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use crate::plan::Scenario;
 use crate::plan::model::{Plan, ProducerGroup};
 use crate::plan::problem::{Collector, Problem};
 use crate::plan::raw::Fields;
@@ -9,9 +10,9 @@ use crate::plan::timeline::Timeline;
 use crate::plan::units::show_duration;
 
 /// Warns of ramps that last too long. `sections` are those of the plan's producers.
-pub(super) fn check(plan: &Plan, sections: &[Fields<'_>], problems: &Collector) {
+pub(super) fn check(plan: &Plan, scenario: &Scenario, sections: &[Fields<'_>], problems: &Collector) {
     let steady_at = plan.phases.warmup;
-    let end_at = Timeline::of(plan).end_at.expected;
+    let end_at = Timeline::with(plan, scenario).end_at.expected;
     for (group, fields) in plan.producers.iter().zip(sections) {
         let last_at = start_of_last(group);
         let warning = |message: String| Problem::warning(fields.span_of("ramp"), message);

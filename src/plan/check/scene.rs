@@ -10,34 +10,35 @@ use crate::plan::diagnostic::position;
 use crate::plan::model::{Layout, NetworkMode};
 use crate::plan::problem::{Collector, Problem};
 use crate::plan::raw::At;
+use crate::step::link::{clients::Clients, nodes::Links};
 
-use super::client_links::Clients;
 use super::cluster::Cluster;
-use super::links::Links;
 use super::nodes::Nodes;
 
 /// The state of things at a point of the plan.
 #[derive(Debug)]
-pub(super) struct Scene<'p> {
-    pub(super) problems: &'p Collector,
+pub(crate) struct Scene<'p> {
+    pub(crate) problems: &'p Collector,
     text: &'p str,
     /// `None`: the cluster's section is broken, so nothing about nodes can be said.
-    pub(super) layout: Option<Layout>,
+    pub(crate) layout: Option<Layout>,
     /// How nodes reach the host's network.
-    pub(super) network: NetworkMode,
+    pub(crate) network: NetworkMode,
     /// JVM heap of each node.
-    pub(super) heap_bytes: u64,
+    pub(crate) heap_bytes: u64,
     /// The brokers' own `min.insync.replicas`.
-    pub(super) min_in_sync_replicas: Option<u64>,
-    pub(super) topics: Topics,
-    pub(super) nodes: Nodes,
-    pub(super) links: Links,
-    pub(super) client_links: Clients,
+    pub(crate) min_in_sync_replicas: Option<u64>,
+    pub(crate) topics: Topics,
+    pub(crate) nodes: Nodes,
+    pub(crate) links: Links,
+    pub(crate) client_links: Clients,
+    /// How many lists of steps enclose this point.
+    pub(crate) depth: usize,
 }
 
 /// Topics that exist at a point of the plan.
 #[derive(Debug)]
-pub(super) struct Topics {
+pub(crate) struct Topics {
     /// Partitions by topic; `None`: their number could not be read.
     existing: BTreeMap<String, Option<u32>>,
     /// Replicas of each partition, where they are known.
@@ -49,7 +50,7 @@ pub(super) struct Topics {
     /// All topics that ever exist.
     ever: BTreeSet<String>,
     /// Whether all names could be read: else nothing can be called unknown.
-    pub(super) complete: bool,
+    pub(crate) complete: bool,
 }
 
 impl<'p> Scene<'p> {
@@ -65,20 +66,20 @@ impl<'p> Scene<'p> {
         let (network, min_in_sync_replicas) = (cluster.spec.network, cluster.min_in_sync_replicas);
         let heap_bytes = cluster.spec.heap_bytes;
         let (nodes, links, client_links) = (Nodes::new(layout), Links::new(layout), Clients::default());
-        Self { problems, text, layout, network, heap_bytes, min_in_sync_replicas, topics, nodes, links, client_links }
+        Self { problems, text, layout, network, heap_bytes, min_in_sync_replicas, topics, nodes, links, client_links, depth: 0 }
     }
 
-    pub(super) fn report(&self, problem: Problem) {
+    pub(crate) fn report(&self, problem: Problem) {
         self.problems.push(problem);
     }
 
     /// Line of a place, from 1.
-    pub(super) fn line(&self, span: &Range<usize>) -> usize {
+    pub(crate) fn line(&self, span: &Range<usize>) -> usize {
         position(self.text, span.start).0
     }
 
     /// A node of the cluster at this point. Where the layout is unknown every id passes.
-    pub(super) fn node(&self, id: &At<u64>) -> Option<BrokerId> {
+    pub(crate) fn node(&self, id: &At<u64>) -> Option<BrokerId> {
         let node = BrokerId(i32::try_from(id.value).unwrap_or(i32::MAX));
         if self.nodes.has(node) {
             return Some(node);
@@ -89,7 +90,7 @@ impl<'p> Scene<'p> {
     }
 
     /// A broker of the cluster at this point.
-    pub(super) fn broker(&self, id: &At<u64>) -> Option<BrokerId> {
+    pub(crate) fn broker(&self, id: &At<u64>) -> Option<BrokerId> {
         let node = self.node(id)?;
         if self.is_broker(node) {
             return Some(node);
@@ -100,12 +101,12 @@ impl<'p> Scene<'p> {
     }
 
     /// Whether a node that exists is a broker. Where the layout is unknown every node is.
-    pub(super) fn is_broker(&self, node: BrokerId) -> bool {
+    pub(crate) fn is_broker(&self, node: BrokerId) -> bool {
         self.layout.is_none() || self.nodes.brokers().contains(&node)
     }
 
     /// Which nodes the cluster has at this point, as a sentence.
-    pub(super) fn describe_nodes(&self) -> String {
+    pub(crate) fn describe_nodes(&self) -> String {
         let Some(layout) = self.layout else { return String::new() };
         let first = layout.first_free();
         let added: Vec<String> = self.nodes.brokers().iter().filter(|broker| **broker >= first).map(ToString::to_string).collect();
@@ -114,7 +115,7 @@ impl<'p> Scene<'p> {
     }
 
     /// A topic that exists now. `Some(None)`: it does, but its number of partitions is unknown.
-    pub(super) fn topic(&self, name: &At<&str>) -> Option<Option<u32>> {
+    pub(crate) fn topic(&self, name: &At<&str>) -> Option<Option<u32>> {
         if let Some(partitions) = self.topics.existing.get(name.value) {
             return Some(*partitions);
         }
@@ -131,7 +132,7 @@ impl<'p> Scene<'p> {
     }
 
     /// The topics that a name in `topics` of producers stands for: itself, or the whole family. Topics that a step makes later count.
-    pub(super) fn topics_named(&self, name: &At<&str>) -> Vec<String> {
+    pub(crate) fn topics_named(&self, name: &At<&str>) -> Vec<String> {
         if self.topics.ever.contains(name.value) || !self.topics.complete {
             return vec![name.value.to_owned()];
         }
@@ -147,46 +148,46 @@ impl<'p> Scene<'p> {
 
 impl Topics {
     /// Whether a topic of this name exists now.
-    pub(super) fn contains(&self, name: &str) -> bool {
+    pub(crate) fn contains(&self, name: &str) -> bool {
         self.existing.contains_key(name)
     }
 
     /// Whether the plan makes a topic, or topics, of this name at any time.
-    pub(super) fn is_ever_made(&self, name: &str) -> bool {
+    pub(crate) fn is_ever_made(&self, name: &str) -> bool {
         self.ever.contains(name) || self.families.contains_key(name)
     }
 
-    pub(super) fn create(&mut self, name: &str, partitions: Option<u32>) {
+    pub(crate) fn create(&mut self, name: &str, partitions: Option<u32>) {
         self.existing.insert(name.to_owned(), partitions);
         self.ever.insert(name.to_owned());
         self.deleted.remove(name);
     }
 
     /// How many replicas each partition of a topic has, if that is known.
-    pub(super) fn replicas_of(&self, name: &str) -> Option<usize> {
+    pub(crate) fn replicas_of(&self, name: &str) -> Option<usize> {
         self.replicas.get(name).copied()
     }
 
-    pub(super) fn set_replicas(&mut self, name: &str, replicas: Option<usize>) {
+    pub(crate) fn set_replicas(&mut self, name: &str, replicas: Option<usize>) {
         match replicas {
             Some(replicas) => self.replicas.insert(name.to_owned(), replicas),
             None => self.replicas.remove(name),
         };
     }
 
-    pub(super) fn create_family(&mut self, name: &str, members: &[String], partitions: Option<u32>) {
+    pub(crate) fn create_family(&mut self, name: &str, members: &[String], partitions: Option<u32>) {
         for member in members {
             self.create(member, partitions);
         }
         self.families.insert(name.to_owned(), members.to_vec());
     }
 
-    pub(super) fn delete(&mut self, name: &str, line: usize) {
+    pub(crate) fn delete(&mut self, name: &str, line: usize) {
         self.existing.remove(name);
         self.deleted.insert(name.to_owned(), line);
     }
 
-    pub(super) fn grow(&mut self, name: &str, partitions: u32) {
+    pub(crate) fn grow(&mut self, name: &str, partitions: u32) {
         self.existing.insert(name.to_owned(), Some(partitions));
     }
 }

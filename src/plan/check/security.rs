@@ -13,7 +13,7 @@ const SECRETS: [&str; 6] = ["jaas.config", "password", "passphrase", "keystore.k
 const SESSION_LENGTH: &str = "connections.max.reauth.ms";
 
 /// Whether a property of this name holds a secret, which never stands in a plan.
-pub(super) fn holds_secret(property: &str) -> bool {
+pub(crate) fn holds_secret(property: &str) -> bool {
     let name = property.to_ascii_lowercase();
     SECRETS.iter().any(|part| name.contains(part))
 }

@@ -1,9 +1,9 @@
-//! Targets and conditions: whom a step means, and what a wait waits for.
+//! Targets: the nodes and partitions that a step names.
 
-use crate::plan::model::{Condition, Target};
+use crate::ids::{PartitionIndex, TopicName, TopicPartition};
+use crate::plan::model::Target;
 use crate::plan::problem::Problem;
 use crate::plan::raw::{At, Fields, IdOrText};
-use crate::plan::units;
 
 use super::scene::Scene;
 use super::words;
@@ -14,11 +14,8 @@ const PLAIN_ROLES: [(&str, Target); 3] = [("controller", Target::Controller), ("
 /// Roles as "did you mean" knows them.
 const ROLES: [&str; 5] = ["controller", "random", "all", "leader-of(TOPIC/PARTITION)", "follower-of(TOPIC/PARTITION)"];
 
-/// Conditions as "did you mean" knows them.
-const CONDITIONS: [&str; 3] = ["isr-full", "caught-up", "leader-of(TOPIC/PARTITION)"];
-
 /// A node or a role under `key`; nodes that are controllers only count too.
-pub(super) fn node_or_role(key: &str, fields: &Fields<'_>, scene: &Scene<'_>) -> Option<Target> {
+pub(crate) fn node_or_role(key: &str, fields: &Fields<'_>, scene: &Scene<'_>) -> Option<Target> {
     let found = fields.target(key)?;
     match found.value {
         IdOrText::Id(id) => scene.node(&At { value: id, span: found.span }).map(Target::Node),
@@ -27,7 +24,7 @@ pub(super) fn node_or_role(key: &str, fields: &Fields<'_>, scene: &Scene<'_>) ->
 }
 
 /// A broker or a role under `key`.
-pub(super) fn broker_or_role(key: &str, fields: &Fields<'_>, scene: &Scene<'_>) -> Option<Target> {
+pub(crate) fn broker_or_role(key: &str, fields: &Fields<'_>, scene: &Scene<'_>) -> Option<Target> {
     let found = fields.target(key)?;
     match found.value {
         IdOrText::Id(id) => scene.broker(&At { value: id, span: found.span }).map(Target::Node),
@@ -36,7 +33,7 @@ pub(super) fn broker_or_role(key: &str, fields: &Fields<'_>, scene: &Scene<'_>) 
 }
 
 /// `broker = ...` or `node = ...`.
-pub(super) fn read(fields: &Fields<'_>, scene: &Scene<'_>) -> Option<Target> {
+pub(crate) fn read(fields: &Fields<'_>, scene: &Scene<'_>) -> Option<Target> {
     if fields.has("node") {
         let id = At { value: fields.integer("node")?, span: fields.span_of("node") };
         return scene.node(&id).map(Target::Node);
@@ -76,32 +73,29 @@ fn role(text: &At<&str>, scene: &Scene<'_>) -> Option<Target> {
     }
 }
 
-fn existing_partition(topic: &str, partition: u32, place: &At<&str>, scene: &Scene<'_>) -> Option<crate::ids::TopicPartition> {
-    let partitions = scene.topic(&At { value: topic, span: place.span.clone() })?;
-    if let Some(partitions) = partitions.filter(|partitions| partition >= *partitions) {
-        let message = format!("topic `{topic}` has no partition {partition} here");
-        scene.report(Problem::error(place.span.clone(), message).hint(format!("it has partitions 0 to {}", partitions.saturating_sub(1))));
-        return None;
-    }
-    Some(words::partition(topic, partition))
+pub(crate) fn existing_partition(topic: &str, partition: u32, place: &At<&str>, scene: &Scene<'_>) -> Option<TopicPartition> {
+    let name = At { value: topic, span: place.span.clone() };
+    let partition = existing(&At { value: partition.into(), span: place.span.clone() }, &name, scene.topic(&name)?, scene)?;
+    Some(TopicPartition { topic: topic.into(), partition })
 }
 
-/// A condition or a duration under `key`.
-pub(super) fn condition(key: &str, fields: &Fields<'_>, scene: &Scene<'_>) -> Option<Condition> {
-    let text = fields.text(key)?;
-    match text.value {
-        "isr-full" => return Some(Condition::IsrFull),
-        "caught-up" => return Some(Condition::CaughtUp),
-        _ => {}
+/// `topic` and `partition`; `None` for the partition means all.
+pub(crate) fn partitions(arguments: &Fields<'_>, scene: &Scene<'_>) -> Option<(TopicName, Option<PartitionIndex>)> {
+    let partition = arguments.partition_or_all("partition");
+    let topic = arguments.text("topic")?;
+    let count = scene.topic(&topic)?;
+    let partition = if let Some(partition) = partition? { Some(existing(&partition, &topic, count, scene)?) } else { None };
+    Some((topic.value.into(), partition))
+}
+
+/// A partition that the topic has.
+pub(crate) fn existing(partition: &At<u64>, topic: &At<&str>, partitions: Option<u32>, scene: &Scene<'_>) -> Option<PartitionIndex> {
+    if let Some(partitions) = partitions.filter(|partitions| partition.value >= u64::from(*partitions)) {
+        let message = format!("topic `{}` has no partition {} here", topic.value, partition.value);
+        scene.report(
+            Problem::error(partition.span.clone(), message).hint(format!("it has partitions 0 to {}", partitions.saturating_sub(1))),
+        );
+        return None;
     }
-    if let Some(("leader-of", topic, partition)) = words::call(text.value) {
-        let partition = existing_partition(topic, partition, &text, scene)?;
-        return Some(Condition::LeaderOf { partition, is: None });
-    }
-    if let Ok(time) = units::duration(text.value) {
-        return Some(Condition::Elapsed(time));
-    }
-    let problem = Problem::error(text.span, format!("`{key}` = \"{}\" is no condition and no duration", text.value));
-    scene.report(problem.did_you_mean(text.value, CONDITIONS));
-    None
+    i32::try_from(partition.value).ok().map(PartitionIndex)
 }

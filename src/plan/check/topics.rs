@@ -64,7 +64,7 @@ fn members(name: &str, fields: &Fields<'_>) -> Vec<String> {
 }
 
 /// What a topic is like, its name aside. `None`: something about it is wrong.
-pub(super) fn shape(fields: &Fields<'_>, scene: &Scene<'_>) -> Option<TopicSpec> {
+pub(crate) fn shape(fields: &Fields<'_>, scene: &Scene<'_>) -> Option<TopicSpec> {
     let config: BTreeMap<String, String> =
         fields.config("config").into_iter().map(|property| (property.key.to_owned(), property.value)).collect();
     let placed = if fields.has("assignment") { assignment(fields, scene) } else { factor(fields, scene) };
@@ -76,7 +76,7 @@ pub(super) fn shape(fields: &Fields<'_>, scene: &Scene<'_>) -> Option<TopicSpec>
 }
 
 /// What a topic that is made again has otherwise. `None`: something about it is wrong.
-pub(super) fn reshape(fields: &Fields<'_>, scene: &Scene<'_>) -> Option<Reshape> {
+pub(crate) fn reshape(fields: &Fields<'_>, scene: &Scene<'_>) -> Option<Reshape> {
     let config = fields.has("config").then(|| fields.config("config"));
     let config = config.map(|config| config.into_iter().map(|property| (property.key.to_owned(), property.value)).collect());
     let replication = if fields.has("assignment") {
@@ -134,7 +134,7 @@ fn assignment(fields: &Fields<'_>, scene: &Scene<'_>) -> Option<Replication> {
 }
 
 /// Brokers of one partition: some, none twice, all of them there.
-pub(super) fn replicas(row: &At<Vec<At<u64>>>, scene: &Scene<'_>) -> Option<Vec<BrokerId>> {
+pub(crate) fn replicas(row: &At<Vec<At<u64>>>, scene: &Scene<'_>) -> Option<Vec<BrokerId>> {
     let brokers: Vec<BrokerId> = row.value.iter().filter_map(|id| scene.broker(id)).collect();
     let distinct: BTreeSet<u64> = row.value.iter().map(|id| id.value).collect();
     let problem = if row.value.is_empty() {

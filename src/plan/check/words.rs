@@ -9,7 +9,7 @@ use crate::plan::problem::{Collector, Problem};
 use crate::plan::raw::At;
 
 /// A name that Kafka takes for a topic or a client, and that a folder can bear.
-pub(super) fn name<'p>(text: &At<&'p str>, key: &str, problems: &Collector) -> Option<&'p str> {
+pub(crate) fn name<'p>(text: &At<&'p str>, key: &str, problems: &Collector) -> Option<&'p str> {
     let allowed = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '_' | '-');
     let fits = (1..=NAME_BYTES_MAX).contains(&text.value.len()) && !matches!(text.value, "." | "..");
     if fits && text.value.chars().all(allowed) {
@@ -22,7 +22,7 @@ pub(super) fn name<'p>(text: &At<&'p str>, key: &str, problems: &Collector) -> O
 }
 
 /// `leader-of(orders/0)` as its function and its partition: `("leader-of", ("orders", 0))`.
-pub(super) fn call(text: &str) -> Option<(&str, &str, u32)> {
+pub(crate) fn call(text: &str) -> Option<(&str, &str, u32)> {
     let (function, rest) = text.split_once('(')?;
     let (topic, partition) = rest.strip_suffix(')')?.rsplit_once('/')?;
     let partition = partition.parse().ok().filter(|_| partition.chars().all(|c| c.is_ascii_digit()))?;
@@ -30,7 +30,7 @@ pub(super) fn call(text: &str) -> Option<(&str, &str, u32)> {
 }
 
 /// A partition from its parts.
-pub(super) fn partition(topic: &str, partition: u32) -> TopicPartition {
+pub(crate) fn partition(topic: &str, partition: u32) -> TopicPartition {
     TopicPartition { topic: TopicName::from(topic), partition: PartitionIndex(i32::try_from(partition).unwrap_or(i32::MAX)) }
 }
 

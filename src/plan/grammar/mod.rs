@@ -4,60 +4,56 @@
 //! sections (`check`).
 
 mod consumers;
-mod links;
 mod requesters;
 mod sections;
 mod security;
-mod steps;
-mod topics;
 
 pub(super) use sections::{AUDIT, CLUSTER, PHASES, PLAN};
-pub(super) use steps::STEP;
 
 /// A table of a plan and the keys that it may hold.
 #[derive(Debug)]
-pub(super) struct Table {
+pub(crate) struct Table {
     /// How messages call it.
-    pub(super) name: &'static str,
+    pub(crate) name: &'static str,
     /// Its name among the schema's definitions.
-    pub(super) id: &'static str,
+    pub(crate) id: &'static str,
     /// What it is.
-    pub(super) about: &'static str,
+    pub(crate) about: &'static str,
     /// Its keys, in the order of documentation.
-    pub(super) keys: &'static [Key],
+    pub(crate) keys: &'static [Key],
     /// Keys that exclude each other.
-    pub(super) choices: &'static [OneOf],
+    pub(crate) choices: &'static [OneOf],
     /// Words that the language has, but this version does not.
-    pub(super) later: &'static [&'static str],
+    pub(crate) later: &'static [&'static str],
 }
 
 /// A set of keys of which a table has at most one, or exactly one.
 #[derive(Debug)]
-pub(super) struct OneOf {
+pub(crate) struct OneOf {
     /// The keys.
-    pub(super) keys: &'static [&'static str],
+    pub(crate) keys: &'static [&'static str],
     /// Whether one of them must be there.
-    pub(super) required: bool,
+    pub(crate) required: bool,
 }
 
 /// A key of a table.
 #[derive(Debug)]
-pub(super) struct Key {
+pub(crate) struct Key {
     /// Its name.
-    pub(super) name: &'static str,
+    pub(crate) name: &'static str,
     /// What its value looks like.
-    pub(super) kind: Kind,
+    pub(crate) kind: Kind,
     /// Whether it must be there, and what holds if it is not.
-    pub(super) need: Need,
+    pub(crate) need: Need,
     /// A value, as TOML.
-    pub(super) example: &'static str,
+    pub(crate) example: &'static str,
     /// What it is for.
-    pub(super) about: &'static str,
+    pub(crate) about: &'static str,
 }
 
 /// Whether a key must be there.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Need {
+pub(crate) enum Need {
     /// It must.
     Required,
     /// It need not; what then holds depends on other keys, or is nothing.
@@ -68,7 +64,7 @@ pub(super) enum Need {
 
 /// What a value looks like.
 #[derive(Debug)]
-pub(super) enum Kind {
+pub(crate) enum Kind {
     /// A string that follows a pattern.
     Text {
         /// How messages call it, with its article.
@@ -139,7 +135,7 @@ pub(super) enum Kind {
 
 impl Kind {
     /// How messages call it, with its article.
-    pub(super) fn what(&self) -> &'static str {
+    pub(crate) fn what(&self) -> &'static str {
         match self {
             Self::Text { what, .. } => what,
             Self::Integer { .. } => "a whole number",
@@ -166,30 +162,36 @@ impl Kind {
 
 impl Table {
     /// The key of this name.
-    pub(super) fn key(&self, name: &str) -> Option<&'static Key> {
+    pub(crate) fn key(&self, name: &str) -> Option<&'static Key> {
         self.keys.iter().find(|key| key.name == name)
     }
 
     /// Names of all keys.
-    pub(super) fn names(&self) -> Vec<&'static str> {
+    pub(crate) fn names(&self) -> Vec<&'static str> {
         self.keys.iter().map(|key| key.name).collect()
     }
 }
 
 /// A key, in one line per fact.
-const fn key(name: &'static str, kind: Kind, need: Need, example: &'static str, about: &'static str) -> Key {
+pub(crate) const fn key(name: &'static str, kind: Kind, need: Need, example: &'static str, about: &'static str) -> Key {
     Key { name, kind, need, example, about }
 }
 
 /// A table of arguments without choices of its own.
-const fn arguments(name: &'static str, id: &'static str, about: &'static str, keys: &'static [Key], choices: &'static [OneOf]) -> Table {
+pub(crate) const fn arguments(
+    name: &'static str,
+    id: &'static str,
+    about: &'static str,
+    keys: &'static [Key],
+    choices: &'static [OneOf],
+) -> Table {
     Table { name, id, about, keys, choices, later: &[] }
 }
 
 /// Names of plans, topics and groups: what Kafka allows in a topic's name.
-pub(super) const NAME_PATTERN: &str = "^[A-Za-z0-9._-]{1,200}$";
+pub(crate) const NAME_PATTERN: &str = "^[A-Za-z0-9._-]{1,200}$";
 /// Longest name: Kafka's limit of 249 less what `-0` and client ids add.
-pub(super) const NAME_BYTES_MAX: usize = 200;
+pub(crate) const NAME_BYTES_MAX: usize = 200;
 /// A partition, `topic/number`, as a pattern without anchors.
 macro_rules! partition_pattern {
     () => {
@@ -197,33 +199,35 @@ macro_rules! partition_pattern {
     };
 }
 /// A role that stands for a node.
-pub(super) const ROLE_PATTERN: &str = concat!("^(controller|random|all|(leader|follower)-of", partition_pattern!(), ")$");
+pub(crate) const ROLE_PATTERN: &str = concat!("^(controller|random|all|(leader|follower)-of", partition_pattern!(), ")$");
 /// The same, or all clients.
-pub(super) const SENDER_PATTERN: &str = concat!("^(clients|controller|random|(leader|follower)-of", partition_pattern!(), ")$");
+pub(crate) const SENDER_PATTERN: &str = concat!("^(clients|controller|random|(leader|follower)-of", partition_pattern!(), ")$");
 /// What `wait` and `then` wait for.
-pub(super) const CONDITION_PATTERN: &str = concat!("^(isr-full|caught-up|leader-of", partition_pattern!(), "|[0-9].*)$");
+pub(crate) const CONDITION_PATTERN: &str = concat!("^(isr-full|caught-up|leader-of", partition_pattern!(), "|[0-9].*)$");
 /// A duration.
-pub(super) const DURATION_PATTERN: &str = r"^[0-9][0-9.,: a-zµ]*$";
+pub(crate) const DURATION_PATTERN: &str = r"^[0-9][0-9.,: a-zµ]*$";
 /// Bytes per second.
-pub(super) const BYTE_RATE_PATTERN: &str = r"^[0-9]+ *([kMG]|[KMG]i)?B */ *s$";
+pub(crate) const BYTE_RATE_PATTERN: &str = r"^[0-9]+ *([kMG]|[KMG]i)?B */ *s$";
 /// The fewest and most cores that a step can leave a node, in thousandths.
-pub(super) const CPU_THOUSANDTHS: std::ops::RangeInclusive<u64> = 10..=1_000_000;
+pub(crate) const CPU_THOUSANDTHS: std::ops::RangeInclusive<u64> = 10..=1_000_000;
 /// A size.
-pub(super) const SIZE_PATTERN: &str = r"^[0-9]+ *([kMG]|[KMG]i)?B$";
+pub(crate) const SIZE_PATTERN: &str = r"^[0-9]+ *([kMG]|[KMG]i)?B$";
 
 /// A name.
-const NAME: Kind = Kind::Text { what: "a name in quotes", pattern: NAME_PATTERN };
+pub(crate) const NAME: Kind = Kind::Text { what: "a name in quotes", pattern: NAME_PATTERN };
 /// A topic's name.
-const TOPIC_NAME: Kind = Kind::Text { what: "a topic's name in quotes", pattern: NAME_PATTERN };
+pub(crate) const TOPIC_NAME: Kind = Kind::Text { what: "a topic's name in quotes", pattern: NAME_PATTERN };
 /// How many partitions a topic may have here.
-const PARTITIONS: Kind = Kind::Integer { min: 1, max: 10_000 };
+pub(crate) const PARTITIONS: Kind = Kind::Integer { min: 1, max: 10_000 };
 /// A partition's number.
-const PARTITION: Kind = Kind::Integer { min: 0, max: PARTITION_MAX };
+pub(crate) const PARTITION: Kind = Kind::Integer { min: 0, max: PARTITION_MAX };
 /// The highest one.
-pub(super) const PARTITION_MAX: u64 = 9_999;
+pub(crate) const PARTITION_MAX: u64 = 9_999;
 /// How many replicas.
-const REPLICATION: Kind = Kind::Integer { min: 1, max: 100 };
+pub(crate) const REPLICATION: Kind = Kind::Integer { min: 1, max: 100 };
 /// Brokers of each partition.
-const ASSIGNMENT: Kind = Kind::List(&Kind::List(&NODE_ID));
+pub(crate) const ASSIGNMENT: Kind = Kind::List(&Kind::List(&NODE_ID));
 /// A node's id.
-const NODE_ID: Kind = Kind::Integer { min: 1, max: 200 };
+pub(crate) const NODE_ID: Kind = Kind::Integer { min: 1, max: 200 };
+/// Which existing topic.
+pub(crate) const TOPIC: Key = key("topic", TOPIC_NAME, Need::Required, "topic = \"orders\"", "Which topic.");

@@ -4,7 +4,8 @@ use super::Need::{Default, Optional, Required};
 use super::consumers::CONSUMERS;
 use super::requesters::REQUESTERS;
 use super::security::SECURITY;
-use super::{ASSIGNMENT, Key, Kind, NAME, OneOf, PARTITIONS, REPLICATION, STEP, TOPIC_NAME, Table, key};
+use super::{ASSIGNMENT, Key, Kind, NAME, OneOf, PARTITIONS, REPLICATION, TOPIC_NAME, Table, key};
+use crate::step::STEP;
 
 /// The whole file.
 pub(in super::super) static PLAN: Table = Table {

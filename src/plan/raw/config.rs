@@ -11,16 +11,16 @@ use crate::plan::problem::Problem;
 
 /// One property of a `config` table; numbers and booleans have become text.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(in crate::plan) struct Property<'p> {
-    pub(in crate::plan) key: &'p str,
-    pub(in crate::plan) key_span: Range<usize>,
-    pub(in crate::plan) value: String,
-    pub(in crate::plan) value_span: Range<usize>,
+pub(crate) struct Property<'p> {
+    pub(crate) key: &'p str,
+    pub(crate) key_span: Range<usize>,
+    pub(crate) value: String,
+    pub(crate) value_span: Range<usize>,
 }
 
 impl<'p> Fields<'p> {
     /// Properties, in the order of the text. Absent: none.
-    pub(in crate::plan) fn config(&self, key: &str) -> Vec<Property<'p>> {
+    pub(crate) fn config(&self, key: &str) -> Vec<Property<'p>> {
         let Some((rule, Some(value))) = self.lookup(key) else { return Vec::new() };
         let DeValue::Table(entries) = value.get_ref() else {
             self.wrong_type(rule.name, &rule.kind, value);

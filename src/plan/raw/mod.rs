@@ -16,27 +16,27 @@ use toml::de::{DeTable, DeValue};
 use super::grammar::{Key, Kind, Need, Table};
 use super::problem::{Collector, Problem, list, nearest};
 
-pub(super) use config::Property;
-pub(super) use places::OneOrEach;
-pub(super) use values::{IdOrText, TextsOrText};
+pub(crate) use config::Property;
+pub(crate) use places::OneOrEach;
+pub(crate) use values::{IdOrText, TextsOrText};
 
 /// A value with its place.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct At<T> {
-    pub(super) value: T,
-    pub(super) span: Range<usize>,
+pub(crate) struct At<T> {
+    pub(crate) value: T,
+    pub(crate) span: Range<usize>,
 }
 
 type Value<'p> = Spanned<DeValue<'p>>;
 
 /// A table of the plan, read by its grammar.
 #[derive(Debug)]
-pub(super) struct Fields<'p> {
+pub(crate) struct Fields<'p> {
     grammar: &'static Table,
     entries: &'p DeTable<'p>,
     /// Of a section: its header. Of an inline table: all of it.
-    pub(super) span: Range<usize>,
-    pub(super) problems: &'p Collector,
+    pub(crate) span: Range<usize>,
+    pub(crate) problems: &'p Collector,
     /// Keys that an unknown one is most likely meant to be: to call them absent would be to say it twice.
     meant: Vec<&'static str>,
 }
@@ -110,22 +110,22 @@ impl<'p> Fields<'p> {
     }
 
     /// Whether the key is there, right or wrong.
-    pub(super) fn has(&self, key: &str) -> bool {
+    pub(crate) fn has(&self, key: &str) -> bool {
         self.entries.contains_key(key)
     }
 
     /// Whether the key is there and holds a list.
-    pub(super) fn is_list(&self, key: &str) -> bool {
+    pub(crate) fn is_list(&self, key: &str) -> bool {
         self.entries.get(key).is_some_and(|value| value.get_ref().is_array())
     }
 
     /// Place of the key's value; of the table, where the key is absent.
-    pub(super) fn span_of(&self, key: &str) -> Range<usize> {
+    pub(crate) fn span_of(&self, key: &str) -> Range<usize> {
         self.entries.get(key).map_or_else(|| self.span.clone(), Spanned::span)
     }
 
     /// Place of the key; of the table, where the key is absent.
-    pub(super) fn key_span(&self, key: &str) -> Range<usize> {
+    pub(crate) fn key_span(&self, key: &str) -> Range<usize> {
         self.entries.get_key_value(key).map_or_else(|| self.span.clone(), |(key, _)| key.span())
     }
 

@@ -9,14 +9,14 @@ use crate::plan::grammar::{Kind, PARTITION_MAX};
 
 /// Replicas of one partition, or of each.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(in crate::plan) enum OneOrEach {
+pub(crate) enum OneOrEach {
     One(At<Vec<At<u64>>>),
     Each(Vec<At<Vec<At<u64>>>>),
 }
 
 impl Fields<'_> {
     /// A partition's number, or `Some(None)` for all of them.
-    pub(in crate::plan) fn partition_or_all(&self, key: &str) -> Option<Option<At<u64>>> {
+    pub(crate) fn partition_or_all(&self, key: &str) -> Option<Option<At<u64>>> {
         let (rule, value) = self.lookup(key)?;
         let Some(value) = value else { return Some(None) };
         match value.get_ref() {
@@ -33,7 +33,7 @@ impl Fields<'_> {
     }
 
     /// Replicas of one partition, or of each.
-    pub(in crate::plan) fn one_or_each(&self, key: &str) -> Option<OneOrEach> {
+    pub(crate) fn one_or_each(&self, key: &str) -> Option<OneOrEach> {
         let (rule, value) = self.lookup(key)?;
         let value = value?;
         let items = self.items(rule, value)?;

@@ -14,21 +14,21 @@ use crate::plan::units::{self, UnitError};
 
 /// A node id or the name of a role.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(in crate::plan) enum IdOrText<'p> {
+pub(crate) enum IdOrText<'p> {
     Id(u64),
     Text(&'p str),
 }
 
 /// A word, or a list of strings.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(in crate::plan) enum TextsOrText<'p> {
+pub(crate) enum TextsOrText<'p> {
     Text(At<&'p str>),
     Texts(Vec<At<&'p str>>),
 }
 
 impl<'p> Fields<'p> {
     /// A string, or its default.
-    pub(in crate::plan) fn text(&self, key: &str) -> Option<At<&'p str>> {
+    pub(crate) fn text(&self, key: &str) -> Option<At<&'p str>> {
         let (rule, value) = self.lookup(key)?;
         match value {
             Some(value) => self.string(rule, value),
@@ -50,22 +50,22 @@ impl<'p> Fields<'p> {
     }
 
     /// A duration, or its default.
-    pub(in crate::plan) fn duration(&self, key: &str) -> Option<Duration> {
+    pub(crate) fn duration(&self, key: &str) -> Option<Duration> {
         self.unit(key, units::duration).map(|found| found.value)
     }
 
     /// A rate.
-    pub(in crate::plan) fn rate(&self, key: &str) -> Option<At<units::Rate>> {
+    pub(crate) fn rate(&self, key: &str) -> Option<At<units::Rate>> {
         self.unit(key, units::rate)
     }
 
     /// Bytes per second.
-    pub(in crate::plan) fn byte_rate(&self, key: &str) -> Option<NonZeroU64> {
+    pub(crate) fn byte_rate(&self, key: &str) -> Option<NonZeroU64> {
         self.unit(key, units::byte_rate).map(|found| found.value)
     }
 
     /// A size within the grammar's bounds, or its default.
-    pub(in crate::plan) fn size(&self, key: &str) -> Option<u64> {
+    pub(crate) fn size(&self, key: &str) -> Option<u64> {
         let At { value, span } = self.unit(key, units::size)?;
         let Some(Key { kind: Kind::Size { min, max }, .. }) = self.grammar.key(key) else { return Some(value) };
         if (*min..=*max).contains(&value) {
@@ -77,7 +77,7 @@ impl<'p> Fields<'p> {
     }
 
     /// One of the grammar's words, or the default.
-    pub(in crate::plan) fn choice(&self, key: &str) -> Option<&'p str> {
+    pub(crate) fn choice(&self, key: &str) -> Option<&'p str> {
         let At { value, span } = self.text(key)?;
         let Some(Key { kind: Kind::Choice { words, later }, .. }) = self.grammar.key(key) else { return None };
         if words.contains(&value) {
@@ -93,7 +93,7 @@ impl<'p> Fields<'p> {
     }
 
     /// A whole number within the grammar's bounds, or its default.
-    pub(in crate::plan) fn integer(&self, key: &str) -> Option<u64> {
+    pub(crate) fn integer(&self, key: &str) -> Option<u64> {
         let (rule, value) = self.lookup(key)?;
         match value {
             Some(value) => self.whole_number(rule.name, &rule.kind, value),
@@ -102,7 +102,7 @@ impl<'p> Fields<'p> {
     }
 
     /// A node id, or the name of a role.
-    pub(in crate::plan) fn target(&self, key: &str) -> Option<At<IdOrText<'p>>> {
+    pub(crate) fn target(&self, key: &str) -> Option<At<IdOrText<'p>>> {
         let (rule, value) = self.lookup(key)?;
         let value = value?;
         let found = match value.get_ref() {
@@ -113,7 +113,7 @@ impl<'p> Fields<'p> {
     }
 
     /// `None` for the word that stands for all (or an absent key), else the ids.
-    pub(in crate::plan) fn ids_or_all(&self, key: &str) -> Option<Vec<At<u64>>> {
+    pub(crate) fn ids_or_all(&self, key: &str) -> Option<Vec<At<u64>>> {
         let (rule, value) = self.lookup(key)?;
         let value = value?;
         match value.get_ref() {
@@ -130,7 +130,7 @@ impl<'p> Fields<'p> {
     }
 
     /// Items of a list, each still to be read.
-    pub(super) fn items(&self, rule: &Key, value: &'p Value<'p>) -> Option<&'p [Value<'p>]> {
+    pub(crate) fn items(&self, rule: &Key, value: &'p Value<'p>) -> Option<&'p [Value<'p>]> {
         match value.get_ref() {
             DeValue::Array(items) => Some(items),
             _ => {
@@ -141,7 +141,7 @@ impl<'p> Fields<'p> {
     }
 
     /// A list of strings.
-    pub(in crate::plan) fn texts(&self, key: &str) -> Option<Vec<At<&'p str>>> {
+    pub(crate) fn texts(&self, key: &str) -> Option<Vec<At<&'p str>>> {
         let (rule, value) = self.lookup(key)?;
         let Kind::List(kind) = &rule.kind else { return None };
         let items = self.items(rule, value?)?;
@@ -149,7 +149,7 @@ impl<'p> Fields<'p> {
     }
 
     /// A word, or a list of strings.
-    pub(in crate::plan) fn texts_or_text(&self, key: &str) -> Option<TextsOrText<'p>> {
+    pub(crate) fn texts_or_text(&self, key: &str) -> Option<TextsOrText<'p>> {
         let (rule, value) = self.lookup(key)?;
         let value = value?;
         match value.get_ref() {
@@ -159,7 +159,7 @@ impl<'p> Fields<'p> {
     }
 
     /// A list of lists of whole numbers; inner lists keep their place.
-    pub(in crate::plan) fn numbers_of_numbers(&self, key: &str) -> Option<Vec<At<Vec<At<u64>>>>> {
+    pub(crate) fn numbers_of_numbers(&self, key: &str) -> Option<Vec<At<Vec<At<u64>>>>> {
         let (rule, value) = self.lookup(key)?;
         let Kind::List(Kind::List(number)) = &rule.kind else { return None };
         let items = self.items(rule, value?)?;
@@ -172,14 +172,14 @@ impl<'p> Fields<'p> {
     }
 
     /// A table below this one.
-    pub(in crate::plan) fn table(&self, key: &str) -> Option<Self> {
+    pub(crate) fn table(&self, key: &str) -> Option<Self> {
         let (rule, value) = self.lookup(key)?;
         let Kind::Table(grammar) = rule.kind else { return None };
         self.table_of(rule, grammar, value?)
     }
 
     /// A list of tables below this one; those that are no tables are left out.
-    pub(in crate::plan) fn tables(&self, key: &str) -> Vec<Self> {
+    pub(crate) fn tables(&self, key: &str) -> Vec<Self> {
         let Some((rule, Some(value))) = self.lookup(key) else { return Vec::new() };
         let Kind::Tables(grammar) = rule.kind else { return Vec::new() };
         match value.get_ref() {
@@ -222,7 +222,7 @@ impl<'p> Fields<'p> {
         }
     }
 
-    pub(super) fn whole_number(&self, key: &str, kind: &Kind, value: &'p Value<'p>) -> Option<u64> {
+    pub(crate) fn whole_number(&self, key: &str, kind: &Kind, value: &'p Value<'p>) -> Option<u64> {
         let DeValue::Integer(number) = value.get_ref() else {
             self.wrong_type(key, kind, value);
             return None;

@@ -1,20 +1,30 @@
-//! A topic that goes and comes back under its name, as another one: with another id.
+//! `recreate-topic`: deletes a topic and creates one with the same name and a new id.
 
-use std::collections::BTreeMap;
-use std::sync::PoisonError;
-use std::time::Duration;
+use super::prelude::*;
+use crate::kafka::admin::{ConfigResource, ConfigValue, NewTopic, Placement};
 
-use futures_util::future::join_all;
+static KEYS: Table = arguments(
+    "`recreate-topic`",
+    "recreate-topic",
+    "Deletes a topic and makes one of the same name. What is not given is as it was.",
+    &[
+        TOPIC,
+        key("partitions", PARTITIONS, Optional, "partitions = 3", "How many partitions. Absent: as before."),
+        key("replication", REPLICATION, Optional, "replication = 3", "So many replicas of each partition. Absent: as before."),
+        key("assignment", ASSIGNMENT, Optional, "assignment = [[2, 1], [1, 2]]", "Brokers of each partition, preferred leader first."),
+        key(
+            "config",
+            Kind::Config { producer: false },
+            Optional,
+            "config = { \"min.insync.replicas\" = 2 }",
+            "Properties of the new topic, all of them. Absent: as before.",
+        ),
+    ],
+    &[OneOf { keys: &["replication", "assignment"], required: false }],
+);
 
-use super::event::Outcome;
-use super::inject::Hands;
-use super::observe::LOOK_EVERY;
-use super::primitive::Trace;
-use super::watch::{Look, Watch};
-use crate::clock::Moment;
-use crate::ids::{TopicId, TopicName};
-use crate::kafka::admin::{ClusterView, ConfigResource, ConfigValue, ErrorCode, NewTopic, Placement, TopicView};
-use crate::plan::model::{Replication, Reshape};
+pub(super) static KIND: Definition = define(&KEYS, Effect::AdminChange, read, "recreate-topic = { topic = \"orders\" }")
+    .about("Deletes a topic and makes one of the same name, which has another id.");
 
 /// The old one is not quite gone.
 const EXISTS: ErrorCode = ErrorCode::TOPIC_ALREADY_EXISTS;
@@ -23,36 +33,58 @@ const GONE_WITHIN: Duration = Duration::from_secs(30);
 /// Pause between two attempts to make the new one.
 const RETRY_AFTER: Duration = Duration::from_millis(100);
 
+fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
+    let topic = arguments.text("topic")?;
+    let before = scene.topic(&topic)?;
+    let shape = topics::reshape(arguments, scene)?;
+    let partitions = shape.partitions.or(before);
+    let replicas = match &shape.replication {
+        Some(replication) => Some(replication.count()),
+        None => scene.topics.replicas_of(topic.value),
+    };
+    scene.topics.create(topic.value, partitions);
+    scene.topics.set_replicas(topic.value, replicas);
+    Some(operation(topic.value.into(), shape))
+}
+
+pub(super) fn operation(topic: TopicName, shape: Reshape) -> Operation {
+    let call = Call::new(perform, (topic.clone(), shape.clone()));
+    let call = call.public(Primitive::RecreateTopic { topic: topic.clone(), shape: shape.clone() });
+    let operation = Operation::admin(StepKind::RecreateTopic, &topic, format!(": {shape}"), call).details(format!("({shape})"));
+    Operation { topic: shape.partitions.map(|count| (topic.clone(), count)), ..operation }.public(Action::RecreateTopic { topic, shape })
+}
+
+/// Confirmed when all running brokers show the same new topic id.
+async fn perform(step: Attempt, (name, shape): (TopicName, Reshape)) -> Confirmed {
+    let (gone, partitions) = step.inject(step.hands.recreate(&name, &shape)).await?;
+    let look = || async {
+        let mut first = None;
+        let seen = step.watch.look_at_topic(&name, |view| is_another(&name, &gone, partitions, &mut first, view)).await;
+        match (seen, first) {
+            (Look::Seen(seen), Some(now)) => Look::Seen(format!("{}, {seen}", ids(&gone, now))),
+            (seen, _) => seen,
+        }
+    };
+    step.confirm(look).await
+}
+
 impl Hands {
     /// Deletes a topic and makes it again; returns when the new one is there by the controller's word.
-    pub(super) async fn recreate(&self, name: &TopicName, shape: &Reshape) -> Result<Trace, Outcome> {
+    async fn recreate(&self, name: &TopicName, shape: &Reshape) -> Result<(Vec<TopicId>, u32), Outcome> {
         let (before, _) = self.topic(name).await?;
         let config = match &shape.config {
             Some(config) => config.clone(),
             None => self.own_config(name).await?,
         };
         let new = NewTopic { name: name.clone(), placement: placement(&before, shape), config };
-        let deleted = self.admin.delete_topic(name).await.map_err(Outcome::from)?.or(before.id);
+        let deleted = self.admin.delete_topic(name).await?.or(before.id);
         let gone = self.is_gone(name, deleted);
         self.make_again(&new).await?;
         let partitions = match &new.placement {
             Placement::Counted { partitions, .. } => *partitions,
             Placement::Assigned(rows) => u32::try_from(rows.len()).unwrap_or(u32::MAX),
         };
-        Ok(Trace::Recreated { gone, partitions })
-    }
-
-    /// Ids of topics of this name that were deleted.
-    pub(super) fn gone(&self, name: &TopicName) -> Vec<TopicId> {
-        self.gone.lock().unwrap_or_else(PoisonError::into_inner).get(name).cloned().unwrap_or_default()
-    }
-
-    /// Remembers the id of a topic that is deleted; all of this name, the latest last.
-    pub(super) fn is_gone(&self, name: &TopicName, id: Option<TopicId>) -> Vec<TopicId> {
-        let mut gone = self.gone.lock().unwrap_or_else(PoisonError::into_inner);
-        let ids = gone.entry(name.clone()).or_default();
-        ids.extend(id);
-        ids.clone()
+        Ok((gone, partitions))
     }
 
     /// The properties that the topic does not have from the brokers, once all that run and answer tell the same: one that has not heard of a
@@ -104,27 +136,6 @@ fn placement(before: &TopicView, shape: &Reshape) -> Placement {
     }
 }
 
-impl Watch {
-    /// Waits until every running broker shows a topic that is none of those that are gone, and all the same.
-    pub(super) async fn recreated(
-        &self,
-        name: &TopicName,
-        gone: &[TopicId],
-        partitions: u32,
-        within: Duration,
-    ) -> Result<(Moment, String), String> {
-        self.until(LOOK_EVERY, within, || async {
-            let mut first = None;
-            let seen = self.look_at_topic(name, |view| is_another(name, gone, partitions, &mut first, view)).await;
-            match (seen, first) {
-                (Look::Seen(seen), Some(now)) => Look::Seen(format!("{}, {seen}", ids(gone, now))),
-                (seen, _) => seen,
-            }
-        })
-        .await
-    }
-}
-
 fn ids(gone: &[TopicId], now: TopicId) -> String {
     gone.last().map_or_else(|| format!("topic id {}", now.0), |before| format!("topic id {} -> {}", before.0, now.0))
 }
@@ -150,7 +161,6 @@ fn is_another(name: &TopicName, gone: &[TopicId], partitions: u32, first: &mut O
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::ids::{BrokerId, PartitionIndex};
     use crate::kafka::admin::PartitionView;
 
     fn orders(id: u128, replicas: &[&[i32]]) -> TopicView {

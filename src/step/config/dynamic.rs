@@ -3,10 +3,7 @@
 //! The list is that of Kafka 3.9 to 4.3 (`DynamicBrokerConfig`), without what only encrypted listeners need. A name that it lacks is a warning
 //! and no error: the broker itself knows best.
 
-use crate::plan::problem::Problem;
-use crate::plan::raw::Fields;
-
-use super::scene::Scene;
+use crate::step::prelude::*;
 
 /// Properties of a listener have its name in front.
 const LISTENER_PREFIX: &str = "listener.name.";

@@ -1,19 +1,105 @@
-//! What `wait` and `rolling ... then` wait for, seen from outside.
+//! `wait`, and the conditions that it shares with `rolling ... then`.
 
-use std::time::Duration;
-
-use super::watch::{Look, Watch};
+use super::prelude::*;
 use crate::clock::Moment;
-use crate::ids::{BrokerId, TopicPartition};
-use crate::kafka::admin::{ClusterView, QuorumView};
-use crate::plan::model::Condition;
+use crate::kafka::admin::QuorumView;
+use crate::plan::units;
+
+/// What to wait for.
+pub(super) const CONDITION: Kind = Kind::Text { what: "a condition or a duration in quotes", pattern: CONDITION_PATTERN };
+/// The longest wait.
+pub(super) const WITHIN: Key =
+    key("within", Kind::Duration, Default("60s"), "within = \"60s\"", "Longest wait for the condition; past it the step fails.");
+static KEYS: Table = arguments(
+    "`wait`",
+    "wait",
+    "Waits for a condition or a time.",
+    &[
+        key("for", CONDITION, Required, "for = \"isr-full\"", "isr-full, caught-up, leader-of(TOPIC/PARTITION), or a duration."),
+        key("is", NODE_ID, Optional, "is = 2", "With leader-of: which broker must lead. Absent: anyone."),
+        WITHIN,
+    ],
+    &[],
+);
+
+pub(super) static KIND: Definition = define(&KEYS, Effect::Wait, read, "wait = { for = \"isr-full\" }");
+
+/// Conditions as "did you mean" knows them.
+const CONDITIONS: [&str; 3] = ["isr-full", "caught-up", "leader-of(TOPIC/PARTITION)"];
+
+/// A condition that a step waits for with nothing known about why.
+const EXPECTED: Duration = Duration::from_secs(5);
 
 /// Pause between two looks. Longer than for observing a step: a wait may last a minute, and each look asks every broker for everything.
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 
+fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
+    let mut within = arguments.duration("within");
+    let leader = arguments.integer("is").map(|id| scene.broker(&At { value: id, span: arguments.span_of("is") }));
+    let mut until = condition("for", arguments, scene)?;
+    let reject =
+        |key, message| arguments.has(key).then(|| scene.report(Problem::error(arguments.key_span(key), message).hint("leave it out")));
+    if let Condition::LeaderOf { is, .. } = &mut until {
+        *is = if let Some(leader) = leader { Some(leader?) } else { None };
+    } else {
+        reject("is", "`is` goes with leader-of(TOPIC/PARTITION) alone");
+    }
+    if let Condition::Elapsed(time) = until {
+        reject("within", "`within` bounds a condition; a time needs no bound");
+        within = Some(time);
+    }
+    Some(operation(until, within?))
+}
+
+/// A condition or a duration under `key`.
+pub(super) fn condition(key: &str, fields: &Fields<'_>, scene: &Scene<'_>) -> Option<Condition> {
+    let text = fields.text(key)?;
+    match text.value {
+        "isr-full" => return Some(Condition::IsrFull),
+        "caught-up" => return Some(Condition::CaughtUp),
+        _ => {}
+    }
+    if let Some(("leader-of", topic, partition)) = words::call(text.value) {
+        let partition = targets::existing_partition(topic, partition, &text, scene)?;
+        return Some(Condition::LeaderOf { partition, is: None });
+    }
+    if let Ok(time) = units::duration(text.value) {
+        return Some(Condition::Elapsed(time));
+    }
+    let problem = Problem::error(text.span, format!("`{key}` = \"{}\" is no condition and no duration", text.value));
+    scene.report(problem.did_you_mean(text.value, CONDITIONS));
+    None
+}
+
+pub(super) fn operation(until: Condition, within: Duration) -> Operation {
+    let (word, details) = if let Condition::Elapsed(time) = until { ("", text::duration(time)) } else { ("for ", until.to_string()) };
+    let call = Call::new(perform, (until.clone(), within)).public(Primitive::Wait { until: until.clone(), within });
+    Operation::new(StepKind::Wait, format!("{word}{}", describe(&until, within)), Work::Call(call))
+        .details(details)
+        .takes(Length::both(estimate(&until, EXPECTED, within)))
+        .public(Action::Wait { until, within })
+}
+
+pub(super) fn describe(until: &Condition, within: Duration) -> String {
+    if let Condition::Elapsed(_) = until { until.to_string() } else { format!("{until} within {}", show_duration(within)) }
+}
+
+pub(super) fn estimate(until: &Condition, expected: Duration, within: Duration) -> Estimate {
+    if let Condition::Elapsed(time) = until { Estimate::exactly(*time) } else { Estimate::between(expected, within) }
+}
+
+/// A wait is acknowledged and confirmed at the same moment: when its condition holds.
+async fn perform(step: Attempt, (until, within): (Condition, Duration)) -> Confirmed {
+    step.request();
+    let held = step.watch.condition(&until, within).await;
+    let (at, detail) = held.map_err(|why| Outcome::Failed(format!("it did not hold within {within:?}: {why}")))?;
+    step.acknowledge(at).await;
+    Ok((at, detail))
+}
+
 impl Watch {
     /// Waits until a condition holds: when, and what was seen. Else what was still missing when time was up.
-    pub(super) async fn condition(&self, condition: &Condition, within: Duration) -> Result<(Moment, String), String> {
+    async fn condition(&self, condition: &Condition, within: Duration) -> Result<(Moment, String), String> {
         match condition {
             Condition::IsrFull => self.until(LOOK_EVERY, within, || self.look_at_views(None, isr_full)).await,
             Condition::LeaderOf { partition, is } => {
@@ -72,7 +158,7 @@ fn isr_full(running: &[BrokerId], view: &ClusterView) -> Result<(), String> {
         for partition in &topic.partitions {
             let named = format_args!("{}/{}", topic.name, partition.partition).to_string();
             if !partition.is_full() {
-                return Err(format!("{named} has ISR {:?} of {:?}", numbers(&partition.isr), numbers(&partition.replicas)));
+                return Err(format!("{named} has ISR [{}] of [{}]", text::nodes(&partition.isr), text::nodes(&partition.replicas)));
             }
             if let Some(down) = partition.replicas.iter().find(|replica| !running.contains(replica)) {
                 return Err(format!("{named} has a replica on broker {down}, which does not run"));
@@ -103,14 +189,9 @@ fn have_read(goal: i64, running: &[BrokerId], quorum: &QuorumView) -> Result<(),
     Ok(())
 }
 
-pub(super) fn numbers(ids: &[BrokerId]) -> Vec<i32> {
-    ids.iter().map(|id| id.0).collect()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::ids::{HostPort, LeaderEpoch, PartitionIndex};
     use crate::kafka::admin::{BrokerView, PartitionView, ReplicaView, TopicView};
 
     fn ids(of: &[i32]) -> Vec<BrokerId> {

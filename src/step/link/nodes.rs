@@ -1,19 +1,11 @@
-//! `link`: which links are cut at a point of the plan, as far as that can be known before the run.
+//! `link` between nodes: packets from one node to others are dropped.
 
-use std::collections::BTreeMap;
-use std::time::Duration;
-
-use crate::ids::BrokerId;
-use crate::plan::model::{Action, Layout, LinkAct, LinkNeeds, NetworkMode, Step, Target};
-use crate::plan::problem::Problem;
-use crate::plan::raw::{Fields, IdOrText};
-
-use super::scene::Scene;
-use super::{client_links, targets};
+use crate::fault::target::TargetError;
+use crate::step::prelude::*;
 
 /// Links between nodes that are surely cut, each with the line that did it.
 #[derive(Debug)]
-pub(super) struct Links {
+pub(crate) struct Links {
     nodes: Vec<BrokerId>,
     cut: BTreeMap<(BrokerId, BrokerId), usize>,
     /// Whether all that are cut are known.
@@ -21,12 +13,12 @@ pub(super) struct Links {
 }
 
 impl Links {
-    pub(super) fn new(layout: Option<Layout>) -> Self {
+    pub(crate) fn new(layout: Option<Layout>) -> Self {
         Self { nodes: layout.map(Layout::nodes).unwrap_or_default(), cut: BTreeMap::new(), certain: true }
     }
 
     /// A step that could not be read may have done anything.
-    pub(super) fn forget_all(&mut self) {
+    pub(crate) fn forget_all(&mut self) {
         self.cut.clear();
         self.certain = false;
     }
@@ -62,21 +54,7 @@ impl Links {
     }
 }
 
-/// Reads a `link`.
-pub(super) fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Action> {
-    let (fault, lasts) = (arguments.choice("fault"), duration(arguments, scene));
-    if scene.network == NetworkMode::Host {
-        let problem =
-            Problem::error(arguments.span.clone(), "on the host's network there is nothing between nodes or clients that could be hurt");
-        scene.report(problem.hint("`network = \"bridge\"` gives the nodes one of their own"));
-    }
-    if fault == Some("none") && arguments.has("for") {
-        let problem = Problem::error(arguments.key_span("for"), "`for` says how long a fault lasts, and \"none\" is none");
-        scene.report(problem.hint("leave it out"));
-    }
-    if arguments.target("from").is_some_and(|from| from.value == IdOrText::Text("clients")) {
-        return client_links::read(fault, lasts, arguments, scene);
-    }
+pub(super) fn read(fault: Option<&str>, lasts: Option<Duration>, arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     let act = node_act(fault, arguments, scene);
     let (from, to) = (targets::node_or_role("from", arguments, scene), targets::node_or_role("to", arguments, scene));
     let (Some(from), Some(to), Some(act)) = (from, to, act) else {
@@ -95,7 +73,7 @@ pub(super) fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Acti
         };
         scene.report(Problem::error(arguments.span.clone(), message).hint(hint));
     }
-    Some(Action::NodeLink { from, to, act, lasts: lasts.filter(|_| act == LinkAct::Cut) })
+    Some(operation(from, to, act, lasts.filter(|_| act == LinkAct::Cut)))
 }
 
 /// What is done to a link between nodes.
@@ -124,16 +102,6 @@ fn node_act(fault: Option<&str>, arguments: &Fields<'_>, scene: &Scene<'_>) -> O
     }
 }
 
-/// How long the fault lasts; `None`: until a later step.
-fn duration(arguments: &Fields<'_>, scene: &Scene<'_>) -> Option<Duration> {
-    let lasts = arguments.has("for").then(|| arguments.duration("for")).flatten();
-    if lasts == Some(Duration::ZERO) {
-        let problem = Problem::error(arguments.span_of("for"), "a fault that lasts no time does nothing");
-        scene.report(problem.hint("for instance `for = \"12s\"`"));
-    }
-    lasts
-}
-
 /// Whether both ends can be those of a link.
 fn ends_are_sound(from: &Target, to: &Target, act: LinkAct, arguments: &Fields<'_>, scene: &Scene<'_>) -> bool {
     let refuse = |key: &str, message: String, hint: &str| {
@@ -159,21 +127,54 @@ fn ends_are_sound(from: &Target, to: &Target, act: LinkAct, arguments: &Fields<'
     true
 }
 
-/// What the steps need of the cluster's links.
-pub(super) fn needs(steps: &[Step]) -> LinkNeeds {
-    let mut needs = LinkNeeds::default();
-    for step in steps {
-        match &step.action {
-            Action::NodeLink { .. } => needs.nodes = true,
-            Action::ClientLink { .. } => needs.clients = true,
-            Action::Repeat { steps, .. } => {
-                let inner = self::needs(steps);
-                needs = LinkNeeds { nodes: needs.nodes || inner.nodes, clients: needs.clients || inner.clients };
-            }
-            _ => {}
+pub(in crate::step) fn operation(from: Target, to: Target, act: LinkAct, lasts: Option<Duration>) -> Operation {
+    let then = Arc::new(move |nodes: Vec<BrokerId>| {
+        let (&from, to) = nodes.split_first().ok_or(TargetError::NobodyRuns)?;
+        if to.contains(&from) {
+            return Err(TargetError::NoLinkToItself(from));
         }
+        let part = |act| operation(Target::Node(from), to.first().copied().map_or(Target::All, Target::Node), act, None);
+        let call = Call::new(perform, (act, from, to.to_vec())).public(Primitive::NodeLink { act, from, to: to.to_vec() });
+        Ok(lasts.map_or(Work::Call(call), |lasts| Work::temporary(part(act), lasts, part(LinkAct::Mend))))
+    });
+    let targets = if to == Target::All { vec![from.clone()] } else { vec![from.clone(), to.clone()] };
+    let work = Work::Resolve { targets, is_fault: act == LinkAct::Cut && lasts.is_none(), then };
+    let ends = format!("{from} to {to}{}", if to == Target::All { " others" } else { "" });
+    super::operation(&ends, act.name(), lasts, LinkNeeds { nodes: true, clients: false }, work)
+        .on(format!("{} -> {}", text::target(&from), text::target(&to)))
+        .public(Action::NodeLink { from, to, act, lasts })
+}
+
+/// Empty `to` means every other node.
+async fn perform(step: Attempt, (act, from, mut to): (LinkAct, BrokerId, Vec<BrokerId>)) -> Confirmed {
+    let (cluster, hands) = (step.cluster(), &step.hands);
+    if to.is_empty() {
+        to.extend(cluster.nodes().iter().map(|node| node.id).filter(|node| *node != from));
     }
-    needs
+    let nodes = text::nodes(&to);
+    let count = |cut: Vec<BrokerId>| to.iter().filter(|node| cut.contains(node)).count();
+    let (wanted, state, way) = if act == LinkAct::Cut { (to.len(), "is cut off from", "no way") } else { (0, "reaches", "a way") };
+    if count(hands.answer(cluster.links_cut(from)).await?) == wanted {
+        return Err(Outcome::NoOp(format!("node {from} {state} node {nodes} already")));
+    }
+    if act == LinkAct::Cut {
+        // A call that fails may have cut some of the links, so their undo stays.
+        to.iter().for_each(|to| hands.guards.hold(undo(from, *to)));
+        step.inject(hands.answer(cluster.cut_links(from, &to))).await?;
+    } else {
+        let release = |_: &()| to.iter().for_each(|to| hands.guards.release(&undo(from, *to)));
+        step.inject(hands.answer(cluster.mend_links(from, &to)).inspect_ok(release)).await?;
+    }
+    // The sender's kernel reports the route that a packet would take.
+    let look = async |cut| match count(cut) {
+        count if count == wanted => Look::Seen(format!("node {from} has {way} to node {nodes}")),
+        count => Look::NotYet(format!("node {from} has no way to {count} of {} nodes", to.len())),
+    };
+    step.confirm(|| Look::after(cluster.links_cut(from), look)).await
+}
+
+fn undo(from: BrokerId, to: BrokerId) -> Undo {
+    Undo::new(&Heal::MendLink { from, to }, move |cluster, _| async move { Ok(cluster.mend_links(from, &[to]).await?) }.boxed())
 }
 
 #[cfg(test)]

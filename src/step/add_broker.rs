@@ -1,0 +1,51 @@
+//! `add-broker`: starts a broker that has not been part of the cluster.
+
+use super::prelude::*;
+use super::{node, process};
+
+static KEYS: Table = arguments("`add-broker`", "add-broker", "Adds a broker to the cluster.", &[], &[]);
+
+pub(super) static KIND: Definition =
+    define(&KEYS, Effect::AdminChange, read, "add-broker = {}").about("Adds a broker, with the next free id.");
+
+fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
+    if scene.layout.is_some() {
+        join(1, arguments.span.clone(), scene)?;
+    }
+    Some(operation())
+}
+
+/// So many more brokers, if there is room for them.
+pub(super) fn join(count: usize, place: Range<usize>, scene: &mut Scene<'_>) -> Option<()> {
+    if scene.nodes.count() + count > NODES_MAX {
+        let message = format!("a cluster has at most {NODES_MAX} nodes, and this makes it larger");
+        scene.report(Problem::error(place, message).hint(scene.describe_nodes()));
+        return None;
+    }
+    for _ in 0..count {
+        scene.nodes.join();
+    }
+    Some(())
+}
+
+pub(super) fn operation() -> Operation {
+    let call = |node| Call::new(perform, node).public(Primitive::Node { act: NodeAct::Add, node });
+    Operation::new(StepKind::AddBroker, "", Work::Join(call)).takes(Length::start()).public(Action::AddBroker)
+}
+
+pub(super) fn check_state(node: BrokerId, state: NodeState) -> Result<(), Outcome> {
+    if state == NodeState::NotStarted { Ok(()) } else { Err(Outcome::NoOp(format!("node {node} has joined before"))) }
+}
+
+async fn perform(step: Attempt, node: BrokerId) -> Confirmed {
+    check_state(node, step.hands.answer(step.cluster().state(node)).await?)?;
+    step.inject(step.hands.answer(step.cluster().start(node))).await?;
+    // Brokers list only those that are registered and not fenced.
+    let joined = |_: &[BrokerId], view: &ClusterView| if view.lists(node) { Ok(()) } else { Err(format!("does not list broker {node}")) };
+    let look = async |state| match state {
+        NodeState::Running => step.watch.look_at_views(Some(&[]), joined).await,
+        NodeState::Exited { code } => process::exited(code),
+        _ => node::still(state),
+    };
+    step.confirm_state(node, look).await
+}

@@ -1,0 +1,38 @@
+//! `add-partitions`: grows a topic.
+
+use super::create_topic::is_shown;
+use super::prelude::*;
+
+static KEYS: Table = arguments(
+    "`add-partitions`",
+    "add-partitions",
+    "Grows a topic.",
+    &[TOPIC, key("to", PARTITIONS, Required, "to = 6", "The new total of partitions.")],
+    &[],
+);
+
+pub(super) static KIND: Definition = define(&KEYS, Effect::AdminChange, read, "add-partitions = { topic = \"orders\", to = 6 }");
+
+fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
+    let to = arguments.integer("to").and_then(|to| u32::try_from(to).ok());
+    let topic = arguments.text("topic")?;
+    let now = scene.topic(&topic)?;
+    let to = to?;
+    if let Some(now) = now.filter(|now| to <= *now) {
+        let message = format!("topic `{}` has {now} partitions here: {to} is no growth", topic.value);
+        scene.report(Problem::error(arguments.span_of("to"), message).hint("`to` is the new total; partitions can never become fewer"));
+    }
+    scene.topics.grow(topic.value, to);
+    Some(operation(topic.value.into(), to))
+}
+
+pub(super) fn operation(topic: TopicName, to: u32) -> Operation {
+    let call = Call::new(perform, (topic.clone(), to)).public(Primitive::AddPartitions { topic: topic.clone(), to });
+    let operation = Operation::admin(StepKind::AddPartitions, &topic, format!(" to {to}"), call).details(format!("(to {to})"));
+    Operation { topic: Some((topic.clone(), to)), ..operation }.public(Action::AddPartitions { topic, to })
+}
+
+async fn perform(step: Attempt, (topic, to): (TopicName, u32)) -> Confirmed {
+    step.change(step.hands.admin.create_partitions(&topic, to), ErrorCode::INVALID_PARTITIONS).await?;
+    step.confirm(|| step.watch.look_at_topic(&topic, |view| is_shown(&topic, to, view))).await
+}

@@ -1,0 +1,258 @@
+//! `config`: changes properties of a topic or a broker, confirmed by DescribeConfigs.
+//!
+//! A broker accepts and reports only its own properties. On a cluster that is kept they are restored; the next run recreates topics.
+
+mod dynamic;
+
+use super::node::{self, BROKER};
+use super::prelude::*;
+use crate::clock::Clock;
+use crate::cluster::Cluster;
+use crate::fault::ADMIN_CLIENT_ID;
+use crate::kafka::admin::{ConfigChange, ConfigResource, ConfigValue};
+use crate::plan::check::security;
+
+static KEYS: Table = arguments(
+    "`config`",
+    "config",
+    "Changes properties of a topic or a broker while the run goes; at least one of `set` and `unset`.",
+    &[
+        key("topic", TOPIC_NAME, Optional, "topic = \"orders\"", "Which topic."),
+        BROKER,
+        key("set", Kind::Config { producer: false }, Optional, "set = { \"retention.ms\" = 60000 }", "Properties that get a value."),
+        key(
+            "unset",
+            Kind::List(&Kind::Text { what: "a property's name in quotes", pattern: "" }),
+            Optional,
+            "unset = [\"retention.ms\"]",
+            "Properties that fall back to what holds without the step.",
+        ),
+    ],
+    &[OneOf { keys: &["topic", "broker"], required: true }],
+);
+
+pub(super) static KIND: Definition =
+    define(&KEYS, Effect::AdminChange, read, "config = { topic = \"orders\", set = { \"min.insync.replicas\" = 1 } }")
+        .about("Changes properties of a topic or a broker while the run goes.");
+
+/// Properties by name, as a broker tells them.
+type Told = BTreeMap<String, ConfigValue>;
+
+fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
+    let change = change(arguments, scene);
+    if arguments.has("topic") {
+        let topic = arguments.text("topic")?;
+        scene.topic(&topic)?;
+        return Some(of_topic(topic.value.into(), change?));
+    }
+    let target = targets::read(arguments, scene)?;
+    let place = arguments.span_of("broker");
+    if target == Target::Controller && scene.layout.is_some_and(|layout| layout.brokers() != layout.controllers()) {
+        let problem = Problem::error(place, "the active controller is no broker here");
+        scene.report(problem.hint("properties change at run time on brokers alone; for all nodes use `config` of [cluster]"));
+        return None;
+    }
+    let change = change?;
+    dynamic::warn_of_static(arguments, scene);
+    Some(of_broker(target, change))
+}
+
+fn change(arguments: &Fields<'_>, scene: &Scene<'_>) -> Option<PropertyChange> {
+    let properties = arguments.config("set");
+    let names = arguments.texts("unset").unwrap_or_default();
+    let mut is_sound = true;
+    let mut refuse = |place: Range<usize>, message: String, hint: &str| {
+        scene.report(Problem::error(place, message).hint(hint.to_owned()));
+        is_sound = false;
+    };
+    if properties.is_empty() && names.is_empty() {
+        let place = if arguments.has("set") { arguments.span_of("set") } else { arguments.span.clone() };
+        refuse(place, "`config` changes no property".to_owned(), "for instance `set = { \"retention.ms\" = 60000 }`");
+    }
+    let keys = properties.iter().map(|property| (property.key, &property.key_span));
+    for (key, place) in keys.chain(names.iter().map(|name| (name.value, &name.span))) {
+        if RESERVED_PROPERTIES.contains(&key) {
+            refuse(place.clone(), format!("`{key}` cannot be changed here"), "it follows from the nodes and the ports of each run");
+        }
+        if security::holds_secret(key) {
+            let message = format!("`{key}` holds a secret, and a plan's text is part of each run's results");
+            refuse(place.clone(), message, "`[cluster.security]` secures listeners without any");
+        }
+    }
+    for name in &names {
+        if properties.iter().any(|property| property.key == name.value) {
+            refuse(name.span.clone(), format!("`{}` is set and unset at once", name.value), "keep one of both");
+        }
+    }
+    let set: BTreeMap<String, String> = properties.into_iter().map(|property| (property.key.to_owned(), property.value)).collect();
+    let unset: BTreeSet<String> = names.into_iter().map(|name| name.value.to_owned()).collect();
+    is_sound.then_some(PropertyChange { set, unset })
+}
+
+pub(super) fn of_topic(topic: TopicName, change: PropertyChange) -> Operation {
+    let call = Call::new(configure_topic, (topic.clone(), change.clone()));
+    let call = call.public(Primitive::ConfigureTopic { topic: topic.clone(), change: change.clone() });
+    let operation = Operation::admin(StepKind::Config, &topic, format!(": {change}"), call);
+    operation.details(format!("({change})")).public(Action::ConfigureTopic { topic, change })
+}
+
+pub(super) fn of_broker(target: Target, change: PropertyChange) -> Operation {
+    let each = change.clone();
+    let operation = node::each(StepKind::Config, &target, &format!(": {change}"), move |broker| {
+        Call::new(configure_broker, (broker, each.clone())).public(Primitive::ConfigureBroker { broker, change: each.clone() })
+    });
+    operation.details(format!("({change})")).takes(Length::admin_change()).public(Action::ConfigureBroker { target, change })
+}
+
+async fn configure_topic(step: Attempt, (topic, change): (TopicName, PropertyChange)) -> Confirmed {
+    let (admin, resource, names) = (&step.hands.admin, &ConfigResource::Topic(topic.clone()), names(&change));
+    step.request();
+    before(&step.hands, &change, || admin.topic_configs(&topic, Some(&names))).await?;
+    step.inject(admin.alter_topic_configs(&topic, &asked(&change)).err_into()).await?;
+    let look = || async {
+        match step.watch.running_brokers().await {
+            Ok(brokers) => look_at_configs(&step.watch, &brokers, resource, &change).await,
+            Err(error) => Look::NotYet(error.to_string()),
+        }
+    };
+    step.confirm(look).await
+}
+
+async fn configure_broker(step: Attempt, (broker, change): (BrokerId, PropertyChange)) -> Confirmed {
+    let (admin, resource, names) = (&step.hands.admin, &ConfigResource::Broker(broker), names(&change));
+    let listener = client_listener_of(step.cluster(), broker).ok_or_else(|| Outcome::Failed(format!("node {broker} is no broker")))?;
+    step.request();
+    let back = back_to(&before(&step.hands, &change, || admin.configs_of(listener, resource, Some(&names))).await?, &change);
+    let key = Heal::Properties { broker, back: back.clone() };
+    step.hands.guards.hold(Undo::new(&key, move |cluster, clock| give_back(cluster, clock, broker, back.clone()).err_into().boxed()));
+    step.inject(admin.alter_broker_configs(broker, listener, &asked(&change)).err_into()).await?;
+    let brokers = [(broker, listener)];
+    step.confirm(|| look_at_configs(&step.watch, &brokers, resource, &change)).await
+}
+
+/// Asks a broker to take its properties back; one that is just coming up is waited for.
+async fn give_back(cluster: &dyn Cluster, clock: &Clock, broker: BrokerId, back: ConfigChange) -> Result<(), AdminError> {
+    let listener = client_listener_of(cluster, broker).ok_or(AdminError::NoBootstrap)?;
+    let client = cluster.access().clients.named(ADMIN_CLIENT_ID);
+    Admin::new(vec![listener.clone()], client, clock.clone()).alter_broker_configs(broker, listener, &back).await
+}
+
+/// What is told before a change that changes something.
+async fn before<L>(hands: &Hands, change: &PropertyChange, mut ask: impl FnMut() -> L) -> Result<Told, Outcome>
+where
+    L: Future<Output = Result<Told, AdminError>>,
+{
+    let told = hands.to_do(|| {
+        let answer = ask();
+        async { Ok(Some(answer.await?).filter(|told| !is_so(change, told))) }
+    });
+    told.await?.ok_or_else(|| Outcome::NoOp(format!("it is so already: {change}")))
+}
+
+/// Where a broker takes and tells its properties.
+fn client_listener_of(cluster: &dyn Cluster, broker: BrokerId) -> Option<&HostPort> {
+    cluster.nodes().iter().find(|node| node.id == broker)?.client_listener.as_ref()
+}
+
+async fn look_at_configs(
+    watch: &Watch,
+    brokers: &[(BrokerId, &HostPort)],
+    resource: &ConfigResource,
+    change: &PropertyChange,
+) -> Look<String> {
+    if brokers.is_empty() {
+        return Look::NotYet("no broker is running".to_owned());
+    }
+    let names = names(change);
+    let answers = join_all(brokers.iter().map(|(_, listener)| watch.probe.configs_of(listener, resource, Some(&names)))).await;
+    for ((broker, _), answer) in brokers.iter().zip(answers) {
+        match answer {
+            Ok(told) if is_so(change, &told) => {}
+            Ok(_) => return Look::NotYet(format!("broker {broker} tells {resource} as it was before")),
+            Err(error) => return Look::NotYet(format!("broker {broker}: {error}")),
+        }
+    }
+    let ids: Vec<BrokerId> = brokers.iter().map(|(broker, _)| *broker).collect();
+    Look::Seen(format!("told by broker {}", text::nodes(&ids)))
+}
+
+fn names(change: &PropertyChange) -> Vec<&str> {
+    change.set.keys().chain(&change.unset).map(String::as_str).collect()
+}
+
+fn asked(change: &PropertyChange) -> ConfigChange {
+    ConfigChange { set: change.set.clone(), unset: change.unset.clone() }
+}
+
+/// Whether properties are as a change wants them. Of a secret only whether it is set can be told.
+fn is_so(change: &PropertyChange, told: &Told) -> bool {
+    let is_set = |(name, value): (&String, &String)| {
+        told.get(name).is_some_and(|now| now.is_own && now.value.as_ref().is_none_or(|now| is_same(value, now)))
+    };
+    change.set.iter().all(is_set) && change.unset.iter().all(|name| told.get(name).is_none_or(|now| !now.is_own))
+}
+
+/// Whether a value is told as it was given: Kafka writes numbers and lists in its own way.
+fn is_same(given: &str, told: &str) -> bool {
+    let numbers = given.trim().parse::<f64>().ok().zip(told.trim().parse::<f64>().ok());
+    let without_spaces = |text: &str| text.chars().filter(|c| !c.is_whitespace()).collect::<String>();
+    numbers.is_some_and(|(given, told)| given.total_cmp(&told).is_eq()) || without_spaces(given).eq_ignore_ascii_case(&without_spaces(told))
+}
+
+/// What undoes a change, by what was told before it. A secret cannot be given back, and loses what the step gave it.
+fn back_to(before: &Told, change: &PropertyChange) -> ConfigChange {
+    let mut back = ConfigChange::default();
+    for name in names(change) {
+        match before.get(name).filter(|value| value.is_own).and_then(|value| value.value.clone()) {
+            Some(value) => _ = back.set.insert(name.to_owned(), value),
+            None => _ = back.unset.insert(name.to_owned()),
+        }
+    }
+    back
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn change(set: &[(&str, &str)], unset: &[&str]) -> PropertyChange {
+        PropertyChange {
+            set: set.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect(),
+            unset: unset.iter().map(|name| (*name).to_owned()).collect(),
+        }
+    }
+
+    fn told(values: &[(&str, &str, bool)]) -> Told {
+        values
+            .iter()
+            .map(|(name, value, is_own)| ((*name).to_owned(), ConfigValue { value: Some((*value).to_owned()), is_own: *is_own }))
+            .collect()
+    }
+
+    #[test]
+    fn a_property_is_changed_when_it_is_the_resources_own() {
+        let rows = [
+            (change(&[("a", "1")], &[]), told(&[("a", "1", true)]), true),
+            (change(&[("a", "1")], &[]), told(&[("a", "1", false)]), false),
+            (change(&[("a", "1")], &[]), told(&[]), false),
+            (change(&[("a", "0.50"), ("b", "x, y")], &[]), told(&[("a", "0.5", true), ("b", "x,y", true)]), true),
+            (change(&[("a", "TRUE")], &[]), told(&[("a", "true", true)]), true),
+            (change(&[("a", "1")], &["b"]), told(&[("a", "1", true), ("b", "2", true)]), false),
+            (change(&[("a", "1")], &["b"]), told(&[("a", "1", true), ("b", "2", false)]), true),
+            (change(&[], &["b"]), told(&[]), true),
+        ];
+        for (change, told, expected) in rows {
+            assert_eq!(is_so(&change, &told), expected, "{change} {told:?}");
+        }
+        let secret = Told::from([("a".to_owned(), ConfigValue { value: None, is_own: true })]);
+        assert!(is_so(&change(&[("a", "1")], &[]), &secret));
+    }
+
+    #[test]
+    fn a_broker_gets_back_what_it_had() {
+        let before = told(&[("a", "1", true), ("b", "2", false)]);
+        let back = back_to(&before, &change(&[("a", "5"), ("b", "5")], &["c"]));
+        assert_eq!(back.set, BTreeMap::from([("a".to_owned(), "1".to_owned())]));
+        assert_eq!(back.unset.into_iter().collect::<Vec<_>>(), ["b", "c"]);
+    }
+}

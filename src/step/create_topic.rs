@@ -1,0 +1,69 @@
+//! `create-topic`.
+
+use super::prelude::*;
+use crate::kafka::admin::{NewTopic, Placement};
+
+static KEYS: Table = arguments(
+    "`create-topic`",
+    "create-topic",
+    "Creates a topic.",
+    &[
+        key("name", TOPIC_NAME, Required, "name = \"late\"", "The topic's name."),
+        key("partitions", PARTITIONS, Optional, "partitions = 6", "How many partitions. Needed unless `assignment` says it."),
+        key("replication", REPLICATION, Optional, "replication = 3", "So many replicas of each partition, placed by Kafka."),
+        key("assignment", ASSIGNMENT, Optional, "assignment = [[2], [2], [2]]", "Brokers of each partition, preferred leader first."),
+        key("config", Kind::Config { producer: false }, Optional, "config = { \"min.insync.replicas\" = 2 }", "Properties of the topic."),
+    ],
+    &[OneOf { keys: &["replication", "assignment"], required: true }],
+);
+
+pub(super) static KIND: Definition =
+    define(&KEYS, Effect::AdminChange, read, "create-topic = { name = \"late\", partitions = 3, replication = 1 }");
+
+fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
+    let shape = topics::shape(arguments, scene);
+    let Some(name) = arguments.text("name").and_then(|name| words::name(&name, "name", scene.problems)) else {
+        scene.topics.complete = false;
+        return None;
+    };
+    if scene.topics.contains(name) {
+        let problem = Problem::error(arguments.span_of("name"), format!("a topic `{name}` is already there"));
+        scene.report(problem.hint("give it a name of its own, or delete the other first"));
+    }
+    scene.topics.create(name, shape.as_ref().map(|shape| shape.partitions));
+    scene.topics.set_replicas(name, shape.as_ref().map(|shape| shape.replication.count()));
+    let mut topic = shape?;
+    topic.name = TopicName::from(name);
+    Some(operation(topic))
+}
+
+pub(super) fn operation(topic: TopicSpec) -> Operation {
+    let TopicSpec { name, partitions, replication, .. } = &topic;
+    let call = Call::new(perform, topic.clone()).public(Primitive::CreateTopic(topic.clone()));
+    let operation = Operation::admin(StepKind::CreateTopic, name, format!(": {partitions} partitions, {replication}"), call)
+        .details(format!("({partitions} partition{})", if *partitions == 1 { "" } else { "s" }));
+    Operation { topic: Some((name.clone(), *partitions)), ..operation }.public(Action::CreateTopic { topic })
+}
+
+async fn perform(step: Attempt, topic: TopicSpec) -> Confirmed {
+    step.change(step.hands.admin.create_topics(&[new_topic(&topic)]), ErrorCode::TOPIC_ALREADY_EXISTS).await?;
+    step.confirm(|| step.watch.look_at_topic(&topic.name, |view| is_shown(&topic.name, topic.partitions, view))).await
+}
+
+pub(crate) fn new_topic(topic: &TopicSpec) -> NewTopic {
+    let placement = match &topic.replication {
+        Replication::Factor(factor) => Placement::Counted { partitions: topic.partitions, replication_factor: *factor },
+        Replication::Assignment(replicas) => Placement::Assigned(replicas.clone()),
+    };
+    NewTopic { name: topic.name.clone(), placement, config: topic.config.clone() }
+}
+
+pub(super) fn is_shown(name: &TopicName, partitions: u32, view: &ClusterView) -> Result<(), String> {
+    let topic = view.topic(name).ok_or_else(|| format!("does not show topic {name}"))?;
+    // More is as good: a later step may have grown it by now.
+    if topic.partitions.len() < partitions as usize {
+        return Err(format!("shows {} partitions of {name} instead of {partitions}", topic.partitions.len()));
+    }
+    let led = topic.partitions.iter().filter(|partition| partition.leader.is_some()).count();
+    if led == topic.partitions.len() { Ok(()) } else { Err(format!("shows leaders for only {led} partitions of {name}")) }
+}

@@ -1,0 +1,27 @@
+//! `delete-topic`.
+
+use super::prelude::*;
+
+static KEYS: Table = arguments("`delete-topic`", "delete-topic", "Deletes a topic.", &[TOPIC], &[]);
+
+pub(super) static KIND: Definition = define(&KEYS, Effect::AdminChange, read, "delete-topic = { topic = \"orders\" }");
+
+fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
+    let topic = arguments.text("topic")?;
+    scene.topic(&topic)?;
+    let line = scene.line(&topic.span);
+    scene.topics.delete(topic.value, line);
+    Some(operation(topic.value.into()))
+}
+
+pub(super) fn operation(topic: TopicName) -> Operation {
+    let call = Call::new(perform, topic.clone()).public(Primitive::DeleteTopic(topic.clone()));
+    Operation::admin(StepKind::DeleteTopic, &topic, "", call).public(Action::DeleteTopic { topic })
+}
+
+async fn perform(step: Attempt, topic: TopicName) -> Confirmed {
+    let delete = step.hands.admin.delete_topic(&topic).map_ok(|id| step.hands.is_gone(&topic, id));
+    step.change(delete, ErrorCode::UNKNOWN_TOPIC_OR_PARTITION).await?;
+    let is_gone = |view: &ClusterView| if view.topic(&topic).is_none() { Ok(()) } else { Err(format!("still shows topic {topic}")) };
+    step.confirm(|| step.watch.look_at_topic(&topic, is_gone)).await
+}

@@ -1,0 +1,110 @@
+//! `elect-leaders`. The controller reports which partitions changed; a broker confirms it by a higher leader epoch.
+
+use super::prelude::*;
+use crate::kafka::admin;
+
+static KEYS: Table = arguments(
+    "`elect-leaders`",
+    "elect-leaders",
+    "Elects leaders of partitions.",
+    &[
+        TOPIC,
+        key("partition", Kind::PartitionOrAll, Default("all"), "partition = 0", "Which partition; \"all\": every one of the topic."),
+        key(
+            "election",
+            Kind::Choice { words: &["preferred", "unclean"], later: &[] },
+            Default("preferred"),
+            "election = \"preferred\"",
+            "preferred: the first replica, if it is in sync. unclean: any live replica of a partition without a leader; records may be lost.",
+        ),
+    ],
+    &[],
+);
+
+pub(super) static KIND: Definition =
+    define(&KEYS, Effect::AdminChange, read, "elect-leaders = { topic = \"orders\", election = \"preferred\" }");
+
+/// A partition, and its leader's epoch before an election.
+type Before = (PartitionIndex, Option<LeaderEpoch>);
+
+fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
+    let election = arguments.choice("election");
+    let (topic, partition) = targets::partitions(arguments, scene)?;
+    Some(operation(topic, partition, if election? == "unclean" { Election::Unclean } else { Election::Preferred }))
+}
+
+pub(super) fn operation(topic: TopicName, partition: Option<PartitionIndex>, election: Election) -> Operation {
+    let call = Call::new(perform, (topic.clone(), partition, election));
+    let call = call.public(Primitive::ElectLeaders { topic: topic.clone(), partition, election });
+    let operation = Operation::admin(StepKind::ElectLeaders, text::partitions(&topic, partition), format!(": {}", election.name()), call);
+    operation.details(format!("({})", election.name())).public(Action::ElectLeaders { topic, partition, election })
+}
+
+async fn perform(step: Attempt, (topic, partition, election): (TopicName, Option<PartitionIndex>, Election)) -> Confirmed {
+    let before = step.inject(elect(&step.hands, &topic, partition, election)).await?;
+    step.confirm(|| step.watch.look_at_topic(&topic, |view| are_elected(&topic, &before, view))).await
+}
+
+/// Elects leaders of one partition of a topic, or of all.
+async fn elect(hands: &Hands, name: &TopicName, partition: Option<PartitionIndex>, election: Election) -> Result<Vec<Before>, Outcome> {
+    let (topic, _) = hands.topic(name).await?;
+    let mut before: Vec<Before> = topic.partitions.iter().map(|view| (view.partition, view.leader_epoch)).collect();
+    if let Some(wanted) = partition {
+        before.retain(|(partition, _)| *partition == wanted);
+        // Whether there is one that this broker does not show yet, the controller knows.
+        before.extend(before.is_empty().then_some((wanted, None)));
+    }
+    let partitions: Vec<PartitionIndex> = before.iter().map(|(partition, _)| *partition).collect();
+    let (kind, is_so) = match election {
+        Election::Preferred => (admin::Election::Preferred, "is led by its first replica"),
+        Election::Unclean => (admin::Election::Unclean, "has a leader"),
+    };
+    let elected = hands.admin.elect_leaders(kind, name, &partitions).await?;
+    if elected.is_empty() {
+        return Err(Outcome::NoOp(format!("every one of these partitions {is_so} already")));
+    }
+    Ok(before.into_iter().filter(|(partition, _)| elected.contains(partition)).collect())
+}
+
+fn are_elected(name: &TopicName, before: &[Before], view: &ClusterView) -> Result<(), String> {
+    let topic = view.topic(name).ok_or_else(|| format!("does not show topic {name}"))?;
+    for (partition, epoch) in before {
+        let shown = topic
+            .partition(*partition)
+            .filter(|shown| shown.leader.is_some())
+            .ok_or_else(|| format!("shows no leader of {name}/{partition}"))?;
+        // Without epochs only a leader that is the first replica tells that there was an election.
+        let is_elected = match (epoch, shown.leader_epoch) {
+            (Some(before), Some(now)) => now > *before,
+            _ => shown.leader == shown.replicas.first().copied(),
+        };
+        if !is_elected {
+            return Err(format!("shows {name}/{partition} as it was before the election"));
+        }
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::fault::inject::tests::{orders, partition};
+
+    #[test]
+    fn an_election_shows_by_a_risen_epoch_whoever_leads_by_then() {
+        let rows = [
+            (Some(3), partition(0, &[1, 2], Some(1), 4), ""),
+            (Some(3), partition(0, &[1, 2], Some(2), 5), ""),
+            (Some(3), partition(0, &[1, 2], Some(2), 3), "shows orders/0 as it was before the election"),
+            (Some(3), partition(0, &[1, 2], None, 4), "shows no leader of orders/0"),
+            (Some(3), partition(1, &[1, 2], Some(1), 4), "shows no leader of orders/0"),
+            (None, partition(0, &[1, 2], Some(1), -1), ""),
+            (None, partition(0, &[1, 2], Some(2), -1), "shows orders/0 as it was before the election"),
+        ];
+        for (before, shown, why) in rows {
+            let view = ClusterView { topics: vec![orders(vec![shown])], ..ClusterView::default() };
+            let before = [(PartitionIndex(0), before.map(LeaderEpoch))];
+            assert_eq!(are_elected(&"orders".into(), &before, &view).err().unwrap_or_default(), why);
+        }
+    }
+}

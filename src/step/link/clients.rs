@@ -1,0 +1,280 @@
+//! `link` from clients: a fault in the relay, confirmed by a request through it as one of the affected clients.
+//!
+//! A broker that is down and half-open connections cannot be observed that way; there the relay's own state has to do.
+
+use crate::cluster::{LOOKER, Relay};
+use crate::fault::PROBE_CLIENT_ID;
+use crate::kafka::admin::RpcError;
+use crate::step::{node, prelude::*};
+
+/// What takes so long does not come: the answer itself is a matter of a few milliseconds.
+const SILENCE: Duration = Duration::from_millis(300);
+/// Longest wait for an answer that is to come, on top of what a delay makes of it.
+const ANSWER_WITHIN: Duration = Duration::from_secs(2);
+
+/// What is known of the links between clients and brokers.
+#[derive(Debug, Default)]
+pub(crate) struct Clients {
+    links: ClientLinks,
+    /// Whether a role, or a step that could not be read, may have done something to them.
+    is_uncertain: bool,
+    /// Groups that steps name, to be looked for once all are read.
+    groups: Vec<(String, Range<usize>)>,
+}
+
+impl Clients {
+    /// A step that could not be read may have done anything.
+    pub(crate) fn forget_all(&mut self) {
+        self.is_uncertain = true;
+    }
+
+    /// Applies a step; whether it would surely change nothing.
+    fn apply(&mut self, brokers: Option<&[BrokerId]>, group: Option<&str>, fault: ClientFault, lasts: bool) -> bool {
+        let Some(brokers) = brokers else {
+            self.is_uncertain |= !lasts;
+            return false;
+        };
+        let no_effect = !self.is_uncertain && brokers.iter().all(|broker| self.links.is_so(*broker, group, fault));
+        let after = if lasts { ClientFault::None } else { fault };
+        brokers.iter().for_each(|broker| self.links.set(*broker, group, after));
+        no_effect
+    }
+}
+
+/// Reads a `link` from clients.
+pub(super) fn read(fault: Option<&str>, lasts: Option<Duration>, arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
+    let group = arguments.text("group");
+    if let Some(At { value, span }) = &group {
+        scene.client_links.groups.push(((*value).to_owned(), span.clone()));
+    }
+    let to = targets::broker_or_role("to", arguments, scene);
+    let fault = client_fault(fault, arguments, scene);
+    let (Some(to), Some(fault)) = (to, fault) else {
+        scene.client_links.forget_all();
+        return None;
+    };
+    if fault == ClientFault::None && !matches!(to, Target::Node(_) | Target::All) {
+        let problem = Problem::error(arguments.span_of("to"), "a role may mean another broker by now than when the link was hurt");
+        scene.report(problem.hint("name the broker, or \"all\", or let the fault end by itself: `for = \"12s\"`"));
+        scene.client_links.forget_all();
+        return None;
+    }
+    let all = scene.layout.map(Layout::brokers);
+    let brokers = match &to {
+        Target::Node(node) => Some(vec![*node]),
+        Target::All => all,
+        _ => None,
+    };
+    let group = group.map(|group| group.value.to_owned());
+    if scene.client_links.apply(brokers.as_deref(), group.as_deref(), fault, lasts.is_some()) {
+        let problem = Problem::error(arguments.span.clone(), "this link is so already here");
+        let hint = if fault == ClientFault::None { "hurt it first" } else { "mend it first, with fault = \"none\"" };
+        scene.report(problem.hint(format!("a step that changes nothing fails the run: {hint}")));
+    }
+    Some(operation(to, group, fault, lasts.filter(|_| fault != ClientFault::None)))
+}
+
+/// What is to be wrong with the link.
+fn client_fault(fault: Option<&str>, arguments: &Fields<'_>, scene: &Scene<'_>) -> Option<ClientFault> {
+    let (delay, jitter, rate) = (arguments.duration("delay"), arguments.duration("jitter"), arguments.byte_rate("rate"));
+    if arguments.has("jitter") && !arguments.has("delay") {
+        let problem = Problem::error(arguments.key_span("jitter"), "`jitter` says how much a `delay` varies, and there is none");
+        scene.report(problem.hint("for instance `delay = \"50ms\", jitter = \"10ms\"`"));
+        return None;
+    }
+    if let (Some(delay), Some(jitter)) = (delay, jitter)
+        && jitter > delay
+    {
+        let problem =
+            Problem::error(arguments.span_of("jitter"), "`jitter` is longer than `delay`: bytes would arrive before they are sent");
+        scene.report(problem.hint("it goes both ways: with `delay = \"50ms\"` it is at most \"50ms\""));
+        return None;
+    }
+    if let Some(word) = fault {
+        return ClientFault::NAMED.iter().find(|(_, name)| *name == word).map(|(fault, _)| *fault);
+    }
+    if ["fault", "delay", "rate"].iter().all(|key| !arguments.has(key)) {
+        let problem = Problem::error(arguments.span.clone(), "a `link` from clients needs `fault`, `delay` or `rate`");
+        scene.report(problem.hint("for instance `delay = \"50ms\"`").absent());
+        return None;
+    }
+    if delay == Some(Duration::ZERO) && rate.is_none() {
+        let problem = Problem::error(arguments.span_of("delay"), "a delay of no time does nothing");
+        scene.report(problem.hint("to mend the link write `fault = \"none\"`"));
+        return None;
+    }
+    if arguments.has("fault") || arguments.has("delay") && delay.is_none() || arguments.has("rate") && rate.is_none() {
+        // Told where it was read.
+        return None;
+    }
+    Some(ClientFault::Slow(Pace { delay: delay.unwrap_or_default(), jitter: jitter.unwrap_or_default(), bytes_per_second: rate }))
+}
+
+/// Looks for the groups that steps name. `names` is `None` where a group's name could not be read.
+pub(crate) fn check_groups(scene: &mut Scene<'_>, names: Option<&[String]>) {
+    let Some(names) = names else { return };
+    for (group, span) in std::mem::take(&mut scene.client_links.groups) {
+        if !names.contains(&group) {
+            let problem = Problem::error(span, format!("there is no group `{group}`"));
+            scene.report(problem.did_you_mean(&group, names.iter().map(String::as_str)));
+        }
+    }
+}
+
+pub(in crate::step) fn operation(to: Target, group: Option<String>, fault: ClientFault, lasts: Option<Duration>) -> Operation {
+    let clients = group.as_ref().map_or("clients".to_owned(), |group| format!("clients of {group}"));
+    let (role, name) = (to.clone(), group.clone());
+    let then = Arc::new(move |to: Vec<BrokerId>| {
+        let part = |fault| operation(node::pinned(&role, &to), name.clone(), fault, None);
+        let call = Call::new(perform, (to.clone(), name.clone(), fault));
+        let call = call.public(Primitive::ClientLink { to: to.clone(), group: name.clone(), fault });
+        Ok(lasts.map_or(Work::Call(call), |lasts| Work::temporary(part(fault), lasts, part(ClientFault::None))))
+    });
+    let work = Work::Resolve { targets: vec![to.clone()], is_fault: fault != ClientFault::None && lasts.is_none(), then };
+    let ends = format!("{clients} to {to}{}", if to == Target::All { " brokers" } else { "" });
+    super::operation(&ends, &fault.to_string(), lasts, LinkNeeds { nodes: false, clients: true }, work)
+        .on(format!("{clients} -> {}", text::target(&to)))
+        .public(Action::ClientLink { to, group, fault, lasts })
+}
+
+async fn perform(step: Attempt, (to, group, fault): (Vec<BrokerId>, Option<String>, ClientFault)) -> Confirmed {
+    let no_relay = || Outcome::Failed("this cluster was started without a relay before its brokers".to_owned());
+    let (relay, group) = (step.cluster().relay().ok_or_else(no_relay)?, group.as_deref());
+    if relay.is_so(&to, group, fault) {
+        return Err(Outcome::NoOp(format!("the links between these clients and broker {} are so already", text::nodes(&to))));
+    }
+    let undo = Undo::new(&Heal::ClientLinks, |cluster, _| async { cluster.relay().into_iter().for_each(Relay::heal) }.map(Ok).boxed());
+    step.request();
+    relay.set(&to, group, fault);
+    if relay.is_whole() {
+        step.hands.guards.release(&undo);
+    } else {
+        step.hands.guards.hold(undo.before_teardown());
+    }
+    step.acknowledge(step.hands.clock.now()).await;
+    step.confirm(|| step.watch.look_at_client_links(&to, group, fault)).await
+}
+
+impl Watch {
+    /// One look at each of these brokers' links.
+    async fn look_at_client_links(&self, to: &[BrokerId], group: Option<&str>, fault: ClientFault) -> Look<String> {
+        let Some(relay) = self.cluster.relay() else { return Look::Never("there is no relay".to_owned()) };
+        if !relay.is_so(to, group, fault) {
+            // What this step did cannot be seen any more.
+            return Look::Seen("by the relay's own word: a later step has changed these links since".to_owned());
+        }
+        if fault == ClientFault::HalfOpen {
+            return Look::Seen("open connections have lost their broker, by the relay's own word".to_owned());
+        }
+        let nodes = self.cluster.nodes().iter().filter(|node| to.contains(&node.id));
+        let seen = join_all(nodes.map(|node| self.look_through(node, group, fault))).await;
+        let mut details = Vec::new();
+        for look in seen {
+            match look {
+                Look::Seen(detail) => details.push(detail),
+                other => return other,
+            }
+        }
+        if details.is_empty() {
+            return Look::Never("the cluster has none of these brokers".to_owned());
+        }
+        Look::Seen(details.join("; "))
+    }
+
+    async fn look_through(&self, node: &Node, group: Option<&str>, fault: ClientFault) -> Look<String> {
+        let id = node.id;
+        let Some(listener) = &node.relay_listener else { return Look::Never(format!("no relay stands before node {id}")) };
+        if !matches!(self.cluster.state(id).await, Ok(NodeState::Running)) {
+            return Look::Seen(format!("broker {id} does not run: by the relay's own word"));
+        }
+        let within = match fault {
+            ClientFault::BlackHole => SILENCE,
+            // Connecting takes no time; the request and its answer take the delay once each, and a slow link its own.
+            ClientFault::Slow(pace) => ANSWER_WITHIN + (pace.delay + pace.jitter) * 2,
+            _ => ANSWER_WITHIN,
+        };
+        let client_id = group.map_or_else(|| PROBE_CLIENT_ID.to_owned(), |group| format!("{group}-{LOOKER}"));
+        let client = Admin::new(vec![], self.cluster.access().clients.named(&client_id), self.clock.clone())
+            .with_call_timeout(within)
+            .with_patience(Duration::ZERO);
+        let asked_at = self.clock.now();
+        let answer = client.api_versions(listener).await.map(|_| self.clock.now().since(asked_at));
+        judge(id, fault, answer)
+    }
+}
+
+/// Whether what came of a request through the relay is what the fault makes of it.
+fn judge(broker: BrokerId, fault: ClientFault, answer: Result<Duration, AdminError>) -> Look<String> {
+    match (fault, answer) {
+        (ClientFault::BlackHole, Err(AdminError::Rpc(RpcError::TimedOut { .. }))) => {
+            Look::Seen(format!("broker {broker} does not answer through the relay within {SILENCE:?}"))
+        }
+        (ClientFault::Reset, Err(AdminError::Rpc(error))) if error.is_cut_off() => {
+            Look::Seen(format!("connections to broker {broker} are reset"))
+        }
+        (ClientFault::Slow(Pace { delay: Duration::ZERO, bytes_per_second: Some(rate), .. }), Ok(_)) => {
+            // So small a request and answer pass any rate at once.
+            Look::Seen(format!("broker {broker} answers through the relay; {rate} bytes per second by the relay's own word"))
+        }
+        (ClientFault::Slow(pace), Ok(took)) if took >= pace.delay.saturating_sub(pace.jitter) * 2 => {
+            Look::Seen(format!("broker {broker} answers through the relay after {} ms", took.as_millis()))
+        }
+        (ClientFault::Slow(pace), Err(AdminError::Rpc(RpcError::TimedOut { waited, .. }))) if pace.bytes_per_second.is_some() => {
+            Look::Seen(format!("broker {broker} does not answer through the relay within {waited:?}: the link is full"))
+        }
+        (ClientFault::None, Ok(took)) => Look::Seen(format!("broker {broker} answers through the relay after {} ms", took.as_millis())),
+        (_, Ok(took)) => Look::NotYet(format!("broker {broker} answers through the relay after {} ms", took.as_millis())),
+        (_, Err(error)) => Look::NotYet(error.to_string()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io;
+    use std::num::NonZeroU64;
+
+    use super::*;
+
+    #[test]
+    fn a_step_that_surely_changes_nothing_is_found() {
+        let (mut clients, two) = (Clients::default(), [BrokerId(2)]);
+        let mut apply = |brokers: Option<&[BrokerId]>, group, fault, lasts| clients.apply(brokers, group, fault, lasts);
+        assert!(apply(Some(&two), None, ClientFault::None, false));
+        assert!(!apply(Some(&two), Some("a"), ClientFault::Reset, false));
+        assert!(apply(Some(&two), Some("a"), ClientFault::Reset, true), "although it would end by itself");
+        assert!(!apply(Some(&two), Some("a"), ClientFault::Reset, false), "it has ended");
+        assert!(!apply(Some(&[BrokerId(1), BrokerId(2)]), Some("a"), ClientFault::Reset, false), "broker 1 is new");
+        assert!(!apply(None, None, ClientFault::BlackHole, true));
+        assert!(apply(Some(&two), Some("a"), ClientFault::Reset, false), "what a role did has ended");
+        assert!(!apply(None, None, ClientFault::BlackHole, false));
+        assert!(!apply(Some(&two), Some("a"), ClientFault::Reset, false), "who knows");
+    }
+
+    #[test]
+    fn each_fault_shows_in_its_own_way() {
+        let address = || HostPort::new("127.0.0.1", 1);
+        let ms = Duration::from_millis;
+        let slow = ClientFault::Slow(Pace { delay: ms(50), jitter: ms(10), bytes_per_second: None });
+        let silence = || Err(RpcError::TimedOut { address: address(), doing: "ApiVersions".to_owned(), waited: SILENCE }.into());
+        let reset = || Err(RpcError::Closed { address: address(), source: io::ErrorKind::ConnectionReset.into() }.into());
+        let full = ClientFault::Slow(Pace { bytes_per_second: NonZeroU64::new(1), ..Pace::default() });
+        let rows: [(ClientFault, Result<Duration, AdminError>, bool); 12] = [
+            (ClientFault::BlackHole, silence(), true),
+            (ClientFault::BlackHole, reset(), false),
+            (ClientFault::BlackHole, Ok(ms(2)), false),
+            (ClientFault::Reset, reset(), true),
+            (ClientFault::Reset, silence(), false),
+            (slow, Ok(ms(80)), true),
+            (slow, Ok(ms(79)), false),
+            (slow, silence(), false),
+            (full, silence(), true),
+            (full, Ok(ms(2)), true),
+            (ClientFault::None, Ok(ms(2)), true),
+            (ClientFault::None, silence(), false),
+        ];
+        for (fault, answer, is_seen) in rows {
+            let text = format!("{fault:?} {answer:?}");
+            assert_eq!(matches!(judge(BrokerId(2), fault, answer), Look::Seen(_)), is_seen, "{text}");
+        }
+    }
+}

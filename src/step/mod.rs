@@ -1,0 +1,62 @@
+//! The kinds of step. One module per kind holds its grammar, checks, description, injection, confirmation and undo.
+//!
+//! `plan` reads an [`Operation`] through the kind's [`Definition`], `fault` schedules and runs it, and analysis reads its [`StepKind`] and
+//! [`Effect`]. The table below is the only list of kinds.
+
+mod add_broker;
+mod add_partitions;
+mod config;
+mod create_topic;
+mod delete_topic;
+mod elect_leaders;
+mod kind;
+mod limit;
+pub(crate) mod link;
+mod network;
+mod node;
+mod operation;
+mod pause;
+mod prelude;
+mod process;
+mod public;
+mod reassign;
+mod recreate_topic;
+mod repeat;
+mod restart;
+mod rolling;
+mod text;
+mod wait;
+
+pub(crate) use create_topic::new_topic;
+pub(crate) use kind::{Effect, NodeEffect};
+pub(crate) use operation::{Call, Operation, Part, Timed, Work, flatten, joining};
+pub(crate) use public::from_public;
+
+use prelude::*;
+
+kind::table! {
+    // These are also variants of the public `What`, which is closed.
+    public {
+        Kill = process::KILL,
+        Stop = process::STOP,
+        Start = process::START,
+        Restart = restart::KIND,
+        Pause = pause::PAUSE,
+        Unpause = pause::UNPAUSE,
+        Disconnect = network::DISCONNECT,
+        Connect = network::CONNECT,
+        Limit = limit::KIND,
+        AddBroker = add_broker::KIND,
+        Rolling = rolling::KIND,
+        Link = link::KIND,
+        AddPartitions = add_partitions::KIND,
+        CreateTopic = create_topic::KIND,
+        DeleteTopic = delete_topic::KIND,
+        RecreateTopic = recreate_topic::KIND,
+        ElectLeaders = elect_leaders::KIND,
+        Reassign = reassign::KIND,
+        Config = config::KIND,
+        Wait = wait::KIND,
+        Repeat = repeat::KIND,
+    }
+}

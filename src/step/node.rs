@@ -1,0 +1,185 @@
+//! What the steps that act on nodes share.
+
+use futures_util::future::BoxFuture;
+
+use super::operation::Shared;
+use super::prelude::*;
+use crate::cluster::ClusterError;
+
+/// `broker`, the usual spelling of a target.
+pub(super) const BROKER: Key = key(
+    "broker",
+    Kind::Target,
+    Optional,
+    "broker = 2",
+    "A broker's id, or a role that is resolved when the step fires: leader-of(TOPIC/PARTITION), follower-of(TOPIC/PARTITION), controller, random, all.",
+);
+/// `node`, for nodes that are no brokers.
+pub(super) const NODE: Key = key("node", NODE_ID, Optional, "node = 4", "A node's id; for a node that is a controller only.");
+/// One of both.
+pub(super) const ONE_TARGET: &[OneOf] = &[OneOf { keys: &["broker", "node"], required: true }];
+
+/// An action on a node: whom, whether it can do anything, and whether the quorum survives it.
+pub(super) fn read(arguments: &Fields<'_>, change: Change, scene: &mut Scene<'_>) -> Option<Target> {
+    let Some(target) = targets::read(arguments, scene) else {
+        scene.nodes.forget_all();
+        return None;
+    };
+    let place = arguments.span_of(if arguments.has("node") { "node" } else { "broker" });
+    if change.is_undoing() && !matches!(target, Target::Node(_) | Target::All) {
+        let message = "a role names a node that is up: there is nothing to do for it here";
+        let instead = if change == Change::Connect { "" } else { "; to hit a role and bring it back use `restart`" };
+        scene.report(Problem::error(place, message).hint(format!("name the node, or \"all\"{instead}")));
+        return None;
+    }
+    let line = scene.line(&place);
+    if let Some(refusal) = scene.nodes.apply(change, &target, line) {
+        scene.report(Problem::error(place.clone(), refusal.message).hint(refusal.hint));
+    }
+    if matches!(change, Change::TakeDown | Change::Pause | Change::Restart | Change::Disconnect) {
+        let also = match &target {
+            Target::Node(node) => Some(*node),
+            _ => None,
+        };
+        warn_of_lost_quorum(also, place, scene);
+    }
+    Some(target)
+}
+
+pub(super) fn warn_of_lost_quorum(also: Option<BrokerId>, place: Range<usize>, scene: &Scene<'_>) {
+    if let Some((lost, total)) = scene.nodes.lost_quorum(also) {
+        let names: Vec<String> = lost.iter().map(ToString::to_string).collect();
+        let message = format!(
+            "with {} of {total} controllers down or cut off (nodes {}), the metadata quorum has no majority",
+            lost.len(),
+            names.join(", ")
+        );
+        let hint =
+            "no leader can be elected until one is back; brokers that stop alone need controllers apart: `brokers = 3`, `controllers = 1`";
+        scene.report(Problem::warning(place, message).hint(hint));
+    }
+}
+
+/// Brokers under `brokers`: some, and none twice.
+pub(super) fn listed_brokers(ids: &[At<u64>], arguments: &Fields<'_>, scene: &Scene<'_>) -> Vec<BrokerId> {
+    let mut brokers: Vec<BrokerId> = Vec::new();
+    for id in ids {
+        let Some(broker) = scene.broker(id) else { continue };
+        if brokers.contains(&broker) {
+            scene.report(Problem::error(id.span.clone(), format!("broker {broker} is listed twice")).hint("list each broker once"));
+        } else {
+            brokers.push(broker);
+        }
+    }
+    if ids.is_empty() {
+        let problem = Problem::error(arguments.span_of("brokers"), "`brokers` names nobody");
+        scene.report(problem.hint("list broker ids, or write \"all\""));
+    }
+    brokers
+}
+
+/// An operation that makes one call for each node of the target; `more` ends its summary.
+pub(super) fn each(kind: StepKind, target: &Target, more: &str, call: impl Fn(BrokerId) -> Call + Shared) -> Operation {
+    Operation::new(kind, format!("{target}{more}"), Work::EachNode(target.clone(), Arc::new(call))).on(text::target(target))
+}
+
+/// The target of a composite step's parts: the node that has the role now, even if the role moves.
+pub(super) fn pinned(target: &Target, nodes: &[BrokerId]) -> Target {
+    if let [node] = nodes { Target::Node(*node) } else { target.clone() }
+}
+
+type NodeCall<'a> = BoxFuture<'a, Result<(), ClusterError>>;
+
+impl Attempt {
+    /// Ends the step unless the node's process is in this state.
+    pub(super) async fn require(&self, node: BrokerId, required: NodeEffect) -> Result<(), Outcome> {
+        check_state(required, node, self.hands.answer(self.cluster().state(node)).await?)
+    }
+
+    /// Injects a fault. Its undo is dropped if the call fails, but not if it times out: then it may still take effect.
+    pub(super) async fn fault(&self, call: NodeCall<'_>, grace: Duration, undo: Undo) -> Result<(), Outcome> {
+        self.hands.guards.hold(undo.clone());
+        self.inject(self.hands.answer_after(grace, call.inspect_err(|_| self.hands.guards.release(&undo)))).await
+    }
+
+    /// Repairs a fault and drops its undo.
+    pub(super) async fn repair(&self, call: NodeCall<'_>, undo: Undo) -> Result<(), Outcome> {
+        self.inject(self.hands.answer(call.inspect_ok(|()| self.hands.guards.release(&undo)))).await
+    }
+
+    /// Confirms a step by the node's state.
+    pub(super) async fn confirm_state<L: Future<Output = Look<String>>>(&self, node: BrokerId, look: impl Fn(NodeState) -> L) -> Confirmed {
+        self.confirm(|| Look::after(self.cluster().state(node), &look)).await
+    }
+}
+
+fn check_state(required: NodeEffect, node: BrokerId, state: NodeState) -> Result<(), Outcome> {
+    let (found, described) = match state {
+        NodeState::NotStarted => return Err(Outcome::Failed(format!("node {node} has not joined the cluster"))),
+        NodeState::Absent => return Err(Outcome::Failed(format!("node {node} has no container"))),
+        NodeState::Running | NodeState::Disconnected => (NodeEffect::Running, "running".to_owned()),
+        NodeState::Paused => (NodeEffect::Paused, "paused".to_owned()),
+        NodeState::Exited { code } => (NodeEffect::Exited, format!("not running (exit code {code})")),
+    };
+    if found == required { Ok(()) } else { Err(Outcome::NoOp(format!("node {node} is {described}"))) }
+}
+
+/// The node is not yet in the expected state.
+pub(super) fn still(state: NodeState) -> Look<String> {
+    Look::NotYet(format!("the engine says {state:?}"))
+}
+
+impl Watch {
+    /// The process has ended, or nobody reaches it; does its listener keep quiet too?
+    pub(super) async fn is_silent(&self, node: BrokerId, detail: String) -> Look<String> {
+        let Some(listener) = self.listener_of(node) else { return Look::Seen(detail) };
+        match self.probe.api_versions(&listener).await {
+            Ok(_) => Look::NotYet(format!("{listener} still answers")),
+            Err(_) => Look::Seen(detail),
+        }
+    }
+
+    /// Whether a node in this state is back in service.
+    pub(super) async fn serves(&self, node: BrokerId, state: NodeState) -> Look<String> {
+        match (state, self.listener_of(node)) {
+            (NodeState::Running, Some(listener)) => {
+                Look::after(self.probe.api_versions(&listener), |_| async { Look::Seen(format!("{listener} answers")) }).await
+            }
+            (NodeState::Running, None) => Look::Seen("the engine says running".to_owned()),
+            (NodeState::Disconnected, _) => Look::Seen("the engine says running, off its network".to_owned()),
+            _ => still(state),
+        }
+    }
+
+    /// Where a node is asked whether it serves: its clients' listener, or a dedicated controller's own.
+    fn listener_of(&self, id: BrokerId) -> Option<HostPort> {
+        let node = self.cluster.nodes().iter().find(|node| node.id == id)?;
+        node.client_listener.clone().or_else(|| node.controller_listener.map(HostPort::from))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_act_that_would_change_nothing_is_a_no_op() {
+        let rows = [
+            (NodeEffect::Running, [true, false, false]),
+            (NodeEffect::Exited, [false, false, true]),
+            (NodeEffect::Paused, [false, true, false]),
+        ];
+        for (required, allowed) in rows {
+            for (state, is_allowed) in [NodeState::Running, NodeState::Paused, NodeState::Exited { code: 137 }].into_iter().zip(allowed) {
+                let checked = check_state(required, BrokerId(2), state);
+                assert_eq!(checked.is_ok(), is_allowed, "{required:?} of a node that is {state:?}");
+                assert!(is_allowed || matches!(checked, Err(Outcome::NoOp(_))));
+                assert!(matches!(crate::step::add_broker::check_state(BrokerId(2), state), Err(Outcome::NoOp(_))));
+            }
+            for state in [NodeState::Absent, NodeState::NotStarted] {
+                assert!(matches!(check_state(required, BrokerId(2), state), Err(Outcome::Failed(_))));
+            }
+        }
+        assert_eq!(crate::step::add_broker::check_state(BrokerId(2), NodeState::NotStarted), Ok(()));
+    }
+}

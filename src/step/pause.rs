@@ -1,0 +1,48 @@
+//! `pause` and its repair `unpause`.
+
+use super::node::{self, BROKER, NODE, ONE_TARGET};
+use super::prelude::*;
+
+static PAUSE_KEYS: Table = arguments("`pause`", "pause", "Freezes a node's processes.", &[BROKER, NODE], ONE_TARGET);
+static UNPAUSE_KEYS: Table = arguments("`unpause`", "unpause", "Thaws a node's processes.", &[BROKER, NODE], ONE_TARGET);
+
+pub(super) static PAUSE: Definition = define(&PAUSE_KEYS, Effect::Fault(NodeEffect::Paused), read_pause, "pause = { broker = 2 }")
+    .about("Freezes a node's processes: a silent failure.");
+pub(super) static UNPAUSE: Definition =
+    define(&UNPAUSE_KEYS, Effect::Repair(NodeEffect::Running), read_unpause, "unpause = { broker = 2 }").about("Thaws them.");
+
+fn read_pause(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
+    node::read(arguments, Change::Pause, scene).map(pause)
+}
+
+fn read_unpause(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
+    node::read(arguments, Change::Unpause, scene).map(unpause)
+}
+
+pub(super) fn pause(target: Target) -> Operation {
+    let call = |node| Call::new(inject, node).public(Primitive::Node { act: NodeAct::Pause, node });
+    node::each(StepKind::Pause, &target, "", call).public(Action::Pause { target })
+}
+
+pub(super) fn unpause(target: Target) -> Operation {
+    let call = |node| Call::new(repair, node).public(Primitive::Node { act: NodeAct::Unpause, node });
+    node::each(StepKind::Unpause, &target, "", call).public(Action::Unpause { target })
+}
+
+async fn inject(step: Attempt, node: BrokerId) -> Confirmed {
+    step.require(node, NodeEffect::Running).await?;
+    step.fault(step.cluster().pause(node), Duration::ZERO, undo(node)).await?;
+    let look = async |state| if state == NodeState::Paused { Look::Seen("the engine says paused".to_owned()) } else { node::still(state) };
+    step.confirm_state(node, look).await
+}
+
+async fn repair(step: Attempt, node: BrokerId) -> Confirmed {
+    step.require(node, NodeEffect::Paused).await?;
+    step.repair(step.cluster().unpause(node), undo(node)).await?;
+    step.confirm_state(node, |state| step.watch.serves(node, state)).await
+}
+
+/// Also before teardown: a paused process does not react to `stop`.
+fn undo(node: BrokerId) -> Undo {
+    Undo::new(&Heal::Unpause(node), move |cluster, _| cluster.unpause(node).err_into().boxed()).before_teardown()
+}

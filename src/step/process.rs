@@ -1,0 +1,76 @@
+//! `kill` and `stop`, and their repair `start`.
+
+use super::node::{self, BROKER, NODE, ONE_TARGET};
+use super::prelude::*;
+
+/// Time for a controlled shutdown.
+pub(super) const GRACE: Key =
+    key("grace", Kind::Duration, Default("30s"), "grace = \"30s\"", "Time for a controlled shutdown; past it the node is killed.");
+static KILL_KEYS: Table = arguments("`kill`", "kill", "SIGKILL.", &[BROKER, NODE], ONE_TARGET);
+static STOP_KEYS: Table = arguments("`stop`", "stop", "SIGTERM, then SIGKILL after the grace.", &[BROKER, NODE, GRACE], ONE_TARGET);
+static START_KEYS: Table = arguments("`start`", "start", "Starts a node that is down.", &[BROKER, NODE], ONE_TARGET);
+
+pub(super) static KILL: Definition = define(&KILL_KEYS, Effect::Fault(NodeEffect::Exited), read_kill, "kill = { broker = 2 }");
+pub(super) static STOP: Definition =
+    define(&STOP_KEYS, Effect::Fault(NodeEffect::Exited), read_stop, "stop = { broker = 2, grace = \"30s\" }");
+pub(super) static START: Definition = define(&START_KEYS, Effect::Repair(NodeEffect::Running), read_start, "start = { broker = 2 }");
+
+/// A controlled shutdown.
+const SHUTDOWN: Duration = Duration::from_secs(2);
+
+fn read_kill(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
+    Some(take_down(node::read(arguments, Change::TakeDown, scene)?, Down::Kill))
+}
+
+fn read_stop(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
+    let grace = arguments.duration("grace");
+    Some(take_down(node::read(arguments, Change::TakeDown, scene)?, Down::Stop { grace: grace? }))
+}
+
+fn read_start(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
+    node::read(arguments, Change::Start, scene).map(start)
+}
+
+pub(super) fn take_down(target: Target, how: Down) -> Operation {
+    let call = move |node| Call::new(inject, (node, how)).public(Primitive::Node { act: how.into(), node });
+    let Down::Stop { grace } = how else { return node::each(StepKind::Kill, &target, "", call).public(Action::Kill { target }) };
+    node::each(StepKind::Stop, &target, &format!(", grace {}", show_duration(grace)), call)
+        .details(format!("(grace {})", text::duration(grace)))
+        .takes(Length::both(Estimate::between(SHUTDOWN, grace)))
+        .public(Action::Stop { target, grace })
+}
+
+pub(super) fn start(target: Target) -> Operation {
+    let call = |node| Call::new(repair, node).public(Primitive::Node { act: NodeAct::Start, node });
+    node::each(StepKind::Start, &target, "", call).takes(Length::start()).public(Action::Start { target })
+}
+
+async fn inject(step: Attempt, (node, how): (BrokerId, Down)) -> Confirmed {
+    step.require(node, NodeEffect::Running).await?;
+    match how {
+        Down::Kill => step.fault(step.cluster().kill(node), Duration::ZERO, undo(node)).await?,
+        Down::Stop { grace } => step.fault(step.cluster().stop(node, grace), grace, undo(node)).await?,
+    }
+    let look = async |state| match state {
+        NodeState::Exited { code } => step.watch.is_silent(node, format!("exit code {code}")).await,
+        NodeState::Absent => step.watch.is_silent(node, "its container is gone".to_owned()).await,
+        _ => node::still(state),
+    };
+    step.confirm_state(node, look).await
+}
+
+async fn repair(step: Attempt, node: BrokerId) -> Confirmed {
+    step.require(node, NodeEffect::Exited).await?;
+    step.repair(step.cluster().start(node), undo(node)).await?;
+    let look = async |state| if let NodeState::Exited { code } = state { exited(code) } else { step.watch.serves(node, state).await };
+    step.confirm_state(node, look).await
+}
+
+/// A node that was started has exited.
+pub(super) fn exited(code: i64) -> Look<String> {
+    Look::Never(format!("its process ended before it served (exit code {code})"))
+}
+
+fn undo(node: BrokerId) -> Undo {
+    Undo::new(&Heal::Start(node), move |cluster, _| cluster.start(node).err_into().boxed())
+}

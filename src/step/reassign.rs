@@ -1,0 +1,202 @@
+//! `reassign`. A move is complete when every broker shows the wanted replicas and the controller lists no reassignment in progress.
+
+use super::{node, prelude::*};
+use crate::kafka::admin::{PartitionView, Replicas};
+use crate::plan::raw::OneOrEach;
+
+static KEYS: Table = arguments(
+    "`reassign`",
+    "reassign",
+    "Moves partitions of a topic to other brokers.",
+    &[
+        TOPIC,
+        key("partition", PARTITION, Optional, "partition = 0", "Which partition. Absent: all of them."),
+        key(
+            "to",
+            Kind::Replicas,
+            Optional,
+            "to = [[2, 1], [1, 2]]",
+            "Brokers of each partition, preferred leader first; with `partition` one list.",
+        ),
+        key("brokers", Kind::Brokers, Optional, "brokers = [1, 2, 4]", "Or: over these brokers in turn, as many replicas as before."),
+        key("within", Kind::Duration, Default("60s"), "within = \"60s\"", "Longest wait until all are moved; past it the step fails."),
+    ],
+    &[OneOf { keys: &["to", "brokers"], required: true }, OneOf { keys: &["partition", "brokers"], required: false }],
+);
+
+pub(super) static KIND: Definition =
+    define(&KEYS, Effect::AdminChange, read, "reassign = { topic = \"orders\", partition = 0, to = [2, 1] }")
+        .about("Moves partitions to other brokers.");
+
+/// A move of little data to other brokers.
+const MOVE: Duration = Duration::from_secs(3);
+
+fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
+    let within = arguments.duration("within");
+    let topic = arguments.text("topic")?;
+    let partitions = scene.topic(&topic)?;
+    let to = if arguments.has("to") { to_replicas(arguments, &topic, partitions, scene) } else { over_brokers(arguments, &topic, scene) };
+    Some(operation(topic.value.into(), to?, within?))
+}
+
+fn to_replicas(arguments: &Fields<'_>, topic: &At<&str>, partitions: Option<u32>, scene: &Scene<'_>) -> Option<Reassignment> {
+    let partition = arguments.integer("partition").map(|value| At { value, span: arguments.span_of("partition") });
+    match (arguments.one_or_each("to")?, partition) {
+        (OneOrEach::One(row), Some(partition)) => {
+            let partition = targets::existing(&partition, topic, partitions, scene);
+            let replicas = topics::replicas(&row, scene);
+            Some(Reassignment::One(partition?, replicas?))
+        }
+        (OneOrEach::One(row), None) => {
+            let problem = Problem::error(row.span, "one list of brokers is for one partition: for which one?");
+            scene.report(problem.hint("write `partition = 0` beside it, or a list for each partition, as in `to = [[2, 1], [1, 2]]`"));
+            None
+        }
+        (OneOrEach::Each(_), Some(_)) => {
+            let problem = Problem::error(arguments.span_of("to"), "with `partition` one list of brokers is enough");
+            scene.report(problem.hint("write `to = [2, 1]`, or leave `partition` out"));
+            None
+        }
+        (OneOrEach::Each(rows), None) => {
+            if let Some(partitions) = partitions.filter(|partitions| rows.len() != *partitions as usize) {
+                let message = format!("topic `{}` has {partitions} partitions here, and `to` is for {}", topic.value, rows.len());
+                scene.report(
+                    Problem::error(arguments.span_of("to"), message)
+                        .hint("one list for each partition; for a single one write `partition`"),
+                );
+            }
+            let rows: Vec<Option<Vec<BrokerId>>> = rows.iter().map(|row| topics::replicas(row, scene)).collect();
+            rows.into_iter().collect::<Option<Vec<_>>>().map(Reassignment::Each)
+        }
+    }
+}
+
+fn over_brokers(arguments: &Fields<'_>, topic: &At<&str>, scene: &Scene<'_>) -> Option<Reassignment> {
+    let listed = arguments.ids_or_all("brokers");
+    let brokers = listed.map(|ids| node::listed_brokers(&ids, arguments, scene)).unwrap_or_default();
+    if let Some(replicas) = scene.topics.replicas_of(topic.value).filter(|replicas| !brokers.is_empty() && *replicas > brokers.len()) {
+        let message = format!("each partition of `{}` has {replicas} replicas: they do not fit on {} brokers", topic.value, brokers.len());
+        scene.report(Problem::error(arguments.span_of("brokers"), message).hint("list more brokers; or change the replicas with `to`"));
+    }
+    Some(Reassignment::Over(brokers))
+}
+
+pub(super) fn operation(topic: TopicName, to: Reassignment, within: Duration) -> Operation {
+    let target = text::partitions(&topic, if let Reassignment::One(partition, _) = to { Some(partition) } else { None });
+    let call = Call::new(perform, (topic.clone(), to.clone(), within));
+    let call = call.public(Primitive::Reassign { topic: topic.clone(), to: to.clone(), within });
+    let operation = Operation::admin(StepKind::Reassign, target, format!(": {to} within {}", show_duration(within)), call);
+    operation.details(format!("({to})")).takes(Length::background(MOVE, within)).public(Action::Reassign { topic, to, within })
+}
+
+async fn perform(mut step: Attempt, (topic, to, within): (TopicName, Reassignment, Duration)) -> Confirmed {
+    step.confirm_within = within;
+    let moving = step.inject(reassign(&step.hands, &topic, &to)).await?;
+    step.confirm(|| look_at_moving(&step.watch, &topic, &moving)).await
+}
+
+/// Moves partitions of a topic.
+async fn reassign(hands: &Hands, name: &TopicName, to: &Reassignment) -> Result<Vec<Replicas>, Outcome> {
+    let moving = hands.to_do(|| async {
+        let (topic, brokers) = hands.topic(name).await?;
+        let mut moving = wanted(to, &topic, &brokers).map_err(Outcome::Failed)?;
+        moving.retain(|wanted| topic.partitions.iter().any(|view| is_elsewhere(view, wanted)));
+        Ok(Some(moving).filter(|moving| !moving.is_empty()))
+    });
+    let moving = moving.await?.ok_or_else(|| Outcome::NoOp("every one of these partitions is where it shall be".to_owned()))?;
+    hands.admin.reassign(name, &moving).await?;
+    Ok(moving)
+}
+
+fn is_elsewhere(view: &PartitionView, (partition, replicas): &Replicas) -> bool {
+    view.partition == *partition && view.replicas != *replicas
+}
+
+/// Replicas of each partition that is meant.
+fn wanted(to: &Reassignment, topic: &TopicView, brokers: &[BrokerId]) -> Result<Vec<Replicas>, String> {
+    let count = topic.partitions.len();
+    match to {
+        Reassignment::One(partition, replicas) if topic.partition(*partition).is_some() => Ok(vec![(*partition, replicas.clone())]),
+        Reassignment::One(partition, _) => Err(format!("topic {} has no partition {partition}", topic.name)),
+        Reassignment::Each(rows) if rows.len() == count => {
+            Ok(topic.partitions.iter().zip(rows).map(|(view, replicas)| (view.partition, replicas.clone())).collect())
+        }
+        Reassignment::Each(rows) => Err(format!("topic {} has {count} partitions, and the step says where {} go", topic.name, rows.len())),
+        Reassignment::Over(listed) => {
+            let over = if listed.is_empty() { brokers } else { listed };
+            let spread = topic.partitions.iter().enumerate().map(|(turn, view)| {
+                let needed = view.replicas.len();
+                if needed > over.len() {
+                    return Err(format!("{}/{} has {needed} replicas: more than brokers", topic.name, view.partition));
+                }
+                // The next partition begins with the next broker, so that leaders are spread too.
+                Ok((view.partition, over.iter().cycle().skip(turn % over.len().max(1)).take(needed).copied().collect()))
+            });
+            spread.collect()
+        }
+    }
+}
+
+async fn look_at_moving(watch: &Watch, topic: &TopicName, moving: &[Replicas]) -> Look<String> {
+    let seen = match watch.look_at_topic(topic, |view| are_there(topic, moving, view)).await {
+        Look::Seen(seen) => seen,
+        other => return other,
+    };
+    let partitions: Vec<PartitionIndex> = moving.iter().map(|(partition, _)| *partition).collect();
+    let brokers = watch.running_brokers().await.unwrap_or_default();
+    let Some((_, broker)) = brokers.first() else { return Look::NotYet("no broker is running".to_owned()) };
+    match watch.probe.reassigning(broker, topic, &partitions).await {
+        Ok(ongoing) if ongoing.is_empty() => Look::Seen(seen),
+        Ok(ongoing) => Look::NotYet(format!("the controller still moves {} partitions of {topic}", ongoing.len())),
+        Err(error) => Look::NotYet(error.to_string()),
+    }
+}
+
+fn are_there(name: &TopicName, moving: &[Replicas], view: &ClusterView) -> Result<(), String> {
+    let topic = view.topic(name).ok_or_else(|| format!("does not show topic {name}"))?;
+    for (partition, replicas) in moving {
+        let shown = topic.partition(*partition).map(|shown| &shown.replicas[..]).unwrap_or_default();
+        if shown != replicas {
+            return Err(format!("shows {name}/{partition} on [{}] instead of [{}]", text::nodes(shown), text::nodes(replicas)));
+        }
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::fault::inject::tests::{ids, orders, partition};
+
+    #[test]
+    fn partitions_are_spread_with_as_many_replicas_as_before() {
+        let topic = orders(vec![partition(0, &[1, 2], Some(1), 0), partition(1, &[2, 1], Some(2), 0), partition(2, &[3], Some(3), 0)]);
+        let at = |to| {
+            let rows = wanted(&to, &topic, &ids(&[1, 2, 3, 4]))?;
+            Ok::<_, String>(rows.into_iter().map(|(_, row)| row.iter().map(|id| id.0).collect::<Vec<_>>()).collect::<Vec<_>>())
+        };
+        assert_eq!(at(Reassignment::Over(ids(&[3, 4]))), Ok(vec![vec![3, 4], vec![4, 3], vec![3]]));
+        assert_eq!(at(Reassignment::Over(vec![])), Ok(vec![vec![1, 2], vec![2, 3], vec![3]]));
+        assert_eq!(at(Reassignment::One(PartitionIndex(1), ids(&[4]))), Ok(vec![vec![4]]));
+        for (to, why) in [
+            (Reassignment::Over(ids(&[3])), "orders/0 has 2 replicas: more than brokers"),
+            (Reassignment::One(PartitionIndex(3), ids(&[4])), "topic orders has no partition 3"),
+            (Reassignment::Each(vec![ids(&[1])]), "topic orders has 3 partitions, and the step says where 1 go"),
+        ] {
+            assert_eq!(at(to), Err(why.to_owned()));
+        }
+    }
+
+    #[test]
+    fn a_partition_has_moved_when_its_replicas_are_those_and_in_that_order() {
+        let moving = [(PartitionIndex(0), ids(&[2, 1]))];
+        for (replicas, why) in [
+            (&[2, 1][..], ""),
+            (&[1, 2], "shows orders/0 on [1, 2] instead of [2, 1]"),
+            (&[2, 1, 3], "shows orders/0 on [2, 1, 3] instead of [2, 1]"),
+        ] {
+            let view = ClusterView { topics: vec![orders(vec![partition(0, replicas, Some(1), 0)])], ..ClusterView::default() };
+            assert_eq!(are_there(&"orders".into(), &moving, &view).err().unwrap_or_default(), why);
+        }
+    }
+}

@@ -1,0 +1,68 @@
+//! `repeat`: runs its steps several times.
+
+use super::prelude::*;
+use super::{STEP, add_broker, joining};
+use crate::plan::{check, timeline::lay_out};
+
+/// `repeat`, whose `steps` are steps again.
+static KEYS: Table = arguments(
+    "`repeat`",
+    "repeat",
+    "Does its steps several times.",
+    &[
+        key("times", Kind::Integer { min: 1, max: 1000 }, Required, "times = 3", "How often."),
+        key(
+            "steps",
+            Kind::Tables(&STEP),
+            Required,
+            "steps = [{ at = \"0s\", kill = { broker = 2 } }]",
+            "What, `at` counted from the start of each round.",
+        ),
+    ],
+    &[],
+);
+
+pub(super) static KIND: Definition =
+    define(&KEYS, Effect::Group, read, "repeat = { times = 3, steps = [{ at = \"0s\", kill = { broker = 2 } }] }");
+
+/// How deep `repeat` may stand inside `repeat`: each level is walked twice.
+const REPEAT_DEPTH_MAX: usize = 3;
+
+/// Walks the body twice, if it runs more than once: what the first round leaves behind may not suit the second.
+fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
+    if scene.depth > REPEAT_DEPTH_MAX {
+        let message = format!("`repeat` stands inside `repeat` at most {REPEAT_DEPTH_MAX} deep");
+        scene.report(Problem::error(arguments.span.clone(), message).hint("multiply the outer `times` instead"));
+        return None;
+    }
+    let times = arguments.integer("times").and_then(|times| u32::try_from(times).ok());
+    let body = arguments.tables("steps");
+    if body.is_empty() && arguments.has("steps") {
+        scene.report(
+            Problem::error(arguments.span_of("steps"), "`steps` holds no step")
+                .hint("for instance `{ at = \"0s\", kill = { broker = 2 } }`"),
+        );
+    }
+    let steps = check::steps::read(&body, scene);
+    if times.is_some_and(|times| times > 1) {
+        check::steps::read(&body, scene);
+    }
+    // What joins in the rounds that are not walked is there afterwards all the same.
+    let more = u64::from(times?.saturating_sub(2)).saturating_mul(u64::from(joining(&steps)));
+    if more > 0 && scene.layout.is_some() {
+        add_broker::join(usize::try_from(more).unwrap_or(usize::MAX), arguments.span_of("times"), scene)?;
+    }
+    Some(operation(times?, steps))
+}
+
+pub(super) fn operation(times: u32, steps: Vec<Timed>) -> Operation {
+    let operation = Operation::new(StepKind::Repeat, format!("{} steps {times} times", steps.len()), Work::Repeat(times, steps.clone()))
+        .details(format!("{times} times"))
+        .public(Action::Repeat { times, steps: steps.iter().map(Timed::to_public).collect() });
+    // Every round counts from its own start, so all are equally long.
+    let length = Arc::new(move |brokers| {
+        let Length { acknowledged, observed } = lay_out(&steps, Estimate::default(), brokers).length;
+        Length { acknowledged: acknowledged.times(times), observed: acknowledged.times(times.saturating_sub(1)) + observed }
+    });
+    Operation { length, ..operation }
+}

@@ -1,0 +1,71 @@
+//! `restart`: a `kill` or `stop`, a delay, and a `start`.
+
+use super::node::{self, BROKER, NODE, ONE_TARGET};
+use super::prelude::*;
+use super::process::{GRACE, start, take_down};
+
+/// Time between down and up.
+pub(super) const DOWN: Key = key("down", Kind::Duration, Default("4s"), "down = \"4s\"", "How long a node stays down.");
+/// Kill or stop.
+pub(super) const HOW: Kind = Kind::Choice { words: &["kill", "stop"], later: &[] };
+static KEYS: Table = arguments(
+    "`restart`",
+    "restart",
+    "Down, a while, up again.",
+    &[BROKER, NODE, key("how", HOW, Default("kill"), "how = \"stop\"", "How it goes down."), GRACE, DOWN],
+    ONE_TARGET,
+);
+
+pub(super) static KIND: Definition = define(&KEYS, Effect::Group, read, "restart = { broker = 2, down = \"4s\" }");
+
+fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
+    let (how, down) = (down_by("how", arguments, scene), arguments.duration("down"));
+    let target = node::read(arguments, Change::Restart, scene)?;
+    if target == Target::All {
+        warn_if_all_restart(arguments.span_of("broker"), scene);
+    }
+    Some(operation(target, how?, down?))
+}
+
+/// How nodes go down: `kill`, or `stop` with its grace.
+pub(super) fn down_by(key: &str, arguments: &Fields<'_>, scene: &Scene<'_>) -> Option<Down> {
+    let (how, grace) = (arguments.choice(key), arguments.duration("grace"));
+    if how == Some("kill") && arguments.has("grace") {
+        let problem = Problem::error(arguments.key_span("grace"), "`grace` goes with a stop, not with a kill");
+        scene.report(problem.hint(format!("write `{key} = \"stop\"`, or leave `grace` out")));
+    }
+    match how? {
+        "stop" => Some(Down::Stop { grace: grace? }),
+        _ => Some(Down::Kill),
+    }
+}
+
+/// All combined nodes down at once take the quorum along, if only for a while.
+fn warn_if_all_restart(place: Range<usize>, scene: &Scene<'_>) {
+    let combined = scene.layout.filter(|layout| layout.brokers() == layout.controllers() && layout.nodes().len() > 1);
+    if combined.is_some() {
+        let message = "all nodes are down at once, and the metadata quorum with them";
+        scene.report(Problem::warning(place, message).hint("for one after the other use `rolling`"));
+    }
+}
+
+pub(super) fn operation(target: Target, how: Down, down: Duration) -> Operation {
+    let role = target.clone();
+    let then = Arc::new(move |nodes: Vec<BrokerId>| {
+        let target = node::pinned(&role, &nodes);
+        Ok(Work::temporary(take_down(target.clone(), how), down, start(target)))
+    });
+    // The part that takes the node down records its roles.
+    let work = Work::Resolve { targets: vec![target.clone()], is_fault: false, then };
+    let operation = Operation::new(StepKind::Restart, format!("{target}: {how}, {} down", show_duration(down)), work);
+    restarting(operation, how, down).on(text::target(&target)).public(Action::Restart { target, how, down })
+}
+
+/// Gives an operation the parts, details and length of one restart.
+pub(super) fn restarting(operation: Operation, how: Down, down: Duration) -> Operation {
+    let fault = take_down(Target::All, how);
+    let acknowledged = (fault.length)(1).acknowledged + Estimate::exactly(down);
+    Operation { parts: vec![fault.kind, StepKind::Start], ..operation }
+        .details(format!("({}, down {})", fault.action, text::duration(down)))
+        .takes(Length { acknowledged, observed: acknowledged + Length::start().observed })
+}

@@ -1,0 +1,90 @@
+//! `rolling`: restarts brokers one after the other, with an optional wait after each.
+
+use super::node::{listed_brokers, warn_of_lost_quorum};
+use super::prelude::*;
+use super::process::{GRACE, start, take_down};
+use super::restart::{DOWN, HOW, down_by, restarting};
+use super::wait::{self, CONDITION, WITHIN};
+
+static KEYS: Table = arguments(
+    "`rolling`",
+    "rolling",
+    "Restarts brokers one after the other.",
+    &[
+        key("restart", HOW, Default("kill"), "restart = \"stop\"", "How each goes down."),
+        key("brokers", Kind::Brokers, Default("all"), "brokers = [1, 2, 3]", "Which brokers, in which order; \"all\": every broker by id."),
+        GRACE,
+        DOWN,
+        key("then", CONDITION, Optional, "then = \"isr-full\"", "What must hold before the next. Absent: the next follows at once."),
+        WITHIN,
+    ],
+    &[],
+);
+
+pub(super) static KIND: Definition = define(&KEYS, Effect::Group, read, "rolling = { restart = \"kill\", then = \"isr-full\" }");
+
+/// From a broker's return to full ISRs, after a kill (logs are recovered) and after a stop.
+const ISR_AFTER_KILL: Duration = Duration::from_secs(10);
+const ISR_AFTER_STOP: Duration = Duration::from_secs(4);
+
+fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
+    let how = down_by("restart", arguments, scene);
+    let (down, within) = (arguments.duration("down"), arguments.duration("within"));
+    let then = wait::condition("then", arguments, scene);
+    let listed = arguments.ids_or_all("brokers");
+    let brokers = listed.as_ref().map(|ids| listed_brokers(ids, arguments, scene));
+    if arguments.has("within") && (!arguments.has("then") || matches!(then, Some(Condition::Elapsed(_)))) {
+        let problem = Problem::error(arguments.key_span("within"), "`within` bounds the condition under `then`, and there is none");
+        scene.report(problem.hint("write `then = \"isr-full\"`, or leave `within` out"));
+    }
+    let each = match &brokers {
+        Some(brokers) => brokers.clone(),
+        None => scene.nodes.brokers().to_vec(),
+    };
+    roll(&each, arguments.span_of("brokers"), scene);
+    Some(operation(brokers.unwrap_or_default(), how?, down?, then, within?))
+}
+
+/// What a roll does to the scene: each broker is down for a while, and must be up before.
+fn roll(brokers: &[BrokerId], place: Range<usize>, scene: &mut Scene<'_>) {
+    let line = scene.line(&place);
+    let mut risky = None;
+    for broker in brokers {
+        risky = risky.or_else(|| scene.nodes.lost_quorum(Some(*broker)).map(|_| *broker));
+        if let Some(refusal) = scene.nodes.apply(Change::Restart, &Target::Node(*broker), line) {
+            scene.report(Problem::error(place, refusal.message).hint(refusal.hint));
+            return;
+        }
+    }
+    if risky.is_some() {
+        warn_of_lost_quorum(risky, place, scene);
+    }
+}
+
+/// Empty `brokers` means all.
+pub(super) fn operation(brokers: Vec<BrokerId>, how: Down, down: Duration, then: Option<Condition>, within: Duration) -> Operation {
+    let (listed, wait) = (brokers.clone(), then.clone().map(|until| wait::operation(until, within)));
+    let parts = Arc::new(move |all: Vec<BrokerId>| {
+        let round = |(node, round): (&BrokerId, u32)| {
+            let restart = [(None, take_down(Target::Node(*node), how)), (Some(down), start(Target::Node(*node)))];
+            let parts = restart.into_iter().chain(wait.clone().map(|wait| (None, wait)));
+            parts.map(move |(after, operation)| Part { after, round: Some(round), operation })
+        };
+        (if listed.is_empty() { &all } else { &listed }).iter().zip(1..).flat_map(round).collect()
+    });
+    let target = if brokers.is_empty() { "all".to_owned() } else { text::nodes(&brokers) };
+    let whom = if brokers.is_empty() { "all brokers".to_owned() } else { format!("brokers {target}") };
+    let after = then.as_ref().map_or_else(String::new, |until| format!(", then {}", wait::describe(until, within)));
+    let summary = format!("{whom}: {how}, {} down{after}", show_duration(down));
+    let operation = restarting(Operation::new(StepKind::Rolling, summary, Work::Parts(parts)), how, down);
+
+    let (listed, outage, startup) = (brokers.len(), (operation.length)(1).acknowledged, Length::start().observed);
+    let isr = if how == Down::Kill { ISR_AFTER_KILL } else { ISR_AFTER_STOP };
+    let waited = then.as_ref().map_or_else(Estimate::default, |until| wait::estimate(until, startup.expected + isr, within));
+    let length = Arc::new(move |all| {
+        let count = u32::try_from(if listed == 0 { all } else { listed }).unwrap_or(u32::MAX);
+        let acknowledged = (outage + waited).times(count);
+        Length { acknowledged, observed: acknowledged.max(outage.times(count) + startup) }
+    });
+    Operation { length, ..operation }.on(target).public(Action::Rolling { brokers, how, down, then, within })
+}
