@@ -11,6 +11,7 @@ use crate::analyze::layers::findings::{LayerFinding, ProbeFinding};
 use crate::analyze::spread::Spread;
 use crate::analyze::storm::findings::StormFinding;
 use crate::record::fact::Totals;
+use crate::step::{Effect, StepKind};
 
 /// The outcome of a run in one word.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -389,6 +390,16 @@ pub struct StepFinding {
     pub has_parts: bool,
     /// What it did to each group that sent at the time.
     pub outages: Vec<OutageFigures>,
+}
+
+impl StepFinding {
+    pub(crate) fn kind(&self) -> Option<StepKind> {
+        StepKind::named(&self.action)
+    }
+
+    pub(crate) fn effect(&self) -> Effect {
+        Effect::of(&self.action, &self.target)
+    }
 }
 
 /// Outages of one group at one step. A *pair* is a producer and a partition that it uses.

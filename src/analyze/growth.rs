@@ -8,9 +8,7 @@ use crate::ids::ProducerIndex;
 use crate::record::fact::{Fact, Stamped};
 use crate::record::files::millis;
 use crate::record::step::{StepLedger, StepRecord};
-
-/// The action of steps that this is about.
-const ACTION: &str = "add-partitions";
+use crate::step::StepKind;
 
 /// A producer's view of a topic, by group and topic.
 type Views = BTreeMap<(String, String), BTreeMap<ProducerIndex, View>>;
@@ -45,7 +43,7 @@ impl Growth {
     /// Takes in a fact.
     pub(crate) fn fold(&mut self, stamped: &Stamped) {
         match &stamped.fact {
-            Fact::StepRequested { action, .. } => self.begun |= action == ACTION,
+            Fact::StepRequested { action, .. } => self.begun |= StepKind::named(action) == Some(StepKind::AddPartitions),
             Fact::PartitionCount { group, producer, topic, to, reason, .. } if *to > 0 => {
                 let producers = self.views.entry((group.clone(), topic.to_string())).or_default();
                 match producers.get_mut(producer) {
@@ -92,7 +90,7 @@ struct Change {
 
 impl Change {
     fn of(step: &StepRecord) -> Option<Self> {
-        if step.action != ACTION {
+        if step.kind() != Some(StepKind::AddPartitions) {
             return None;
         }
         let (topic, rest) = step.target.split_once(' ')?;

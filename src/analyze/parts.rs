@@ -6,6 +6,7 @@
 use crate::analyze::window::{SECOND_US, Window};
 use crate::ids::StepNumber;
 use crate::record::fact::{Fact, Stamped};
+use crate::step::Effect;
 
 /// Steps beyond the first so many have no part of their own: each holds histograms.
 pub(crate) const STEPS_MAX: usize = 50;
@@ -60,9 +61,9 @@ impl Parts {
     pub(crate) fn fold(&mut self, stamped: &Stamped) {
         match &stamped.fact {
             Fact::RunStarted(run) => self.steady_us = run.phases_us[1],
-            Fact::StepRequested { step, parent, action, .. } => {
+            Fact::StepRequested { step, parent, action, target, .. } => {
                 self.steps.retain(|(_, known)| Some(*known) != *parent);
-                if action != "wait" {
+                if Effect::of(action, target) != Effect::Wait {
                     self.steps.push((stamped.time_us, *step));
                 }
             }

@@ -7,6 +7,7 @@ use crate::analyze::findings::{Findings, GrowthFinding, OutageFigures, StepFindi
 use crate::analyze::growth::accidents;
 use crate::analyze::layers::findings::Held;
 use crate::analyze::storm;
+use crate::step::{Effect, StepKind};
 
 /// All sentences, the most important first.
 pub(crate) fn sentences(findings: &Findings) -> Vec<String> {
@@ -57,7 +58,7 @@ fn sentences_join(sentence: &str) -> bool {
 /// One sentence per kind of step, the first without its full stop.
 fn stalls(findings: &Findings) -> Vec<String> {
     let mut by_action: BTreeMap<usize, (&str, Vec<&StepFinding>)> = BTreeMap::new();
-    for (order, step) in findings.steps.iter().enumerate().filter(|(_, step)| !step.has_parts && step.action != "wait") {
+    for (order, step) in findings.steps.iter().enumerate().filter(|(_, step)| !step.has_parts && step.effect() != Effect::Wait) {
         let known = by_action.values_mut().find(|(action, _)| *action == step.action);
         match known {
             Some((_, steps)) => steps.push(step),
@@ -81,7 +82,7 @@ fn stalls(findings: &Findings) -> Vec<String> {
 /// `Each kill stalled every partition for 8.9 to 13.2 s`.
 fn stall(action: &str, steps: &[&StepFinding]) -> String {
     let subject = match steps {
-        [step] if *action == *"link" => format!("The link {}", step.target),
+        [step] if step.kind() == Some(StepKind::Link) => format!("The link {}", step.target),
         [step] => format!("The {action} of {}", object(step)),
         _ if steps.iter().all(|step| step.outages.iter().any(|outage| outage.own_ms.is_some())) => format!("Each {action}"),
         _ => {
@@ -135,7 +136,7 @@ fn records(findings: &Findings) -> String {
 fn deleted(findings: &Findings) -> BTreeMap<&str, u32> {
     let mut deleted = BTreeMap::new();
     for step in &findings.steps {
-        let is_deletion = matches!(step.action.as_str(), "delete-topic" | "recreate-topic") && step.acknowledged_ms.is_some();
+        let is_deletion = matches!(step.kind(), Some(StepKind::DeleteTopic | StepKind::RecreateTopic)) && step.acknowledged_ms.is_some();
         if let Some(topic) = step.target.split_whitespace().next().filter(|_| is_deletion) {
             *deleted.entry(topic).or_insert(0) += 1;
         }

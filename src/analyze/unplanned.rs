@@ -9,6 +9,7 @@ use crate::analyze::findings::UnplannedFinding;
 use crate::ids::{BrokerId, StepNumber};
 use crate::record::fact::{Fact, Stamped, StepOutcome};
 use crate::record::files::millis;
+use crate::step::{Effect, NodeEffect};
 
 /// What a step makes of a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -49,12 +50,12 @@ impl Unplanned {
     /// Takes in a fact. A step's request is told before its call, so what the call does is never seen first.
     pub(crate) fn fold(&mut self, stamped: &Stamped) {
         match &stamped.fact {
-            Fact::StepRequested { step, action, nodes, .. } => {
-                let state = match action.as_str() {
-                    "kill" | "stop" => State::Down,
-                    "pause" => State::Frozen,
-                    "start" | "unpause" => State::Up,
-                    _ => return,
+            Fact::StepRequested { step, action, target, nodes, .. } => {
+                let state = match Effect::of(action, target).on_nodes() {
+                    NodeEffect::Exited => State::Down,
+                    NodeEffect::Paused => State::Frozen,
+                    NodeEffect::Running => State::Up,
+                    NodeEffect::Disconnected | NodeEffect::Connected | NodeEffect::Unchanged => return,
                 };
                 for node in nodes {
                     let planned = self.planned.entry(*node).or_default();

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use crate::ids::StepNumber;
 use crate::record::step::{StepLedger, StepRecord};
+use crate::step::Effect;
 
 /// Microseconds in a second.
 pub(crate) const SECOND_US: i64 = 1_000_000;
@@ -60,7 +61,7 @@ pub(crate) fn step_windows(steps: &StepLedger) -> Vec<StepWindow> {
 
 /// Waiting changes nothing.
 fn disturbs(step: &StepRecord) -> bool {
-    step.action != "wait"
+    step.effect() != Effect::Wait
 }
 
 fn until(steps: &StepLedger, step: &StepRecord) -> i64 {

@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::ids::{BrokerId, StepNumber};
 use crate::record::fact::{Fact, Stamped};
+use crate::step::{Effect, StepKind};
 
 /// How a step ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -123,6 +124,14 @@ impl StepLedger {
 }
 
 impl StepRecord {
+    pub(crate) fn kind(&self) -> Option<StepKind> {
+        StepKind::named(&self.action)
+    }
+
+    pub(crate) fn effect(&self) -> Effect {
+        Effect::of(&self.action, &self.target)
+    }
+
     fn add_detail(&mut self, detail: &str) {
         if detail.is_empty() || self.detail == detail {
             return;

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use crate::analyze::window::SECOND_US;
 use crate::ids::BrokerId;
 use crate::record::fact::{Fact, Stamped};
+use crate::step::{Effect, NodeEffect};
 
 /// A node that was started (or thawed) has caught up after so long, even if nobody says so.
 const SETTLED_AFTER_US: i64 = 15 * SECOND_US;
@@ -33,11 +34,11 @@ impl Nodes {
     /// Takes in a fact.
     pub(crate) fn fold(&mut self, stamped: &Stamped) {
         match &stamped.fact {
-            Fact::StepRequested { action, nodes, .. } => {
-                let is_up = match action.as_str() {
-                    "kill" | "stop" | "pause" | "disconnect" => false,
-                    "start" | "unpause" | "connect" => true,
-                    _ => return,
+            Fact::StepRequested { action, target, nodes, .. } => {
+                let is_up = match Effect::of(action, target).on_nodes() {
+                    NodeEffect::Exited | NodeEffect::Paused | NodeEffect::Disconnected => false,
+                    NodeEffect::Running | NodeEffect::Connected => true,
+                    NodeEffect::Unchanged => return,
                 };
                 nodes.iter().for_each(|node| self.mark(*node, Mark { time_us: stamped.time_us, is_up, is_by_step: true }));
             }

@@ -10,6 +10,7 @@ use super::metadata::RowBudget;
 use crate::ids::StepNumber;
 use crate::record::error::Result;
 use crate::record::fact::{Fact, Stamped};
+use crate::step::Effect;
 
 pub(super) const COLUMNS: &str = "step,time_ms,not_before_ms,controller_time_ms,layer,source,node,group,producer,topic,topic_id,partition,\
 partition_count,offset,leader,leader_epoch,partition_epoch,isr,elr,what";
@@ -25,8 +26,8 @@ pub struct LayerRows {
 impl LayerRows {
     /// The rows of a fact.
     pub fn of(&mut self, stamped: &Stamped) -> Vec<[String; 20]> {
-        if let Fact::StepRequested { step, parent, action, .. } = &stamped.fact {
-            self.requested(stamped.time_us, *step, *parent, action);
+        if let Fact::StepRequested { step, parent, action, target, .. } = &stamped.fact {
+            self.requested(stamped.time_us, *step, *parent, Effect::of(action, target));
         }
         let mut cells = Vec::new();
         rows_of(stamped, |row: &Row<'_>| {
@@ -44,9 +45,9 @@ impl LayerRows {
     }
 
     /// A step whose part fires does nothing by itself; waiting changes nothing.
-    fn requested(&mut self, time_us: i64, step: StepNumber, parent: Option<StepNumber>, action: &str) {
+    fn requested(&mut self, time_us: i64, step: StepNumber, parent: Option<StepNumber>, effect: Effect) {
         self.steps.retain(|(_, known)| Some(*known) != parent);
-        if action != "wait" {
+        if effect != Effect::Wait {
             self.steps.push((time_us, step));
         }
     }
