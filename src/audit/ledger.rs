@@ -9,6 +9,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError};
 
 use super::sequences::Sequences;
+use super::service::Service;
 use crate::ids::{PartitionIndex, ProducerIndex, TopicName, TopicPartition};
 use crate::load::seed::group_hash;
 
@@ -102,13 +103,21 @@ pub struct Ledger {
     admitted: AtomicU64,
     refused: AtomicU64,
     producers: Mutex<BTreeMap<(String, ProducerIndex), ProducerEntry>>,
+    /// Kept even when the audit is off.
+    pub(crate) service: Service,
 }
 
 impl Ledger {
     /// An empty one that keeps so many records' outcomes at most; 0: it keeps none, and refuses none, for nobody will ask.
     #[must_use]
     pub fn new(records_max: u64) -> Self {
-        Self { records_max, admitted: AtomicU64::new(0), refused: AtomicU64::new(0), producers: Mutex::default() }
+        Self {
+            records_max,
+            admitted: AtomicU64::new(0),
+            refused: AtomicU64::new(0),
+            producers: Mutex::default(),
+            service: Service::default(),
+        }
     }
 
     /// Whether anybody will ask.

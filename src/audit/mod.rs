@@ -20,6 +20,7 @@ mod log;
 mod lost;
 pub mod reader;
 pub mod sequences;
+pub(crate) mod service;
 #[cfg(test)]
 mod tests;
 

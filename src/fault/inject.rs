@@ -9,6 +9,7 @@ use tokio::time::timeout_at;
 
 use super::watch::running_brokers;
 use super::{Guards, Outcome};
+use crate::audit::Ledger;
 use crate::clock::Clock;
 use crate::cluster::{Cluster, ClusterError};
 use crate::ids::{BrokerId, HostPort, TopicId, TopicName};
@@ -28,6 +29,8 @@ pub(crate) struct Hands {
     pub(crate) admin: Arc<Admin>,
     pub(crate) guards: Arc<Guards>,
     pub(crate) clock: Clock,
+    /// What the run's producers report.
+    pub(crate) ledger: Arc<Ledger>,
     /// Ids of topics that recreating has deleted, by their name.
     pub(crate) gone: Arc<Mutex<BTreeMap<TopicName, Vec<TopicId>>>>,
 }

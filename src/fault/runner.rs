@@ -18,6 +18,7 @@ use super::inject::Hands;
 use super::schedule::{Next, Schedule, Turn};
 use super::target::{self, ResolvedNode};
 use super::watch::{Look, Watch};
+use crate::audit::Ledger;
 use crate::clock::{Clock, Moment};
 use crate::cluster::{Cluster, Node};
 use crate::ids::{HostPort, StepNumber};
@@ -103,7 +104,8 @@ impl StepRunner {
             .with_call_timeout(PROBE_TIMEOUT)
             .with_patience(Duration::ZERO);
         let watch = Watch { cluster: Arc::clone(&cluster), probe: Arc::new(probe), clock: clock.clone() };
-        let hands = Hands { cluster, admin: Arc::new(admin), guards, clock: clock.clone(), gone: Arc::default() };
+        let ledger = Arc::new(Ledger::new(0));
+        let hands = Hands { cluster, admin: Arc::new(admin), guards, clock: clock.clone(), ledger, gone: Arc::default() };
         Self { seed, crew: Crew { hands, watch, clock, sink, observe_within: OBSERVE_WITHIN } }
     }
 
@@ -111,6 +113,12 @@ impl StepRunner {
     #[must_use]
     pub fn with_observe_within(mut self, within: Duration) -> Self {
         self.crew.observe_within = within;
+        self
+    }
+
+    /// Connects the steps to the run's producers.
+    pub(crate) fn with_ledger(mut self, ledger: Arc<Ledger>) -> Self {
+        self.crew.hands.ledger = ledger;
         self
     }
 

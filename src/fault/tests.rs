@@ -467,3 +467,12 @@ async fn properties_change_on_a_topic_and_on_brokers_and_brokers_get_them_back()
     assert!(run.guards.heal_all(&*cluster, &Clock::real(), true).await.is_empty());
     assert_eq!((threads("1"), threads("2")), (None, None));
 }
+
+#[tokio::test]
+async fn a_placeholder_without_its_plan_fails() {
+    let cluster = Arc::new(FakeCluster::start(3).await);
+    let partition = TopicPartition { topic: "see Plan::source: wait for clients-recovered".into(), partition: PartitionIndex(1) };
+    let run = run(&cluster, [Action::Wait { until: Condition::LeaderOf { partition, is: None }, within: Duration::ZERO }]).await;
+    let why = "`wait for clients-recovered` runs only through `run::run`, in a plan whose `source` contains it";
+    assert_eq!(run.only_failure(), Outcome::Failed(why.to_owned()));
+}

@@ -31,7 +31,7 @@ const VALUES: &str = "\
 | a size | `\"100 B\"`, `\"16 KiB\"`, `\"384 MiB\"`, `\"1 MB\"`: kB, MB and GB are decimal |
 | a name | letters, digits, `.`, `_` and `-`, at most 200 |
 | a role | `\"leader-of(orders/0)\"`, `\"follower-of(orders/0)\"`, `\"controller\"`, `\"random\"`, `\"all\"`; looked up when the step fires |
-| a condition | `\"isr-full\"`, `\"caught-up\"`, `\"leader-of(orders/0)\"`, or a duration |
+| a condition | `\"isr-full\"`, `\"caught-up\"`, `\"clients-recovered\"`, `\"leader-of(orders/0)\"`, or a duration |
 | properties | `{ \"min.insync.replicas\" = 2 }`: names in quotes if they have dots; values are strings, numbers, `true` or `false` |
 ";
 

@@ -327,7 +327,7 @@ impl Run<'_> {
         );
         let steps = async {
             // What failed is in the facts, and with them in the verdict.
-            let _summary = runner.run_timed(&Scenario::of(plan).steps, steps_at).await;
+            let _summary = runner.with_ledger(Arc::clone(ledger)).run_timed(&Scenario::of(plan).steps, steps_at).await;
         };
         let led = BrokerProbe::new(scope::watched(plan).0, brokers::WITHIN, &security, self.clock.clone(), prober.traffic());
         let looking = brokers::watch(Arc::clone(cluster) as _, led, self.clock.clone(), facts.clone());

@@ -5,7 +5,7 @@
 
 use std::fmt;
 
-use super::*;
+use super::{wait::Until, *};
 
 /// Begins the topic name of a placeholder.
 const PLACEHOLDER: &str = "see Plan::source: ";
@@ -40,7 +40,7 @@ fn operation(action: &Action, restore: &dyn Fn(&Action) -> Option<Operation>) ->
         Action::Connect { target } => network::connect(target),
         Action::Limit { target, change } => limit::operation(target, change),
         Action::AddBroker => add_broker::operation(),
-        Action::Rolling { brokers, how, down, then, within } => rolling::operation(brokers, how, down, then, within),
+        Action::Rolling { brokers, how, down, then, within } => rolling::operation(brokers, how, down, then.map(Until::Public), within),
         Action::AddPartitions { topic, to } => add_partitions::operation(topic, to),
         Action::CreateTopic { topic } => create_topic::operation(topic),
         Action::DeleteTopic { topic } => delete_topic::operation(topic),
@@ -51,7 +51,7 @@ fn operation(action: &Action, restore: &dyn Fn(&Action) -> Option<Operation>) ->
         Action::Reassign { topic, to, within } => reassign::operation(topic, to, within),
         Action::ConfigureTopic { topic, change } => config::of_topic(topic, change),
         Action::ConfigureBroker { target, change } => config::of_broker(target, change),
-        Action::Wait { until, within } => wait::operation(until, within),
+        Action::Wait { until, within } => wait::operation(&Until::Public(until), within),
         Action::Repeat { times, steps } => repeat::operation(times, from_public(&steps, restore)),
     }
 }

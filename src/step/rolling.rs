@@ -4,7 +4,7 @@ use super::node::{listed_brokers, warn_of_lost_quorum};
 use super::prelude::*;
 use super::process::{GRACE, start, take_down};
 use super::restart::{DOWN, HOW, down_by, restarting};
-use super::wait::{self, CONDITION, WITHIN};
+use super::wait::{self, CONDITION, Until, WITHIN};
 
 static KEYS: Table = arguments(
     "`rolling`",
@@ -33,7 +33,7 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     let then = wait::condition("then", arguments, scene);
     let listed = arguments.ids_or_all("brokers");
     let brokers = listed.as_ref().map(|ids| listed_brokers(ids, arguments, scene));
-    if arguments.has("within") && (!arguments.has("then") || matches!(then, Some(Condition::Elapsed(_)))) {
+    if arguments.has("within") && (!arguments.has("then") || then.as_ref().and_then(Until::time).is_some()) {
         let problem = Problem::error(arguments.key_span("within"), "`within` bounds the condition under `then`, and there is none");
         scene.report(problem.hint("write `then = \"isr-full\"`, or leave `within` out"));
     }
@@ -62,8 +62,8 @@ fn roll(brokers: &[BrokerId], place: Range<usize>, scene: &mut Scene<'_>) {
 }
 
 /// Empty `brokers` means all.
-pub(super) fn operation(brokers: Vec<BrokerId>, how: Down, down: Duration, then: Option<Condition>, within: Duration) -> Operation {
-    let (listed, wait) = (brokers.clone(), then.clone().map(|until| wait::operation(until, within)));
+pub(super) fn operation(brokers: Vec<BrokerId>, how: Down, down: Duration, then: Option<Until>, within: Duration) -> Operation {
+    let (listed, wait) = (brokers.clone(), then.as_ref().map(|until| wait::operation(until, within)));
     let parts = Arc::new(move |all: Vec<BrokerId>| {
         let round = |(node, round): (&BrokerId, u32)| {
             let restart = [(None, take_down(Target::Node(*node), how)), (Some(down), start(Target::Node(*node)))];
@@ -86,5 +86,6 @@ pub(super) fn operation(brokers: Vec<BrokerId>, how: Down, down: Duration, then:
         let acknowledged = (outage + waited).times(count);
         Length { acknowledged, observed: acknowledged.max(outage.times(count) + startup) }
     });
-    Operation { length, ..operation }.on(target).public(Action::Rolling { brokers, how, down, then, within })
+    let public = then.map_or(Some(None), |until| until.public().map(Some));
+    Operation { length, ..operation }.on(target).public(public.map(|then| Action::Rolling { brokers, how, down, then, within }))
 }

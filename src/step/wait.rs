@@ -15,7 +15,13 @@ static KEYS: Table = arguments(
     "wait",
     "Waits for a condition or a time.",
     &[
-        key("for", CONDITION, Required, "for = \"isr-full\"", "isr-full, caught-up, leader-of(TOPIC/PARTITION), or a duration."),
+        key(
+            "for",
+            CONDITION,
+            Required,
+            "for = \"isr-full\"",
+            "isr-full, caught-up, clients-recovered, leader-of(TOPIC/PARTITION), or a duration.",
+        ),
         key("is", NODE_ID, Optional, "is = 2", "With leader-of: which broker must lead. Absent: anyone."),
         WITHIN,
     ],
@@ -24,8 +30,9 @@ static KEYS: Table = arguments(
 
 pub(super) static KIND: Definition = define(&KEYS, Effect::Wait, read, "wait = { for = \"isr-full\" }");
 
+const CLIENTS_RECOVERED: &str = "clients-recovered";
 /// Conditions as "did you mean" knows them.
-const CONDITIONS: [&str; 3] = ["isr-full", "caught-up", "leader-of(TOPIC/PARTITION)"];
+const CONDITIONS: [&str; 4] = ["isr-full", "caught-up", CLIENTS_RECOVERED, "leader-of(TOPIC/PARTITION)"];
 
 /// A condition that a step waits for with nothing known about why.
 const EXPECTED: Duration = Duration::from_secs(5);
@@ -33,65 +40,103 @@ const EXPECTED: Duration = Duration::from_secs(5);
 /// Pause between two looks. Longer than for observing a step: a wait may last a minute, and each look asks every broker for everything.
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 
+/// What is waited for. The public [`Condition`] is closed, so new conditions belong here.
+#[derive(Clone)]
+pub(super) enum Until {
+    Public(Condition),
+    ClientsRecovered,
+}
+
+impl Until {
+    pub(super) fn public(&self) -> Option<Condition> {
+        if let Self::Public(condition) = self { Some(condition.clone()) } else { None }
+    }
+
+    /// The duration of a wait for a fixed time.
+    pub(super) fn time(&self) -> Option<Duration> {
+        if let Self::Public(Condition::Elapsed(time)) = self { Some(*time) } else { None }
+    }
+
+    fn name(&self) -> String {
+        match self {
+            Self::Public(condition) => condition.to_string(),
+            Self::ClientsRecovered => CLIENTS_RECOVERED.to_owned(),
+        }
+    }
+}
+
 fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     let mut within = arguments.duration("within");
     let leader = arguments.integer("is").map(|id| scene.broker(&At { value: id, span: arguments.span_of("is") }));
     let mut until = condition("for", arguments, scene)?;
     let reject =
         |key, message| arguments.has(key).then(|| scene.report(Problem::error(arguments.key_span(key), message).hint("leave it out")));
-    if let Condition::LeaderOf { is, .. } = &mut until {
+    if let Until::Public(Condition::LeaderOf { is, .. }) = &mut until {
         *is = if let Some(leader) = leader { Some(leader?) } else { None };
     } else {
         reject("is", "`is` goes with leader-of(TOPIC/PARTITION) alone");
     }
-    if let Condition::Elapsed(time) = until {
+    if let Some(time) = until.time() {
         reject("within", "`within` bounds a condition; a time needs no bound");
         within = Some(time);
     }
-    Some(operation(until, within?))
+    Some(operation(&until, within?))
 }
 
 /// A condition or a duration under `key`.
-pub(super) fn condition(key: &str, fields: &Fields<'_>, scene: &Scene<'_>) -> Option<Condition> {
+pub(super) fn condition(key: &str, fields: &Fields<'_>, scene: &Scene<'_>) -> Option<Until> {
     let text = fields.text(key)?;
     match text.value {
-        "isr-full" => return Some(Condition::IsrFull),
-        "caught-up" => return Some(Condition::CaughtUp),
+        "isr-full" => return Some(Until::Public(Condition::IsrFull)),
+        "caught-up" => return Some(Until::Public(Condition::CaughtUp)),
+        CLIENTS_RECOVERED => {
+            if !scene.has_producers {
+                let problem = Problem::error(text.span, "`clients-recovered` waits for producers, and this plan has none");
+                scene.report(problem.hint("add `[[producers]]`, or wait for \"isr-full\""));
+            }
+            return Some(Until::ClientsRecovered);
+        }
         _ => {}
     }
     if let Some(("leader-of", topic, partition)) = words::call(text.value) {
         let partition = targets::existing_partition(topic, partition, &text, scene)?;
-        return Some(Condition::LeaderOf { partition, is: None });
+        return Some(Until::Public(Condition::LeaderOf { partition, is: None }));
     }
     if let Ok(time) = units::duration(text.value) {
-        return Some(Condition::Elapsed(time));
+        return Some(Until::Public(Condition::Elapsed(time)));
     }
     let problem = Problem::error(text.span, format!("`{key}` = \"{}\" is no condition and no duration", text.value));
     scene.report(problem.did_you_mean(text.value, CONDITIONS));
     None
 }
 
-pub(super) fn operation(until: Condition, within: Duration) -> Operation {
-    let (word, details) = if let Condition::Elapsed(time) = until { ("", text::duration(time)) } else { ("for ", until.to_string()) };
-    let call = Call::new(perform, (until.clone(), within)).public(Primitive::Wait { until: until.clone(), within });
-    Operation::new(StepKind::Wait, format!("{word}{}", describe(&until, within)), Work::Call(call))
+pub(super) fn operation(until: &Until, within: Duration) -> Operation {
+    let (word, details) = if let Some(time) = until.time() { ("", text::duration(time)) } else { ("for ", until.name()) };
+    let call = Call::new(perform, (until.clone(), within)).public(until.public().map(|until| Primitive::Wait { until, within }));
+    Operation::new(StepKind::Wait, format!("{word}{}", describe(until, within)), Work::Call(call))
         .details(details)
-        .takes(Length::both(estimate(&until, EXPECTED, within)))
-        .public(Action::Wait { until, within })
+        .takes(Length::both(estimate(until, EXPECTED, within)))
+        .public(until.public().map(|until| Action::Wait { until, within }))
 }
 
-pub(super) fn describe(until: &Condition, within: Duration) -> String {
-    if let Condition::Elapsed(_) = until { until.to_string() } else { format!("{until} within {}", show_duration(within)) }
+pub(super) fn describe(until: &Until, within: Duration) -> String {
+    if until.time().is_some() { until.name() } else { format!("{} within {}", until.name(), show_duration(within)) }
 }
 
-pub(super) fn estimate(until: &Condition, expected: Duration, within: Duration) -> Estimate {
-    if let Condition::Elapsed(time) = until { Estimate::exactly(*time) } else { Estimate::between(expected, within) }
+pub(super) fn estimate(until: &Until, expected: Duration, within: Duration) -> Estimate {
+    if let Some(time) = until.time() { Estimate::exactly(time) } else { Estimate::between(expected, within) }
 }
 
 /// A wait is acknowledged and confirmed at the same moment: when its condition holds.
-async fn perform(step: Attempt, (until, within): (Condition, Duration)) -> Confirmed {
+async fn perform(step: Attempt, (until, within): (Until, Duration)) -> Confirmed {
     step.request();
-    let held = step.watch.condition(&until, within).await;
+    let held = match until {
+        Until::Public(condition) => step.watch.condition(&condition, within).await,
+        Until::ClientsRecovered => {
+            let (service, since) = (&step.hands.ledger.service, step.hands.clock.now());
+            step.watch.until(LOOK_EVERY, within, || async { service.served_since(since).map_or_else(Look::NotYet, Look::Seen) }).await
+        }
+    };
     let (at, detail) = held.map_err(|why| Outcome::Failed(format!("it did not hold within {within:?}: {why}")))?;
     step.acknowledge(at).await;
     Ok((at, detail))

@@ -2,6 +2,7 @@
 
 use kafka_chaos::ids::BrokerId;
 use kafka_chaos::plan;
+use kafka_chaos::plan::model::{Action, Step};
 
 use crate::plan_check::{BASE, ROLLING, problems, spoiled};
 
@@ -135,4 +136,31 @@ fn disconnect_and_connect() {
     ]));
     let on_host = BASE.replacen("nodes = 3", "nodes = 3\nnetwork = \"host\"", 1).replacen(ROLLING, "disconnect = { broker = 2 }", 1);
     insta::assert_snapshot!("on_the_hosts_network", problems(&on_host));
+}
+
+fn parsed(action: &str) -> plan::model::Plan {
+    plan::parse("plan.toml", &BASE.replacen(ROLLING, action, 1)).unwrap().plan
+}
+
+#[test]
+fn clients_recovered_needs_producers() {
+    for action in ["wait = { for = \"clients-recovered\" }", "rolling = { then = \"clients-recovered\" }"] {
+        let text = format!("name = \"p\"\n[[requesters]]\nname = \"r\"\nrate = \"1/s\"\n[[step]]\nat = \"0s\"\n{action}\n");
+        let problems = plan::parse("plan.toml", &text).unwrap_err().render(false);
+        assert!(problems.contains("`clients-recovered` waits for producers, and this plan has none"), "{problems}");
+    }
+}
+
+#[test]
+fn a_step_that_action_cannot_express_survives_editing() {
+    let length = |plan: &plan::model::Plan| plan::timeline::Timeline::of(plan).end_at;
+    let [new, old] = ["clients-recovered", "isr-full"].map(|condition| {
+        let mut plan = parsed(&format!("rolling = {{ then = \"{condition}\", within = \"7s\" }}"));
+        let step = plan.steps.pop().unwrap();
+        assert_eq!(step.action.name(), "rolling");
+        assert_eq!(step.action.to_string(), format!("rolling all brokers: kill, 4s down, then {condition} within 7s"));
+        plan.steps = vec![Step { action: Action::Repeat { times: 2, steps: vec![step.clone()] }, line: 1, ..step }];
+        plan
+    });
+    assert_eq!(length(&new), length(&old));
 }

@@ -23,7 +23,7 @@ const ALLOWED: [(&str, &[&str]); 21] = [
     ("step", &["plan", "fault", "cluster", "kafka::admin"]),
     ("kafka", &[]),
     ("cluster", &["kafka", "plan::model"]),
-    ("fault", &["cluster", "kafka::admin", "plan::model", "plan::describe", "step"]),
+    ("fault", &["cluster", "kafka::admin", "plan::model", "plan::describe", "step", "audit::Ledger"]),
     ("load", &["plan::model"]),
     ("audit", &["kafka", "load", "record"]),
     ("engine", &["audit", "kafka", "load", "record", "plan::model", "plan::producer_config", "cluster"]),

@@ -19,9 +19,13 @@ pub(in crate::engine) fn group(load: Load) -> ProducerGroup {
 const START: Moment = Moment(5_000_000);
 
 fn book(load: Load) -> (Book, FactSource) {
+    book_with(load, Arc::new(Ledger::new(0)))
+}
+
+fn book_with(load: Load, ledger: Arc<Ledger>) -> (Book, FactSource) {
     let group = group(load);
     let (facts, source) = sink::channel(START, 0, 256);
-    let recorder = Arc::new(GroupRecorder::new(&group, facts, Arc::new(Ledger::new(0)), tells(&group, (true, true))));
+    let recorder = Arc::new(GroupRecorder::new(&group, facts, ledger, tells(&group, (true, true))));
     let senders = schedule::senders(&group);
     let due_counts = schedule::due_counts(&group, 7);
     let teller = SecondTeller::new(Arc::clone(&recorder), Arc::clone(&senders), due_counts, START);
@@ -216,4 +220,27 @@ fn waits_are_unknown_where_the_client_does_not_tell_or_is_shared() {
     assert_eq!(waits(&group, (false, true)), (false, true));
     group.share = std::num::NonZeroU32::new(2);
     assert_eq!(waits(&group, (true, true)), (false, false));
+}
+
+#[test]
+fn clients_have_recovered_only_when_new_records_are_served_and_none_is_left_behind() {
+    let ledger = Arc::new(Ledger::new(0));
+    let (mut book, _source) = book_with(Load::Max, Arc::clone(&ledger));
+    let seconds = [
+        (r#""made":[[0,0]],"sent":[[0,1]],"records":[[0,0,0,0,0,9,0,0]]"#, Err("has not reported")),
+        (r#""errors":[[1,"failed","TimeoutException",null,"x"]]"#, Err("has no result for a record sent during the wait")),
+        (r#""sent":[[0,2]]"#, Err("has no result for a record sent during the wait")),
+        // Partition 0 is served while record 1 is stuck on partition 1, and then fails.
+        (r#""sent":[[0,3]],"records":[[0,0,0,3100000,3100000,3100009,0,2]]"#, Err("has 1 records without a response")),
+        (r#""records":[[0,0,1,2100000,2100000,4100000,1,1]]"#, Err("has 1 stalled producer-partition pairs")),
+        (r#""sent":[[0,5]],"records":[[0,0,1,5100000,5100000,5100009,0,3]]"#, Ok(())),
+    ];
+    let name = group(Load::Max).name;
+    for ((line, expected), second) in seconds.into_iter().zip(1..) {
+        enter(&mut book, &[&format!(r#"{{{line},"t":[{second}000000,{second}000000]}}"#)]).unwrap();
+        let served = ledger.service.served_since(START + Duration::from_millis(1_500));
+        assert_eq!(served.map(drop), expected.map_err(|why| format!("group `{name}` {why}")), "second {second}");
+    }
+    enter(&mut book, &[r#"{"records":[[0,0,1,5200000,5200000,6000009,0,4]],"end":6100000,"t":[7000000,7000000]}"#]).unwrap();
+    assert_eq!(ledger.service.served_since(START + Duration::from_secs(6)), Err("no producer group is sending".to_owned()));
 }

@@ -88,6 +88,7 @@ impl ClientRecorder {
             pair.error(at);
             pair.bad(std::iter::once(mark::due(record.mark)), &mut Vec::new());
             self.keep(&mut pair.outcomes, Fate::Failed, &[record]);
+            sender.complete(&[record]);
             sender.count(Fate::Failed, 1);
             self.record_latencies(at, Fate::Failed, &[record]);
         }
@@ -130,6 +131,11 @@ impl ClientRecorder {
         let text = format!("no outcome within {} s", wait.as_secs_f64());
         let failure = Failure { kind: "TimeoutException".to_owned(), code: None, text };
         lock(&self.group.record_errors).enter(at, "indeterminate", &failure, 1);
+    }
+
+    /// See [`SenderState::checkpoint`]. Reading the count under the lock keeps outcomes of later records out of it.
+    pub(crate) fn checkpoint(&self, sender: &super::SenderProgress) -> u64 {
+        lock(&self.state).senders.get_mut(sender.slot as usize).map_or(0, |state| state.checkpoint(sender.sent()))
     }
 
     /// Pairs whose oldest unserved record has been due for too long. `waiting` are the records that the client or its senders hold.
@@ -254,6 +260,7 @@ impl ClientRecorder {
         let producer = self.producer(slot);
         let Some(sender) = state.senders.get_mut(slot) else { return };
         let mut told = Vec::new();
+        sender.complete(records);
         if fate == Fate::Ok {
             let pair = sender.pair(topic, delivery.partition);
             if !pair.is_used() {

@@ -6,6 +6,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::audit::service::GroupService;
 use crate::clock::{Clock, Moment};
 use crate::engine::recorder::client::{ClientRecorder, Stalled, Unserved};
 use crate::engine::recorder::figures::Figures;
@@ -56,6 +57,9 @@ pub(crate) struct SecondTeller {
     sum: Figures,
     spare: Figures,
     told: Totals,
+    /// The end of the previous second, and the start of the latest one in which records were sent.
+    previous: Option<Moment>,
+    sent_after: Option<Moment>,
 }
 
 impl SecondTeller {
@@ -67,7 +71,9 @@ impl SecondTeller {
         active_from: Moment,
     ) -> Self {
         let due_counts = due_counts.into_iter().map(|count| (count, 0)).collect();
-        Self { group, senders, due_counts, active_from, sum: Figures::default(), spare: Figures::default(), told: Totals::default() }
+        group.ledger.service.report(&group.name, GroupService::default());
+        let (sum, spare, told) = Default::default();
+        Self { group, senders, due_counts, active_from, sum, spare, told, previous: None, sent_after: None }
     }
 
     /// Tells what happened since the last call as the figures of `second`, which ended at `at`. No record is due at or after `end`.
@@ -92,7 +98,10 @@ impl SecondTeller {
         self.told.indeterminate += indeterminate;
         (self.told.sent, self.told.due) = (sent, due);
         told.in_flight = sent.saturating_sub(self.told.ok + self.told.failed + self.told.indeterminate);
-        self.look_at(now, clients, &mut told);
+        let (stalled_pairs, overdue) = self.look_at(now, clients, &mut told);
+        let (is_idle, sent_after) = (at < self.active_from || at >= end, self.sent_after);
+        self.group.ledger.service.report(&self.group.name, GroupService { at: Some(at), is_idle, stalled_pairs, overdue, sent_after });
+        self.sent_after = self.previous.replace(at).filter(|_| told.counts.sent > 0 && !clients.is_empty()).or(sent_after);
         lock(&self.group.record_errors).tell(&self.group.name, &self.group.facts);
         lock(&self.group.batch_errors).tell(&self.group.name, &self.group.facts);
         self.group.facts.emit(at, Fact::Second(Box::new(told)));
@@ -117,18 +126,20 @@ impl SecondTeller {
         sum
     }
 
-    fn look_at(&self, now: Moment, clients: &[SeenClient], told: &mut GroupSecond) {
+    /// Returns the pairs that are known to be stalled, and the overdue records.
+    fn look_at(&self, now: Moment, clients: &[SeenClient], told: &mut GroupSecond) -> (u64, u64) {
         told.buffer_free_bytes = known(clients, |figures| figures.buffer_free_bytes).and_then(|free| free.into_iter().min());
         let cached = known(clients, |figures| figures.cached.clone()).map(|cached| cached.concat());
         told.cached_partitions_min = cached.as_ref().and_then(|cached| cached.iter().copied().min());
         told.cached_partitions_max = cached.and_then(|cached| cached.into_iter().max());
         told.metadata_age_max_ms = clients.iter().filter_map(|client| client.figures.metadata_age).max().map(millis);
         let mut stalls = Stalled::default();
-        let (mut on_metadata, mut on_memory) = (0, 0);
+        let (mut on_metadata, mut on_memory, mut overdue) = (0, 0, 0);
         for client in clients {
             let mut waiting = client.figures.waiting.clone();
             let first = self.senders.partition_point(|sender| sender.client < client.index);
             for sender in self.senders[first..].iter().take_while(|sender| sender.client == client.index) {
+                overdue += client.recorder.checkpoint(sender);
                 let Some(Blocked { due, topic, on, .. }) = sender.blocked() else { continue };
                 waiting.push(Unserved { slot: sender.slot as usize, topic, partition: NO_PARTITION, due });
                 // One `send` may wait for metadata first and for memory then; it tells when it is through.
@@ -143,6 +154,7 @@ impl SecondTeller {
         told.blocked_memory = told.blocked_memory.map(|ended| ended + on_memory);
         told.stalled_pairs = tells.unserved.then_some(stalls.pairs);
         told.stalled_max_ms = tells.unserved.then(|| millis(stalls.longest));
+        (stalls.pairs, overdue)
     }
 }
 

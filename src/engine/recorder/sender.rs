@@ -21,6 +21,11 @@ pub(crate) struct SenderState {
     /// By topic (position in the group's list), then by partition index plus one: place 0 is [`NO_PARTITION`].
     pairs: Vec<Vec<Pair>>,
     pub(crate) waiting: Option<Box<Waiting>>,
+    /// Records for which the client has reported an outcome.
+    completed: u64,
+    /// Records sent before the last checkpoint, and how many of those have no outcome.
+    checkpoint: u64,
+    outstanding: u64,
 }
 
 /// A closed loop's wait.
@@ -108,6 +113,21 @@ impl SenderState {
         let mut own = Vec::new();
         self.pair(topic, partition).bad(records.iter().map(|record| mark::due(record.mark)), &mut own);
         facts.extend(own.into_iter().map(|fact| (partition, fact)));
+    }
+
+    /// The client has reported the outcome of these records.
+    pub(crate) fn complete(&mut self, records: &[RecordTag]) {
+        self.completed += records.len() as u64;
+        if self.outstanding > 0 {
+            let earlier = records.iter().filter(|record| record.number < self.checkpoint).count();
+            self.outstanding = self.outstanding.saturating_sub(earlier as u64);
+        }
+    }
+
+    /// Sets a checkpoint after `sent` records. Returns how many from before the previous one have no outcome.
+    pub(crate) fn checkpoint(&mut self, sent: u64) -> u64 {
+        self.checkpoint = sent;
+        std::mem::replace(&mut self.outstanding, sent.saturating_sub(self.completed))
     }
 
     /// Counts records of a fate.

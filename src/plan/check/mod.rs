@@ -46,7 +46,8 @@ pub(super) fn check(root: &Fields<'_>, source: PlanSource) -> (Plan, Scenario) {
     let audit_fields = root.table("audit").unwrap_or_else(|| Fields::new(&AUDIT, &empty, 0..0, root.problems));
     let audit = audit(&audit_fields);
 
-    let mut scene = Scene::new(root.problems, &source.text, layout, &cluster);
+    let producer_fields = root.tables("producers");
+    let mut scene = Scene::new(root.problems, &source.text, layout, &cluster, !producer_fields.is_empty());
     let topics = topics::read(&root.tables("topic"), &mut scene);
     scene.topics.complete &= root.has("topic") == root.is_list("topic");
     let step_fields = root.tables("step");
@@ -57,7 +58,6 @@ pub(super) fn check(root: &Fields<'_>, source: PlanSource) -> (Plan, Scenario) {
     }
     // More than fit is a problem by now.
     cluster.spec.joining = u16::try_from(step::joining(&steps)).unwrap_or(u16::MAX);
-    let producer_fields = root.tables("producers");
     let (producers, group_names) = producers::read(&producer_fields, &scene);
     let mut all_names = group_names.clone();
     let requesters = requesters::read(&root.tables("requesters"), &mut all_names, &scene);

@@ -34,6 +34,7 @@ pub(crate) struct Scene<'p> {
     pub(crate) client_links: Clients,
     /// How many lists of steps enclose this point.
     pub(crate) depth: usize,
+    pub(crate) has_producers: bool,
 }
 
 /// Topics that exist at a point of the plan.
@@ -54,7 +55,7 @@ pub(crate) struct Topics {
 }
 
 impl<'p> Scene<'p> {
-    pub(super) fn new(problems: &'p Collector, text: &'p str, layout: Option<Layout>, cluster: &Cluster) -> Self {
+    pub(super) fn new(problems: &'p Collector, text: &'p str, layout: Option<Layout>, cluster: &Cluster, has_producers: bool) -> Self {
         let topics = Topics {
             existing: BTreeMap::new(),
             replicas: BTreeMap::new(),
@@ -66,7 +67,20 @@ impl<'p> Scene<'p> {
         let (network, min_in_sync_replicas) = (cluster.spec.network, cluster.min_in_sync_replicas);
         let heap_bytes = cluster.spec.heap_bytes;
         let (nodes, links, client_links) = (Nodes::new(layout), Links::new(layout), Clients::default());
-        Self { problems, text, layout, network, heap_bytes, min_in_sync_replicas, topics, nodes, links, client_links, depth: 0 }
+        Self {
+            problems,
+            text,
+            layout,
+            network,
+            heap_bytes,
+            min_in_sync_replicas,
+            topics,
+            nodes,
+            links,
+            client_links,
+            depth: 0,
+            has_producers,
+        }
     }
 
     pub(crate) fn report(&self, problem: Problem) {

@@ -203,7 +203,7 @@ pub(crate) const ROLE_PATTERN: &str = concat!("^(controller|random|all|(leader|f
 /// The same, or all clients.
 pub(crate) const SENDER_PATTERN: &str = concat!("^(clients|controller|random|(leader|follower)-of", partition_pattern!(), ")$");
 /// What `wait` and `then` wait for.
-pub(crate) const CONDITION_PATTERN: &str = concat!("^(isr-full|caught-up|leader-of", partition_pattern!(), "|[0-9].*)$");
+pub(crate) const CONDITION_PATTERN: &str = concat!("^(isr-full|caught-up|clients-recovered|leader-of", partition_pattern!(), "|[0-9].*)$");
 /// A duration.
 pub(crate) const DURATION_PATTERN: &str = r"^[0-9][0-9.,: a-zµ]*$";
 /// Bytes per second.

@@ -1,0 +1,49 @@
+//! Whether the producers are being served right now. Each group reports once a second; `wait` for `clients-recovered` reads the reports.
+
+use std::collections::BTreeMap;
+use std::sync::{Mutex, PoisonError};
+
+use crate::clock::Moment;
+
+/// The latest report of every producer group.
+#[derive(Debug, Default)]
+pub(crate) struct Service(Mutex<BTreeMap<String, GroupService>>);
+
+/// A group's report. The default means that nothing is known.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct GroupService {
+    pub(crate) at: Option<Moment>,
+    /// Outside its `active` interval.
+    pub(crate) is_idle: bool,
+    pub(crate) stalled_pairs: u64,
+    /// Records that were sent before the previous report and have no outcome. Every engine provides this.
+    pub(crate) overdue: u64,
+    /// Some records were sent between this moment and the previous report.
+    pub(crate) sent_after: Option<Moment>,
+}
+
+impl Service {
+    pub(crate) fn report(&self, group: &str, report: GroupService) {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).insert(group.to_owned(), report);
+    }
+
+    /// The groups that are served, if every active one is, judged by records sent after `since`. Otherwise which groups are not, and why.
+    pub(crate) fn served_since(&self, since: Moment) -> Result<String, String> {
+        let (mut served, mut unserved) = (Vec::new(), Vec::new());
+        for (name, group) in self.0.lock().unwrap_or_else(PoisonError::into_inner).iter() {
+            let mut reject = |why: &str| unserved.push(format!("group `{name}` {why}"));
+            match *group {
+                GroupService { at, .. } if at < Some(since) => reject("has not reported"),
+                GroupService { stalled_pairs: n @ 1.., is_idle: false, .. } => reject(&format!("has {n} stalled producer-partition pairs")),
+                GroupService { overdue: n @ 1.., .. } => reject(&format!("has {n} records without a response")),
+                GroupService { sent_after, stalled_pairs: 0, .. } if sent_after >= Some(since) => served.push(format!("`{name}`")),
+                GroupService { is_idle: true, .. } => {}
+                _ => reject("has no result for a record sent during the wait"),
+            }
+        }
+        if served.is_empty() && unserved.is_empty() {
+            return Err("no producer group is sending".to_owned());
+        }
+        if unserved.is_empty() { Ok(format!("no stall in {}", served.join(", "))) } else { Err(unserved.join("; ")) }
+    }
+}
