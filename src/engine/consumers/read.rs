@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::Shared;
 use crate::clock::Moment;
 use crate::ids::{BrokerId, HostPort, TopicPartition};
-use crate::kafka::admin::{Admin, Caller, ErrorCode, FetchBounds, FetchFrom, Fetched, Traffic};
+use crate::kafka::admin::{Admin, Caller, End, ErrorCode, FetchBounds, FetchFrom, Fetched, Traffic};
 use crate::kafka::wire::log::{LogError, next_unpacked};
 use crate::load::payload;
 
@@ -68,6 +68,9 @@ pub(super) async fn read(consumer: Arc<Shared>, node: BrokerId, listener: HostPo
                 let at = consumer.context.clock.now();
                 for ((key, from), fetched) in asked.iter().zip(fetched) {
                     take(&consumer, at, key, from, &fetched);
+                    if fetched.error == Some(OFFSET_OUT_OF_RANGE) && reset(&consumer, &mut caller, key, from).await.is_none() {
+                        consumer.positions.doubt(key, from);
+                    }
                 }
             }
             Err(error) => {
@@ -79,17 +82,19 @@ pub(super) async fn read(consumer: Arc<Shared>, node: BrokerId, listener: HostPo
     }
 }
 
+/// Moves a position that is outside the log to its nearer end. The Fetch response has -1 for both ends, so this uses ListOffsets.
+async fn reset(consumer: &Shared, caller: &mut Caller, key: &TopicPartition, from: &FetchFrom) -> Option<bool> {
+    let partition = [(key.clone(), from.leader_epoch)];
+    let start = caller.ends(End::Start, &partition).await.ok()?.remove(key)?.ok()?;
+    let end = caller.ends(End::HighWatermark, &partition).await.ok()?.remove(key)?.ok()?;
+    Some(consumer.positions.advance(key, from, from.offset.min(end).max(start), end))
+}
+
 /// Takes in what a leader gave of one partition.
 fn take(consumer: &Shared, at: Moment, key: &TopicPartition, from: &FetchFrom, fetched: &Fetched) {
     match fetched.error {
         None => {}
-        Some(OFFSET_OUT_OF_RANGE) => {
-            // Its beginning was deleted, or its end was lost with a leader: what is there is read.
-            consumer.gathered.code(OFFSET_OUT_OF_RANGE);
-            let next = if from.offset < fetched.log_start_offset { fetched.log_start_offset } else { fetched.high_watermark };
-            consumer.positions.advance(key, from, next.max(0), fetched.high_watermark);
-            return;
-        }
+        Some(OFFSET_OUT_OF_RANGE) => return consumer.gathered.code(OFFSET_OUT_OF_RANGE),
         Some(code) => {
             consumer.gathered.code(code);
             return consumer.positions.doubt(key, from);
