@@ -140,9 +140,15 @@ impl PartitionCheck {
         self.missing(end_offset);
         self.summary.end_offset = self.next_offset;
         let (mut pairs, mut lost, mut lost_untold) = (Vec::new(), Vec::new(), 0);
+        // Each offset that the plan deleted accounts for at most one record, from before its producer's first remaining one.
+        let mut deletable = index.deleted.get(&self.partition).map_or(0, |before| self.summary.log_start_offset.min(*before) as usize);
         for (place, said) in index.on(&self.partition) {
             let found = self.found.remove(&place).unwrap_or_default();
             let missing = said.acknowledged.without(&found.numbers);
+            let first = found.numbers.ranges().next().map_or(u32::MAX, |range| *range.start());
+            let deleted: Sequences = missing.ranges().flatten().take_while(|number| *number < first).take(deletable).collect();
+            deletable -= deleted.len() as usize;
+            let missing = missing.without(&deleted);
             let producer = index.producer(place);
             let stretches = lost::stretches(&missing, said, &found.segments, &self.summary).take(lost_max - lost.len());
             let told: Vec<LostRecords> = stretches.map(|stretch| stretch.of(producer, &self.partition)).collect();

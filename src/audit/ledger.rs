@@ -103,6 +103,7 @@ pub struct Ledger {
     admitted: AtomicU64,
     refused: AtomicU64,
     producers: Mutex<BTreeMap<(String, ProducerIndex), ProducerEntry>>,
+    deleted: Mutex<BTreeMap<TopicPartition, i64>>,
     /// Kept even when the audit is off.
     pub(crate) service: Service,
 }
@@ -111,13 +112,8 @@ impl Ledger {
     /// An empty one that keeps so many records' outcomes at most; 0: it keeps none, and refuses none, for nobody will ask.
     #[must_use]
     pub fn new(records_max: u64) -> Self {
-        Self {
-            records_max,
-            admitted: AtomicU64::new(0),
-            refused: AtomicU64::new(0),
-            producers: Mutex::default(),
-            service: Service::default(),
-        }
+        let (admitted, refused, producers, deleted, service) = Default::default();
+        Self { records_max, admitted, refused, producers, deleted, service }
     }
 
     /// Whether anybody will ask.
@@ -161,7 +157,13 @@ impl Ledger {
     #[must_use]
     pub fn take(&self) -> Index {
         let producers = std::mem::take(&mut *self.producers.lock().unwrap_or_else(PoisonError::into_inner));
-        Index::new(producers.into_values())
+        let deleted = self.deleted.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        Index { deleted, ..Index::new(producers.into_values()) }
+    }
+
+    /// The plan deletes the records before this offset, so the audit does not count them as lost.
+    pub(crate) fn deleting(&self, partition: TopicPartition, before: i64) {
+        self.deleted.lock().unwrap_or_else(PoisonError::into_inner).insert(partition, before);
     }
 }
 
@@ -175,6 +177,8 @@ pub struct Index {
     by_author: HashMap<Author, usize>,
     /// For each partition: producer (its place) and pair (its place among the producer's).
     by_partition: BTreeMap<TopicPartition, Vec<(usize, usize)>>,
+    /// The offset before which the plan deleted each partition's records.
+    pub(super) deleted: BTreeMap<TopicPartition, i64>,
 }
 
 impl Index {

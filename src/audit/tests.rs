@@ -75,13 +75,16 @@ impl Log {
 
     /// Read from this offset on, against what clients said.
     fn check_from(self, start: i64, said: &[(u32, i32, Outcomes)]) -> PartitionFindings {
-        let index = index(said);
+        self.check_against(start, &index(said))
+    }
+
+    fn check_against(self, start: i64, index: &Index) -> PartitionFindings {
         let mut check = PartitionCheck::new(partition(), start);
         let (mut bytes, end) = (self.bytes.freeze(), self.next);
         while let Some(batch) = next_unpacked(&mut bytes).unwrap() {
-            check.batch(&batch, &index);
+            check.batch(&batch, index);
         }
-        check.finish(end, &index, 100)
+        check.finish(end, index, 100)
     }
 
     fn check(self, said: &[(u32, i32, Outcomes)]) -> PartitionFindings {
@@ -280,4 +283,17 @@ fn beyond_so_many_epochs_nothing_is_said_of_where_they_begin() {
     let places: Vec<_> = findings.lost.iter().map(|lost| (lost.first_sequence, lost.last_sequence, lost.place)).collect();
     let since = |epoch| LostPlace::SinceEpoch { epoch: LeaderEpoch(epoch) };
     assert_eq!(places, [(0, 0, since(999)), (3, 4, since(1_300)), (7, 9, since(1_400))]);
+}
+
+#[test]
+fn records_that_the_plan_deleted_are_not_lost_and_hide_no_other_loss() {
+    let mut said = Outcomes::default();
+    said.acknowledged.extend(0..10);
+    // Deleted before, log start offset, remaining records, lost.
+    for (before, start, remaining, lost) in [(4, 4, 4..10, 0), (4, 6, 6..10, 2), (4, 4, 5..10, 1), (5, 5, 4..9, 1), (4, 0, 4..10, 4)] {
+        let mut index = index(&[(0, 0, said.clone())]);
+        index.deleted.insert(partition(), before);
+        let findings = Log::new().gap(start).batch(0, remaining).check_against(start, &index);
+        assert_eq!(findings.pairs[0].counts.lost, lost, "deleted before {before}, log starts at {start}");
+    }
 }

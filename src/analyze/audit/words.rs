@@ -68,6 +68,9 @@ pub(crate) fn remarks(audit: &AuditFinding) -> Vec<String> {
             remarks.push(format!("{} {text}", grouped(count)));
         }
     };
+    let not_acknowledged = totals.failed_found + totals.indeterminate_found + totals.untold_found;
+    let deleted = (totals.acknowledged + not_acknowledged).saturating_sub(totals.found + totals.lost);
+    remark(deleted, "acknowledged records were deleted by the plan and do not count as lost");
     remark(totals.duplicated, "records are there more than once (copies beyond the first)");
     remark(totals.out_of_order, "records come behind one of the same producer and partition that was sent later");
     remark(totals.failed_found, "records are there although their client said for certain that they are not");
