@@ -7,6 +7,7 @@ mod add_broker;
 mod add_partitions;
 mod config;
 mod create_topic;
+mod delete_records;
 mod delete_topic;
 mod elect_leaders;
 mod kind;
@@ -59,4 +60,5 @@ kind::table! {
         Wait = wait::KIND,
         Repeat = repeat::KIND,
     }
+    DeleteRecords = delete_records::KIND,
 }

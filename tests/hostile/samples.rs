@@ -7,6 +7,7 @@ use kafka_protocol::messages::alter_user_scram_credentials_response::AlterUserSc
 use kafka_protocol::messages::api_versions_response::{ApiVersion, FinalizedFeatureKey, SupportedFeatureKey};
 use kafka_protocol::messages::create_partitions_response::CreatePartitionsTopicResult;
 use kafka_protocol::messages::create_topics_response::{CreatableTopicConfigs, CreatableTopicResult};
+use kafka_protocol::messages::delete_records_response::{DeleteRecordsPartitionResult, DeleteRecordsTopicResult};
 use kafka_protocol::messages::delete_topics_response::DeletableTopicResult;
 use kafka_protocol::messages::describe_cluster_response::DescribeClusterBroker;
 use kafka_protocol::messages::describe_configs_response::{DescribeConfigsResourceResult, DescribeConfigsResult, DescribeConfigsSynonym};
@@ -30,13 +31,14 @@ use kafka_protocol::messages::produce_response::{
 use kafka_protocol::messages::{
     AlterPartitionReassignmentsRequest, AlterPartitionReassignmentsResponse, AlterUserScramCredentialsRequest,
     AlterUserScramCredentialsResponse, ApiVersionsRequest, ApiVersionsResponse, BrokerId, CreatePartitionsRequest,
-    CreatePartitionsResponse, CreateTopicsRequest, CreateTopicsResponse, DeleteTopicsRequest, DeleteTopicsResponse, DescribeClusterRequest,
-    DescribeClusterResponse, DescribeConfigsRequest, DescribeConfigsResponse, DescribeQuorumRequest, DescribeQuorumResponse,
-    DescribeTopicPartitionsRequest, DescribeTopicPartitionsResponse, ElectLeadersRequest, ElectLeadersResponse, FetchRequest,
-    FetchResponse, FetchSnapshotRequest, FetchSnapshotResponse, IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse,
-    InitProducerIdRequest, InitProducerIdResponse, ListOffsetsRequest, ListOffsetsResponse, ListPartitionReassignmentsRequest,
-    ListPartitionReassignmentsResponse, MetadataRequest, MetadataResponse, ProduceRequest, ProduceResponse, ResponseHeader,
-    SaslAuthenticateRequest, SaslAuthenticateResponse, SaslHandshakeRequest, SaslHandshakeResponse, TopicName,
+    CreatePartitionsResponse, CreateTopicsRequest, CreateTopicsResponse, DeleteRecordsRequest, DeleteRecordsResponse, DeleteTopicsRequest,
+    DeleteTopicsResponse, DescribeClusterRequest, DescribeClusterResponse, DescribeConfigsRequest, DescribeConfigsResponse,
+    DescribeQuorumRequest, DescribeQuorumResponse, DescribeTopicPartitionsRequest, DescribeTopicPartitionsResponse, ElectLeadersRequest,
+    ElectLeadersResponse, FetchRequest, FetchResponse, FetchSnapshotRequest, FetchSnapshotResponse, IncrementalAlterConfigsRequest,
+    IncrementalAlterConfigsResponse, InitProducerIdRequest, InitProducerIdResponse, ListOffsetsRequest, ListOffsetsResponse,
+    ListPartitionReassignmentsRequest, ListPartitionReassignmentsResponse, MetadataRequest, MetadataResponse, ProduceRequest,
+    ProduceResponse, ResponseHeader, SaslAuthenticateRequest, SaslAuthenticateResponse, SaslHandshakeRequest, SaslHandshakeResponse,
+    TopicName,
 };
 use kafka_protocol::protocol::{Encodable, HeaderVersion, Request, StrBytes};
 use uuid::Uuid;
@@ -209,6 +211,8 @@ pub(crate) fn all() -> Vec<Sample> {
         sample::<InitProducerIdRequest>(4, &InitProducerIdResponse::default()),
         sample::<CreateTopicsRequest>(4, &created(CreatableTopicResult::default())),
         sample::<CreateTopicsRequest>(7, &created(CreatableTopicResult::default().with_configs(Some(vec![config])))),
+        sample::<DeleteRecordsRequest>(0, &deleted_records()),
+        sample::<DeleteRecordsRequest>(2, &deleted_records()),
         sample::<DeleteTopicsRequest>(6, &DeleteTopicsResponse::default().with_responses(vec![deleted])),
         sample::<CreatePartitionsRequest>(3, &CreatePartitionsResponse::default().with_results(vec![grown])),
         sample::<DescribeClusterRequest>(1, &DescribeClusterResponse::default().with_brokers(vec![broker])),
@@ -232,4 +236,9 @@ pub(crate) fn all() -> Vec<Sample> {
         sample::<SaslAuthenticateRequest>(1, &logged_in),
         sample::<SaslAuthenticateRequest>(2, &logged_in),
     ]
+}
+
+fn deleted_records() -> DeleteRecordsResponse {
+    let topic = DeleteRecordsTopicResult::default().with_partitions(vec![DeleteRecordsPartitionResult::default(); 2]);
+    DeleteRecordsResponse::default().with_topics(vec![topic; 2])
 }

@@ -13,6 +13,7 @@ mod cluster;
 mod codecs;
 mod command_line;
 mod compare;
+mod delete_and_recover;
 mod documents;
 mod every_step;
 mod java;

@@ -164,3 +164,22 @@ fn a_step_that_action_cannot_express_survives_editing() {
     });
     assert_eq!(length(&new), length(&old));
 }
+
+#[test]
+fn delete_records() {
+    let step = |arguments: &str| format!("delete-records = {{ {arguments} }}");
+    for (arguments, described) in [
+        ("topic = \"orders\"", "delete-records orders: before the high watermark"),
+        ("topic = \"orders\", partition = 1, before = 7", "delete-records orders/1: before offset 7"),
+    ] {
+        assert_eq!(parsed(&step(arguments)).steps.last().unwrap().action.to_string(), described);
+    }
+    insta::assert_snapshot!(instead(&[
+        &[&step("partition = 0")],
+        &[&step("topic = \"order\"")],
+        &[&step("topic = \"orders\", partition = 99")],
+        &[&step("topic = \"orders\", before = 0")],
+        &[&step("topic = \"orders\", before = -1")],
+        &[&step("topic = \"orders\", before = \"latest\"")],
+    ]));
+}

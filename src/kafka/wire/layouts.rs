@@ -16,6 +16,7 @@ pub(super) fn layout_of(api: ApiKey) -> Option<Layout> {
         ApiKey::InitProducerId => (2, INIT_PRODUCER_ID),
         ApiKey::CreateTopics => (5, CREATE_TOPICS),
         ApiKey::DeleteTopics => (4, DELETE_TOPICS),
+        ApiKey::DeleteRecords => (2, DELETE_RECORDS),
         ApiKey::CreatePartitions => (2, CREATE_PARTITIONS),
         ApiKey::DescribeCluster => (0, DESCRIBE_CLUSTER),
         ApiKey::DescribeQuorum => (0, DESCRIBE_QUORUM),
@@ -190,6 +191,16 @@ const DELETE_TOPICS_RESULTS: &[Field] = &[
 const DELETE_TOPICS: &[Field] = &[
     since(1, Fixed(4)),                              // throttle time ms
     since(0, Array(&Struct(DELETE_TOPICS_RESULTS))), // responses
+];
+
+const DELETE_RECORDS_TOPICS: &[Field] = &[
+    since(0, Text),                                   // name
+    since(0, Array(&Struct(&[since(0, Fixed(14))]))), // partitions: index, low watermark, error code
+];
+
+const DELETE_RECORDS: &[Field] = &[
+    since(0, Fixed(4)),                              // throttle time ms
+    since(0, Array(&Struct(DELETE_RECORDS_TOPICS))), // topics
 ];
 
 const CREATE_PARTITIONS_RESULTS: &[Field] = &[
