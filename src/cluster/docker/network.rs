@@ -15,8 +15,8 @@ use crate::cluster::daemon::{could_not, status_of};
 use crate::cluster::subnet::Subnet;
 use crate::ids::BrokerId;
 
-/// How often other addresses are tried.
-const SUBNET_ATTEMPTS: u32 = 5;
+/// How often other addresses are tried. Each cluster that starts at the same time can take them first.
+const SUBNET_ATTEMPTS: u32 = 32;
 /// What the engine says if somebody else took the addresses in the meantime.
 const TAKEN: &str = "overlaps";
 
