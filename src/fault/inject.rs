@@ -120,7 +120,6 @@ fn freshest(name: &TopicName, views: impl Iterator<Item = ClusterView>, gone: &[
 #[cfg(test)]
 pub(crate) mod tests {
     use super::*;
-    use crate::ids::{LeaderEpoch, PartitionIndex};
     use crate::kafka::admin::{self, PartitionView};
 
     pub(crate) fn ids(of: &[i32]) -> Vec<BrokerId> {
@@ -128,15 +127,7 @@ pub(crate) mod tests {
     }
 
     pub(crate) fn partition(index: i32, replicas: &[i32], leader: Option<i32>, epoch: i32) -> PartitionView {
-        PartitionView {
-            partition: PartitionIndex(index),
-            error: None,
-            leader: leader.map(BrokerId),
-            leader_epoch: (epoch >= 0).then_some(LeaderEpoch(epoch)),
-            replicas: ids(replicas),
-            isr: vec![],
-            offline: vec![],
-        }
+        PartitionView { leader: leader.map(BrokerId), ..PartitionView::sample(index, (epoch >= 0).then_some(epoch), replicas, &[]) }
     }
 
     pub(crate) fn orders(partitions: Vec<PartitionView>) -> TopicView {

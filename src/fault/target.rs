@@ -111,27 +111,16 @@ mod tests {
     use rand_chacha::rand_core::SeedableRng;
 
     use super::*;
+    use crate::fault::inject::tests::ids;
     use crate::ids::PartitionIndex;
     use crate::kafka::admin::TopicView;
-
-    fn ids(of: &[i32]) -> Vec<BrokerId> {
-        of.iter().copied().map(BrokerId).collect()
-    }
 
     fn orders(partition: i32) -> TopicPartition {
         TopicPartition { topic: "orders".into(), partition: PartitionIndex(partition) }
     }
 
     fn partition(index: i32, leader: Option<i32>, isr: &[i32]) -> PartitionView {
-        PartitionView {
-            partition: PartitionIndex(index),
-            error: None,
-            leader: leader.map(BrokerId),
-            leader_epoch: None,
-            replicas: ids(&[3, 1, 2]),
-            isr: ids(isr),
-            offline: vec![],
-        }
+        PartitionView { leader: leader.map(BrokerId), ..PartitionView::sample(index, None, &[3, 1, 2], isr) }
     }
 
     fn sight() -> Sight {

@@ -161,19 +161,10 @@ fn is_another(name: &TopicName, gone: &[TopicId], partitions: u32, first: &mut O
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::kafka::admin::PartitionView;
+    use crate::fault::inject::tests::partition;
 
     fn orders(id: u128, replicas: &[&[i32]]) -> TopicView {
-        let partition = |(index, replicas): (usize, &&[i32])| PartitionView {
-            partition: PartitionIndex(index as i32),
-            error: None,
-            leader: replicas.first().copied().map(BrokerId),
-            leader_epoch: None,
-            replicas: replicas.iter().copied().map(BrokerId).collect(),
-            isr: vec![],
-            offline: vec![],
-        };
-        let partitions = replicas.iter().enumerate().map(partition).collect();
+        let partitions = (0..).zip(replicas).map(|(index, replicas)| partition(index, replicas, replicas.first().copied(), -1)).collect();
         let id = (id > 0).then(|| TopicId(uuid::Uuid::from_u128(id)));
         TopicView { name: "orders".into(), id, is_internal: false, error: None, partitions }
     }

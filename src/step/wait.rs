@@ -237,23 +237,12 @@ fn have_read(goal: i64, running: &[BrokerId], quorum: &QuorumView) -> Result<(),
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::fault::inject::tests::ids;
     use crate::kafka::admin::{BrokerView, PartitionView, ReplicaView, TopicView};
-
-    fn ids(of: &[i32]) -> Vec<BrokerId> {
-        of.iter().copied().map(BrokerId).collect()
-    }
 
     fn view(listed: &[i32], isr: &[i32], is_internal: bool) -> ClusterView {
         let broker = |id| BrokerView { id, listener: HostPort::new("127.0.0.1", 1), rack: None, is_fenced: false };
-        let partition = PartitionView {
-            partition: PartitionIndex(0),
-            error: None,
-            leader: isr.first().copied().map(BrokerId),
-            leader_epoch: None,
-            replicas: ids(&[1, 2]),
-            isr: ids(isr),
-            offline: vec![],
-        };
+        let partition = PartitionView::sample(0, None, &[1, 2], isr);
         ClusterView {
             brokers: ids(listed).into_iter().map(broker).collect(),
             topics: vec![TopicView { name: "orders".into(), id: None, is_internal, error: None, partitions: vec![partition] }],

@@ -3,7 +3,7 @@
 use bytes::{BufMut, Bytes, BytesMut};
 use kafka_protocol::messages::{
     AlterPartitionReassignmentsRequest, AlterUserScramCredentialsRequest, ApiKey, ApiVersionsRequest, CreatePartitionsRequest,
-    CreateTopicsRequest, DeleteTopicsRequest, DescribeClusterRequest, DescribeConfigsRequest, DescribeQuorumRequest,
+    CreateTopicsRequest, DeleteRecordsRequest, DeleteTopicsRequest, DescribeClusterRequest, DescribeConfigsRequest, DescribeQuorumRequest,
     DescribeTopicPartitionsRequest, ElectLeadersRequest, FetchRequest, FetchSnapshotRequest, IncrementalAlterConfigsRequest,
     InitProducerIdRequest, ListOffsetsRequest, ListPartitionReassignmentsRequest, MetadataRequest, ProduceRequest, ResponseHeader,
     SaslAuthenticateRequest, SaslHandshakeRequest,
@@ -138,6 +138,7 @@ proptest! {
         reads_alike::<ProduceRequest>(seed);
         reads_alike::<InitProducerIdRequest>(seed);
         reads_alike::<CreateTopicsRequest>(seed);
+        reads_alike::<DeleteRecordsRequest>(seed);
         reads_alike::<DeleteTopicsRequest>(seed);
         reads_alike::<CreatePartitionsRequest>(seed);
         reads_alike::<DescribeClusterRequest>(seed);
