@@ -30,7 +30,7 @@ pub(super) fn join(count: usize, place: Range<usize>, scene: &mut Scene<'_>) -> 
 
 pub(super) fn operation() -> Operation {
     let call = |node| Call::new(perform, node).public(Primitive::Node { act: NodeAct::Add, node });
-    Operation::new(StepKind::AddBroker, "", Work::Join(call)).takes(Length::start()).public(Action::AddBroker)
+    Operation::new(StepKind::AddBroker, "", Work::Join(call)).needs(Capability::AddBroker).takes(Length::start()).public(Action::AddBroker)
 }
 
 pub(super) fn check_state(node: BrokerId, state: NodeState) -> Result<(), Outcome> {

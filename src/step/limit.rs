@@ -49,7 +49,7 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
 
 pub(super) fn operation(target: Target, change: LimitChange) -> Operation {
     let call = move |node| Call::new(perform, (node, change)).public(Primitive::Node { act: NodeAct::Limit(change), node });
-    let operation = node::each(StepKind::Limit, &target, &format!(": {change}"), call);
+    let operation = node::each(StepKind::Limit, &target, &format!(": {change}"), call).needs(Capability::Limit);
     operation.details(format!("({change})")).public(Action::Limit { target, change })
 }
 

@@ -28,6 +28,7 @@ mod rolling;
 mod text;
 mod wait;
 
+pub(crate) use crate::cluster::runtime::Capability;
 pub(crate) use create_topic::new_topic;
 pub(crate) use kind::{Effect, NodeEffect};
 pub(crate) use operation::{Call, Operation, Part, Timed, Work, flatten, joining};

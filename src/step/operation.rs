@@ -35,7 +35,8 @@ pub(crate) struct Operation {
     pub(crate) length: Function<usize, Length>,
     /// The kinds of its parts that `[[expect]]` can name as windows.
     pub(crate) parts: Vec<StepKind>,
-    pub(crate) links: LinkNeeds,
+    /// What it needs of the runtime beyond the Kafka protocol.
+    pub(crate) needs: Option<Capability>,
     /// A topic that it creates or resizes, with the partition count.
     pub(crate) topic: Option<(TopicName, u32)>,
     pub(crate) work: Work,
@@ -84,7 +85,7 @@ impl Operation {
     pub(super) fn new(kind: StepKind, arguments: impl Display, work: Work) -> Self {
         let summary = format!("{} {arguments}", kind.name()).trim_end().to_owned();
         let (action, target, length) = (kind.name().to_owned(), String::new(), Arc::new(|_| Length::default()));
-        Self { kind, summary, action, target, length, parts: Vec::new(), links: LinkNeeds::default(), topic: None, work, public: None }
+        Self { kind, summary, action, target, length, parts: Vec::new(), needs: None, topic: None, work, public: None }
     }
 
     /// One admin request about `target`; `more` ends its summary.
@@ -99,6 +100,10 @@ impl Operation {
     /// Appends to [`Self::action`].
     pub(super) fn details(self, details: impl Display) -> Self {
         Self { action: format!("{} {details}", self.action), ..self }
+    }
+
+    pub(super) fn needs(self, capability: Capability) -> Self {
+        Self { needs: Some(capability), ..self }
     }
 
     pub(super) fn takes(self, length: Length) -> Self {

@@ -21,12 +21,12 @@ fn read_unpause(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operati
 
 pub(super) fn pause(target: Target) -> Operation {
     let call = |node| Call::new(inject, node).public(Primitive::Node { act: NodeAct::Pause, node });
-    node::each(StepKind::Pause, &target, "", call).public(Action::Pause { target })
+    node::each(StepKind::Pause, &target, "", call).needs(Capability::Pause).public(Action::Pause { target })
 }
 
 pub(super) fn unpause(target: Target) -> Operation {
     let call = |node| Call::new(repair, node).public(Primitive::Node { act: NodeAct::Unpause, node });
-    node::each(StepKind::Unpause, &target, "", call).public(Action::Unpause { target })
+    node::each(StepKind::Unpause, &target, "", call).needs(Capability::Pause).public(Action::Unpause { target })
 }
 
 async fn inject(step: Attempt, node: BrokerId) -> Confirmed {

@@ -6,7 +6,7 @@ pub(super) use std::{ops::Range, sync::Arc, time::Duration};
 pub(super) use futures_util::future::{FutureExt, TryFutureExt, join_all};
 
 pub(super) use super::kind::{Definition, define};
-pub(super) use super::{Call, Effect, NodeEffect, Operation, Part, StepKind, Timed, Work, text};
+pub(super) use super::{Call, Capability, Effect, NodeEffect, Operation, Part, StepKind, Timed, Work, text};
 pub(super) use crate::cluster::{Node, NodeState};
 pub(super) use crate::fault::{Attempt, Confirmed, Hands, Heal, Look, NodeAct, Outcome, Primitive, Undo, Watch, What};
 pub(super) use crate::ids::*;

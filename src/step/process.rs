@@ -33,8 +33,11 @@ fn read_start(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation
 
 pub(super) fn take_down(target: Target, how: Down) -> Operation {
     let call = move |node| Call::new(inject, (node, how)).public(Primitive::Node { act: how.into(), node });
-    let Down::Stop { grace } = how else { return node::each(StepKind::Kill, &target, "", call).public(Action::Kill { target }) };
+    let Down::Stop { grace } = how else {
+        return node::each(StepKind::Kill, &target, "", call).needs(Capability::Restart).public(Action::Kill { target });
+    };
     node::each(StepKind::Stop, &target, &format!(", grace {}", show_duration(grace)), call)
+        .needs(Capability::Restart)
         .details(format!("(grace {})", text::duration(grace)))
         .takes(Length::both(Estimate::between(SHUTDOWN, grace)))
         .public(Action::Stop { target, grace })
@@ -42,7 +45,7 @@ pub(super) fn take_down(target: Target, how: Down) -> Operation {
 
 pub(super) fn start(target: Target) -> Operation {
     let call = |node| Call::new(repair, node).public(Primitive::Node { act: NodeAct::Start, node });
-    node::each(StepKind::Start, &target, "", call).takes(Length::start()).public(Action::Start { target })
+    node::each(StepKind::Start, &target, "", call).needs(Capability::Restart).takes(Length::start()).public(Action::Start { target })
 }
 
 async fn inject(step: Attempt, (node, how): (BrokerId, Down)) -> Confirmed {

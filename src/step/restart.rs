@@ -65,7 +65,7 @@ pub(super) fn operation(target: Target, how: Down, down: Duration) -> Operation 
 pub(super) fn restarting(operation: Operation, how: Down, down: Duration) -> Operation {
     let fault = take_down(Target::All, how);
     let acknowledged = (fault.length)(1).acknowledged + Estimate::exactly(down);
-    Operation { parts: vec![fault.kind, StepKind::Start], ..operation }
+    Operation { parts: vec![fault.kind, StepKind::Start], needs: fault.needs, ..operation }
         .details(format!("({}, down {})", fault.action, text::duration(down)))
         .takes(Length { acknowledged, observed: acknowledged + Length::start().observed })
 }

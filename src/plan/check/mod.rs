@@ -53,8 +53,8 @@ pub(super) fn check(root: &Fields<'_>, source: PlanSource) -> (Plan, Scenario) {
     let step_fields = root.tables("step");
     let steps = steps::read(&step_fields, &mut scene);
     for step in step::flatten(&steps) {
-        cluster.spec.links.nodes |= step.operation.links.nodes;
-        cluster.spec.links.clients |= step.operation.links.clients;
+        cluster.spec.links.nodes |= step.operation.needs == Some(step::Capability::NodeLinks);
+        cluster.spec.links.clients |= step.operation.needs == Some(step::Capability::ClientLinks);
     }
     // More than fit is a problem by now.
     cluster.spec.joining = u16::try_from(step::joining(&steps)).unwrap_or(u16::MAX);

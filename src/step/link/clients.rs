@@ -132,7 +132,7 @@ pub(in crate::step) fn operation(to: Target, group: Option<String>, fault: Clien
     });
     let work = Work::Resolve { targets: vec![to.clone()], is_fault: fault != ClientFault::None && lasts.is_none(), then };
     let ends = format!("{clients} to {to}{}", if to == Target::All { " brokers" } else { "" });
-    super::operation(&ends, &fault.to_string(), lasts, LinkNeeds { nodes: false, clients: true }, work)
+    super::operation(&ends, &fault.to_string(), lasts, Capability::ClientLinks, work)
         .on(format!("{clients} -> {}", text::target(&to)))
         .public(Action::ClientLink { to, group, fault, lasts })
 }

@@ -140,7 +140,7 @@ pub(in crate::step) fn operation(from: Target, to: Target, act: LinkAct, lasts: 
     let targets = if to == Target::All { vec![from.clone()] } else { vec![from.clone(), to.clone()] };
     let work = Work::Resolve { targets, is_fault: act == LinkAct::Cut && lasts.is_none(), then };
     let ends = format!("{from} to {to}{}", if to == Target::All { " others" } else { "" });
-    super::operation(&ends, act.name(), lasts, LinkNeeds { nodes: true, clients: false }, work)
+    super::operation(&ends, act.name(), lasts, Capability::NodeLinks, work)
         .on(format!("{} -> {}", text::target(&from), text::target(&to)))
         .public(Action::NodeLink { from, to, act, lasts })
 }
