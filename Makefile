@@ -1,12 +1,16 @@
 # Everything that a developer types. "make" alone lists the targets.
 
-# The version of Kafka that "make demo" and "make setup" make ready, and those that the tests run against.
+# The version of Kafka that "make demo" and "make setup" make ready, and those that "make conformance" runs against.
 KAFKA ?= 4.3.0
 KAFKA_TEST_VERSIONS ?= 3.9.2 4.0.2 4.3.0
 # More for the comparison of clients, such as --plans plans/broker-kill.toml --kafka 4.3.0 --repeat 1.
 CONFORMANCE_FLAGS ?=
 PLAN ?= plans/rolling-restart.toml
 CARGO_TEST_FLAGS ?=
+# Selects live tests by name, e.g. make test-live ONLY=security.
+ONLY ?=
+# The release whose public Rust API "make compat" compares with.
+RELEASED := d360d67
 # The browser that the tests of report.html drive: 1 finds one, 0 leaves them out, else the program.
 CHAOS_TEST_BROWSER ?= 1
 # Where "make bench" writes, and what its paired runs and its many producers get beside their defaults, e.g. --rounds 1.
@@ -17,7 +21,7 @@ BENCH_MANY_FLAGS ?=
 TORTURE_FLAGS ?=
 # Shorter than criterion's own: medians of these benchmarks change little after a second.
 CRITERION_FLAGS ?= --warm-up-time 1 --measurement-time 3 --sample-size 50 --noplot
-# What is linted and tested; CARGO_FEATURES= leaves the C client and zstd out, and with them the need for a C++ compiler and make.
+# What "make quick" tests; CARGO_FEATURES= leaves the C client and zstd out, and with them the need for a C++ compiler and make.
 CARGO_FEATURES ?= --all-features
 FUZZ_SECONDS ?= 60
 
@@ -25,6 +29,16 @@ FUZZ_SECONDS ?= 60
 export PATH := $(PATH):$(or $(CARGO_HOME),$(HOME)/.cargo)/bin
 # On a build machine the lock file must be right as committed.
 LOCKED := $(if $(CI),--locked)
+# Property tests draw the same cases in every CI run, and new ones elsewhere.
+ifdef CI
+export PROPTEST_RNG_SEED ?= 1
+endif
+# Tests named as_root_* need mounts and namespaces. CI always runs them; elsewhere only root does.
+SKIP_ROOT := $(if $(or $(CI),$(filter 0,$(shell id -u))),,--skip as_root_)
+# Unoptimised, the load generator takes the CPU time that the brokers need. Unit tests would only build longer.
+OPTIMISED := --config profile.dev.package.kafka-chaos.opt-level=1
+# More threads than cores: live tests mostly wait, and limit the number of brokers themselves.
+LIVE := cargo test $(LOCKED) $(OPTIMISED) --all-features --test live -- --test-threads 8 $(SKIP_ROOT)
 TARGET := $(or $(CARGO_TARGET_DIR),target)
 CHAOS := $(TARGET)/release/chaos
 BENCH := $(TARGET)/release/examples/bench
@@ -38,7 +52,7 @@ SH_SCRIPTS := clients/java/run $(addprefix images/kafka/root/, etc/kafka/docker/
 
 .PHONY: help
 help: ## list the targets
-	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  %-11s %s\n", $$1, $$2 }' $(firstword $(MAKEFILE_LIST))
+	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  %-16s %s\n", $$1, $$2 }' $(firstword $(MAKEFILE_LIST))
 	@printf '\n  KAFKA=%s  KAFKA_TEST_VERSIONS="%s"  PLAN=%s\n' '$(KAFKA)' '$(KAFKA_TEST_VERSIONS)' '$(PLAN)'
 
 .PHONY: demo
@@ -46,19 +60,41 @@ demo: setup build ## set up, build, and run a plan on a real cluster
 	$(CHAOS) run $(PLAN) --kafka $(KAFKA)
 
 .PHONY: test
-test: c-toolchain ## all tests, those on real brokers included
-	scripts/setup all $(KAFKA_TEST_VERSIONS)
-	scripts/setup java $(KAFKA_TEST_VERSIONS)
-	-scripts/setup clock
+test: ## every feature, on real brokers too, and the demo (10 minutes after the build)
+	scripts/setup test-tools
 	$(if $(filter-out 0,$(CHAOS_TEST_BROWSER)),CHAOS_TEST_BROWSER='$(CHAOS_TEST_BROWSER)' scripts/setup browser)
-	CHAOS_TEST_BROKERS=1 CHAOS_TEST_KAFKA_VERSIONS='$(KAFKA_TEST_VERSIONS)' CHAOS_TEST_BROWSER='$(CHAOS_TEST_BROWSER)' \
-	  cargo test $(LOCKED) $(CARGO_FEATURES) $(CARGO_TEST_FLAGS)
+	CHAOS_TEST_BROWSER='$(CHAOS_TEST_BROWSER)' $(MAKE) --no-print-directory quick
+	$(MAKE) --no-print-directory test-live
+
+.PHONY: test-live
+test-live: live-setup ## the part of "make test" that starts brokers
+	$(if $(SKIP_ROOT),@echo 'not root: leaving out the tests named as_root_*')
+	$(LIVE) --skip full:: $(ONLY)
+
+.PHONY: test-full
+test-full: test ## "make test", then "make test-long"
+	$(MAKE) --no-print-directory test-long
+
+.PHONY: test-long
+test-long: live-setup ## every shipped plan, older Kafka versions, torture and the blind test (over an hour)
+	scripts/setup image 3.9.2 4.0.2
+	$(LIVE) full::$(ONLY)
+
+.PHONY: live-setup
+live-setup:
+	scripts/setup librdkafka
+	scripts/setup all 4.3.0
+	scripts/setup java 4.3.0
+	scripts/setup clock
+
+.PHONY: compat
+compat: c-toolchain ## check that the public Rust API of the release still works
+	scripts/setup compat
+	cargo semver-checks --baseline-rev $(RELEASED) --release-type minor --all-features
 
 .PHONY: blind
-blind: c-toolchain ## rounds that stick one layer unseen: 20 with and 10 without, on real brokers (22 minutes)
-	scripts/setup all $(KAFKA)
-	CHAOS_TEST_BROKERS=1 CHAOS_BLIND_ROUNDS=20 CHAOS_BLIND_ROUNDS_OF_NOTHING=10 \
-	  cargo test $(LOCKED) $(CARGO_FEATURES) --test it blind -- --nocapture
+blind: live-setup ## rounds that stick one layer unseen: 20 with and 10 without, on real brokers (22 minutes)
+	CHAOS_BLIND_ROUNDS=20 CHAOS_BLIND_ROUNDS_OF_NOTHING=10 $(LIVE) full::blind
 
 .PHONY: torture
 torture: setup ## what chaos itself survives: killed, stopped, frozen and starved on real brokers; rewrites results/torture (25 minutes)
@@ -85,6 +121,10 @@ bench: setup c-toolchain java ## all benchmarks, with other producers on a real 
 	  $(CRITERION_FLAGS)
 	$(BENCH) micro --criterion $(TARGET)/criterion --out $(BENCH_OUT)
 	$(BENCH) page --out $(BENCH_OUT)
+
+.PHONY: bench-observers
+bench-observers: setup c-toolchain browser ## speed of the probes, the metadata log reader, "chaos trace" and report.html
+	CHAOS_TEST_BROWSER='$(CHAOS_TEST_BROWSER)' cargo bench $(LOCKED) --all-features --bench observers
 
 .PHONY: conformance
 conformance: c-toolchain ## our producer against Java's and librdkafka, on real brokers: hours
@@ -123,12 +163,12 @@ fuzz: c-toolchain ## whatever finds new paths through the wire's decoders, for F
 	  --target $$(rustc -vV | sed -n 's/^host: //p') --bin wire -- -max_total_time=$(FUZZ_SECONDS) -rss_limit_mb=1024 -malloc_limit_mb=256
 
 .PHONY: lint
-lint: c-toolchain ## format, clippy, documentation, licences, shell scripts
+lint: c-toolchain ## format, clippy, documentation, shell scripts
 	cargo fmt --check
-	cargo clippy $(LOCKED) --all-targets -- -D warnings
-	cargo clippy $(LOCKED) $(CARGO_FEATURES) --all-targets -- -D warnings
-	RUSTDOCFLAGS='-D warnings' cargo doc $(LOCKED) $(CARGO_FEATURES) --no-deps --quiet
-	cargo test $(LOCKED) $(CARGO_FEATURES) --quiet --test it licences
+	cargo clippy $(LOCKED) --all-features --all-targets -- -D warnings
+	cargo clippy $(LOCKED) --all-features --test live --bench observers -- -D warnings
+	cargo clippy $(LOCKED) --no-default-features --examples -- -D warnings
+	RUSTDOCFLAGS='-D warnings' cargo doc $(LOCKED) --all-features --no-deps --quiet
 	@for script in $(BASH_SCRIPTS); do bash -n $$script || exit 1; done
 	@for script in $(SH_SCRIPTS); do sh -n $$script || exit 1; done
 	@if command -v shellcheck >/dev/null; then shellcheck $(BASH_SCRIPTS) $(SH_SCRIPTS); \

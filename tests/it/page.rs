@@ -1,5 +1,5 @@
-//! `report.html` and `compare.html` in a real browser: that every figure is drawn, answers to mouse and keyboard, fits a phone and paper, opens
-//! fast, and that nothing in them is fetched or, whatever things are called, executed. What a page says is tested where it is made.
+//! `report.html` and `compare.html` in a real browser: that every figure is drawn, answers to mouse and keyboard, fits a phone and paper,
+//! and that nothing in them is fetched or, whatever things are called, executed. What a page says is tested where it is made.
 //!
 //! Needs `CHAOS_TEST_BROWSER`: 1, or the program (`make test` sets it). Without it these tests print that they were skipped.
 
@@ -10,22 +10,11 @@ mod reading;
 
 use std::path::PathBuf;
 
-use serde_json::{Value, json};
+use serde_json::json;
 
 use self::browser::Browser;
-use self::facts::{ORDINARY, Shape};
+use self::facts::{BIG, ORDINARY, Shape};
 use crate::program::chaos;
-
-/// Beyond the page's own bounds in time, producers and partitions.
-const BIG: Shape = Shape {
-    plan: "big",
-    groups: &["steady", "sparse", "third"],
-    producers: 40,
-    partitions: 110,
-    seconds: 700,
-    step_every_s: 150,
-    ..ORDINARY
-};
 
 /// Names that would be markup if they were not text.
 const HOSTILE: Shape = Shape {
@@ -35,9 +24,6 @@ const HOSTILE: Shape = Shape {
     text: "--></title></style></script><script>window.hacked = 1; alert(1)</script>",
     ..ORDINARY
 };
-
-/// The time within which a page opens, with all that is visible drawn.
-const OPENS_MS: f64 = 2000.0;
 
 /// A run's page in its folder, which lives as long as this.
 struct Page {
@@ -255,30 +241,13 @@ fn names_that_are_markup_stay_text() {
 }
 
 #[test]
-fn the_page_of_a_big_run_opens_within_two_seconds() {
+fn the_page_of_a_big_run_is_drawn() {
     let Some(mut browser) = Browser::start() else { return };
     let page = Page::of(BIG);
     browser.resize(1280);
-    // Other tests use this machine too: the best of three tells what the page needs.
-    let fastest = (0..3).map(|_| opening_ms(&mut browser, &page)).fold(f64::INFINITY, f64::min);
-    eprintln!("the page of a big run ({} bytes) opened in {fastest:.0} ms", page.path().metadata().unwrap().len());
-    assert!(fastest < OPENS_MS, "{fastest} ms");
+    browser.open(&page.path());
     draw_all(&mut browser);
     let failed = browser.run(INVENTORY).as_array().unwrap().iter().filter(|figure| figure["failed"] == true).count();
     assert_eq!(failed, 0);
     assert_eq!(browser.complaints(), [""; 0]);
-}
-
-/// From the beginning of the navigation until all that is visible has been drawn.
-fn opening_ms(browser: &mut Browser, page: &Page) -> f64 {
-    browser.open(&page.path());
-    let took: Value = browser.run(
-        "const isSeen = (figure) => figure.getBoundingClientRect().top < innerHeight;
-         while (![...document.querySelectorAll('figure.chart')].filter(isSeen).every((figure) => figure.dataset.drawn !== undefined)) {
-           await new Promise(requestAnimationFrame);
-         }
-         await new Promise(requestAnimationFrame);
-         return performance.now();",
-    );
-    took.as_f64().unwrap()
 }

@@ -16,7 +16,13 @@ fn stdout(output: &Output) -> String {
 fn given(program: &str, arguments: &[&str], text: &str) -> Option<Output> {
     let mut command = Command::new(program);
     command.args(arguments).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
-    let mut child = command.spawn().inspect_err(|_| eprintln!("skipped: no {program} here")).ok()?;
+    let mut child = command
+        .spawn()
+        .inspect_err(|error| {
+            assert!(std::env::var_os("CI").is_none(), "cannot start {program} ({error}): scripts/setup test-tools");
+            eprintln!("skipped: no {program} here");
+        })
+        .ok()?;
     child.stdin.take().unwrap().write_all(text.as_bytes()).unwrap();
     Some(child.wait_with_output().unwrap())
 }

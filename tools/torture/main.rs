@@ -1,7 +1,7 @@
 //! Does to `chaos` what `chaos` does to others: kills, stops, freezes, starves and deafens it at random moments, on a real cluster, and looks
 //! at what is left.
 //!
-//! Not part of the product: `make torture` is its caller. A few rounds of it are in `tests/it/surviving`.
+//! Not part of the product: `make torture` is its caller. A few rounds of it are in `tests/live/full`.
 
 mod page;
 mod rounds;

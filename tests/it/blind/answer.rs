@@ -10,35 +10,26 @@ use kafka_chaos::record::fact::{Fact, Stamped};
 use kafka_chaos::record::layer::Layer;
 use kafka_chaos::record::read::FactReader;
 
-use super::rounds::Stuck;
+/// What a round sticks.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Stuck {
+    /// Two of three controllers freeze.
+    Quorum,
+    /// A broker's packets to the controller are dropped.
+    BrokerLink(i32),
+    /// Clients ask for metadata every 600 s only.
+    ClientCache,
+    /// Clients cannot reach the broker that becomes the leader.
+    ClientLink(i32),
+    /// Nothing.
+    Nothing,
+}
 
 /// Actions of the steps that stick a layer.
 const STICKING: [&str; 2] = ["pause", "link"];
 
-/// A broker may take seconds to take over, on a busy machine; what a round sticks lasts longer than this, whatever else is slow.
-const SLOW_MS: i64 = 5_000;
-
-/// What the analysis says.
-pub(super) struct Answer {
-    /// What is stuck, or was for long.
-    pub(super) stuck: Option<Held>,
-    /// What was merely slow, where nothing was stuck.
-    slow: Option<Held>,
-}
-
-impl Answer {
-    pub(super) fn in_words(&self) -> String {
-        let words = |held: &Held| format!("{:?} at {:?}: {}", held.layer, held.node, held.in_words);
-        match (&self.stuck, &self.slow) {
-            (Some(held), _) => words(held),
-            (None, Some(held)) => format!("nothing; slow was {}", words(held)),
-            (None, None) => "nothing".to_owned(),
-        }
-    }
-}
-
 /// The layer that held the change up, from the run's facts without those of the sticking steps and without the plan.
-pub(super) fn read(folder: &Path) -> Answer {
+fn read(folder: &Path) -> Vec<Held> {
     let facts: Vec<Stamped> = FactReader::open(folder).unwrap().map(Result::unwrap).collect();
     let hidden: BTreeSet<StepNumber> = facts
         .iter()
@@ -49,9 +40,7 @@ pub(super) fn read(folder: &Path) -> Answer {
         .collect();
     let mut analysis = Analysis::new();
     facts.into_iter().filter_map(|stamped| blinded(stamped, &hidden)).for_each(|stamped| analysis.fold(&stamped));
-    let held: Vec<Held> = analysis.finish().layers.into_iter().filter_map(|finding| finding.held).collect();
-    let stuck = held.iter().find(|held| held.is_stuck).or_else(|| held.iter().find(|held| held.for_ms > SLOW_MS));
-    Answer { stuck: stuck.cloned(), slow: held.first().cloned() }
+    analysis.finish().layers.into_iter().filter_map(|finding| finding.held).collect()
 }
 
 /// The fact as the analysis may see it; `None`: not at all.
@@ -74,15 +63,15 @@ fn blinded(mut stamped: Stamped, hidden: &BTreeSet<StepNumber>) -> Option<Stampe
     Some(stamped)
 }
 
-/// Whether that is what the round has stuck.
-pub(super) fn is_right(stuck: Stuck, held: Option<&Held>) -> bool {
-    let told = held.map(|held| (held.layer, held.node));
-    match stuck {
-        Stuck::Quorum => told == Some((Layer::Committed, None)),
-        // What a node has not fetched, it does not show either.
-        Stuck::BrokerLink(node) => matches!(told, Some((Layer::Fetched | Layer::BrokerCache, Some(named))) if named == node),
-        Stuck::ClientCache => told == Some((Layer::ClientCache, None)),
-        Stuck::ClientLink(node) => told == Some((Layer::Route, Some(node))),
-        Stuck::Nothing => told.is_none(),
-    }
+/// The analysis must name the layer and node that the round blocked, and no other delay, however short.
+pub(super) fn assert_right(folder: &Path, stuck: Stuck) {
+    let held = read(folder);
+    let expected = match stuck {
+        Stuck::Quorum => vec![(Layer::Committed, None)],
+        Stuck::BrokerLink(node) => vec![(Layer::Fetched, Some(node))],
+        Stuck::ClientCache => vec![(Layer::ClientCache, None)],
+        Stuck::ClientLink(node) => vec![(Layer::Route, Some(node))],
+        Stuck::Nothing => vec![],
+    };
+    assert_eq!(held.iter().map(|held| (held.layer, held.node)).collect::<Vec<_>>(), expected, "{stuck:?}: {held:#?}");
 }

@@ -20,7 +20,7 @@ const PATIENCE_IN_PAGE_MS: u32 = 20_000;
 /// Names under which distributions install it.
 const NAMES: [&str; 4] = ["chromium", "chromium-browser", "google-chrome-stable", "google-chrome"];
 
-/// One browser at a time: a test measures how fast a page opens.
+/// One browser at a time: each one uses several cores.
 static BROWSER: Mutex<()> = Mutex::new(());
 
 /// The program that `CHAOS_TEST_BROWSER` names, or one that is installed if it is 1; `None` (and a line that says so) if it is not set.

@@ -49,6 +49,17 @@ pub(crate) const ORDINARY: Shape = Shape {
     text: "exit code 137",
 };
 
+/// Beyond the page's own bounds in time, producers and partitions.
+pub(crate) const BIG: Shape = Shape {
+    plan: "big",
+    groups: &["steady", "sparse", "third"],
+    producers: 40,
+    partitions: 110,
+    seconds: 700,
+    step_every_s: 150,
+    ..ORDINARY
+};
+
 /// Writes `facts.jsonl` of such a run into a folder.
 pub(crate) fn write(shape: Shape, folder: &Path) {
     let mut run = Run { shape, lines: String::new(), histograms: HashMap::new() };

@@ -1,6 +1,6 @@
 //! Rounds: each is one `chaos` with one blow, all drawn from a seed, on real brokers.
 //!
-//! Not here: arguments, and the page of results. Called by the program `torture` and by `tests/it/surviving`.
+//! Not here: arguments, and the page of results. Called by the program `torture` and by `tests/live/full`.
 
 mod blow;
 mod checks;

@@ -1,0 +1,103 @@
+//! After `kill -9`: the files are valid, and `chaos clean` or the next start removes what is left, and nothing else.
+
+use std::collections::HashMap;
+
+use bollard::Docker;
+use bollard::models::ContainerCreateBody;
+use bollard::query_parameters::{CreateContainerOptionsBuilder, InspectContainerOptions};
+use kafka_chaos::cluster::daemon::Daemon;
+use kafka_chaos::cluster::janitor::{self, Fate};
+use kafka_chaos::cluster::{image, inventory};
+
+use crate::cluster::assert_nothing_left;
+use crate::plans::one_node;
+use crate::program::{Running, chaos, left_of, run_command, text};
+use crate::results::{facts, run_json};
+use crate::support::{self, KAFKA};
+
+async fn fate(run: &str) -> Fate {
+    janitor::fate_of(&inventory::all(&Daemon::connect().await.unwrap()).await.unwrap()[run])
+}
+
+/// Kills `chaos cluster up` before its cluster is ready, and so before it is kept. Returns the cluster's id.
+async fn abandon_a_start() -> String {
+    let mut starting = Running::start(&["cluster", "up", "--kafka", KAFKA, "--nodes", "1"]);
+    let run = crate::cluster::ending::run_owned_by(starting.pid()).await;
+    // From here on no request that creates something is in flight.
+    starting.wait_for("waiting");
+    assert_eq!(fate(&run).await, Fate::InUse);
+    starting.signal("KILL");
+    starting.end();
+    assert_eq!(fate(&run).await, Fate::Leftover);
+    run
+}
+
+fn succeeded(arguments: &[&str]) -> String {
+    let output = chaos(arguments).output().unwrap();
+    assert!(output.status.success(), "{}", text(&output));
+    text(&output)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn what_a_killed_chaos_leaves_is_valid_and_only_that_is_cleaned() {
+    let _turn = support::alone().await;
+    let stranger = Stranger::start().await;
+    let first = abandon_a_start().await;
+
+    let folder = tempfile::tempdir().unwrap();
+    let (mut command, out) = run_command(folder.path(), &one_node("120s", ""));
+    let mut running = Running::of(&mut command);
+    running.wait_for("steady");
+    assert_nothing_left(&first).await;
+    let run = run_json(&out);
+    let (living, objects) = (run["run_id"].as_str().unwrap(), left_of(&run));
+
+    let orphan = abandon_a_start().await;
+    let dry = succeeded(&["clean", "--dry-run"]);
+    assert!(dry.contains(&format!("{orphan}: left over")) && dry.contains("would remove"), "{dry}");
+    assert_eq!((fate(&orphan).await, fate(living).await), (Fate::Leftover, Fate::InUse));
+    let cleaned = succeeded(&["clean"]);
+    assert!(cleaned.contains(&format!("{living}: in use; left alone")), "{cleaned}");
+    assert_nothing_left(&orphan).await;
+
+    support::until("two seconds are recorded", || facts(&out, &["generator"]).len() >= 2).await;
+    running.signal("KILL");
+    let results = running.results(&out);
+    assert_eq!(results.run["verdict"], "INTERRUPTED");
+    assert_eq!(left_of(&run), objects, "a killed process cannot clean up");
+    assert_eq!(results.facts(&["run_started", "run_ended"]).len(), 1, "every complete line is valid, and the end is missing");
+    assert_eq!(chaos(&["report", out.to_str().unwrap()]).output().unwrap().status.code(), Some(130));
+    assert!(results.text("report.html").contains("verdict-interrupted\">INTERRUPTED</p>"));
+    succeeded(&["clean"]);
+    assert_nothing_left(living).await;
+    assert!(stranger.is_there().await, "a container without our label was touched");
+}
+
+/// A container that is not ours.
+struct Stranger {
+    docker: Docker,
+    name: String,
+}
+
+impl Stranger {
+    async fn start() -> Self {
+        let docker = Docker::connect_with_defaults().unwrap().negotiate_version().await.unwrap();
+        let name = format!("stranger-{}", std::process::id());
+        let named = CreateContainerOptionsBuilder::new().name(&name).build();
+        let image = image::find(&Daemon::connect().await.unwrap(), KAFKA).await.unwrap();
+        let labels = HashMap::from([("io.kafka-chaos.node".to_owned(), "1".to_owned())]);
+        let request = ContainerCreateBody { image, labels: Some(labels), ..ContainerCreateBody::default() };
+        docker.create_container(Some(named), request).await.unwrap();
+        Self { docker, name }
+    }
+
+    async fn is_there(&self) -> bool {
+        self.docker.inspect_container(&self.name, None::<InspectContainerOptions>).await.is_ok()
+    }
+}
+
+impl Drop for Stranger {
+    fn drop(&mut self) {
+        let _ = std::process::Command::new("docker").args(["rm", "--force", "--volumes", &self.name]).output();
+    }
+}

@@ -1,0 +1,37 @@
+//! Clusters on the real engine: up, ready, down, what can be done to a node, and that nothing is ever left behind.
+
+pub(crate) mod ending;
+mod links;
+mod nodes;
+
+use std::time::Duration;
+
+use kafka_chaos::cluster::daemon::Daemon;
+use kafka_chaos::cluster::{Cluster, DockerCluster, NodeState, inventory};
+use kafka_chaos::ids::BrokerId;
+use kafka_chaos::plan::model::Layout;
+
+pub(crate) const ONE_NODE: Layout = Layout::Combined { nodes: 1 };
+pub(crate) const THREE_NODES: Layout = Layout::Combined { nodes: 3 };
+
+pub(crate) async fn assert_nothing_left(run: &str) {
+    let left = inventory::of_run(&Daemon::connect().await.unwrap(), run).await.unwrap();
+    assert_eq!(left, inventory::RunObjects::default());
+}
+
+/// Takes a cluster down in order, and looks.
+pub(crate) async fn down(cluster: &DockerCluster) {
+    cluster.down().await.unwrap();
+    assert_nothing_left(cluster.run_id().as_str()).await;
+}
+
+/// Waits until a node has ended; its exit code.
+pub(crate) async fn ended(cluster: &DockerCluster, node: BrokerId) -> i64 {
+    for _ in 0..600 {
+        if let NodeState::Exited { code } = cluster.state(node).await.unwrap() {
+            return code;
+        }
+        tokio::time::sleep(Duration::from_millis(100)).await;
+    }
+    panic!("node {node} has not ended within 60 s");
+}

@@ -1,0 +1,27 @@
+//! The README's demo, as shipped.
+
+use crate::plans::shipped;
+use crate::program::{chaos, left_of, run_plan, text};
+use crate::{audit, kill, support};
+
+#[tokio::test]
+async fn the_demo_passes_and_every_kill_stalls_all_pairs_until_the_broker_is_fenced() {
+    let _turn = support::turn(6).await;
+    let doctor = chaos(&["doctor"]).output().unwrap();
+    assert!(doctor.status.success(), "{}", text(&doctor));
+
+    let results = run_plan(&shipped("rolling-restart"), &[]);
+    results.assert_passed();
+    results.assert_all_acknowledged("steady");
+    audit::nothing_is_lost(&results);
+    let audited = &results.run["audit"]["totals"];
+    assert_eq!((&audited["duplicated"], &audited["out_of_order"]), (&0.into(), &0.into()), "the producers are idempotent: {audited}");
+    let kills = results.rows_with("steps.csv", "action", "kill");
+    assert_eq!(kills.iter().map(|kill| &kill["resolved_node"]).collect::<Vec<_>>(), ["1", "2", "3"]);
+    assert!(kills.iter().any(|kill| kill["was_controller"] == "true"), "{kills:?}");
+    for kill in &kills {
+        kill::assert_stalled_until_fenced(&results, kill, "steady", 50 * 6);
+    }
+    kill::assert_longest_outage_is_within_latency(&results, "steady");
+    assert_eq!(left_of(&results.run), [""; 0]);
+}

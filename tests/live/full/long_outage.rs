@@ -1,0 +1,54 @@
+//! An outage of 90 s reads as 90 s: nothing on the way clamps it, gives up, or loses what waited.
+
+use crate::plans::one_node;
+use crate::program::{left_of, run_text};
+use crate::results::number;
+use crate::{kill, support};
+
+/// Records go to every partition all the time, and may wait for it: the clients' usual two minutes of delivery are enough. (Left to themselves,
+/// they give up their metadata after 30 s, for no broker answers, and then block in `send` for a minute at most.)
+const LOAD: &str = "rate = \"20/s\"\nrecord = { keys = 100 }\nconfig = { \"metadata.recovery.strategy\" = \"none\" }";
+
+/// The only broker is frozen for 90 s.
+const STEPS: &str = r#"
+[[step]]
+at = "0s"
+pause = { broker = 1 }
+
+[[step]]
+at = "0s"
+wait = { for = "90s" }
+
+[[step]]
+at = "0s"
+unpause = { broker = 1 }
+
+[[expect]]
+metric = "records.failed"
+is = "== 0"
+"#;
+
+#[tokio::test]
+async fn ninety_seconds_of_outage_read_as_ninety_seconds() {
+    let _turn = support::turn(1).await;
+    let results = run_text(&one_node("5s", STEPS).replace("rate = \"20/s\"", LOAD), &[]);
+    results.assert_passed();
+    let rows = results.rows("recovery.csv");
+    let outages: Vec<f64> = rows.iter().filter(|row| row["step"] == "1").map(|row| row["outage_ms"].parse().unwrap()).collect();
+    assert_eq!(outages.len(), 4 * 2, "one for each producer and partition: {rows:?}");
+    for row in rows.iter().filter(|row| row["step"] == "1") {
+        let (start_ms, outage_ms) = (number(row, "first_due_unserved_ms"), number(row, "outage_ms"));
+        // Each pair has a record due within a second of the pause, and none is acknowledged before the broker resumes.
+        assert!(start_ms < number(&results.step("pause"), "acknowledged_ms") + 1e3, "{row:?}");
+        assert!(start_ms + outage_ms >= number(&results.step("unpause"), "requested_ms"), "{row:?}");
+    }
+    kill::assert_longest_outage_is_within_latency(&results, "lone");
+    let longest_us = results.group("lone")["latency"]["after"]["response"]["max_us"].as_u64().unwrap();
+    assert!(longest_us >= 89_500_000, "the histogram holds it, too: {longest_us} us");
+    let totals = &results.run["totals"];
+    assert_eq!((&totals["ok"], &totals["failed"], &totals["indeterminate"]), (&totals["due"], &0.into(), &0.into()));
+    let audited = &results.run["audit"]["totals"];
+    assert_eq!((&audited["lost"], &audited["duplicated"]), (&0.into(), &0.into()), "{audited}");
+    assert!(results.stdout.contains("The pause of node 1 stalled every partition for"), "{}", results.stdout);
+    assert_eq!(left_of(&results.run), [""; 0]);
+}

@@ -1,0 +1,40 @@
+//! The long tests, which `make test-full` adds.
+
+mod blind;
+mod engine;
+mod idempotence;
+mod layouts;
+mod long_outage;
+mod security;
+mod shipped;
+mod torture;
+mod versions;
+
+use crate::examples::{self, Rule};
+use crate::runs::interrupt_at;
+use crate::{support, trace};
+
+/// The phases that `runs` leaves out.
+#[tokio::test]
+async fn signals() {
+    let _turn = support::turn(1).await;
+    interrupt_at("making topics", &["INT"]);
+    interrupt_at("warm-up", &["INT"]);
+    interrupt_at("steady: 1 s", &["INT", "INT"]);
+    interrupt_at("steps", &["TERM"]);
+    interrupt_at("drain", &["INT"]);
+    interrupt_at("removing the cluster", &["INT"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn trace_with_a_thousand_topics() {
+    let _turn = support::alone().await;
+    trace::diagnose(1_000).await;
+}
+
+#[tokio::test]
+async fn documented_commands_that_start_brokers() {
+    let _turn = support::alone().await;
+    let ran = examples::for_each(|example, folder| (example.rule() == Rule::Brokers).then(|| example.run(folder)).is_some());
+    assert!(ran > 0);
+}

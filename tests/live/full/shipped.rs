@@ -1,0 +1,50 @@
+//! Every plan in `plans/`, unchanged, must pass its own expectations.
+
+use std::panic::catch_unwind;
+use std::path::Path;
+
+use crate::plans::shipped;
+use crate::program::{left_of, run_plan};
+use crate::{losses, refresh, support};
+
+/// The plans that `CHAOS_TEST_PLANS` names, else all.
+fn names() -> Vec<String> {
+    if let Ok(names) = std::env::var("CHAOS_TEST_PLANS") {
+        return names.split_whitespace().map(str::to_owned).collect();
+    }
+    let files = std::fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("plans")).unwrap();
+    let mut names: Vec<_> = files.filter_map(|file| Some(file.unwrap().file_name().to_str()?.strip_suffix(".toml")?.to_owned())).collect();
+    names.sort();
+    names
+}
+
+fn check(name: &str) {
+    let results = run_plan(&shipped(name), if name == "refresh-rate" { &["--request-log"] } else { &[] });
+    results.assert_passed();
+    assert_eq!(left_of(&results.run), [""; 0]);
+    match name {
+        "acks-1-loss" => losses::assert_lost_with_acks_1(&results),
+        "unclean-election" => losses::assert_lost_in_an_unclean_election(&results, 2),
+        "disk-full" => losses::assert_stalled_by_a_full_disk(&results, 30e3, 30e3),
+        "partition-expansion" => refresh::assert_growth(&results),
+        "refresh-rate" => {
+            refresh::assert_refreshes(&results, 2e3);
+            assert!(results.rows("recovery.csv").iter().all(|row| row["outage_ms"] == "0"), "a run without steps reports no outage");
+        }
+        _ => {}
+    }
+}
+
+#[tokio::test]
+async fn every_shipped_plan_passes() {
+    let _turn = support::alone().await;
+    let names = names();
+    assert!(!names.is_empty());
+    let mut failed = Vec::new();
+    for (index, name) in names.iter().enumerate() {
+        let passed = catch_unwind(|| check(name)).is_ok();
+        support::progress(&format!("plan {} of {}: {name} {}", index + 1, names.len(), if passed { "ok" } else { "FAILED" }));
+        failed.extend((!passed).then_some(name));
+    }
+    assert_eq!(failed, [""; 0]);
+}

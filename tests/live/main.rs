@@ -1,0 +1,36 @@
+//! Tests on real brokers. `cargo test` leaves this binary out; `make test` runs all of it but `full`, and `make test-full` adds that.
+//!
+//! Tests run in parallel (see [`support::turn`]). They assert counts, order and cause, and wait on conditions. None of them skips itself.
+
+#![allow(clippy::unwrap_used, reason = "a test that cannot go on should say where")]
+#![allow(clippy::print_stderr, reason = "a failed test shows what it waited for")]
+
+mod abandoned;
+mod audit;
+mod cluster;
+mod codecs;
+#[path = "../it/program.rs"]
+mod command;
+mod compare;
+mod delete_and_recover;
+mod demo;
+mod every_step;
+#[path = "../it/documents/examples.rs"]
+mod examples;
+mod full;
+mod java;
+mod kill;
+mod layers;
+mod librdkafka;
+mod losses;
+mod plans;
+mod priority;
+mod program;
+mod refresh;
+mod results;
+mod runs;
+mod security;
+mod support;
+mod surviving;
+mod tail;
+mod trace;

@@ -1,0 +1,70 @@
+//! Plans for tests, and the broker settings that make their clusters cheap.
+
+use std::path::{Path, PathBuf};
+
+/// Broker settings of every test cluster, unless its plan sets them. Shipped plans run without them.
+pub(crate) const LIGHT_BROKER: [(&str, &str); 5] = [
+    // Becomes `KAFKA_OPTS`. In a broker's first minute the optimising JIT compiler costs more CPU time than it saves.
+    ("opts", "-XX:TieredStopAtLevel=1"),
+    ("log.cleaner.dedupe.buffer.size", "2097152"),
+    ("offsets.topic.num.partitions", "1"),
+    ("broker.session.timeout.ms", "5000"),
+    ("broker.heartbeat.interval.ms", "500"),
+];
+
+/// The plan with [`LIGHT_BROKER`] added to its cluster.
+pub(crate) fn light(text: &str) -> String {
+    let mut plan: toml_edit::DocumentMut = text.parse().unwrap();
+    for (name, value) in LIGHT_BROKER {
+        plan["cluster"]["config"][name].or_insert(toml_edit::value(value));
+    }
+    plan.to_string()
+}
+
+/// Writes the [`light`] plan into a folder.
+pub(crate) fn write(folder: &Path, text: &str) -> PathBuf {
+    let path = folder.join("plan.toml");
+    std::fs::write(&path, light(text)).unwrap();
+    path
+}
+
+/// The path of a shipped plan.
+pub(crate) fn shipped(name: &str) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("plans/{name}.toml"))
+}
+
+/// `[[step]]` tables that run these actions one after the other.
+pub(crate) fn steps<'a>(actions: impl IntoIterator<Item = &'a str>) -> String {
+    actions.into_iter().map(|action| format!("[[step]]\nat = \"0s\"\n{action}\n")).collect()
+}
+
+/// A cluster of one node under a small load: `more` are tables after it.
+pub(crate) fn one_node(steady: &str, more: &str) -> String {
+    format!(
+        r#"
+name = "one-node"
+about = "One node, for tests."
+seed = 1
+
+[cluster]
+kafka = "4.3.0"
+nodes = 1
+
+[[topic]]
+name = "orders"
+partitions = 2
+replication = 1
+
+[[producers]]
+name = "lone"
+count = 4
+topics = ["orders"]
+rate = "20/s"
+
+[phases]
+warmup = "1s"
+steady = "{steady}"
+recovery = "2s"
+{more}"#
+    )
+}

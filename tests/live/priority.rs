@@ -1,0 +1,40 @@
+//! Keeps other tests from disturbing a run's measurements.
+//!
+//! Starting JVMs take all the CPU time they can get, so a run under load gets priority over them. That cannot prevent a pause of the whole
+//! machine: a run that reports a late generator is repeated, never accepted.
+
+use std::process::Command;
+
+use crate::results::Results;
+use crate::support::progress;
+
+const ATTEMPTS: u32 = 3;
+
+/// Raises the CPU weight of the containers with this label, that of Java clients most. The run may be over by now, so errors are ignored.
+pub(crate) fn raise_containers(label: &str) {
+    for (kind, weight) in [("clients-of", "262144"), ("node", "8192")] {
+        let filters = [label, kind].map(|label| format!("--filter=label=io.kafka-chaos.{label}"));
+        let listed = Command::new("docker").args(["ps", "-aq"]).args(filters).output().unwrap().stdout;
+        let _ = Command::new("docker").args(["update", "--cpu-shares", weight]).args(String::from_utf8_lossy(&listed).lines()).output();
+    }
+}
+
+/// Gives real-time priority to the threads of a process that generate load. Without root they keep their priority.
+pub(crate) fn raise_generator(pid: u32) {
+    for thread in std::fs::read_dir(format!("/proc/{pid}/task")).into_iter().flatten().flatten() {
+        let name = std::fs::read_to_string(thread.path().join("comm")).unwrap_or_default();
+        if matches!(name.trim(), "chaos" | "chaos-requester" | "tokio-rt-worker") && thread.file_name() != pid.to_string().as_str() {
+            let _ = Command::new("chrt").args(["--reset-on-fork", "--rr", "--pid", "1"]).arg(thread.file_name()).output();
+        }
+    }
+}
+
+/// Whether to repeat a run after this attempt, counted from 1. After the last one the test sees the UNKNOWN verdict and fails.
+pub(crate) fn must_repeat(results: &Results, attempt: u32) -> bool {
+    let reasons = results.run["reasons"].to_string();
+    let repeats = attempt < ATTEMPTS && reasons.contains("the load generator was late");
+    if repeats {
+        progress(&format!("repeating the run of {}: {reasons}", results.run["plan"]));
+    }
+    repeats
+}

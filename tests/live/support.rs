@@ -1,0 +1,127 @@
+//! What live tests share: the limit on parallel clusters, waits on conditions, and cluster settings.
+
+use std::collections::BTreeMap;
+use std::io::Write;
+use std::sync::{Arc, LazyLock};
+use std::time::Duration;
+
+use kafka_chaos::clock::{Clock, Moment};
+use kafka_chaos::cluster::{DockerCluster, Progress, ProgressFn, RunId, UpOptions};
+use kafka_chaos::ids::{LeaderEpoch, PartitionIndex, TopicName, TopicPartition};
+use kafka_chaos::kafka::admin::{Admin, End};
+use kafka_chaos::plan::model::{ClusterSpec, Layout, LinkNeeds, NetworkMode};
+use tokio::sync::{Semaphore, SemaphorePermit};
+
+use crate::plans::LIGHT_BROKER;
+
+/// Bound of a wait on a condition. It only ends a test that hangs.
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(120);
+
+/// JVMs that may run at once. Each takes up to 768 MiB.
+static CAPACITY: LazyLock<u32> = LazyLock::new(|| match std::env::var("CHAOS_TEST_NODES") {
+    Ok(text) => text.parse::<std::num::NonZeroU32>().expect("CHAOS_TEST_NODES must be a positive number").get(),
+    Err(_) => 7,
+});
+static NODES: LazyLock<Semaphore> = LazyLock::new(|| Semaphore::new(*CAPACITY as usize));
+
+/// A test's share of the machine. Prints the test's duration when it is dropped.
+#[derive(Debug)]
+pub(crate) struct Turn {
+    permit: SemaphorePermit<'static>,
+    clock: Clock,
+    began: Moment,
+}
+
+impl Drop for Turn {
+    fn drop(&mut self) {
+        let (seconds, nodes) = (self.clock.now().since(self.began).as_secs(), self.permit.num_permits());
+        progress(&format!("{seconds:>5} s x {nodes}  {}", std::thread::current().name().unwrap_or_default()));
+    }
+}
+
+/// Prints a line that the test harness does not capture.
+pub(crate) fn progress(line: &str) {
+    let _ = std::io::stderr().write_all(format!("{line}\n").as_bytes());
+}
+
+/// Waits until the machine has room for this many more JVMs.
+pub(crate) async fn turn(nodes: u32) -> Turn {
+    // Of tests that start together, one that needs the whole machine goes first, instead of waiting while it drains.
+    if nodes < *CAPACITY {
+        tokio::time::sleep(Duration::from_millis(100)).await;
+    }
+    let permit = NODES.acquire_many(nodes.min(*CAPACITY)).await.unwrap();
+    let clock = Clock::real();
+    Turn { permit, began: clock.now(), clock }
+}
+
+/// Waits until no other test runs: for shipped plans, whose expectations assume a free machine, and for tests of leftovers, which the
+/// start of any cluster removes.
+pub(crate) async fn alone() -> Turn {
+    turn(u32::MAX).await
+}
+
+/// Polls until the condition holds.
+pub(crate) async fn until(what: &str, mut holds: impl FnMut() -> bool) {
+    let polls = async {
+        while !holds() {
+            tokio::time::sleep(Duration::from_millis(100)).await;
+        }
+    };
+    tokio::time::timeout(TIMEOUT, polls).await.unwrap_or_else(|_| panic!("timed out waiting until {what}"));
+}
+
+/// Kafka's version for tests that need only one.
+pub(crate) const KAFKA: &str = "4.3.0";
+
+/// A small cluster for tests.
+pub(crate) fn cluster_spec(kafka: &str, layout: Layout) -> ClusterSpec {
+    ClusterSpec {
+        kafka: kafka.to_owned(),
+        layout,
+        config: LIGHT_BROKER.map(|(name, value)| (name.to_owned(), value.to_owned())).into(),
+        memory_bytes: 768 << 20,
+        heap_bytes: 384 << 20,
+        network: NetworkMode::Bridge,
+        joining: 0,
+        links: LinkNeeds::default(),
+        disk: None,
+        security: None,
+    }
+}
+
+/// Options whose progress goes to standard error, where a failed test shows it.
+pub(crate) fn up_options() -> UpOptions {
+    UpOptions::new(Clock::real(), print_progress())
+}
+
+fn print_progress() -> Arc<ProgressFn> {
+    Arc::new(|progress: Progress| eprintln!("{progress}"))
+}
+
+/// A run's id that no other test has.
+pub(crate) fn run_id(test: &str) -> RunId {
+    RunId::new(&format!("test-{test}-{}", RunId::fresh(&Clock::real()))).unwrap()
+}
+
+/// The high watermark of each partition that a leader serves.
+pub(crate) async fn ends(cluster: &DockerCluster, topic: &TopicName, partitions: u32) -> BTreeMap<TopicPartition, i64> {
+    let admin = Admin::new(cluster.bootstrap(), "test-admin", Clock::real());
+    let any_epoch = |index| (TopicPartition { topic: topic.clone(), partition: PartitionIndex(index) }, None::<LeaderEpoch>);
+    let asked: Vec<_> = (0..partitions.cast_signed()).map(any_epoch).collect();
+    let mut ends = BTreeMap::new();
+    for broker in cluster.bootstrap() {
+        ends.extend(admin.ends_of(&broker, End::HighWatermark, &asked).await.unwrap());
+    }
+    ends
+}
+
+/// Waits until leaders serve a new topic. Before that, one may reject a first batch and accept the second (KAFKA-15591).
+pub(crate) async fn until_served(cluster: &DockerCluster, topic: &TopicName, partitions: u32) {
+    let polls = async {
+        while ends(cluster, topic, partitions).await.len() < partitions as usize {
+            tokio::time::sleep(Duration::from_millis(50)).await;
+        }
+    };
+    tokio::time::timeout(TIMEOUT, polls).await.expect("every partition has a leader that serves it");
+}

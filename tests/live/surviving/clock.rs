@@ -1,0 +1,44 @@
+//! Somebody sets the machine's clock in mid-run: figures come from a clock that nobody can set, and say so.
+
+use std::path::Path;
+use std::process::Command;
+
+use crate::plans::one_node;
+use crate::program::{Running, left_of, run_command};
+use crate::results::facts;
+use crate::support;
+
+/// Where Debian and its like have the library that stands before the C library's clock.
+const LIBRARIES: [&str; 2] =
+    ["/usr/lib/x86_64-linux-gnu/faketime/libfaketime.so.1", "/usr/lib/aarch64-linux-gnu/faketime/libfaketime.so.1"];
+
+#[tokio::test]
+async fn a_clock_that_is_set_in_mid_run_changes_no_figure() {
+    let _turn = support::turn(1).await;
+    let library = LIBRARIES.into_iter().find(|library| Path::new(library).exists()).expect("libfaketime is missing: scripts/setup clock");
+    let folder = tempfile::tempdir().unwrap();
+    let offset = folder.path().join("offset");
+    std::fs::write(&offset, "+0").unwrap();
+    let (program, out) = run_command(folder.path(), &one_node("5s", ""));
+    let mut misled = Command::new(program.get_program());
+    misled.args(program.get_args()).env("NO_COLOR", "1").env("LD_PRELOAD", library);
+    // The wall clock alone, and set whenever the file says so.
+    misled.env("FAKETIME_TIMESTAMP_FILE", &offset).env("FAKETIME_NO_CACHE", "1").env("FAKETIME_DONT_FAKE_MONOTONIC", "1");
+    let mut running = Running::of(&mut misled);
+    running.wait_for("steady");
+    std::fs::write(&offset, "-2h").unwrap();
+    let is_set_back = |fact: &serde_json::Value| fact["wall_set_by_us"].as_i64().is_some_and(|by_us| by_us < -3_600_000_000);
+    support::until("the new time is recorded", || facts(&out, &["generator"]).iter().any(is_set_back)).await;
+    std::fs::write(&offset, "+3h").unwrap();
+    let results = running.results(&out);
+    assert_eq!(left_of(&results.run), [""; 0]);
+
+    results.assert_all_acknowledged("lone");
+    assert_eq!(results.run["totals"]["due"], 80 * 8, "80 records per second for 1, 5 and 2 s");
+    let ended_ms = results.run["ended_ms"].as_i64().unwrap();
+    assert!((7_000..21_000).contains(&ended_ms), "{ended_ms} ms from the start of `steady`");
+    let response = &results.group("lone")["latency"]["baseline"]["response"];
+    assert!(response["max_us"].as_u64() < Some(5_000_000), "{response}");
+    let warnings = results.run["warnings"].to_string();
+    assert!(warnings.contains("this machine's clock was set"), "{warnings}");
+}

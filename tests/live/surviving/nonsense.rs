@@ -1,0 +1,45 @@
+//! Clients that cannot reach a real broker.
+
+#[path = "../../it/trace/misbehaving.rs"]
+mod misbehaving;
+
+use self::misbehaving::{MANNERS, start};
+use crate::plans::one_node;
+use crate::program::{left_of, run_text};
+use crate::support;
+
+#[tokio::test]
+async fn clients_that_meet_nothing_else_are_told_of_and_others_do_not_suffer() {
+    let _turn = support::turn(2).await;
+    let misled = MANNERS.map(|(name, manner, _)| {
+        format!(
+            "[[producers]]\nname = \"{name}\"\ncount = 2\ntopics = [\"orders\"]\nrate = \"10/s\"\nbootstrap = [\"127.0.0.1:{}\"]\n\
+             config = {{ \"max.block.ms\" = 2000, \"request.timeout.ms\" = 1000, \"delivery.timeout.ms\" = 2000 }}\n\n",
+            start(manner)
+        )
+    });
+    // A DNS label has at most 63 characters, so this name fails to resolve without a query.
+    let unresolved = format!(
+        "[[producers]]\nname = 'java'\nengine = 'java'\ntopics = ['orders']\nrate = '20/s'\nbootstrap = ['{}.invalid:9092']\n",
+        "x".repeat(64)
+    );
+    let results = run_text(&one_node("0s", &(misled.concat() + &unresolved)).replace("warmup = \"1s\"", "warmup = \"8s\""), &[]);
+    results.assert_verdict("HANG", 1);
+    let reasons = results.run["reasons"].to_string();
+    for (name, ..) in MANNERS {
+        let totals = &results.group(name)["totals"];
+        assert!(totals["due"].as_u64() > Some(0) && totals["ok"] == 0, "{name}: {totals}");
+        assert!(reasons.contains(&format!("of group `{name}` had not recovered by the end")), "{name}: {reasons}");
+        assert!(totals["failed"].as_u64() > Some(0), "{name}: {totals}");
+    }
+    results.assert_all_acknowledged("lone");
+
+    // A Java client that cannot be created fails its records, not the run.
+    let totals = &results.group("java")["totals"];
+    assert!(totals["due"].as_u64() >= Some(20 * 10), "{totals}");
+    assert_eq!((&totals["due"], &totals["sent"]), (&totals["failed"], &totals["failed"]), "{totals}");
+    let errors = results.rows_with("errors.csv", "group", "java");
+    assert!(!errors.is_empty());
+    assert!(errors.iter().all(|row| row["code"].is_empty() && row["text"].contains("No resolvable bootstrap urls")), "{errors:?}");
+    assert_eq!(left_of(&results.run), [""; 0]);
+}

@@ -1,0 +1,209 @@
+//! `chaos trace` against a real cluster that is well, has a broker that hangs and one that is cut off, and loses its majority: the right sentence.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use kafka_chaos::clock::Clock;
+use kafka_chaos::cluster::{Cluster, DockerCluster};
+use kafka_chaos::ids::{BrokerId, HostPort};
+use kafka_chaos::kafka::admin::{Admin, NewTopic, Placement};
+use kafka_chaos::plan::model::Layout;
+use serde_json::Value;
+
+use crate::examples::{self, Rule};
+use crate::program::{Running, chaos, text};
+use crate::support::{self, KAFKA, cluster_spec, run_id, up_options};
+
+/// Topics that are made with one request.
+const AT_ONCE: usize = 250;
+
+/// An answer of the program.
+struct Answer {
+    code: Option<i32>,
+    picture: Value,
+}
+
+impl Answer {
+    fn causes(&self) -> Vec<&str> {
+        self.picture["findings"].as_array().unwrap().iter().map(|finding| finding["cause"].as_str().unwrap()).collect()
+    }
+
+    fn sentence(&self) -> &str {
+        self.picture["sentence"].as_str().unwrap()
+    }
+
+    /// Fails unless it has this code, cause and words.
+    fn expect(&self, what: &str, code: i32, cause: &str, words: &str) {
+        eprintln!("  {what}: exit {:?}: {}", self.code, self.sentence());
+        eprintln!("    next: {}", self.picture["next"].as_str().unwrap());
+        assert_eq!(self.code, Some(code), "{what}: {:#}", self.picture);
+        assert_eq!(self.causes().first().copied().unwrap_or(""), cause, "{what}: {:#}", self.picture["findings"]);
+        assert!(self.sentence().contains(words), "{what}: {}", self.sentence());
+    }
+}
+
+fn trace(arguments: &[&str]) -> Answer {
+    let output = chaos(&["trace", "--json"]).args(arguments).output().unwrap();
+    let text = String::from_utf8_lossy(&output.stdout);
+    let picture = serde_json::from_str(&text).unwrap_or_else(|error| panic!("{error}: {text}{}", String::from_utf8_lossy(&output.stderr)));
+    Answer { code: output.status.code(), picture }
+}
+
+fn joined<T: ToString>(addresses: &[T]) -> String {
+    addresses.iter().map(ToString::to_string).collect::<Vec<_>>().join(",")
+}
+
+/// Asks until the first finding is this one: what the cluster itself needs time for.
+async fn until(arguments: &[&str], cause: &str) -> Answer {
+    for _ in 0..40 {
+        let answer = trace(arguments);
+        if answer.causes().first() == Some(&cause) {
+            return answer;
+        }
+        tokio::time::sleep(Duration::from_millis(500)).await;
+    }
+    panic!("no {cause}");
+}
+
+/// Waits until nothing is wrong any more: a thousand topics take their time, on a slow machine all the more.
+async fn settled(arguments: &[&str]) {
+    for _ in 0..60 {
+        let answer = trace(arguments);
+        if answer.code == Some(0) {
+            return;
+        }
+        tokio::time::sleep(Duration::from_secs(1)).await;
+    }
+    panic!("the cluster has not become well: {:#}", trace(arguments).picture["findings"]);
+}
+
+/// Topics with one replica, spread over the nodes, and `orders` with one on each.
+async fn fill(bootstrap: Vec<HostPort>, count: usize) {
+    let admin = Admin::new(bootstrap, "test-admin", Clock::real()).with_call_timeout(Duration::from_secs(60));
+    let on = |name: &str, brokers: &[i32]| NewTopic {
+        name: name.into(),
+        placement: Placement::Assigned(vec![brokers.iter().copied().map(BrokerId).collect()]),
+        config: BTreeMap::new(),
+    };
+    let mut topics: Vec<NewTopic> = (1..count).map(|index| on(&format!("topic-{index}"), &[[1], [2], [3]][index % 3])).collect();
+    topics.push(on("orders", &[3, 1, 2]));
+    for some in topics.chunks(AT_ONCE) {
+        admin.create_topics(some).await.unwrap();
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn every_layer_is_asked_and_the_stuck_one_named() {
+    let _turn = support::turn(3).await;
+    diagnose(10).await;
+}
+
+/// Takes a cluster with this many topics (a multiple of three, plus one) through each fault.
+pub(crate) async fn diagnose(topics: usize) {
+    let mut spec = cluster_spec(KAFKA, Layout::Combined { nodes: 3 });
+    spec.links.nodes = true;
+    // Long enough to trace a paused broker before it is fenced.
+    spec.config.insert("broker.session.timeout.ms".to_owned(), "9000".to_owned());
+    let cluster = DockerCluster::up(&spec, &run_id("trace"), &up_options()).await.unwrap();
+    let bootstrap = joined(&cluster.bootstrap());
+    let controllers: Vec<_> = cluster.nodes().iter().filter_map(|node| node.controller_listener).collect();
+    let controllers = joined(&controllers);
+    fill(cluster.bootstrap(), topics).await;
+    healthy(&bootstrap, &controllers, topics).await;
+    documented_commands_succeed(&bootstrap, &controllers);
+
+    // Without an election among the controllers less has to be waited for.
+    let active = trace(&["--bootstrap", &bootstrap]).picture["quorum"]["leader"].as_i64().unwrap();
+    let [other, killed] = [[2, 3], [1, 3], [1, 2]][usize::try_from(active).unwrap() - 1];
+    a_broker_hangs(&cluster, &bootstrap, other, topics).await;
+
+    cluster.cut_links(BrokerId(other), &[BrokerId(i32::try_from(active).unwrap())]).await.unwrap();
+    let cut = until(&["--bootstrap", &bootstrap], "not_fetching").await;
+    cut.expect("a link is cut", 1, "not_fetching", &format!("Broker {other} no longer fetches the controller's log"));
+
+    cluster.kill(BrokerId(killed)).await.unwrap();
+    let stuck = until(&["--bootstrap", &bootstrap, "--controller", &controllers], "no_active_controller").await;
+    stuck.expect("no majority", 1, "no_active_controller", "There is no active controller");
+    assert_eq!(stuck.picture["quorum"], Value::Null, "nobody could tell");
+    cluster.down().await.unwrap();
+}
+
+/// Pauses a broker until it is fenced, and a little longer, while somebody watches.
+async fn a_broker_hangs(cluster: &DockerCluster, bootstrap: &str, paused: i32, topics: usize) {
+    let all = ["--bootstrap", bootstrap];
+    let mut watching = Running::start(&["trace", "--bootstrap", bootstrap, "--topic", "orders", "--watch", "--json"]);
+    watching.wait_for("\"picture\"");
+    cluster.pause(BrokerId(paused)).await.unwrap();
+    watching.wait_for("answers yes -> silent");
+    until(&all, "undetected").await.expect("a paused broker", 1, "undetected", &format!("Broker {paused} does not answer (silent"));
+
+    let fenced = until(&all, "no_leader_all_replicas_down").await;
+    let words = "have no leader: all replicas are down";
+    fenced.expect("it is fenced", 1, "no_leader_all_replicas_down", words);
+    assert_eq!(fenced.picture["findings"][0]["partition_count"], (topics - 1) / 3);
+    let one = until(&["--bootstrap", bootstrap, "--topic", "orders"], "down").await;
+    one.expect("it is fenced, by a topic that has other replicas", 1, "down", &format!("Broker {paused} is down"));
+    assert!(one.causes().contains(&"out_of_sync"), "{:?}", one.causes());
+
+    watching.wait_for("fenced no -> yes");
+    cluster.unpause(BrokerId(paused)).await.unwrap();
+    settled(&all).await;
+    watching.wait_for("now: All that was asked agrees");
+    watched(&mut watching, paused);
+}
+
+async fn healthy(bootstrap: &str, controllers: &str, topics: usize) {
+    let all = ["--bootstrap", bootstrap, "--controller", controllers];
+    settled(&all).await;
+    let answer = trace(&all);
+    let count = kafka_chaos::digits::grouped(topics as u64);
+    answer.expect("healthy", 0, "", &format!("{count} partitions in {count} topics"));
+    assert_eq!((answer.picture["partitions_seen"].as_u64(), answer.picture["partitions_notable"].as_u64()), (Some(topics as u64), Some(0)));
+    let active = answer.picture["controllers"].as_array().unwrap().iter().filter(|controller| controller["active"] == true);
+    assert_eq!(active.count(), 1, "{:#}", answer.picture["controllers"]);
+
+    let one = trace(&["--bootstrap", bootstrap, "--topic", "orders"]);
+    one.expect("one topic", 0, "", "1 partition in 1 topic");
+    assert_eq!(one.picture["partitions"][0]["versions"].as_array().unwrap().len(), 1);
+    assert_eq!(one.picture["partitions"][0]["elr"], serde_json::json!([]), "asked for, and nobody is");
+    let missing = trace(&["--bootstrap", bootstrap, "--topic", "ordrs"]);
+    missing.expect("a topic that does not exist", 1, "unknown_topic", "knows a topic `ordrs`");
+    let beyond = trace(&["--bootstrap", bootstrap, "--topic", "orders", "--partition", "9"]);
+    beyond.expect("a partition that does not exist", 1, "unknown_partition", "knows this partition of it");
+    let first = controllers.split(',').next().unwrap();
+    let wrong = trace(&["--bootstrap", first]);
+    wrong.expect("a controller's listener as bootstrap", 3, "nobody_answers", "does not answer as a broker");
+    assert!(wrong.picture["next"].as_str().unwrap().contains("--controller"), "{:#}", wrong.picture);
+}
+
+/// Ends a watch with Ctrl-C, and reads what it has told.
+fn watched(watching: &mut Running, paused: i32) {
+    watching.signal("INT");
+    let (status, stdout) = watching.end();
+    assert_eq!(status.code(), Some(130), "{stdout}");
+    let lines: Vec<Value> = stdout.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
+    assert_eq!(lines[0]["kind"], "picture", "{stdout}");
+    let told: Vec<&str> = lines.iter().filter_map(|line| line["text"].as_str()).collect();
+    for part in [
+        format!("node {paused}: answers yes -> silent"),
+        format!("node {paused}: fenced no -> yes"),
+        format!("now: Broker {paused} does not answer"),
+        "now: All that was asked agrees".to_owned(),
+    ] {
+        assert!(told.iter().any(|text| text.contains(&part)), "no `{part}` in {told:#?}");
+    }
+}
+
+/// The documents' `chaos trace` commands, with this cluster's addresses.
+fn documented_commands_succeed(bootstrap: &str, controllers: &str) {
+    let ran = examples::for_each(|example, folder| {
+        if example.rule() != Rule::Trace {
+            return false;
+        }
+        example.command = example.command.replace("127.0.0.1:9092", bootstrap).replace("127.0.0.1:9093", controllers);
+        let output = example.run(folder);
+        assert!(text(&output).contains("agrees"), "{}", text(&output));
+        true
+    });
+    assert!(ran > 0);
+}
