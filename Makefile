@@ -37,8 +37,8 @@ endif
 SKIP_ROOT := $(if $(or $(CI),$(filter 0,$(shell id -u))),,--skip as_root_)
 # Unoptimised, the load generator takes the CPU time that the brokers need. Unit tests would only build longer.
 OPTIMISED := --config profile.dev.package.kafka-chaos.opt-level=1
-# More threads than cores: live tests mostly wait, and limit the number of brokers themselves.
-LIVE := cargo test $(LOCKED) $(OPTIMISED) --all-features --test live -- --test-threads 8 $(SKIP_ROOT)
+# A thread for each test: live tests queue for the machine themselves.
+LIVE := cargo test $(LOCKED) $(OPTIMISED) --all-features --test live -- --test-threads 64 $(SKIP_ROOT)
 TARGET := $(or $(CARGO_TARGET_DIR),target)
 CHAOS := $(TARGET)/release/chaos
 BENCH := $(TARGET)/release/examples/bench

@@ -5,6 +5,8 @@
 
 use std::process::Command;
 
+use kafka_chaos::cluster::DockerCluster;
+
 use crate::results::Results;
 use crate::support::progress;
 
@@ -12,11 +14,16 @@ const ATTEMPTS: u32 = 3;
 
 /// Raises the CPU weight of the containers with this label, that of Java clients most. The run may be over by now, so errors are ignored.
 pub(crate) fn raise_containers(label: &str) {
-    for (kind, weight) in [("clients-of", "262144"), ("node", "8192")] {
+    for (kind, weight) in [("clients-of", "262144"), ("node", "3072")] {
         let filters = [label, kind].map(|label| format!("--filter=label=io.kafka-chaos.{label}"));
         let listed = Command::new("docker").args(["ps", "-aq"]).args(filters).output().unwrap().stdout;
         let _ = Command::new("docker").args(["update", "--cpu-shares", weight]).args(String::from_utf8_lossy(&listed).lines()).output();
     }
+}
+
+/// The same for a cluster that a test has started itself.
+pub(crate) fn raise_cluster(cluster: &DockerCluster) {
+    raise_containers(&format!("run={}", cluster.run_id()));
 }
 
 /// Gives real-time priority to the threads of a process that generate load. Without root they keep their priority.

@@ -15,7 +15,7 @@ use crate::{priority, support};
 async fn run_and_trace(security: &str, config: &str, log_is_read: bool) -> Secured {
     let secured = Secured::up("secured", security, config).await;
     priority::raise_generator(std::process::id());
-    priority::raise_containers(&format!("run={}", secured.cluster.run_id()));
+    priority::raise_cluster(&secured.cluster);
     let mut attempt = 1;
     let results = loop {
         let results = secured.run("3s", &Stop::default()).await;

@@ -1,8 +1,9 @@
 //! What live tests share: the limit on parallel clusters, waits on conditions, and cluster settings.
 
-use std::collections::BTreeMap;
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write;
-use std::sync::{Arc, LazyLock};
+use std::sync::{Arc, LazyLock, Mutex};
 use std::time::Duration;
 
 use kafka_chaos::clock::{Clock, Moment};
@@ -10,7 +11,6 @@ use kafka_chaos::cluster::{DockerCluster, Progress, ProgressFn, RunId, UpOptions
 use kafka_chaos::ids::{LeaderEpoch, PartitionIndex, TopicName, TopicPartition};
 use kafka_chaos::kafka::admin::{Admin, End};
 use kafka_chaos::plan::model::{ClusterSpec, Layout, LinkNeeds, NetworkMode};
-use tokio::sync::{Semaphore, SemaphorePermit};
 
 use crate::plans::LIGHT_BROKER;
 
@@ -22,20 +22,28 @@ static CAPACITY: LazyLock<u32> = LazyLock::new(|| match std::env::var("CHAOS_TES
     Ok(text) => text.parse::<std::num::NonZeroU32>().expect("CHAOS_TEST_NODES must be a positive number").get(),
     Err(_) => 7,
 });
-static NODES: LazyLock<Semaphore> = LazyLock::new(|| Semaphore::new(*CAPACITY as usize));
+static QUEUE: Mutex<Queue> = Mutex::new(Queue { running: 0, waiting: BTreeSet::new() });
+
+struct Queue {
+    /// JVMs of the tests that run.
+    running: u32,
+    /// JVMs and name of each waiting test, largest first, so that small tests fill the gaps.
+    waiting: BTreeSet<(Reverse<u32>, String)>,
+}
 
 /// A test's share of the machine. Prints the test's duration when it is dropped.
 #[derive(Debug)]
 pub(crate) struct Turn {
-    permit: SemaphorePermit<'static>,
+    nodes: u32,
+    name: String,
     clock: Clock,
     began: Moment,
 }
 
 impl Drop for Turn {
     fn drop(&mut self) {
-        let (seconds, nodes) = (self.clock.now().since(self.began).as_secs(), self.permit.num_permits());
-        progress(&format!("{seconds:>5} s x {nodes}  {}", std::thread::current().name().unwrap_or_default()));
+        QUEUE.lock().unwrap().running -= self.nodes;
+        progress(&format!("{:>5} s x {}  {}", self.clock.now().since(self.began).as_secs(), self.nodes, self.name));
     }
 }
 
@@ -46,13 +54,19 @@ pub(crate) fn progress(line: &str) {
 
 /// Waits until the machine has room for this many more JVMs.
 pub(crate) async fn turn(nodes: u32) -> Turn {
-    // Of tests that start together, one that needs the whole machine goes first, instead of waiting while it drains.
-    if nodes < *CAPACITY {
-        tokio::time::sleep(Duration::from_millis(100)).await;
+    let (nodes, name) = (nodes.min(*CAPACITY), std::thread::current().name().unwrap_or_default().to_owned());
+    let entry = (Reverse(nodes), name.clone());
+    QUEUE.lock().unwrap().waiting.insert(entry.clone());
+    loop {
+        tokio::time::sleep(Duration::from_millis(250)).await;
+        let mut queue = QUEUE.lock().unwrap();
+        if queue.waiting.iter().find(|(Reverse(nodes), _)| queue.running + nodes <= *CAPACITY) == Some(&entry) {
+            queue.waiting.remove(&entry);
+            queue.running += nodes;
+            let clock = Clock::real();
+            return Turn { nodes, name, began: clock.now(), clock };
+        }
     }
-    let permit = NODES.acquire_many(nodes.min(*CAPACITY)).await.unwrap();
-    let clock = Clock::real();
-    Turn { permit, began: clock.now(), clock }
 }
 
 /// Waits until no other test runs: for shipped plans, whose expectations assume a free machine, and for tests of leftovers, which the

@@ -101,6 +101,7 @@ async fn the_tail_tells_what_kafkas_own_tool_prints_whoever_leads() {
 /// Compares the log with `kafka-dump-log.sh` across a controller failover and a controlled shutdown.
 pub(crate) async fn follow_a_failover(kafka: &str) {
     let cluster = DockerCluster::up(&spec(kafka, Layout::Combined { nodes: 3 }, &[]), &run_id("tail"), &up_options()).await.unwrap();
+    crate::priority::raise_cluster(&cluster);
     let (clock, traffic, admin) = (Clock::real(), Traffic::default(), admin_of(&cluster));
     let (seen, tail) = Seen::start(controllers_of(&cluster), &clock, &traffic, true);
     make_topic(&admin, "orders", 3, 3, &[("min.insync.replicas", "2")]).await;

@@ -105,6 +105,7 @@ pub(crate) async fn diagnose(topics: usize) {
     // Long enough to trace a paused broker before it is fenced.
     spec.config.insert("broker.session.timeout.ms".to_owned(), "9000".to_owned());
     let cluster = DockerCluster::up(&spec, &run_id("trace"), &up_options()).await.unwrap();
+    crate::priority::raise_cluster(&cluster);
     let bootstrap = joined(&cluster.bootstrap());
     let controllers: Vec<_> = cluster.nodes().iter().filter_map(|node| node.controller_listener).collect();
     let controllers = joined(&controllers);

@@ -37,6 +37,7 @@ async fn links_are_hurt_and_healed() {
     };
     let options = UpOptions { request_log: true, ..up_options() };
     let cluster = DockerCluster::up(&spec, &run_id("links"), &options).await.unwrap();
+    crate::priority::raise_cluster(&cluster);
     let admin = Admin::new(cluster.bootstrap(), "test-admin", Clock::real());
     let placement = Placement::Assigned(vec![vec![LEADER, OTHER]]);
     admin.create_topics(&[NewTopic { name: "orders".into(), placement, config: [].into() }]).await.unwrap();
