@@ -6,7 +6,7 @@ use crate::{audit, kill, support};
 
 #[tokio::test]
 async fn the_demo_passes_and_every_kill_stalls_all_pairs_until_the_broker_is_fenced() {
-    let _turn = support::turn(6).await;
+    let _turn = support::alone().await;
     let doctor = chaos(&["doctor"]).output().unwrap();
     assert!(doctor.status.success(), "{}", text(&doctor));
 

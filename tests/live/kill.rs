@@ -116,6 +116,10 @@ async fn a_kill_is_measured_and_every_count_agrees() {
         assert_stalled_until_fenced(&results, &kill, group, producers * 3);
         assert_longest_outage_is_within_latency(&results, group);
     }
+    let outages = results.rows_with("recovery.csv", "step", &kill["step"]);
+    let outages = outages.iter().filter(|row| row["outage_ms"] != "0" && row["partition"] != "-1");
+    let reported: BTreeSet<_> = outages.map(|row| [&row["group"], &row["producer"], &row["partition"]]).collect();
+    assert_eq!(reported.len(), 10 * 3, "every pair has an outage at the kill");
     assert_layers(&results, results.layers_of(&kill));
 
     let ours = results.group("steady")["metadata_requests"]["total"].as_u64().unwrap();
@@ -138,7 +142,8 @@ async fn a_kill_is_measured_and_every_count_agrees() {
 }
 
 /// With acks=all every pair of the group is stalled until the killed broker is fenced, as the metadata log dates it. Only where the broker
-/// was a follower can its restart end the stall sooner.
+/// was a follower can its restart end the stall sooner. This reads the recorded gaps, because the outage threshold depends on the
+/// machine's speed.
 pub(crate) fn assert_stalled_until_fenced(results: &Results, kill: &Row, group: &str, pairs: usize) {
     let (node, killed_ms) = (number(kill, "resolved_node"), number(kill, "requested_ms"));
     let log = results.facts(&["controller_image", "controller_record"]);
@@ -149,13 +154,13 @@ pub(crate) fn assert_stalled_until_fenced(results: &Results, kill: &Row, group: 
     let started_ms = starts.iter().map(|start| number(start, "requested_ms")).find(|at_ms| *at_ms > killed_ms).unwrap();
     let states: Vec<&Value> = before[0]["partitions"].as_array().unwrap().iter().chain(before).collect();
 
-    let mut rows = results.rows_with("recovery.csv", "group", group);
-    rows.retain(|row| {
-        let was_leader = states.iter().rfind(|state| state["partition"] == number(row, "partition")).unwrap()["leader"] == node;
-        let at_ms = if was_leader { fenced_ms } else { fenced_ms.min(started_ms) };
-        number(row, "outage_ms") > 0.0 && (number(row, "first_due_unserved_ms")..=number(row, "first_ok_ms")).contains(&at_ms)
+    let mut gaps = results.facts(&["gap"]);
+    gaps.retain(|gap| {
+        let was_leader = states.iter().rfind(|state| state["partition"] == gap["partition"]).is_some_and(|state| state["leader"] == node);
+        let at_us = Some(1e3 * if was_leader { fenced_ms } else { fenced_ms.min(started_ms) });
+        gap["group"] == group && gap["first_due_us"].as_f64() <= at_us && at_us <= gap["first_ok_us"].as_f64()
     });
-    let stalled: BTreeSet<_> = rows.iter().map(|row| (&row["producer"], &row["partition"])).collect();
+    let stalled: BTreeSet<_> = gaps.iter().filter_map(|gap| gap["producer"].as_u64().zip(gap["partition"].as_u64())).collect();
     assert_eq!(stalled.len(), pairs, "pairs of {group} stalled until {fenced_ms} ms, after {kill:?}");
 }
 

@@ -12,13 +12,11 @@ use crate::support::progress;
 
 const ATTEMPTS: u32 = 3;
 
-/// Raises the CPU weight of the containers with this label, that of Java clients most. The run may be over by now, so errors are ignored.
+/// Raises the CPU weight of the containers with this label, all alike: a Java client that spins must not starve its brokers. The run may
+/// be over by now, so errors are ignored.
 pub(crate) fn raise_containers(label: &str) {
-    for (kind, weight) in [("clients-of", "262144"), ("node", "3072")] {
-        let filters = [label, kind].map(|label| format!("--filter=label=io.kafka-chaos.{label}"));
-        let listed = Command::new("docker").args(["ps", "-aq"]).args(filters).output().unwrap().stdout;
-        let _ = Command::new("docker").args(["update", "--cpu-shares", weight]).args(String::from_utf8_lossy(&listed).lines()).output();
-    }
+    let listed = Command::new("docker").args(["ps", "-aq", &format!("--filter=label=io.kafka-chaos.{label}")]).output().unwrap().stdout;
+    let _ = Command::new("docker").args(["update", "--cpu-shares=3072"]).args(String::from_utf8_lossy(&listed).lines()).output();
 }
 
 /// The same for a cluster that a test has started itself.
