@@ -84,7 +84,9 @@ async fn a_broker_takes_every_codec_and_kafkas_own_tool_reads_it() {
     for (name, _, properties) in &rows {
         let topic = TopicName::from(*name);
         let placement = Placement::Counted { partitions: 1, replication_factor: 1 };
-        admin.create_topics(&[NewTopic { name: topic.clone(), placement, config: Default::default() }]).await.unwrap();
+        // The records have an old timestamp: retention would delete them 30 s after the broker's start.
+        let config = [("retention.ms".to_owned(), "-1".to_owned())].into();
+        admin.create_topics(&[NewTopic { name: topic.clone(), placement, config }]).await.unwrap();
         support::until_served(&cluster, &topic, 1).await;
         produce(cluster.bootstrap(), &topic, properties).await;
     }
