@@ -60,7 +60,7 @@ demo: setup build ## set up, build, and run a plan on a real cluster
 	$(CHAOS) run $(PLAN) --kafka $(KAFKA)
 
 .PHONY: test
-test: ## every feature, on real brokers too, and the demo (10 minutes after the build)
+test: ## every feature, on real brokers too, and the demo (11 minutes after the build)
 	scripts/setup test-tools
 	$(if $(filter-out 0,$(CHAOS_TEST_BROWSER)),CHAOS_TEST_BROWSER='$(CHAOS_TEST_BROWSER)' scripts/setup browser)
 	CHAOS_TEST_BROWSER='$(CHAOS_TEST_BROWSER)' $(MAKE) --no-print-directory quick
