@@ -183,9 +183,7 @@ pub(crate) async fn read_a_snapshot(kafka: &str) {
     let (late, late_tail) = Seen::start(controllers_of(&cluster), &clock, &Traffic::default(), false);
     late.until("all topics", |image| image.topics().len() == made).await;
     eprintln!("from the beginning: {:?}; later: {:?}", whole.images(), late.images());
-    // Before 4.0 a log that has its beginning still is read from there, whatever snapshots there are.
-    let has_snapshots_first = !cluster.image().contains(":3.");
-    assert_eq!(late.images()[0].0, if has_snapshots_first { ImageReason::Snapshot } else { ImageReason::First });
+    assert_eq!(late.images()[0].0, ImageReason::Snapshot);
     make_topic(&admin, "one-more", 1, 1, &[]).await;
     let has_one_more =
         |image: &Image| image.topic(&"one-more".into()).is_some_and(|(_, topic)| topic.partitions.contains_key(&PartitionIndex(0)));
