@@ -9,6 +9,7 @@ pub mod exposition;
 pub mod html;
 pub mod json;
 pub mod junit;
+pub(crate) mod markdown;
 pub mod replay;
 pub mod results;
 pub mod text;
