@@ -2,7 +2,7 @@
 //! fall behind.
 //!
 //! Not here: why one would want a key, and what follows from it; that is for `docs/plans.md`. Called by `chaos plan reference`;
-//! `docs/plan-reference.md` is its output.
+//! `docs/reference/plan.md` is its output.
 
 use std::fmt::Write as _;
 
@@ -14,7 +14,7 @@ use super::units::show_size;
 const HEAD: &str = "\
 # Plan reference
 
-Every table, key and metric of a plan. What they are good for, with examples, is in [plans.md](plans.md).
+Every table, key and metric of a plan. What they are good for, with examples, is in [plans.md](../plans.md).
 
 This page is printed by `chaos plan reference`, which makes it from what the program itself reads plans by. Do not edit it.
 
@@ -165,7 +165,7 @@ fn takes(kind: &Kind) -> String {
         Kind::Table(table) => format!("a table, [below](#{})", anchor(table)),
         Kind::Tables(table) => format!("tables, [below](#{})", anchor(table)),
         Kind::Metric => "[a metric](#metrics)".to_owned(),
-        Kind::Config { producer: true } => "[properties of the producer](producer-config.md)".to_owned(),
+        Kind::Config { producer: true } => "[properties of the producer](../producer-config.md)".to_owned(),
         Kind::Config { producer: false } => "properties".to_owned(),
         Kind::Text { .. }
         | Kind::Target

@@ -1,8 +1,7 @@
-//! `docs/plans.md` against the language: its plans are sound, and it names every key, action, metric and honoured property.
+//! The examples in `docs/plans.md` are valid plans.
 
-use kafka_chaos::plan::model::Metric;
-use kafka_chaos::plan::producer_config::{Support, librdkafka, settings};
-use kafka_chaos::plan::{self, schema};
+use kafka_chaos::plan;
+use kafka_chaos::plan::producer_config::librdkafka;
 
 fn page() -> String {
     std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/docs/plans.md")).unwrap()
@@ -25,22 +24,6 @@ fn the_examples_are_sound() {
         if let Err(problems) = plan::parse("plan.toml", &text) {
             panic!("{problems}");
         }
-    }
-}
-
-#[test]
-fn the_page_names_everything() {
-    let page = page();
-    let schema = schema::schema();
-    let tables = std::iter::once(&schema).chain(schema["$defs"].as_object().unwrap().values());
-    let keys = tables.flat_map(|table| table["properties"].as_object().unwrap().keys());
-    let missing: Vec<&String> = keys.filter(|key| !page.contains(key.as_str())).collect();
-    assert!(missing.is_empty(), "{missing:?}");
-    for metric in Metric::all() {
-        assert!(page.contains(&format!("`{}`", metric.name)), "{}", metric.name);
-    }
-    for setting in settings().iter().filter(|setting| setting.support == Support::Honoured) {
-        assert!(page.contains(&format!("`{}`", setting.name)), "{}", setting.name);
     }
 }
 

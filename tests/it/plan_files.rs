@@ -55,8 +55,8 @@ fn the_committed_schema_is_the_generated_one() {
 
 #[test]
 fn the_committed_reference_is_the_generated_one() {
-    let committed = std::fs::read_to_string(folder().join("../docs/plan-reference.md")).unwrap();
-    assert!(committed == reference::text(), "mend it with: cargo run -- plan reference > docs/plan-reference.md");
+    let committed = std::fs::read_to_string(folder().join("../docs/reference/plan.md")).unwrap();
+    assert!(committed == reference::text(), "mend it with: cargo run -- plan reference > docs/reference/plan.md");
 }
 
 #[test]
