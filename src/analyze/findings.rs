@@ -1,6 +1,6 @@
 //! What the analysis says, as plain values: the text report shows them, `run.json` holds them.
 //!
-//! Field names are an interface: `docs/results.md` lists them.
+//! Field names are an interface: `docs/reference/output.md` lists them.
 
 use std::collections::BTreeMap;
 

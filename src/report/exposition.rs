@@ -1,7 +1,7 @@
 //! A run's figures in Prometheus' text format 0.0.4, for `chaos run --metrics`.
 //!
 //! Pure: makes text. Not here: what the figures mean (`analyze`) or who is given the text (`run`). What is unknown has no sample, never 0.
-//! Names, labels and units are an interface; `docs/metrics.md` lists them, and a test holds it to that.
+//! Names, labels and units are an interface; `docs/reference/output.md` lists them, and a test holds it to that.
 
 mod families;
 #[cfg(test)]

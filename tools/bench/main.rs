@@ -118,7 +118,7 @@ mod tests {
 
     #[test]
     fn every_command_line_of_the_documentation_is_taken() {
-        let text = include_str!("../../docs/benchmarks.md");
+        let text = include_str!("../../docs/measurements.md");
         let of = |command: &str, name: &str| -> Vec<Vec<String>> {
             documented::flags(text, name).into_iter().map(|words| [vec![command.to_owned()], words].concat()).collect()
         };

@@ -6,7 +6,7 @@ use crate::{Arguments, documented};
 
 #[test]
 fn every_command_line_of_the_documentation_is_taken() {
-    let text = include_str!("../../docs/conformance.md");
+    let text = include_str!("../../docs/measurements.md");
     let (flags, commands) = (documented::flags(text, "CONFORMANCE_FLAGS"), documented::commands(text, "--example conformance -- "));
     assert!(!flags.is_empty() && !commands.is_empty(), "the documentation shows none any more");
     for words in flags.into_iter().chain(commands) {

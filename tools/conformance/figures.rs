@@ -1,4 +1,4 @@
-//! What a run's folder holds, brought to a row and figures per client: each from the file that `docs/results.md` describes.
+//! What a run's folder holds, brought to a row and figures per client: each from the file that `docs/reference/output.md` describes.
 //!
 //! Not here: what figures say of a client (`judge`).
 

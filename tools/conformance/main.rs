@@ -5,7 +5,7 @@
 //! ```
 //!
 //! Each run is written to `runs.csv` and `figures.csv` when it ends. A run that was measured with the same build is not measured again, so
-//! an interrupted measurement goes on where it was; the pages are made anew from the two tables each time. `docs/conformance.md` explains
+//! an interrupted measurement goes on where it was; the pages are made anew from the two tables each time. `docs/measurements.md` explains
 //! the method. Not part of the program `chaos`.
 
 #[cfg(test)]

@@ -52,7 +52,7 @@ impl Found<'_> {
     /// `README.md`.
     pub(crate) fn summary(&self) -> String {
         let mut page = String::from(
-            "# Conformance\n\nMade by `make conformance`, not by hand. How it is measured: [docs/conformance.md](../../docs/conformance.md). ",
+            "# Conformance\n\nMade by `make conformance`, not by hand. How it is measured: [docs/measurements.md](../../docs/measurements.md). ",
         );
         page += "Every figure: [details.md](details.md).\n\n";
         page += &self.outcome();

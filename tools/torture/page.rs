@@ -40,7 +40,7 @@ fn page(about: &About<'_>, outcomes: &[Outcome]) -> String {
          blow), `run.json` must be whole, exit code and verdict must be what the blow allows, and so must the reasons of a verdict that is no PASS;\n\
          `chaos report` must tell the same as the files of a complete run, and read those of any other; `chaos clean` must leave nothing of ours,\n\
          and a container, a network and a volume that are somebody else's must be as they were. What may be expected in each case is in\n\
-         [docs/surviving.md](../../docs/surviving.md).\n\n\
+         [docs/reference/cli.md](../../docs/reference/cli.md).\n\n\
          ## By what was done\n\n| blow | rounds | survived | exit codes | verdicts |\n|---|---|---|---|---|\n",
         about.kafka, about.seed
     );

@@ -1,4 +1,4 @@
-//! What the audit came to, as plain values. Field names are an interface: `docs/results.md` lists them.
+//! What the audit came to, as plain values. Field names are an interface: `docs/reference/output.md` lists them.
 
 use serde::{Deserialize, Serialize};
 

@@ -1,6 +1,6 @@
 //! What is said of the layers, as plain values: part of the run's findings, and so of `run.json`.
 //!
-//! Field names are an interface: `docs/results.md` lists them. Times are in milliseconds since the start of `steady`.
+//! Field names are an interface: `docs/reference/output.md` lists them. Times are in milliseconds since the start of `steady`.
 
 use std::collections::BTreeMap;
 

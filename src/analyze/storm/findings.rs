@@ -1,6 +1,6 @@
 //! What was asked and answered in each part of a run, as plain values: the summary shows them, `run.json` holds them.
 //!
-//! Field names are an interface: `docs/results.md` lists them.
+//! Field names are an interface: `docs/reference/output.md` lists them.
 
 use serde::{Deserialize, Serialize};
 

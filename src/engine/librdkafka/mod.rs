@@ -1,7 +1,7 @@
 //! The engine of librdkafka, the C client: one `rd_kafka_t` per producer (or per `share` of them), with the schedule, keys, payloads and
 //! figures of every other client in this process.
 //!
-//! Only with the cargo feature `librdkafka`. Of itself it tells less than our own producer: `docs/engines.md` says what is unknown.
+//! Only with the cargo feature `librdkafka`. Of itself it tells less than our own producer: `docs/clients.md` says what is unknown.
 
 mod client;
 mod context;

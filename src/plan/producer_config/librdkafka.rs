@@ -1,7 +1,7 @@
 //! What librdkafka calls the Java producer's properties, in which units, and which of them it has no counterpart for.
 //!
 //! Bounds are those of librdkafka 2.12.1's `CONFIGURATION.md`. Pure; known whether or not librdkafka is built in, so that a plan is
-//! checked alike everywhere. `docs/engines.md` shows the table, a test holds both equal.
+//! checked alike everywhere. `docs/clients.md` shows the table, a test holds both equal.
 
 use std::collections::BTreeMap;
 
@@ -147,11 +147,11 @@ pub fn table() -> Vec<[String; 4]> {
 /// What to say about a property whose value is right for Java: librdkafka may have no counterpart for it, or other bounds.
 pub(super) fn examine(key: &str, value: &str) -> Option<Finding> {
     let Some(row) = find(key) else {
-        let hint = "leave it out for this engine; docs/engines.md lists the properties that it has".to_owned();
+        let hint = "leave it out for this engine; docs/clients.md lists the properties that it has".to_owned();
         return Some(about_key(key, Severity::Error, format!("librdkafka has no counterpart for `{key}`"), hint));
     };
     let Err(takes) = carry(row, value) else { return None };
-    let hint = if row.remark.is_empty() { "docs/engines.md lists what it takes".to_owned() } else { row.remark.to_owned() };
+    let hint = if row.remark.is_empty() { "docs/clients.md lists what it takes".to_owned() } else { row.remark.to_owned() };
     let message = format!("librdkafka cannot do `{key}` = \"{}\": it takes {takes}", value.trim());
     Some(Finding { key: key.to_owned(), about_value: true, severity: Severity::Error, message, hint })
 }

@@ -1,7 +1,7 @@
 //! The files of a run that follow from its facts alone, one type per file.
 //!
 //! Appended files grow a line at a time; small tables are replaced whole by a rename. Both are on disk after each [`Files::tick`], so that
-//! a killed run leaves valid files. Columns are an interface: `docs/results.md` explains each, a test holds them to the letter.
+//! a killed run leaves valid files. Columns are an interface: `docs/reference/output.md` explains each, a test holds them to the letter.
 
 mod append;
 mod audit;

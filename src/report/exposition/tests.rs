@@ -218,7 +218,7 @@ fn the_reader_sees_what_is_wrong() {
 /// Every family with its kind, as the page lists it.
 #[test]
 fn the_documentation_lists_every_family() {
-    let document = include_str!("../../../docs/metrics.md");
+    let document = include_str!("../../../docs/reference/output.md");
     let requesters = vec![crate::record::fact::RequesterInfo { name: "storm".into(), requesters: 1, list: "all".into() }];
     let mut stream = Sample::new(&[("steady", 1)]).step(1, "kill", "2", 0).at(0, Fact::Generator(Box::default()));
     if let Some(Fact::RunStarted(run)) = stream.facts.first_mut().map(|stamped| &mut stamped.fact) {

@@ -83,7 +83,10 @@ pub(crate) fn for_each(check: impl Fn(&mut Example, &Path) -> bool) -> usize {
 /// Every document that may show commands.
 fn documents(root: &Path) -> Vec<PathBuf> {
     let mut found = vec![root.join("README.md"), root.join("CONTRIBUTING.md")];
-    let pages = fs::read_dir(root.join("docs")).unwrap().map(|entry| entry.unwrap().path());
+    let pages = ["docs", "docs/reference"]
+        .into_iter()
+        .flat_map(|folder| fs::read_dir(root.join(folder)).unwrap())
+        .map(|entry| entry.unwrap().path());
     found.extend(pages.filter(|page| page.extension().is_some_and(|extension| extension == "md")));
     found
 }

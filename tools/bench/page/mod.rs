@@ -43,7 +43,7 @@ fn head(about: &About) -> String {
     let memory = about.memory_bytes.map_or_else(|| "unknown".to_owned(), |bytes| format!("{:.0} GiB", bytes as f64 / 1_073_741_824.0));
     format!(
         "# Benchmarks\n\nMade by `{}`, begun {}, commit {}. {}, {} cores, {memory} of memory, {}, {}. Brokers and clients share the \
-         machine.\nWhat is measured and how: [docs/benchmarks.md](../../docs/benchmarks.md). Figures are medians, with the range in parentheses.\n\n",
+         machine.\nWhat is measured and how: [docs/measurements.md](../../docs/measurements.md). Figures are medians, with the range in parentheses.\n\n",
         about.command, about.began_at, about.commit, about.processor, about.cores, about.kernel, about.rustc
     )
 }

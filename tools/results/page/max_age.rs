@@ -149,7 +149,7 @@ $ make results
 
 from `plans/max-age-growth.toml` and `plans/max-age-pause.toml` with `chaos compare`. The producers of a run start one after the other over one
 age, so their refreshes are spread evenly, as in a fleet that has lived for a while. What to choose, and why, is in
-[docs/choosing-max-age.md](../../docs/choosing-max-age.md).
+[docs/kafka-behaviour.md](../../docs/kafka-behaviour.md).
 ";
 
 fn text(all: &MaxAge, claims: &[Claim]) -> String {
