@@ -1,5 +1,6 @@
 //! Plans, runs and comparisons of release 0.1.0 (`tests/data/released`) still open with the same counts. No cluster is needed.
 
+mod comparison;
 mod format;
 mod runs;
 
@@ -73,13 +74,4 @@ fn released_plans_mean_the_same() {
         let stored = read_json(&folder.path().join(&plan).with_extension("json"));
         assert_keeps(&plan, &stored, &printed_json(folder.path(), &["plan", "show", "--json", &plan]), &[]);
     }
-}
-
-#[test]
-fn a_stored_comparison_resumes_with_the_same_results() {
-    let folder = unpack("comparisons/max-age");
-    let stored = read_json(&folder.path().join("compare.json"));
-    let found = printed_json(folder.path(), &["compare", "--resume", ".", "--json"]);
-    assert_eq!([&found["cells"][0]["runs"], &found["cells"][1]["runs"]], [6, 6]);
-    assert_keeps("compare.json", &stored, &found, &["summary", "warnings", "about"]);
 }

@@ -1,12 +1,16 @@
 //! What speaks against setting these runs against each other: other plans, versions or machines, runs that cannot be used.
 //!
-//! Nothing is left out here, and no figure is looked at.
+//! Also reports lost, duplicated and reordered records. Nothing is left out here.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::analyze::compare::model::{CellRuns, RunFigures};
+use crate::analyze::compare::model::{CellRuns, RunFigures, Unit};
+use crate::analyze::compare::values::value;
 use crate::analyze::compare::words::{listed, named};
 use crate::analyze::findings::Verdict;
+
+/// Prefix of the warnings that reports show before everything else.
+pub(crate) const INTEGRITY: &str = "Records ";
 
 /// A varied key that begins so may change the version of Kafka.
 const KAFKA_KEY: &str = "cluster.kafka";
@@ -32,12 +36,26 @@ pub(super) fn is_usable(run: &RunFigures) -> bool {
 
 /// All warnings, in a fixed order.
 pub(super) fn warnings(cells: &[CellRuns]) -> Vec<String> {
-    let mut warnings: Vec<String> = cells.iter().filter(|cell| !cell.is_control).flat_map(runs).collect();
+    let kinds = [("records.lost", "lost"), ("records.duplicated", "duplicated"), ("records.out-of-order", "reordered")];
+    let mut warnings: Vec<String> = kinds.into_iter().filter_map(|(metric, what)| integrity(cells, metric, what)).collect();
+    warnings.extend(cells.iter().filter(|cell| !cell.is_control).flat_map(runs));
     warnings.extend(controls(cells));
     warnings.extend(plans(cells));
     warnings.extend(facts(cells, "version of", |run| &run.versions));
     warnings.extend(facts(cells, "machine:", |run| &run.machine));
     warnings
+}
+
+/// Totals over all runs, including controls and excluded runs: a median would hide a loss in one of them.
+fn integrity(cells: &[CellRuns], metric: &str, what: &str) -> Option<String> {
+    let count = |run: &RunFigures| run.figures.iter().find(|figure| figure.name.metric == metric && figure.name.group.is_none())?.value;
+    let of_variant = |cell: &CellRuns| {
+        let counts: Vec<f64> = cell.runs.iter().filter_map(count).filter(|count| *count > 0.0).collect();
+        let (total, runs) = (value(Unit::Count, counts.iter().sum()), if cell.is_control { "controls" } else { "runs" });
+        (!counts.is_empty()).then(|| format!("{total} in variant {} ({} of {} {runs})", cell.name, counts.len(), cell.runs.len()))
+    };
+    let affected: Vec<String> = cells.iter().filter_map(of_variant).collect();
+    (!affected.is_empty()).then(|| format!("{INTEGRITY}{what}: {}", affected.join("; ")))
 }
 
 fn runs(cell: &CellRuns) -> Vec<String> {

@@ -41,6 +41,11 @@ pub struct ComparisonFindings {
 }
 
 impl ComparisonFindings {
+    /// A metric over all groups, under any of its names.
+    pub(crate) fn figure(&self, metric: &str, window: &str) -> Option<&FigureFinding> {
+        self.figures.iter().find(|figure| figure.is_called(|name| name.metric == metric && name.window == window && name.group.is_none()))
+    }
+
     /// Whether any cell has a run that can be used.
     #[must_use]
     pub fn has_usable_runs(&self) -> bool {

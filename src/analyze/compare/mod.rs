@@ -31,6 +31,7 @@ mod figures;
 pub mod findings;
 pub mod model;
 mod order;
+pub(crate) mod refresh;
 mod sample;
 mod seconds;
 mod student;
@@ -41,6 +42,7 @@ pub mod words;
 
 use std::collections::BTreeMap;
 
+pub(crate) use crate::analyze::compare::checks::INTEGRITY;
 use crate::analyze::compare::checks::{is_usable, left_out};
 use crate::analyze::compare::figures::UsedCell;
 use crate::analyze::compare::findings::{
@@ -123,6 +125,16 @@ pub fn compare(cells: &[CellRuns], options: Options) -> ComparisonFindings {
 pub fn runs_needed(tests: f64, pairs: usize) -> usize {
     let finds = |runs: &usize| can_be_shown(SIGNIFICANCE, [*runs; 2], pairs) && detectable_by(*runs, tests, pairs) <= 2.0;
     (2..RUNS_MAX).find(finds).unwrap_or(RUNS_MAX)
+}
+
+/// Whether any difference can be significant between two variants with these numbers of runs, when `pairs` pairs are compared.
+pub(crate) fn can_differ(runs: [usize; 2], pairs: usize) -> bool {
+    can_be_shown(SIGNIFICANCE, runs, pairs)
+}
+
+/// The fewest runs per variant with which a difference can be significant.
+pub(crate) fn runs_min(pairs: usize) -> usize {
+    together::runs_needed(SIGNIFICANCE, pairs)
 }
 
 /// The same difference that so many runs of each cell find, in standard deviations.

@@ -30,10 +30,12 @@ impl Sample {
         Some(Self { count: float(values.len()), mean, variance })
     }
 
-    /// Where the true mean lies; `None` with a single value.
-    fn interval(&self) -> Option<Interval> {
+    /// Confidence interval of the mean; `None` with a single value.
+    ///
+    /// The mean cannot lie below `least`, so cutting the interval off there leaves its coverage unchanged.
+    fn interval(&self, least: f64) -> Option<Interval> {
         let half = two_sided_quantile(SIGNIFICANCE, self.count - 1.0) * (self.variance / self.count).sqrt();
-        half.is_finite().then_some(Interval { of: Middle::Mean, low: self.mean - half, high: self.mean + half })
+        half.is_finite().then_some(Interval { of: Middle::Mean, low: (self.mean - half).max(least), high: self.mean + half })
     }
 }
 
@@ -49,6 +51,8 @@ pub(super) fn cell_figure(values: Vec<f64>, unknown: usize, unit: Unit) -> CellF
     let Some(sample) = Sample::of(&values, unit) else { return CellFigure { unknown, ..CellFigure::default() } };
     let mut sorted = values.clone();
     sorted.sort_by(f64::total_cmp);
+    // Only a time relative to another event can be negative.
+    let least = if sorted[0] < 0.0 { f64::NEG_INFINITY } else { 0.0 };
     CellFigure {
         runs: values.len(),
         unknown,
@@ -57,7 +61,7 @@ pub(super) fn cell_figure(values: Vec<f64>, unknown: usize, unit: Unit) -> CellF
         standard_deviation: variance(&values, sample.mean).map(f64::sqrt),
         min: sorted.first().copied(),
         max: sorted.last().copied(),
-        interval: median_interval(&sorted).or_else(|| sample.interval()),
+        interval: median_interval(&sorted).or_else(|| sample.interval(least)),
         trend: None,
         values,
     }
@@ -110,15 +114,22 @@ mod tests {
         let interval = |values: &[f64]| cell_figure(values.to_vec(), 0, Unit::Percent).interval.map(|i| (i.of, i.low, i.high));
         assert_eq!(interval(&[]), None);
         assert_eq!(interval(&[5.0]), None);
-        let (of, low, high) = interval(&[1.0, 2.0, 3.0]).unwrap();
+        let (of, low, high) = interval(&[11.0, 12.0, 13.0]).unwrap();
         // t = 9.925 with two degrees of freedom, standard error 1 / sqrt(3).
-        assert!(of == Middle::Mean && (low + 3.730).abs() < 1e-3 && (high - 7.730).abs() < 1e-3, "{low} {high}");
+        assert!(of == Middle::Mean && (low - 6.270).abs() < 1e-3 && (high - 17.730).abs() < 1e-3, "{low} {high}");
         // Of eight values the outermost hold the median in 127 of 128 cases; of eleven the second on either side would in 98.8 % only.
         assert_eq!(interval(&[8.0, 1.0, 2.0, 3.0, 7.0, 4.0, 5.0, 6.0]), Some((Middle::Median, 1.0, 8.0)));
         let eleven: Vec<f64> = (1..=11).map(f64::from).collect();
         assert_eq!(interval(&eleven), Some((Middle::Median, 1.0, 11.0)));
         let twenty: Vec<f64> = (1..=20).map(f64::from).collect();
         assert_eq!(interval(&twenty), Some((Middle::Median, 4.0, 17.0)));
+    }
+
+    #[test]
+    fn latencies_and_counts_have_no_negative_bound() {
+        let low = |values: &[f64], unit| cell_figure(values.to_vec(), 0, unit).interval.unwrap().low;
+        assert_eq!([low(&[0.0; 6], Unit::Count), low(&[9.0, 11.0, 43.0], Unit::Ms)], [0.0, 0.0]);
+        assert!(low(&[-3.0, -2.0, 1.0], Unit::Ms) < -3.0);
     }
 
     #[test]

@@ -5,6 +5,7 @@
 use crate::analyze::compare::SIGNIFICANCE;
 use crate::analyze::compare::findings::{Basis, CellFigure, ComparisonFindings, DifferenceFinding, Drift, FigureFinding, Judgement};
 use crate::analyze::compare::model::FigureName;
+use crate::analyze::compare::refresh::{LONG_RUN_RATE, is_superseded};
 use crate::analyze::compare::values::value;
 use crate::plan::model::Unit;
 
@@ -21,7 +22,8 @@ pub(super) fn summary(findings: &ComparisonFindings) -> Vec<String> {
                 .to_owned(),
         );
     }
-    let main = || findings.figures.iter().filter(|figure| figure.is_main);
+    sentences.extend(long_run(findings));
+    let main = || findings.figures.iter().filter(|figure| figure.is_main && !is_superseded(findings, figure));
     sentences.extend(main().filter_map(|figure| differences(findings, figure)));
     sentences.extend(main().filter_map(|figure| none_shown(findings, figure)));
     sentences.extend(too_few(findings));
@@ -30,6 +32,14 @@ pub(super) fn summary(findings: &ComparisonFindings) -> Vec<String> {
     sentences.extend(not_compared(findings));
     sentences.extend(repeat(findings));
     sentences
+}
+
+fn long_run(findings: &ComparisonFindings) -> Option<String> {
+    let figure = findings.figure(LONG_RUN_RATE, "run")?;
+    let variants = figure.cells.iter().zip(&findings.cells);
+    let rates: Vec<String> =
+        variants.filter_map(|(rate, variant)| Some(format!("{} for {}", value(figure.unit, rate.median?), variant.name))).collect();
+    Some(format!("Long-run Metadata rate per 1,000 clients, calculated from metadata.max.age.ms: {}.", rates.join(", ")))
 }
 
 /// Differences of a figure that satisfy a condition, with the cell's figure.
@@ -150,14 +160,14 @@ fn main_named(findings: &ComparisonFindings, is_it: impl Fn(&Judgement) -> bool)
 }
 
 /// How many runs would show more.
-fn repeat(findings: &ComparisonFindings) -> Option<String> {
+pub(crate) fn repeat(findings: &ComparisonFindings) -> Option<String> {
     let (runs, needed) = (findings.cells.iter().map(|cell| cell.runs).min()?, findings.runs_suggested?);
     let what = "a difference of two standard deviations of a main figure";
     (runs < needed).then(|| format!("To see {what} in 95 of 100 comparisons takes {needed} runs of each cell (--repeat {needed})."))
 }
 
 /// Drift in a sentence, for the warnings.
-pub(super) fn drift(name: &FigureName, unit: Unit, seen: &Drift, is_interleaved: bool) -> String {
+pub(crate) fn drift(name: &FigureName, unit: Unit, seen: &Drift, is_interleaved: bool) -> String {
     let met = if is_interleaved {
         "the cells alternated, so that all met it alike"
     } else {
@@ -193,8 +203,13 @@ pub fn drift_tags(figure: &FigureFinding, cells: &[&str]) -> String {
     tags.join(", ")
 }
 
+/// `1 run`, `2 runs`.
+pub(crate) fn counted(count: usize, noun: &str) -> String {
+    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
+}
+
 /// Names in a row; of many, some are counted only.
-pub(super) fn named(names: &[&str]) -> String {
+pub(crate) fn named(names: &[&str]) -> String {
     if names.len() <= NAMED_MAX {
         return listed(names);
     }
@@ -202,7 +217,7 @@ pub(super) fn named(names: &[&str]) -> String {
 }
 
 /// `a`, `a and b`, `a, b and c`.
-pub(super) fn listed(names: &[&str]) -> String {
+pub(crate) fn listed(names: &[&str]) -> String {
     match names {
         [] => String::new(),
         [one] => (*one).to_owned(),

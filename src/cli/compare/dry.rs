@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use crate::analyze::compare::runs_needed;
+use crate::analyze::compare::refresh::{self, Schedule};
+use crate::analyze::compare::{runs_min, runs_needed};
 use crate::plan::vary::Cell;
 use crate::run::compare::{Manifest, Pace, Role, RunEntry, State, load_of, time_words};
 
@@ -55,7 +56,13 @@ pub(super) fn text(manifest: &Manifest, cells: &[Cell], states: &[State], again:
         lines.push(format!("  {role:<9} {}", names.join("  ")));
     }
     lines.extend(advice(manifest.repeats, cells.len()));
+    lines.extend(warnings(cells).iter().map(|warning| format!("Warning: {warning}.")));
     lines.join("\n") + "\n"
+}
+
+/// Flaws of the variants' plans that are worth fixing before the runs start.
+pub(super) fn warnings(cells: &[Cell]) -> Vec<String> {
+    refresh::warnings(&cells.iter().map(|cell| Schedule::of(&cell.checked.plan)).collect::<Vec<_>>())
 }
 
 /// A run's place among all of them, from 0.
@@ -88,7 +95,8 @@ fn advice(repeats: u32, cells: usize) -> Option<String> {
     let needed = runs_needed(questions, pairs);
     let is_few = usize::try_from(repeats).is_ok_and(|repeats| repeats < needed);
     let text = format!(
-        "\nWith {repeats} runs of each cell only gross differences show: one of two standard deviations takes about {needed} (docs/compare.md)."
+        "\nEstablishing any difference takes {} runs per variant; one of two standard deviations, about {needed}.",
+        runs_min(pairs)
     );
     is_few.then_some(text)
 }
@@ -137,7 +145,7 @@ mod tests {
             assert!(["1  2", "2  1"].contains(&line.strip_prefix(round).unwrap()), "{line}");
         }
         assert_eq!(lines[11..13], ["  control   1", ""]);
-        assert!(lines[13].starts_with("With 2 runs of each cell only gross differences show: one of two standard deviations takes about "));
+        assert!(lines[13].starts_with("Establishing any difference takes 5 runs per variant; one of two standard deviations, about "));
     }
 
     #[test]

@@ -14,7 +14,7 @@ use std::path::{Path, PathBuf};
 use self::changes::Changes;
 pub(super) use self::error::ArgumentsError;
 use self::kafka::Kafka;
-use self::told::{Files, Shown, tell};
+use self::told::{Files, Format, Shown, tell};
 use super::{Exit, Globals, Output};
 use crate::analyze::compare::model::CellRuns;
 use crate::clock::Clock;
@@ -70,6 +70,12 @@ pub(super) struct Arguments {
     /// Print compare.json on standard output instead of the table
     #[arg(long)]
     json: bool,
+    /// Also print the full tables, with confidence intervals and p-values
+    #[arg(long, conflicts_with_all = ["json", "dry_run"])]
+    details: bool,
+    /// Print the report as Markdown, for pull requests and CI summaries
+    #[arg(long, conflicts_with_all = ["json", "dry_run"])]
+    markdown: bool,
     /// Show no progress
     #[arg(long, short)]
     quiet: bool,
@@ -145,6 +151,9 @@ async fn carry_out(opened: Opened, cells: &[Cell], clock: &Clock, arguments: &Ar
     let stop = Stop::default();
     stop.listen_to_signals()?;
     begin(&opened, arguments.again, &screen)?;
+    if !opened.is_resumed {
+        dry::warnings(cells).iter().for_each(|warning| screen.note(Tone::Warning, warning));
+    }
     let Opened { path, manifest, .. } = &opened;
     let series = Series { folder: path, manifest, cells, again: arguments.again, screen: &screen, clock, stop: &stop };
     let carried = series.carry_out().await;
@@ -157,7 +166,7 @@ async fn carry_out(opened: Opened, cells: &[Cell], clock: &Clock, arguments: &Ar
     let loaded = compare::load(&opened.path, &opened.manifest)?;
     screen.clear();
     let exit = if loaded.finished > 0 {
-        told(&loaded.cells, arguments, globals, Some(&opened.manifest), Files::Beside(&opened.path))?
+        told(&loaded.cells, arguments, globals, Some((&opened.path, &opened.manifest)), Files::Beside(&opened.path))?
     } else {
         Exit::Unknown
     };
@@ -250,7 +259,7 @@ fn of_folders(folders: &[PathBuf], arguments: &Arguments, globals: Globals) -> a
             writeln!(std::io::stderr(), "{}", globals.painter_for(&std::io::stderr()).paint(Tone::Warning, &text))?;
         }
         let again = if loaded.finished > 0 && !arguments.json { Files::Again(folder) } else { Files::None };
-        return tell_folders(&loaded.cells, arguments, globals, Some(&manifest), again);
+        return tell_folders(&loaded.cells, arguments, globals, Some((folder, &manifest)), again);
     }
     tell_folders(&compare::of_folders(folders)?, arguments, globals, None, Files::None)
 }
@@ -265,20 +274,30 @@ fn tell_folders(
     cells: &[CellRuns],
     arguments: &Arguments,
     globals: Globals,
-    manifest: Option<&Manifest>,
+    stored: Option<(&Path, &Manifest)>,
     files: Files<'_>,
 ) -> anyhow::Result<Exit> {
     let folder = arguments.out.as_deref().map(compare::empty_folder).transpose()?;
-    told(cells, arguments, globals, manifest, folder.as_deref().map_or(files, Files::Apart))
+    told(cells, arguments, globals, stored, folder.as_deref().map_or(files, Files::Apart))
 }
 
 fn told(
     cells: &[CellRuns],
     arguments: &Arguments,
     globals: Globals,
-    manifest: Option<&Manifest>,
+    stored: Option<(&Path, &Manifest)>,
     files: Files<'_>,
 ) -> anyhow::Result<Exit> {
-    let shown = Shown { json: arguments.json, colours: globals.colours_on(&std::io::stdout()), manifest, files };
+    let runs: Vec<PathBuf> = match stored {
+        Some((folder, manifest)) => manifest.runs.iter().map(|run| folder.join(compare::RUNS).join(&run.folder)).collect(),
+        None => arguments.targets.iter().chain(arguments.cells.iter().flat_map(|cell| &cell.folders)).cloned().collect(),
+    };
+    let format = match (arguments.json, arguments.markdown) {
+        (true, _) => Format::Json,
+        (_, true) => Format::Markdown,
+        _ => Format::Text,
+    };
+    let manifest = stored.map(|(_, manifest)| manifest);
+    let shown = Shown { format, details: arguments.details, runs: &runs, colours: globals.colours_on(&std::io::stdout()), manifest, files };
     tell(cells, shown, &mut Output::stdout(), &mut std::io::stderr())
 }

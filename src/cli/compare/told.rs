@@ -1,27 +1,38 @@
 //! A comparison's table, page and files.
 
 use std::io::Write;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use crate::analyze::compare::findings::ComparisonFindings;
 use crate::analyze::compare::model::CellRuns;
-use crate::analyze::compare::{Options, compare};
+use crate::analyze::compare::{Options, compare, refresh};
 use crate::cli::Exit;
 use crate::report::compare::html::{COMPARE, ComparedPlan, Content, page};
-use crate::report::compare::{csv, json, text};
-use crate::run::compare::{Manifest, RUNS};
+use crate::report::compare::{csv, json, markdown, screen, text};
+use crate::run::compare::{Manifest, RUNS, schedules};
 
 /// How a comparison is shown.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Shown<'a> {
-    /// As JSON on standard output.
-    pub(super) json: bool,
+    /// The format of standard output.
+    pub(super) format: Format,
+    /// With the full tables.
+    pub(super) details: bool,
+    /// The directories of the runs.
+    pub(super) runs: &'a [PathBuf],
     /// With colours.
     pub(super) colours: bool,
     /// What was carried out; `None`: the runs were there already.
     pub(super) manifest: Option<&'a Manifest>,
     /// Where its files go.
     pub(super) files: Files<'a>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Format {
+    Text,
+    Markdown,
+    Json,
 }
 
 /// Where the files of a comparison go.
@@ -42,7 +53,8 @@ pub(super) enum Files<'a> {
 /// # Errors
 /// A file cannot be written, or `out` cannot.
 pub(super) fn tell(cells: &[CellRuns], shown: Shown<'_>, out: &mut dyn Write, warnings: &mut dyn Write) -> anyhow::Result<Exit> {
-    let findings = compare(cells, Options::default());
+    let mut findings = compare(cells, Options::default());
+    refresh::annotate(&mut findings, cells, &schedules(shown.runs));
     let written = match shown.files {
         Files::None => None,
         Files::Apart(folder) | Files::Beside(folder) => {
@@ -57,13 +69,15 @@ pub(super) fn tell(cells: &[CellRuns], shown: Shown<'_>, out: &mut dyn Write, wa
             }
         },
     };
-    if shown.json {
-        write!(out, "{}", json::compare_json(&findings)?)?;
-    } else {
-        write!(out, "{}", text::render(&findings, shown.colours))?;
-        if let Some(folder) = written {
-            writeln!(out, "\nFiles\n  {}\n  {} (open it in a browser)", folder.display(), folder.join(COMPARE).display())?;
-        }
+    let report = match shown.format {
+        Format::Json => json::compare_json(&findings)?,
+        Format::Markdown => markdown::render(&findings, shown.details),
+        Format::Text if shown.details => text::render(&findings, shown.colours),
+        Format::Text => screen::render(&findings, shown.colours),
+    };
+    write!(out, "{report}")?;
+    if let Some(folder) = written.filter(|_| shown.format == Format::Text) {
+        writeln!(out, "Report: {}", folder.join(COMPARE).display())?;
     }
     Ok(if findings.has_usable_runs() { Exit::Success } else { Exit::Unknown })
 }
@@ -91,7 +105,8 @@ mod tests {
 
     fn told(files: Files<'_>, json: bool) -> (anyhow::Result<Exit>, String, String) {
         let (mut out, mut warnings) = (Vec::new(), Vec::new());
-        let exit = tell(&[], Shown { json, colours: false, manifest: None, files }, &mut out, &mut warnings);
+        let format = if json { Format::Json } else { Format::Text };
+        let exit = tell(&[], Shown { format, details: false, runs: &[], colours: false, manifest: None, files }, &mut out, &mut warnings);
         (exit, String::from_utf8(out).unwrap(), String::from_utf8(warnings).unwrap())
     }
 
@@ -100,12 +115,12 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let (exit, out, warnings) = told(Files::Apart(folder.path()), false);
         assert!(matches!(exit.unwrap(), Exit::Unknown) && warnings.is_empty(), "{warnings}");
-        assert!(out.contains("compare.html (open it in a browser)"), "{out}");
+        assert!(out.ends_with(&format!("Report: {}\n", folder.path().join(COMPARE).display())), "{out}");
         for file in ["compare.csv", "differences.csv", "runs.csv", "compare.json", COMPARE] {
             assert!(folder.path().join(file).is_file(), "no {file}");
         }
         let (_, out, _) = told(Files::None, false);
-        assert!(!out.contains("Files"), "{out}");
+        assert!(!out.contains("Report"), "{out}");
         let (_, out, _) = told(Files::Beside(folder.path()), true);
         assert_eq!(out, std::fs::read_to_string(folder.path().join("compare.json")).unwrap());
     }
@@ -115,7 +130,7 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         std::fs::create_dir(folder.path().join(COMPARE)).unwrap();
         let (exit, out, warnings) = told(Files::Again(folder.path()), false);
-        assert!(exit.is_ok() && !out.contains("Files"), "{out}");
+        assert!(exit.is_ok() && !out.contains("Report"), "{out}");
         assert!(warnings.starts_with("warning: the comparison's files are not made anew: cannot write "), "{warnings}");
         assert!(told(Files::Apart(folder.path()), false).0.is_err());
     }

@@ -5,6 +5,7 @@
 use serde::Serialize;
 
 use crate::analyze::compare::findings::{CellFigure, ComparisonFindings};
+use crate::analyze::compare::refresh::LONG_RUN_RATE;
 
 /// The file's content.
 #[derive(Debug, Serialize)]
@@ -24,7 +25,7 @@ pub(super) struct Point<'a> {
     pub(super) seen_ms: Option<Value>,
     /// The longest outage.
     pub(super) outage_ms: Option<Value>,
-    /// In the baseline.
+    /// Measured in the baseline window, or calculated if that is too short.
     pub(super) metadata_requests_per_second_per_1000_clients: Option<Value>,
     /// Mean over brokers in the baseline, of one core.
     pub(super) broker_cpu_percent: Option<Value>,
@@ -52,19 +53,15 @@ pub(super) fn curve(findings: &ComparisonFindings) -> Vec<Point<'_>> {
 }
 
 fn point(findings: &ComparisonFindings, cell: usize) -> Point<'_> {
-    let value = |metric: &str, window: &str| {
-        let figure = findings
-            .figures
-            .iter()
-            .find(|figure| figure.is_called(|name| name.metric == metric && name.window == window && name.group.is_none()))?;
-        of_cell(&figure.cells[cell])
-    };
+    let value = |metric: &str, window: &str| of_cell(&findings.figure(metric, window)?.cells[cell]);
+    let rate =
+        findings.figure(LONG_RUN_RATE, "run").or_else(|| findings.figure("metadata-requests.per-second-per-1000-clients", "baseline"));
     Point {
         cell: &findings.cells[cell].name,
         settings: &findings.cells[cell].settings,
         seen_ms: value(seen_by(findings), "steps"),
         outage_ms: value("outage.max", "steps"),
-        metadata_requests_per_second_per_1000_clients: value("metadata-requests.per-second-per-1000-clients", "baseline"),
+        metadata_requests_per_second_per_1000_clients: rate.and_then(|rate| of_cell(&rate.cells[cell])),
         broker_cpu_percent: value("broker.cpu-percent", "baseline"),
     }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{csv, json, text};
+use super::{csv, json, markdown, screen, text};
 use crate::analyze::compare::findings::{ComparisonFindings, Drift};
 use crate::analyze::compare::model::{CellRuns, FigureName, RunFigure, RunFigures, Unit};
 use crate::analyze::compare::{Options, compare};
@@ -176,6 +176,91 @@ fn the_same_findings_give_the_same_bytes() {
 #[test]
 fn nothing_to_compare_gives_a_short_page_and_headers() {
     let found = compare(&[], Options::default());
-    assert_eq!(text::render(&found, false), "0 cells, 0 runs\n");
+    assert_eq!(text::render(&found, false), "0 variants, 0 runs\n\nThere is nothing to compare.\n");
     assert_eq!([csv::compare_csv(&found).unwrap().lines().count(), csv::runs_csv(&[]).unwrap().lines().count()], [1, 1]);
+}
+
+/// Adds a metric whose value depends on the variant and the run.
+fn add(cells: &mut [CellRuns], metric: &str, window: &str, unit: Unit, value: impl Fn(u32, u32) -> Option<f64>) {
+    for (variant, cell) in (0..).zip(cells) {
+        for (at, run) in (0..).zip(&mut cell.runs) {
+            run.figures.push(figure(metric, window, unit, value(variant, at)));
+        }
+    }
+}
+
+/// The default output with single spaces, after checking that it fits.
+fn screen_of(cells: &[CellRuns]) -> String {
+    let screen = screen::render(&compare(cells, Options::default()), false);
+    assert!(screen.lines().count() <= 29 && screen.lines().all(|line| line.chars().count() <= 100), "{screen}");
+    screen.split_whitespace().collect::<Vec<_>>().join(" ")
+}
+
+#[test]
+fn too_few_runs_still_show_the_key_metrics() {
+    for runs in [1, 3] {
+        let mut cells = cells(runs);
+        add(&mut cells, "latency.p99", "baseline", Unit::Ms, |_, at| Some(10.0 + f64::from(at)));
+        add(&mut cells, "records.failed", "run", Unit::Count, |_, _| Some(0.0));
+        add(&mut cells, "metadata-requests.total", "run", Unit::Count, |_, _| Some(7.0));
+        let screen = screen_of(&cells);
+        for part in ["longest outage 13.0 s", "p99 latency", "failed records 0 0", "requests per run 7 7", "Too few runs", "(--repeat 5)"] {
+            assert!(screen.contains(part), "{part} is not in {screen}");
+        }
+        assert!(!screen.contains("lower") && !screen.contains("higher"), "{screen}");
+    }
+}
+
+#[test]
+fn a_loss_in_one_run_is_at_the_top_even_if_that_run_is_excluded() {
+    let mut cells = cells(6);
+    assert!(screen_of(&cells).contains("unknown in 12 runs without a complete audit"));
+    add(&mut cells, "records.lost", "run", Unit::Count, |variant, at| Some(if (variant, at) == (1, 2) { 17.0 } else { 0.0 }));
+    cells[1].runs[2].verdict = Verdict::Unknown;
+    let screen = screen_of(&cells);
+    assert!(
+        screen.starts_with("2 variants of metadata.max.age.ms, 11 runs Records lost: 17 in variant 600s (1 of 6 runs) Median"),
+        "{screen}"
+    );
+}
+
+#[test]
+fn lower_throughput_and_a_metric_without_a_label_are_costs() {
+    let mut cells = cells(8);
+    add(&mut cells, "records.ok-per-second", "baseline", Unit::PerSecond, |variant, _| Some(f64::from(900 - 400 * variant)));
+    add(&mut cells, "blocked.memory", "run", Unit::Ms, |variant, _| Some(f64::from(5 + 400 * variant)));
+    add(&mut cells, "growth.cached.max", "steps", Unit::Ms, |variant, _| (variant == 0).then_some(70.0));
+    let screen = screen_of(&cells);
+    let costs = "but lowers the throughput in records from 900/s to 500/s and raises the blocked.memory from 5 ms to 405 ms.";
+    assert!(screen.contains(costs) && screen.contains("new partitions 70 ms unknown not compared"), "{screen}");
+}
+
+#[test]
+fn any_number_of_variants_differences_and_warnings_fits_the_screen() {
+    for name in ["v".to_owned(), "long name ".repeat(30), "x".repeat(300)] {
+        let mut many = cells(7);
+        many.resize(14, many[1].clone());
+        for (at, cell) in many.iter_mut().enumerate() {
+            (cell.name, cell.settings) = (format!("{name}{at}"), vec![(name.clone(), at.to_string())]);
+            cell.runs[0].verdict = Verdict::Fail;
+        }
+        for metric in ["records.lost", "records.duplicated", "records.out-of-order", "records.failed", "a.x", "b.x", "c.x", "d.x", "e.x"] {
+            add(&mut many, metric, "run", Unit::Count, |variant, _| Some(1e6 * f64::from(variant)));
+        }
+        let screen = screen_of(&many);
+        for part in ["Records reordered", "*13,000,000", "more variants.", "more warnings."] {
+            assert!(screen.contains(part), "{part} is not in {screen}");
+        }
+    }
+}
+
+#[test]
+fn names_stay_text_in_markdown() {
+    let mut cells = cells(8);
+    cells[1].name = "<b>|\n[x](y)".to_owned();
+    cells[1].runs[0].verdict = Verdict::Fail;
+    add(&mut cells, "records.lost", "run", Unit::Count, |variant, _| Some(f64::from(variant)));
+    let text = markdown::render(&compare(&cells, Options::default()), true);
+    assert!(text.contains(r"| Median over runs | 5s | \<b\>\| \[x\](y) | Result |") && text.contains("#### Differences"), "{text}");
+    assert!(!text.contains("<b>") && !text.contains("[x]"), "{text}");
 }

@@ -1,16 +1,19 @@
-//! The page of a comparison: what was found in sentences, the cells' figures side by side, the differences, what speaks against them.
+//! `chaos compare --details`: the overview, the metrics of all variants side by side, their differences, and every warning.
 //!
 //! Shows main figures, and of the others those that differ; `compare.csv` and `differences.csv` have all.
 
+use super::overview::Overview;
+use super::screen;
 use crate::analyze::compare::findings::{
     Basis, CellFigure, CellFinding, ComparisonFindings, Deals, DifferenceFinding, FigureFinding, Interval, Judgement, Middle,
 };
 use crate::analyze::compare::model::Unit;
+use crate::analyze::compare::refresh::{LONG_RUN_RATE, is_superseded};
 use crate::analyze::compare::values::{probability, value};
-use crate::analyze::compare::words::drift_tags;
+use crate::analyze::compare::words::{counted, drift_tags, repeat};
 use crate::report::text::format::wrapped;
 use crate::report::text::style::Style;
-use crate::report::text::table::Table;
+use crate::report::text::table::{Table, Titled};
 
 /// Widest line: names of figures are long, and several cells stand side by side.
 const WIDTH: usize = 140;
@@ -28,50 +31,50 @@ const NAME_WIDTH: usize = 60;
 #[must_use]
 pub fn render(findings: &ComparisonFindings, colour: bool) -> String {
     let style = Style { colour };
-    let mut lines = head(findings, style);
-    for sentence in &findings.summary {
-        lines.extend(hanging(sentence));
-    }
-    let shown: Vec<&FigureFinding> = findings.figures.iter().filter(|figure| is_shown(figure)).take(SHOWN_MAX).collect();
-    for cells in blocks(findings, &shown) {
-        let mut table = Table::new(&["<figure"]).within(WIDTH);
-        cells.iter().for_each(|cell| table.column(findings.cells[*cell].name.clone()));
-        if !shown.is_empty() {
-            let of_cells = cells.iter().map(|cell| used(&findings.cells[*cell]));
-            table.row(std::iter::once("runs that are used".to_owned()).chain(of_cells));
-        }
-        for figure in &shown {
-            table.row(std::iter::once(figure.name.to_string()).chain(cells.iter().map(|cell| of_cell(figure, *cell))));
-        }
-        part(&mut lines, style, "Median over runs, and where it lies with 99 % confidence", table.lines(style));
-    }
-    lines.extend(notes(&shown).map(|note| style.faint(note)));
-    lines.extend(same(&shown).iter().flat_map(|note| hanging(note)).map(|note| style.faint(&note)));
-    differences(&mut lines, findings, &shown, style);
-    let left_out = findings.figures.len() - shown.len();
-    if left_out > 0 {
-        lines.push(style.faint(&format!("  more figures in compare.csv and differences.csv: {left_out}")));
+    let overview = Overview::of(findings);
+    let mut lines = screen::opening(findings, &overview, style);
+    for Titled { title, table, notes } in tables(findings) {
+        part(&mut lines, style, title, table.lines(style));
+        lines.extend(notes.iter().flat_map(|note| hanging(note)).map(|line| style.faint(&line)));
     }
     let warnings = findings.warnings.iter().flat_map(|warning| hanging(warning)).map(|line| style.warning(&line));
     part(&mut lines, style, "Warnings", warnings.collect());
     lines.join("\n") + "\n"
 }
 
-fn head(findings: &ComparisonFindings, style: Style) -> Vec<String> {
-    let runs: usize = findings.cells.iter().map(|cell| cell.runs).sum();
-    let plural = |count: usize| if count == 1 { "" } else { "s" };
-    let cells = findings.cells.len();
-    let mut line = format!("{cells} cell{}, {runs} run{}", plural(cells), plural(runs));
-    if let Some(first) = findings.cells.first().filter(|_| cells > 1) {
-        line.push_str(&format!(", each cell against {}", first.name));
+/// The full tables, each with its notes.
+pub(super) fn tables(findings: &ComparisonFindings) -> Vec<Titled> {
+    let mut shown: Vec<&FigureFinding> = findings.figures.iter().filter(|figure| is_shown(findings, figure)).collect();
+    shown.sort_by_key(|figure| !figure.is_main && figure.name.metric != LONG_RUN_RATE);
+    shown.truncate(SHOWN_MAX);
+    if shown.is_empty() {
+        return Vec::new();
     }
-    vec![style.heading(&line)]
+    let mut tables: Vec<Titled> = blocks(findings, &shown).iter().map(|cells| medians(findings, &shown, cells)).collect();
+    if let Some(last) = tables.last_mut() {
+        last.notes.extend(notes(&shown).map(str::to_owned).chain(same(&shown)));
+        let omitted = findings.figures.len() - shown.len();
+        last.notes.extend((omitted > 0).then(|| format!("compare.csv and differences.csv have {}", counted(omitted, "more metric"))));
+    }
+    tables.extend((findings.cells.len() > 1).then(|| differences(findings, &shown)));
+    tables
 }
 
-/// Main figures that anybody measured, and others that differ.
-pub(super) fn is_shown(figure: &FigureFinding) -> bool {
+fn medians(findings: &ComparisonFindings, shown: &[&FigureFinding], cells: &[usize]) -> Titled {
+    let mut table = Table::new(&["<metric"]).within(WIDTH);
+    cells.iter().for_each(|cell| table.column(findings.cells[*cell].name.clone()));
+    table.row(std::iter::once("usable runs".to_owned()).chain(cells.iter().map(|cell| used(&findings.cells[*cell]))));
+    for figure in shown {
+        table.row(std::iter::once(figure.name.to_string()).chain(cells.iter().map(|cell| of_cell(figure, *cell))));
+    }
+    Titled::new("Median over runs, with 99 % confidence interval", table)
+}
+
+/// Main metrics that were measured, and others that differ. The long-run Metadata rate replaces the rates of short windows.
+pub(super) fn is_shown(findings: &ComparisonFindings, figure: &FigureFinding) -> bool {
     let differs = figure.differences.iter().any(|difference| difference.judgement == Judgement::Difference);
-    differs || figure.is_main && figure.cells.iter().any(|cell| cell.median.is_some())
+    let is_main = figure.is_main || figure.name.metric == LONG_RUN_RATE;
+    (differs || is_main && figure.cells.iter().any(|cell| cell.median.is_some())) && !is_superseded(findings, figure)
 }
 
 /// Cells that fit side by side, the first of all in each block.
@@ -113,8 +116,11 @@ pub(super) fn of_cell(figure: &FigureFinding, cell: usize) -> String {
     format!("{}{interval}{unknown}", value(figure.unit, *median))
 }
 
-/// `[9.01 s, 13.1 s]`, marked if it is a mean's.
+/// `[9.01 s, 13.1 s]`, marked if it is a mean's. The ends of a difference carry their signs: `(-1.05 ms to +120 us)`.
 pub(super) fn range(figure: &FigureFinding, interval: Interval) -> String {
+    if interval.of == Middle::Difference {
+        return format!("({} to {})", signed(figure, interval.low), signed(figure, interval.high));
+    }
     let mark = if interval.of == Middle::Mean { "*" } else { "" };
     format!("[{}, {}]{mark}", value(figure.unit, interval.low), value(figure.unit, interval.high))
 }
@@ -122,7 +128,7 @@ pub(super) fn range(figure: &FigureFinding, interval: Interval) -> String {
 fn notes(shown: &[&FigureFinding]) -> impl Iterator<Item = &'static str> {
     let intervals = || shown.iter().flat_map(|figure| &figure.cells).filter_map(|cell| cell.interval);
     let of_mean = intervals().any(|interval| interval.of == Middle::Mean);
-    of_mean.then_some("  *: of the mean, by Student's t; that of a median takes 8 runs").into_iter()
+    of_mean.then_some("*: of the mean, by Student's t; that of a median takes 8 runs").into_iter()
 }
 
 /// Figures that are the same in all runs, by all their names.
@@ -139,8 +145,9 @@ pub(super) fn other_names(figure: &FigureFinding) -> String {
     names.join(", ")
 }
 
-fn differences(lines: &mut Vec<String>, findings: &ComparisonFindings, shown: &[&FigureFinding], style: Style) {
-    let mut table = Table::new(&["<figure", "<cell", "difference", "<99 % interval", "p", "<shown", "<seen from", "<drift"]).within(WIDTH);
+fn differences(findings: &ComparisonFindings, shown: &[&FigureFinding]) -> Titled {
+    let mut table =
+        Table::new(&["<metric", "<variant", "difference", "<99 % interval", "p", "<significant", "<detectable", "<drift"]).within(WIDTH);
     for figure in shown {
         for (at, difference) in figure.differences.iter().enumerate() {
             let name = if at == 0 { figure.name.to_string() } else { String::new() };
@@ -155,13 +162,12 @@ fn differences(lines: &mut Vec<String>, findings: &ComparisonFindings, shown: &[
         Basis::Runs => "Differences of the means over runs",
         Basis::Seconds => "Differences of the means over seconds of two runs",
     };
-    part(lines, style, title, table.lines(style));
+    let mut notes = Vec::new();
     if findings.tests > 0 {
-        let questions = format!("p respects all {} questions that were asked", findings.tests);
-        let note = format!("  {questions}; the interval is of each figure alone; seen from: found in 95 of 100 comparisons");
-        lines.push(style.faint(&note));
+        notes.push(format!("p is adjusted for {}; intervals are not. Detectable: with 95 % power.", counted(findings.tests, "test")));
     }
-    lines.extend(findings.deals.iter().map(|deals| style.faint(&format!("  {}", dealt(deals)))));
+    notes.extend(findings.deals.iter().map(dealt).chain(repeat(findings)));
+    Titled { title, table, notes }
 }
 
 /// How many ways of dealing runs out were looked at, and what that leaves open.
@@ -186,6 +192,7 @@ pub(super) fn p(difference: &DifferenceFinding) -> String {
 /// What is shown, and from which size, or with how many runs, something would be.
 fn said(figure: &FigureFinding, difference: &DifferenceFinding) -> (&'static str, String) {
     match difference.judgement {
+        _ if figure.name.metric == LONG_RUN_RATE => ("calculated", String::new()),
         Judgement::Difference if difference.difference.is_some_and(|by| by > 0.0) => ("higher", String::new()),
         Judgement::Difference => ("lower", String::new()),
         Judgement::NoDifferenceShown { smallest_detectable } => ("no", value(figure.unit, smallest_detectable)),

@@ -5,6 +5,7 @@ use maud::{Markup, html};
 use super::CELLS_MAX;
 use super::cells::more_cells;
 use crate::analyze::compare::findings::{Basis, ComparisonFindings, DifferenceFinding, FigureFinding, Judgement, Middle};
+use crate::analyze::compare::refresh::LONG_RUN_RATE;
 use crate::analyze::compare::values::value;
 use crate::analyze::compare::words::drift_tags;
 use crate::report::compare::text::{is_shown, of_cell, other_names, p, range, signed};
@@ -12,7 +13,8 @@ use crate::report::html::table::{ROWS_MAX, more, shortened};
 
 /// The section.
 pub(super) fn section(findings: &ComparisonFindings) -> Markup {
-    let (shown, others): (Vec<&FigureFinding>, Vec<&FigureFinding>) = findings.figures.iter().partition(|figure| is_shown(figure));
+    let (shown, others): (Vec<&FigureFinding>, Vec<&FigureFinding>) =
+        findings.figures.iter().partition(|figure| is_shown(findings, figure));
     html! {
         (table(findings, &shown, "table-figures", "Main figures, and others that differ"))
         @if !others.is_empty() {
@@ -107,6 +109,7 @@ fn against(figure: &FigureFinding, difference: &DifferenceFinding) -> Markup {
 /// A judgement as a reader needs it: what is shown, or what it would have taken.
 pub(super) fn in_words(figure: &FigureFinding, difference: &DifferenceFinding) -> String {
     match difference.judgement {
+        _ if figure.name.metric == LONG_RUN_RATE => "calculated".to_owned(),
         Judgement::Difference if difference.difference.is_some_and(|by| by > 0.0) => "higher".to_owned(),
         Judgement::Difference => "lower".to_owned(),
         Judgement::NoDifferenceShown { smallest_detectable } => {

@@ -7,13 +7,11 @@ use maud::{Markup, html};
 use super::{CELLS_MAX, Content};
 use crate::analyze::compare::findings::{Basis, ComparisonFindings, Drift, DriftFinding};
 use crate::analyze::compare::values::value;
+use crate::report::compare::overview::Overview;
 use crate::report::compare::text::dealt;
 use crate::report::html::summary::list;
 use crate::report::html::table::{Look, more, shortened, table};
 use crate::report::text::table::{Table, Titled};
-
-/// Sentences that stand at the top.
-const SENTENCES_FIRST: usize = 6;
 
 /// Sentences that are shown.
 const SENTENCES_MAX: usize = 200;
@@ -71,24 +69,27 @@ fn verdicts(findings: &ComparisonFindings) -> String {
     if counts.is_empty() { "No run is there.".to_owned() } else { format!("Verdicts of all runs: {}{controls}", counts.join(", ")) }
 }
 
-/// The sentences, warnings and drift.
+/// The overview and its warnings; the findings for each metric and the drift are folded away.
 pub(super) fn section(findings: &ComparisonFindings) -> Markup {
-    let (first, rest) = findings.summary.split_at(findings.summary.len().min(SENTENCES_FIRST));
+    let overview = Overview::of(findings);
     html! {
-        @for sentence in first { p class="sentence" { (shortened(sentence)) } }
-        @if findings.summary.is_empty() { p class="sentence" { "There is nothing to compare." } }
-        @if !rest.is_empty() {
+        @for alert in &overview.alerts { p class="sentence bad" { strong { (shortened(alert)) } } }
+        @if let Some(audit) = overview.audit() { p class="note" { (audit) } }
+        (table(&Titled::new("Key metrics by variant", overview.table(CELLS_MAX)), Look::plain("table-overview")))
+        p class="sentence" { (shortened(&overview.sentence)) }
+        @for note in &overview.notes { p class="note" { (note) } }
+        @if !overview.warnings.is_empty() {
+            h3 { "Warnings" }
+            (list("warnings", &overview.warnings, "warnings"))
+        }
+        @if !findings.summary.is_empty() || !findings.drift.is_empty() {
             details class="more" {
-                summary { (rest.len()) " more sentences" }
-                @for sentence in rest.iter().take(SENTENCES_MAX) { p class="sentence" { (shortened(sentence)) } }
-                (more(rest.len().saturating_sub(SENTENCES_MAX), "sentences"))
+                summary { "Findings by metric" }
+                @for sentence in findings.summary.iter().take(SENTENCES_MAX) { p class="sentence" { (shortened(sentence)) } }
+                (more(findings.summary.len().saturating_sub(SENTENCES_MAX), "sentences"))
+                (table(&Titled::new("Drift during the comparison", drift(&findings.drift)), Look::plain("table-drift")))
             }
         }
-        @if !findings.warnings.is_empty() {
-            h3 { "Warnings" }
-            (list("warnings", &findings.warnings, "warnings"))
-        }
-        (table(&Titled::new("What drifted while the comparison went on", drift(&findings.drift)), Look::plain("table-drift")))
     }
 }
 

@@ -53,14 +53,14 @@ fn the_page_reads_without_its_script() {
         "plans/refresh-rate.toml, seed of the order 7; varies metadata.max.age.ms; 2 cells, 16 runs in them, each cell against 5s",
         "Verdicts of all runs: 16 PASS",
         "<p class=\"sentence\">metadata-requests.per-second-per-1000-clients (baseline): 600s is lower than 5s by 198/s",
-        "<ul class=\"warnings\"><li>latency.p50 drifted</li></ul>",
+        "<ul class=\"warnings\"><li>latency.p50 drifted</li><li>latency.p50 (baseline) drifted between runs</li></ul>",
         "<td class=\"text\">all runs</td><td class=\"text\">fell by 1.50 ms from the first to the last</td>",
         "<td class=\"text\">metadata.max.age.ms = 600s</td><td class=\"number\">8 of 9</td><td class=\"text\">8 PASS</td><td class=\"text\">017 UNKNOWN</td>",
         "<figure class=\"chart\" id=\"fig-curve\" data-chart=\"curve\">",
         "<td class=\"number\">2.10/s [1.96/s, 2.21/s]</td>",
         "<figure class=\"chart\" id=\"fig-cell-percentiles\" data-chart=\"cell-percentiles\">",
         "<th scope=\"rowgroup\" rowspan=\"2\" class=\"text\">outage.max (steps)",
-        "<td class=\"number\">0 ms [-3.17 s, 3.17 s]</td><td class=\"number\">1.00</td><td class=\"text\">no difference shown; one of 6.09 s would have been seen</td><td class=\"text\">trend</td>",
+        "<td class=\"number\">0 ms (-3.17 s to +3.17 s)</td><td class=\"number\">1.00</td><td class=\"text\">no difference shown; one of 6.09 s would have been seen</td><td class=\"text\">trend</td>",
         "<td class=\"number\">0.0004</td><td class=\"text differs\">lower</td>",
         "<summary>The other 1 figures</summary>",
         "Drift: a trend of all cells, or of this one alone",
@@ -216,7 +216,7 @@ fn the_page_of_a_comparison_at_all_bounds_is_below_five_megabytes() {
     findings.warnings.clone_from(&findings.summary);
     let page = page_of(&findings);
     assert!(page.len() < 5_000_000, "{} bytes", page.len());
-    for left_out in ["50 more cells are", "3,000 more runs are", "388 more figures are", "794 more sentences are", "800 more warnings are"]
+    for left_out in ["50 more cells are", "3,000 more runs are", "388 more figures are", "800 more sentences are", "800 more warnings are"]
     {
         assert!(page.contains(left_out), "{left_out} is not told");
     }

@@ -1,0 +1,134 @@
+//! The opening of every report of a comparison: data integrity, one table of what differs, and one sentence on the trade-off.
+//!
+//! Holds unescaped text. `screen`, `markdown` and `html` lay it out.
+
+mod rows;
+mod sentence;
+
+use self::rows::Row;
+use crate::analyze::compare::INTEGRITY;
+use crate::analyze::compare::findings::{Basis, ComparisonFindings, Judgement};
+use crate::analyze::compare::words::{self, counted, listed};
+use crate::report::text::table::Table;
+
+#[derive(Debug)]
+pub(super) struct Overview<'a> {
+    findings: &'a ComparisonFindings,
+    rows: Vec<Row<'a>>,
+    /// Lost, duplicated and reordered records.
+    pub(super) alerts: Vec<String>,
+    pub(super) sentence: String,
+    /// What the table omits, and how to read it.
+    pub(super) notes: Vec<String>,
+    pub(super) warnings: Vec<String>,
+}
+
+impl<'a> Overview<'a> {
+    pub(super) fn of(findings: &'a ComparisonFindings) -> Self {
+        let mut too_few = sentence::too_few_runs(findings);
+        let (rows, unchanged) = rows::select(findings, too_few.is_some());
+        let sentence = sentence::trade_off(findings, &rows, too_few.is_some()).or_else(|| too_few.take());
+        let sentence = sentence.unwrap_or_else(|| sentence::no_difference(findings).to_owned());
+        let mut notes: Vec<String> = too_few.into_iter().collect();
+        if findings.cells.len() > 2 {
+            if rows.iter().any(|row| (1..findings.cells.len()).any(|variant| is_marked(row, variant))) {
+                notes.push("* marks a significant difference from the first variant.".to_owned());
+            }
+            if rows.iter().any(Row::is_calculated) {
+                notes.push("The long-run rate is calculated from metadata.max.age.ms.".to_owned());
+            }
+        }
+        if !unchanged.is_empty() {
+            let labels: Vec<&str> = unchanged.iter().map(|row| row.label.as_str()).collect();
+            notes.push(format!("No significant difference: {}.", labels.join(", ")));
+        }
+        let (alerts, warnings) = findings.warnings.iter().cloned().partition(|warning| warning.starts_with(INTEGRITY));
+        Self { findings, rows, alerts, sentence, notes, warnings: with_drift_merged(findings, warnings) }
+    }
+
+    /// `2 variants of phases.steady, 12 runs`.
+    pub(super) fn headline(&self) -> String {
+        let variants = &self.findings.cells;
+        let settings = variants.first().into_iter().flat_map(|baseline| &baseline.settings);
+        let varied = settings.filter(|setting| variants.iter().any(|variant| !variant.settings.contains(setting)));
+        let keys: Vec<&str> = varied.map(|(key, _)| key.as_str()).collect();
+        let of = if keys.is_empty() { String::new() } else { format!(" of {}", listed(&keys)) };
+        format!("{}{of}, {}", counted(variants.len(), "variant"), counted(self.runs(), "run"))
+    }
+
+    /// What the audits say beyond the alerts: that they are clean, or incomplete.
+    pub(super) fn audit(&self) -> Option<String> {
+        let audited = self.findings.figure("records.lost", "run").map_or(0, |figure| figure.cells.iter().map(|cell| cell.runs).sum());
+        match self.runs().saturating_sub(audited) {
+            0 => (audited > 0 && self.alerts.is_empty()).then(|| "No records were lost, duplicated or reordered.".to_owned()),
+            unknown => {
+                Some(format!("Loss, duplicates and reordering are unknown in {} without a complete audit.", counted(unknown, "run")))
+            }
+        }
+    }
+
+    fn runs(&self) -> usize {
+        self.findings.cells.iter().map(|variant| variant.runs).sum()
+    }
+
+    /// In how many rows a variant differs from the baseline.
+    pub(super) fn differences(&self, variant: usize) -> usize {
+        self.rows.iter().filter(|row| row.change(variant).is_some()).count()
+    }
+
+    /// The table with a column for each of the first `limit` variants.
+    pub(super) fn table(&self, limit: usize) -> Table {
+        self.table_of(&self.findings.cells.iter().map(|variant| variant.name.clone()).enumerate().take(limit).collect::<Vec<_>>())
+    }
+
+    /// The table with these columns: a variant's index and its title.
+    pub(super) fn table_of(&self, columns: &[(usize, String)]) -> Table {
+        let is_pair = self.findings.cells.len() == 2;
+        let mut table = Table::new(&["<Median over runs"]);
+        columns.iter().for_each(|(_, title)| table.column(title.clone()));
+        if is_pair {
+            table.column("Result".to_owned());
+        }
+        for row in &self.rows {
+            let mark = |variant: usize| if !is_pair && is_marked(row, variant) { "*" } else { "" };
+            let medians = columns.iter().map(|(variant, _)| format!("{}{}", mark(*variant), row.median(*variant)));
+            table.row(std::iter::once(row.label.clone()).chain(medians).chain(is_pair.then(|| result(row).to_owned())));
+        }
+        table
+    }
+}
+
+fn is_marked(row: &Row<'_>, variant: usize) -> bool {
+    row.change(variant).is_some() && !row.is_calculated()
+}
+
+/// The second of two variants against the first.
+fn result(row: &Row<'_>) -> &'static str {
+    let difference = &row.figure.differences[0];
+    match difference.judgement {
+        _ if row.is_calculated() => "calculated",
+        Judgement::NotMeasured | Judgement::KnownInFewRuns { .. } => "not compared",
+        _ if difference.basis == Basis::Seconds => "too few runs",
+        Judgement::Difference if difference.difference.is_some_and(|by| by > 0.0) => "higher",
+        Judgement::Difference => "lower",
+        Judgement::NoDifferenceShown { .. } => "not significant",
+        Judgement::TooFewRuns { .. } | Judgement::OneRunEach => "too few runs",
+        Judgement::SameInEveryRun => "identical",
+    }
+}
+
+/// Replaces the drift warnings, one per metric, with a single one at the end.
+fn with_drift_merged(findings: &ComparisonFindings, mut warnings: Vec<String>) -> Vec<String> {
+    let mut names: Vec<String> = Vec::new();
+    for drift in &findings.drift {
+        let single = words::drift(&drift.name, drift.unit, &drift.seen, findings.is_interleaved);
+        warnings.retain(|warning| *warning != single);
+        if !names.contains(&drift.name.to_string()) {
+            names.push(drift.name.to_string());
+        }
+    }
+    if !names.is_empty() {
+        warnings.push(format!("{} drifted between runs", words::named(&names.iter().map(String::as_str).collect::<Vec<_>>())));
+    }
+    warnings
+}

@@ -1,0 +1,141 @@
+//! Selects the rows of the overview: a comparison has hundreds of metrics, most of which restate one another.
+
+use crate::analyze::compare::findings::{Basis, ComparisonFindings, FigureFinding, Judgement};
+use crate::analyze::compare::model::Unit;
+use crate::analyze::compare::refresh::{LONG_RUN_RATE, is_superseded};
+use crate::analyze::compare::values::value;
+
+const ROWS_MAX: usize = 8;
+
+/// Medians that differ by this factor are worth showing before the difference is established.
+const NOTABLE: f64 = 1.25;
+
+const THROUGHPUT: &str = "records.ok-per-second";
+pub(super) const REQUESTS: &str = "metadata-requests.total";
+
+/// Metric, windows in order of preference, label, and whether it is a key metric. The most important come first.
+const LABELLED: [(&str, &[&str], &str, bool); 19] = [
+    ("records.lost", &["run"], "lost records", false),
+    ("records.duplicated", &["run"], "duplicated records", false),
+    ("records.out-of-order", &["run"], "reordered records", false),
+    ("outage.max", &["steps", "run"], "longest outage", true),
+    ("outage.hang", &["run"], "pairs that never recovered", false),
+    ("records.failed", &["run"], "failed records", true),
+    ("records.indeterminate", &["run"], "indeterminate records", false),
+    (THROUGHPUT, &["baseline"], "throughput in records", false),
+    ("latency.p99", &["baseline"], "steady-state p99 latency", true),
+    ("latency.p99", &["after"], "p99 latency after steady state", true),
+    ("growth.never", &["steps"], "clients that missed new partitions", false),
+    ("growth.cached.max", &["steps"], "time to see new partitions", false),
+    (LONG_RUN_RATE, &["run"], "long-run Metadata rate per 1,000 clients", false),
+    ("metadata-requests.per-second-per-1000-clients", &["baseline"], "Metadata rate per 1,000 clients", false),
+    (REQUESTS, &["run"], "Metadata requests per run", true),
+    ("latency.p50", &["baseline"], "steady-state p50 latency", false),
+    ("end-to-end.p99", &["baseline"], "end-to-end p99 latency", false),
+    ("broker.cpu-percent", &["baseline"], "steady-state broker CPU", false),
+    ("layer.client-cache.max", &["steps"], "time until clients see a change", false),
+];
+
+/// One metric in all variants. Variants are addressed by index; 0 is the baseline.
+#[derive(Clone, Debug)]
+pub(super) struct Row<'a> {
+    pub(super) label: String,
+    pub(super) metric: &'a str,
+    pub(super) figure: &'a FigureFinding,
+    is_key: bool,
+}
+
+impl Row<'_> {
+    /// Metrics of one family describe the same effect.
+    pub(super) fn family(&self) -> &str {
+        match self.metric.split_once('.') {
+            Some(("service", _)) => "latency",
+            Some(("growth", _)) => "layer",
+            Some(("records", "due" | "sent" | "ok" | "found")) => THROUGHPUT,
+            Some(("records", "failed-percent" | "failed-found")) => "records.failed",
+            Some(("records", "indeterminate-found")) => "records.indeterminate",
+            Some(("records", _)) | None => self.metric,
+            Some((family, _)) => family,
+        }
+    }
+
+    pub(super) fn is_calculated(&self) -> bool {
+        self.metric == LONG_RUN_RATE
+    }
+
+    /// The difference from the baseline, if it is significant or calculated.
+    pub(super) fn change(&self, variant: usize) -> Option<f64> {
+        let difference = self.figure.differences.get(variant.checked_sub(1)?)?;
+        let is_significant = difference.judgement == Judgement::Difference && difference.basis == Basis::Runs;
+        difference.difference.filter(|by| is_significant || self.is_calculated() && by.abs() > 1e-9)
+    }
+
+    /// Whether a change is for the worse; `None` if neither direction is better.
+    pub(super) fn is_cost(&self, change: f64) -> Option<bool> {
+        match self.family() {
+            THROUGHPUT => (self.metric == THROUGHPUT).then_some(change < 0.0),
+            "consumers" | "partitions" | "requesters" if self.figure.unit != Unit::Ms => None,
+            _ => Some(change > 0.0),
+        }
+    }
+
+    /// The median, with the number of runs if some runs lack the metric.
+    pub(super) fn median(&self, variant: usize) -> String {
+        let cell = &self.figure.cells[variant];
+        match cell.median.map(|median| value(self.figure.unit, median)) {
+            Some(median) if cell.unknown > 0 => format!("{median} (n={})", cell.runs),
+            Some(median) => median,
+            None => "unknown".to_owned(),
+        }
+    }
+
+    fn differs(&self) -> bool {
+        (1..self.figure.cells.len()).any(|variant| self.change(variant).is_some())
+    }
+
+    fn is_notable(&self) -> bool {
+        let medians = || self.figure.cells.iter().filter_map(|cell| cell.median);
+        medians().fold(0.0, f64::max) > NOTABLE * medians().fold(f64::INFINITY, f64::min)
+    }
+
+    /// Whether the metric could not be tested because runs lack it.
+    fn has_gaps(&self) -> bool {
+        let is_untested = self.figure.differences.iter().any(|difference| difference.p.is_none());
+        is_untested && self.figure.cells.iter().any(|cell| cell.unknown > 0)
+    }
+}
+
+fn labelled(findings: &ComparisonFindings) -> Vec<Row<'_>> {
+    let is_known = |figure: &&FigureFinding| figure.cells.iter().any(|cell| cell.median.is_some()) && !is_superseded(findings, figure);
+    let rows = LABELLED.into_iter().filter_map(|(metric, windows, label, is_key)| {
+        let figure = windows.iter().filter_map(|window| findings.figure(metric, window)).find(is_known)?;
+        Some(Row { label: label.to_owned(), metric, figure, is_key })
+    });
+    rows.collect()
+}
+
+/// The rows of the table, and the key metrics that are omitted because they do not differ.
+///
+/// Every family with a significant difference gets a row. If there is none, or too few runs, all key metrics do.
+pub(super) fn select(findings: &ComparisonFindings, has_too_few_runs: bool) -> (Vec<Row<'_>>, Vec<Row<'_>>) {
+    let labelled = labelled(findings);
+    let shows_keys = has_too_few_runs || !labelled.iter().any(|row| row.differs() && !row.is_calculated());
+    let (mut rows, mut unchanged): (Vec<Row<'_>>, Vec<Row<'_>>) = labelled.into_iter().partition(|row| {
+        row.differs() || row.has_gaps() || row.is_key && shows_keys || (row.is_key || has_too_few_runs) && row.is_notable()
+    });
+    unchanged.retain(|row| row.is_key);
+    if rows.iter().any(|row| row.metric == "growth.cached.max") {
+        rows.retain(|row| row.metric != "layer.client-cache.max");
+    }
+    for figure in findings.figures.iter().filter(|figure| !is_superseded(findings, figure)) {
+        let row = Row { label: figure.name.to_string(), metric: &figure.name.metric, figure, is_key: false };
+        if row.differs() && !rows.iter().any(|shown| shown.differs() && shown.family() == row.family()) {
+            rows.push(row);
+        }
+    }
+    while rows.len() > ROWS_MAX {
+        let spare = rows.iter().rposition(|row| !row.is_key && !row.differs()).or_else(|| rows.iter().rposition(|row| !row.is_key));
+        rows.remove(spare.unwrap_or(ROWS_MAX));
+    }
+    (rows, unchanged)
+}

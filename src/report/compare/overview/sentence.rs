@@ -1,0 +1,66 @@
+//! The overview's one sentence: what a variant gains and what it costs, or why the runs cannot say.
+
+use super::rows::{REQUESTS, Row};
+use crate::analyze::compare::findings::ComparisonFindings;
+use crate::analyze::compare::values::value;
+use crate::analyze::compare::words::{counted, listed};
+use crate::analyze::compare::{can_differ, runs_min};
+
+/// Gains that the sentence names, and as many costs.
+const CLAUSES_MAX: usize = 2;
+
+/// Says so if a variant has too few runs for any difference to be significant.
+pub(super) fn too_few_runs(findings: &ComparisonFindings) -> Option<String> {
+    let (baseline, others) = findings.cells.split_first()?;
+    let short = others.iter().filter(|variant| !can_differ([baseline.runs, variant.runs], others.len()));
+    let fewest = short.map(|variant| variant.runs.min(baseline.runs)).min()?;
+    let (has, needed) = (counted(fewest, "usable run"), runs_min(others.len()));
+    let who = if findings.cells.iter().all(|variant| variant.runs == fewest) { "each" } else { "a" };
+    Some(format!("Too few runs to establish a difference: {who} variant has {has} and needs {needed} (--repeat {needed})."))
+}
+
+/// The trade-off of the variant that differs in the most rows; `None` if no row differs.
+pub(super) fn trade_off(findings: &ComparisonFindings, rows: &[Row<'_>], has_too_few_runs: bool) -> Option<String> {
+    let is_established = |row: &&Row<'_>| !(has_too_few_runs && row.is_calculated());
+    let changes = |variant: usize| rows.iter().filter(is_established).filter_map(move |row| Some((row, row.change(variant)?)));
+    let variant = (1..findings.cells.len()).max_by_key(|variant| changes(*variant).count())?;
+    let mut named: Vec<(&Row<'_>, f64)> = Vec::new();
+    for (row, by) in changes(variant) {
+        // A total grows with the length of the run, so a rate of the same family takes precedence in either direction.
+        let repeats =
+            |(other, other_by): &(&Row<'_>, f64)| other.family() == row.family() && (by * other_by > 0.0 || row.metric == REQUESTS);
+        if !named.iter().any(repeats) {
+            named.push((row, by));
+        }
+    }
+    let [gains, costs, neutral] = [Some(false), Some(true), None].map(|kind| {
+        let of_kind = named.iter().filter(|(row, by)| row.is_cost(*by) == kind).take(CLAUSES_MAX);
+        let clauses: Vec<String> = of_kind.map(|(row, by)| clause(row, variant, *by)).collect();
+        (!clauses.is_empty()).then(|| listed(&clauses.iter().map(String::as_str).collect::<Vec<_>>()))
+    });
+    let effect = match (gains, costs) {
+        (Some(gains), Some(costs)) => format!("{gains}, but {costs}"),
+        (Some(gains), None) => format!("{gains}; these runs establish no cost"),
+        (None, Some(costs)) => format!("{costs}; these runs establish no benefit"),
+        (None, None) => neutral?,
+    };
+    Some(format!("Compared with {}, variant {} {effect}.", findings.cells[0].name, findings.cells[variant].name))
+}
+
+fn clause(row: &Row<'_>, variant: usize, by: f64) -> String {
+    let (verb, unit) = (if by > 0.0 { "raises" } else { "lowers" }, row.figure.unit);
+    // The test is of means, and medians need not move with them.
+    match row.figure.cells[0].median.zip(row.figure.cells[variant].median).filter(|(from, to)| (to - from) * by > 0.0) {
+        Some((from, to)) => format!("{verb} the {} from {} to {}", row.label, value(unit, from), value(unit, to)),
+        None => format!("{verb} the {} by {} on average", row.label, value(unit, by.abs())),
+    }
+}
+
+/// The sentence of a comparison that has enough runs and no difference, or nothing to compare.
+pub(super) fn no_difference(findings: &ComparisonFindings) -> &'static str {
+    match findings.cells.len() {
+        0 => "There is nothing to compare.",
+        1 => "There is only one variant, so there is nothing to compare. Add --vary.",
+        _ => "No difference is significant; the full tables give the smallest that these runs could detect.",
+    }
+}

@@ -1,0 +1,62 @@
+//! Reads the metadata refresh schedules from the plans that stored runs contain. `analyze::compare::refresh` interprets them.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
+use crate::analyze::compare::refresh::Schedule;
+use crate::plan;
+use crate::record::fact::Fact;
+use crate::record::read::FactReader;
+
+/// Schedules by the SHA-256 of their plans. A missing run or an invalid plan has no entry; the analysis warns if it needs one.
+pub(crate) fn schedules(folders: &[PathBuf]) -> BTreeMap<String, Schedule> {
+    let of_run = |folder: &PathBuf| {
+        let run = FactReader::open(folder).ok()?.map_while(Result::ok).find_map(|stamped| match stamped.fact {
+            Fact::RunStarted(run) => Some(run),
+            _ => None,
+        })?;
+        let plan = plan::parse(&run.plan_path, &run.plan_text).ok()?.plan;
+        Some((run.plan_sha256, Schedule::of(&plan)))
+    };
+    folders.iter().filter_map(of_run).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::analyze::compare::refresh::warnings;
+
+    /// The warnings for one variant per (max.age, ramp), all times in seconds.
+    fn warnings_of(group: &str, variants: [(u32, u32); 2], [warmup, steady, recovery]: [u32; 3]) -> Vec<String> {
+        warnings(&variants.map(|(age, ramp)| {
+            let text = format!(
+                "name = 'p'\ntopic = [{{ name = 't', partitions = 1, replication = 1 }}]\n\
+                 phases = {{ warmup = '{warmup}s', steady = '{steady}s', recovery = '{recovery}s' }}\n\
+                 [[producers]]\nname = 'g'\ntopics = ['t']\nrate = '1/s'\n{group}\nramp = '{ramp}s'\n\
+                 config = {{ 'metadata.max.age.ms' = {age}000 }}\n"
+            );
+            Schedule::of(&plan::parse("p.toml", &text).unwrap().plan)
+        }))
+    }
+
+    #[test]
+    fn each_flaw_of_a_plan_has_a_warning_and_following_it_removes_the_warning() {
+        let (together, spread) = ([(2, 0), (10, 0)], [(2, 2), (10, 10)]);
+        let in_step = "phases.warmup to at least 10s";
+        for (group, variants, phases, endings) in [
+            ("count = 5", together, [2, 3, 11], vec!["at least 100s (20s with a ramp of one max.age)", in_step]),
+            ("count = 5", together, [2, 100, 11], vec![in_step]),
+            ("count = 5", spread, [10, 20, 11], vec![]),
+            ("count = 5", spread, [10, 19, 11], vec!["phases.steady to at least 20s"]),
+            ("count = 5", spread, [10, 20, 5], vec!["phases.recovery to more than 10s"]),
+            // Five clients that start 2 s apart share the phase of a 2 s period.
+            ("count = 5", [(2, 10), (10, 10)], [10, 20, 11], vec![in_step]),
+            ("count = 1", together, [2, 3, 11], vec!["phases.steady to at least 100s"]),
+            ("count = 5", [(300, 0); 2], [2, 3, 11], vec![]),
+        ] {
+            let found = warnings_of(group, variants, phases);
+            assert_eq!(found.len(), endings.len(), "{variants:?} {phases:?}: {found:?}");
+            assert!(found.iter().zip(endings).all(|(warning, ending)| warning.ends_with(ending)), "{found:?}");
+        }
+    }
+}

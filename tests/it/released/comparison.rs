@@ -1,0 +1,65 @@
+//! The stored comparison of `metadata.max.age.ms`: 2 s against 10 s, five clients in step, a baseline of 3 s.
+
+use std::fs;
+
+use serde_json::{Value, json};
+
+use super::{assert_keeps, chaos_in, printed_json, read_json, unpack};
+
+#[test]
+fn a_stored_comparison_resumes_with_the_same_measurements_from_its_events_alone() {
+    let folder = unpack("comparisons/max-age");
+    let mut stored = read_json(&folder.path().join("compare.json"));
+    // Results that an older version derived must not mix with those of new runs.
+    fs::remove_file(folder.path().join("compare.json")).unwrap();
+    for run in fs::read_dir(folder.path().join("runs")).unwrap().map(|entry| entry.unwrap().path()) {
+        fs::write(run.join("run.json"), r#"{"verdict": "PASS"}"#).unwrap();
+        fs::remove_file(run.join("steps.csv")).unwrap();
+    }
+    let mut found = printed_json(folder.path(), &["compare", "--resume", ".", "--json"]);
+    assert_eq!([&found["cells"][0]["runs"], &found["cells"][1]["runs"]], [6, 6]);
+
+    let long_run = found["figures"].as_array_mut().unwrap().pop().unwrap();
+    for (variant, rate) in [500.0, 100.0].into_iter().enumerate() {
+        assert_eq!(long_run["cells"][variant]["median"], rate);
+        stored["curve"][variant]["metadata_requests_per_second_per_1000_clients"] = json!({"median": rate, "low": null, "high": null});
+    }
+    raise_negative_bounds(&mut stored);
+    assert_keeps("compare.json", &stored, &found, &["summary", "warnings", "about"]);
+}
+
+/// Only a difference can have a negative bound.
+fn raise_negative_bounds(value: &mut Value) {
+    if value["of"] != "difference" && value["low"].as_f64().is_some_and(|low| low < 0.0) {
+        value["low"] = json!(0.0);
+    }
+    match value {
+        Value::Array(items) => items.iter_mut().for_each(raise_negative_bounds),
+        Value::Object(fields) => fields.values_mut().for_each(raise_negative_bounds),
+        _ => {}
+    }
+}
+
+#[test]
+fn every_report_of_the_stored_comparison_states_the_trade_off_with_long_run_rates() {
+    const SENTENCE: &str = "Compared with 2s, variant 10s lowers the long-run Metadata rate per 1,000 clients from 500/s to 100/s, but \
+                            raises the time to see new partitions from 1.00 s to 5.00 s.";
+    let folder = unpack("comparisons/max-age");
+    let [screen, details, markdown] = ["--quiet", "--details", "--markdown"].map(|flag| {
+        let output = chaos_in(folder.path(), &["compare", ".", flag]);
+        assert!(output.status.success(), "{output:?}");
+        String::from_utf8(output.stdout).unwrap()
+    });
+    assert!(screen.lines().count() <= 30 && screen.lines().all(|line| line.chars().count() <= 100), "{screen}");
+    assert!(markdown.contains("| time to see new partitions | 1.00 s | 5.00 s | higher |"), "{markdown}");
+    assert!(details.contains("11.9 ms [0 ms, 38.1 ms]"), "{details}");
+    for report in [&screen, &details, &markdown] {
+        assert!(!report.contains("667/s") && !report.contains(" 0/s") && !report.contains("[-"), "{report}");
+    }
+    for report in [screen, details, markdown, fs::read_to_string(folder.path().join("compare.html")).unwrap()] {
+        let report = report.split_whitespace().collect::<Vec<_>>().join(" ");
+        for part in [SENTENCE, "No records were lost", "Set phases.steady to at least 100s", "refresh metadata in step"] {
+            assert!(report.contains(part), "{part} is not in {report}");
+        }
+    }
+}
