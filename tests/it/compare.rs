@@ -51,17 +51,17 @@ fn wrong_arguments_end_with_2_and_say_what_is_wrong() {
         (&[plan, "--along", "phases.steady=1s,2s"], "there is no --vary before it"),
         (&[plan, "--vary", "topic.orders.partitions=1,2", "--repeat", "0"], "--repeat"),
         (&[plan, "--resume", empty], "cannot be used with"),
-        (&["--resume", empty], "holds no comparison"),
-        (&[empty], "is no comparison's folder"),
+        (&["--resume", empty], "comparison.json is missing"),
+        (&[empty], "one run cannot be compared"),
         (&[empty, empty], "is not the folder of a run"),
-        (&[empty, "--vary", "seed=1,2"], "--vary goes with a plan"),
-        (&["--cell", "before"], "write NAME=DIR,DIR"),
-        (&[empty, "--kafka", "4.3.0"], "--kafka goes with a plan"),
-        (&["--resume", empty, "--kafka", "4.3.0"], "--kafka goes with a plan"),
-        (&["--cell", cell, "--kafka", "4.3.0"], "--kafka goes with a plan"),
-        (&[plan, "--kafka", "4.3.0", "--vary", "cluster.kafka=3.9.2,4.3.0"], "both say which version of Kafka it is"),
+        (&[empty, "--vary", "seed=1,2"], "--vary requires a plan"),
+        (&["--cell", "before"], "expected NAME=DIR,DIR"),
+        (&[empty, "--kafka", "4.3.0"], "--kafka requires a plan"),
+        (&["--resume", empty, "--kafka", "4.3.0"], "--kafka requires a plan"),
+        (&["--cell", cell, "--kafka", "4.3.0"], "--kafka requires a plan"),
+        (&[plan, "--kafka", "4.3.0", "--vary", "cluster.kafka=3.9.2,4.3.0"], "both set the Kafka version"),
         (&[plan, "--again"], "--resume"),
-        (&["--resume", empty, "--dry-run"], "holds no comparison"),
+        (&["--resume", empty, "--dry-run"], "comparison.json is missing"),
         (&[plan, "--out", empty, "--vary", "seed=1,2"], "is not empty"),
     ];
     for (arguments, expected) in rows {
@@ -84,7 +84,7 @@ fn a_dry_run_tells_cells_order_and_time_and_starts_nothing() {
     let output = chaos(&arguments).current_dir(folder.path()).env("DOCKER_HOST", "unix:///no-such.sock").output().unwrap();
     let said = text(&output);
     assert_eq!(output.status.code(), Some(0), "{said}");
-    for part in ["2 cells x 3 runs and 2 controls are 8 runs", "producers.*.config.\"linger.ms\" = 5ms, phases.recovery = 2s", "round 3"] {
+    for part in ["2 variants x 3 runs and 2 controls = 8 runs", "producers.*.config.\"linger.ms\" = 5ms, phases.recovery = 2s", "round 3"] {
         assert!(said.contains(part), "{part} is not in:\n{said}");
     }
     assert!(!folder.path().join("results").exists());
@@ -100,7 +100,7 @@ fn a_version_from_the_environment_gives_way_to_one_that_varies_and_to_runs_that_
     let output = with_env(&["compare", plan.to_str().unwrap(), "--dry-run", "--vary", "seed=1,2"]);
     assert!(output.status.success() && text(&output).contains("cluster.kafka = 3.9.2, seed = 2"), "{}", text(&output));
     let output = with_env(&["compare", "--resume", folder.path().to_str().unwrap()]);
-    assert!(text(&output).contains("holds no comparison"), "{}", text(&output));
+    assert!(text(&output).contains("comparison.json is missing"), "{}", text(&output));
 }
 
 #[test]
@@ -113,6 +113,6 @@ fn without_an_engine_a_comparison_says_so_and_leaves_no_folder() {
         .unwrap();
     let said = text(&output);
     assert_eq!(output.status.code(), Some(3), "{said}");
-    assert!(said.contains("run 1 of 14 (1, control) could not be carried out") && said.contains("no-such.sock"), "{said}");
+    assert!(said.contains("run 1 of 14 (1, control) could not be completed") && said.contains("no-such.sock"), "{said}");
     assert!(!out.exists(), "a folder was left");
 }

@@ -21,7 +21,7 @@ async fn a_comparison_is_interrupted_killed_resumed_and_told_again() {
     running.signal("INT");
     let (status, _) = running.end();
     assert_eq!(status.code(), Some(130), "{}", running.said);
-    assert!(running.said.contains("stopped after 2 of 6 runs; go on with: chaos compare --resume"), "{}", running.said);
+    assert!(running.said.contains("stopped after 2 of 6 runs; resume with: chaos compare --resume"), "{}", running.said);
     assert_eq!(containers_of(running.pid()), [""; 0]);
     let first = facts_of(Path::new(out));
 

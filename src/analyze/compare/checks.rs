@@ -69,14 +69,13 @@ fn runs(cell: &CellRuns) -> Vec<String> {
     let mut warnings = Vec::new();
     if left_out > 0 {
         let unconfirmed = left_out - unknown - interrupted;
-        let why =
-            told(&[(unknown, "UNKNOWN"), (interrupted, "INTERRUPTED"), (unconfirmed, "with a step that was not what the plan wanted")]);
+        let why = told(&[(unknown, "UNKNOWN"), (interrupted, "INTERRUPTED"), (unconfirmed, "with an unconfirmed step")]);
         let names: Vec<&str> = cell.runs.iter().filter(|run| !is_usable(run)).map(|run| run.name.as_str()).collect();
-        warnings.push(format!("{left_out} of {all} runs of {name} are left out: {why} ({})", named(&names)));
+        warnings.push(format!("{left_out} of {all} runs of {name} are excluded: {why} ({})", named(&names)));
     }
     if failed + hanging > 0 {
         let why = told(&[(failed, "FAIL"), (hanging, "HANG")]);
-        warnings.push(format!("{} of {all} runs of {name} did not pass, and their figures are used: {why}", failed + hanging));
+        warnings.push(format!("{} of {all} runs of {name} did not pass but are included: {why}", failed + hanging));
     }
     warnings
 }
@@ -90,14 +89,14 @@ fn told(counts: &[(usize, &str)]) -> String {
 fn controls(cells: &[CellRuns]) -> Option<String> {
     let controls: Vec<&RunFigures> = cells.iter().filter(|cell| cell.is_control).flat_map(|cell| &cell.runs).collect();
     let left_out = controls.iter().filter(|run| !is_usable(run)).count();
-    (left_out > 0).then(|| format!("{left_out} of {} controls cannot be used: drift is seen less well", controls.len()))
+    (left_out > 0).then(|| format!("{left_out} of {} control runs are unusable, so drift may go undetected", controls.len()))
 }
 
 fn plans(cells: &[CellRuns]) -> Vec<String> {
     let mut warnings = Vec::new();
     let common: BTreeSet<Option<&str>> = used(cells).map(|(_, run)| run.common_plan_sha256.as_deref()).collect();
     if common.len() > 1 {
-        warnings.push("runs differ in more of their plans than in what was varied".to_owned());
+        warnings.push("the plans differ in more than the varied settings".to_owned());
     }
     for cell in cells {
         let of_cell: BTreeSet<&str> = cell.runs.iter().filter(|run| is_usable(run)).map(|run| run.plan_sha256.as_str()).collect();
@@ -107,7 +106,7 @@ fn plans(cells: &[CellRuns]) -> Vec<String> {
     }
     let all: BTreeSet<&str> = used(cells).map(|(_, run)| run.plan_sha256.as_str()).collect();
     if common.contains(&None) && all.len() > 1 && cells.iter().all(|cell| cell.settings.is_empty()) {
-        warnings.push("the plans differ: a difference may come from anything in which they do".to_owned());
+        warnings.push("the plans differ, so any of their settings may explain a difference".to_owned());
     }
     warnings
 }

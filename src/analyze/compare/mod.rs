@@ -97,8 +97,7 @@ pub fn compare(cells: &[CellRuns], options: Options) -> ComparisonFindings {
     let is_interleaved = is_interleaved(&used);
     let mut warnings = checks::warnings(cells);
     if !is_interleaved && basis == Basis::Runs {
-        warnings
-            .push("runs of the cells did not alternate: a change of the machine meanwhile can hardly be told from a difference".to_owned());
+        warnings.push("the variants were not interleaved, so drift of the machine can look like a difference".to_owned());
     }
     warnings.extend(drift.iter().map(|drift| words::drift(&drift.name, drift.unit, &drift.seen, is_interleaved)));
     let mut found = ComparisonFindings {

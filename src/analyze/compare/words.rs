@@ -17,8 +17,8 @@ pub(super) fn summary(findings: &ComparisonFindings) -> Vec<String> {
     let mut sentences = Vec::new();
     if findings.basis == Basis::Seconds && findings.cells.len() > 1 {
         sentences.push(
-            "There is one run in each cell: they are compared by their seconds, and what differs from run to run cannot be seen. A \
-             difference below is one of these two runs, not of the settings."
+            "Each variant has one run, so per-second samples are compared and run-to-run variation is unknown. A \
+             difference applies to these runs and may not be caused by the settings."
                 .to_owned(),
         );
     }
@@ -65,7 +65,7 @@ fn differences(findings: &ComparisonFindings, figure: &FigureFinding) -> Option<
     (!parts.is_empty()).then(|| format!("{}: {}.", figure.name, parts.join("; ")))
 }
 
-/// `outage.max: no difference shown between 600s and 5s: median 12.6 s against 12.4 s; a difference of 2.1 s would have been seen.`
+/// `outage.max: no significant difference between 600s and 5s: median 12.6 s against 12.4 s; a difference of 2.1 s would have been detected.`
 fn none_shown(findings: &ComparisonFindings, figure: &FigureFinding) -> Option<String> {
     let first = figure.cells.first()?;
     let first = with_known(figure.unit, first.median?, first);
@@ -80,8 +80,8 @@ fn none_shown(findings: &ComparisonFindings, figure: &FigureFinding) -> Option<S
         return None;
     }
     let (names, medians, base) = (listed(&names), medians.join(", "), &findings.cells.first()?.name);
-    let seen = format!("a difference of {} would have been seen", value(figure.unit, detectable));
-    Some(format!("{}: no difference shown between {names} and {base}: median {medians} against {first}; {seen}.", figure.name))
+    let seen = format!("a difference of {} would have been detected", value(figure.unit, detectable));
+    Some(format!("{}: no significant difference between {names} and {base}: median {medians} against {first}; {seen}.", figure.name))
 }
 
 /// A cell's median, and in how many of its runs the figure is known, if not in all.
@@ -105,13 +105,11 @@ fn too_few(findings: &ComparisonFindings) -> Option<String> {
     let mut names: Vec<&str> = found.iter().filter(|(main, _, _, apart)| *main && *apart).map(|(_, name, ..)| name.as_str()).collect();
     names.dedup();
     let percent = SIGNIFICANCE * 100.0;
-    let few = format!(
-        "Where fewer than {needed} runs of a cell have a figure, chance alone may part them: no difference is claimed at {percent} %"
-    );
+    let few = format!("With fewer than {needed} runs per variant, no difference can be significant at the {percent} % level");
     if names.is_empty() {
         return Some(format!("{few}."));
     }
-    Some(format!("{few}. Without overlap, but with too few runs to be sure, are: {}.", named(&names)))
+    Some(format!("{few}. The observed ranges do not overlap for: {}.", named(&names)))
 }
 
 /// What the other figures say.
@@ -124,15 +122,15 @@ fn others(findings: &ComparisonFindings) -> Option<String> {
     let names: Vec<&str> = names.iter().map(String::as_str).collect();
     match (tested, names.len()) {
         (0, _) => None,
-        (_, 0) => Some(format!("Other figures that were compared: {tested}; none shows a difference.")),
-        (_, count) => Some(format!("Other figures that were compared: {tested}; of these, {count} differ: {}.", named(&names))),
+        (_, 0) => Some(format!("Other metrics tested: {tested}; none differs significantly.")),
+        (_, count) => Some(format!("Other metrics tested: {tested}; of these, {count} differ: {}.", named(&names))),
     }
 }
 
 fn one_run(findings: &ComparisonFindings) -> Option<String> {
     let names: Vec<String> = main_named(findings, |judgement| *judgement == Judgement::OneRunEach);
     let names: Vec<&str> = names.iter().map(String::as_str).collect();
-    (!names.is_empty()).then(|| format!("One run each, no test possible: {}.", named(&names)))
+    (!names.is_empty()).then(|| format!("Not testable with one run per variant: {}.", named(&names)))
 }
 
 /// Main figures that are the same everywhere, or were not measured.
@@ -142,9 +140,9 @@ fn not_compared(findings: &ComparisonFindings) -> Vec<String> {
     let few = main_named(findings, |judgement| matches!(judgement, Judgement::KnownInFewRuns { .. }));
     let mut sentences = Vec::new();
     for (names, what) in [
-        (same, "The same in every run of a cell and of the first"),
-        (few, "Known in fewer than half of the runs of a cell, and so not compared"),
-        (unknown, "Not measured in a cell or in the first"),
+        (same, "Identical in every run of a variant and the baseline"),
+        (few, "Not compared, because unknown in most runs of a variant"),
+        (unknown, "Not measured in at least one variant"),
     ] {
         let names: Vec<&str> = names.iter().map(String::as_str).collect();
         if !names.is_empty() {
@@ -162,21 +160,23 @@ fn main_named(findings: &ComparisonFindings, is_it: impl Fn(&Judgement) -> bool)
 /// How many runs would show more.
 pub(crate) fn repeat(findings: &ComparisonFindings) -> Option<String> {
     let (runs, needed) = (findings.cells.iter().map(|cell| cell.runs).min()?, findings.runs_suggested?);
-    let what = "a difference of two standard deviations of a main figure";
-    (runs < needed).then(|| format!("To see {what} in 95 of 100 comparisons takes {needed} runs of each cell (--repeat {needed})."))
+    let what = "a difference of two standard deviations in a main metric";
+    (runs < needed).then(|| format!("Detecting {what} with 95 % power takes {needed} runs per variant (--repeat {needed})."))
 }
 
 /// Drift in a sentence, for the warnings.
 pub(crate) fn drift(name: &FigureName, unit: Unit, seen: &Drift, is_interleaved: bool) -> String {
     let met = if is_interleaved {
-        "the cells alternated, so that all met it alike"
+        "the variants were interleaved, so it affects them equally"
     } else {
-        "the cells did not alternate: a difference may be this"
+        "the variants were not interleaved, so it may explain a difference"
     };
     match seen {
         Drift::Control { run, order, value: of_control, mean } => {
             let (of_control, mean) = (value(unit, *of_control), value(unit, *mean));
-            format!("{name} drifted: control {run} (run {order}) has {of_control}, the first cell's runs {mean} on average; {met}")
+            format!(
+                "{name} drifted: control {run} (run {order}) measured {of_control} against a mean of {mean} in the first variant; {met}"
+            )
         }
         Drift::Trend { change } => {
             let word = if *change > 0.0 { "rose" } else { "fell" };
@@ -184,7 +184,7 @@ pub(crate) fn drift(name: &FigureName, unit: Unit, seen: &Drift, is_interleaved:
         }
         Drift::TrendOfCell { cell, change } => {
             let word = if *change > 0.0 { "rose" } else { "fell" };
-            format!("{name} drifted in {cell}: it {word} by {} from that cell's first run to its last", value(unit, change.abs()))
+            format!("{name} drifted in {cell}: it {word} by {} from that variant's first run to its last", value(unit, change.abs()))
         }
     }
 }

@@ -16,8 +16,8 @@ impl Args for Changes {
     fn augment_args(command: Command) -> Command {
         let option = |name: &'static str| Arg::new(name).long(name).value_name("PATH=V1,V2").action(ArgAction::Append);
         command
-            .arg(option(VARY).help("A key of the plan and the values that it takes; of several keys, every combination"))
-            .arg(option(ALONG).help("A key that changes together with the --vary before it, value for value"))
+            .arg(option(VARY).help("A plan key and its values; if repeated, every combination is a variant"))
+            .arg(option(ALONG).help("A plan key whose values pair up with those of the preceding --vary"))
     }
 
     fn augment_args_for_update(command: Command) -> Command {

@@ -23,29 +23,29 @@ pub(super) fn text(manifest: &Manifest, cells: &[Cell], states: &[State], again:
     };
     let mut lines = vec![
         format!(
-            "{}: {} {} x {} runs{controls} are {} runs{}, about {}",
+            "{}: {} {} x {} runs{controls} = {} runs{}, about {}",
             manifest.plan,
             cells.len(),
-            if cells.len() == 1 { "cell" } else { "cells" },
+            if cells.len() == 1 { "variant" } else { "variants" },
             manifest.repeats,
             manifest.runs.len(),
             there(states, left.len(), again),
             time_words(time)
         ),
         match manifest.one_cluster {
-            true => "All runs use one cluster, which is made whole between them; each has fresh topics.".to_owned(),
-            false => "Each run starts a cluster of its own: cells differ in theirs, or brokers join it.".to_owned(),
+            true => "All runs share one cluster. Faults are undone and topics recreated between runs.".to_owned(),
+            false => "Each run starts its own cluster, because cluster settings vary or the plan adds brokers.".to_owned(),
         },
         String::new(),
-        "Cells, the first of them the baseline".to_owned(),
+        "Variants (the first is the baseline)".to_owned(),
     ];
     for (cell, load) in cells.iter().zip(&loads) {
         let settings: Vec<String> = cell.settings.iter().map(|setting| format!("{} = {}", setting.path, setting.value)).collect();
-        let settings = if settings.is_empty() { "as the plan says".to_owned() } else { settings.join(", ") };
+        let settings = if settings.is_empty() { "no overrides".to_owned() } else { settings.join(", ") };
         lines.push(format!("  {}  {settings}; load for about {}", name_of(&cell.name), time_words(*load)));
     }
-    let in_brackets = if left.len() < manifest.runs.len() { "; in brackets what is there" } else { "" };
-    lines.extend([String::new(), format!("Order, by seed {}{in_brackets}", manifest.seed)]);
+    let in_brackets = if left.len() < manifest.runs.len() { "; finished runs in brackets" } else { "" };
+    lines.extend([String::new(), format!("Run order, seed {}{in_brackets}", manifest.seed)]);
     for block in manifest.runs.chunk_by(|before, after| before.role == after.role) {
         let role = match block[0].role {
             Role::Control => "control".to_owned(),
@@ -70,20 +70,20 @@ fn place(run: &RunEntry) -> usize {
     usize::try_from(run.number).map_or(usize::MAX, |number| number.saturating_sub(1))
 }
 
-/// `; 4 are there, 2 are left`: what was begun. Empty: nothing was.
+/// `; 4 finished, 2 remaining`: what was begun. Empty: nothing was.
 fn there(states: &[State], left: usize, again: bool) -> String {
     let count = |is_it: fn(&State) -> bool| states.iter().filter(|state| is_it(state)).count();
     if count(|state| *state == State::Missing) == states.len() {
         return String::new();
     }
-    let mut text = format!("; {} are there, {left} are left", states.len() - left);
+    let mut text = format!("; {} finished, {left} remaining", states.len() - left);
     let (broken, unusable) = (count(|state| *state == State::Broken), count(|state| matches!(state, State::Unusable(_))));
     if broken > 0 {
-        text.push_str(&format!(", of which {broken} did not end the last time"));
+        text.push_str(&format!(" ({broken} interrupted)"));
     }
     if unusable > 0 {
-        let what = if again { "and are made anew" } else { "(--again makes them anew)" };
-        text.push_str(&format!("; {unusable} cannot be used {what}"));
+        let what = if again { "(will be repeated)" } else { "(repeat with --again)" };
+        text.push_str(&format!("; {unusable} unusable {what}"));
     }
     text
 }
@@ -130,14 +130,14 @@ mod tests {
         let text = text_of(&changes);
         let lines: Vec<&str> = text.lines().collect();
         let head = [
-            "p: 2 cells x 2 runs and 2 controls are 6 runs, about 7 min",
-            "All runs use one cluster, which is made whole between them; each has fresh topics.",
+            "p: 2 variants x 2 runs and 2 controls = 6 runs, about 7 min",
+            "All runs share one cluster. Faults are undone and topics recreated between runs.",
             "",
-            "Cells, the first of them the baseline",
+            "Variants (the first is the baseline)",
             "  1  topic.a.partitions = 1, phases.recovery = 30s; load for about 45 s",
             "  2  topic.a.partitions = 2, phases.recovery = 90s; load for about 2 min",
             "",
-            "Order, by seed 3",
+            "Run order, seed 3",
             "  control   1",
         ];
         assert_eq!(lines[..9], head);
@@ -154,29 +154,28 @@ mod tests {
         let changes = [vary::Change::Vary("topic.a.partitions=1,2".into())];
         let states = [done, unusable, done, State::Broken, State::Missing, State::Missing];
         let text = text_with(&changes, &states, false);
-        let expected =
-            "; 3 are there, 3 are left, of which 1 did not end the last time; 1 cannot be used (--again makes them anew), about 3 min";
+        let expected = "; 3 finished, 3 remaining (1 interrupted); 1 unusable (repeat with --again), about 3 min";
         assert!(text.lines().next().unwrap().ends_with(expected), "{text}");
-        assert!(text.contains("Order, by seed 3; in brackets what is there\n  control   [1]\n"), "{text}");
+        assert!(text.contains("Run order, seed 3; finished runs in brackets\n  control   [1]\n"), "{text}");
         let rounds: Vec<&str> = text.lines().filter_map(|line| line.strip_prefix("  round ")).collect();
         assert!(rounds[0].matches('[').count() == 2 && rounds[1].matches('[').count() == 0, "{text}");
         let text = text_with(&changes, &states, true);
         assert!(
-            text.lines().next().unwrap().contains("; 2 are there, 4 are left, ") && text.contains("; 1 cannot be used and are made anew"),
+            text.lines().next().unwrap().contains("; 2 finished, 4 remaining (") && text.contains("; 1 unusable (will be repeated)"),
             "{text}"
         );
         let text = text_with(&changes, &[done; 6], false);
-        assert!(text.lines().next().unwrap().ends_with("; 6 are there, 0 are left, about 0 s"), "{text}");
+        assert!(text.lines().next().unwrap().ends_with("; 6 finished, 0 remaining, about 0 s"), "{text}");
         assert_eq!(text_with(&changes, &[State::Missing; 6], false), text_of(&changes));
     }
 
     #[test]
     fn a_plan_that_does_not_vary_is_run_again_and_again() {
         let text = text_of(&[]);
-        assert!(text.starts_with("p: 1 cell x 2 runs are 2 runs, about 2 min\n"), "{text}");
+        assert!(text.starts_with("p: 1 variant x 2 runs = 2 runs, about 2 min\n"), "{text}");
         assert!(
             text.ends_with(
-                "\n  the plan  as the plan says; load for about 45 s\n\nOrder, by seed 3\n  round 1   the plan\n  round 2   the plan\n"
+                "\n  the plan  no overrides; load for about 45 s\n\nRun order, seed 3\n  round 1   the plan\n  round 2   the plan\n"
             ),
             "{text}"
         );

@@ -4,7 +4,7 @@
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub(in crate::cli) enum ArgumentsError {
     /// An option for runs that are to be made, with folders of runs that are there.
-    #[error("{option} goes with a plan, and {folder} is a folder of runs that are there already")]
+    #[error("{option} requires a plan, but {folder} is a directory of recorded results; remove the option or pass a plan")]
     NeedsPlan {
         /// The option.
         option: &'static str,
@@ -12,13 +12,13 @@ pub(in crate::cli) enum ArgumentsError {
         folder: String,
     },
     /// An option for a comparison that was begun, without one.
-    #[error("{option} goes with --resume DIR: the comparison that it is about")]
+    #[error("{option} requires --resume DIR")]
     NeedsResume {
         /// The option.
         option: &'static str,
     },
     /// Both say which versions of Kafka there are.
-    #[error("--kafka {version} and {other} both say which version of Kafka it is: leave one of them out")]
+    #[error("--kafka {version} and {other} both set the Kafka version; remove one of them")]
     TwoVersions {
         /// That of `--kafka`.
         version: String,

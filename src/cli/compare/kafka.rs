@@ -51,7 +51,7 @@ fn is_of_kafka(change: &Change) -> bool {
 impl Args for Kafka {
     fn augment_args(command: Command) -> Command {
         let version = Arg::new(KAFKA).long(KAFKA).value_name("VERSION").env("CHAOS_KAFKA").value_parser(crate::cli::kafka_version);
-        command.arg(version.help("Kafka's version, instead of the plan's"))
+        command.arg(version.help("Override the plan's Kafka version"))
     }
 
     fn augment_args_for_update(command: Command) -> Command {
@@ -90,7 +90,7 @@ mod tests {
         }
         assert_eq!(kafka(false).with(slice::from_ref(&both)).unwrap(), slice::from_ref(&both), "the environment gives way");
         let refused = kafka(true).with(&[both]).unwrap_err();
-        assert!(refused.to_string().starts_with("--kafka 4.3.0 and --vary 'cluster.\"kafka\"=3.9.2,4.3.0' both say"), "{refused}");
+        assert!(refused.to_string().starts_with("--kafka 4.3.0 and --vary 'cluster.\"kafka\"=3.9.2,4.3.0' both set"), "{refused}");
         assert_eq!(Kafka::default().with(slice::from_ref(&age)).unwrap(), [age]);
     }
 

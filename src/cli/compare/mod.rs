@@ -36,35 +36,35 @@ Examples:
   chaos compare results/2026-11-29T21-48-16Z-compare-refresh-rate
   chaos compare results/before results/after
 
-Ctrl-C ends the run in progress in order, removes the cluster and tells what is there; --resume goes on. Exit codes: 0 compared, whatever
-came of it; 2 wrong arguments; 3 environment; 4 no run can be used; 130 interrupted.")]
+Ctrl-C stops the current run, removes the cluster and reports the finished runs; --resume continues.
+Exit codes: 0 compared, whatever the result; 2 invalid arguments; 3 environment error; 4 no usable run; 130 interrupted.")]
 pub(super) struct Arguments {
-    /// A plan (TOML); or folders: of a comparison, to be told again, or of runs, to be compared as they are
+    /// A plan (TOML) to run, a comparison directory to report, or run directories to compare
     #[arg(value_name = "PLAN|DIR", required_unless_present_any = ["resume", "cells"])]
     targets: Vec<PathBuf>,
     #[command(flatten)]
     changes: Changes,
-    /// How often each combination is run, controls not counted [default: 6]
+    /// Runs per variant, excluding control runs [default: 6]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=REPEATS_MAX))]
     repeat: Option<u32>,
-    /// Seed of the order of runs [default: the plan's]
+    /// Seed for the run order [default: the plan's seed]
     #[arg(long)]
     seed: Option<u64>,
-    /// Folder for runs and results; a comparison that was begun there with the same arguments goes on [default: results/<UTC time>-compare-<plan>]
+    /// Output directory; resumes a comparison started there with the same arguments [default: results/<UTC time>-compare-<plan>]
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
     #[command(flatten)]
     kafka: Kafka,
-    /// Go on with the comparison in this folder
+    /// Resume the comparison in this directory
     #[arg(long, value_name = "DIR", conflicts_with_all = ["targets", "vary", "along", "repeat", "seed", "out", "cells"])]
     resume: Option<PathBuf>,
-    /// With --resume: make finished runs that cannot be used anew, too; what they left is set aside
+    /// With --resume, also repeat unusable runs and move their results to set-aside/
     #[arg(long)]
     again: bool,
-    /// Folders of runs that are repeats of one setting; once for each setting, the baseline first
+    /// Name a variant and its run directories; repeat for each variant, starting with the baseline
     #[arg(long = "cell", value_name = "NAME=DIR,DIR", conflicts_with_all = ["targets", "vary", "along", "repeat", "seed", "dry_run"])]
     cells: Vec<CellOfFolders>,
-    /// Print cells, order and expected time, and start nothing
+    /// Print the variants, run order and estimated duration without starting anything
     #[arg(long)]
     dry_run: bool,
     /// Print compare.json on standard output instead of the table
@@ -76,7 +76,7 @@ pub(super) struct Arguments {
     /// Print the report as Markdown, for pull requests and CI summaries
     #[arg(long, conflicts_with_all = ["json", "dry_run"])]
     markdown: bool,
-    /// Show no progress
+    /// Do not show progress
     #[arg(long, short)]
     quiet: bool,
 }
@@ -177,7 +177,7 @@ async fn carry_out(opened: Opened, cells: &[Cell], clock: &Clock, arguments: &Ar
         return Ok(exit);
     }
     let (all, path) = (opened.manifest.runs.len(), opened.path.clone());
-    let next = if opened.remove_if_empty() { String::new() } else { format!("; go on with: chaos compare --resume {}", path.display()) };
+    let next = if opened.remove_if_empty() { String::new() } else { format!("; resume with: chaos compare --resume {}", path.display()) };
     let text = format!("stopped after {} of {all} runs{next}", loaded.finished);
     // The exit code says it to those who do not read.
     let _ = writeln!(std::io::stderr(), "{}", globals.painter_for(&stderr).paint(Tone::Warning, &text));
@@ -188,24 +188,24 @@ async fn carry_out(opened: Opened, cells: &[Cell], clock: &Clock, arguments: &Ar
 fn begin(opened: &Opened, again: bool, screen: &Screen) -> anyhow::Result<()> {
     let Opened { path, manifest, is_resumed, .. } = opened;
     if !is_resumed {
-        screen.note(Tone::Plain, &format!("the comparison is in {}, its order by seed {}", path.display(), manifest.seed));
+        screen.note(Tone::Plain, &format!("writing the comparison to {} (seed {})", path.display(), manifest.seed));
         return Ok(());
     }
     let states = compare::states(path, manifest)?;
     let finished = states.iter().filter(|state| state.is_finished()).count();
     let unusable = match states.iter().filter(|state| matches!(state, State::Unusable(_))).count() {
         0 => String::new(),
-        runs if again => format!("; {runs} of them cannot be used and are made anew"),
-        runs => format!("; {runs} of them cannot be used: --again makes them anew"),
+        runs if again => format!("; repeating {runs} unusable"),
+        runs => format!("; {runs} unusable (repeat with --again)"),
     };
     let aside = match compare::count_set_aside(path) {
         0 => String::new(),
-        runs => format!("; so far {runs} were set aside"),
+        runs => format!("; {runs} in set-aside/"),
     };
     screen.note(
         Tone::Plain,
         &format!(
-            "going on in {}, its order by seed {}: {finished} of {} runs are finished{unusable}{aside}",
+            "resuming {} (seed {}): {finished} of {} runs are finished{unusable}{aside}",
             path.display(),
             manifest.seed,
             manifest.runs.len()
@@ -213,7 +213,7 @@ fn begin(opened: &Opened, again: bool, screen: &Screen) -> anyhow::Result<()> {
     );
     let version = env!("CARGO_PKG_VERSION");
     if manifest.chaos != version {
-        let text = format!("version {} of chaos began it, and this is {version}: figures of the two may not be comparable", manifest.chaos);
+        let text = format!("chaos {} started this comparison; runs recorded by {version} may not be comparable", manifest.chaos);
         screen.note(Tone::Warning, &text);
     }
     Ok(())
@@ -223,7 +223,7 @@ fn begin(opened: &Opened, again: bool, screen: &Screen) -> anyhow::Result<()> {
 fn advice(folder: &Path, manifest: &Manifest) -> Result<Option<String>, CompareError> {
     let unusable = compare::states(folder, manifest)?.into_iter().filter(|state| matches!(state, State::Unusable(_))).count();
     let text = format!(
-        "{unusable} of {} runs cannot be used; make them anew with: chaos compare --resume {} --again",
+        "{unusable} of {} runs are unusable; repeat them with: chaos compare --resume {} --again",
         manifest.runs.len(),
         folder.display()
     );
@@ -249,7 +249,7 @@ fn of_folders(folders: &[PathBuf], arguments: &Arguments, globals: Globals) -> a
         let missing = manifest.runs.len() - loaded.finished;
         if missing > 0 {
             let text = format!(
-                "{missing} of {} runs are missing; make them with: chaos compare --resume {}",
+                "{missing} of {} runs are missing; run them with: chaos compare --resume {}",
                 manifest.runs.len(),
                 folder.display()
             );

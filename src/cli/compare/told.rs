@@ -64,7 +64,7 @@ pub(super) fn tell(cells: &[CellRuns], shown: Shown<'_>, out: &mut dyn Write, wa
         Files::Again(folder) => match write_files(folder, cells, &findings, shown) {
             Ok(()) => Some(folder),
             Err(error) => {
-                writeln!(warnings, "warning: the comparison's files are not made anew: {error}")?;
+                writeln!(warnings, "warning: the report files were not updated: {error}")?;
                 None
             }
         },
@@ -131,7 +131,7 @@ mod tests {
         std::fs::create_dir(folder.path().join(COMPARE)).unwrap();
         let (exit, out, warnings) = told(Files::Again(folder.path()), false);
         assert!(exit.is_ok() && !out.contains("Report"), "{out}");
-        assert!(warnings.starts_with("warning: the comparison's files are not made anew: cannot write "), "{warnings}");
+        assert!(warnings.starts_with("warning: the report files were not updated: cannot write "), "{warnings}");
         assert!(told(Files::Apart(folder.path()), false).0.is_err());
     }
 }

@@ -112,7 +112,7 @@ fn a_figure_with_other_names_stands_once_and_tells_them() {
     }
     let found = compare(&cells, Options::default());
     let page = text::render(&found, false);
-    assert!(page.contains("outage.max (steps) is in all runs the same as outage.max (kill)"), "{page}");
+    assert!(page.contains("outage.max (steps) has the same values as outage.max (kill)"), "{page}");
     assert_eq!(csv::compare_csv(&found).unwrap().lines().count(), 1 + 3 * 2);
     assert!(csv::differences_csv(&found).unwrap().lines().nth(1).unwrap().ends_with(",outage.max (kill),"));
     assert!(csv::runs_csv(&cells).unwrap().lines().next().unwrap().ends_with(",outage.max (kill)"), "every run has all its figures");

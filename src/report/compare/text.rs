@@ -128,13 +128,13 @@ pub(super) fn range(figure: &FigureFinding, interval: Interval) -> String {
 fn notes(shown: &[&FigureFinding]) -> impl Iterator<Item = &'static str> {
     let intervals = || shown.iter().flat_map(|figure| &figure.cells).filter_map(|cell| cell.interval);
     let of_mean = intervals().any(|interval| interval.of == Middle::Mean);
-    of_mean.then_some("*: of the mean, by Student's t; that of a median takes 8 runs").into_iter()
+    of_mean.then_some("* marks an interval of the mean, by Student's t, truncated at 0; an interval of the median needs 8 runs").into_iter()
 }
 
 /// Figures that are the same in all runs, by all their names.
 fn same(shown: &[&FigureFinding]) -> Vec<String> {
     let with_others = shown.iter().filter(|figure| !figure.also.is_empty());
-    with_others.map(|figure| format!("{} is in all runs the same as {}", figure.name, other_names(figure))).collect()
+    with_others.map(|figure| format!("{} has the same values as {}", figure.name, other_names(figure))).collect()
 }
 
 /// What else a figure is called; of many names, some.
@@ -160,7 +160,7 @@ fn differences(findings: &ComparisonFindings, shown: &[&FigureFinding]) -> Title
     }
     let title = match findings.basis {
         Basis::Runs => "Differences of the means over runs",
-        Basis::Seconds => "Differences of the means over seconds of two runs",
+        Basis::Seconds => "Differences of the means over per-second samples",
     };
     let mut notes = Vec::new();
     if findings.tests > 0 {
@@ -174,7 +174,7 @@ fn differences(findings: &ComparisonFindings, shown: &[&FigureFinding]) -> Title
 pub(super) fn dealt(deals: &Deals) -> String {
     let (ways, looked_at) = (value(Unit::Count, deals.ways), value(Unit::Count, deals.looked_at));
     let how = if deals.looked_at < deals.ways { format!("{looked_at} of the {ways}") } else { format!("all {ways}") };
-    format!("{how} ways of dealing the runs of two cells out anew were looked at: no p is below {}", probability(deals.p_min))
+    format!("The permutation test used {how} permutations; the smallest possible p is {}.", probability(deals.p_min))
 }
 
 /// `+3.10 s`, `-198/s`.
@@ -199,7 +199,7 @@ fn said(figure: &FigureFinding, difference: &DifferenceFinding) -> (&'static str
         Judgement::TooFewRuns { needed, is_apart: true } => ("no, no overlap", format!("{needed} runs")),
         Judgement::TooFewRuns { needed, .. } => ("no", format!("{needed} runs")),
         Judgement::OneRunEach => ("one run each", String::new()),
-        Judgement::SameInEveryRun => ("the same", String::new()),
+        Judgement::SameInEveryRun => ("identical", String::new()),
         Judgement::NotMeasured => ("not measured", String::new()),
         Judgement::KnownInFewRuns { known, of } => ("not compared", format!("known in {known} of {of} runs")),
     }

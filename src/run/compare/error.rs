@@ -14,7 +14,7 @@ use crate::run::RunError;
 #[non_exhaustive]
 pub enum CompareError {
     /// A run could not be carried out.
-    #[error("{run} could not be carried out: {source}{}", kept(*finished, folder))]
+    #[error("{run} could not be completed: {source}{}", kept(*finished, folder))]
     Run {
         /// Which run of how many.
         run: String,
@@ -32,7 +32,7 @@ pub enum CompareError {
     #[error(transparent)]
     Cluster(#[from] ClusterError),
     /// The folder holds another comparison. The arguments' fault: exit code 2.
-    #[error("{} holds a comparison that differs in {what}\n  name another folder with --out, or go on with the one that is there: chaos compare --resume {}", folder.display(), folder.display())]
+    #[error("{} contains a comparison that differs in {what}\n  choose another directory with --out, or resume that comparison: chaos compare --resume {}", folder.display(), folder.display())]
     OtherComparison {
         /// The folder.
         folder: PathBuf,
@@ -40,14 +40,14 @@ pub enum CompareError {
         what: String,
     },
     /// The folder holds no comparison. The arguments' fault: exit code 2.
-    #[error("{} holds no comparison: there is no comparison.json in it", folder.display())]
+    #[error("{} is not a comparison directory: comparison.json is missing", folder.display())]
     NoComparison {
         /// The folder.
         folder: PathBuf,
     },
     /// A single run has nothing to be compared with. The arguments' fault: exit code 2.
     #[error(
-        "{} is no comparison's folder, and a single run has nothing to be compared with: name another run, or a plan with --vary",
+        "{} is not a comparison directory, and one run cannot be compared; pass a second run, or a plan with --vary",
         folder.display()
     )]
     OneRun {
@@ -55,25 +55,25 @@ pub enum CompareError {
         folder: PathBuf,
     },
     /// A folder was named twice. The arguments' fault: exit code 2.
-    #[error("{} is there twice: a run cannot be compared with itself", folder.display())]
+    #[error("{} is listed twice: a run cannot be compared with itself", folder.display())]
     FolderTwice {
         /// The folder.
         folder: PathBuf,
     },
     /// Two cells have one name. The arguments' fault: exit code 2.
-    #[error("two cells are called `{name}`")]
+    #[error("two variants are named `{name}`; give each --cell a different name")]
     CellTwice {
         /// The name.
         name: String,
     },
     /// A comparison was named where runs are. The arguments' fault: exit code 2.
-    #[error("{} is a comparison, not a run: name it alone, or name runs in {}", folder.display(), folder.join("runs").display())]
+    #[error("{} is a comparison, not a run; pass it alone, or pass runs from {}", folder.display(), folder.join("runs").display())]
     AmongRuns {
         /// Its folder.
         folder: PathBuf,
     },
     /// Another process works on the comparison. The arguments' fault: exit code 2.
-    #[error("process {pid} is carrying out the comparison in {}: wait for its end", folder.display())]
+    #[error("process {pid} is running the comparison in {}; wait for it to finish", folder.display())]
     InUse {
         /// The folder.
         folder: PathBuf,
@@ -81,7 +81,7 @@ pub enum CompareError {
         pid: u32,
     },
     /// A process works on the comparison, or did, that cannot be seen from here. The arguments' fault: exit code 2.
-    #[error("process {pid} on {host} may be carrying out this comparison, and whether it lives cannot be seen from here\n  if it has ended, remove {}", file.display())]
+    #[error("process {pid} on {host} has locked this comparison and cannot be checked from this host\n  if it has exited, remove {}", file.display())]
     PerhapsInUse {
         /// The file that says so.
         file: PathBuf,
@@ -101,7 +101,7 @@ pub enum CompareError {
         known: u32,
     },
     /// The manifest says what cannot be.
-    #[error("{} is damaged: {what}\n  the runs beside it are as they were: name their folders to compare them, chaos compare --cell NAME=DIR,DIR", path.display())]
+    #[error("{} is damaged: {what}\n  the runs are unaffected; compare them with: chaos compare --cell NAME=DIR,DIR", path.display())]
     Flawed {
         /// The file.
         path: PathBuf,
@@ -109,7 +109,7 @@ pub enum CompareError {
         what: String,
     },
     /// This version of `chaos` makes other runs of the same arguments.
-    #[error("version {chaos} of chaos began the comparison in {}, and this one would make it otherwise\n  go on with that version, or tell what is there: chaos compare {}", folder.display(), folder.display())]
+    #[error("chaos {chaos} started the comparison in {}, and this version would schedule different runs\n  resume with that version, or report the finished runs: chaos compare {}", folder.display(), folder.display())]
     MadeOtherwise {
         /// The folder.
         folder: PathBuf,
@@ -117,7 +117,7 @@ pub enum CompareError {
         chaos: String,
     },
     /// The manifest cannot be read or written as JSON.
-    #[error("{} is no manifest of a comparison: {source}\n  the runs beside it are as they were: name their folders to compare them, chaos compare --cell NAME=DIR,DIR", path.display())]
+    #[error("{} is not a valid comparison manifest: {source}\n  the runs are unaffected; compare them with: chaos compare --cell NAME=DIR,DIR", path.display())]
     Manifest {
         /// The file.
         path: PathBuf,
@@ -142,11 +142,11 @@ pub enum CompareError {
 
 /// What to do next, if anything is there to go on with.
 fn kept(finished: usize, folder: &Path) -> String {
-    let next = format!("go on with: chaos compare --resume {}", folder.display());
+    let next = format!("resume with: chaos compare --resume {}", folder.display());
     match finished {
         0 => String::new(),
-        1 => format!("\n  the run that is finished is kept; {next}"),
-        several => format!("\n  the {several} runs that are finished are kept; {next}"),
+        1 => format!("\n  the finished run is kept; {next}"),
+        several => format!("\n  the {several} finished runs are kept; {next}"),
     }
 }
 

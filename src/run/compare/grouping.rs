@@ -27,10 +27,10 @@ impl FromStr for CellOfFolders {
     type Err = &'static str;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        let (name, folders) = text.split_once('=').ok_or("write NAME=DIR,DIR")?;
+        let (name, folders) = text.split_once('=').ok_or("expected NAME=DIR,DIR")?;
         let folders: Vec<&str> = folders.split(',').map(str::trim).collect();
         if name.trim().is_empty() || folders.iter().any(|folder| folder.is_empty()) {
-            return Err("write NAME=DIR,DIR");
+            return Err("expected NAME=DIR,DIR");
         }
         Ok(Self { name: name.trim().to_owned(), folders: folders.into_iter().map(PathBuf::from).collect() })
     }

@@ -18,7 +18,7 @@ pub(super) fn run_line(findings: &Findings) -> (Tone, String) {
     parts.extend(longest_ms.map(|ms| format!("longest outage {}", seconds(ms))));
     let totals = &findings.totals;
     let not_ok = totals.failed + totals.indeterminate;
-    parts.push(format!("{} of {} records failed or unknown", grouped(not_ok), grouped(totals.due)));
+    parts.push(format!("{} of {} records failed or indeterminate", grouped(not_ok), grouped(totals.due)));
     (tone, parts.join("; "))
 }
 

@@ -53,7 +53,7 @@ impl Lock {
                 return Ok(Self { path, text });
             }
         }
-        Err(at(&path)(io::Error::other("others take it all the time")))
+        Err(at(&path)(io::Error::other("other processes keep acquiring this lock; try again")))
     }
 }
 

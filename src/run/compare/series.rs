@@ -93,7 +93,7 @@ impl Series<'_> {
                 break;
             }
             let left = pace.expects(loads[index..].iter().copied(), shared.cluster.is_none());
-            self.screen.note(Tone::Plain, &format!("{}: begins, about {} left", self.head(run), pace::words(left)));
+            self.screen.note(Tone::Plain, &format!("{}: starting, about {} left", self.head(run), pace::words(left)));
             let Some((ended, took)) = self.make(run, shared).await? else { break };
             pace.took(loads[index], took);
             let (tone, line) = run_line(&ended.taken.findings);
@@ -116,9 +116,9 @@ impl Series<'_> {
                 continue;
             }
             if state != State::Missing {
-                let what = if state.is_finished() { "cannot be used" } else { "did not end the last time" };
+                let what = if state.is_finished() { "is unusable" } else { "was interrupted" };
                 let aside = set_aside(self.folder, &run.folder)?;
-                let text = format!("{} {what}: what it left is in {}, and it is made anew", self.head(run), aside.display());
+                let text = format!("{} {what} and will be repeated; its results were moved to {}", self.head(run), aside.display());
                 self.screen.note(Tone::Warning, &text);
             }
             missing.push(run);
@@ -140,7 +140,7 @@ impl Series<'_> {
                 let finished = states(self.folder, self.manifest)?.iter().filter(|state| state.is_finished()).count();
                 return Err(CompareError::Run { run: self.head(run), finished, folder: self.folder.to_owned(), source: Box::new(source) });
             }
-            let text = format!("{} could not be carried out: {source}\n  it is tried once more, on a new cluster", self.head(run));
+            let text = format!("{} could not be completed: {source}\n  retrying once on a new cluster", self.head(run));
             self.screen.note(Tone::Warning, &text);
             if state_of(&folder)? != State::Missing {
                 set_aside(self.folder, &run.folder)?;
@@ -198,7 +198,7 @@ impl Series<'_> {
     fn tell_logs(&self, are_new: bool) {
         let logs = self.folder.join(LOGS);
         if are_new && logs.exists() {
-            self.screen.note(Tone::Warning, &format!("the cluster did not start; its nodes' logs are in {}", logs.display()));
+            self.screen.note(Tone::Warning, &format!("the cluster did not start; the broker logs are in {}", logs.display()));
         }
     }
 

@@ -113,7 +113,7 @@ pub(super) fn set_aside(folder: &Path, run: &str) -> Result<PathBuf, CompareErro
     };
     fs::create_dir_all(&aside).map_err(file(&aside))?;
     let free = (1_u32..).map(|number| aside.join(format!("{run}-{number}"))).find(|path| !path.exists());
-    let Some(free) = free else { return Err(file(&aside)(io::Error::other("no name is free"))) };
+    let Some(free) = free else { return Err(file(&aside)(io::Error::other("no unused directory name is available"))) };
     let from = folder.join(RUNS).join(run);
     fs::rename(&from, &free).map_err(file(&from))?;
     Ok(free)

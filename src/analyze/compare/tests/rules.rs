@@ -46,8 +46,8 @@ fn where_none_is_shown_it_is_told_what_would_have_been() {
     let Judgement::NoDifferenceShown { smallest_detectable } = judgement(&found) else { panic!("{found:?}") };
     assert!((500.0..700.0).contains(&smallest_detectable), "{smallest_detectable}");
     let sentence = &found.summary[0];
-    let start = "outage.max: no difference shown between 600s and 5s: median 12.5 s against 12.5 s; a difference of ";
-    assert!(sentence.starts_with(start) && sentence.ends_with(" would have been seen."), "{sentence}");
+    let start = "outage.max: no significant difference between 600s and 5s: median 12.5 s against 12.5 s; a difference of ";
+    assert!(sentence.starts_with(start) && sentence.ends_with(" would have been detected."), "{sentence}");
     assert_eq!(found.runs_suggested, Some(12));
     assert!(found.summary.iter().any(|sentence| sentence.ends_with("(--repeat 12).")), "{:?}", found.summary);
 }
@@ -56,7 +56,7 @@ fn where_none_is_shown_it_is_told_what_would_have_been() {
 fn few_runs_show_nothing_however_far_they_are_apart() {
     let found = compare(&pair(&[1.0; 4], &[9_000.0; 4]), Options::default());
     assert_eq!(judgement(&found), Judgement::TooFewRuns { needed: 5, is_apart: true });
-    assert!(found.summary[0].contains("fewer than 5 runs") && found.summary[0].ends_with("too few runs to be sure, are: outage.max."));
+    assert!(found.summary[0].contains("fewer than 5 runs") && found.summary[0].ends_with("ranges do not overlap for: outage.max."));
     assert_eq!(found.tests, 0);
 }
 
@@ -64,7 +64,7 @@ fn few_runs_show_nothing_however_far_they_are_apart() {
 fn one_value_everywhere_is_no_question() {
     let found = compare(&pair(&[0.0; 6], &[0.0; 6]), Options::default());
     assert_eq!((judgement(&found), found.tests), (Judgement::SameInEveryRun, 0));
-    assert!(found.summary[0].starts_with("The same in every run"), "{:?}", found.summary);
+    assert!(found.summary[0].starts_with("Identical in every run"), "{:?}", found.summary);
 }
 
 #[test]
@@ -121,7 +121,7 @@ fn a_figure_that_most_runs_of_a_cell_lack_is_not_compared() {
     cells[1].runs[5..].iter_mut().for_each(|run| run.figures[0].value = None);
     let found = compare(&cells, Options::default());
     assert_eq!((judgement(&found), found.tests), (Judgement::KnownInFewRuns { known: 5, of: 12 }, 0));
-    assert_eq!(found.summary[0], "Known in fewer than half of the runs of a cell, and so not compared: outage.max.");
+    assert_eq!(found.summary[0], "Not compared, because unknown in most runs of a variant: outage.max.");
     cells[1].runs[5].figures[0].value = Some(901.0);
     let found = compare(&cells, Options::default());
     assert_eq!(judgement(&found), Judgement::Difference);
@@ -137,8 +137,8 @@ fn runs_that_prove_nothing_are_left_out_and_counted() {
     let found = compare(&cells, Options::default());
     assert_eq!((found.cells[0].runs, found.cells[0].left_out.len(), found.cells[1].runs), (2, 2, 4));
     assert_eq!(found.figures[0].cells[0].values, [2.0, 3.0]);
-    assert_eq!(found.warnings[0], "2 of 4 runs of 5s are left out: 1 UNKNOWN and 1 INTERRUPTED (run-001 and run-007)");
-    assert_eq!(found.warnings[1], "1 of 4 runs of 600s did not pass, and their figures are used: 1 HANG");
+    assert_eq!(found.warnings[0], "2 of 4 runs of 5s are excluded: 1 UNKNOWN and 1 INTERRUPTED (run-001 and run-007)");
+    assert_eq!(found.warnings[1], "1 of 4 runs of 600s did not pass but are included: 1 HANG");
     cells.iter_mut().flat_map(|cell| &mut cell.runs).for_each(|run| run.verdict = Verdict::Unknown);
     assert!(!compare(&cells, Options::default()).has_usable_runs());
 }
@@ -155,8 +155,8 @@ fn a_run_without_its_fault_is_left_out_whatever_its_verdict() {
     assert_eq!((found.cells[0].runs, found.cells[0].left_out[1].why.as_str()), (2, why));
     assert_eq!(found.figures[0].cells[0].values, [3.0, 4.0]);
     assert_eq!((found.runs[0].left_out.as_deref(), &found.runs[1].left_out), (Some(why), &None));
-    assert_eq!(found.warnings[0], "2 of 4 runs of 5s are left out: 2 with a step that was not what the plan wanted (run-001 and run-003)");
-    assert_eq!(found.warnings[1], "1 of 4 runs of 5s did not pass, and their figures are used: 1 FAIL");
+    assert_eq!(found.warnings[0], "2 of 4 runs of 5s are excluded: 2 with an unconfirmed step (run-001 and run-003)");
+    assert_eq!(found.warnings[1], "1 of 4 runs of 5s did not pass but are included: 1 FAIL");
 }
 
 #[test]
@@ -174,7 +174,7 @@ fn cells_one_after_the_other_are_warned_of() {
         run.order = order;
     }
     let found = compare(&cells, Options::default());
-    assert!(!found.is_interleaved && found.warnings[0].starts_with("runs of the cells did not alternate"), "{:?}", found.warnings);
+    assert!(!found.is_interleaved && found.warnings[0].starts_with("the variants were not interleaved"), "{:?}", found.warnings);
 }
 
 #[test]
@@ -188,7 +188,7 @@ fn what_else_differs_between_runs_is_warned_of() {
     run.common_plan_sha256 = Some("other".to_owned());
     let warnings = compare(&cells, Options::default()).warnings;
     let expected = [
-        "runs differ in more of their plans than in what was varied",
+        "the plans differ in more than the varied settings",
         "runs of 600s have 2 different plans",
         "runs differ in version of kafka: 4.3.0 (5s, 600s); 4.0.1 (600s)",
         "runs differ in machine: cores: 2 (5s, 600s); 8 (600s)",
@@ -209,7 +209,7 @@ fn plans_of_folders_that_differ_are_warned_of() {
         }
     }
     let warnings = compare(&cells, Options::default()).warnings;
-    assert_eq!(warnings, ["the plans differ: a difference may come from anything in which they do"]);
+    assert_eq!(warnings, ["the plans differ, so any of their settings may explain a difference"]);
 }
 
 #[test]
@@ -223,7 +223,7 @@ fn a_control_unlike_the_first_cell_shows_drift() {
     assert_eq!((found.cells.len(), found.figures[0].cells[0].runs), (2, 6), "a control is in no cell");
     let seen = &found.drift[0].seen;
     assert!(matches!(seen, Drift::Control { order: 13, value: 25.0, .. }), "{seen:?}");
-    assert!(found.warnings[0].contains("drifted: control run-013 (run 13) has 25 ms"), "{:?}", found.warnings);
+    assert!(found.warnings[0].contains("drifted: control run-013 (run 13) measured 25 ms"), "{:?}", found.warnings);
 }
 
 #[test]
@@ -232,7 +232,7 @@ fn a_trend_in_all_cells_shows_drift() {
     let found = compare(&pair(&rising, &rising), Options::default());
     let [drift] = &found.drift[..] else { panic!("{:?}", found.drift) };
     assert!(matches!(drift.seen, Drift::Trend { change } if (60.0..90.0).contains(&change)), "{drift:?}");
-    assert!(found.warnings[0].contains("it rose by") && found.warnings[0].ends_with("all met it alike"), "{:?}", found.warnings);
+    assert!(found.warnings[0].contains("it rose by") && found.warnings[0].ends_with("it affects them equally"), "{:?}", found.warnings);
 }
 
 #[test]
@@ -261,8 +261,8 @@ fn one_run_each_is_compared_by_seconds_where_there_are_any() {
     let found = compare(&cells, Options::default());
     assert_eq!((found.basis, judgement(&found)), (Basis::Seconds, Judgement::OneRunEach));
     assert_eq!(found.figures[1].differences[0].judgement, Judgement::Difference);
-    assert!(found.summary[0].contains("what differs from run to run cannot be seen"), "{:?}", found.summary);
-    assert!(found.summary.iter().any(|sentence| sentence == "One run each, no test possible: outage.max."), "{:?}", found.summary);
+    assert!(found.summary[0].contains("run-to-run variation is unknown"), "{:?}", found.summary);
+    assert!(found.summary.iter().any(|sentence| sentence == "Not testable with one run per variant: outage.max."), "{:?}", found.summary);
     assert_eq!(found.runs_suggested, None);
 }
 

@@ -17,19 +17,19 @@ const LEFT_OUT_NAMED_MAX: usize = 5;
 
 /// A row per cell.
 pub(super) fn section(findings: &ComparisonFindings) -> Markup {
-    let mut rows = Table::new(&["<cell", "<settings", "runs used", "<verdicts", "<left out"]);
+    let mut rows = Table::new(&["<variant", "<settings", "runs used", "<verdicts", "<excluded"]);
     for cell in findings.cells.iter().take(CELLS_MAX) {
         rows.row([cell.name.clone(), settings(cell), used(cell), verdicts(cell), left_out(cell)]);
     }
     html! {
-        (table(&Titled::new("What varies, and the runs of each cell; the first cell is the baseline", rows), Look::plain("table-cells")))
+        (table(&Titled::new("Settings and runs; the first variant is the baseline", rows), Look::plain("table-cells")))
         (more_cells(findings))
     }
 }
 
 /// A remark on cells that the page does not show.
 pub(super) fn more_cells(findings: &ComparisonFindings) -> Markup {
-    more(findings.cells.len().saturating_sub(CELLS_MAX), "cells")
+    more(findings.cells.len().saturating_sub(CELLS_MAX), "variants")
 }
 
 fn settings(cell: &CellFinding) -> String {
@@ -53,7 +53,7 @@ pub(super) fn curve(findings: &ComparisonFindings) -> Markup {
         let costs = [&point.metadata_requests_per_second_per_1000_clients, &point.broker_cpu_percent];
         costs.iter().any(|cost| cost.is_some()) && (point.seen_ms.is_some() || point.outage_ms.is_some())
     });
-    let mut rows = Table::new(&["<cell", "requests per 1,000 clients", "CPU of a broker", "until a change is seen", "longest outage"]);
+    let mut rows = Table::new(&["<variant", "requests per 1,000 clients", "broker CPU", "time to see a change", "longest outage"]);
     for point in points.iter().take(CELLS_MAX) {
         rows.row([
             point.cell.to_owned(),
@@ -66,12 +66,12 @@ pub(super) fn curve(findings: &ComparisonFindings) -> Markup {
     html! {
         @if has_place {
             p class="note" {
-                "Each point is a cell. Further left costs less, further down is faster: a setting is worth its cost only as far as the curve "
-                "falls. Whiskers, and brackets in the table, say where the middle lies with 99 % confidence; where they overlap, the "
-                a href="#figures" { "figures" } " say whether a difference is shown."
+                "Each point is a variant: left is cheaper, lower is faster. If the baseline window is too short, the request rate is "
+                "calculated from metadata.max.age.ms. Whiskers and brackets are 99 % confidence intervals; the "
+                a href="#figures" { "metrics" } " show which differences are significant."
             }
-            (figure("curve", "Metadata requests against time: what being told of a change costs, and how long it takes", "compare.json"))
-            (table(&Titled::new("The points: medians over runs", rows), Look::plain("table-curve")))
+            (figure("curve", "Metadata request rate against outage and time to see a change", "compare.json"))
+            (table(&Titled::new("Medians over runs", rows), Look::plain("table-curve")))
             (more_cells(findings))
         }
     }

@@ -16,11 +16,11 @@ pub(super) fn section(findings: &ComparisonFindings) -> Markup {
     let (shown, others): (Vec<&FigureFinding>, Vec<&FigureFinding>) =
         findings.figures.iter().partition(|figure| is_shown(findings, figure));
     html! {
-        (table(findings, &shown, "table-figures", "Main figures, and others that differ"))
+        (table(findings, &shown, "table-figures", "Main metrics, and others that differ"))
         @if !others.is_empty() {
             details class="more" {
-                summary { "The other " (others.len()) " figures" }
-                (table(findings, &others, "table-other-figures", "Figures that show no difference"))
+                summary { "Other metrics (" (others.len()) ")" }
+                (table(findings, &others, "table-other-figures", "Metrics without a significant difference, and rates of short windows"))
             }
         }
         (more_cells(findings))
@@ -44,20 +44,20 @@ fn table(findings: &ComparisonFindings, figures: &[&FigureFinding], id: &str, ti
                     caption { (title) }
                     thead {
                         tr {
-                            th scope="col" class="text" { "figure" }
+                            th scope="col" class="text" { "metric" }
                             th scope="col" class="text" { "unit" }
-                            th scope="col" class="text" { "cell" }
+                            th scope="col" class="text" { "variant" }
                             th scope="col" class="number" { "median" }
                             th scope="col" class="number" { (difference) }
                             th scope="col" class="number" { "p" }
-                            th scope="col" class="text" { "what may be said" }
+                            th scope="col" class="text" { "result" }
                             @if has_drift { th scope="col" class="text" { "drift" } }
                         }
                     }
                     @for figure in figures.iter().take(fit) { (body(findings, figure, has_drift)) }
                 }
             }
-            (more(figures.len().saturating_sub(fit), "figures"))
+            (more(figures.len().saturating_sub(fit), "metrics"))
         }
     }
 }
@@ -81,7 +81,7 @@ fn body(findings: &ComparisonFindings, figure: &FigureFinding, has_drift: bool) 
                     (median(figure, at))
                     @match at.checked_sub(1).and_then(|at| figure.differences.get(at)) {
                         Some(difference) => (against(figure, difference)),
-                        None => { td {} td {} td class="text" { "the baseline" } },
+                        None => { td {} td {} td class="text" { "baseline" } },
                     }
                     @if has_drift { td class="text" { (drift_tags(figure, &[&cell.name])) } }
                 }
@@ -113,17 +113,17 @@ pub(super) fn in_words(figure: &FigureFinding, difference: &DifferenceFinding) -
         Judgement::Difference if difference.difference.is_some_and(|by| by > 0.0) => "higher".to_owned(),
         Judgement::Difference => "lower".to_owned(),
         Judgement::NoDifferenceShown { smallest_detectable } => {
-            format!("no difference shown; one of {} would have been seen", value(figure.unit, smallest_detectable))
+            format!("not significant; a difference of {} would have been detected", value(figure.unit, smallest_detectable))
         }
         Judgement::TooFewRuns { needed, is_apart } => {
-            let apart = if is_apart { ", though without overlap" } else { "" };
-            format!("too few runs to say{apart}: it takes {needed} of each cell")
+            let apart = if is_apart { ", although the ranges do not overlap" } else { "" };
+            format!("too few runs{apart}: {needed} per variant are needed")
         }
         Judgement::OneRunEach => "one run each: no test possible".to_owned(),
-        Judgement::SameInEveryRun => "the same in every run".to_owned(),
-        Judgement::NotMeasured => "not measured in this cell or in the baseline".to_owned(),
+        Judgement::SameInEveryRun => "identical in every run".to_owned(),
+        Judgement::NotMeasured => "not measured in this variant or the baseline".to_owned(),
         Judgement::KnownInFewRuns { known, of } => {
-            format!("known in only {known} of the {of} runs of this cell or of the baseline: not compared")
+            format!("known in only {known} of the {of} runs of this variant or the baseline: not compared")
         }
     }
 }
@@ -133,13 +133,13 @@ fn notes(findings: &ComparisonFindings) -> Markup {
     let has_means = intervals.any(|interval| interval.of == Middle::Mean);
     html! {
         p class="note" {
-            "In brackets: where the true value lies with 99 % confidence, for each figure alone."
-            @if has_means { " *: of the mean, by Student's t; that of a median takes 8 runs." }
+            "Ranges are 99 % confidence intervals, not adjusted for multiple tests."
+            @if has_means { " * marks an interval of the mean, by Student's t, truncated at 0; an interval of the median needs 8 runs." }
             @if findings.figures.iter().any(|figure| !figure.drift.is_empty()) {
-                " Drift: a trend of all cells, or of this one alone (trend-of-cell), or a control that does not fit among the first cell's runs; the "
-                a href="#summary" { "warnings" } " say by how much."
+                " Drift is a trend in all variants, a trend in this one (trend-of-cell), or an outlying control run; the "
+                a href="#summary" { "summary" } " gives its size."
             }
-            @if findings.tests > 0 { " p respects all " (findings.tests) " questions that were asked." }
+            @if findings.tests > 0 { " p is adjusted for " (findings.tests) " tests." }
         }
     }
 }

@@ -16,11 +16,11 @@ pub(super) fn section(content: Content<'_>) -> Markup {
         @if !runs.is_empty() {
             div class="scroll" tabindex="0" role="region" aria-label="All runs" {
                 table class="figures" id="table-runs" {
-                    caption { "All runs in the order in which they were made" }
+                    caption { "All runs in chronological order" }
                     thead {
                         tr {
                             th scope="col" class="number" { "order" }
-                            @for title in ["run", "cell", "verdict", "left out", "baseline from (UTC)"] { th scope="col" class="text" { (title) } }
+                            @for title in ["run", "variant", "verdict", "excluded", "baseline start (UTC)"] { th scope="col" class="text" { (title) } }
                         }
                     }
                     tbody { @for run in runs.iter().take(ROWS_MAX) { (row(run, content.runs)) } }
@@ -46,7 +46,7 @@ fn row(run: &RunFinding, folder: Option<&str>) -> Markup {
                     None => (shortened(&run.name)),
                 }
             }
-            td class="text" { (shortened(&run.cell)) @if run.is_control { " (control, in no figure)" } }
+            td class="text" { (shortened(&run.cell)) @if run.is_control { " (control)" } }
             td class=(verdict) { (run.verdict.word()) }
             td class="text" { (shortened(run.left_out.as_deref().unwrap_or_default())) }
             td class="text" { (shortened(&to_the_second(&run.started_at))) }

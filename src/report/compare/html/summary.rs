@@ -24,7 +24,7 @@ pub(super) fn heading(content: Content<'_>) -> String {
     let cells = &content.findings.cells;
     match (content.plan, cells.split_first()) {
         (Some(plan), _) => shortened(plan.name),
-        (None, None) => "A comparison of nothing".to_owned(),
+        (None, None) => "Empty comparison".to_owned(),
         (None, Some((first, []))) => shortened(&first.name),
         (None, Some((first, others))) => {
             let named: Vec<&str> = others.iter().take(NAMED_MAX).map(|cell| cell.name.as_str()).collect();
@@ -44,17 +44,17 @@ pub(super) fn masthead(content: Content<'_>) -> Markup {
     }
 }
 
-/// `plans/x.toml, seed 7; varies metadata.max.age.ms; 2 cells, 16 runs, each cell against 5s`.
+/// `plans/x.toml, seed 7; varies metadata.max.age.ms; 2 variants, 16 runs, compared with 5s`.
 fn facts(content: Content<'_>) -> String {
     let findings = content.findings;
-    let plan = content.plan.map(|plan| format!("{}, seed of the order {}", plan.path, plan.seed));
+    let plan = content.plan.map(|plan| format!("{}, run order seed {}", plan.path, plan.seed));
     let keys: Vec<&str> = findings.cells.first().into_iter().flat_map(|cell| &cell.settings).map(|(key, _)| key.as_str()).collect();
     let varies = (!keys.is_empty()).then(|| format!("varies {}", keys.join(", ")));
     let (cells, runs) = (findings.cells.len(), findings.cells.iter().map(|cell| cell.runs).sum::<usize>());
     let plural = |count: usize| if count == 1 { "" } else { "s" };
-    let mut counts = format!("{cells} cell{}, {runs} run{} in them", plural(cells), plural(runs));
+    let mut counts = format!("{cells} variant{}, {runs} run{}", plural(cells), plural(runs));
     if let Some(first) = findings.cells.first().filter(|_| cells > 1) {
-        counts.push_str(&format!(", each cell against {}", first.name));
+        counts.push_str(&format!(", compared with {}", first.name));
     }
     shortened(&plan.into_iter().chain(varies).chain([counts]).collect::<Vec<_>>().join("; "))
 }
@@ -66,7 +66,7 @@ fn verdicts(findings: &ComparisonFindings) -> String {
     let counts: Vec<String> = counts.into_iter().map(|(verdict, count)| format!("{count} {verdict}")).collect();
     let controls = findings.runs.iter().filter(|run| run.is_control).count();
     let controls = if controls > 0 { format!("; {controls} of them are controls") } else { String::new() };
-    if counts.is_empty() { "No run is there.".to_owned() } else { format!("Verdicts of all runs: {}{controls}", counts.join(", ")) }
+    if counts.is_empty() { "There are no runs.".to_owned() } else { format!("Verdicts of all runs: {}{controls}", counts.join(", ")) }
 }
 
 /// The overview and its warnings; the findings for each metric and the drift are folded away.
@@ -94,11 +94,11 @@ pub(super) fn section(findings: &ComparisonFindings) -> Markup {
 }
 
 fn drift(drift: &[DriftFinding]) -> Table {
-    let mut table = Table::new(&["<figure", "<seen by", "<what it has", "the first cell's mean"]);
+    let mut table = Table::new(&["<metric", "<detected in", "<observation", "mean of the first variant"]);
     for DriftFinding { name, unit, seen } in drift {
         let rose = |change: f64| {
             let word = if change > 0.0 { "rose" } else { "fell" };
-            format!("{word} by {} from the first to the last", value(*unit, change.abs()))
+            format!("{word} by {} from the first run to the last", value(*unit, change.abs()))
         };
         let (by, has, mean) = match seen {
             Drift::Control { run, order, value: of_control, mean } => {
@@ -116,27 +116,27 @@ fn drift(drift: &[DriftFinding]) -> Table {
 pub(super) fn about(content: Content<'_>) -> Markup {
     let findings = content.findings;
     let basis = match findings.basis {
-        Basis::Runs => "runs: what differs between cells is set against what differs from run to run",
-        Basis::Seconds => "seconds within one run each: what differs from run to run is not seen",
+        Basis::Runs => "runs: differences between variants are tested against run-to-run variation",
+        Basis::Seconds => "per-second samples of one run per variant: run-to-run variation is unknown",
     };
     let order = match (findings.basis, findings.is_interleaved) {
         (Basis::Seconds, _) => "one run each",
-        (Basis::Runs, true) => "cells alternated, so that drift of the machine met all of them alike",
-        (Basis::Runs, false) => "cells did not alternate: a change of the machine can hardly be told from a difference",
+        (Basis::Runs, true) => "interleaved, so drift of the machine affects all variants equally",
+        (Basis::Runs, false) => "not interleaved, so drift of the machine can look like a difference",
     };
     let least = findings.cells.iter().take(CELLS_MAX).map(|cell| cell.runs).min();
     html! {
         dl class="about" {
-            dt { "compared" } dd { (basis) }
+            dt { "observations" } dd { (basis) }
             dt { "order" } dd { (order) }
-            dt { "chance that any difference is claimed where there is none" } dd { (findings.significance * 100.0) " %" }
-            dt { "questions that were asked together" } dd { (findings.tests) }
-            @if let Some(deals) = &findings.deals { dt { "deals" } dd { (dealt(deals)) } }
+            dt { "family-wise significance level" } dd { (findings.significance * 100.0) " %" }
+            dt { "tests" } dd { (findings.tests) }
+            @if let Some(deals) = &findings.deals { dt { "permutations" } dd { (dealt(deals)) } }
             @if let (Some(least), Some(needed)) = (least, findings.runs_suggested) {
-                dt { "runs of each cell" }
-                dd { (least) " at least; " (needed) " find a difference of two standard deviations in 95 of 100 comparisons" }
+                dt { "runs per variant" }
+                dd { (least) " or more; " (needed) " would detect two standard deviations with 95 % power" }
             }
         }
-        p class="note" { "No difference shown does not say that there is none: it says how large one would have been seen." }
+        p class="note" { "A result that is not significant does not rule out a difference smaller than the detectable one." }
     }
 }

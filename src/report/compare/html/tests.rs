@@ -50,20 +50,20 @@ fn the_page_reads_without_its_script() {
     let markup = markup(&page);
     for part in [
         "<h1>refresh-rate</h1>",
-        "plans/refresh-rate.toml, seed of the order 7; varies metadata.max.age.ms; 2 cells, 16 runs in them, each cell against 5s",
+        "plans/refresh-rate.toml, run order seed 7; varies metadata.max.age.ms; 2 variants, 16 runs, compared with 5s",
         "Verdicts of all runs: 16 PASS",
         "<p class=\"sentence\">metadata-requests.per-second-per-1000-clients (baseline): 600s is lower than 5s by 198/s",
         "<ul class=\"warnings\"><li>latency.p50 drifted</li><li>latency.p50 (baseline) drifted between runs</li></ul>",
-        "<td class=\"text\">all runs</td><td class=\"text\">fell by 1.50 ms from the first to the last</td>",
+        "<td class=\"text\">all runs</td><td class=\"text\">fell by 1.50 ms from the first run to the last</td>",
         "<td class=\"text\">metadata.max.age.ms = 600s</td><td class=\"number\">8 of 9</td><td class=\"text\">8 PASS</td><td class=\"text\">017 UNKNOWN</td>",
         "<figure class=\"chart\" id=\"fig-curve\" data-chart=\"curve\">",
         "<td class=\"number\">2.10/s [1.96/s, 2.21/s]</td>",
         "<figure class=\"chart\" id=\"fig-cell-percentiles\" data-chart=\"cell-percentiles\">",
         "<th scope=\"rowgroup\" rowspan=\"2\" class=\"text\">outage.max (steps)",
-        "<td class=\"number\">0 ms (-3.17 s to +3.17 s)</td><td class=\"number\">1.00</td><td class=\"text\">no difference shown; one of 6.09 s would have been seen</td><td class=\"text\">trend</td>",
+        "<td class=\"number\">0 ms (-3.17 s to +3.17 s)</td><td class=\"number\">1.00</td><td class=\"text\">not significant; a difference of 6.09 s would have been detected</td><td class=\"text\">trend</td>",
         "<td class=\"number\">0.0004</td><td class=\"text differs\">lower</td>",
-        "<summary>The other 1 figures</summary>",
-        "Drift: a trend of all cells, or of this one alone",
+        "<summary>Other metrics (1)</summary>",
+        "Drift is a trend in all variants, a trend in this one",
         "<a href=\"runs/001/report.html\">001</a>",
         "<td class=\"text met\">PASS</td><td class=\"text\"></td><td class=\"text\">2026-01-01 00:01:00</td>",
     ] {
@@ -150,19 +150,19 @@ fn every_judgement_is_said_in_words() {
         (with(Judgement::Difference, -1.0), "lower"),
         (
             with(Judgement::NoDifferenceShown { smallest_detectable: 6_090.0 }, 0.0),
-            "no difference shown; one of 6.09 s would have been seen",
+            "not significant; a difference of 6.09 s would have been detected",
         ),
-        (with(Judgement::TooFewRuns { needed: 5, is_apart: false }, 1.0), "too few runs to say: it takes 5 of each cell"),
+        (with(Judgement::TooFewRuns { needed: 5, is_apart: false }, 1.0), "too few runs: 5 per variant are needed"),
         (
             with(Judgement::TooFewRuns { needed: 5, is_apart: true }, 1.0),
-            "too few runs to say, though without overlap: it takes 5 of each cell",
+            "too few runs, although the ranges do not overlap: 5 per variant are needed",
         ),
         (with(Judgement::OneRunEach, 1.0), "one run each: no test possible"),
-        (with(Judgement::SameInEveryRun, 0.0), "the same in every run"),
-        (with(Judgement::NotMeasured, 0.0), "not measured in this cell or in the baseline"),
+        (with(Judgement::SameInEveryRun, 0.0), "identical in every run"),
+        (with(Judgement::NotMeasured, 0.0), "not measured in this variant or the baseline"),
         (
             with(Judgement::KnownInFewRuns { known: 2, of: 12 }, 0.0),
-            "known in only 2 of the 12 runs of this cell or of the baseline: not compared",
+            "known in only 2 of the 12 runs of this variant or the baseline: not compared",
         ),
     ];
     for (difference, words) in rows {
@@ -190,7 +190,7 @@ fn the_data_are_those_of_the_curve_and_of_the_windows_that_are_drawn() {
 fn a_comparison_of_nothing_has_a_page_too() {
     let nothing = crate::analyze::compare::compare(&[], crate::analyze::compare::Options::default());
     let page = page(Content { findings: &nothing, plan: None, runs: None }).unwrap();
-    assert!(page.contains("<h1>A comparison of nothing</h1>") && page.contains("There is nothing to compare."));
+    assert!(page.contains("<h1>Empty comparison</h1>") && page.contains("There is nothing to compare."));
     assert!(!page.contains("<figure"), "there is nothing to draw");
 }
 
@@ -216,7 +216,8 @@ fn the_page_of_a_comparison_at_all_bounds_is_below_five_megabytes() {
     findings.warnings.clone_from(&findings.summary);
     let page = page_of(&findings);
     assert!(page.len() < 5_000_000, "{} bytes", page.len());
-    for left_out in ["50 more cells are", "3,000 more runs are", "388 more figures are", "800 more sentences are", "800 more warnings are"]
+    for left_out in
+        ["50 more variants are", "3,000 more runs are", "388 more metrics are", "800 more sentences are", "801 more warnings are"]
     {
         assert!(page.contains(left_out), "{left_out} is not told");
     }

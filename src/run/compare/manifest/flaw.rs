@@ -10,7 +10,7 @@ use super::{Manifest, RunEntry};
 /// The first flaw, in words; `None`: there is none.
 pub(super) fn flaw(manifest: &Manifest) -> Option<String> {
     if manifest.cells.is_empty() {
-        return Some("it has no cells".to_owned());
+        return Some("it has no variants".to_owned());
     }
     if manifest.runs.is_empty() {
         return Some("it has no runs".to_owned());
@@ -18,13 +18,13 @@ pub(super) fn flaw(manifest: &Manifest) -> Option<String> {
     let of_run = |(place, run): (u32, &RunEntry)| {
         let RunEntry { number, cell, folder, .. } = run;
         if *number != place {
-            return Some(format!("its run {place} is numbered {number}"));
+            return Some(format!("run {place} is numbered {number}"));
         }
         if *cell >= manifest.cells.len() {
-            return Some(format!("its run {place} is of cell {cell}, and it has {}, counted from 0", manifest.cells.len()));
+            return Some(format!("run {place} has variant index {cell}, but the number of variants is {}", manifest.cells.len()));
         }
         if !is_plain(folder) {
-            return Some(format!("the folder of its run {place}, `{folder}`, is no plain name"));
+            return Some(format!("the directory of run {place}, `{folder}`, is not a plain file name"));
         }
         None
     };
@@ -35,7 +35,7 @@ pub(super) fn flaw(manifest: &Manifest) -> Option<String> {
 fn twice(manifest: &Manifest) -> Option<String> {
     let mut folders = BTreeSet::new();
     let run = manifest.runs.iter().find(|run| !folders.insert(run.folder.as_str()))?;
-    Some(format!("two of its runs have the folder `{}`", run.folder))
+    Some(format!("two runs share the directory `{}`", run.folder))
 }
 
 /// Whether a name is that of an entry of the folder that it is looked for in.
@@ -61,17 +61,17 @@ mod tests {
         let whole = Manifest::new(Design { plan: &plan, changes: &[], repeats: 3, seed: None }, &cells);
         assert_eq!(flaw(&whole), None);
         let rows: [Row; 8] = [
-            (|manifest| manifest.cells.clear(), "it has no cells"),
+            (|manifest| manifest.cells.clear(), "it has no variants"),
             (|manifest| manifest.runs.clear(), "it has no runs"),
-            (|manifest| drop(manifest.runs.remove(1)), "its run 2 is numbered 3"),
-            (|manifest| manifest.runs[0].cell = 7, "its run 1 is of cell 7, and it has 1, counted from 0"),
+            (|manifest| drop(manifest.runs.remove(1)), "run 2 is numbered 3"),
+            (|manifest| manifest.runs[0].cell = 7, "run 1 has variant index 7, but the number of variants is 1"),
             (
                 |manifest| manifest.runs[1].folder = "../../precious".to_owned(),
-                "the folder of its run 2, `../../precious`, is no plain name",
+                "the directory of run 2, `../../precious`, is not a plain file name",
             ),
-            (|manifest| manifest.runs[1].folder = "..".to_owned(), "the folder of its run 2, `..`, is no plain name"),
-            (|manifest| manifest.runs[1].folder = String::new(), "the folder of its run 2, ``, is no plain name"),
-            (|manifest| manifest.runs[1].folder = "001".to_owned(), "two of its runs have the folder `001`"),
+            (|manifest| manifest.runs[1].folder = "..".to_owned(), "the directory of run 2, `..`, is not a plain file name"),
+            (|manifest| manifest.runs[1].folder = String::new(), "the directory of run 2, ``, is not a plain file name"),
+            (|manifest| manifest.runs[1].folder = "001".to_owned(), "two runs share the directory `001`"),
         ];
         for (damage, expected) in rows {
             let mut damaged = whole.clone();

@@ -184,7 +184,7 @@ impl Manifest {
             return Some(format!("the text of the plan ({})", begun.plan_path));
         }
         if self.changes != begun.changes {
-            return Some(format!("what varies: {}", changes(&begun.changes)));
+            return Some(format!("the varied settings: {}", changes(&begun.changes)));
         }
         if self.repeats != begun.repeats {
             return Some(format!("--repeat {}", begun.repeats));
@@ -193,7 +193,7 @@ impl Manifest {
             return Some(format!("--seed {}", begun.seed));
         }
         let is_same = self.cells == begun.cells && self.runs == begun.runs && self.one_cluster == begun.one_cluster;
-        (!is_same).then(|| format!("the way in which version {} makes a comparison of the same arguments", begun.chaos))
+        (!is_same).then(|| format!("the runs scheduled by version {} for the same arguments", begun.chaos))
     }
 }
 

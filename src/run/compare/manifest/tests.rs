@@ -52,10 +52,10 @@ fn a_damaged_manifest_is_told_as_such() {
         read.and_then(|manifest| manifest.cells_of(folder.path()).map(drop)).unwrap_err().to_string()
     };
     for (damaged, expected) in [
-        (text[..text.len() / 2].to_owned(), "is no manifest of a comparison: EOF"),
-        (text.replace("001-1-control", "../out"), "is damaged: the folder of its run 1, `../out`, is no plain name"),
+        (text[..text.len() / 2].to_owned(), "is not a valid comparison manifest: EOF"),
+        (text.replace("001-1-control", "../out"), "is damaged: the directory of run 1, `../out`, is not a plain file name"),
         (text.replace("rate = \\\"1/s", "rate = \\\"2/s"), "is damaged: the text of its plan was changed"),
-        (text.replace("\"repeats\": 2", "\"repeats\": 3"), "would make it otherwise"),
+        (text.replace("\"repeats\": 2", "\"repeats\": 3"), "would schedule different runs"),
     ] {
         let said = said(&damaged);
         assert!(said.contains(expected), "{expected} is not in {said}");
@@ -68,11 +68,11 @@ fn only_the_same_comparison_is_resumed() {
     let begun = manifest(&["topic.a.partitions=1,2"], 2, "");
     assert_eq!(manifest(&["topic.a.partitions=1,2"], 2, "").differs(&begun), None);
     let rows = [
-        (manifest(&["topic.a.partitions=1,3"], 2, ""), "what varies: --vary 'topic.a.partitions=1,2'"),
+        (manifest(&["topic.a.partitions=1,3"], 2, ""), "the varied settings: --vary 'topic.a.partitions=1,2'"),
         (manifest(&["topic.a.partitions=1,2"], 3, ""), "--repeat 2"),
         (manifest(&["topic.a.partitions=1,2"], 2, "# other"), "the text of the plan (p.toml)"),
         (Manifest { seed: 1, ..begun.clone() }, "--seed 9"),
-        (Manifest { one_cluster: false, ..begun.clone() }, "the way in which version"),
+        (Manifest { one_cluster: false, ..begun.clone() }, "the runs scheduled by version"),
     ];
     for (other, expected) in rows {
         let said = other.differs(&begun).unwrap();

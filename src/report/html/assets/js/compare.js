@@ -11,7 +11,7 @@ const ALL_GROUPS = "all groups";
 /** `data.latencies`: [{cell (index), group, window, points: [[percentile, median, least, greatest]] in ms}]. */
 function cellPercentiles(plot, data) {
   const curves = (data.latencies ?? []).map((curve) => ({ ...curve, group: curve.group ?? ALL_GROUPS }));
-  if (curves.length === 0) return "No run has latencies by percentile.";
+  if (curves.length === 0) return "No run has latency percentiles.";
   const groups = [...new Set(curves.map((curve) => curve.group))].map((name) => ({ name }));
   perGroup(plot, groups, false, (box, [group]) => {
     const ofGroup = curves.filter((curve) => curve.group === group.name);
@@ -38,7 +38,7 @@ function cellPercentiles(plot, data) {
     box.append(inner);
     draw(0);
   });
-  noteLeftOut(plot, data.latencies_left_out, "curves of percentiles");
+  noteLeftOut(plot, data.latencies_left_out, "percentile curves");
   return null;
 }
 
@@ -54,12 +54,12 @@ function drawCells(box, curves, what, cells) {
       hasPoints: true,
       isShown: at < CELLS_SHOWN,
     })),
-    { label: `Percentiles of latency by cell: ${what}`, unit: `latency by percentile, ${what}: medians over each cell's runs`, maximumAt: LONGEST_AT },
+    { label: `Latency percentiles by variant: ${what}`, unit: `latency by percentile, ${what}: medians over each variant's runs`, maximumAt: LONGEST_AT },
   );
   const percentiles = [...new Set(curves.flatMap((curve) => curve.points.map(([percentile]) => percentile)))];
   const nameOf = (percentile) => (percentile >= 100 ? "longest" : `${percentile} %`);
   box.append(
-    tableOnDemand("The same as a table", `Median over runs (least to greatest): ${what}`, ["cell", ...percentiles.map(nameOf)], () =>
+    tableOnDemand("Show as a table", `Median over runs (minimum to maximum): ${what}`, ["variant", ...percentiles.map(nameOf)], () =>
       curves.map((curve) => {
         const at = new Map(curve.points.map(([percentile, ...values]) => [percentile, values]));
         return [cells[curve.cell], ...percentiles.map((percentile) => rangeInWords(at.get(percentile)))];

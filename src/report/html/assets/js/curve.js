@@ -9,7 +9,7 @@ const COSTS = [
   {
     key: "metadata_requests_per_second_per_1000_clients",
     name: "Metadata requests",
-    unit: "Metadata requests per second per 1,000 clients, in the baseline (logarithmic)",
+    unit: "Metadata requests per second per 1,000 clients, in steady state (logarithmic)",
     format: perSecond,
     tick: (value) => number(value),
     isLog: true,
@@ -17,7 +17,7 @@ const COSTS = [
   {
     key: "broker_cpu_percent",
     name: "broker CPU",
-    unit: "CPU of a broker in the baseline, in percent of one core",
+    unit: "Broker CPU in steady state, in percent of one core",
     format: percent,
     tick: percent,
     isLog: false,
@@ -25,7 +25,7 @@ const COSTS = [
 ];
 
 const TIMES = [
-  { key: "seen_ms", name: "until a change is seen", color: "series-0", dash: [], hasSquares: false },
+  { key: "seen_ms", name: "time to see a change", color: "series-0", dash: [], hasSquares: false },
   { key: "outage_ms", name: "longest outage", color: "series-1", dash: [7, 3], hasSquares: true },
 ];
 
@@ -35,12 +35,12 @@ function curve(plot, data) {
   const isDrawn = (cost, time) => points.some((point) => isKnown(point[cost.key]) && isKnown(point[time.key]));
   const costs = COSTS.filter((cost) => TIMES.some((time) => isDrawn(cost, time)));
   const times = TIMES.filter((time) => costs.some((cost) => isDrawn(cost, time)));
-  if (costs.length === 0) return "No cell has both a cost and a time, so there is no curve to draw.";
+  if (costs.length === 0) return "No variant has both a cost and a time, so there is no curve to draw.";
   const chart = new TradeOff(points, times);
   if (costs.length > 1)
     plot.append(
       choice(
-        "What it costs",
+        "Cost",
         costs.map((cost) => `by ${cost.name}`),
         0,
         (at) => chart.show(costs[at]),
@@ -73,7 +73,7 @@ class TradeOff {
       tabindex: 0,
       role: "application",
       "aria-roledescription": "chart",
-      "aria-label": "Cost against time, a point per cell. Arrow keys go from point to point.",
+      "aria-label": "Cost against time, one point per variant. Arrow keys move between points.",
     });
     this.below = element("p", { class: "unit below" });
     this.said = element("p", { class: "said" });
@@ -119,7 +119,7 @@ class TradeOff {
     const heights = drawn.flatMap(({ time }) => ends(time));
     const positive = heights.filter((value) => value > 0);
     const isLog = positive.length === heights.length && Math.max(...heights) > LOG_RATIO * Math.min(...heights);
-    this.unit.textContent = `↑ time${isLog ? " (logarithmic)" : ""}; points are medians, whiskers where they lie with 99 % confidence`;
+    this.unit.textContent = `↑ time${isLog ? " (logarithmic)" : ""}; points are medians, whiskers are 99 % confidence intervals`;
     const x = scaleOf(drawn.flatMap(({ cost }) => ends(cost)), this.cost.isLog, area.left, area.right);
     const y = scaleOf(heights, isLog, area.bottom, area.top);
     this.marks = drawn.map((one) => ({ ...one, x: x.at(one.cost.median), y: y.at(one.time.median) }));
@@ -159,8 +159,8 @@ class TradeOff {
         .filter((series) => this.shown[this.times.indexOf(series)])
         .map((series) => `${point.cell} (${series.name})`),
     );
-    const why = this.cost.isLog ? "a figure is unknown, or 0 requests have no place on a logarithmic axis" : "a figure is unknown";
-    this.missing.textContent = missing.length > 0 ? `Not drawn, since ${why}: ${missing.join(", ")}.` : "";
+    const why = this.cost.isLog ? "a value is unknown, or 0 on a logarithmic axis" : "a value is unknown";
+    this.missing.textContent = missing.length > 0 ? `Not drawn because ${why}: ${missing.join(", ")}.` : "";
   }
 
   grid(x, y, area) {
