@@ -31,6 +31,7 @@ pub(crate) struct Schedule {
     warmup: f64,
     steady: f64,
     recovery: f64,
+    has_steps: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -70,7 +71,13 @@ impl Group {
 impl Schedule {
     pub(crate) fn of(plan: &Plan) -> Self {
         let [warmup, steady, recovery] = [plan.phases.warmup, plan.phases.steady, plan.phases.recovery].map(|phase| phase.as_secs_f64());
-        Self { groups: plan.producers.iter().filter_map(|group| Group::of(group, warmup)).collect(), warmup, steady, recovery }
+        Self {
+            groups: plan.producers.iter().filter_map(|group| Group::of(group, warmup)).collect(),
+            warmup,
+            steady,
+            recovery,
+            has_steps: !plan.steps.is_empty(),
+        }
     }
 
     /// Periodic requests per second per 1,000 clients.
@@ -95,7 +102,9 @@ fn whole_seconds(seconds: f64) -> f64 {
 
 /// What to change in the plans. A period that is the same in every variant and outlasts the phases cannot affect the comparison.
 pub(crate) fn warnings(schedules: &[Schedule]) -> Vec<String> {
-    let varies = |at: usize, group: &Group| schedules.iter().any(|other| other.periods().nth(at) != Some(group.period));
+    let varies = |at: usize, group: &Group| {
+        schedules.iter().any(|other| other.periods().nth(at).is_some_and(|period| period.total_cmp(&group.period).is_ne()))
+    };
     let all = schedules.iter().flat_map(|plan| plan.groups.iter().enumerate().map(move |(at, group)| (plan, group, varies(at, group))));
     let relevant: Vec<_> =
         all.filter(|(plan, group, varies)| *varies || group.period < plan.warmup + plan.steady + plan.recovery).collect();
@@ -116,7 +125,7 @@ pub(crate) fn warnings(schedules: &[Schedule]) -> Vec<String> {
              (--along) and phases.warmup to at least {period}s"
         ));
     }
-    if relevant.iter().any(|(plan, group, varies)| *varies && plan.recovery <= group.period) {
+    if relevant.iter().any(|(plan, group, varies)| *varies && plan.has_steps && plan.recovery <= group.period) {
         warnings.push(format!(
             "the recovery window is too short for metadata.max.age.ms: a run can end before clients see a change. Set phases.recovery \
              to more than {period}s"

@@ -32,6 +32,7 @@ mod tests {
             let text = format!(
                 "name = 'p'\ntopic = [{{ name = 't', partitions = 1, replication = 1 }}]\n\
                  phases = {{ warmup = '{warmup}s', steady = '{steady}s', recovery = '{recovery}s' }}\n\
+                 step = [{{ at = '0s', add-partitions = {{ topic = 't', to = 2 }} }}]\n\
                  [[producers]]\nname = 'g'\ntopics = ['t']\nrate = '1/s'\n{group}\nramp = '{ramp}s'\n\
                  config = {{ 'metadata.max.age.ms' = {age}000 }}\n"
             );

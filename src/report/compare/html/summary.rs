@@ -72,15 +72,15 @@ fn verdicts(findings: &ComparisonFindings) -> String {
 /// The overview and its warnings; the findings for each metric and the drift are folded away.
 pub(super) fn section(findings: &ComparisonFindings) -> Markup {
     let overview = Overview::of(findings);
+    let warnings: Vec<String> = overview.warnings.iter().map(|warning| format!("Warning: {warning}.")).collect();
     html! {
         @for alert in &overview.alerts { p class="sentence bad" { strong { (shortened(alert)) } } }
         @if let Some(audit) = overview.audit() { p class="note" { (audit) } }
         (table(&Titled::new("Key metrics by variant", overview.table(CELLS_MAX)), Look::plain("table-overview")))
         p class="sentence" { (shortened(&overview.sentence)) }
         @for note in &overview.notes { p class="note" { (note) } }
-        @if !overview.warnings.is_empty() {
-            h3 { "Warnings" }
-            (list("warnings", &overview.warnings, "warnings"))
+        @if !warnings.is_empty() {
+            (list("warnings", &warnings, "warnings"))
         }
         @if !findings.summary.is_empty() || !findings.drift.is_empty() {
             details class="more" {

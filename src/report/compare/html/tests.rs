@@ -53,7 +53,7 @@ fn the_page_reads_without_its_script() {
         "plans/refresh-rate.toml, run order seed 7; varies metadata.max.age.ms; 2 variants, 16 runs, compared with 5s",
         "Verdicts of all runs: 16 PASS",
         "<p class=\"sentence\">metadata-requests.per-second-per-1000-clients (baseline): 600s is lower than 5s by 198/s",
-        "<ul class=\"warnings\"><li>latency.p50 drifted</li><li>latency.p50 (baseline) drifted between runs</li></ul>",
+        "<ul class=\"warnings\"><li>Warning: latency.p50 drifted.</li><li>Warning: latency.p50 (baseline) drifted between runs.</li></ul>",
         "<td class=\"text\">all runs</td><td class=\"text\">fell by 1.50 ms from the first run to the last</td>",
         "<td class=\"text\">metadata.max.age.ms = 600s</td><td class=\"number\">8 of 9</td><td class=\"text\">8 PASS</td><td class=\"text\">017 UNKNOWN</td>",
         "<figure class=\"chart\" id=\"fig-curve\" data-chart=\"curve\">",

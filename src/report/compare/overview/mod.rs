@@ -60,7 +60,7 @@ impl<'a> Overview<'a> {
     pub(super) fn audit(&self) -> Option<String> {
         let audited = self.findings.figure("records.lost", "run").map_or(0, |figure| figure.cells.iter().map(|cell| cell.runs).sum());
         match self.runs().saturating_sub(audited) {
-            0 => (audited > 0 && self.alerts.is_empty()).then(|| "No records were lost, duplicated or reordered.".to_owned()),
+            0 => (audited > 0 && self.alerts.is_empty()).then(|| "No records were lost, duplicated or reordered in these runs.".to_owned()),
             unknown => {
                 Some(format!("Loss, duplicates and reordering are unknown in {} without a complete audit.", counted(unknown, "run")))
             }
