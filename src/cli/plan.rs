@@ -27,35 +27,35 @@ pub struct PlanArgs {
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Checks plans and prints all problems, each with its place and a hint
+    /// Validate plans and print each problem with its location and a hint
     Check {
-        /// Plans (TOML)
+        /// Plan files (TOML)
         #[arg(required = true, value_name = "FILE")]
         files: Vec<PathBuf>,
     },
-    /// Shows what a plan will do, and when
+    /// Show a plan's cluster, load and timeline
     Show {
-        /// A plan (TOML)
+        /// Plan file (TOML)
         #[arg(value_name = "FILE")]
         file: PathBuf,
-        /// As JSON, for scripts
+        /// Print JSON
         #[arg(long)]
         json: bool,
     },
-    /// Prints the JSON Schema of plans, for editors
+    /// Print the JSON Schema for plan files
     Schema,
-    /// Prints all tables, keys and metrics of plans, in Markdown
+    /// Print the reference of plan keys, metrics and producer properties as Markdown
     Reference,
-    /// Lists the plans of a folder, with the time that each takes and what it shows
+    /// List the plans in a directory with their durations and descriptions
     List {
-        /// Folder of plans
+        /// Directory that contains the plans
         #[arg(long, value_name = "DIR", default_value = "plans")]
         dir: PathBuf,
-        /// As JSON, for scripts
+        /// Print JSON
         #[arg(long)]
         json: bool,
     },
-    /// Writes a plan to start from, every line explained; never over a file that is there
+    /// Create a plan from a commented template, without overwriting an existing file
     New(new::NewArgs),
 }
 

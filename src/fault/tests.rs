@@ -207,7 +207,7 @@ async fn a_condition_that_does_not_come_fails_with_what_is_missing() {
     cluster.state.lock().unwrap().out_of_sync.insert(2);
     let wait = |until| Action::Wait { until, within: Duration::from_millis(700) };
     let run = run(&cluster, [wait(Condition::CaughtUp), wait(Condition::IsrFull)]).await;
-    let why = "it did not hold within 700ms: broker 1: orders/0 has ISR [1] of [1, 2]";
+    let why = "the condition was not met within 700ms: broker 1: orders/0 has ISR [1] of [1, 2]";
     assert_eq!(run.only_failure(), Outcome::Failed(why.to_owned()));
     assert!(run.log.times(1)[2].is_some(), "the first wait came true");
 }
@@ -245,10 +245,10 @@ async fn a_link_that_is_so_already_is_a_no_op_and_a_link_to_itself_fails() {
     let cut = || link(node(2), node(1), LinkAct::Cut, None);
     let cluster = Arc::new(FakeCluster::start(2).await);
     let twice = run(&cluster, [cut(), cut()]).await;
-    assert_eq!(twice.only_failure(), Outcome::NoOp("node 2 is cut off from node 1 already".to_owned()));
+    assert_eq!(twice.only_failure(), Outcome::NoOp("node 2 is already cut off from node 1".to_owned()));
     let cluster = Arc::new(FakeCluster::start(2).await);
     let mend = run(&cluster, [link(node(2), node(1), LinkAct::Mend, None)]).await;
-    assert_eq!(mend.only_failure(), Outcome::NoOp("node 2 reaches node 1 already".to_owned()));
+    assert_eq!(mend.only_failure(), Outcome::NoOp("node 2 can already reach node 1".to_owned()));
     let itself = run(&cluster, [link(node(1), Target::Controller, LinkAct::Cut, None)]).await;
     assert_eq!(itself.only_failure(), Outcome::Failed("node 1 has no link to itself".to_owned()));
 }
@@ -272,11 +272,11 @@ async fn links_from_clients_are_hurt_seen_and_healed() {
     assert_eq!(run.summary.failed, []);
     let details: Vec<String> = (1..=6).map(|step| run.log.detail(step)).collect();
     assert_eq!(details[0], "", "of a group only its parts are seen");
-    assert!(details[1].starts_with("broker 2 does not answer through the relay"), "{details:?}");
-    assert!(details[2].starts_with("broker 2 answers through the relay"), "{details:?}");
-    assert!(details[3].contains("; ") || details[3].contains("own word"), "both brokers: {details:?}");
+    assert!(details[1].starts_with("broker 2 does not respond through the proxy"), "{details:?}");
+    assert!(details[2].starts_with("broker 2 responds through the proxy"), "{details:?}");
+    assert!(details[3].contains("; ") || details[3].contains("the proxy reports"), "both brokers: {details:?}");
     assert_eq!(details[4], "connections to broker 1 are reset");
-    assert!(details[5].contains("own word"), "{details:?}");
+    assert!(details[5].contains("the proxy reports"), "{details:?}");
     assert_eq!(run.guards.in_force(), [Heal::ClientLinks]);
     let relay = cluster.relay().unwrap();
     assert!(!relay.is_whole());
@@ -288,7 +288,7 @@ async fn links_from_clients_are_hurt_seen_and_healed() {
 async fn a_link_from_clients_that_is_so_already_is_a_no_op() {
     let (cluster, _relay) = FakeCluster::start(2).await.with_relay();
     let run = run(&cluster, [client_link(Target::All, None, ClientFault::None, None)]).await;
-    assert_eq!(run.only_failure(), Outcome::NoOp("the links between these clients and broker 1, 2 are so already".to_owned()));
+    assert_eq!(run.only_failure(), Outcome::NoOp("the links between these clients and broker 1, 2 are already in this state".to_owned()));
     assert_eq!(run.guards.in_force(), []);
 }
 
@@ -325,7 +325,7 @@ async fn a_limit_changes_what_it_names_and_is_undone_where_the_cluster_stays() {
     let limit = |cpu_thousandths, memory_bytes| Action::Limit { target: node(1), change: LimitChange { cpu_thousandths, memory_bytes } };
     let half = Some(Ceiling::AtMost(500));
     let run = run(&cluster, [limit(half, Some(Ceiling::AtMost(512 << 20))), limit(None, Some(Ceiling::Usual)), limit(half, None)]).await;
-    assert_eq!(run.only_failure(), Outcome::NoOp("node 1 may use 0.5 cores, 768 MiB already".to_owned()));
+    assert_eq!(run.only_failure(), Outcome::NoOp("node 1 already has these limits: 0.5 cores, 768 MiB".to_owned()));
     assert_eq!(cluster.calls(), ["limit to 0.5 cores, 512 MiB: 1", "limit to 0.5 cores, 768 MiB: 1"]);
     assert_eq!(run.guards.in_force(), [Heal::Limits(BrokerId(1))]);
     assert!(run.guards.heal_all(&*cluster, &Clock::real(), true).await.is_empty());
@@ -352,7 +352,7 @@ async fn a_broker_that_joins_is_expected_from_then_on() {
 async fn a_node_that_is_on_its_network_cannot_be_brought_back() {
     let cluster = Arc::new(FakeCluster::start(1).await);
     let run = run(&cluster, [Action::Connect { target: node(1) }]).await;
-    assert_eq!(run.only_failure(), Outcome::NoOp("node 1 is on its network".to_owned()));
+    assert_eq!(run.only_failure(), Outcome::NoOp("node 1 is already connected".to_owned()));
 }
 
 #[tokio::test(start_paused = true)]
@@ -399,7 +399,7 @@ async fn leaders_are_elected_where_it_is_needed_and_shown_by_every_broker() {
     }
     let run = run(&cluster, [elect(None), elect(Some(1))]).await;
     assert_eq!(run.log.detail(1), "seen by broker 1, 2, 3");
-    assert_eq!(run.only_failure(), Outcome::NoOp("every one of these partitions is led by its first replica already".to_owned()));
+    assert_eq!(run.only_failure(), Outcome::NoOp("every selected partition already has its preferred leader".to_owned()));
     let state = cluster.state.lock().unwrap();
     assert_eq!((state.leaders.len(), state.epochs[&("orders".to_owned(), 1)]), (0, 5));
 }
@@ -416,7 +416,7 @@ async fn a_move_is_seen_when_it_is_over() {
     let run = run(&cluster, [reassign(to_three), seen.clone(), reassign(over_all.clone()), seen, reassign(over_all)]).await;
     assert_eq!(cluster.state.lock().unwrap().topics["orders"], [[1, 2], [2, 3]]);
     assert_eq!(cluster.state.lock().unwrap().moving[&("orders".to_owned(), 1)], 0, "it was waited for");
-    assert_eq!(run.only_failure(), Outcome::NoOp("every one of these partitions is where it shall be".to_owned()));
+    assert_eq!(run.only_failure(), Outcome::NoOp("every selected partition already has the requested replicas".to_owned()));
 }
 
 #[tokio::test(start_paused = true)]
@@ -458,9 +458,9 @@ async fn properties_change_on_a_topic_and_on_brokers_and_brokers_get_them_back()
     let topic = Action::ConfigureTopic { topic: "orders".into(), change: change("retention.ms", "5") };
     let broker = |target, value| Action::ConfigureBroker { target, change: change("num.io.threads", value) };
     let run = run(&cluster, [topic.clone(), broker(Target::All, "4"), broker(Target::LeaderOf(orders(0)), "2"), topic]).await;
-    assert_eq!(run.log.detail(1), "told by broker 1, 2");
-    assert_eq!(run.log.detail(5), "told by broker 1");
-    assert_eq!(run.only_failure(), Outcome::NoOp("it is so already: retention.ms = 5".to_owned()));
+    assert_eq!(run.log.detail(1), "confirmed by broker 1, 2");
+    assert_eq!(run.log.detail(5), "confirmed by broker 1");
+    assert_eq!(run.only_failure(), Outcome::NoOp("the configuration is already in effect: retention.ms = 5".to_owned()));
     let threads = |broker: &str| cluster.state.lock().unwrap().configs[&(4, broker.to_owned())].get("num.io.threads").cloned();
     assert_eq!((threads("1"), threads("2")), (Some("2".to_owned()), Some("4".to_owned())));
     assert_eq!(run.guards.in_force().len(), 3);

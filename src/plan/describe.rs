@@ -59,8 +59,8 @@ impl fmt::Display for LimitChange {
 impl fmt::Display for Layout {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Combined { nodes: 1 } => f.write_str("node 1, broker and controller"),
-            Self::Combined { nodes } => write!(f, "nodes 1 to {nodes}, each broker and controller"),
+            Self::Combined { nodes: 1 } => f.write_str("node 1 (broker and controller)"),
+            Self::Combined { nodes } => write!(f, "nodes 1 to {nodes} (combined brokers and controllers)"),
             Self::Dedicated { brokers, controllers } => {
                 let last = brokers + controllers;
                 write!(f, "{} and {}", range("broker", 1, *brokers), range("controller", brokers + 1, last))

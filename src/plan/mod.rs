@@ -90,7 +90,7 @@ pub fn load(path: &Path) -> Result<Checked, PlanError> {
     let unreadable = |source| PlanError::Unreadable { path: path.to_owned(), source };
     let bytes = std::fs::metadata(path).map_err(unreadable)?.len();
     if bytes > PLAN_BYTES_MAX {
-        return Err(unreadable(io::Error::other(format!("it has {bytes} bytes, a plan at most {PLAN_BYTES_MAX}"))));
+        return Err(unreadable(io::Error::other(format!("the file has {bytes} bytes; the limit is {PLAN_BYTES_MAX}"))));
     }
     let text = std::fs::read_to_string(path).map_err(unreadable)?;
     Ok(parse(&path.display().to_string(), &text)?)

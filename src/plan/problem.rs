@@ -58,9 +58,9 @@ impl Problem {
         let known: Vec<&str> = known.into_iter().collect();
         match nearest(word, &known) {
             Some(near) => self.hint(format!("did you mean `{near}`?")),
-            None if known.is_empty() => self.hint("nothing of the kind is declared in this plan"),
-            None if known.len() > KNOWN_SHOWN_MAX => self.hint(format!("known here: {} and others", list(&known[..KNOWN_SHOWN_MAX]))),
-            None => self.hint(format!("known here: {}", list(&known))),
+            None if known.is_empty() => self.hint("the plan does not define any"),
+            None if known.len() > KNOWN_SHOWN_MAX => self.hint(format!("valid values include {}", list(&known[..KNOWN_SHOWN_MAX]))),
+            None => self.hint(format!("expected one of {}", list(&known))),
         }
     }
 

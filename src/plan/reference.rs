@@ -92,7 +92,7 @@ fn section(page: &mut String, table: &Table) {
         page.push_str("\nIt has no keys: `{}`.\n\n");
         return;
     }
-    page.push_str("\n| key | takes | if absent | for instance | |\n|---|---|---|---|---|\n");
+    page.push_str("\n| key | takes | if absent | for example | |\n|---|---|---|---|---|\n");
     for key in table.keys {
         row(page, &[&format!("`{}`", key.name), &takes(&key.kind), &absent(key), &format!("`{}`", key.example), key.about]);
     }

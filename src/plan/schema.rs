@@ -19,7 +19,7 @@ pub fn schema() -> Value {
     let mut definitions = Map::new();
     let mut root = table(&PLAN, &mut definitions);
     root["$schema"] = json!("https://json-schema.org/draft/2020-12/schema");
-    root["title"] = json!("A plan of chaos");
+    root["title"] = json!("chaos plan");
     root["$defs"] = Value::Object(definitions);
     root
 }
@@ -130,7 +130,7 @@ fn producer_properties() -> Value {
         let mut schema = property_value();
         match setting.support {
             Support::Honoured => {}
-            Support::NotYet { .. } => schema["description"] = json!("Known, but not honoured by the native producer."),
+            Support::NotYet { .. } => schema["description"] = json!("Accepted, but ignored by the native producer."),
             Support::Refused(_) | Support::Unknown => continue,
         }
         properties.insert(setting.name.to_owned(), schema);

@@ -54,14 +54,14 @@ fn cluster(plan: &Plan) -> Vec<String> {
     };
     let mut lines = vec![format!("Kafka {}: {}{joining}", cluster.kafka, cluster.layout)];
     let (memory, heap) = (show_size(cluster.memory_bytes), show_size(cluster.heap_bytes));
-    lines.push(format!("{memory} and a heap of {heap} per node, network {}", network(cluster.network)));
+    lines.push(format!("{memory} memory and {heap} heap per node, {} network", network(cluster.network)));
     lines.extend(cluster.security.as_ref().map(security));
     lines.extend(properties(&cluster.config));
     lines
 }
 
 fn security(security: &SecuritySpec) -> String {
-    let login = security.login.as_ref().map(|login| format!(", user {} by {}", login.user, login.mechanism)).unwrap_or_default();
+    let login = security.login.as_ref().map(|login| format!(", user {} with {}", login.user, login.mechanism)).unwrap_or_default();
     let valid = security.valid.map(|valid| format!(", certificates valid for {}", show_duration(valid))).unwrap_or_default();
     format!("listeners {}{login}{valid}", security.protocol())
 }
@@ -108,11 +108,11 @@ fn group(group: &ProducerGroup) -> Vec<String> {
     let keys = group.record.keys.map_or_else(|| "no keys".to_owned(), |keys| format!("{keys} keys"));
     lines.push(format!("  to {}{more}, records of {} with {keys}", topics.join(", "), show_size(group.record.size_bytes as u64)));
     if let Some(share) = group.share {
-        lines.push(format!("  {share} share a client"));
+        lines.push(format!("  {share} producers per client"));
     }
     lines.extend(active(&group.active).map(|active| format!("  sends {active}")));
     if !group.ramp.is_zero() {
-        lines.push(format!("  started one after the other over {}", show_duration(group.ramp)));
+        lines.push(format!("  ramps up over {}", show_duration(group.ramp)));
     }
     if let Some(addresses) = &group.bootstrap {
         let addresses: Vec<String> = addresses.iter().map(ToString::to_string).collect();
@@ -126,13 +126,13 @@ fn requesters(group: &RequesterGroup) -> Vec<String> {
     let noun = if group.count == 1 { "requester" } else { "requesters" };
     let asked = match &group.list {
         TopicList::All => "all topics".to_owned(),
-        TopicList::Nothing => "no topic".to_owned(),
+        TopicList::Nothing => "no topics".to_owned(),
         TopicList::Named(topics) if topics.len() > NAMES_SHOWN_MAX => format!("{} topics by name", topics.len()),
         TopicList::Named(topics) => topics.iter().map(TopicName::as_str).collect::<Vec<_>>().join(", "),
     };
-    let all = if group.count == 1 { String::new() } else { format!(" ({}/s in all)", group.rate_per_second * f64::from(group.count)) };
+    let all = if group.count == 1 { String::new() } else { format!(" ({}/s total)", group.rate_per_second * f64::from(group.count)) };
     let mut lines = vec![format!("{}: {} {noun}, {}/s each{all}, for {asked}", group.name, group.count, group.rate_per_second)];
-    lines.extend(active(&group.active).map(|active| format!("  asks {active}")));
+    lines.extend(active(&group.active).map(|active| format!("  sends requests {active}")));
     lines
 }
 
@@ -144,7 +144,7 @@ fn consumer(group: &ConsumerGroup) -> String {
 
 /// Only what is not usual.
 fn audit(plan: &Plan) -> Vec<String> {
-    if plan.audit.is_on { Vec::new() } else { vec!["none: nothing is known of lost or duplicated records".to_owned()] }
+    if plan.audit.is_on { Vec::new() } else { vec!["disabled: lost and duplicated records are not detected".to_owned()] }
 }
 
 /// When a group is at work; `None`: all the time.
@@ -160,10 +160,10 @@ fn load(load: &Load, count: u32) -> String {
                 Arrivals::Constant => "constant",
                 Arrivals::Poisson => "poisson",
             };
-            let all = if count == 1 { String::new() } else { format!(" ({}/s in all)", rate_per_second * f64::from(count)) };
+            let all = if count == 1 { String::new() } else { format!(" ({}/s total)", rate_per_second * f64::from(count)) };
             format!("{rate_per_second}/s each{all}, open loop, {spacing}")
         }
-        Load::Max => "as fast as they can".to_owned(),
+        Load::Max => "maximum rate".to_owned(),
         Load::Closed { wait, every } => {
             let every = if every.is_zero() { String::new() } else { format!(", at most one per {}", show_duration(*every)) };
             format!("closed loop, waiting at most {}{every}", show_duration(*wait))
@@ -174,14 +174,14 @@ fn load(load: &Load, count: u32) -> String {
 fn time(plan: &Plan) -> Vec<String> {
     let Timeline { steady_at, steps, recovery_at, end_at, .. } = Timeline::of(plan);
     let mut lines = vec![
-        event(&about(Estimate::default()), &format!("warm-up of {}", show_duration(plan.phases.warmup))),
-        event(&about(Estimate::exactly(steady_at)), &format!("steady for {}: the baseline", show_duration(plan.phases.steady))),
+        event(&about(Estimate::default()), &format!("warm-up for {}", show_duration(plan.phases.warmup))),
+        event(&about(Estimate::exactly(steady_at)), &format!("steady state for {} (baseline)", show_duration(plan.phases.steady))),
     ];
     for ((at, step), number) in steps.into_iter().zip(1..) {
         lines.push(event(&about(at), &format!("{} (step {number}, line {})", step.action, step.line)));
         lines.extend(rounds(step, 1));
     }
-    lines.push(event(&about(recovery_at), &format!("recovery of {}", show_duration(plan.phases.recovery))));
+    lines.push(event(&about(recovery_at), &format!("recovery for {}", show_duration(plan.phases.recovery))));
     let length = if end_at.least == end_at.most { String::new() } else { format!(", at least {}", show_duration(end_at.least)) };
     lines.push(event(&about(end_at), &format!("end of the load{length}")));
     lines

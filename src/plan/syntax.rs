@@ -40,13 +40,13 @@ fn is_local(error: &Error) -> bool {
 }
 
 fn problem(error: &Error, text: &str) -> Problem {
-    let problem = Problem::error(place(error, text), format!("not TOML: {}", error.message()));
+    let problem = Problem::error(place(error, text), format!("invalid TOML: {}", error.message()));
     if error.message().starts_with("duplicate key") {
-        problem.hint("each key stands once in a table; sections that come several times have two brackets: `[[topic]]`")
+        problem.hint("a key can appear only once in a table; repeated sections use double brackets, as in `[[topic]]`")
     } else if is_local(error) {
         problem.hint("put the value in double quotes")
     } else {
-        problem.hint("what follows is checked once this is mended")
+        problem.hint("fix this error first; the rest of the plan has not been checked")
     }
 }
 

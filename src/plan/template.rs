@@ -46,21 +46,19 @@ pub fn nearest_to(name: &str) -> Option<&'static str> {
 pub fn check_name(name: &str) -> Result<(), String> {
     let is_odd = |character: char| !(character.is_ascii_alphanumeric() || "._-".contains(character));
     if name.is_empty() {
-        return Err("a plan's name is not empty: give one such as `broker-kill`".to_owned());
+        return Err("the plan name must not be empty; use a name such as `broker-kill`".to_owned());
     }
     if name.len() > NAME_BYTES_MAX {
-        return Err(format!("a plan's name has {NAME_BYTES_MAX} characters at most, and this has {}", name.chars().count()));
+        return Err(format!("the plan name must have at most {NAME_BYTES_MAX} characters, but has {}", name.chars().count()));
     }
     if !name.contains(is_odd) && name.starts_with(|first: char| first.is_ascii_alphanumeric()) {
         return Ok(());
     }
     let stem = name.rsplit('/').next().unwrap_or(name);
     let words: Vec<&str> = stem.split(is_odd).map(|word| word.trim_matches(['.', '_', '-'])).filter(|word| !word.is_empty()).collect();
-    let near = if words.is_empty() { String::new() } else { format!(": `{}` would do", words.join("-").trim_end_matches(".toml")) };
-    let folder = if name.contains('/') { "; a folder is given with --out" } else { "" };
-    Err(format!(
-        "`{name}` is no name for a plan: it takes letters, digits, `.`, `_` and `-`, and begins with a letter or a digit{near}{folder}"
-    ))
+    let near = if words.is_empty() { String::new() } else { format!("; try `{}`", words.join("-").trim_end_matches(".toml")) };
+    let folder = if name.contains('/') { "; use --out to choose a directory" } else { "" };
+    Err(format!("`{name}` is not a valid plan name: use letters, digits, `.`, `_` and `-`, and start with a letter or digit{near}{folder}"))
 }
 
 /// The text of a plan under another name, with the schema's line if the schema lies beside it.
@@ -120,13 +118,13 @@ mod tests {
             assert_eq!(check_name(name), Ok(()), "{name}");
         }
         let rows = [
-            ("my plan", "`my-plan` would do"),
-            ("plans/my plan.toml", "`my-plan` would do; a folder is given with --out"),
-            (".hidden", "`hidden` would do"),
-            ("-x", "`x` would do"),
-            ("..", "begins with a letter"),
-            ("kühl", "`k-hl` would do"),
-            ("", "not empty"),
+            ("my plan", "try `my-plan`"),
+            ("plans/my plan.toml", "try `my-plan`; use --out to choose a directory"),
+            (".hidden", "try `hidden`"),
+            ("-x", "try `x`"),
+            ("..", "start with a letter"),
+            ("kühl", "try `k-hl`"),
+            ("", "must not be empty"),
         ];
         for (name, expected) in rows {
             let said = check_name(name).unwrap_err();

@@ -35,13 +35,13 @@ pub enum UnitError {
     #[error("not a rate")]
     NotARate,
     /// Zero, negative or above [`RATE_MAX`].
-    #[error("a rate lies above 0 and at most at 1000000/s")]
+    #[error("a rate must be greater than 0 and at most 1000000/s")]
     RateOutOfRange,
     /// No size at all.
     #[error("not a size")]
     NotASize,
     /// No rate of bytes at all.
-    #[error("not bytes per second")]
+    #[error("not a byte rate")]
     NotAByteRate,
     /// Does not fit.
     #[error("too large")]
@@ -54,11 +54,11 @@ impl UnitError {
     pub fn hint(&self) -> &'static str {
         match self {
             Self::NotADuration => "write a number with its unit, such as \"500ms\", \"30s\" or \"1m30s\"",
-            Self::TooLong => "a plan's durations are at most \"24h\"",
-            Self::NotARate => "write records per time, such as \"20/s\" or \"30/min\", or \"max\"",
-            Self::RateOutOfRange => "for as fast as possible write \"max\"; for more records raise `count`",
-            Self::NotAByteRate => "write a whole number above 0 with its unit, per second, such as \"64 KiB/s\"",
-            Self::NotASize | Self::TooLarge => "write a whole number with its unit: B, kB, KiB, MB, MiB, GB or GiB, such as \"16 KiB\"",
+            Self::TooLong => "the maximum duration is \"24h\"",
+            Self::NotARate => "use a rate such as \"20/s\" or \"30/min\", or \"max\"",
+            Self::RateOutOfRange => "use \"max\" for an unlimited rate, or raise `count` for more load",
+            Self::NotAByteRate => "use a positive integer with a unit per second, such as \"64 KiB/s\"",
+            Self::NotASize | Self::TooLarge => "use an integer with a unit (B, kB, KiB, MB, MiB, GB or GiB), such as \"16 KiB\"",
         }
     }
 }

@@ -6,7 +6,7 @@ use super::{node, process};
 static KEYS: Table = arguments("`add-broker`", "add-broker", "Adds a broker to the cluster.", &[], &[]);
 
 pub(super) static KIND: Definition =
-    define(&KEYS, Effect::AdminChange, read, "add-broker = {}").about("Adds a broker, with the next free id.");
+    define(&KEYS, Effect::AdminChange, read, "add-broker = {}").about("Adds a broker with the next free ID.");
 
 fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     if scene.layout.is_some() {
@@ -18,7 +18,7 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
 /// So many more brokers, if there is room for them.
 pub(super) fn join(count: usize, place: Range<usize>, scene: &mut Scene<'_>) -> Option<()> {
     if scene.nodes.count() + count > NODES_MAX {
-        let message = format!("a cluster has at most {NODES_MAX} nodes, and this makes it larger");
+        let message = format!("this step exceeds the limit of {NODES_MAX} nodes per cluster");
         scene.report(Problem::error(place, message).hint(scene.describe_nodes()));
         return None;
     }
@@ -34,7 +34,7 @@ pub(super) fn operation() -> Operation {
 }
 
 pub(super) fn check_state(node: BrokerId, state: NodeState) -> Result<(), Outcome> {
-    if state == NodeState::NotStarted { Ok(()) } else { Err(Outcome::NoOp(format!("node {node} has joined before"))) }
+    if state == NodeState::NotStarted { Ok(()) } else { Err(Outcome::NoOp(format!("node {node} has already joined the cluster"))) }
 }
 
 async fn perform(step: Attempt, node: BrokerId) -> Confirmed {

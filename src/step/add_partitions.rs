@@ -6,8 +6,8 @@ use super::prelude::*;
 static KEYS: Table = arguments(
     "`add-partitions`",
     "add-partitions",
-    "Grows a topic.",
-    &[TOPIC, key("to", PARTITIONS, Required, "to = 6", "The new total of partitions.")],
+    "Adds partitions to a topic.",
+    &[TOPIC, key("to", PARTITIONS, Required, "to = 6", "New total partition count.")],
     &[],
 );
 
@@ -19,8 +19,10 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     let now = scene.topic(&topic)?;
     let to = to?;
     if let Some(now) = now.filter(|now| to <= *now) {
-        let message = format!("topic `{}` has {now} partitions here: {to} is no growth", topic.value);
-        scene.report(Problem::error(arguments.span_of("to"), message).hint("`to` is the new total; partitions can never become fewer"));
+        let message = format!("topic `{}` already has {now} partitions at this step, so `to` = {to} adds none", topic.value);
+        scene.report(
+            Problem::error(arguments.span_of("to"), message).hint("`to` is the new total and must exceed the current partition count"),
+        );
     }
     scene.topics.grow(topic.value, to);
     Some(operation(topic.value.into(), to))

@@ -8,11 +8,11 @@ static KEYS: Table = arguments(
     "create-topic",
     "Creates a topic.",
     &[
-        key("name", TOPIC_NAME, Required, "name = \"late\"", "The topic's name."),
-        key("partitions", PARTITIONS, Optional, "partitions = 6", "How many partitions. Needed unless `assignment` says it."),
-        key("replication", REPLICATION, Optional, "replication = 3", "So many replicas of each partition, placed by Kafka."),
-        key("assignment", ASSIGNMENT, Optional, "assignment = [[2], [2], [2]]", "Brokers of each partition, preferred leader first."),
-        key("config", Kind::Config { producer: false }, Optional, "config = { \"min.insync.replicas\" = 2 }", "Properties of the topic."),
+        key("name", TOPIC_NAME, Required, "name = \"late\"", "Topic name."),
+        key("partitions", PARTITIONS, Optional, "partitions = 6", "Partition count. Required unless `assignment` is set."),
+        key("replication", REPLICATION, Optional, "replication = 3", "Replication factor. Kafka assigns the replicas."),
+        key("assignment", ASSIGNMENT, Optional, "assignment = [[2], [2], [2]]", "Replicas of each partition, preferred leader first."),
+        key("config", Kind::Config { producer: false }, Optional, "config = { \"min.insync.replicas\" = 2 }", "Topic properties."),
     ],
     &[OneOf { keys: &["replication", "assignment"], required: true }],
 );
@@ -27,8 +27,8 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
         return None;
     };
     if scene.topics.contains(name) {
-        let problem = Problem::error(arguments.span_of("name"), format!("a topic `{name}` is already there"));
-        scene.report(problem.hint("give it a name of its own, or delete the other first"));
+        let problem = Problem::error(arguments.span_of("name"), format!("topic `{name}` already exists"));
+        scene.report(problem.hint("choose another name, or delete the existing topic first"));
     }
     scene.topics.create(name, shape.as_ref().map(|shape| shape.partitions));
     scene.topics.set_replicas(name, shape.as_ref().map(|shape| shape.replication.count()));

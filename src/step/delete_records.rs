@@ -10,8 +10,8 @@ use super::prelude::*;
 use crate::kafka::admin::{End, InEpoch};
 
 const OFFSET: Kind = Kind::Integer { min: 1, max: i64::MAX as u64 };
-const BEFORE: Key = key("before", OFFSET, Optional, "before = 100", "The first offset to keep. Absent: the high watermark.");
-const WHICH: Key = key("partition", Kind::PartitionOrAll, Default("all"), "partition = 0", "One partition, or \"all\".");
+const BEFORE: Key = key("before", OFFSET, Optional, "before = 100", "First offset to keep. Default: the high watermark.");
+const WHICH: Key = key("partition", Kind::PartitionOrAll, Default("all"), "partition = 0", "Partition to delete records from.");
 static KEYS: Table = arguments("`delete-records`", "delete-records", "Deletes a topic's oldest records.", &[TOPIC, WHICH, BEFORE], &[]);
 pub(super) static KIND: Definition = define(&KEYS, Effect::AdminChange, read, "delete-records = { topic = \"orders\" }");
 

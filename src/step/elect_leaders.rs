@@ -6,16 +6,17 @@ use crate::kafka::admin;
 static KEYS: Table = arguments(
     "`elect-leaders`",
     "elect-leaders",
-    "Elects leaders of partitions.",
+    "Triggers a partition leader election.",
     &[
         TOPIC,
-        key("partition", Kind::PartitionOrAll, Default("all"), "partition = 0", "Which partition; \"all\": every one of the topic."),
+        key("partition", Kind::PartitionOrAll, Default("all"), "partition = 0", "Partition for which to elect a leader."),
         key(
             "election",
             Kind::Choice { words: &["preferred", "unclean"], later: &[] },
             Default("preferred"),
             "election = \"preferred\"",
-            "preferred: the first replica, if it is in sync. unclean: any live replica of a partition without a leader; records may be lost.",
+            "`preferred` elects the first replica if it is in sync. \
+             `unclean` elects any live replica of a leaderless partition and can lose records.",
         ),
     ],
     &[],
@@ -56,12 +57,12 @@ async fn elect(hands: &Hands, name: &TopicName, partition: Option<PartitionIndex
     }
     let partitions: Vec<PartitionIndex> = before.iter().map(|(partition, _)| *partition).collect();
     let (kind, is_so) = match election {
-        Election::Preferred => (admin::Election::Preferred, "is led by its first replica"),
+        Election::Preferred => (admin::Election::Preferred, "has its preferred leader"),
         Election::Unclean => (admin::Election::Unclean, "has a leader"),
     };
     let elected = hands.admin.elect_leaders(kind, name, &partitions).await?;
     if elected.is_empty() {
-        return Err(Outcome::NoOp(format!("every one of these partitions {is_so} already")));
+        return Err(Outcome::NoOp(format!("every selected partition already {is_so}")));
     }
     Ok(before.into_iter().filter(|(partition, _)| elected.contains(partition)).collect())
 }
@@ -72,14 +73,14 @@ fn are_elected(name: &TopicName, before: &[Before], view: &ClusterView) -> Resul
         let shown = topic
             .partition(*partition)
             .filter(|shown| shown.leader.is_some())
-            .ok_or_else(|| format!("shows no leader of {name}/{partition}"))?;
+            .ok_or_else(|| format!("shows no leader for {name}/{partition}"))?;
         // Without epochs only a leader that is the first replica tells that there was an election.
         let is_elected = match (epoch, shown.leader_epoch) {
             (Some(before), Some(now)) => now > *before,
             _ => shown.leader == shown.replicas.first().copied(),
         };
         if !is_elected {
-            return Err(format!("shows {name}/{partition} as it was before the election"));
+            return Err(format!("does not show the election result for {name}/{partition}"));
         }
     }
     Ok(())
@@ -95,11 +96,11 @@ mod tests {
         let rows = [
             (Some(3), partition(0, &[1, 2], Some(1), 4), ""),
             (Some(3), partition(0, &[1, 2], Some(2), 5), ""),
-            (Some(3), partition(0, &[1, 2], Some(2), 3), "shows orders/0 as it was before the election"),
-            (Some(3), partition(0, &[1, 2], None, 4), "shows no leader of orders/0"),
-            (Some(3), partition(1, &[1, 2], Some(1), 4), "shows no leader of orders/0"),
+            (Some(3), partition(0, &[1, 2], Some(2), 3), "does not show the election result for orders/0"),
+            (Some(3), partition(0, &[1, 2], None, 4), "shows no leader for orders/0"),
+            (Some(3), partition(1, &[1, 2], Some(1), 4), "shows no leader for orders/0"),
             (None, partition(0, &[1, 2], Some(1), -1), ""),
-            (None, partition(0, &[1, 2], Some(2), -1), "shows orders/0 as it was before the election"),
+            (None, partition(0, &[1, 2], Some(2), -1), "does not show the election result for orders/0"),
         ];
         for (before, shown, why) in rows {
             let view = ClusterView { topics: vec![orders(vec![shown])], ..ClusterView::default() };

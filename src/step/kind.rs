@@ -89,7 +89,7 @@ pub(super) const AT: Key = key(
     Kind::Duration,
     Required,
     "at = \"0s\"",
-    "When it fires, counted from the end of `steady`; inside `repeat`, from the start of the round. A step that still runs delays the next.",
+    "Start time, relative to the end of `steady` or to the start of the `repeat` iteration. A running step delays the next one.",
 );
 
 /// Generates [`StepKind`] and the grammar of `[[step]]` from the list of definitions.
@@ -120,7 +120,7 @@ macro_rules! table {
         pub(crate) static STEP: Table = Table {
             name: "a step",
             id: "step",
-            about: "A timed action: `at` and exactly one action.",
+            about: "A step consists of `at` and exactly one action.",
             keys: &[kind::AT, $($of_public.key(),)* $($of_private.key(),)*],
             choices: &[OneOf { keys: &[$($of_public.key().name,)* $($of_private.key().name,)*], required: true }],
             later: &[],

@@ -3,15 +3,16 @@
 use super::node::{self, BROKER, NODE, ONE_TARGET};
 use super::prelude::*;
 
-static DISCONNECT_KEYS: Table = arguments("`disconnect`", "disconnect", "Takes a node off its network.", &[BROKER, NODE], ONE_TARGET);
-static CONNECT_KEYS: Table = arguments("`connect`", "connect", "Brings a node back onto its network.", &[BROKER, NODE], ONE_TARGET);
+static DISCONNECT_KEYS: Table =
+    arguments("`disconnect`", "disconnect", "Disconnects a node from the network.", &[BROKER, NODE], ONE_TARGET);
+static CONNECT_KEYS: Table = arguments("`connect`", "connect", "Reconnects a node to the network.", &[BROKER, NODE], ONE_TARGET);
 
 pub(super) static DISCONNECT: Definition =
     define(&DISCONNECT_KEYS, Effect::Fault(NodeEffect::Disconnected), read_disconnect, "disconnect = { broker = 2 }")
-        .about("Takes a node off its network: nobody reaches it, and it reaches nobody.");
+        .about("Isolates a node from all nodes and clients.");
 pub(super) static CONNECT: Definition =
     define(&CONNECT_KEYS, Effect::Repair(NodeEffect::Connected), read_connect, "connect = { broker = 2 }")
-        .about("Brings it back, under the same address.");
+        .about("Reconnects a node at its previous address.");
 
 fn read_disconnect(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     read(arguments, Change::Disconnect, scene).map(disconnect)
@@ -24,8 +25,8 @@ fn read_connect(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operati
 /// An action on a node's place on the network, which must be the run's own.
 fn read(arguments: &Fields<'_>, change: Change, scene: &mut Scene<'_>) -> Option<Target> {
     if scene.network == NetworkMode::Host {
-        let message = "on the host's network there is nothing that a node could be taken off";
-        scene.report(Problem::error(arguments.span.clone(), message).hint("`network = \"bridge\"` gives the nodes one of their own"));
+        let message = "nodes cannot be disconnected from the host network";
+        scene.report(Problem::error(arguments.span.clone(), message).hint("set `network = \"bridge\"` in [cluster]"));
     }
     node::read(arguments, change, scene)
 }
@@ -42,9 +43,9 @@ pub(super) fn connect(target: Target) -> Operation {
 
 async fn perform(step: Attempt, (node, connects): (BrokerId, bool)) -> Confirmed {
     let cluster = step.cluster();
-    let place = |is_connected| if is_connected { "on its network" } else { "off its network" };
+    let place = |is_connected| if is_connected { "connected" } else { "disconnected" };
     if step.hands.answer(cluster.is_connected(node)).await? == connects {
-        return Err(Outcome::NoOp(format!("node {node} is {}", place(connects))));
+        return Err(Outcome::NoOp(format!("node {node} is already {}", place(connects))));
     }
     let undo = Undo::new(&Heal::Connect(node), move |cluster, _| cluster.connect(node).err_into().boxed());
     if connects {
@@ -52,7 +53,7 @@ async fn perform(step: Attempt, (node, connects): (BrokerId, bool)) -> Confirmed
     } else {
         step.fault(cluster.disconnect(node), Duration::ZERO, undo).await?;
     }
-    let seen = |is_connected| format!("the engine says {}", place(is_connected));
+    let seen = |is_connected| format!("the container is {}", place(is_connected));
     let serves = async |state| if state == NodeState::Running { step.watch.serves(node, state).await } else { Look::Seen(seen(true)) };
     let look = async |is_connected| match (connects, is_connected) {
         (false, false) => step.watch.is_silent(node, seen(false)).await,

@@ -7,15 +7,9 @@ use super::prelude::*;
 use crate::cluster::ClusterError;
 
 /// `broker`, the usual spelling of a target.
-pub(super) const BROKER: Key = key(
-    "broker",
-    Kind::Target,
-    Optional,
-    "broker = 2",
-    "A broker's id, or a role that is resolved when the step fires: leader-of(TOPIC/PARTITION), follower-of(TOPIC/PARTITION), controller, random, all.",
-);
+pub(super) const BROKER: Key = key("broker", Kind::Target, Optional, "broker = 2", "Target broker. A role is resolved when the step runs.");
 /// `node`, for nodes that are no brokers.
-pub(super) const NODE: Key = key("node", NODE_ID, Optional, "node = 4", "A node's id; for a node that is a controller only.");
+pub(super) const NODE: Key = key("node", NODE_ID, Optional, "node = 4", "Node ID, for a dedicated controller.");
 /// One of both.
 pub(super) const ONE_TARGET: &[OneOf] = &[OneOf { keys: &["broker", "node"], required: true }];
 
@@ -27,9 +21,9 @@ pub(super) fn read(arguments: &Fields<'_>, change: Change, scene: &mut Scene<'_>
     };
     let place = arguments.span_of(if arguments.has("node") { "node" } else { "broker" });
     if change.is_undoing() && !matches!(target, Target::Node(_) | Target::All) {
-        let message = "a role names a node that is up: there is nothing to do for it here";
-        let instead = if change == Change::Connect { "" } else { "; to hit a role and bring it back use `restart`" };
-        scene.report(Problem::error(place, message).hint(format!("name the node, or \"all\"{instead}")));
+        let message = "this step cannot target a role, because roles select only available nodes";
+        let instead = if change == Change::Connect { "" } else { "; use `restart` to stop and start a node by role" };
+        scene.report(Problem::error(place, message).hint(format!("use a node ID or \"all\"{instead}")));
         return None;
     }
     let line = scene.line(&place);
@@ -54,8 +48,8 @@ pub(super) fn warn_of_lost_quorum(also: Option<BrokerId>, place: Range<usize>, s
             lost.len(),
             names.join(", ")
         );
-        let hint =
-            "no leader can be elected until one is back; brokers that stop alone need controllers apart: `brokers = 3`, `controllers = 1`";
+        let hint = "no leader can be elected until the quorum recovers; \
+                    to affect only brokers, use dedicated controllers: `brokers = 3`, `controllers = 1`";
         scene.report(Problem::warning(place, message).hint(hint));
     }
 }
@@ -72,8 +66,8 @@ pub(super) fn listed_brokers(ids: &[At<u64>], arguments: &Fields<'_>, scene: &Sc
         }
     }
     if ids.is_empty() {
-        let problem = Problem::error(arguments.span_of("brokers"), "`brokers` names nobody");
-        scene.report(problem.hint("list broker ids, or write \"all\""));
+        let problem = Problem::error(arguments.span_of("brokers"), "`brokers` must not be empty");
+        scene.report(problem.hint("list broker IDs, or use \"all\""));
     }
     brokers
 }
@@ -126,7 +120,7 @@ fn check_state(required: NodeEffect, node: BrokerId, state: NodeState) -> Result
 
 /// The node is not yet in the expected state.
 pub(super) fn still(state: NodeState) -> Look<String> {
-    Look::NotYet(format!("the engine says {state:?}"))
+    Look::NotYet(format!("the container state is {state:?}"))
 }
 
 impl Watch {
@@ -134,7 +128,7 @@ impl Watch {
     pub(super) async fn is_silent(&self, node: BrokerId, detail: String) -> Look<String> {
         let Some(listener) = self.listener_of(node) else { return Look::Seen(detail) };
         match self.probe.api_versions(&listener).await {
-            Ok(_) => Look::NotYet(format!("{listener} still answers")),
+            Ok(_) => Look::NotYet(format!("{listener} still responds")),
             Err(_) => Look::Seen(detail),
         }
     }
@@ -143,10 +137,10 @@ impl Watch {
     pub(super) async fn serves(&self, node: BrokerId, state: NodeState) -> Look<String> {
         match (state, self.listener_of(node)) {
             (NodeState::Running, Some(listener)) => {
-                Look::after(self.probe.api_versions(&listener), |_| async { Look::Seen(format!("{listener} answers")) }).await
+                Look::after(self.probe.api_versions(&listener), |_| async { Look::Seen(format!("{listener} responds")) }).await
             }
-            (NodeState::Running, None) => Look::Seen("the engine says running".to_owned()),
-            (NodeState::Disconnected, _) => Look::Seen("the engine says running, off its network".to_owned()),
+            (NodeState::Running, None) => Look::Seen("the container is running".to_owned()),
+            (NodeState::Disconnected, _) => Look::Seen("the container is running but disconnected".to_owned()),
             _ => still(state),
         }
     }

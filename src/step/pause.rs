@@ -4,12 +4,12 @@ use super::node::{self, BROKER, NODE, ONE_TARGET};
 use super::prelude::*;
 
 static PAUSE_KEYS: Table = arguments("`pause`", "pause", "Freezes a node's processes.", &[BROKER, NODE], ONE_TARGET);
-static UNPAUSE_KEYS: Table = arguments("`unpause`", "unpause", "Thaws a node's processes.", &[BROKER, NODE], ONE_TARGET);
+static UNPAUSE_KEYS: Table = arguments("`unpause`", "unpause", "Resumes a paused node.", &[BROKER, NODE], ONE_TARGET);
 
 pub(super) static PAUSE: Definition = define(&PAUSE_KEYS, Effect::Fault(NodeEffect::Paused), read_pause, "pause = { broker = 2 }")
-    .about("Freezes a node's processes: a silent failure.");
+    .about("Freezes a node without closing its connections.");
 pub(super) static UNPAUSE: Definition =
-    define(&UNPAUSE_KEYS, Effect::Repair(NodeEffect::Running), read_unpause, "unpause = { broker = 2 }").about("Thaws them.");
+    define(&UNPAUSE_KEYS, Effect::Repair(NodeEffect::Running), read_unpause, "unpause = { broker = 2 }").about("Resumes a paused node.");
 
 fn read_pause(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     node::read(arguments, Change::Pause, scene).map(pause)
@@ -32,7 +32,7 @@ pub(super) fn unpause(target: Target) -> Operation {
 async fn inject(step: Attempt, node: BrokerId) -> Confirmed {
     step.require(node, NodeEffect::Running).await?;
     step.fault(step.cluster().pause(node), Duration::ZERO, undo(node)).await?;
-    let look = async |state| if state == NodeState::Paused { Look::Seen("the engine says paused".to_owned()) } else { node::still(state) };
+    let look = async |state| if state == NodeState::Paused { Look::Seen("the container is paused".to_owned()) } else { node::still(state) };
     step.confirm_state(node, look).await
 }
 

@@ -5,9 +5,10 @@ use super::prelude::*;
 
 /// Time for a controlled shutdown.
 pub(super) const GRACE: Key =
-    key("grace", Kind::Duration, Default("30s"), "grace = \"30s\"", "Time for a controlled shutdown; past it the node is killed.");
-static KILL_KEYS: Table = arguments("`kill`", "kill", "SIGKILL.", &[BROKER, NODE], ONE_TARGET);
-static STOP_KEYS: Table = arguments("`stop`", "stop", "SIGTERM, then SIGKILL after the grace.", &[BROKER, NODE, GRACE], ONE_TARGET);
+    key("grace", Kind::Duration, Default("30s"), "grace = \"30s\"", "Time allowed for a controlled shutdown before SIGKILL.");
+static KILL_KEYS: Table = arguments("`kill`", "kill", "Sends SIGKILL to a node.", &[BROKER, NODE], ONE_TARGET);
+static STOP_KEYS: Table =
+    arguments("`stop`", "stop", "Sends SIGTERM, then SIGKILL after the grace period.", &[BROKER, NODE, GRACE], ONE_TARGET);
 static START_KEYS: Table = arguments("`start`", "start", "Starts a node that is down.", &[BROKER, NODE], ONE_TARGET);
 
 pub(super) static KILL: Definition = define(&KILL_KEYS, Effect::Fault(NodeEffect::Exited), read_kill, "kill = { broker = 2 }");
@@ -56,7 +57,7 @@ async fn inject(step: Attempt, (node, how): (BrokerId, Down)) -> Confirmed {
     }
     let look = async |state| match state {
         NodeState::Exited { code } => step.watch.is_silent(node, format!("exit code {code}")).await,
-        NodeState::Absent => step.watch.is_silent(node, "its container is gone".to_owned()).await,
+        NodeState::Absent => step.watch.is_silent(node, "the container no longer exists".to_owned()).await,
         _ => node::still(state),
     };
     step.confirm_state(node, look).await
@@ -71,7 +72,7 @@ async fn repair(step: Attempt, node: BrokerId) -> Confirmed {
 
 /// A node that was started has exited.
 pub(super) fn exited(code: i64) -> Look<String> {
-    Look::Never(format!("its process ended before it served (exit code {code})"))
+    Look::Never(format!("the process exited during startup (exit code {code})"))
 }
 
 fn undo(node: BrokerId) -> Undo {

@@ -10,16 +10,16 @@ static KEYS: Table = arguments(
     "Moves partitions of a topic to other brokers.",
     &[
         TOPIC,
-        key("partition", PARTITION, Optional, "partition = 0", "Which partition. Absent: all of them."),
+        key("partition", PARTITION, Optional, "partition = 0", "Partition to move. Default: all partitions."),
         key(
             "to",
             Kind::Replicas,
             Optional,
             "to = [[2, 1], [1, 2]]",
-            "Brokers of each partition, preferred leader first; with `partition` one list.",
+            "Replicas of each partition, preferred leader first. With `partition`, a single list.",
         ),
-        key("brokers", Kind::Brokers, Optional, "brokers = [1, 2, 4]", "Or: over these brokers in turn, as many replicas as before."),
-        key("within", Kind::Duration, Default("60s"), "within = \"60s\"", "Longest wait until all are moved; past it the step fails."),
+        key("brokers", Kind::Brokers, Optional, "brokers = [1, 2, 4]", "Brokers to assign round-robin, keeping the replication factor."),
+        key("within", Kind::Duration, Default("60s"), "within = \"60s\"", "The step fails if the reassignment takes longer than this."),
     ],
     &[OneOf { keys: &["to", "brokers"], required: true }, OneOf { keys: &["partition", "brokers"], required: false }],
 );
@@ -48,21 +48,21 @@ fn to_replicas(arguments: &Fields<'_>, topic: &At<&str>, partitions: Option<u32>
             Some(Reassignment::One(partition?, replicas?))
         }
         (OneOrEach::One(row), None) => {
-            let problem = Problem::error(row.span, "one list of brokers is for one partition: for which one?");
-            scene.report(problem.hint("write `partition = 0` beside it, or a list for each partition, as in `to = [[2, 1], [1, 2]]`"));
+            let problem = Problem::error(row.span, "a single replica list requires `partition`");
+            scene.report(problem.hint("add `partition = 0`, or give one list per partition, as in `to = [[2, 1], [1, 2]]`"));
             None
         }
         (OneOrEach::Each(_), Some(_)) => {
-            let problem = Problem::error(arguments.span_of("to"), "with `partition` one list of brokers is enough");
-            scene.report(problem.hint("write `to = [2, 1]`, or leave `partition` out"));
+            let problem = Problem::error(arguments.span_of("to"), "`to` must be a single replica list when `partition` is set");
+            scene.report(problem.hint("use `to = [2, 1]`, or remove `partition`"));
             None
         }
         (OneOrEach::Each(rows), None) => {
             if let Some(partitions) = partitions.filter(|partitions| rows.len() != *partitions as usize) {
-                let message = format!("topic `{}` has {partitions} partitions here, and `to` is for {}", topic.value, rows.len());
+                let message = format!("topic `{}` has {partitions} partitions at this step, but `to` lists {}", topic.value, rows.len());
                 scene.report(
                     Problem::error(arguments.span_of("to"), message)
-                        .hint("one list for each partition; for a single one write `partition`"),
+                        .hint("give one list per partition, or select a single partition with `partition`"),
                 );
             }
             let rows: Vec<Option<Vec<BrokerId>>> = rows.iter().map(|row| topics::replicas(row, scene)).collect();
@@ -75,8 +75,10 @@ fn over_brokers(arguments: &Fields<'_>, topic: &At<&str>, scene: &Scene<'_>) -> 
     let listed = arguments.ids_or_all("brokers");
     let brokers = listed.map(|ids| node::listed_brokers(&ids, arguments, scene)).unwrap_or_default();
     if let Some(replicas) = scene.topics.replicas_of(topic.value).filter(|replicas| !brokers.is_empty() && *replicas > brokers.len()) {
-        let message = format!("each partition of `{}` has {replicas} replicas: they do not fit on {} brokers", topic.value, brokers.len());
-        scene.report(Problem::error(arguments.span_of("brokers"), message).hint("list more brokers; or change the replicas with `to`"));
+        let message = format!("topic `{}` has replication factor {replicas}, but `brokers` lists only {}", topic.value, brokers.len());
+        scene.report(
+            Problem::error(arguments.span_of("brokers"), message).hint("list more brokers, or change the replication factor with `to`"),
+        );
     }
     Some(Reassignment::Over(brokers))
 }
@@ -103,7 +105,7 @@ async fn reassign(hands: &Hands, name: &TopicName, to: &Reassignment) -> Result<
         moving.retain(|wanted| topic.partitions.iter().any(|view| is_elsewhere(view, wanted)));
         Ok(Some(moving).filter(|moving| !moving.is_empty()))
     });
-    let moving = moving.await?.ok_or_else(|| Outcome::NoOp("every one of these partitions is where it shall be".to_owned()))?;
+    let moving = moving.await?.ok_or_else(|| Outcome::NoOp("every selected partition already has the requested replicas".to_owned()))?;
     hands.admin.reassign(name, &moving).await?;
     Ok(moving)
 }
@@ -121,13 +123,13 @@ fn wanted(to: &Reassignment, topic: &TopicView, brokers: &[BrokerId]) -> Result<
         Reassignment::Each(rows) if rows.len() == count => {
             Ok(topic.partitions.iter().zip(rows).map(|(view, replicas)| (view.partition, replicas.clone())).collect())
         }
-        Reassignment::Each(rows) => Err(format!("topic {} has {count} partitions, and the step says where {} go", topic.name, rows.len())),
+        Reassignment::Each(rows) => Err(format!("topic {} has {count} partitions, but the step assigns {}", topic.name, rows.len())),
         Reassignment::Over(listed) => {
             let over = if listed.is_empty() { brokers } else { listed };
             let spread = topic.partitions.iter().enumerate().map(|(turn, view)| {
                 let needed = view.replicas.len();
                 if needed > over.len() {
-                    return Err(format!("{}/{} has {needed} replicas: more than brokers", topic.name, view.partition));
+                    return Err(format!("{}/{} has {needed} replicas, which exceeds the number of brokers", topic.name, view.partition));
                 }
                 // The next partition begins with the next broker, so that leaders are spread too.
                 Ok((view.partition, over.iter().cycle().skip(turn % over.len().max(1)).take(needed).copied().collect()))
@@ -147,7 +149,7 @@ async fn look_at_moving(watch: &Watch, topic: &TopicName, moving: &[Replicas]) -
     let Some((_, broker)) = brokers.first() else { return Look::NotYet("no broker is running".to_owned()) };
     match watch.probe.reassigning(broker, topic, &partitions).await {
         Ok(ongoing) if ongoing.is_empty() => Look::Seen(seen),
-        Ok(ongoing) => Look::NotYet(format!("the controller still moves {} partitions of {topic}", ongoing.len())),
+        Ok(ongoing) => Look::NotYet(format!("the controller is still reassigning {} partitions of {topic}", ongoing.len())),
         Err(error) => Look::NotYet(error.to_string()),
     }
 }
@@ -179,9 +181,9 @@ mod tests {
         assert_eq!(at(Reassignment::Over(vec![])), Ok(vec![vec![1, 2], vec![2, 3], vec![3]]));
         assert_eq!(at(Reassignment::One(PartitionIndex(1), ids(&[4]))), Ok(vec![vec![4]]));
         for (to, why) in [
-            (Reassignment::Over(ids(&[3])), "orders/0 has 2 replicas: more than brokers"),
+            (Reassignment::Over(ids(&[3])), "orders/0 has 2 replicas, which exceeds the number of brokers"),
             (Reassignment::One(PartitionIndex(3), ids(&[4])), "topic orders has no partition 3"),
-            (Reassignment::Each(vec![ids(&[1])]), "topic orders has 3 partitions, and the step says where 1 go"),
+            (Reassignment::Each(vec![ids(&[1])]), "topic orders has 3 partitions, but the step assigns 1"),
         ] {
             assert_eq!(at(to), Err(why.to_owned()));
         }

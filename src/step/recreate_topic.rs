@@ -6,25 +6,25 @@ use crate::kafka::admin::{ConfigResource, ConfigValue, NewTopic, Placement};
 static KEYS: Table = arguments(
     "`recreate-topic`",
     "recreate-topic",
-    "Deletes a topic and makes one of the same name. What is not given is as it was.",
+    "Deletes a topic and recreates it with the same name. Omitted settings keep their values.",
     &[
         TOPIC,
-        key("partitions", PARTITIONS, Optional, "partitions = 3", "How many partitions. Absent: as before."),
-        key("replication", REPLICATION, Optional, "replication = 3", "So many replicas of each partition. Absent: as before."),
-        key("assignment", ASSIGNMENT, Optional, "assignment = [[2, 1], [1, 2]]", "Brokers of each partition, preferred leader first."),
+        key("partitions", PARTITIONS, Optional, "partitions = 3", "Partition count."),
+        key("replication", REPLICATION, Optional, "replication = 3", "Replication factor."),
+        key("assignment", ASSIGNMENT, Optional, "assignment = [[2, 1], [1, 2]]", "Replicas of each partition, preferred leader first."),
         key(
             "config",
             Kind::Config { producer: false },
             Optional,
             "config = { \"min.insync.replicas\" = 2 }",
-            "Properties of the new topic, all of them. Absent: as before.",
+            "Replaces all topic properties.",
         ),
     ],
     &[OneOf { keys: &["replication", "assignment"], required: false }],
 );
 
 pub(super) static KIND: Definition = define(&KEYS, Effect::AdminChange, read, "recreate-topic = { topic = \"orders\" }")
-    .about("Deletes a topic and makes one of the same name, which has another id.");
+    .about("Deletes a topic and recreates it with a new topic ID.");
 
 /// The old one is not quite gone.
 const EXISTS: ErrorCode = ErrorCode::TOPIC_ALREADY_EXISTS;
@@ -99,7 +99,7 @@ impl Hands {
             Ok(told.pop().filter(|_| told.is_empty()))
         });
         let why = || {
-            format!("running brokers tell different properties of topic {name}, or none answers: wait until they agree, or give `config`")
+            format!("the brokers disagree on the configuration of topic {name}, or none responds; wait until they agree, or set `config`")
         };
         agreed.await?.ok_or_else(|| Outcome::Failed(why()))
     }
@@ -110,7 +110,7 @@ impl Hands {
             match self.admin.create_topics(std::slice::from_ref(new)).await {
                 Ok(()) => return Ok(()),
                 Err(error) if error.code() == Some(EXISTS) && self.clock.now() < give_up_at => tokio::time::sleep(RETRY_AFTER).await,
-                Err(error) => return Err(Outcome::Failed(format!("it is deleted, but could not be made again: {error}"))),
+                Err(error) => return Err(Outcome::Failed(format!("the topic was deleted but could not be recreated: {error}"))),
             }
         }
     }
@@ -143,12 +143,12 @@ fn ids(gone: &[TopicId], now: TopicId) -> String {
 /// Whether a broker shows another topic of this name, and the same as the `first` that was asked.
 fn is_another(name: &TopicName, gone: &[TopicId], partitions: u32, first: &mut Option<TopicId>, view: &ClusterView) -> Result<(), String> {
     let topic = view.topic(name).ok_or_else(|| format!("does not show topic {name}"))?;
-    let now = topic.id.ok_or_else(|| format!("does not tell the id of topic {name}"))?;
+    let now = topic.id.ok_or_else(|| format!("does not report the ID of topic {name}"))?;
     if gone.contains(&now) {
-        return Err(format!("still shows topic {name} with the id {}", now.0));
+        return Err(format!("still shows topic {name} with the old ID {}", now.0));
     }
     if *first.get_or_insert(now) != now {
-        return Err(format!("shows topic {name} with another id than the brokers before it: {}", now.0));
+        return Err(format!("disagrees with other brokers on the ID of topic {name}: {}", now.0));
     }
     let led = topic.partitions.iter().filter(|partition| partition.leader.is_some()).count();
     // More is as good: a later step may have grown it by now.

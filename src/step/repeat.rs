@@ -8,15 +8,15 @@ use crate::plan::{check, timeline::lay_out};
 static KEYS: Table = arguments(
     "`repeat`",
     "repeat",
-    "Does its steps several times.",
+    "Repeats a sequence of steps.",
     &[
-        key("times", Kind::Integer { min: 1, max: 1000 }, Required, "times = 3", "How often."),
+        key("times", Kind::Integer { min: 1, max: 1000 }, Required, "times = 3", "Number of iterations."),
         key(
             "steps",
             Kind::Tables(&STEP),
             Required,
             "steps = [{ at = \"0s\", kill = { broker = 2 } }]",
-            "What, `at` counted from the start of each round.",
+            "Steps to repeat. `at` is relative to the start of each iteration.",
         ),
     ],
     &[],
@@ -31,7 +31,7 @@ const REPEAT_DEPTH_MAX: usize = 3;
 /// Walks the body twice, if it runs more than once: what the first round leaves behind may not suit the second.
 fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     if scene.depth > REPEAT_DEPTH_MAX {
-        let message = format!("`repeat` stands inside `repeat` at most {REPEAT_DEPTH_MAX} deep");
+        let message = format!("`repeat` can be nested at most {REPEAT_DEPTH_MAX} levels deep");
         scene.report(Problem::error(arguments.span.clone(), message).hint("multiply the outer `times` instead"));
         return None;
     }
@@ -39,8 +39,8 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     let body = arguments.tables("steps");
     if body.is_empty() && arguments.has("steps") {
         scene.report(
-            Problem::error(arguments.span_of("steps"), "`steps` holds no step")
-                .hint("for instance `{ at = \"0s\", kill = { broker = 2 } }`"),
+            Problem::error(arguments.span_of("steps"), "`steps` must not be empty")
+                .hint("for example `{ at = \"0s\", kill = { broker = 2 } }`"),
         );
     }
     let steps = check::steps::read(&body, scene);

@@ -11,8 +11,8 @@ pub(super) const HOW: Kind = Kind::Choice { words: &["kill", "stop"], later: &[]
 static KEYS: Table = arguments(
     "`restart`",
     "restart",
-    "Down, a while, up again.",
-    &[BROKER, NODE, key("how", HOW, Default("kill"), "how = \"stop\"", "How it goes down."), GRACE, DOWN],
+    "Kills or stops a node, waits, and starts it again.",
+    &[BROKER, NODE, key("how", HOW, Default("kill"), "how = \"stop\"", "Shutdown method."), GRACE, DOWN],
     ONE_TARGET,
 );
 
@@ -31,8 +31,8 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
 pub(super) fn down_by(key: &str, arguments: &Fields<'_>, scene: &Scene<'_>) -> Option<Down> {
     let (how, grace) = (arguments.choice(key), arguments.duration("grace"));
     if how == Some("kill") && arguments.has("grace") {
-        let problem = Problem::error(arguments.key_span("grace"), "`grace` goes with a stop, not with a kill");
-        scene.report(problem.hint(format!("write `{key} = \"stop\"`, or leave `grace` out")));
+        let problem = Problem::error(arguments.key_span("grace"), "`grace` applies to \"stop\", not to \"kill\"");
+        scene.report(problem.hint(format!("set `{key} = \"stop\"`, or remove `grace`")));
     }
     match how? {
         "stop" => Some(Down::Stop { grace: grace? }),
@@ -44,8 +44,8 @@ pub(super) fn down_by(key: &str, arguments: &Fields<'_>, scene: &Scene<'_>) -> O
 fn warn_if_all_restart(place: Range<usize>, scene: &Scene<'_>) {
     let combined = scene.layout.filter(|layout| layout.brokers() == layout.controllers() && layout.nodes().len() > 1);
     if combined.is_some() {
-        let message = "all nodes are down at once, and the metadata quorum with them";
-        scene.report(Problem::warning(place, message).hint("for one after the other use `rolling`"));
+        let message = "restarting all nodes at once makes the metadata quorum unavailable";
+        scene.report(Problem::warning(place, message).hint("use `rolling` to restart one node at a time"));
     }
 }
 

@@ -9,13 +9,13 @@ use super::wait::{self, CONDITION, Until, WITHIN};
 static KEYS: Table = arguments(
     "`rolling`",
     "rolling",
-    "Restarts brokers one after the other.",
+    "Restarts brokers one at a time.",
     &[
-        key("restart", HOW, Default("kill"), "restart = \"stop\"", "How each goes down."),
-        key("brokers", Kind::Brokers, Default("all"), "brokers = [1, 2, 3]", "Which brokers, in which order; \"all\": every broker by id."),
+        key("restart", HOW, Default("kill"), "restart = \"stop\"", "Shutdown method."),
+        key("brokers", Kind::Brokers, Default("all"), "brokers = [1, 2, 3]", "Brokers in restart order. \"all\" uses ID order."),
         GRACE,
         DOWN,
-        key("then", CONDITION, Optional, "then = \"isr-full\"", "What must hold before the next. Absent: the next follows at once."),
+        key("then", CONDITION, Optional, "then = \"isr-full\"", "Condition to wait for after each restart. Default: no wait."),
         WITHIN,
     ],
     &[],
@@ -34,8 +34,8 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     let listed = arguments.ids_or_all("brokers");
     let brokers = listed.as_ref().map(|ids| listed_brokers(ids, arguments, scene));
     if arguments.has("within") && (!arguments.has("then") || then.as_ref().and_then(Until::time).is_some()) {
-        let problem = Problem::error(arguments.key_span("within"), "`within` bounds the condition under `then`, and there is none");
-        scene.report(problem.hint("write `then = \"isr-full\"`, or leave `within` out"));
+        let problem = Problem::error(arguments.key_span("within"), "`within` requires a condition in `then`");
+        scene.report(problem.hint("add `then = \"isr-full\"`, or remove `within`"));
     }
     let each = match &brokers {
         Some(brokers) => brokers.clone(),

@@ -9,11 +9,11 @@ use crate::plan::units;
 pub(super) const CONDITION: Kind = Kind::Text { what: "a condition or a duration in quotes", pattern: CONDITION_PATTERN };
 /// The longest wait.
 pub(super) const WITHIN: Key =
-    key("within", Kind::Duration, Default("60s"), "within = \"60s\"", "Longest wait for the condition; past it the step fails.");
+    key("within", Kind::Duration, Default("60s"), "within = \"60s\"", "The step fails if the condition is not met within this time.");
 static KEYS: Table = arguments(
     "`wait`",
     "wait",
-    "Waits for a condition or a time.",
+    "Waits for a condition or a fixed time.",
     &[
         key(
             "for",
@@ -22,7 +22,7 @@ static KEYS: Table = arguments(
             "for = \"isr-full\"",
             "isr-full, caught-up, clients-recovered, leader-of(TOPIC/PARTITION), or a duration.",
         ),
-        key("is", NODE_ID, Optional, "is = 2", "With leader-of: which broker must lead. Absent: anyone."),
+        key("is", NODE_ID, Optional, "is = 2", "Required leader for `leader-of`. Default: any broker."),
         WITHIN,
     ],
     &[],
@@ -70,14 +70,14 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     let leader = arguments.integer("is").map(|id| scene.broker(&At { value: id, span: arguments.span_of("is") }));
     let mut until = condition("for", arguments, scene)?;
     let reject =
-        |key, message| arguments.has(key).then(|| scene.report(Problem::error(arguments.key_span(key), message).hint("leave it out")));
+        |key, message| arguments.has(key).then(|| scene.report(Problem::error(arguments.key_span(key), message).hint("remove this key")));
     if let Until::Public(Condition::LeaderOf { is, .. }) = &mut until {
         *is = if let Some(leader) = leader { Some(leader?) } else { None };
     } else {
-        reject("is", "`is` goes with leader-of(TOPIC/PARTITION) alone");
+        reject("is", "`is` applies only to leader-of(TOPIC/PARTITION)");
     }
     if let Some(time) = until.time() {
-        reject("within", "`within` bounds a condition; a time needs no bound");
+        reject("within", "`within` applies only to a condition, not to a duration");
         within = Some(time);
     }
     Some(operation(&until, within?))
@@ -91,7 +91,7 @@ pub(super) fn condition(key: &str, fields: &Fields<'_>, scene: &Scene<'_>) -> Op
         "caught-up" => return Some(Until::Public(Condition::CaughtUp)),
         CLIENTS_RECOVERED => {
             if !scene.has_producers {
-                let problem = Problem::error(text.span, "`clients-recovered` waits for producers, and this plan has none");
+                let problem = Problem::error(text.span, "`clients-recovered` requires producers, but the plan has none");
                 scene.report(problem.hint("add `[[producers]]`, or wait for \"isr-full\""));
             }
             return Some(Until::ClientsRecovered);
@@ -105,7 +105,7 @@ pub(super) fn condition(key: &str, fields: &Fields<'_>, scene: &Scene<'_>) -> Op
     if let Ok(time) = units::duration(text.value) {
         return Some(Until::Public(Condition::Elapsed(time)));
     }
-    let problem = Problem::error(text.span, format!("`{key}` = \"{}\" is no condition and no duration", text.value));
+    let problem = Problem::error(text.span, format!("`{key}` = \"{}\" is not a condition or a duration", text.value));
     scene.report(problem.did_you_mean(text.value, CONDITIONS));
     None
 }
@@ -137,7 +137,7 @@ async fn perform(step: Attempt, (until, within): (Until, Duration)) -> Confirmed
             step.watch.until(LOOK_EVERY, within, || async { service.served_since(since).map_or_else(Look::NotYet, Look::Seen) }).await
         }
     };
-    let (at, detail) = held.map_err(|why| Outcome::Failed(format!("it did not hold within {within:?}: {why}")))?;
+    let (at, detail) = held.map_err(|why| Outcome::Failed(format!("the condition was not met within {within:?}: {why}")))?;
     step.acknowledge(at).await;
     Ok((at, detail))
 }
@@ -174,7 +174,7 @@ impl Watch {
             .await?;
         self.until(LOOK_EVERY, give_up_at.since(asked_at), || async {
             match self.look_at_quorum().await.and_then(|(running, quorum)| have_read(goal, &running, &quorum)) {
-                Ok(()) => Look::Seen(format!("all have read up to offset {goal}")),
+                Ok(()) => Look::Seen(format!("all running nodes have fetched the metadata log up to offset {goal}")),
                 Err(why) => Look::NotYet(why),
             }
         })
@@ -185,7 +185,7 @@ impl Watch {
     async fn look_at_quorum(&self) -> Result<(Vec<BrokerId>, QuorumView), String> {
         let running = self.running().await.map_err(|error| error.to_string())?;
         let brokers: Vec<_> = running.iter().filter_map(|node| Some((node.id, node.client_listener.as_ref()?))).collect();
-        let quorum = self.any_quorum(&brokers).await.ok_or("no running broker reaches the active controller")?;
+        let quorum = self.any_quorum(&brokers).await.ok_or("no running broker can reach the active controller")?;
         Ok((running.iter().map(|node| node.id).collect(), quorum))
     }
 }
@@ -206,7 +206,7 @@ fn isr_full(running: &[BrokerId], view: &ClusterView) -> Result<(), String> {
                 return Err(format!("{named} has ISR [{}] of [{}]", text::nodes(&partition.isr), text::nodes(&partition.replicas)));
             }
             if let Some(down) = partition.replicas.iter().find(|replica| !running.contains(replica)) {
-                return Err(format!("{named} has a replica on broker {down}, which does not run"));
+                return Err(format!("{named} has a replica on broker {down}, which is not running"));
             }
         }
     }
@@ -216,7 +216,7 @@ fn isr_full(running: &[BrokerId], view: &ClusterView) -> Result<(), String> {
 fn leads(partition: &TopicPartition, is: Option<BrokerId>, view: &ClusterView) -> Result<(), String> {
     let shown = view.partition(partition).ok_or_else(|| format!("does not show {partition}"))?;
     match (shown.leader, is) {
-        (None, _) => Err(format!("shows no leader of {partition}")),
+        (None, _) => Err(format!("shows no leader for {partition}")),
         (Some(leader), Some(wanted)) if leader != wanted => Err(format!("shows broker {leader} as leader of {partition}")),
         (Some(_), _) => Ok(()),
     }
@@ -227,8 +227,8 @@ fn have_read(goal: i64, running: &[BrokerId], quorum: &QuorumView) -> Result<(),
         let replica = quorum.replicas().find(|replica| replica.id == *id);
         match replica.and_then(|replica| replica.log_end_offset) {
             Some(offset) if offset >= goal => {}
-            Some(offset) => return Err(format!("node {id} has read up to offset {offset} of {goal}")),
-            None => return Err(format!("the active controller does not know node {id}")),
+            Some(offset) => return Err(format!("node {id} has fetched the metadata log up to offset {offset} of {goal}")),
+            None => return Err(format!("the active controller reports no offset for node {id}")),
         }
     }
     Ok(())
@@ -258,7 +258,7 @@ mod tests {
             (&[1, 2], view(&[1, 2], &[1], true), ""),
             (&[1, 2], view(&[1], &[1, 2], false), "does not list broker 2"),
             // Just killed: the controller has not noticed, and every view still says "full".
-            (&[1], view(&[1, 2], &[1, 2], false), "orders/0 has a replica on broker 2, which does not run"),
+            (&[1], view(&[1, 2], &[1, 2], false), "orders/0 has a replica on broker 2, which is not running"),
         ];
         for (running, view, why) in rows {
             assert_eq!(isr_full(&ids(running), &view).err().unwrap_or_default(), why);
@@ -272,7 +272,7 @@ mod tests {
             (orders(0), None, view(&[], &[2], false), ""),
             (orders(0), Some(BrokerId(2)), view(&[], &[2], false), ""),
             (orders(0), Some(BrokerId(1)), view(&[], &[2], false), "shows broker 2 as leader of orders/0"),
-            (orders(0), None, view(&[], &[], false), "shows no leader of orders/0"),
+            (orders(0), None, view(&[], &[], false), "shows no leader for orders/0"),
             (orders(1), None, view(&[], &[2], false), "does not show orders/1"),
         ];
         for (partition, is, view, why) in rows {
@@ -291,8 +291,8 @@ mod tests {
             observers: vec![replica(4, Some(50)), replica(5, None)],
         };
         assert_eq!(have_read(50, &ids(&[1, 4]), &quorum), Ok(()));
-        assert_eq!(have_read(50, &ids(&[1, 2]), &quorum), Err("node 2 has read up to offset 10 of 50".to_owned()));
-        assert_eq!(have_read(50, &ids(&[5]), &quorum), Err("the active controller does not know node 5".to_owned()));
-        assert_eq!(have_read(50, &ids(&[6]), &quorum), Err("the active controller does not know node 6".to_owned()));
+        assert_eq!(have_read(50, &ids(&[1, 2]), &quorum), Err("node 2 has fetched the metadata log up to offset 10 of 50".to_owned()));
+        assert_eq!(have_read(50, &ids(&[5]), &quorum), Err("the active controller reports no offset for node 5".to_owned()));
+        assert_eq!(have_read(50, &ids(&[6]), &quorum), Err("the active controller reports no offset for node 6".to_owned()));
     }
 }

@@ -45,10 +45,10 @@ fn wrong_arguments_end_with_2_and_say_what_is_wrong() {
     let rows: [(&[&str], &str); 20] = [
         (&[], "required"),
         (&["no-such.toml"], "cannot read the plan"),
-        (&[plan, "--vary", "topic.orders.partitions"], "there is no `=`"),
+        (&[plan, "--vary", "topic.orders.partitions"], "missing `=`"),
         (&[plan, "--vary", "topic.oders.partitions=1,2"], "did you mean `orders`"),
         (&[plan, "--vary", "topic.orders.partitions=1,0"], "tiny.toml with 0:"),
-        (&[plan, "--along", "phases.steady=1s,2s"], "there is no --vary before it"),
+        (&[plan, "--along", "phases.steady=1s,2s"], "--along must follow a --vary"),
         (&[plan, "--vary", "topic.orders.partitions=1,2", "--repeat", "0"], "--repeat"),
         (&[plan, "--resume", empty], "cannot be used with"),
         (&["--resume", empty], "comparison.json is missing"),

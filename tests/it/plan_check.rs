@@ -351,7 +351,7 @@ fn a_ramp_that_reaches_into_the_baseline_or_beyond_the_run_is_a_warning() {
     let with = |ramp: &str| problems(&BASE.replacen("rate = \"20/s\"", &format!("rate = \"20/s\"\nramp = \"{ramp}\""), 1)).to_string();
     // The last of five starts after four fifths of it; the warm-up takes 5 s.
     assert_eq!(with("6250ms"), "");
-    assert!(with("6500ms").contains("producers of `steady` still start in the baseline"), "{}", with("6500ms"));
+    assert!(with("6500ms").contains("producers of `steady` start after warm-up"), "{}", with("6500ms"));
     assert!(with("1h").contains("before the last producer of `steady` starts"), "{}", with("1h"));
 }
 

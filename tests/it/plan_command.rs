@@ -55,8 +55,8 @@ fn plans_beyond_any_use_are_refused_in_words() {
     let folder = tempfile::tempdir().unwrap();
     let many = |name: &str| format!("\n[[topic]]\nname = \"{name}\"\ncount = 10000\npartitions = 1\nreplication = 1\n");
     let rows = [
-        (format!("{SOUND}# {}", "x".repeat(1 << 20)), "a plan at most 1048576"),
-        (format!("{SOUND}{}{}", many("a"), many("b")), "a plan makes at most 20000 topics"),
+        (format!("{SOUND}# {}", "x".repeat(1 << 20)), "the limit is 1048576"),
+        (format!("{SOUND}{}{}", many("a"), many("b")), "a plan can create at most 20000 topics"),
         (SOUND.replace("[[topic]]", "[cluster]\nnodes = 101\n[[topic]]"), "nodes"),
     ];
     for (text, words) in rows {
@@ -72,7 +72,7 @@ fn show_of_a_broken_plan_says_why() {
     let broken = written(folder.path(), "broken.toml", "name = 3\n");
     let (code, out) = chaos_plan(&["show", broken.to_str().unwrap()]);
     assert_eq!(code, 2);
-    assert!(out.contains("`name` takes a name in quotes"), "{out}");
+    assert!(out.contains("`name` must be a name in quotes"), "{out}");
 }
 
 #[test]
@@ -81,10 +81,7 @@ fn show_has_the_warnings_too() {
     let warned = written(folder.path(), "warned.toml", &format!("{SOUND}config = {{ \"metrics.num.samples\" = 3 }}\n"));
     let file = warned.to_str().unwrap();
     let (code, out) = chaos_plan(&["show", file]);
-    assert!(
-        code == 0 && out.contains("warning: the native producer does not honour `metrics.num.samples`: it keeps no Kafka metrics"),
-        "{out}"
-    );
+    assert!(code == 0 && out.contains("warning: the native producer ignores `metrics.num.samples`: it records events"), "{out}");
     let (code, out) = chaos_plan(&["show", "--json", file]);
     let value: serde_json::Value = serde_json::from_str(&out).unwrap();
     assert!(code == 0 && value["warnings"].as_array().is_some_and(|warnings| warnings.len() == 1), "{out}");
@@ -98,7 +95,7 @@ fn list_has_each_plan_with_what_it_shows() {
     written(folder.path(), "a.toml", "");
     written(folder.path(), "a.json", "");
     let (code, out) = chaos_plan(&["list", "--dir", folder.path().to_str().unwrap()]);
-    assert!(out.contains("has problems") && out.contains("What b shows."), "{out}");
+    assert!(out.contains("invalid plan") && out.contains("What b shows."), "{out}");
     let starts = |name: &str| out.lines().any(|line| line.starts_with(folder.path().join(name).to_str().unwrap()));
     assert!(code == 0 && starts("a.toml") && starts("b.toml") && !out.contains("a.json"), "{out}");
     let (code, out) = chaos_plan(&["list", "--json", "--dir", folder.path().to_str().unwrap()]);
@@ -121,7 +118,7 @@ fn a_new_plan_is_sound_and_named() {
     for template in template::ALL {
         let folder = tempfile::tempdir().unwrap();
         let (code, said, _) = program_in(folder.path(), &["plan", "new", "mine", "--from", template.name]);
-        assert_eq!((code, said.lines().next()), (Some(0), Some("mine.toml is written; what next:")), "{said}");
+        assert_eq!((code, said.lines().next()), (Some(0), Some("Created mine.toml. Next steps:")), "{said}");
         let file = folder.path().join("mine.toml");
         assert_eq!(chaos_plan(&["check", file.to_str().unwrap()]), (0, format!("{}: ok\n", file.display())));
         assert_eq!(plan::load(&file).unwrap().plan.name, "mine");
@@ -148,7 +145,7 @@ fn a_new_plan_is_never_written_over_a_file() {
     let folder = tempfile::tempdir().unwrap();
     let file = written(folder.path(), "kill.toml", "precious");
     let (code, _, said) = program_in(folder.path(), &["plan", "new"]);
-    assert!(code == Some(2) && said.contains("kill.toml is there already, and stays as it is"), "{said}");
+    assert!(code == Some(2) && said.contains("kill.toml already exists"), "{said}");
     assert_eq!(std::fs::read_to_string(file).unwrap(), "precious");
 }
 
@@ -157,11 +154,11 @@ fn a_new_plan_that_cannot_be_says_why_and_leaves_nothing() {
     let folder = tempfile::tempdir().unwrap();
     written(folder.path(), "broken.toml", "name = 3\n");
     let rows: [(&[&str], &str); 5] = [
-        (&["my plan"], "`my-plan` would do"),
-        (&["plans/mine"], "a folder is given with --out"),
+        (&["my plan"], "try `my-plan`"),
+        (&["plans/mine"], "use --out to choose a directory"),
         (&["mine", "--from", "rol"], "did you mean `roll`?"),
-        (&["mine", "--from", "broken.toml"], "`name` takes a name in quotes"),
-        (&["mine", "--out", "no/such/mine.toml"], "there is no folder no/such"),
+        (&["mine", "--from", "broken.toml"], "`name` must be a name in quotes"),
+        (&["mine", "--out", "no/such/mine.toml"], "directory no/such does not exist"),
     ];
     for (arguments, expected) in rows {
         let (code, _, said) = program_in(folder.path(), &[&["plan", "new"], arguments].concat());

@@ -52,9 +52,9 @@ fn a_plan_without_steps_has_no_figures_of_steps() {
     let (plan, _) = BASE.split_once("[[step]]").unwrap();
     let of = |lines: &str| problems(&format!("{plan}[[expect]]\nmetric = {lines}\nis = \"== 0\"\n")).to_string();
     for (lines, says) in [
-        ("\"outage.max\"", "write a `[[step]]`, or `window = \"run\"`"),
-        ("\"layer.route.max\"", "help: write a `[[step]]`"),
-        ("\"records.failed\"\nwindow = \"steps\"", "no step of this plan changes anything"),
+        ("\"outage.max\"", "add a `[[step]]`, or set `window = \"run\"`"),
+        ("\"layer.route.max\"", "help: add a `[[step]]`"),
+        ("\"records.failed\"\nwindow = \"steps\"", "the plan has no step that changes the cluster"),
     ] {
         assert!(of(lines).contains(says), "{lines}: {}", of(lines));
     }
@@ -79,7 +79,7 @@ fn windows_of_the_plans_own_steps_and_their_parts_are_known() {
     assert!(problems(&outage).is_empty(), "{}", problems(&outage));
     // A step that could not be read hides what it would have been.
     let broken = BASE.replacen(KILL, "kil = { broker = 2 }", 1).replacen("is = \"== 0\"", "is = \"== 0\"\nwindow = \"kill\"", 1);
-    assert!(!problems(&broken).to_string().contains("there is no window"), "{}", problems(&broken));
+    assert!(!problems(&broken).to_string().contains("unknown window"), "{}", problems(&broken));
 }
 
 #[test]

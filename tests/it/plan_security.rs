@@ -36,20 +36,20 @@ fn what_cannot_be_had_with_security_is_an_error() {
     let tls = secured("protocol = \"SSL\"");
     assert!(problems(&tls).is_empty(), "{}", problems(&tls));
     let by = |engine: &str| problems(&tls.replacen("rate =", &format!("engine = \"{engine}\"\nrate ="), 1)).to_string();
-    assert!(by("librdkafka").contains("the engine librdkafka cannot speak SSL"), "{}", by("librdkafka"));
+    assert!(by("librdkafka").contains("the librdkafka engine does not support SSL"), "{}", by("librdkafka"));
     assert_eq!(by("java"), "");
     let hurt = |text: &str| text.replacen(KILL, "link = { from = \"clients\", to = 2, fault = \"reset\", for = \"2s\" }", 1);
     let said = problems(&hurt(&tls)).to_string();
-    assert!(said.contains("links to clients cannot be hurt in TLS"), "{said}");
+    assert!(said.contains("client link faults are not supported with TLS"), "{said}");
     let said = problems(&hurt(&secured("protocol = \"SASL_PLAINTEXT\"\nmechanism = \"PLAIN\""))).to_string();
-    assert!(!said.contains("in TLS"), "{said}");
+    assert!(!said.contains("with TLS"), "{said}");
 }
 
 #[test]
 fn sessions_that_end_are_a_warning() {
     let session = |text: &str| text.replacen("\"broker.session.timeout.ms\" = 9000", "\"connections.max.reauth.ms\" = 9000", 1);
     let said = problems(&session(&secured("protocol = \"SASL_PLAINTEXT\"\nmechanism = \"PLAIN\""))).to_string();
-    assert!(said.starts_with("warning: with `connections.max.reauth.ms` brokers close producers' connections"), "{said}");
+    assert!(said.starts_with("warning: with `connections.max.reauth.ms`, brokers close producer connections"), "{said}");
     assert_eq!(problems(&session(BASE)).to_string(), "");
 }
 
@@ -58,11 +58,11 @@ fn no_property_of_a_plan_holds_a_secret() {
     for name in ["ssl.keystore.key", "ssl.truststore.password", "listener.name.client.plain.sasl.jaas.config"] {
         let text = BASE.replacen("\"broker.session.timeout.ms\" = 9000", &format!("\"{name}\" = \"x\""), 1);
         let said = problems(&text).to_string();
-        assert!(said.contains(&format!("`{name}` holds a secret, and a plan's text is part of each run's results")), "{said}");
+        assert!(said.contains(&format!("`{name}` is a secret and cannot be set in a plan")), "{said}");
     }
     let text = BASE.replacen("acks = \"all\"", "\"sasl.jaas.config\" = \"x\"", 1);
     let said = problems(&text).to_string();
-    assert!(said.contains("secrets never stand in plans"), "{said}");
+    assert!(said.contains("secrets are not allowed in plans"), "{said}");
 }
 
 #[test]

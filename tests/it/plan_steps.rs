@@ -147,7 +147,7 @@ fn clients_recovered_needs_producers() {
     for action in ["wait = { for = \"clients-recovered\" }", "rolling = { then = \"clients-recovered\" }"] {
         let text = format!("name = \"p\"\n[[requesters]]\nname = \"r\"\nrate = \"1/s\"\n[[step]]\nat = \"0s\"\n{action}\n");
         let problems = plan::parse("plan.toml", &text).unwrap_err().render(false);
-        assert!(problems.contains("`clients-recovered` waits for producers, and this plan has none"), "{problems}");
+        assert!(problems.contains("`clients-recovered` requires producers, but the plan has none"), "{problems}");
     }
 }
 

@@ -21,12 +21,12 @@ const STEPS: &[(&str, &str, &str)] = &[
     (r#"delete-records = { topic = "orders", partition = 0, before = 10 }"#, "done", "advanced by 10 in 1 of 1 partitions"),
     // The reader falls behind, and its position is deleted.
     (r#"link = { from = "clients", to = 1, fault = "black-hole" }"#, "done", ""),
-    (r#"link = { from = "clients", group = "steady", to = 1, fault = "none" }"#, "done", "answers"),
+    (r#"link = { from = "clients", group = "steady", to = 1, fault = "none" }"#, "done", "responds"),
     RECOVERED,
     (r#"delete-records = { topic = "orders" }"#, "done", "in 1 of 1 partitions"),
-    (r#"link = { from = "clients", to = 1, fault = "none" }"#, "done", "answers"),
+    (r#"link = { from = "clients", to = 1, fault = "none" }"#, "done", "responds"),
     RECOVERED,
-    (r#"link = { from = "clients", group = "steady", to = 1, delay = "600ms" }"#, "done", "answers"),
+    (r#"link = { from = "clients", group = "steady", to = 1, delay = "600ms" }"#, "done", "responds"),
     (r#"wait = { for = "clients-recovered", within = "3s" }"#, "failed", "group `steady` has 2 stalled producer-partition pairs"),
 ];
 

@@ -46,7 +46,7 @@ pub(super) fn run(dir: &Path, json: bool, out: &mut dyn Write, colour: bool) -> 
     if json {
         writeln!(out, "{:#}", Value::from_iter(rows.iter().map(value)))?;
     } else if rows.is_empty() {
-        writeln!(out, "no plans in {}; `chaos plan new NAME` writes one to start from", dir.display())?;
+        writeln!(out, "no plans in {}; create one with `chaos plan new NAME`", dir.display())?;
     } else {
         write!(out, "{}", text(&rows, width(), Painter { enabled: colour }))?;
     }
@@ -103,7 +103,7 @@ impl Row {
         match &self.sound {
             Some(sound) => [file, format!("~{}", units::show_duration(Duration::from_secs(sound.length.as_secs()))), sound.about.clone()],
             None => {
-                let remark = format!("has problems: see `chaos plan check {file}`");
+                let remark = format!("invalid plan: run `chaos plan check {file}`");
                 [file, String::new(), remark]
             }
         }
@@ -139,7 +139,7 @@ mod tests {
 plans/roll.toml         ~1m4s  Who fails, and for how long does every partition stall? Who fails,
                                and for how long does every partition stall? Who fails, and for how
                                long does every partition stall?
-plans/broken-plan.toml         has problems: see `chaos plan check plans/broken-plan.toml`
+plans/broken-plan.toml         invalid plan: run `chaos plan check plans/broken-plan.toml`
 ";
         assert_eq!(text, expected);
     }

@@ -16,11 +16,11 @@ const SCHEMA_FILE: &str = "plan.schema.json";
 /// Arguments of `chaos plan new`.
 #[derive(Args, Debug)]
 #[command(after_help = "\
-Plans that are built in:
-  kill     a broker is killed and comes back
-  pause    a broker freezes, and nobody is told
-  roll     each broker in turn is stopped and started
-  growth   a topic gets more partitions
+Templates:
+  kill     kill and restart a broker
+  pause    pause a broker without closing its connections
+  roll     restart each broker in turn
+  growth   add partitions to a topic
 
 Examples:
   chaos plan new
@@ -28,10 +28,10 @@ Examples:
   chaos plan new upgrade --from roll --out plans/upgrade.toml
   chaos plan new churn-2 --from plans/churn.toml")]
 pub(super) struct NewArgs {
-    /// The new plan's name [default: that of what it is made from]
+    /// Name of the new plan [default: the name of the source plan]
     #[arg(value_name = "NAME")]
     name: Option<String>,
-    /// A plan that is built in, or a plan's file
+    /// Template name or plan file to copy
     #[arg(long, value_name = "PLAN", default_value = "kill")]
     from: String,
     /// The file to write; `-` is standard output [default: NAME.toml]
@@ -55,7 +55,7 @@ pub(super) fn run(args: &NewArgs, out: &mut dyn Write) -> anyhow::Result<Exit> {
     let is_beside_schema = file.parent().is_some_and(|folder| folder.join(SCHEMA_FILE).is_file());
     write_new(&file, &template::renamed(&text, name, is_beside_schema))?;
     let file = file.display();
-    writeln!(out, "{file} is written; what next:\n  chaos plan check {file}\n  chaos run --dry-run {file}\n  chaos run {file}")?;
+    writeln!(out, "Created {file}. Next steps:\n  chaos plan check {file}\n  chaos run --dry-run {file}\n  chaos run {file}")?;
     Ok(Exit::Success)
 }
 
@@ -67,9 +67,9 @@ fn source(from: &str) -> anyhow::Result<(String, String)> {
     if !Path::new(from).exists() {
         let hint = match template::nearest_to(from) {
             Some(near) => format!("did you mean `{near}`?"),
-            None => format!("built in are {}", template::ALL.map(|template| template.name).join(", ")),
+            None => format!("the templates are {}", template::ALL.map(|template| template.name).join(", ")),
         };
-        return Err(UsageError(format!("there is no plan `{from}` to start from, built in or as a file; {hint}")).into());
+        return Err(UsageError(format!("`{from}` is neither a template nor a file; {hint}")).into());
     }
     let plan = plan::load(Path::new(from))?.plan;
     Ok((plan.name, plan.source.text))
@@ -82,11 +82,11 @@ fn write_new(file: &Path, text: &str) -> anyhow::Result<()> {
     let shown = file.display();
     match written.as_ref().map_err(io::Error::kind) {
         Err(ErrorKind::AlreadyExists) => {
-            Err(UsageError(format!("{shown} is there already, and stays as it is; give another name, or another file with --out")).into())
+            Err(UsageError(format!("{shown} already exists; choose another name, or another file with --out")).into())
         }
         Err(ErrorKind::NotFound) => {
             let folder = file.parent().unwrap_or(Path::new("")).display();
-            Err(UsageError(format!("{shown} cannot be written: there is no folder {folder}")).into())
+            Err(UsageError(format!("cannot write {shown}: directory {folder} does not exist")).into())
         }
         _ => written.with_context(|| format!("cannot write {shown}")),
     }

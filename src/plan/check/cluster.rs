@@ -65,8 +65,8 @@ pub(in crate::plan) fn kafka_version(text: &str) -> Result<(), (String, &'static
     let parts: Option<Vec<u32>> = text.split('.').map(|part| part.parse().ok()).collect();
     match parts.as_deref() {
         Some([major, minor, _]) if (*major, *minor) >= KAFKA_OLDEST => Ok(()),
-        Some([_, _, _]) => Err((format!("Kafka {text} is too old"), "3.9.0 is the oldest that works")),
-        _ => Err((format!("`kafka` = {text:?} is no version"), "write all three numbers, as in \"4.3.0\"")),
+        Some([_, _, _]) => Err((format!("Kafka {text} is too old"), "use 3.9.0 or later")),
+        _ => Err((format!("`kafka` = {text:?} is not a valid version"), "use MAJOR.MINOR.PATCH, such as \"4.3.0\"")),
     }
 }
 
@@ -80,8 +80,8 @@ fn layout(fields: &Fields<'_>) -> Option<Layout> {
         (true, _, _) => None,
         (false, only_brokers, _) => {
             let (given, lacking) = if only_brokers { ("brokers", "controllers") } else { ("controllers", "brokers") };
-            let problem = Problem::error(fields.key_span(given), format!("`{given}` needs `{lacking}` beside it"));
-            fields.problems.push(problem.hint("for nodes that are both write `nodes = 3`").absent());
+            let problem = Problem::error(fields.key_span(given), format!("`{given}` requires `{lacking}`"));
+            fields.problems.push(problem.hint("for combined broker and controller nodes, use `nodes = 3`").absent());
             None
         }
     }
@@ -92,10 +92,13 @@ fn config(fields: &Fields<'_>) -> BTreeMap<String, String> {
     for property in fields.config("config") {
         if RESERVED_PROPERTIES.contains(&property.key) {
             let message = format!("`{}` cannot be set here", property.key);
-            fields.problems.push(Problem::error(property.key_span, message).hint("it follows from the nodes and the ports of each run"));
+            fields.problems.push(
+                Problem::error(property.key_span, message)
+                    .hint("remove it; chaos derives this property from the nodes and ports of each run"),
+            );
         } else if security::holds_secret(property.key) {
-            let message = format!("`{}` holds a secret, and a plan's text is part of each run's results", property.key);
-            fields.problems.push(Problem::error(property.key_span, message).hint("`[cluster.security]` secures listeners without any"));
+            let message = format!("`{}` is a secret and cannot be set in a plan", property.key);
+            fields.problems.push(Problem::error(property.key_span, message).hint("configure TLS and SASL with `[cluster.security]`"));
         } else {
             config.insert(property.key.to_owned(), property.value);
         }
@@ -110,8 +113,8 @@ fn disk(fields: &Fields<'_>, layout: Layout) -> Option<SmallDisk> {
     let broker = brokers.iter().copied().find(|known| u64::try_from(known.0) == Ok(broker));
     if broker.is_none() {
         let known: Vec<String> = brokers.iter().map(ToString::to_string).collect();
-        let problem = Problem::error(disk.span_of("broker"), "no broker of this cluster has that id".to_owned());
-        fields.problems.push(problem.hint(format!("its brokers are {}", known.join(", "))));
+        let problem = Problem::error(disk.span_of("broker"), "the cluster has no broker with this ID".to_owned());
+        fields.problems.push(problem.hint(format!("the broker IDs are {}", known.join(", "))));
     }
     Some(SmallDisk { broker: broker?, size_bytes })
 }
@@ -122,8 +125,8 @@ fn memory(fields: &Fields<'_>) -> (u64, u64) {
         && heap >= memory
     {
         let place = if fields.has("heap") { "heap" } else { "memory" };
-        let message = format!("a heap of {} does not fit into a node's {}", show_size(heap), show_size(memory));
-        let hint = "leave the JVM about as much outside the heap as in it";
+        let message = format!("a heap of {} does not fit in the node's memory limit of {}", show_size(heap), show_size(memory));
+        let hint = "set `memory` to about twice `heap`";
         fields.problems.push(Problem::error(fields.span_of(place), message).hint(hint));
     }
     (memory.unwrap_or_default(), heap.unwrap_or_default())

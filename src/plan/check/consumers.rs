@@ -17,8 +17,8 @@ pub(super) fn read(sections: &[Fields<'_>], names: &mut GroupNames, scene: &Scen
 fn topics(fields: &Fields<'_>, scene: &Scene<'_>) -> Vec<TopicName> {
     let names = fields.texts("topics").unwrap_or_default();
     if names.is_empty() && fields.is_list("topics") {
-        let problem = Problem::error(fields.span_of("topics"), "`topics` names nothing");
-        scene.report(problem.hint("a consumer reads at least one topic: `topics = [\"orders\"]`"));
+        let problem = Problem::error(fields.span_of("topics"), "`topics` must not be empty");
+        scene.report(problem.hint("list at least one topic, such as `topics = [\"orders\"]`"));
     }
     names.iter().flat_map(|name| scene.topics_named(name)).map(|name| TopicName::from(name.as_str())).collect()
 }

@@ -50,12 +50,12 @@ fn metric(fields: &Fields<'_>, audit: AuditSpec, scene: &Scene<'_>) -> Option<Me
     let text = fields.text("metric")?;
     let found = Metric::find(text.value);
     if found.is_none() {
-        let problem = Problem::error(text.span.clone(), format!("there is no metric `{}`", text.value));
+        let problem = Problem::error(text.span.clone(), format!("unknown metric `{}`", text.value));
         scene.report(problem.did_you_mean(text.value, Metric::all().iter().map(|info| info.name)));
     }
     if matches!(found, Some(Metric::Audited(_))) && !audit.is_on {
-        let problem = Problem::error(text.span, format!("`{}` is known only of topics that are read back", text.value));
-        scene.report(problem.hint("take `read = \"none\"` out of [audit]"));
+        let problem = Problem::error(text.span, format!("`{}` requires the audit, which is disabled", text.value));
+        scene.report(problem.hint("remove `read = \"none\"` from [audit]"));
     }
     found
 }
@@ -66,18 +66,18 @@ fn check_group(group: &At<&str>, metric: Option<Metric>, groups: GroupLists<'_>,
     let (noun, known): (&str, Vec<&str>) = match kind {
         Groups::None => {
             let name = metric.map_or("", Metric::name);
-            let problem = Problem::error(group.span.clone(), format!("`{name}` is of no group"));
-            return scene.report(problem.hint("take `group` away: the figure is the whole cluster's, or the generator's"));
+            let problem = Problem::error(group.span.clone(), format!("`{name}` is not measured per group"));
+            return scene.report(problem.hint("remove `group`; this metric covers the whole cluster or load generator"));
         }
         Groups::Producers => ("group", producers.iter().map(String::as_str).collect()),
         Groups::Consumers => ("consumer", groups.consumers.iter().map(String::as_str).collect()),
         Groups::Requesters => {
             let is_other = |name: &&String| !producers.contains(name) && !groups.consumers.contains(name);
-            ("group of requesters", all.iter().filter(is_other).map(String::as_str).collect())
+            ("requester group", all.iter().filter(is_other).map(String::as_str).collect())
         }
     };
     if !known.contains(&group.value) {
-        let problem = Problem::error(group.span.clone(), format!("there is no {noun} `{}`", group.value));
+        let problem = Problem::error(group.span.clone(), format!("unknown {noun} `{}`", group.value));
         scene.report(problem.did_you_mean(group.value, known));
     }
 }
@@ -85,8 +85,8 @@ fn check_group(group: &At<&str>, metric: Option<Metric>, groups: GroupLists<'_>,
 /// The bound of a time may have a unit, else it is in milliseconds; so may one of bytes.
 fn comparison(text: &At<&str>, metric: Option<Metric>, scene: &Scene<'_>) -> Option<(crate::plan::model::Comparison, f64)> {
     let Some((comparison, bound)) = words::comparison(text.value) else {
-        let problem = Problem::error(text.span.clone(), format!("`is` = \"{}\" is no comparison", text.value));
-        scene.report(problem.hint("write ==, !=, <, <=, > or >= and then a value, such as \"== 0\""));
+        let problem = Problem::error(text.span.clone(), format!("`is` = \"{}\" is not a valid comparison", text.value));
+        scene.report(problem.hint("use ==, !=, <, <=, > or >= followed by a value, such as \"== 0\""));
         return None;
     };
     let unit = metric.map(|metric| metric.info().unit);
@@ -95,12 +95,12 @@ fn comparison(text: &At<&str>, metric: Option<Metric>, scene: &Scene<'_>) -> Opt
     let size = units::size(bound).ok().filter(|_| matches!(unit, None | Some(Unit::Bytes))).map(|bytes| bytes as f64);
     let value = number.or(time).or(size);
     if value.is_none() {
-        let problem = Problem::error(text.span.clone(), format!("\"{bound}\" is nothing to compare with"));
+        let problem = Problem::error(text.span.clone(), format!("\"{bound}\" is not a valid value for this metric"));
         scene.report(problem.hint(match unit {
-            Some(Unit::Ms) => "write a duration such as \"<= 15s\", or milliseconds",
-            Some(Unit::Bytes) => "write a size such as \"<= 1 MiB\", or bytes",
-            Some(Unit::Percent) => "write a plain number of per cent, such as \"<= 50\"",
-            _ => "write a plain number, such as \"== 0\"",
+            Some(Unit::Ms) => "use a duration, such as \"<= 15s\", or a number of milliseconds",
+            Some(Unit::Bytes) => "use a size, such as \"<= 1 MiB\", or a number of bytes",
+            Some(Unit::Percent) => "use a percentage without the % sign, such as \"<= 50\"",
+            _ => "use a number without a unit, such as \"== 0\"",
         }));
     }
     Some((comparison, value?))

@@ -38,8 +38,8 @@ impl<'a> PlanWindows<'a> {
         if info.window != Window::Steps || self.steps.is_none() || !self.places.is_empty() {
             return Some(info.window.clone());
         }
-        let message = format!("`{}` is measured over steps, and no step of this plan changes anything", info.name);
-        let hint = if info.windows.know(&Window::Run) { "write a `[[step]]`, or `window = \"run\"`" } else { "write a `[[step]]`" };
+        let message = format!("`{}` is measured over steps, but the plan has no step that changes the cluster", info.name);
+        let hint = if info.windows.know(&Window::Run) { "add a `[[step]]`, or set `window = \"run\"`" } else { "add a `[[step]]`" };
         scene.report(Problem::error(fields.span_of("metric"), message).hint(hint));
         None
     }
@@ -56,7 +56,7 @@ impl<'a> PlanWindows<'a> {
         let exception = |text: &At<&str>| {
             let window = self.known(text, scene)?;
             let Some(metric) = metric.filter(|metric| !metric.info().windows.can_leave_out(&window)) else { return Some(window) };
-            let problem = Problem::error(text.span.clone(), format!("`{}` cannot leave out `{window}`", metric.name()));
+            let problem = Problem::error(text.span.clone(), format!("`{}` does not support excluding `{window}`", metric.name()));
             scene.report(problem.hint(leaves_out(metric.info().windows)));
             None
         };
@@ -80,14 +80,14 @@ impl<'a> PlanWindows<'a> {
             let may_reach = is_of_outages(metric) && from.is_of_steps() && window.is_of_steps();
             if !may_reach && extent.is_apart_from(&whole) {
                 let problem =
-                    Problem::error(text.span.clone(), format!("`{window}` is no part of `{from}`, so leaving it out changes nothing"));
-                scene.report(problem.hint("take it away, or name another `window`"));
+                    Problem::error(text.span.clone(), format!("`{window}` is not part of `{from}`, so excluding it has no effect"));
+                scene.report(problem.hint("remove it from `except`, or choose another `window`"));
             }
             left_out.add(extent);
         }
         if let Some(last) = texts.last().filter(|_| whole.is_within(&left_out)) {
             let names: Vec<String> = windows.iter().map(|window| format!("`{window}`")).collect();
-            let message = format!("without {} nothing of `{from}` is left", names.join(", "));
+            let message = format!("excluding {} leaves the window `{from}` empty", names.join(", "));
             scene.report(Problem::error(last.span.clone(), message).hint(leaves_out(metric.info().windows)));
         }
     }
@@ -102,18 +102,18 @@ impl<'a> PlanWindows<'a> {
                 let step = usize::try_from(*number).ok().and_then(|number| steps.get(number - 1));
                 match step {
                     Some(step) if step.operation.kind.effect() == Effect::Wait => {
-                        Err(problem(format!("step {number} is a `wait`: it changes nothing")).hint("name the step before it"))
+                        Err(problem(format!("step {number} is a `wait`, which has no window")).hint("use the preceding step"))
                     }
                     Some(_) => Ok(()),
-                    None => Err(problem(format!("there is no step {number}")).hint(describe(steps))),
+                    None => Err(problem(format!("step {number} does not exist")).hint(describe(steps))),
                 }
             }
             Window::Steps if self.places.is_empty() => {
-                Err(problem("no step of this plan changes anything".to_owned()).hint("write a `[[step]]`, or take another window"))
+                Err(problem("the plan has no step that changes the cluster".to_owned()).hint("add a `[[step]]`, or choose another window"))
             }
             Window::Action(action) if !self.places.actions().contains(action.as_str()) => {
                 let known = Window::NAMES.into_iter().chain(["step 1"]).chain(self.places.actions());
-                Err(problem(format!("there is no window `{action}`")).did_you_mean(action, known))
+                Err(problem(format!("unknown window `{action}`")).did_you_mean(action, known))
             }
             _ => Ok(()),
         };
@@ -131,9 +131,9 @@ fn describe(steps: &[Timed]) -> String {
     let named: Vec<String> =
         steps.iter().take(STEPS_SHOWN_MAX).zip(1..).map(|(step, number)| format!("{number} {}", step.operation.summary)).collect();
     match steps.len() {
-        0 => "write a `[[step]]`, or take another window".to_owned(),
-        count if count > STEPS_SHOWN_MAX => format!("steps in the order in which they fire: {} and so on up to {count}", named.join("; ")),
-        _ => format!("steps in the order in which they fire: {}", named.join("; ")),
+        0 => "add a `[[step]]`, or choose another window".to_owned(),
+        count if count > STEPS_SHOWN_MAX => format!("steps in execution order: {} and so on up to {count}", named.join("; ")),
+        _ => format!("steps in execution order: {}", named.join("; ")),
     }
 }
 
@@ -142,18 +142,18 @@ const STEPS_SHOWN_MAX: usize = 5;
 
 fn measured_over(windows: Windows) -> String {
     let names = match windows {
-        Windows::Any => return "it is measured over every window".to_owned(),
-        Windows::OfSteps => return "it is measured over steps: `steps`, `step 1`, or an action such as `kill`".to_owned(),
+        Windows::Any => return "this metric supports every window".to_owned(),
+        Windows::OfSteps => return "this metric supports `steps`, `step 1`, or an action such as `kill`".to_owned(),
         Windows::Phases => list(&["baseline", "after", "run"]),
         Windows::Run => list(&["run"]),
     };
-    format!("it is measured over {names}")
+    format!("this metric supports {names}")
 }
 
 fn leaves_out(windows: Windows) -> &'static str {
     match windows {
-        Windows::Any => "`except` names parts of the window, such as a step",
-        Windows::OfSteps => "it is measured over steps, and `except` names some of them",
-        Windows::Phases | Windows::Run => "it is one figure of the whole run, not a sum of parts: take `except` away",
+        Windows::Any => "`except` must list parts of the window, such as a step",
+        Windows::OfSteps => "this metric is measured over steps, so `except` can only list steps",
+        Windows::Phases | Windows::Run => "remove `except`; this metric cannot be split into parts",
     }
 }

@@ -26,8 +26,8 @@ impl GroupNames {
             return String::new();
         };
         if self.known.iter().any(|other| other == name) {
-            let problem = Problem::error(fields.span_of("name"), format!("a group `{name}` is already there"));
-            scene.report(problem.label("second of this name").hint("client ids are made of the name: give each group its own"));
+            let problem = Problem::error(fields.span_of("name"), format!("group `{name}` already exists"));
+            scene.report(problem.label("duplicate name").hint("give each group a unique name, because client IDs are derived from it"));
         }
         self.known.push(name.to_owned());
         name.to_owned()

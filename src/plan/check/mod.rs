@@ -97,12 +97,12 @@ fn phases(fields: &Fields<'_>, steps: &[Timed]) -> Phases {
     let length = |key| fields.duration(key);
     let (warmup, steady, recovery) = (length("warmup"), length("steady"), length("recovery"));
     if steady == Some(Duration::ZERO) {
-        let problem = Problem::warning(fields.span_of("steady"), "without `steady` there is no baseline to hold anything against");
+        let problem = Problem::warning(fields.span_of("steady"), "`steady` is 0, so the run has no baseline");
         fields.problems.push(problem.hint("a few seconds are enough, such as `steady = \"10s\"`"));
     }
     if recovery == Some(Duration::ZERO) && !steps.is_empty() {
-        let problem = Problem::warning(fields.span_of("recovery"), "without `recovery` nobody sees what the last step did");
-        fields.problems.push(problem.hint("a killed broker is noticed after 9 s: `recovery = \"15s\"` or more"));
+        let problem = Problem::warning(fields.span_of("recovery"), "`recovery` is 0, so the effect of the last step is not measured");
+        fields.problems.push(problem.hint("use `recovery = \"15s\"` or more; by default a killed broker is fenced after 9 s"));
     }
     Phases { warmup: warmup.unwrap_or_default(), steady: steady.unwrap_or_default(), recovery: recovery.unwrap_or_default() }
 }

@@ -228,40 +228,41 @@ impl Limits {
 
 fn some_are_well(change: Change) -> NoEffect {
     let (state, hint) = match change {
-        Change::Connect => ("off the network", "name the node in both steps"),
-        _ => ("down", "to hit a role and bring it back use `restart`"),
+        Change::Connect => ("disconnected", "use the node ID in both steps"),
+        _ => ("down", "use `restart` to stop and start a node by role"),
     };
-    NoEffect { message: format!("not every broker is {state} here: a role stands for one of them"), hint: hint.to_owned() }
+    NoEffect { message: format!("not every broker is {state} at this step, because a role selects only one broker"), hint: hint.to_owned() }
 }
 
 fn no_effect(change: Change, node: BrokerId, known: Known) -> Option<NoEffect> {
-    let said =
-        |message: String, first: &str| Some(NoEffect { message, hint: format!("a step that changes nothing fails the run: {first}") });
+    let said = |message: String, first: &str| Some(NoEffect { message, hint: format!("{first}; a step that has no effect fails the run") });
     match (change, known.process, known.link) {
         (Change::Limit(limit), ..) if known.limits.after(limit) == known.limits => {
-            said(format!("node {node} has just these limits here: {limit}"), "give another one, or \"none\" to take one away")
+            said(format!("node {node} already has these limits: {limit}"), "set a different limit, or remove one with \"none\"")
         }
         (Change::Limit(_), ..) => None,
         (Change::Disconnect, _, Link::On | Link::Unknown) | (Change::Connect, _, Link::Off { .. } | Link::Unknown) => None,
         (Change::Disconnect, _, Link::Off { line }) => {
-            said(format!("node {node} is already off the network here, since the step in line {line}"), "connect it first")
+            said(format!("node {node} was already disconnected by the step on line {line}"), "connect it first")
         }
-        (Change::Connect, _, Link::On) => said(format!("node {node} is not off the network here"), "disconnect it first"),
+        (Change::Connect, _, Link::On) => said(format!("node {node} is not disconnected at this step"), "disconnect it first"),
         (_, Process::Unknown, _)
         | (Change::TakeDown | Change::Restart | Change::Pause, Process::Up, _)
         | (Change::Start, Process::Down { .. }, _)
         | (Change::Unpause, Process::Paused { .. }, _) => None,
         (Change::TakeDown | Change::Restart | Change::Pause, Process::Down { line }, _) => {
-            said(format!("node {node} is already down here, since the step in line {line}"), "start it first")
+            said(format!("node {node} is already down after the step on line {line}"), "start it first")
         }
         (Change::TakeDown | Change::Restart | Change::Pause, Process::Paused { line }, _) => {
-            said(format!("node {node} is paused here, since the step in line {line}"), "unpause it first")
+            said(format!("node {node} was paused by the step on line {line}"), "unpause it first")
         }
-        (Change::Start, Process::Up, _) => said(format!("node {node} is not down here"), "kill or stop it first"),
+        (Change::Start, Process::Up, _) => said(format!("node {node} is not down at this step"), "kill or stop it first"),
         (Change::Start, Process::Paused { line }, _) => {
-            said(format!("node {node} is not down here, but paused by the step in line {line}"), "`unpause` it instead")
+            said(format!("node {node} is not down; it was paused by the step on line {line}"), "use `unpause` instead")
         }
-        (Change::Unpause, Process::Up | Process::Down { .. }, _) => said(format!("node {node} is not paused here"), "pause it first"),
+        (Change::Unpause, Process::Up | Process::Down { .. }, _) => {
+            said(format!("node {node} is not paused at this step"), "pause it first")
+        }
     }
 }
 
@@ -308,7 +309,7 @@ mod tests {
     fn the_network_and_the_process_are_two_things() {
         let mut nodes = three();
         let two = Target::Node(BrokerId(2));
-        assert!(nodes.apply(Change::Connect, &two, 4).unwrap().message.contains("is not off the network"));
+        assert!(nodes.apply(Change::Connect, &two, 4).unwrap().message.contains("is not disconnected"));
         assert_eq!(nodes.apply(Change::Disconnect, &two, 5), None);
         assert!(nodes.apply(Change::Disconnect, &two, 6).unwrap().message.contains("line 5"));
         assert_eq!(nodes.apply(Change::TakeDown, &two, 7), None, "also off the network a process can be killed");

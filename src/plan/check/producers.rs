@@ -44,7 +44,7 @@ fn group(name: &str, fields: &Fields<'_>, scene: &Scene<'_>) -> ProducerGroup {
 fn share(count: u32, fields: &Fields<'_>, scene: &Scene<'_>) -> Option<NonZeroU32> {
     let share = fields.integer("share").and_then(|share| u32::try_from(share).ok()).and_then(NonZeroU32::new)?;
     if share.get() > count {
-        let message = format!("{share} producers cannot share a client: the group has {count}");
+        let message = format!("`share` = {share} exceeds the group's `count` of {count}");
         scene.report(Problem::error(fields.span_of("share"), message).hint("raise `count`, or lower `share`"));
     }
     Some(share)
@@ -55,15 +55,15 @@ fn topics(fields: &Fields<'_>, scene: &Scene<'_>) -> Vec<TopicName> {
     let Some(names) = fields.texts("topics") else { return topics };
     let missing = missing(fields, &names, scene);
     if names.is_empty() {
-        let problem = Problem::error(fields.span_of("topics"), "`topics` names nothing to write to");
-        scene.report(problem.hint("for instance `topics = [\"orders\"]`"));
+        let problem = Problem::error(fields.span_of("topics"), "`topics` must not be empty");
+        scene.report(problem.hint("for example `topics = [\"orders\"]`"));
     }
     for name in names {
         let known = if missing.contains(&name.value) { vec![name.value.to_owned()] } else { scene.topics_named(&name) };
         for topic in known {
             let topic = TopicName::from(topic.as_str());
             if topics.contains(&topic) {
-                scene.report(Problem::error(name.span.clone(), format!("topic `{topic}` is listed twice")).hint("leave one of them out"));
+                scene.report(Problem::error(name.span.clone(), format!("topic `{topic}` is listed twice")).hint("remove the duplicate"));
                 break;
             }
             topics.push(topic);
@@ -78,10 +78,10 @@ fn missing<'p>(fields: &Fields<'p>, topics: &[At<&str>], scene: &Scene<'_>) -> V
     for name in &listed {
         if !topics.iter().any(|topic| topic.value == name.value) {
             let problem = Problem::error(name.span.clone(), format!("`{}` is not among the group's `topics`", name.value));
-            scene.report(problem.hint("`missing` says which of `topics` are missing on purpose: list it in both"));
+            scene.report(problem.hint("`missing` marks entries of `topics` that intentionally do not exist; list the topic in both"));
         } else if scene.topics.is_ever_made(name.value) {
-            let problem = Problem::error(name.span.clone(), format!("`{}` is not missing: this plan makes it", name.value));
-            scene.report(problem.hint("leave it out of `missing`"));
+            let problem = Problem::error(name.span.clone(), format!("`{}` is listed in `missing`, but the plan creates it", name.value));
+            scene.report(problem.hint("remove it from `missing`"));
         } else {
             words::name(name, "missing", scene.problems);
         }
@@ -100,8 +100,8 @@ fn load(fields: &Fields<'_>, scene: &Scene<'_>) -> Load {
         every: closed.duration("every").unwrap_or_default(),
     });
     if fields.has("arrivals") && (closed.is_some() || rate == Some(Rate::Max)) {
-        let problem = Problem::error(fields.key_span("arrivals"), "`arrivals` spaces the due times of a `rate` such as \"20/s\"");
-        scene.report(problem.hint("leave it out here: the next record follows the one before"));
+        let problem = Problem::error(fields.key_span("arrivals"), "`arrivals` requires a numeric `rate`, such as \"20/s\"");
+        scene.report(problem.hint("remove `arrivals`; `closed` and `rate = \"max\"` have no send schedule"));
     }
     match (rate, closed) {
         (Some(Rate::PerSecond(rate_per_second)), _) => Load::Open { rate_per_second, arrivals },
@@ -130,7 +130,7 @@ pub(super) fn active(fields: &Fields<'_>, scene: &Scene<'_>) -> Active {
         Ok(until) => {
             if from.is_some_and(|from| from >= until) {
                 let message = format!("`until` = \"{}\" is not after `from`: the group would never send", text.value);
-                scene.report(Problem::error(text.span, message).hint("both count from the start of the load, warm-up included"));
+                scene.report(Problem::error(text.span, message).hint("both are measured from the start of the load, including warm-up"));
             }
             Active { from: from.unwrap_or_default(), until: Some(until) }
         }
@@ -146,8 +146,8 @@ pub(super) fn active(fields: &Fields<'_>, scene: &Scene<'_>) -> Active {
 fn ramp(active: Active, fields: &Fields<'_>, scene: &Scene<'_>) -> Duration {
     let ramp = fields.duration("ramp").unwrap_or_default();
     if active.until.is_some_and(|until| until > active.from && ramp >= until - active.from) {
-        let message = "`ramp` is not shorter than the time for which the group is active: its last producer would never send";
-        scene.report(Problem::error(fields.span_of("ramp"), message).hint("shorten it, or let `active` last longer"));
+        let message = "`ramp` must be shorter than the group's `active` period, or its last producer never sends";
+        scene.report(Problem::error(fields.span_of("ramp"), message).hint("shorten `ramp` or extend `active`"));
     }
     ramp
 }
@@ -170,7 +170,8 @@ fn bootstrap(fields: &Fields<'_>, scene: &Scene<'_>) -> Option<Vec<HostPort>> {
     let texts = fields.texts("bootstrap")?;
     if texts.is_empty() {
         scene.report(
-            Problem::error(fields.span_of("bootstrap"), "`bootstrap` names no address").hint("leave it out for the cluster's own list"),
+            Problem::error(fields.span_of("bootstrap"), "`bootstrap` must not be empty")
+                .hint("omit it to use the cluster's bootstrap servers"),
         );
     }
     let mut addresses = Vec::new();
@@ -178,7 +179,7 @@ fn bootstrap(fields: &Fields<'_>, scene: &Scene<'_>) -> Option<Vec<HostPort>> {
         match words::host_port(text.value) {
             Some(address) => addresses.push(address),
             None => {
-                let problem = Problem::error(text.span, format!("\"{}\" is no address", text.value));
+                let problem = Problem::error(text.span, format!("\"{}\" is not a valid address", text.value));
                 scene.report(problem.hint("write host:port, as in \"127.0.0.1:9092\" or \"[::1]:9092\""));
             }
         }

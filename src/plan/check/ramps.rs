@@ -20,11 +20,11 @@ pub(super) fn check(plan: &Plan, scenario: &Scenario, sections: &[Fields<'_>], p
             // Said already where it is an error.
         } else if last_at >= end_at {
             let message =
-                format!("the run is over after some {}, before the last producer of `{}` starts", show_duration(end_at), group.name);
-            problems.push(warning(message).hint("shorten `ramp`, or let the phases last longer"));
+                format!("the run ends after about {}, before the last producer of `{}` starts", show_duration(end_at), group.name);
+            problems.push(warning(message).hint("shorten `ramp` or extend the phases"));
         } else if group.active.from < steady_at && last_at > steady_at {
-            let message = format!("producers of `{}` still start in the baseline: it is that of a part of the group", group.name);
-            problems.push(warning(message).hint("let `warmup` last longer than `ramp`"));
+            let message = format!("some producers of `{}` start after warm-up, so the baseline does not cover the whole group", group.name);
+            problems.push(warning(message).hint("make `warmup` longer than `ramp`"));
         }
     }
 }

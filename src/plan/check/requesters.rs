@@ -26,8 +26,8 @@ fn rate(fields: &Fields<'_>, scene: &Scene<'_>) -> f64 {
     match fields.rate("rate").map(|rate| (rate.value, rate.span)) {
         Some((Rate::PerSecond(rate), _)) => rate,
         Some((Rate::Max, span)) => {
-            let problem = Problem::error(span, "`rate` = \"max\" is for producers: a requester asks at times that are given");
-            scene.report(problem.hint("write requests per time, such as \"5/s\", and raise `count` for more"));
+            let problem = Problem::error(span, "requesters do not support `rate` = \"max\"");
+            scene.report(problem.hint("use a rate such as \"5/s\", and raise `count` for more load"));
             1.0
         }
         None => 1.0,
@@ -40,13 +40,13 @@ fn list(fields: &Fields<'_>, scene: &Scene<'_>) -> TopicList {
         Some(TextsOrText::Text(word)) if word.value == "none" => TopicList::Nothing,
         Some(TextsOrText::Text(word)) => {
             let problem = Problem::error(word.span, format!("`list` cannot be \"{}\"", word.value));
-            scene.report(problem.hint("\"all\", \"none\", or topics in brackets: `list = [\"orders\"]`"));
+            scene.report(problem.hint("use \"all\", \"none\", or a list of topics such as `list = [\"orders\"]`"));
             TopicList::All
         }
         Some(TextsOrText::Texts(names)) => {
             if names.is_empty() {
-                let problem = Problem::error(fields.span_of("list"), "`list` names nothing");
-                scene.report(problem.hint("for an empty list in the request write \"none\""));
+                let problem = Problem::error(fields.span_of("list"), "`list` must not be empty");
+                scene.report(problem.hint("use \"none\" to send an empty topic list"));
             }
             let named = names.iter().flat_map(|name| scene.topics_named(name));
             TopicList::Named(named.map(|name| TopicName::from(name.as_str())).collect())

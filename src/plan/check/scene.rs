@@ -98,8 +98,8 @@ impl<'p> Scene<'p> {
         if self.nodes.has(node) {
             return Some(node);
         }
-        let problem = Problem::error(id.span.clone(), format!("there is no node {} here", id.value)).hint(self.describe_nodes());
-        self.report(if node == self.nodes.next() { problem.hint("a step `add-broker` before this one would add it") } else { problem });
+        let problem = Problem::error(id.span.clone(), format!("node {} does not exist at this step", id.value)).hint(self.describe_nodes());
+        self.report(if node == self.nodes.next() { problem.hint("add it with an earlier `add-broker` step") } else { problem });
         None
     }
 
@@ -109,7 +109,7 @@ impl<'p> Scene<'p> {
         if self.is_broker(node) {
             return Some(node);
         }
-        let problem = Problem::error(id.span.clone(), format!("node {node} is a controller only, not a broker"));
+        let problem = Problem::error(id.span.clone(), format!("node {node} is a dedicated controller, not a broker"));
         self.report(problem.hint(self.describe_nodes()));
         None
     }
@@ -124,7 +124,7 @@ impl<'p> Scene<'p> {
         let Some(layout) = self.layout else { return String::new() };
         let first = layout.first_free();
         let added: Vec<String> = self.nodes.brokers().iter().filter(|broker| **broker >= first).map(ToString::to_string).collect();
-        let added = if added.is_empty() { String::new() } else { format!(", and with `add-broker` {}", added.join(", ")) };
+        let added = if added.is_empty() { String::new() } else { format!("; `add-broker` adds {}", added.join(", ")) };
         format!("the cluster has {layout}{added}")
     }
 
@@ -136,10 +136,10 @@ impl<'p> Scene<'p> {
         if !self.topics.complete {
             return None;
         }
-        let problem = Problem::error(name.span.clone(), format!("there is no topic `{}` here", name.value));
+        let problem = Problem::error(name.span.clone(), format!("topic `{}` does not exist at this step", name.value));
         self.report(match (self.topics.deleted.get(name.value), self.topics.families.get(name.value)) {
-            (Some(line), _) => problem.hint(format!("the step in line {line} deleted it")),
-            (None, Some(members)) => problem.hint(format!("`count` makes {} of it: name one of them", span_of_names(members))),
+            (Some(line), _) => problem.hint(format!("the step on line {line} deleted it")),
+            (None, Some(members)) => problem.hint(format!("`count` creates {}; use one of these names", span_of_names(members))),
             (None, None) => problem.did_you_mean(name.value, self.topics.existing.keys().map(String::as_str)),
         });
         None
@@ -154,7 +154,7 @@ impl<'p> Scene<'p> {
             return members.clone();
         }
         let known = self.topics.ever.iter().chain(self.topics.families.keys()).map(String::as_str);
-        let problem = Problem::error(name.span.clone(), format!("there is no topic `{}`", name.value));
+        let problem = Problem::error(name.span.clone(), format!("unknown topic `{}`", name.value));
         self.report(problem.did_you_mean(name.value, known));
         Vec::new()
     }

@@ -22,15 +22,15 @@ pub(super) fn read(cluster: &Fields<'_>) -> Option<SecuritySpec> {
     let fields = cluster.table("security")?;
     let protocol = fields.choice("protocol")?;
     let (tls, sasl) = (protocol != "SASL_PLAINTEXT", protocol != "SSL");
-    refuse_without(&fields, sasl, &["mechanism", "user", "password"], "there is no SASL with `protocol = \"SSL\"`");
-    refuse_without(&fields, tls, &["valid"], "there are no certificates with `protocol = \"SASL_PLAINTEXT\"`");
+    refuse_without(&fields, sasl, &["mechanism", "user", "password"], "`protocol = \"SSL\"` does not use SASL");
+    refuse_without(&fields, tls, &["valid"], "`protocol = \"SASL_PLAINTEXT\"` does not use certificates");
     if fields.duration("valid").is_some_and(|valid| valid.is_zero()) {
-        let problem = Problem::error(fields.span_of("valid"), "certificates that are never valid let no cluster start");
-        fields.problems.push(problem.hint("give the cluster time to start: `valid = \"2min\"` or more"));
+        let problem = Problem::error(fields.span_of("valid"), "`valid` must be greater than 0");
+        fields.problems.push(problem.hint("use `valid = \"2min\"` or more, so that the cluster starts before its certificates expire"));
     }
     if sasl && !fields.has("mechanism") {
-        let problem = Problem::error(fields.key_span("protocol"), format!("`protocol = \"{protocol}\"` needs `mechanism` beside it"));
-        fields.problems.push(problem.hint("for instance `mechanism = \"SCRAM-SHA-512\"`").absent());
+        let problem = Problem::error(fields.key_span("protocol"), format!("`protocol = \"{protocol}\"` requires `mechanism`"));
+        fields.problems.push(problem.hint("for example `mechanism = \"SCRAM-SHA-512\"`").absent());
     }
     let login = if sasl { Some(login(&fields)?) } else { None };
     Some(SecuritySpec { tls, login, valid: fields.duration("valid").filter(|_| fields.has("valid")) })
@@ -38,7 +38,7 @@ pub(super) fn read(cluster: &Fields<'_>) -> Option<SecuritySpec> {
 
 fn refuse_without(fields: &Fields<'_>, has: bool, keys: &[&str], why: &str) {
     for key in keys.iter().filter(|key| !has && fields.has(key)) {
-        fields.problems.push(Problem::error(fields.key_span(key), format!("`{key}` means nothing here: {why}")).hint("leave it out"));
+        fields.problems.push(Problem::error(fields.key_span(key), format!("`{key}` does not apply: {why}")).hint("remove this key"));
     }
 }
 
@@ -50,8 +50,8 @@ fn login(fields: &Fields<'_>) -> Option<Login> {
     };
     let user = fields.text("user")?;
     if user.value == NODE_USER {
-        let problem = Problem::error(user.span, format!("the nodes themselves are `{NODE_USER}`"));
-        fields.problems.push(problem.hint("name the clients' user otherwise"));
+        let problem = Problem::error(user.span, format!("the user name `{NODE_USER}` is reserved for the cluster's nodes"));
+        fields.problems.push(problem.hint("choose another user name"));
         return None;
     }
     let password = match fields.table("password") {
@@ -66,20 +66,20 @@ fn login(fields: &Fields<'_>) -> Option<Login> {
 pub(super) fn check(plan: &Plan, cluster: &Fields<'_>, producers: &[Fields<'_>]) {
     let Some(security) = &plan.cluster.security else { return };
     for (group, fields) in plan.producers.iter().zip(producers).filter(|(group, _)| group.engine == EngineKind::Librdkafka) {
-        let message = format!("the engine {} cannot speak {}", group.engine.name(), security.protocol());
-        let hint = "take `engine = \"native\"` or `\"java\"` with `[cluster.security]`";
+        let message = format!("the {} engine does not support {}", group.engine.name(), security.protocol());
+        let hint = "use `engine = \"native\"` or `\"java\"` with `[cluster.security]`";
         fields.problems.push(Problem::error(fields.span_of("engine"), message).hint(hint));
     }
     if security.login.is_some() && plan.cluster.config.keys().any(|name| name.ends_with(SESSION_LENGTH)) {
-        let message = format!("with `{SESSION_LENGTH}` brokers close producers' connections when a session is over");
+        let message = format!("with `{SESSION_LENGTH}`, brokers close producer connections when the SASL session expires");
         let problem = Problem::warning(cluster.span_of("config"), message);
-        cluster.problems.push(problem.hint("Java's clients log in again on the open connection, and the native producer does not"));
+        cluster.problems.push(problem.hint("the Java client re-authenticates on the open connection, but the native producer does not"));
     }
     if security.tls && plan.cluster.links.clients {
-        let message = "links to clients cannot be hurt in TLS: the relay cannot read who connects".to_owned();
+        let message = "client link faults are not supported with TLS, because the proxy cannot read client IDs".to_owned();
         let problem = Problem::error(cluster.key_span("security"), message);
         cluster
             .problems
-            .push(problem.hint("use `protocol = \"SASL_PLAINTEXT\"`, or leave out the steps with `link = { from = \"clients\", ... }`"));
+            .push(problem.hint("use `protocol = \"SASL_PLAINTEXT\"`, or remove the steps with `link = { from = \"clients\", ... }`"));
     }
 }

@@ -48,8 +48,8 @@ pub(crate) fn read(fields: &Fields<'_>, scene: &Scene<'_>) -> Option<Target> {
 fn broker(id: &At<u64>, scene: &Scene<'_>) -> Option<Target> {
     let node = scene.node(id)?;
     if !scene.is_broker(node) {
-        let problem = Problem::error(id.span.clone(), format!("node {node} is a controller only, not a broker"));
-        scene.report(problem.hint(format!("if it is meant, write `node = {node}`")));
+        let problem = Problem::error(id.span.clone(), format!("node {node} is a dedicated controller, not a broker"));
+        scene.report(problem.hint(format!("to target the controller, use `node = {node}`")));
         return None;
     }
     Some(Target::Node(node))
@@ -63,9 +63,9 @@ fn role(text: &At<&str>, scene: &Scene<'_>) -> Option<Target> {
         Some(("leader-of", topic, partition)) => existing_partition(topic, partition, text, scene).map(Target::LeaderOf),
         Some(("follower-of", topic, partition)) => existing_partition(topic, partition, text, scene).map(Target::FollowerOf),
         _ => {
-            let problem = Problem::error(text.span.clone(), format!("\"{}\" is no node and no role", text.value));
+            let problem = Problem::error(text.span.clone(), format!("\"{}\" is not a node ID or a role", text.value));
             scene.report(match text.value.trim().parse::<u32>() {
-                Ok(id) => problem.hint(format!("a node's id has no quotes: `{id}`")),
+                Ok(id) => problem.hint(format!("write the node ID without quotes: `{id}`")),
                 Err(_) => problem.did_you_mean(text.value, ROLES),
             });
             None
@@ -91,7 +91,7 @@ pub(crate) fn partitions(arguments: &Fields<'_>, scene: &Scene<'_>) -> Option<(T
 /// A partition that the topic has.
 pub(crate) fn existing(partition: &At<u64>, topic: &At<&str>, partitions: Option<u32>, scene: &Scene<'_>) -> Option<PartitionIndex> {
     if let Some(partitions) = partitions.filter(|partitions| partition.value >= u64::from(*partitions)) {
-        let message = format!("topic `{}` has no partition {} here", topic.value, partition.value);
+        let message = format!("topic `{}` has no partition {} at this step", topic.value, partition.value);
         scene.report(
             Problem::error(partition.span.clone(), message).hint(format!("it has partitions 0 to {}", partitions.saturating_sub(1))),
         );

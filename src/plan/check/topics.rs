@@ -14,7 +14,7 @@ use super::words;
 const TOPICS_MAX: usize = 20_000;
 
 /// How lists of brokers look.
-const ROWS: &str = "each list names the brokers of one partition, preferred leader first, as in [1, 2]";
+const ROWS: &str = "list the replicas of each partition, preferred leader first, as in [1, 2]";
 
 /// Reads all sections; families are expanded.
 pub(super) fn read(sections: &[Fields<'_>], scene: &mut Scene<'_>) -> Vec<TopicSpec> {
@@ -27,8 +27,8 @@ pub(super) fn read(sections: &[Fields<'_>], scene: &mut Scene<'_>) -> Vec<TopicS
         };
         let members = members(name, fields);
         if let Some(taken) = members.iter().find(|member| scene.topics.contains(member)) {
-            let message = format!("a topic `{taken}` is already there");
-            scene.report(Problem::error(fields.span_of("name"), message).label("second of this name").hint("give each topic its own name"));
+            let message = format!("topic `{taken}` already exists");
+            scene.report(Problem::error(fields.span_of("name"), message).label("duplicate name").hint("give each topic a unique name"));
             continue;
         }
         let partitions = spec.as_ref().map(|spec| spec.partitions);
@@ -41,8 +41,9 @@ pub(super) fn read(sections: &[Fields<'_>], scene: &mut Scene<'_>) -> Vec<TopicS
             scene.topics.create(name, partitions);
         }
         if specs.len() + members.len() > TOPICS_MAX {
-            scene
-                .report(Problem::error(fields.span_of("count"), format!("a plan makes at most {TOPICS_MAX} topics")).hint("lower `count`"));
+            scene.report(
+                Problem::error(fields.span_of("count"), format!("a plan can create at most {TOPICS_MAX} topics")).hint("lower `count`"),
+            );
             continue;
         }
         let spec = spec.unwrap_or_else(|| TopicSpec {
@@ -100,7 +101,7 @@ fn factor(fields: &Fields<'_>, scene: &Scene<'_>) -> Option<Replication> {
     let factor = u16::try_from(fields.integer("replication")?).ok()?;
     let brokers = scene.nodes.brokers().len();
     if scene.layout.is_some() && usize::from(factor) > brokers {
-        let message = format!("{factor} replicas do not fit on {}", count(brokers, "broker"));
+        let message = format!("replication factor {factor} is too high for {}", count(brokers, "broker"));
         scene.report(Problem::error(fields.span_of("replication"), message).hint(scene.describe_nodes()));
         return None;
     }
@@ -113,15 +114,17 @@ fn assignment(fields: &Fields<'_>, scene: &Scene<'_>) -> Option<Replication> {
     let mut sound = !rows.is_empty();
     if rows.is_empty() {
         scene.report(
-            Problem::error(fields.span_of("assignment"), "`assignment` names no partition")
-                .hint("for instance `assignment = [[1, 2], [2, 1]]`"),
+            Problem::error(fields.span_of("assignment"), "`assignment` must not be empty")
+                .hint("for example `assignment = [[1, 2], [2, 1]]`"),
         );
     }
     for row in &rows {
         let first = rows.first().map_or(0, |first| first.value.len());
         if row.value.len() != first && !row.value.is_empty() {
-            let message =
-                format!("all partitions of a topic have equally many replicas: the first has {first}, this one {}", row.value.len());
+            let message = format!(
+                "all partitions must have the same number of replicas: the first has {first}, but this one has {}",
+                row.value.len()
+            );
             scene.report(Problem::error(row.span.clone(), message).hint(ROWS));
             sound = false;
         }
@@ -138,9 +141,9 @@ pub(crate) fn replicas(row: &At<Vec<At<u64>>>, scene: &Scene<'_>) -> Option<Vec<
     let brokers: Vec<BrokerId> = row.value.iter().filter_map(|id| scene.broker(id)).collect();
     let distinct: BTreeSet<u64> = row.value.iter().map(|id| id.value).collect();
     let problem = if row.value.is_empty() {
-        Some("a partition needs at least one broker")
+        Some("a partition requires at least one replica")
     } else if distinct.len() < row.value.len() {
-        Some("a partition has at most one replica on a broker")
+        Some("a partition cannot have two replicas on the same broker")
     } else {
         None
     };
@@ -155,15 +158,17 @@ fn partitions(fields: &Fields<'_>, placed: Option<&Replication>, scene: &Scene<'
     let given = fields.integer("partitions").and_then(|partitions| u32::try_from(partitions).ok());
     let Some(Replication::Assignment(rows)) = placed else {
         if !fields.has("partitions") && !fields.has("assignment") {
-            let problem = Problem::error(fields.span.clone(), "a topic needs `partitions`, or an `assignment` that says it");
-            scene.report(problem.hint("for instance `partitions = 6`").absent());
+            let problem = Problem::error(fields.span.clone(), "a topic requires `partitions` or `assignment`");
+            scene.report(problem.hint("for example `partitions = 6`").absent());
         }
         return given;
     };
     let assigned = u32::try_from(rows.len()).ok()?;
     if let Some(given) = given.filter(|given| *given != assigned) {
         let message = format!("`partitions` = {given}, but `assignment` has {assigned}");
-        scene.report(Problem::error(fields.span_of("partitions"), message).hint("leave `partitions` out: the assignment says it"));
+        scene.report(
+            Problem::error(fields.span_of("partitions"), message).hint("remove `partitions`; `assignment` determines the partition count"),
+        );
     }
     Some(assigned)
 }
@@ -176,8 +181,8 @@ fn check_min_in_sync(fields: &Fields<'_>, replication: &Replication, scene: &Sce
         Some(property) => match property.value.trim().parse::<u64>() {
             Ok(least) if least > 0 => (Some(least), property.value_span),
             _ => {
-                let message = "`min.insync.replicas` is a whole number of at least 1";
-                scene.report(Problem::error(property.value_span, message).hint("for instance `\"min.insync.replicas\" = 2`"));
+                let message = "`min.insync.replicas` must be an integer of at least 1";
+                scene.report(Problem::error(property.value_span, message).hint("for example `\"min.insync.replicas\" = 2`"));
                 return;
             }
         },
@@ -185,10 +190,7 @@ fn check_min_in_sync(fields: &Fields<'_>, replication: &Replication, scene: &Sce
     };
     if let Some(least) = least.filter(|least| usize::try_from(*least).is_ok_and(|least| least > replicas)) {
         let message = format!("`min.insync.replicas` = {least}, but a partition has only {}", count(replicas, "replica"));
-        scene.report(
-            Problem::error(place, message)
-                .hint("no record with `acks` = \"all\" would ever be taken: raise the replicas or lower the minimum"),
-        );
+        scene.report(Problem::error(place, message).hint("raise the replication factor or lower `min.insync.replicas`"));
     }
 }
 

@@ -15,8 +15,8 @@ pub(crate) fn name<'p>(text: &At<&'p str>, key: &str, problems: &Collector) -> O
     if fits && text.value.chars().all(allowed) {
         return Some(text.value);
     }
-    let message = format!("`{key}` = {:?} is no name", text.value);
-    let hint = format!("a name has 1 to {NAME_BYTES_MAX} of the letters a-z and A-Z, digits, `.`, `_` and `-`");
+    let message = format!("`{key}` = {:?} is not a valid name", text.value);
+    let hint = format!("use 1 to {NAME_BYTES_MAX} ASCII letters, digits, `.`, `_` or `-`");
     problems.push(Problem::error(text.span.clone(), message).hint(hint));
     None
 }

@@ -138,20 +138,20 @@ impl Kind {
     pub(crate) fn what(&self) -> &'static str {
         match self {
             Self::Text { what, .. } => what,
-            Self::Integer { .. } => "a whole number",
+            Self::Integer { .. } => "an integer",
             Self::Duration => "a duration in quotes",
             Self::Size { .. } => "a size in quotes",
             Self::SizeOrNone { .. } => "a size or \"none\", in quotes",
             Self::CpusOrNone => "a number of cores, or \"none\" in quotes",
-            Self::Choice { .. } => "a word in quotes",
-            Self::Metric => "a metric's name in quotes",
+            Self::Choice { .. } => "a keyword in quotes",
+            Self::Metric => "a metric name in quotes",
             Self::Window => "a window in quotes",
-            Self::Target => "a node id or a role",
-            Self::Sender => "a node id, a role or \"clients\"",
-            Self::Brokers => "\"all\" or a list of broker ids",
+            Self::Target => "a node ID or a role",
+            Self::Sender => "a node ID, a role or \"clients\"",
+            Self::Brokers => "\"all\" or a list of broker IDs",
             Self::TopicList => "\"all\", \"none\" or a list of topics",
-            Self::PartitionOrAll => "a partition's number or \"all\"",
-            Self::Replicas => "a list of broker ids, or one for each partition",
+            Self::PartitionOrAll => "a partition number or \"all\"",
+            Self::Replicas => "a list of broker IDs, or one list per partition",
             Self::List(_) => "a list",
             Self::Table(_) => "a table",
             Self::Tables(_) => "a list of tables",
@@ -216,7 +216,7 @@ pub(crate) const SIZE_PATTERN: &str = r"^[0-9]+ *([kMG]|[KMG]i)?B$";
 /// A name.
 pub(crate) const NAME: Kind = Kind::Text { what: "a name in quotes", pattern: NAME_PATTERN };
 /// A topic's name.
-pub(crate) const TOPIC_NAME: Kind = Kind::Text { what: "a topic's name in quotes", pattern: NAME_PATTERN };
+pub(crate) const TOPIC_NAME: Kind = Kind::Text { what: "a topic name in quotes", pattern: NAME_PATTERN };
 /// How many partitions a topic may have here.
 pub(crate) const PARTITIONS: Kind = Kind::Integer { min: 1, max: 10_000 };
 /// A partition's number.
@@ -230,4 +230,4 @@ pub(crate) const ASSIGNMENT: Kind = Kind::List(&Kind::List(&NODE_ID));
 /// A node's id.
 pub(crate) const NODE_ID: Kind = Kind::Integer { min: 1, max: 200 };
 /// Which existing topic.
-pub(crate) const TOPIC: Key = key("topic", TOPIC_NAME, Need::Required, "topic = \"orders\"", "Which topic.");
+pub(crate) const TOPIC: Key = key("topic", TOPIC_NAME, Need::Required, "topic = \"orders\"", "Topic name.");

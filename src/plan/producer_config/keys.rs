@@ -7,7 +7,7 @@ use super::Support::{Honoured, NotYet, Refused};
 use super::Value::{Number, Text, Truth, Whole, WholeOr, Word};
 
 /// What holds a secret.
-const SECRET: super::Support = Refused("secrets never stand in plans: `[cluster.security]` says where the password is found");
+const SECRET: super::Support = Refused("secrets are not allowed in plans; use `[cluster.security]`");
 
 const INT_MIN: i64 = i32::MIN as i64;
 const INT_MAX: i64 = i32::MAX as i64;
@@ -22,18 +22,14 @@ const fn setting(name: &'static str, value: super::Value, support: super::Suppor
 pub(super) const SETTINGS: &[Setting] = &[
     setting("acks", Word { words: &["all", "-1", "0", "1"], any_case: false }, Honoured),
     setting("batch.size", Whole { min: 0, max: INT_MAX }, Honoured),
-    setting(
-        "bootstrap.servers",
-        Text,
-        Refused("write `bootstrap = [...]` beside `config`; without it the group gets the cluster's own list"),
-    ),
+    setting("bootstrap.servers", Text, Refused("use the group's `bootstrap` key, which defaults to the cluster's brokers")),
     setting("buffer.memory", Whole { min: 0, max: LONG_MAX }, Honoured),
     setting(
         "client.dns.lookup",
         Word { words: &["use_all_dns_ips", "resolve_canonical_bootstrap_servers_only"], any_case: false },
         NotYet { like: Some("use_all_dns_ips") },
     ),
-    setting("client.id", Text, Refused("the group's name makes it: NAME-0, NAME-1 and so on")),
+    setting("client.id", Text, Refused("client IDs are derived from the group name: NAME-0, NAME-1 and so on")),
     setting("compression.gzip.level", WholeOr { also: -1, min: 1, max: 9 }, Honoured),
     setting("compression.lz4.level", Whole { min: 1, max: 17 }, NotYet { like: Some("9") }),
     setting("compression.type", Word { words: &["none", "gzip", "snappy", "lz4", "zstd"], any_case: false }, Honoured),
@@ -44,7 +40,7 @@ pub(super) const SETTINGS: &[Setting] = &[
     setting("enable.idempotence", Truth, Honoured),
     setting("enable.metrics.push", Truth, NotYet { like: Some("false") }),
     setting("interceptor.classes", Text, NotYet { like: None }),
-    setting("key.serializer", Text, Refused("records are made by the load: see `record`")),
+    setting("key.serializer", Text, Refused("chaos generates the records; configure them with `record`")),
     setting("linger.ms", Whole { min: 0, max: LONG_MAX }, Honoured),
     setting("max.block.ms", Whole { min: 0, max: LONG_MAX }, Honoured),
     setting("max.in.flight.requests.per.connection", Whole { min: 1, max: INT_MAX }, Honoured),
@@ -143,6 +139,6 @@ pub(super) const SETTINGS: &[Setting] = &[
     setting("ssl.truststore.type", Text, NotYet { like: None }),
     setting("transaction.timeout.ms", Whole { min: INT_MIN, max: INT_MAX }, NotYet { like: None }),
     setting("transaction.two.phase.commit.enable", Truth, NotYet { like: Some("false") }),
-    setting("transactional.id", Text, Refused("chaos's producers have no transactions; idempotence needs only `enable.idempotence`")),
-    setting("value.serializer", Text, Refused("records are made by the load: see `record`")),
+    setting("transactional.id", Text, Refused("transactions are not supported; idempotence requires only `enable.idempotence`")),
+    setting("value.serializer", Text, Refused("chaos generates the records; configure them with `record`")),
 ];

@@ -10,10 +10,10 @@ use crate::plan::problem::Severity;
 
 /// Properties that the engine sets whatever a plan says, with the reason; a plan's own come on top of librdkafka's defaults.
 pub const ALWAYS: [(&str, &str, &str); 4] = [
-    ("partitioner", "murmur2_random", "keys go to the partitions that the Java producer would choose"),
-    ("statistics.interval.ms", "1000", "first partition counts and queue sizes come from its statistics, once a second"),
-    ("debug", "metadata", "its Metadata requests and their reasons come from its log"),
-    ("delivery.report.only.error", "false", "every record's outcome is counted"),
+    ("partitioner", "murmur2_random", "maps keys to the same partitions as the Java producer"),
+    ("statistics.interval.ms", "1000", "provides initial partition counts and queue sizes once per second"),
+    ("debug", "metadata", "logs Metadata requests and their reasons"),
+    ("delivery.report.only.error", "false", "reports the outcome of every record"),
 ];
 
 /// How a value is carried over.
@@ -55,64 +55,64 @@ const HOUR_MS: i64 = 3_600_000;
 /// The table, in the order of the alphabet.
 const ROWS: &[Row] = &[
     row("acks", &["acks"], Carry::Words(&["all", "-1", "0", "1"]), ""),
-    row("batch.size", &["batch.size"], Carry::Whole(1, INT_MAX), "of one partition's batch; there also `batch.num.messages`, 10,000"),
+    row("batch.size", &["batch.size"], Carry::Whole(1, INT_MAX), "per partition; librdkafka also applies `batch.num.messages` (10,000)"),
     Row {
         java: "buffer.memory",
         theirs: &["queue.buffering.max.kbytes"],
         with: &[("queue.buffering.max.messages", "0")],
         carry: Carry::Kibibytes(INT_MAX * 1_024),
-        remark: "bytes become KiB; the limit of 100,000 records is lifted, as Java has none",
+        remark: "converted to KiB; the limit of 100,000 records is disabled to match Java",
     },
     row("client.dns.lookup", &["client.dns.lookup"], Carry::Words(&["use_all_dns_ips"]), ""),
     row("compression.type", &["compression.type"], Carry::Words(&["none", "gzip", "snappy", "lz4"]), "zstd is not built in"),
-    row("connections.max.idle.ms", &["connections.max.idle.ms"], Carry::Whole(1, INT_MAX), "0 would mean never there"),
-    row("delivery.timeout.ms", &["message.timeout.ms"], Carry::Whole(1, INT_MAX), "counts from `produce`, with the retries in it"),
-    row("enable.idempotence", &["enable.idempotence"], Carry::Words(&["true", "false"]), "off by default there"),
+    row("connections.max.idle.ms", &["connections.max.idle.ms"], Carry::Whole(1, INT_MAX), "0 would disable the timeout in librdkafka"),
+    row("delivery.timeout.ms", &["message.timeout.ms"], Carry::Whole(1, INT_MAX), "measured from the `produce` call, including retries"),
+    row("enable.idempotence", &["enable.idempotence"], Carry::Words(&["true", "false"]), "disabled by default in librdkafka"),
     row("enable.metrics.push", &["enable.metrics.push"], Carry::Words(&["true", "false"]), ""),
     row("linger.ms", &["linger.ms"], Carry::Whole(0, 900_000), ""),
-    row(
-        "max.block.ms",
-        &[],
-        Carry::ByEngine,
-        "how long a record waits for room in a full queue; waits for metadata are inside the queue there",
-    ),
+    row("max.block.ms", &[], Carry::ByEngine, "limits the wait for space in a full queue; librdkafka waits for metadata after queueing"),
     row(
         "max.in.flight.requests.per.connection",
         &["max.in.flight.requests.per.connection"],
         Carry::Whole(1, 1_000_000),
-        "practically no limit by default there",
+        "effectively unlimited by default in librdkafka",
     ),
     row("max.request.size", &["message.max.bytes"], Carry::Whole(1_000, 1_000_000_000), ""),
     row(
         "metadata.max.age.ms",
         &["topic.metadata.refresh.interval.ms"],
         Carry::Whole(10, HOUR_MS),
-        "its own `metadata.max.age.ms` is something else (when its cache forgets) and follows at three times this",
+        "librdkafka's `metadata.max.age.ms` controls cache expiry and is three times this value",
     ),
     row("metadata.recovery.rebootstrap.trigger.ms", &["metadata.recovery.rebootstrap.trigger.ms"], Carry::Whole(0, INT_MAX), ""),
-    row("metadata.recovery.strategy", &["metadata.recovery.strategy"], Carry::Words(&["rebootstrap", "none"]), "in lower case"),
-    row("partitioner.adaptive.partitioning.enable", &[], Carry::Only("false"), "no adaptive partitioning"),
-    row("partitioner.availability.timeout.ms", &[], Carry::Only("0"), "no adaptive partitioning"),
+    row("metadata.recovery.strategy", &["metadata.recovery.strategy"], Carry::Words(&["rebootstrap", "none"]), "converted to lower case"),
+    row("partitioner.adaptive.partitioning.enable", &[], Carry::Only("false"), "librdkafka has no adaptive partitioning"),
+    row("partitioner.availability.timeout.ms", &[], Carry::Only("0"), "librdkafka has no adaptive partitioning"),
     row("partitioner.ignore.keys", &[], Carry::Only("false"), ""),
-    row("receive.buffer.bytes", &["socket.receive.buffer.bytes"], Carry::MinusOneIsZero(100_000_000), "-1 becomes 0: the system's default"),
+    row(
+        "receive.buffer.bytes",
+        &["socket.receive.buffer.bytes"],
+        Carry::MinusOneIsZero(100_000_000),
+        "-1 is converted to 0, the system default",
+    ),
     row("reconnect.backoff.max.ms", &["reconnect.backoff.max.ms"], Carry::Whole(0, HOUR_MS), ""),
-    row("reconnect.backoff.ms", &["reconnect.backoff.ms"], Carry::Whole(0, HOUR_MS), "jitter of -25 % to +50 % there"),
+    row("reconnect.backoff.ms", &["reconnect.backoff.ms"], Carry::Whole(0, HOUR_MS), "librdkafka adds jitter of -25% to +50%"),
     row(
         "request.timeout.ms",
         &["request.timeout.ms", "socket.timeout.ms"],
         Carry::Whole(10, 300_000),
-        "the first is what the broker is told, the second how long the client waits",
+        "sets both the broker-side timeout and the client-side timeout",
     ),
     row("retries", &["retries"], Carry::Whole(0, INT_MAX), ""),
     row("retry.backoff.max.ms", &["retry.backoff.max.ms"], Carry::Whole(1, 300_000), ""),
     row("retry.backoff.ms", &["retry.backoff.ms"], Carry::Whole(1, 300_000), ""),
     row("security.protocol", &["security.protocol"], Carry::Words(&["plaintext"]), "TLS and SASL are not built in"),
-    row("send.buffer.bytes", &["socket.send.buffer.bytes"], Carry::MinusOneIsZero(100_000_000), "-1 becomes 0: the system's default"),
+    row("send.buffer.bytes", &["socket.send.buffer.bytes"], Carry::MinusOneIsZero(100_000_000), "-1 is converted to 0, the system default"),
     row(
         "socket.connection.setup.timeout.ms",
         &["socket.connection.setup.timeout.ms"],
         Carry::Whole(1_000, INT_MAX),
-        "does not grow there: `socket.connection.setup.timeout.max.ms` has no counterpart",
+        "constant in librdkafka, which has no equivalent of `socket.connection.setup.timeout.max.ms`",
     ),
 ];
 
@@ -136,7 +136,7 @@ pub fn table() -> Vec<[String; 4]> {
         let names: Vec<String> = row.theirs.iter().map(|name| format!("`{name}`")).collect();
         let theirs = match row.carry {
             Carry::Only(_) => "-".to_owned(),
-            Carry::ByEngine => "the engine's own".to_owned(),
+            Carry::ByEngine => "implemented by chaos".to_owned(),
             _ => names.join(" and "),
         };
         [format!("`{}`", row.java), theirs, takes(row.carry), row.remark.to_owned()]
@@ -147,12 +147,12 @@ pub fn table() -> Vec<[String; 4]> {
 /// What to say about a property whose value is right for Java: librdkafka may have no counterpart for it, or other bounds.
 pub(super) fn examine(key: &str, value: &str) -> Option<Finding> {
     let Some(row) = find(key) else {
-        let hint = "leave it out for this engine; docs/clients.md lists the properties that it has".to_owned();
-        return Some(about_key(key, Severity::Error, format!("librdkafka has no counterpart for `{key}`"), hint));
+        let hint = "remove it; docs/clients.md lists the properties that this engine supports".to_owned();
+        return Some(about_key(key, Severity::Error, format!("librdkafka has no equivalent of `{key}`"), hint));
     };
     let Err(takes) = carry(row, value) else { return None };
-    let hint = if row.remark.is_empty() { "docs/clients.md lists what it takes".to_owned() } else { row.remark.to_owned() };
-    let message = format!("librdkafka cannot do `{key}` = \"{}\": it takes {takes}", value.trim());
+    let hint = if row.remark.is_empty() { "docs/clients.md lists the supported values".to_owned() } else { row.remark.to_owned() };
+    let message = format!("librdkafka does not support `{key}` = \"{}\"; it accepts {takes}", value.trim());
     Some(Finding { key: key.to_owned(), about_value: true, severity: Severity::Error, message, hint })
 }
 
@@ -230,10 +230,10 @@ mod tests {
         let said = |key, value| examine(key, value).map(|finding| (finding.about_value, format!("{} | {}", finding.message, finding.hint)));
         assert_eq!(said("linger.ms", "5"), None);
         let no_counterpart = said("metadata.max.idle.ms", "300000").unwrap();
-        assert_eq!((no_counterpart.0, &no_counterpart.1[..58]), (false, "librdkafka has no counterpart for `metadata.max.idle.ms` |"));
+        assert_eq!((no_counterpart.0, &no_counterpart.1[..56]), (false, "librdkafka has no equivalent of `metadata.max.idle.ms` |"));
         let out_of_bounds = said("socket.connection.setup.timeout.ms", "500").unwrap();
-        assert!(out_of_bounds.0 && out_of_bounds.1.contains("it takes 1000 to 2147483647"), "{}", out_of_bounds.1);
-        assert!(said("partitioner.ignore.keys", "true").unwrap().1.contains("it takes false only"));
+        assert!(out_of_bounds.0 && out_of_bounds.1.contains("it accepts 1000 to 2147483647"), "{}", out_of_bounds.1);
+        assert!(said("partitioner.ignore.keys", "true").unwrap().1.contains("it accepts false only"));
         assert!(said("compression.type", "zstd").unwrap().1.contains("zstd is not built in"));
     }
 }

@@ -135,9 +135,9 @@ fn examine_one(key: &str, value: &str, engine: EngineKind) -> Option<Finding> {
         let names: Vec<&str> = keys::SETTINGS.iter().map(|setting| setting.name).collect();
         let hint = match nearest(key, &names) {
             Some(near) => format!("did you mean `{near}`?"),
-            None => "names are those of the Java producer, such as `linger.ms`".to_owned(),
+            None => "use the Java producer's property names, such as `linger.ms`".to_owned(),
         };
-        return Some(about_key(key, Severity::Error, format!("no producer has a property `{key}`"), hint));
+        return Some(about_key(key, Severity::Error, format!("unknown producer property `{key}`"), hint));
     };
     if let Support::Refused(instead) = setting.support {
         return Some(about_key(key, Severity::Error, format!("`{key}` cannot be set here"), instead.to_owned()));
@@ -151,10 +151,10 @@ fn examine_one(key: &str, value: &str, engine: EngineKind) -> Option<Finding> {
     match setting.support {
         Support::NotYet { like } if engine == EngineKind::Native && like.is_none_or(|like| !like.eq_ignore_ascii_case(value.trim())) => {
             let hint = match like {
-                Some(like) => format!("it behaves as with \"{like}\""),
-                None => "it has no effect: leave it out, or do not count on it".to_owned(),
+                Some(like) => format!("the producer behaves as if the value were \"{like}\""),
+                None => "remove the property; it has no effect".to_owned(),
             };
-            let message = format!("the native producer does not honour `{key}`: it {}", reason(key));
+            let message = format!("the native producer ignores `{key}`: it {}", reason(key));
             Some(about_key(key, Severity::Warning, message, hint))
         }
         _ => None,
@@ -163,30 +163,30 @@ fn examine_one(key: &str, value: &str, engine: EngineKind) -> Option<Finding> {
 
 fn wrong_value(setting: &Setting, value: &str) -> Option<Finding> {
     let value = value.trim();
-    let bounds = "the bounds are the Java producer's own".to_owned();
+    let bounds = "the Java producer has the same limits".to_owned();
     let (takes, hint) = match setting.value {
         Value::Whole { min, max } => match value.parse::<i64>() {
             Ok(number) if (min..=max).contains(&number) => return None,
-            Ok(_) if max == i64::MAX => (format!("is at least {min}"), bounds),
-            Ok(_) => (format!("lies between {min} and {max}"), bounds),
+            Ok(_) if max == i64::MAX => (format!("must be at least {min}"), bounds),
+            Ok(_) => (format!("must be between {min} and {max}"), bounds),
             Err(_) if setting.name.ends_with(".ms") => {
-                ("is a whole number".to_owned(), "it counts milliseconds and has no unit, as in Java".to_owned())
+                ("must be an integer".to_owned(), "write the number of milliseconds without a unit".to_owned())
             }
-            Err(_) => ("is a whole number".to_owned(), "it has no unit, as in Java".to_owned()),
+            Err(_) => ("must be an integer".to_owned(), "write the number without a unit".to_owned()),
         },
         Value::WholeOr { also, min, max } => match value.parse::<i64>() {
             Ok(number) if number == also || (min..=max).contains(&number) => return None,
-            _ => (format!("lies between {min} and {max}, or is {also}"), bounds),
+            _ => (format!("must be {also} or between {min} and {max}"), bounds),
         },
         Value::Number if value.parse::<f64>().is_ok() => return None,
-        Value::Number => ("is a number".to_owned(), "for instance 0.8".to_owned()),
+        Value::Number => ("must be a number".to_owned(), "for example 0.8".to_owned()),
         Value::Truth if value.eq_ignore_ascii_case("true") || value.eq_ignore_ascii_case("false") => return None,
-        Value::Truth => ("is true or false".to_owned(), "write one of both".to_owned()),
+        Value::Truth => ("must be a boolean".to_owned(), "use true or false".to_owned()),
         Value::Word { words, any_case } if words.iter().any(|word| *word == value || (any_case && word.eq_ignore_ascii_case(value))) => {
             return None;
         }
         Value::Word { words, .. } => {
-            (format!("is one of {}", words.join(", ")), format!("for instance \"{}\"", words.first().unwrap_or(&"")))
+            (format!("must be one of {}", words.join(", ")), format!("for example \"{}\"", words.first().unwrap_or(&"")))
         }
         Value::Text => return None,
     };
@@ -210,7 +210,7 @@ fn delivery_timeout_too_short(config: &BTreeMap<String, String>) -> Option<Findi
         about_value: true,
         severity: Severity::Error,
         message: format!("`delivery.timeout.ms` is less than `linger.ms` + `request.timeout.ms` = {linger} + {request}"),
-        hint: format!("make it at least {least}, or lower `request.timeout.ms`"),
+        hint: format!("raise it to at least {least}, or lower `request.timeout.ms`"),
     })
 }
 
@@ -229,17 +229,17 @@ fn unfit_for_idempotence(config: &BTreeMap<String, String>, engine: EngineKind) 
     };
     let mut findings = Vec::new();
     if let Some(acks) = config.get("acks").map(|acks| acks.trim()).filter(|acks| asked && matches!(*acks, "0" | "1")) {
-        let message = format!("`enable.idempotence` = true needs `acks` = \"all\", not {acks}");
-        findings.push(error("acks", message, "give `acks` = \"all\", or leave `enable.idempotence` out"));
+        let message = format!("`enable.idempotence` = true requires `acks` = \"all\", not {acks}");
+        findings.push(error("acks", message, "set `acks` = \"all\", or remove `enable.idempotence`"));
     }
     if asked && number(config, "retries") == Some(0) {
-        let message = "`enable.idempotence` = true needs `retries` above 0".to_owned();
-        findings.push(error("retries", message, "leave `retries` out, or `enable.idempotence`"));
+        let message = "`enable.idempotence` = true requires `retries` greater than 0".to_owned();
+        findings.push(error("retries", message, "remove `retries` or `enable.idempotence`"));
     }
     const IN_FLIGHT: &str = "max.in.flight.requests.per.connection";
     if let Some(in_flight) = number(config, IN_FLIGHT).filter(|in_flight| !off && *in_flight > 5) {
-        let message = format!("idempotence, which is on by default, takes at most 5 requests in flight, not {in_flight}");
-        findings.push(error(IN_FLIGHT, message, "make it 5 or less, or give `enable.idempotence` = false"));
+        let message = format!("idempotence (enabled by default) allows at most 5 in-flight requests, not {in_flight}");
+        findings.push(error(IN_FLIGHT, message, "use 5 or fewer, or set `enable.idempotence` = false"));
     }
     findings
 }
@@ -251,15 +251,15 @@ fn zstd_not_built_in(config: &BTreeMap<String, String>, engine: EngineKind) -> O
         key: "compression.type".to_owned(),
         about_value: true,
         severity: Severity::Error,
-        message: "this build cannot compress with zstd, which is C code".to_owned(),
-        hint: "take gzip, snappy or lz4, or build with `cargo build --release --features zstd`".to_owned(),
+        message: "this build does not include zstd compression".to_owned(),
+        hint: "use gzip, snappy or lz4, or build with `cargo build --release --features zstd`".to_owned(),
     })
 }
 
 /// A first delay above its own ceiling: Java warns, and uses the ceiling.
 fn never_reached(config: &BTreeMap<String, String>, first: &str, ceiling: &str) -> Option<Finding> {
     let (low, high) = (number(config, first)?, number(config, ceiling)?);
-    let message = format!("`{first}` = {low} lies above `{ceiling}` = {high}, which then holds from the start");
+    let message = format!("`{first}` = {low} exceeds `{ceiling}` = {high}, so the maximum applies from the first attempt");
     let hint = format!("raise `{ceiling}`, or lower `{first}`");
     (low > high).then(|| Finding { key: first.to_owned(), about_value: true, severity: Severity::Warning, message, hint })
 }
@@ -299,9 +299,9 @@ mod tests {
             assert!(said(&[(key, value)]).is_empty(), "{key}");
         }
         insta::assert_snapshot!(said(&[("enable.metrics.push", "true"), ("client.dns.lookup", "resolve_canonical_bootstrap_servers_only"), ("sasl.mechanism", "PLAIN")]).join("\n"), @r#"
-        Warning: the native producer does not honour `client.dns.lookup`: it takes a host's next address at each attempt, and looks up no canonical names | it behaves as with "use_all_dns_ips"
-        Warning: the native producer does not honour `enable.metrics.push`: it sends no metrics of its own to brokers (KIP-714) | it behaves as with "false"
-        Warning: the native producer does not honour `sasl.mechanism`: it logs in as `[cluster.security]` says | it has no effect: leave it out, or do not count on it
+        Warning: the native producer ignores `client.dns.lookup`: it tries a host's addresses in turn and does not resolve canonical names | the producer behaves as if the value were "use_all_dns_ips"
+        Warning: the native producer ignores `enable.metrics.push`: it does not push client metrics to brokers (KIP-714) | the producer behaves as if the value were "false"
+        Warning: the native producer ignores `sasl.mechanism`: it uses the SASL settings in `[cluster.security]` | remove the property; it has no effect
         "#);
     }
 
@@ -320,16 +320,16 @@ mod tests {
             ("client.id", "me"),
         ];
         insta::assert_snapshot!(said(&pairs).join("\n"), @r#"
-        Error: `acks` is one of all, -1, 0, 1 | for instance "all"
-        Error: `client.id` cannot be set here | the group's name makes it: NAME-0, NAME-1 and so on
-        Error: `compression.gzip.level` lies between 1 and 9, or is -1 | the bounds are the Java producer's own
-        Error: `linger.ms` is at least 0 | the bounds are the Java producer's own
-        Error: no producer has a property `metdata.max.age.ms` | did you mean `metadata.max.age.ms`?
-        Error: `partitioner.ignore.keys` is true or false | write one of both
-        Error: `request.timeout.ms` is a whole number | it counts milliseconds and has no unit, as in Java
-        Error: `sasl.login.refresh.buffer.seconds` lies between 0 and 3600 | the bounds are the Java producer's own
-        Error: `sasl.login.refresh.window.factor` is a number | for instance 0.8
-        Error: no producer has a property `zzz` | names are those of the Java producer, such as `linger.ms`
+        Error: `acks` must be one of all, -1, 0, 1 | for example "all"
+        Error: `client.id` cannot be set here | client IDs are derived from the group name: NAME-0, NAME-1 and so on
+        Error: `compression.gzip.level` must be -1 or between 1 and 9 | the Java producer has the same limits
+        Error: `linger.ms` must be at least 0 | the Java producer has the same limits
+        Error: unknown producer property `metdata.max.age.ms` | did you mean `metadata.max.age.ms`?
+        Error: `partitioner.ignore.keys` must be a boolean | use true or false
+        Error: `request.timeout.ms` must be an integer | write the number of milliseconds without a unit
+        Error: `sasl.login.refresh.buffer.seconds` must be between 0 and 3600 | the Java producer has the same limits
+        Error: `sasl.login.refresh.window.factor` must be a number | for example 0.8
+        Error: unknown producer property `zzz` | use the Java producer's property names, such as `linger.ms`
         "#);
     }
 
@@ -344,12 +344,12 @@ mod tests {
         }
         let all = [("enable.idempotence", "true"), ("acks", "1"), ("retries", "0"), ("max.in.flight.requests.per.connection", "6")];
         insta::assert_snapshot!(said(&all).join("\n"), @r#"
-        Error: `enable.idempotence` = true needs `acks` = "all", not 1 | give `acks` = "all", or leave `enable.idempotence` out
-        Error: `enable.idempotence` = true needs `retries` above 0 | leave `retries` out, or `enable.idempotence`
-        Error: idempotence, which is on by default, takes at most 5 requests in flight, not 6 | make it 5 or less, or give `enable.idempotence` = false
+        Error: `enable.idempotence` = true requires `acks` = "all", not 1 | set `acks` = "all", or remove `enable.idempotence`
+        Error: `enable.idempotence` = true requires `retries` greater than 0 | remove `retries` or `enable.idempotence`
+        Error: idempotence (enabled by default) allows at most 5 in-flight requests, not 6 | use 5 or fewer, or set `enable.idempotence` = false
         "#);
         insta::assert_snapshot!(said(&[("transactional.id", "t-1")]).join("\n"), @r#"
-        Error: `transactional.id` cannot be set here | chaos's producers have no transactions; idempotence needs only `enable.idempotence`
+        Error: `transactional.id` cannot be set here | transactions are not supported; idempotence requires only `enable.idempotence`
         "#);
     }
 
@@ -365,18 +365,18 @@ mod tests {
     #[test]
     fn every_property_without_effect_has_its_reason() {
         let without: Vec<_> = keys::SETTINGS.iter().filter(|setting| matches!(setting.support, Support::NotYet { .. })).collect();
-        assert!(without.iter().all(|setting| reason(setting.name) != "is not built for it yet"));
+        assert!(without.iter().all(|setting| reason(setting.name) != "does not implement this property"));
     }
 
     #[test]
     fn values_must_fit_each_other() {
         assert!(said(&[("delivery.timeout.ms", "30005")]).is_empty());
         insta::assert_snapshot!(said(&[("delivery.timeout.ms", "30004")]).join("\n"), @r#"
-        Error: `delivery.timeout.ms` is less than `linger.ms` + `request.timeout.ms` = 5 + 30000 | make it at least 30005, or lower `request.timeout.ms`
+        Error: `delivery.timeout.ms` is less than `linger.ms` + `request.timeout.ms` = 5 + 30000 | raise it to at least 30005, or lower `request.timeout.ms`
         "#);
         assert!(said(&[("request.timeout.ms", "200000")]).is_empty(), "without delivery.timeout.ms Java stretches its default");
         insta::assert_snapshot!(said(&[("retry.backoff.ms", "5000"), ("retry.backoff.max.ms", "1000")]).join("\n"), @r#"
-        Warning: `retry.backoff.ms` = 5000 lies above `retry.backoff.max.ms` = 1000, which then holds from the start | raise `retry.backoff.max.ms`, or lower `retry.backoff.ms`
+        Warning: `retry.backoff.ms` = 5000 exceeds `retry.backoff.max.ms` = 1000, so the maximum applies from the first attempt | raise `retry.backoff.max.ms`, or lower `retry.backoff.ms`
         "#);
     }
 }

@@ -4,14 +4,14 @@
 #[must_use]
 pub fn reason(name: &str) -> &'static str {
     match name {
-        "client.dns.lookup" => "takes a host's next address at each attempt, and looks up no canonical names",
-        "compression.lz4.level" => "has only lz4's fast compressor, which Java uses at level 9, its default",
+        "client.dns.lookup" => "tries a host's addresses in turn and does not resolve canonical names",
+        "compression.lz4.level" => "supports only the fast LZ4 compressor, which Java uses at its default level of 9",
         "config.providers" | "interceptor.classes" | "partitioner.class" => "cannot load Java classes",
-        "enable.metrics.push" => "sends no metrics of its own to brokers (KIP-714)",
-        _ if name.starts_with("metric") => "keeps no Kafka metrics: what it does is in the run's facts",
-        _ if name.starts_with("sasl.") => "logs in as `[cluster.security]` says",
-        _ if name.starts_with("ssl.") || name.starts_with("security.") => "secures connections as `[cluster.security]` says",
-        _ if name.starts_with("transaction") => "knows no transactions",
-        _ => "is not built for it yet",
+        "enable.metrics.push" => "does not push client metrics to brokers (KIP-714)",
+        _ if name.starts_with("metric") => "records events in the run's results instead of Kafka client metrics",
+        _ if name.starts_with("sasl.") => "uses the SASL settings in `[cluster.security]`",
+        _ if name.starts_with("ssl.") || name.starts_with("security.") => "uses the settings in `[cluster.security]`",
+        _ if name.starts_with("transaction") => "does not support transactions",
+        _ => "does not implement this property",
     }
 }

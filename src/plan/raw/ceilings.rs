@@ -24,7 +24,7 @@ impl Fields<'_> {
         match units::size(text.value) {
             Ok(size) if (*min..=*max).contains(&size) => return Some(Ceiling::AtMost(size)),
             Ok(_) => {
-                let message = format!("`{key}` lies between \"{}\" and \"{}\"", units::show_size(*min), units::show_size(*max));
+                let message = format!("`{key}` must be between \"{}\" and \"{}\"", units::show_size(*min), units::show_size(*max));
                 self.problems.push(Problem::error(value.span(), message).hint(self.instance(key)));
             }
             Err(error) => {
@@ -51,7 +51,7 @@ impl Fields<'_> {
         // Saturates, and makes a number that is none 0: both are out of bounds.
         let thousandths = number.map(|cores| (cores * 1000.0).round() as u64).filter(|cores| CPU_THOUSANDTHS.contains(cores));
         if thousandths.is_none() {
-            let message = format!("`{key}` lies between {} and {}", cores(*CPU_THOUSANDTHS.start()), cores(*CPU_THOUSANDTHS.end()));
+            let message = format!("`{key}` must be between {} and {}", cores(*CPU_THOUSANDTHS.start()), cores(*CPU_THOUSANDTHS.end()));
             self.problems.push(Problem::error(value.span(), message).hint(self.instance(key)));
         }
         thousandths.map(Ceiling::AtMost)

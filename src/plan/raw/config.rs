@@ -40,13 +40,13 @@ impl<'p> Fields<'p> {
             DeValue::Table(below) => {
                 let dotted = dotted_name(name.get_ref(), below);
                 let message = format!("`{}` is a table, not a value", name.get_ref());
-                let hint = format!("a property's name with dots stands in quotes: `\"{dotted}\" = ...`");
+                let hint = format!("quote property names that contain dots: `\"{dotted}\" = ...`");
                 self.problems.push(Problem::error(name.span(), message).hint(hint));
                 return None;
             }
             DeValue::Array(_) | DeValue::Datetime(_) => {
-                let message = format!("a property's value is a string, a number or a boolean, not {}", found(value));
-                self.problems.push(Problem::error(value.span(), message).hint("write a list as one string, with commas"));
+                let message = format!("a property value must be a string, a number or a boolean, not {}", found(value));
+                self.problems.push(Problem::error(value.span(), message).hint("write a list as a comma-separated string"));
                 return None;
             }
         };

@@ -76,7 +76,7 @@ impl<'p> Fields<'p> {
         }
         let problem = Problem::error(span, format!("{name} has no key `{key}`")).label("unknown key");
         if self.grammar.keys.is_empty() {
-            problem.hint("it has none at all: write `{}`")
+            problem.hint("this table has no keys; write `{}`")
         } else {
             problem.did_you_mean(key, self.grammar.names())
         }
@@ -85,8 +85,8 @@ impl<'p> Fields<'p> {
     fn report_absent_keys(&self) {
         for key in self.grammar.keys {
             if matches!(key.need, Need::Required) && !self.has(key.name) && !self.meant.contains(&key.name) {
-                let message = format!("{} needs `{}`", self.grammar.name, key.name);
-                self.problems.push(Problem::error(self.span.clone(), message).hint(format!("for instance `{}`", key.example)).absent());
+                let message = format!("{} requires `{}`", self.grammar.name, key.name);
+                self.problems.push(Problem::error(self.span.clone(), message).hint(format!("for example `{}`", key.example)).absent());
             }
         }
     }
@@ -97,14 +97,14 @@ impl<'p> Fields<'p> {
             present.sort_by_key(|key| self.key_span(key).start);
             if let [first, rest @ ..] = present.as_slice() {
                 for other in rest {
-                    let message = format!("`{other}` and `{first}` exclude each other");
+                    let message = format!("`{other}` and `{first}` are mutually exclusive");
                     self.problems
-                        .push(Problem::error(self.key_span(other), message).hint(format!("keep one of both in {}", self.grammar.name)));
+                        .push(Problem::error(self.key_span(other), message).hint(format!("remove one of them from {}", self.grammar.name)));
                 }
             } else if choice.required && !choice.keys.iter().any(|key| self.meant.contains(key)) {
-                let message = format!("{} needs one of {}", self.grammar.name, list(choice.keys));
+                let message = format!("{} requires one of {}", self.grammar.name, list(choice.keys));
                 let example = choice.keys.first().and_then(|key| self.grammar.key(key)).map_or("", |key| key.example);
-                self.problems.push(Problem::error(self.span.clone(), message).hint(format!("for instance `{example}`")).absent());
+                self.problems.push(Problem::error(self.span.clone(), message).hint(format!("for example `{example}`")).absent());
             }
         }
     }
@@ -138,13 +138,13 @@ impl<'p> Fields<'p> {
 
     /// A value of the key as a hint.
     fn instance(&self, key: &str) -> String {
-        format!("for instance `{}`", self.grammar.key(key).map_or("", |rule| rule.example))
+        format!("for example `{}`", self.grammar.key(key).map_or("", |rule| rule.example))
     }
 
     /// Reports a value of another type than the grammar's.
     fn wrong_type(&self, key: &str, kind: &Kind, value: &Value<'p>) {
         let found = found(value);
-        let problem = Problem::error(value.span(), format!("`{key}` takes {}, not {found}", kind.what())).label(format!("this is {found}"));
+        let problem = Problem::error(value.span(), format!("`{key}` must be {}, not {found}", kind.what())).label(format!("found {found}"));
         self.problems.push(problem.hint(self.instance(key)));
     }
 }

@@ -71,7 +71,7 @@ impl<'p> Fields<'p> {
         if (*min..=*max).contains(&value) {
             return Some(value);
         }
-        let message = format!("`{key}` lies between \"{}\" and \"{}\"", units::show_size(*min), units::show_size(*max));
+        let message = format!("`{key}` must be between \"{}\" and \"{}\"", units::show_size(*min), units::show_size(*max));
         self.problems.push(Problem::error(span, message).hint(self.instance(key)));
         None
     }
@@ -185,11 +185,11 @@ impl<'p> Fields<'p> {
         match value.get_ref() {
             DeValue::Array(items) => items.iter().filter_map(|item| self.table_of(rule, grammar, item)).collect(),
             _ => {
-                let message = format!("`{key}` is {}, not {}", rule.kind.what(), found(value));
+                let message = format!("`{key}` must be {}, not {}", rule.kind.what(), found(value));
                 let hint = if rule.example.starts_with("[[") {
-                    format!("write its header with two brackets: `[[{key}]]`")
+                    format!("use double brackets in the header: `[[{key}]]`")
                 } else {
-                    format!("for instance `{}`", rule.example)
+                    format!("for example `{}`", rule.example)
                 };
                 self.problems.push(Problem::error(value.span(), message).hint(hint));
                 Vec::new()
@@ -201,8 +201,8 @@ impl<'p> Fields<'p> {
         match value.get_ref() {
             DeValue::Table(entries) => Some(Self::new(grammar, entries, value.span(), self.problems)),
             _ => {
-                let message = format!("`{}` is a table, not {}", rule.name, found(value));
-                self.problems.push(Problem::error(value.span(), message).hint(format!("for instance `{}`", rule.example)));
+                let message = format!("`{}` must be a table, not {}", rule.name, found(value));
+                self.problems.push(Problem::error(value.span(), message).hint(format!("for example `{}`", rule.example)));
                 None
             }
         }
@@ -233,9 +233,9 @@ impl<'p> Fields<'p> {
             Some(number) => Some(number),
             None => {
                 let message = if *max == i64::MAX as u64 || *max == u64::from(u32::MAX) {
-                    format!("`{key}` is at least {min}")
+                    format!("`{key}` must be at least {min}")
                 } else {
-                    format!("`{key}` lies between {min} and {max}")
+                    format!("`{key}` must be between {min} and {max}")
                 };
                 self.problems.push(Problem::error(value.span(), message).hint(self.instance(key)));
                 None

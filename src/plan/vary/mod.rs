@@ -67,7 +67,7 @@ pub struct Cell {
 #[non_exhaustive]
 pub enum VaryError {
     /// An argument cannot be read.
-    #[error("{change}: {why}\n  write PATH=VALUE,VALUE, for instance --vary 'producers.*.config.\"metadata.max.age.ms\"=5s,60s'")]
+    #[error("{change}: {why}\n  write PATH=VALUE,VALUE, for example --vary 'producers.*.config.\"metadata.max.age.ms\"=5s,60s'")]
     Unreadable {
         /// The argument.
         change: String,
@@ -89,7 +89,7 @@ pub enum VaryError {
         misses: Vec<String>,
     },
     /// There are too many combinations.
-    #[error("{cells} combinations of values are more than {CELLS_MAX}: vary fewer keys, or let some go --along with others")]
+    #[error("{cells} variants exceed the limit of {CELLS_MAX}; vary fewer keys, or pair keys with --along")]
     TooMany {
         /// How many.
         cells: usize,
@@ -171,29 +171,29 @@ fn axes(changes: &[Change]) -> Result<Vec<Axis>, VaryError> {
         let (Change::Vary(text) | Change::Along(text)) = change;
         let unreadable = |why: &str| VaryError::Unreadable { change: change.to_string(), why: why.to_owned() };
         let unfit = |why: String| VaryError::Unfit { change: change.to_string(), why };
-        let (path, values) = split(text).ok_or_else(|| unreadable("there is no `=` after the path"))?;
+        let (path, values) = split(text).ok_or_else(|| unreadable("missing `=` after the path"))?;
         let varied = Varied {
             path: path::read(path).map_err(unreadable)?,
             values: value::list(values).ok_or_else(|| unreadable("a value is empty"))?,
         };
         let path = varied.path.to_string();
         if seen.contains(&path) {
-            return Err(unfit(format!("`{path}` varies already")));
+            return Err(unfit(format!("`{path}` is already varied")));
         }
         seen.push(path);
         match change {
             Change::Vary(_) => {
                 let texts: Vec<&str> = varied.values.iter().map(|value| value.text.as_str()).collect();
                 if let Some(twice) = texts.iter().enumerate().find_map(|(at, text)| texts[..at].contains(text).then_some(text)) {
-                    return Err(unfit(format!("the value `{twice}` is there twice; --repeat runs each more than once")));
+                    return Err(unfit(format!("the value `{twice}` is listed twice; use --repeat to run each variant more than once")));
                 }
                 axes.push(Axis(vec![varied]));
             }
             Change::Along(_) => {
-                let axis = axes.last_mut().ok_or_else(|| unfit("there is no --vary before it to go along with".to_owned()))?;
+                let axis = axes.last_mut().ok_or_else(|| unfit("--along must follow a --vary".to_owned()))?;
                 let (wanted, found) = (axis.0[0].values.len(), varied.values.len());
                 if wanted != found {
-                    return Err(unfit(format!("it has {found} values, and `{}`, which it goes along with, {wanted}", axis.0[0].path)));
+                    return Err(unfit(format!("found {found} values, but the paired key `{}` has {wanted}", axis.0[0].path)));
                 }
                 axis.0.push(varied);
             }
@@ -241,9 +241,9 @@ fn settings<'a>(axes: &'a [Axis], chosen: &'a [usize]) -> impl Iterator<Item = (
 
 /// The text of a combination; paths that lead nowhere, if there are any.
 fn patched(text: &str, axes: &[Axis], chosen: &[usize]) -> Result<String, Vec<String>> {
-    let mut document: DocumentMut = text.parse().map_err(|error| vec![format!("the plan cannot be edited: {error}")])?;
+    let mut document: DocumentMut = text.parse().map_err(|error| vec![format!("cannot edit the plan: {error}")])?;
     let set = |(path, value): (&KeyPath, &KeyValue)| {
-        patch::set(&mut document, path, value).err().map(|miss| format!("`{path}` cannot vary: {}", miss.words()))
+        patch::set(&mut document, path, value).err().map(|miss| format!("cannot vary `{path}`: {}", miss.words()))
     };
     let misses: Vec<String> = settings(axes, chosen).filter_map(set).collect();
     if misses.is_empty() { Ok(document.to_string()) } else { Err(misses) }

@@ -37,12 +37,14 @@ pub(super) fn set(document: &mut DocumentMut, path: &KeyPath, value: &KeyValue) 
 
 fn set_in(rules: &'static Table, table: &mut dyn TableLike, path: &[Segment], value: &KeyValue) -> Result<(), Miss> {
     let Some((first, rest)) = path.split_first() else {
-        return Err(Miss::NoKey(format!("it names {}, not a key of it: {}", rules.name, names(&rules.names()))));
+        return Err(Miss::NoKey(format!("the path ends at {}; append one of its keys: {}", rules.name, names(&rules.names()))));
     };
-    let Some(key) = rules.key(first.text()) else { return Err(unknown(&format!("{} has no", rules.name), first.text(), &rules.names())) };
+    let Some(key) = rules.key(first.text()) else {
+        return Err(unknown(&format!("{} has no key", rules.name), first.text(), &rules.names()));
+    };
     match &key.kind {
         Kind::Config { .. } if rest.is_empty() && !value.is_table() => {
-            Err(Miss::NoKey(format!("it names a table of properties: go on with `.\"PROPERTY\"` after `{}`", key.name)))
+            Err(Miss::NoKey(format!("the path ends at a table of properties; append `.\"PROPERTY\"` after `{}`", key.name)))
         }
         Kind::Config { .. } if !rest.is_empty() => {
             // Properties have dots in their names, with quotes around them or without.
@@ -56,14 +58,14 @@ fn set_in(rules: &'static Table, table: &mut dyn TableLike, path: &[Segment], va
             put(table, key.name, value.plain());
             Ok(())
         }
-        _ => Err(Miss::Nowhere(format!("`{}` has a value, and nothing below it", key.name))),
+        _ => Err(Miss::Nowhere(format!("`{}` is a value and has no nested keys", key.name))),
     }
 }
 
 /// The table under a key, made if it is absent.
 fn below<'t>(table: &'t mut dyn TableLike, key: &str) -> Result<&'t mut dyn TableLike, Miss> {
     let item = table.entry(key).or_insert_with(|| Item::Value(Value::InlineTable(InlineTable::new())));
-    item.as_table_like_mut().ok_or_else(|| Miss::Nowhere(format!("`{key}` is no table in this plan")))
+    item.as_table_like_mut().ok_or_else(|| Miss::Nowhere(format!("`{key}` is not a table in this plan")))
 }
 
 /// Sets a key with the space and the comment that the value before it had.
@@ -92,7 +94,7 @@ fn set_in_list(rules: &'static Table, key: &str, list: Option<&mut Item>, path: 
     let known: Vec<String> = entries.iter().enumerate().map(|(index, entry)| name_of(*entry, index)).collect();
     let known: Vec<&str> = known.iter().map(String::as_str).collect();
     let Some((which, rest)) = path.split_first() else {
-        return Err(Miss::NoKey(format!("it names a list: go on with `.*` or one of {} after `{key}`", names(&known))));
+        return Err(Miss::NoKey(format!("the path ends at a list; append `.*` or one of {} after `{key}`", names(&known))));
     };
     if entries.is_empty() {
         return Err(Miss::Nowhere(format!("the plan has no `{key}`")));
@@ -102,7 +104,7 @@ fn set_in_list(rules: &'static Table, key: &str, list: Option<&mut Item>, path: 
         Segment::Word(word) => {
             let by_place = || word.parse().ok().filter(|place| *place < entries.len());
             let found = known.iter().position(|name| name == word).or_else(by_place);
-            vec![found.ok_or_else(|| unknown(&format!("there is no `{key}`"), word, &known))?]
+            vec![found.ok_or_else(|| unknown(&format!("`{key}` has no entry"), word, &known))?]
         }
     };
     for index in chosen {
@@ -130,8 +132,8 @@ fn name_of(entry: &dyn TableLike, index: usize) -> String {
 
 fn unknown(what: &str, word: &str, known: &[&str]) -> Miss {
     let hint = match nearest(word, known) {
-        Some(near) => format!("did you mean `{near}`? there are {}", names(known)),
-        None => format!("there are {}", names(known)),
+        Some(near) => format!("did you mean `{near}`? Expected one of {}", names(known)),
+        None => format!("expected one of {}", names(known)),
     };
     Miss::Nowhere(format!("{what} `{word}`: {hint}"))
 }
@@ -249,16 +251,16 @@ repeat = { times = 2, steps = [{ at = "0s", start = { broker = 2 } }] }
     #[test]
     fn what_leads_nowhere_is_told_with_what_there_is() {
         let rows = [
-            ("produsers.*.count", "the plan has no `produsers`: did you mean `producers`? there are `name`,"),
-            ("producers.stedy.count", "there is no `producers` `stedy`: did you mean `steady`? there are `steady`, `other`"),
-            ("producers.*.cuont", "[[producers]] has no `cuont`: did you mean `count`?"),
-            ("step.7.at", "there is no `step` `7`: there are `0`, `1`"),
+            ("produsers.*.count", "the plan has no key `produsers`: did you mean `producers`? Expected one of `name`,"),
+            ("producers.stedy.count", "`producers` has no entry `stedy`: did you mean `steady`? Expected one of `steady`, `other`"),
+            ("producers.*.cuont", "[[producers]] has no key `cuont`: did you mean `count`?"),
+            ("step.7.at", "`step` has no entry `7`: expected one of `0`, `1`"),
             ("requesters.*.count", "the plan has no `requesters`"),
-            ("phases", "it names [phases], not a key of it: `warmup`, `steady`, `recovery`"),
-            ("producers", "it names a list: go on with `.*` or one of `steady`, `other` after `producers`"),
-            ("producers.*", "it names [[producers]], not a key of it"),
-            ("producers.*.config", "it names a table of properties"),
-            ("phases.recovery.x", "`recovery` has a value, and nothing below it"),
+            ("phases", "the path ends at [phases]; append one of its keys: `warmup`, `steady`, `recovery`"),
+            ("producers", "the path ends at a list; append `.*` or one of `steady`, `other` after `producers`"),
+            ("producers.*", "the path ends at [[producers]]; append one of its keys"),
+            ("producers.*.config", "the path ends at a table of properties"),
+            ("phases.recovery.x", "`recovery` is a value and has no nested keys"),
         ];
         for (path, expected) in rows {
             let miss = set_to(path, "5").unwrap_err();

@@ -48,7 +48,7 @@ pub(super) fn read(text: &str) -> Result<KeyPath, &'static str> {
     loop {
         let (segment, after) = match rest.chars().next() {
             Some(quote @ ('"' | '\'')) => {
-                let (word, after) = rest[1..].split_once(quote).ok_or("a quote is not closed")?;
+                let (word, after) = rest[1..].split_once(quote).ok_or("missing closing quote")?;
                 (Segment::Word(word.to_owned()), after)
             }
             _ => {
@@ -58,14 +58,14 @@ pub(super) fn read(text: &str) -> Result<KeyPath, &'static str> {
             }
         };
         if segment.text().is_empty() {
-            return Err("a part between two dots is empty");
+            return Err("a path segment is empty");
         }
         segments.push(segment);
         let after = after.trim_start();
         if after.is_empty() {
             return Ok(KeyPath(segments));
         }
-        rest = after.strip_prefix('.').ok_or("after a quoted part comes a dot")?.trim_start();
+        rest = after.strip_prefix('.').ok_or("expected a dot after the quoted segment")?.trim_start();
     }
 }
 

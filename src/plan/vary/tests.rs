@@ -72,20 +72,23 @@ fn a_key_with_one_value_is_set_and_is_in_no_name() {
 #[test]
 fn wrong_arguments_are_told() {
     let rows = [
-        (vec![vary("topic.orders.partitions")], "there is no `=` after the path"),
-        (vec![vary("topic..partitions=1")], "a part between two dots is empty"),
+        (vec![vary("topic.orders.partitions")], "missing `=` after the path"),
+        (vec![vary("topic..partitions=1")], "a path segment is empty"),
         (vec![vary("topic.orders.partitions=1,,2")], "a value is empty"),
-        (vec![vary("topic.orders.partitions=3,6,3")], "the value `3` is there twice"),
-        (vec![along("phases.recovery=1s")], "there is no --vary before it"),
-        (vec![vary(AGE), along("phases.recovery=1s")], "it has 1 values, and `producers.*.config.\"metadata.max.age.ms\"`, which"),
-        (vec![vary("seed=1,2"), vary("seed=3,4")], "`seed` varies already"),
+        (vec![vary("topic.orders.partitions=3,6,3")], "the value `3` is listed twice"),
+        (vec![along("phases.recovery=1s")], "--along must follow a --vary"),
+        (
+            vec![vary(AGE), along("phases.recovery=1s")],
+            "found 1 values, but the paired key `producers.*.config.\"metadata.max.age.ms\"` has 2",
+        ),
+        (vec![vary("seed=1,2"), vary("seed=3,4")], "`seed` is already varied"),
     ];
     for (changes, expected) in rows {
         let said = error_of(&changes);
         assert!(said.contains(expected), "{changes:?}: {said}");
     }
     let many: String = (0..=CELLS_MAX).map(|seed| format!(",{seed}")).collect();
-    assert!(error_of(&[vary(&format!("seed={}", &many[1..]))]).starts_with("error: 101 combinations"));
+    assert!(error_of(&[vary(&format!("seed={}", &many[1..]))]).starts_with("error: 101 variants"));
 }
 
 #[test]

@@ -70,8 +70,8 @@ pub(super) fn warn_of_static(arguments: &Fields<'_>, scene: &Scene<'_>) {
     let of_set = arguments.config("set").into_iter().map(|property| (property.key, property.key_span));
     let of_unset = arguments.texts("unset").unwrap_or_default().into_iter().map(|name| (name.value, name.span));
     for (name, place) in of_set.chain(of_unset).filter(|(name, _)| is_static(name)) {
-        let message = format!("a broker takes `{name}` only at its start, as far as is known here");
-        let hint = "the step fails if the broker refuses it; `config` of [cluster] sets it from the start";
+        let message = format!("`{name}` is not a known dynamic broker property");
+        let hint = "the step fails if the broker rejects the change; set static properties in `config` of [cluster]";
         scene.report(Problem::warning(place, message).hint(hint));
     }
 }

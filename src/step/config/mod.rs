@@ -15,17 +15,17 @@ use crate::plan::check::security;
 static KEYS: Table = arguments(
     "`config`",
     "config",
-    "Changes properties of a topic or a broker while the run goes; at least one of `set` and `unset`.",
+    "Changes dynamic topic or broker properties. Requires `set`, `unset` or both.",
     &[
-        key("topic", TOPIC_NAME, Optional, "topic = \"orders\"", "Which topic."),
+        key("topic", TOPIC_NAME, Optional, "topic = \"orders\"", "Topic name."),
         BROKER,
-        key("set", Kind::Config { producer: false }, Optional, "set = { \"retention.ms\" = 60000 }", "Properties that get a value."),
+        key("set", Kind::Config { producer: false }, Optional, "set = { \"retention.ms\" = 60000 }", "Properties to set."),
         key(
             "unset",
-            Kind::List(&Kind::Text { what: "a property's name in quotes", pattern: "" }),
+            Kind::List(&Kind::Text { what: "a property name in quotes", pattern: "" }),
             Optional,
             "unset = [\"retention.ms\"]",
-            "Properties that fall back to what holds without the step.",
+            "Properties whose overrides are removed.",
         ),
     ],
     &[OneOf { keys: &["topic", "broker"], required: true }],
@@ -33,7 +33,7 @@ static KEYS: Table = arguments(
 
 pub(super) static KIND: Definition =
     define(&KEYS, Effect::AdminChange, read, "config = { topic = \"orders\", set = { \"min.insync.replicas\" = 1 } }")
-        .about("Changes properties of a topic or a broker while the run goes.");
+        .about("Changes dynamic topic or broker properties.");
 
 /// Properties by name, as a broker tells them.
 type Told = BTreeMap<String, ConfigValue>;
@@ -48,8 +48,8 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     let target = targets::read(arguments, scene)?;
     let place = arguments.span_of("broker");
     if target == Target::Controller && scene.layout.is_some_and(|layout| layout.brokers() != layout.controllers()) {
-        let problem = Problem::error(place, "the active controller is no broker here");
-        scene.report(problem.hint("properties change at run time on brokers alone; for all nodes use `config` of [cluster]"));
+        let problem = Problem::error(place, "the active controller is not a broker in this cluster");
+        scene.report(problem.hint("this step can only reconfigure brokers; use `config` of [cluster] to configure all nodes"));
         return None;
     }
     let change = change?;
@@ -67,21 +67,29 @@ fn change(arguments: &Fields<'_>, scene: &Scene<'_>) -> Option<PropertyChange> {
     };
     if properties.is_empty() && names.is_empty() {
         let place = if arguments.has("set") { arguments.span_of("set") } else { arguments.span.clone() };
-        refuse(place, "`config` changes no property".to_owned(), "for instance `set = { \"retention.ms\" = 60000 }`");
+        refuse(
+            place,
+            "`config` requires at least one property in `set` or `unset`".to_owned(),
+            "for example `set = { \"retention.ms\" = 60000 }`",
+        );
     }
     let keys = properties.iter().map(|property| (property.key, &property.key_span));
     for (key, place) in keys.chain(names.iter().map(|name| (name.value, &name.span))) {
         if RESERVED_PROPERTIES.contains(&key) {
-            refuse(place.clone(), format!("`{key}` cannot be changed here"), "it follows from the nodes and the ports of each run");
+            refuse(
+                place.clone(),
+                format!("`{key}` cannot be changed here"),
+                "remove it; chaos derives this property from the nodes and ports of each run",
+            );
         }
         if security::holds_secret(key) {
-            let message = format!("`{key}` holds a secret, and a plan's text is part of each run's results");
-            refuse(place.clone(), message, "`[cluster.security]` secures listeners without any");
+            let message = format!("`{key}` is a secret and cannot be set in a plan");
+            refuse(place.clone(), message, "configure TLS and SASL with `[cluster.security]`");
         }
     }
     for name in &names {
         if properties.iter().any(|property| property.key == name.value) {
-            refuse(name.span.clone(), format!("`{}` is set and unset at once", name.value), "keep one of both");
+            refuse(name.span.clone(), format!("`{}` is in both `set` and `unset`", name.value), "remove one of them");
         }
     }
     let set: BTreeMap<String, String> = properties.into_iter().map(|property| (property.key.to_owned(), property.value)).collect();
@@ -120,7 +128,7 @@ async fn configure_topic(step: Attempt, (topic, change): (TopicName, PropertyCha
 
 async fn configure_broker(step: Attempt, (broker, change): (BrokerId, PropertyChange)) -> Confirmed {
     let (admin, resource, names) = (&step.hands.admin, &ConfigResource::Broker(broker), names(&change));
-    let listener = client_listener_of(step.cluster(), broker).ok_or_else(|| Outcome::Failed(format!("node {broker} is no broker")))?;
+    let listener = client_listener_of(step.cluster(), broker).ok_or_else(|| Outcome::Failed(format!("node {broker} is not a broker")))?;
     step.request();
     let back = back_to(&before(&step.hands, &change, || admin.configs_of(listener, resource, Some(&names))).await?, &change);
     let key = Heal::Properties { broker, back: back.clone() };
@@ -146,7 +154,7 @@ where
         let answer = ask();
         async { Ok(Some(answer.await?).filter(|told| !is_so(change, told))) }
     });
-    told.await?.ok_or_else(|| Outcome::NoOp(format!("it is so already: {change}")))
+    told.await?.ok_or_else(|| Outcome::NoOp(format!("the configuration is already in effect: {change}")))
 }
 
 /// Where a broker takes and tells its properties.
@@ -168,12 +176,12 @@ async fn look_at_configs(
     for ((broker, _), answer) in brokers.iter().zip(answers) {
         match answer {
             Ok(told) if is_so(change, &told) => {}
-            Ok(_) => return Look::NotYet(format!("broker {broker} tells {resource} as it was before")),
+            Ok(_) => return Look::NotYet(format!("broker {broker} still reports the previous configuration of {resource}")),
             Err(error) => return Look::NotYet(format!("broker {broker}: {error}")),
         }
     }
     let ids: Vec<BrokerId> = brokers.iter().map(|(broker, _)| *broker).collect();
-    Look::Seen(format!("told by broker {}", text::nodes(&ids)))
+    Look::Seen(format!("confirmed by broker {}", text::nodes(&ids)))
 }
 
 fn names(change: &PropertyChange) -> Vec<&str> {

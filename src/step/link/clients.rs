@@ -54,8 +54,9 @@ pub(super) fn read(fault: Option<&str>, lasts: Option<Duration>, arguments: &Fie
         return None;
     };
     if fault == ClientFault::None && !matches!(to, Target::Node(_) | Target::All) {
-        let problem = Problem::error(arguments.span_of("to"), "a role may mean another broker by now than when the link was hurt");
-        scene.report(problem.hint("name the broker, or \"all\", or let the fault end by itself: `for = \"12s\"`"));
+        let problem =
+            Problem::error(arguments.span_of("to"), "cannot restore a link by role, because the role may have moved to another node");
+        scene.report(problem.hint("use a broker ID or \"all\", or give the fault a duration: `for = \"12s\"`"));
         scene.client_links.forget_all();
         return None;
     }
@@ -67,9 +68,9 @@ pub(super) fn read(fault: Option<&str>, lasts: Option<Duration>, arguments: &Fie
     };
     let group = group.map(|group| group.value.to_owned());
     if scene.client_links.apply(brokers.as_deref(), group.as_deref(), fault, lasts.is_some()) {
-        let problem = Problem::error(arguments.span.clone(), "this link is so already here");
-        let hint = if fault == ClientFault::None { "hurt it first" } else { "mend it first, with fault = \"none\"" };
-        scene.report(problem.hint(format!("a step that changes nothing fails the run: {hint}")));
+        let problem = Problem::error(arguments.span.clone(), "the link is already in this state");
+        let hint = if fault == ClientFault::None { "inject a fault first" } else { "restore the link first with fault = \"none\"" };
+        scene.report(problem.hint(format!("{hint}; a step that has no effect fails the run")));
     }
     Some(operation(to, group, fault, lasts.filter(|_| fault != ClientFault::None)))
 }
@@ -78,29 +79,28 @@ pub(super) fn read(fault: Option<&str>, lasts: Option<Duration>, arguments: &Fie
 fn client_fault(fault: Option<&str>, arguments: &Fields<'_>, scene: &Scene<'_>) -> Option<ClientFault> {
     let (delay, jitter, rate) = (arguments.duration("delay"), arguments.duration("jitter"), arguments.byte_rate("rate"));
     if arguments.has("jitter") && !arguments.has("delay") {
-        let problem = Problem::error(arguments.key_span("jitter"), "`jitter` says how much a `delay` varies, and there is none");
-        scene.report(problem.hint("for instance `delay = \"50ms\", jitter = \"10ms\"`"));
+        let problem = Problem::error(arguments.key_span("jitter"), "`jitter` requires `delay`");
+        scene.report(problem.hint("for example `delay = \"50ms\", jitter = \"10ms\"`"));
         return None;
     }
     if let (Some(delay), Some(jitter)) = (delay, jitter)
         && jitter > delay
     {
-        let problem =
-            Problem::error(arguments.span_of("jitter"), "`jitter` is longer than `delay`: bytes would arrive before they are sent");
-        scene.report(problem.hint("it goes both ways: with `delay = \"50ms\"` it is at most \"50ms\""));
+        let problem = Problem::error(arguments.span_of("jitter"), "`jitter` must not exceed `delay`");
+        scene.report(problem.hint("jitter is added or subtracted, so `delay = \"50ms\"` allows at most \"50ms\""));
         return None;
     }
     if let Some(word) = fault {
         return ClientFault::NAMED.iter().find(|(_, name)| *name == word).map(|(fault, _)| *fault);
     }
     if ["fault", "delay", "rate"].iter().all(|key| !arguments.has(key)) {
-        let problem = Problem::error(arguments.span.clone(), "a `link` from clients needs `fault`, `delay` or `rate`");
-        scene.report(problem.hint("for instance `delay = \"50ms\"`").absent());
+        let problem = Problem::error(arguments.span.clone(), "a `link` from clients requires `fault`, `delay` or `rate`");
+        scene.report(problem.hint("for example `delay = \"50ms\"`").absent());
         return None;
     }
     if delay == Some(Duration::ZERO) && rate.is_none() {
-        let problem = Problem::error(arguments.span_of("delay"), "a delay of no time does nothing");
-        scene.report(problem.hint("to mend the link write `fault = \"none\"`"));
+        let problem = Problem::error(arguments.span_of("delay"), "`delay` must be greater than 0");
+        scene.report(problem.hint("to restore the link, use `fault = \"none\"`"));
         return None;
     }
     if arguments.has("fault") || arguments.has("delay") && delay.is_none() || arguments.has("rate") && rate.is_none() {
@@ -115,7 +115,7 @@ pub(crate) fn check_groups(scene: &mut Scene<'_>, names: Option<&[String]>) {
     let Some(names) = names else { return };
     for (group, span) in std::mem::take(&mut scene.client_links.groups) {
         if !names.contains(&group) {
-            let problem = Problem::error(span, format!("there is no group `{group}`"));
+            let problem = Problem::error(span, format!("unknown group `{group}`"));
             scene.report(problem.did_you_mean(&group, names.iter().map(String::as_str)));
         }
     }
@@ -138,10 +138,10 @@ pub(in crate::step) fn operation(to: Target, group: Option<String>, fault: Clien
 }
 
 async fn perform(step: Attempt, (to, group, fault): (Vec<BrokerId>, Option<String>, ClientFault)) -> Confirmed {
-    let no_relay = || Outcome::Failed("this cluster was started without a relay before its brokers".to_owned());
+    let no_relay = || Outcome::Failed("the cluster was started without a client proxy".to_owned());
     let (relay, group) = (step.cluster().relay().ok_or_else(no_relay)?, group.as_deref());
     if relay.is_so(&to, group, fault) {
-        return Err(Outcome::NoOp(format!("the links between these clients and broker {} are so already", text::nodes(&to))));
+        return Err(Outcome::NoOp(format!("the links between these clients and broker {} are already in this state", text::nodes(&to))));
     }
     let undo = Undo::new(&Heal::ClientLinks, |cluster, _| async { cluster.relay().into_iter().for_each(Relay::heal) }.map(Ok).boxed());
     step.request();
@@ -158,13 +158,13 @@ async fn perform(step: Attempt, (to, group, fault): (Vec<BrokerId>, Option<Strin
 impl Watch {
     /// One look at each of these brokers' links.
     async fn look_at_client_links(&self, to: &[BrokerId], group: Option<&str>, fault: ClientFault) -> Look<String> {
-        let Some(relay) = self.cluster.relay() else { return Look::Never("there is no relay".to_owned()) };
+        let Some(relay) = self.cluster.relay() else { return Look::Never("the cluster has no client proxy".to_owned()) };
         if !relay.is_so(to, group, fault) {
             // What this step did cannot be seen any more.
-            return Look::Seen("by the relay's own word: a later step has changed these links since".to_owned());
+            return Look::Seen("the proxy reports that a later step has changed these links".to_owned());
         }
         if fault == ClientFault::HalfOpen {
-            return Look::Seen("open connections have lost their broker, by the relay's own word".to_owned());
+            return Look::Seen("the proxy reports that existing connections are half-open".to_owned());
         }
         let nodes = self.cluster.nodes().iter().filter(|node| to.contains(&node.id));
         let seen = join_all(nodes.map(|node| self.look_through(node, group, fault))).await;
@@ -183,9 +183,9 @@ impl Watch {
 
     async fn look_through(&self, node: &Node, group: Option<&str>, fault: ClientFault) -> Look<String> {
         let id = node.id;
-        let Some(listener) = &node.relay_listener else { return Look::Never(format!("no relay stands before node {id}")) };
+        let Some(listener) = &node.relay_listener else { return Look::Never(format!("node {id} has no client proxy")) };
         if !matches!(self.cluster.state(id).await, Ok(NodeState::Running)) {
-            return Look::Seen(format!("broker {id} does not run: by the relay's own word"));
+            return Look::Seen(format!("confirmed only by the proxy, because broker {id} is not running"));
         }
         let within = match fault {
             ClientFault::BlackHole => SILENCE,
@@ -207,23 +207,23 @@ impl Watch {
 fn judge(broker: BrokerId, fault: ClientFault, answer: Result<Duration, AdminError>) -> Look<String> {
     match (fault, answer) {
         (ClientFault::BlackHole, Err(AdminError::Rpc(RpcError::TimedOut { .. }))) => {
-            Look::Seen(format!("broker {broker} does not answer through the relay within {SILENCE:?}"))
+            Look::Seen(format!("broker {broker} does not respond through the proxy within {SILENCE:?}"))
         }
         (ClientFault::Reset, Err(AdminError::Rpc(error))) if error.is_cut_off() => {
             Look::Seen(format!("connections to broker {broker} are reset"))
         }
         (ClientFault::Slow(Pace { delay: Duration::ZERO, bytes_per_second: Some(rate), .. }), Ok(_)) => {
             // So small a request and answer pass any rate at once.
-            Look::Seen(format!("broker {broker} answers through the relay; {rate} bytes per second by the relay's own word"))
+            Look::Seen(format!("broker {broker} responds through the proxy, which reports a limit of {rate} bytes per second"))
         }
         (ClientFault::Slow(pace), Ok(took)) if took >= pace.delay.saturating_sub(pace.jitter) * 2 => {
-            Look::Seen(format!("broker {broker} answers through the relay after {} ms", took.as_millis()))
+            Look::Seen(format!("broker {broker} responds through the proxy after {} ms", took.as_millis()))
         }
         (ClientFault::Slow(pace), Err(AdminError::Rpc(RpcError::TimedOut { waited, .. }))) if pace.bytes_per_second.is_some() => {
-            Look::Seen(format!("broker {broker} does not answer through the relay within {waited:?}: the link is full"))
+            Look::Seen(format!("broker {broker} does not respond through the proxy within {waited:?}: the link is saturated"))
         }
-        (ClientFault::None, Ok(took)) => Look::Seen(format!("broker {broker} answers through the relay after {} ms", took.as_millis())),
-        (_, Ok(took)) => Look::NotYet(format!("broker {broker} answers through the relay after {} ms", took.as_millis())),
+        (ClientFault::None, Ok(took)) => Look::Seen(format!("broker {broker} responds through the proxy after {} ms", took.as_millis())),
+        (_, Ok(took)) => Look::NotYet(format!("broker {broker} responds through the proxy after {} ms", took.as_millis())),
         (_, Err(error)) => Look::NotYet(error.to_string()),
     }
 }

@@ -10,7 +10,7 @@ use crate::plan::raw::IdOrText;
 static LINK: Table = Table {
     name: "`link`",
     id: "link",
-    about: "Hurts the links from a node to others, or from clients to brokers, or mends them.",
+    about: "Injects or removes a network fault between nodes, or between clients and brokers.",
     keys: KEYS,
     choices: &[OneOf { keys: &["fault", "delay"], required: false }, OneOf { keys: &["fault", "rate"], required: false }],
     later: &[],
@@ -18,7 +18,7 @@ static LINK: Table = Table {
 
 pub(super) static KIND: Definition =
     define(&LINK, Effect::Fault(NodeEffect::Unchanged), read, "link = { from = 2, to = 4, fault = \"black-hole\", for = \"12s\" }")
-        .about("Hurts the links between nodes, or between clients and brokers, or mends them.");
+        .about("Injects or removes a network fault.");
 
 /// Keys of `link`.
 const KEYS: &[Key] = &[
@@ -27,46 +27,40 @@ const KEYS: &[Key] = &[
         Kind::Sender,
         Required,
         "from = 2",
-        "Whose packets are dropped: a node's id, controllers included, or a role that is resolved when the step fires. \"clients\": the link between clients and brokers.",
+        "Node (broker or controller) whose packets are dropped, or \"clients\" for client links.",
     ),
-    key(
-        "to",
-        Kind::Target,
-        Required,
-        "to = 4",
-        "On their way to whom: a node's id or a role; \"all\": to every other node, from clients to every broker.",
-    ),
-    key("group", NAME, Optional, "group = \"steady\"", "From clients: which group's. Absent: all clients'."),
+    key("to", Kind::Target, Required, "to = 4", "Destination. \"all\" selects every other node, or every broker for client links."),
+    key("group", NAME, Optional, "group = \"steady\"", "Affected group. Client links only. Default: all clients."),
     key(
         "fault",
         Kind::Choice { words: &["black-hole", "reset", "half-open", "none"], later: &[] },
         Optional,
         "fault = \"black-hole\"",
-        "What is done: nothing passes; from clients also: connections are reset, or lose their broker without being told. \"none\": the link is whole again.",
+        "`black-hole` drops all traffic; `none` restores the link. \
+         Client links only: `reset` resets connections; `half-open` silently drops their broker side.",
     ),
-    key("delay", Kind::Duration, Optional, "delay = \"50ms\"", "From clients: so long all bytes are under way, in each direction."),
-    key("jitter", Kind::Duration, Optional, "jitter = \"10ms\"", "With `delay`: by so much at most it varies, both ways."),
+    key("delay", Kind::Duration, Optional, "delay = \"50ms\"", "Latency added in each direction. Client links only."),
+    key("jitter", Kind::Duration, Optional, "jitter = \"10ms\"", "Maximum deviation above or below `delay`."),
     key(
         "rate",
         Kind::Text { what: "bytes per second in quotes", pattern: BYTE_RATE_PATTERN },
         Optional,
         "rate = \"64 KiB/s\"",
-        "From clients: so much passes in each direction, over all connections of the link together.",
+        "Bandwidth limit in each direction, shared by all connections of the link. Client links only.",
     ),
-    key("for", Kind::Duration, Optional, "for = \"12s\"", "Mended after so long. Absent: it stays until a later step mends it."),
+    key("for", Kind::Duration, Optional, "for = \"12s\"", "Duration of the fault. Default: until a step removes it."),
 ];
 
 /// Reads a `link`.
 fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     let (fault, lasts) = (arguments.choice("fault"), duration(arguments, scene));
     if scene.network == NetworkMode::Host {
-        let problem =
-            Problem::error(arguments.span.clone(), "on the host's network there is nothing between nodes or clients that could be hurt");
-        scene.report(problem.hint("`network = \"bridge\"` gives the nodes one of their own"));
+        let problem = Problem::error(arguments.span.clone(), "link faults are not supported on the host network");
+        scene.report(problem.hint("set `network = \"bridge\"` in [cluster]"));
     }
     if fault == Some("none") && arguments.has("for") {
-        let problem = Problem::error(arguments.key_span("for"), "`for` says how long a fault lasts, and \"none\" is none");
-        scene.report(problem.hint("leave it out"));
+        let problem = Problem::error(arguments.key_span("for"), "`for` cannot be combined with `fault = \"none\"`");
+        scene.report(problem.hint("remove this key"));
     }
     if arguments.target("from").is_some_and(|from| from.value == IdOrText::Text("clients")) {
         return clients::read(fault, lasts, arguments, scene);
@@ -78,8 +72,8 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
 fn duration(arguments: &Fields<'_>, scene: &Scene<'_>) -> Option<Duration> {
     let lasts = arguments.has("for").then(|| arguments.duration("for")).flatten();
     if lasts == Some(Duration::ZERO) {
-        let problem = Problem::error(arguments.span_of("for"), "a fault that lasts no time does nothing");
-        scene.report(problem.hint("for instance `for = \"12s\"`"));
+        let problem = Problem::error(arguments.span_of("for"), "`for` must be greater than 0");
+        scene.report(problem.hint("for example `for = \"12s\"`"));
     }
     lasts
 }

@@ -32,9 +32,9 @@ impl Links {
         let cut: Vec<usize> = pairs.iter().filter_map(|pair| self.cut.get(pair).copied()).collect();
         let no_effect = match act {
             LinkAct::Cut if cut.len() == pairs.len() => {
-                cut.iter().max().map(|line| format!("this link is cut already here, since the step in line {line}"))
+                cut.iter().max().map(|line| format!("this link was already cut by the step on line {line}"))
             }
-            LinkAct::Mend if cut.is_empty() && self.certain => Some("this link is not cut here".to_owned()),
+            LinkAct::Mend if cut.is_empty() && self.certain => Some("this link is not cut at this step".to_owned()),
             _ => None,
         };
         match act {
@@ -68,8 +68,8 @@ pub(super) fn read(fault: Option<&str>, lasts: Option<Duration>, arguments: &Fie
     let line = scene.line(&arguments.span);
     if let Some(message) = scene.links.apply(act, &from, &to, arguments.has("for"), line) {
         let hint = match act {
-            LinkAct::Cut => "a step that changes nothing fails the run: mend it first, with fault = \"none\"",
-            LinkAct::Mend => "a step that changes nothing fails the run: cut it first, with fault = \"black-hole\"",
+            LinkAct::Cut => "restore the link first with fault = \"none\"; a step that has no effect fails the run",
+            LinkAct::Mend => "cut the link first with fault = \"black-hole\"; a step that has no effect fails the run",
         };
         scene.report(Problem::error(arguments.span.clone(), message).hint(hint));
     }
@@ -80,22 +80,22 @@ pub(super) fn read(fault: Option<&str>, lasts: Option<Duration>, arguments: &Fie
 fn node_act(fault: Option<&str>, arguments: &Fields<'_>, scene: &Scene<'_>) -> Option<LinkAct> {
     let mut is_sound = true;
     for key in ["group", "delay", "jitter", "rate"].into_iter().filter(|key| arguments.has(key)) {
-        let problem = Problem::error(arguments.key_span(key), format!("`{key}` goes with `from = \"clients\"` alone"));
-        scene.report(problem.hint("between nodes only a black hole can be made: packets are dropped, or they are not"));
+        let problem = Problem::error(arguments.key_span(key), format!("`{key}` requires `from = \"clients\"`"));
+        scene.report(problem.hint("the only fault supported between nodes is \"black-hole\""));
         is_sound = false;
     }
     match fault {
         Some("black-hole") => Some(LinkAct::Cut),
         Some("none") => Some(LinkAct::Mend),
         Some(word) => {
-            let problem = Problem::error(arguments.span_of("fault"), format!("\"{word}\" goes with `from = \"clients\"` alone"));
-            scene.report(problem.hint("between nodes only \"black-hole\" can be made"));
+            let problem = Problem::error(arguments.span_of("fault"), format!("\"{word}\" requires `from = \"clients\"`"));
+            scene.report(problem.hint("the only fault supported between nodes is \"black-hole\""));
             None
         }
         None => {
             if is_sound && !arguments.has("fault") {
-                let problem = Problem::error(arguments.span.clone(), "a `link` between nodes needs `fault`");
-                scene.report(problem.hint("for instance `fault = \"black-hole\"`").absent());
+                let problem = Problem::error(arguments.span.clone(), "a `link` between nodes requires `fault`");
+                scene.report(problem.hint("for example `fault = \"black-hole\"`").absent());
             }
             None
         }
@@ -109,20 +109,24 @@ fn ends_are_sound(from: &Target, to: &Target, act: LinkAct, arguments: &Fields<'
         false
     };
     if *from == Target::All {
-        return refuse("from", "`from` is one node: a step for each cuts several off".to_owned(), "`to = \"all\"` means every other node");
+        return refuse(
+            "from",
+            "`from` must be a single node".to_owned(),
+            "use one step per source node; `to = \"all\"` selects every other node",
+        );
     }
     if let (Target::Node(one), Target::Node(other)) = (from, to)
         && one == other
     {
-        return refuse("to", format!("node {one} has no link to itself"), "name another node, or \"all\" for every other one");
+        return refuse("to", format!("node {one} has no link to itself"), "use another node ID, or \"all\" for every other node");
     }
     if *to == Target::All && scene.layout.is_some_and(|layout| layout.nodes().len() == 1) {
-        return refuse("to", "the cluster has one node, and so no links".to_owned(), "give it more with `nodes = 3`");
+        return refuse("to", "a single-node cluster has no links between nodes".to_owned(), "add nodes, for example with `nodes = 3`");
     }
     let is_role = |target: &Target| !matches!(target, Target::Node(_) | Target::All);
     if let (LinkAct::Mend, Some(key)) = (act, [("from", from), ("to", to)].iter().find(|(_, end)| is_role(end)).map(|(key, _)| *key)) {
-        let message = "a role may mean another node by now than when the link was cut".to_owned();
-        return refuse(key, message, "name the node, or let the fault end by itself: `for = \"12s\"`");
+        let message = "cannot restore a link by role, because the role may have moved to another node".to_owned();
+        return refuse(key, message, "use a node ID, or give the fault a duration: `for = \"12s\"`");
     }
     true
 }
@@ -153,9 +157,10 @@ async fn perform(step: Attempt, (act, from, mut to): (LinkAct, BrokerId, Vec<Bro
     }
     let nodes = text::nodes(&to);
     let count = |cut: Vec<BrokerId>| to.iter().filter(|node| cut.contains(node)).count();
-    let (wanted, state, way) = if act == LinkAct::Cut { (to.len(), "is cut off from", "no way") } else { (0, "reaches", "a way") };
+    let (wanted, state, way) =
+        if act == LinkAct::Cut { (to.len(), "is already cut off from", "no route") } else { (0, "can already reach", "a route") };
     if count(hands.answer(cluster.links_cut(from)).await?) == wanted {
-        return Err(Outcome::NoOp(format!("node {from} {state} node {nodes} already")));
+        return Err(Outcome::NoOp(format!("node {from} {state} node {nodes}")));
     }
     if act == LinkAct::Cut {
         // A call that fails may have cut some of the links, so their undo stays.
@@ -168,7 +173,7 @@ async fn perform(step: Attempt, (act, from, mut to): (LinkAct, BrokerId, Vec<Bro
     // The sender's kernel reports the route that a packet would take.
     let look = async |cut| match count(cut) {
         count if count == wanted => Look::Seen(format!("node {from} has {way} to node {nodes}")),
-        count => Look::NotYet(format!("node {from} has no way to {count} of {} nodes", to.len())),
+        count => Look::NotYet(format!("node {from} has no route to {count} of {} nodes", to.len())),
     };
     step.confirm(|| Look::after(cluster.links_cut(from), look)).await
 }
