@@ -424,3 +424,21 @@ proptest! {
         let _ = plan::parse("plan.toml", &lines.join("\n"));
     }
 }
+
+#[test]
+fn the_outage_threshold_is_at_least_the_shortest_recorded_gap() {
+    let check = |value: &str| problems(&format!("outage-threshold = \"{value}\"\n{BASE}")).lines().concat();
+    let min_ms = kafka_chaos::record::fact::GAP_MIN_US / 1000;
+    assert_eq!(check(&format!("{min_ms}ms")), "");
+    for ms in [0, min_ms - 1] {
+        assert!(check(&format!("{ms}ms")).ends_with(":1:20: `outage-threshold` must be at least 100ms"), "{ms}");
+    }
+    assert!(check("soon").ends_with("not a duration"));
+}
+
+#[test]
+fn the_outage_threshold_can_be_varied() {
+    let cells = plan::vary::cells("plan.toml", BASE, &[plan::vary::Change::Vary("outage-threshold=200ms,2s".into())]).unwrap();
+    let stored = [0, 1].map(|index| toml::from_str::<toml::Table>(&cells[index].checked.plan.source.text).unwrap());
+    assert_eq!(stored.each_ref().map(|plan| plan["outage-threshold"].as_str()), [Some("200ms"), Some("2s")]);
+}

@@ -36,6 +36,9 @@ use scene::Scene;
 pub(super) use cluster::kafka_version;
 pub(super) use words::host_port;
 
+/// The shortest gap between acknowledgements that a run records. A test keeps it equal to `record::fact::GAP_MIN_US`.
+const OUTAGE_THRESHOLD_MIN: Duration = Duration::from_millis(100);
+
 /// Checks a whole plan. What could not be read has a stand-in: the result counts only if no error was found.
 pub(super) fn check(root: &Fields<'_>, source: PlanSource) -> (Plan, Scenario) {
     let empty = DeTable::new();
@@ -45,6 +48,7 @@ pub(super) fn check(root: &Fields<'_>, source: PlanSource) -> (Plan, Scenario) {
     let phase_fields = root.table("phases").unwrap_or_else(|| Fields::new(&PHASES, &empty, 0..0, root.problems));
     let audit_fields = root.table("audit").unwrap_or_else(|| Fields::new(&AUDIT, &empty, 0..0, root.problems));
     let audit = audit(&audit_fields);
+    check_outage_threshold(root);
 
     let producer_fields = root.tables("producers");
     let mut scene = Scene::new(root.problems, &source.text, layout, &cluster, !producer_fields.is_empty());
@@ -86,6 +90,15 @@ pub(super) fn check(root: &Fields<'_>, source: PlanSource) -> (Plan, Scenario) {
     let scenario = Scenario { steps };
     ramps::check(&plan, &scenario, &producer_fields, root.problems);
     (plan, scenario)
+}
+
+/// `Plan` has no field for the threshold; the analysis reads it from the stored plan text.
+fn check_outage_threshold(root: &Fields<'_>) {
+    if root.duration("outage-threshold").is_some_and(|threshold| threshold < OUTAGE_THRESHOLD_MIN) {
+        let message = format!("`outage-threshold` must be at least {OUTAGE_THRESHOLD_MIN:?}");
+        let hint = "shorter outages are not recorded; raise the threshold, or check `latency.max` in an [[expect]]";
+        root.problems.push(Problem::error(root.span_of("outage-threshold"), message).hint(hint));
+    }
 }
 
 fn audit(fields: &Fields<'_>) -> AuditSpec {

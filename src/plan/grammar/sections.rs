@@ -22,6 +22,14 @@ pub(in super::super) static PLAN: Table = Table {
             "Short description of the plan.",
         ),
         key("seed", Kind::Integer { min: 0, max: i64::MAX as u64 }, Default("1"), "seed = 7", "Seed for all random choices in the run."),
+        key(
+            "outage-threshold",
+            Kind::Duration,
+            Optional,
+            "outage-threshold = \"2s\"",
+            "A producer-partition pair that waits longer than this for an acknowledgement has an outage. Minimum: 100ms. \
+             Default: 500ms above the group's baseline p99 latency.",
+        ),
         key("cluster", Kind::Table(&CLUSTER), Optional, "[cluster]", "The cluster to start."),
         key("topic", Kind::Tables(&TOPIC), Optional, "[[topic]]", "Topics to create before the load starts."),
         key("producers", Kind::Tables(&PRODUCERS), Required, "[[producers]]", "Producer groups."),
