@@ -5,6 +5,7 @@ use std::fmt;
 use super::model::{
     Ceiling, ClientFault, Condition, Down, Layout, LimitChange, PropertyChange, Reassignment, Replication, Reshape, Target,
 };
+use super::secret::mask_properties;
 use super::units::{show_duration, show_size};
 
 impl fmt::Display for Target {
@@ -101,7 +102,7 @@ impl fmt::Display for ClientFault {
 impl fmt::Display for Reshape {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let config = self.config.as_ref().map(|config| {
-            let each: Vec<String> = config.iter().map(|(key, value)| format!("{key} = {value}")).collect();
+            let each: Vec<String> = mask_properties(config).iter().map(|(key, value)| format!("{key} = {value}")).collect();
             if each.is_empty() { "no properties".to_owned() } else { each.join(", ") }
         });
         let partitions = self.partitions.map(|partitions| format!("{partitions} partitions"));
@@ -126,7 +127,7 @@ impl fmt::Display for Reassignment {
 
 impl fmt::Display for PropertyChange {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let set = self.set.iter().map(|(key, value)| format!("{key} = {value}"));
+        let set = mask_properties(&self.set).into_iter().map(|(key, value)| format!("{key} = {value}"));
         let unset = self.unset.iter().map(|key| format!("unset {key}"));
         f.write_str(&set.chain(unset).collect::<Vec<_>>().join(", "))
     }

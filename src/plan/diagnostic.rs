@@ -9,6 +9,7 @@ use std::sync::Arc;
 use annotate_snippets::{AnnotationKind, Group, Level, Renderer, Snippet};
 
 use super::problem::{Problem, Severity};
+use super::secret;
 
 /// Problems of one plan with the text that they point into, in the order of the text.
 #[derive(Clone, Debug)]
@@ -19,8 +20,19 @@ pub struct Problems {
 }
 
 impl Problems {
-    pub(super) fn new(path: &str, text: &str, list: Vec<Problem>) -> Self {
-        Self { path: Arc::from(path), text: Arc::from(text), list }
+    pub(super) fn new(path: &str, text: &str, mut list: Vec<Problem>) -> Self {
+        let masked = secret::mask_plan(text);
+        for problem in &mut list {
+            if let Some((source, shown)) = text.get(problem.span.clone()).zip(masked.get(problem.span.clone()))
+                && source != shown
+            {
+                // Messages repeat a value in double quotes and a key in backticks.
+                let value = format!("\"{}\"", source.trim_matches(['"', '\'']));
+                problem.message = problem.message.replace(&value, secret::MASK).replace(&format!("`{source}`"), secret::MASK);
+                problem.message = secret::mask_text(&problem.message);
+            }
+        }
+        Self { path: Arc::from(path), text: Arc::from(masked), list }
     }
 
     /// The problems, in the order of the text.

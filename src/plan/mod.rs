@@ -19,6 +19,7 @@ pub(crate) mod raw;
 pub mod reference;
 mod scenario;
 pub mod schema;
+pub(crate) mod secret;
 pub mod show;
 mod syntax;
 pub mod template;
@@ -82,7 +83,7 @@ impl PlanError {
     }
 }
 
-/// Reads and checks the plan in a file.
+/// Reads and checks the plan in a file. Secrets in comments are masked before the text is hashed.
 ///
 /// # Errors
 /// If the file cannot be read, or has problems that are more than warnings.
@@ -93,7 +94,7 @@ pub fn load(path: &Path) -> Result<Checked, PlanError> {
         return Err(unreadable(io::Error::other(format!("the file has {bytes} bytes; the limit is {PLAN_BYTES_MAX}"))));
     }
     let text = std::fs::read_to_string(path).map_err(unreadable)?;
-    Ok(parse(&path.display().to_string(), &text)?)
+    Ok(parse(&path.display().to_string(), &secret::mask_comments(&text))?)
 }
 
 /// Checks the text of a plan; `path` is what problems call it.

@@ -11,6 +11,7 @@ use super::model::{
     Action, Active, Arrivals, ConsumerGroup, Load, NetworkMode, Plan, ProducerGroup, Replication, RequesterGroup, SecuritySpec, Step,
     TopicList, TopicSpec,
 };
+use super::secret::mask_properties;
 use super::timeline::{Estimate, Timeline};
 use super::units::{show_duration, show_size};
 use crate::ids::TopicName;
@@ -83,7 +84,7 @@ fn network(mode: NetworkMode) -> &'static str {
 }
 
 fn properties(config: &BTreeMap<String, String>) -> Option<String> {
-    let each: Vec<String> = config.iter().map(|(key, value)| format!("{key} = {value}")).collect();
+    let each: Vec<String> = mask_properties(config).iter().map(|(key, value)| format!("{key} = {value}")).collect();
     (!each.is_empty()).then(|| each.join(", "))
 }
 
@@ -228,7 +229,7 @@ pub fn json(plan: &Plan) -> Value {
             "memory_bytes": cluster.memory_bytes,
             "heap_bytes": cluster.heap_bytes,
             "network": network(cluster.network),
-            "config": cluster.config,
+            "config": mask_properties(&cluster.config),
             "security": cluster.security.as_ref().map(security_json),
         },
         "topics": plan.topics.iter().map(topic_json).collect::<Vec<_>>(),
@@ -245,7 +246,7 @@ pub fn json(plan: &Plan) -> Value {
 }
 
 fn topic_json(topic: &TopicSpec) -> Value {
-    let mut value = json!({ "name": topic.name.as_str(), "partitions": topic.partitions, "config": topic.config });
+    let mut value = json!({ "name": topic.name.as_str(), "partitions": topic.partitions, "config": mask_properties(&topic.config) });
     match &topic.replication {
         Replication::Factor(factor) => value["replication"] = json!(factor),
         Replication::Assignment(rows) => value["assignment"] = json!(rows),
@@ -278,7 +279,7 @@ fn group_json(group: &ProducerGroup) -> Value {
         "record": { "size_bytes": group.record.size_bytes, "keys": group.record.keys },
         "active": { "from_ms": ms(group.active.from), "until_ms": group.active.until.map(ms) },
         "ramp_ms": ms(group.ramp),
-        "config": group.config,
+        "config": mask_properties(&group.config),
         "bootstrap": group.bootstrap.as_ref().map(|addresses| addresses.iter().map(ToString::to_string).collect::<Vec<_>>()),
     });
     match group.load {

@@ -44,7 +44,7 @@ pub(super) fn fact(
     let mut run = RunStarted {
         run_id: id.to_string(),
         plan: plan.name.clone(),
-        plan_text: plan.source.text.clone(),
+        plan_text: crate::plan::secret::mask_plan(&plan.source.text),
         plan_sha256: plan.source.sha256.clone(),
         plan_path: plan.source.path.clone(),
         seed: plan.seed,
@@ -71,4 +71,17 @@ fn versions(plan: &Plan, cluster: Option<&dyn Deployment>) -> BTreeMap<String, S
 
 fn micros(span: Duration) -> i64 {
     i64::try_from(span.as_micros()).unwrap_or(i64::MAX)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_stored_plan_text_has_no_secrets() {
+        let text = "name = 'p'\nproducers = []\ncluster.config = { 'delegation.token.secret.key' = 'made-up' }";
+        let plan = crate::plan::parse("p.toml", text).unwrap().plan;
+        let run = fact(&plan, &[], &RunId::new("run-1").unwrap(), None, &[], SystemTime::UNIX_EPOCH);
+        assert_eq!(run.plan_text, text.replace("made-up", "*******"));
+    }
 }

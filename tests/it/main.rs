@@ -16,6 +16,7 @@ mod plan_command;
 mod plan_docs;
 mod plan_expectations;
 mod plan_files;
+mod plan_secrets;
 mod plan_security;
 mod plan_steps;
 mod producer_config;

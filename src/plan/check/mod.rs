@@ -29,6 +29,7 @@ use super::grammar::{AUDIT, CLUSTER, PHASES};
 use super::model::{AuditSpec, Phases, Plan, PlanSource};
 use super::problem::Problem;
 use super::raw::Fields;
+use super::secret::mask_text;
 use crate::step::{self, Timed};
 
 use scene::Scene;
@@ -73,7 +74,7 @@ pub(super) fn check(root: &Fields<'_>, source: PlanSource) -> (Plan, Scenario) {
     let expectations = expect::read(&root.tables("expect"), groups, all_read.then_some(&steps), audit, &scene);
     let plan = Plan {
         name: root.text("name").and_then(|name| words::name(&name, "name", root.problems)).unwrap_or_default().to_owned(),
-        about: root.text("about").map(|text| text.value.to_owned()).unwrap_or_default(),
+        about: root.text("about").map(|text| mask_text(text.value)).unwrap_or_default(),
         seed: root.integer("seed").unwrap_or_default(),
         cluster: cluster.spec,
         topics,

@@ -18,7 +18,7 @@ use toml_edit::DocumentMut;
 
 use self::path::KeyPath;
 use self::value::KeyValue;
-use super::{Checked, Problems};
+use super::{Checked, Problems, secret};
 
 /// How many cells a comparison may have.
 pub const CELLS_MAX: usize = 100;
@@ -35,10 +35,11 @@ pub enum Change {
 
 impl fmt::Display for Change {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Vary(text) => write!(f, "--vary '{text}'"),
-            Self::Along(text) => write!(f, "--along '{text}'"),
-        }
+        let (flag, text) = match self {
+            Self::Vary(text) => ("--vary", text),
+            Self::Along(text) => ("--along", text),
+        };
+        write!(f, "{flag} '{}'", masked(text).as_ref().unwrap_or(text))
     }
 }
 
@@ -171,6 +172,9 @@ fn axes(changes: &[Change]) -> Result<Vec<Axis>, VaryError> {
         let (Change::Vary(text) | Change::Along(text)) = change;
         let unreadable = |why: &str| VaryError::Unreadable { change: change.to_string(), why: why.to_owned() };
         let unfit = |why: String| VaryError::Unfit { change: change.to_string(), why };
+        if masked(text).is_some() {
+            return Err(unfit("a secret cannot be varied, because values appear in variant names, directory names and reports".to_owned()));
+        }
         let (path, values) = split(text).ok_or_else(|| unreadable("missing `=` after the path"))?;
         let varied = Varied {
             path: path::read(path).map_err(unreadable)?,
@@ -200,6 +204,18 @@ fn axes(changes: &[Change]) -> Result<Vec<Axis>, VaryError> {
         }
     }
     Ok(axes)
+}
+
+/// The argument with its values masked, if they contain a secret. The argument may be malformed.
+fn masked(text: &str) -> Option<String> {
+    let Some((path, values)) = split(text).or_else(|| text.split_once('=')) else {
+        return Some(secret::mask_text(text)).filter(|masked| masked != text);
+    };
+    // The rest of the path can contain topic and group names, which say nothing about the value.
+    let property = path.split_once(".config.").map_or("", |(_, property)| property);
+    let is_secret = secret::has_secret_ending(path) || secret::is_secret(property);
+    let assignment = if is_secret { format!("password={values}") } else { values.to_owned() };
+    (secret::mask_text(&assignment) != assignment).then(|| format!("{path}={}", secret::MASK))
 }
 
 /// The argument at its first `=` outside quotes.
@@ -241,7 +257,7 @@ fn settings<'a>(axes: &'a [Axis], chosen: &'a [usize]) -> impl Iterator<Item = (
 
 /// The text of a combination; paths that lead nowhere, if there are any.
 fn patched(text: &str, axes: &[Axis], chosen: &[usize]) -> Result<String, Vec<String>> {
-    let mut document: DocumentMut = text.parse().map_err(|error| vec![format!("cannot edit the plan: {error}")])?;
+    let mut document = text.parse::<DocumentMut>().map_err(|error| vec![format!("cannot edit the plan: {}", error.message())])?;
     let set = |(path, value): (&KeyPath, &KeyValue)| {
         patch::set(&mut document, path, value).err().map(|miss| format!("cannot vary `{path}`: {}", miss.words()))
     };

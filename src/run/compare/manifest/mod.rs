@@ -121,7 +121,7 @@ impl Manifest {
                 })
                 .collect(),
             runs: order(cells.len(), design.repeats, seed).into_iter().map(run).collect(),
-            plan_text: design.plan.source.text.clone(),
+            plan_text: plan::secret::mask_plan(&design.plan.source.text),
         }
     }
 
@@ -167,6 +167,10 @@ impl Manifest {
         let cells = vary::cells(&self.plan_path, &self.plan_text, &self.changes)?;
         let base = plan::parse(&self.plan_path, &self.plan_text).map_err(VaryError::from)?.plan;
         if base.source.sha256 != self.plan_sha256 {
+            if self.plan_text.contains("***") {
+                let why = format!("secrets are masked in the stored plan; repeat the original command with --out {}", folder.display());
+                return Err(VaryError::Unfit { change: "--resume".to_owned(), why }.into());
+            }
             return Err(CompareError::Flawed { path: folder.join(MANIFEST), what: "the text of its plan was changed".to_owned() });
         }
         let design = Design { plan: &base, changes: &self.changes, repeats: self.repeats, seed: Some(self.seed) };
