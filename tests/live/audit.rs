@@ -89,10 +89,10 @@ async fn an_audit_agrees_with_kafkas_own_consumer_and_finds_what_was_deleted() {
     assert_eq!(audit["lost"].as_array().unwrap().len(), 1, "{audit}");
     let place = &audit["lost"][0];
     assert_eq!((place["partition"].as_i64(), place["records"].as_i64()), (Some(0), Some(DELETED)), "{place}");
-    let words = format!("deleted, by request or by age: the log begins at offset {DELETED}");
+    let words = format!("removed by retention or DeleteRecords; the log starts at offset {DELETED}");
     assert_eq!(place["in_words"], words);
     let told = results.stdout.split_whitespace().collect::<Vec<_>>().join(" ");
-    assert!(told.contains(&format!("{DELETED} acknowledged records are lost, in orders/0: {words}.")), "{told}");
+    assert!(told.contains(&format!("{DELETED} acknowledged records were lost, in orders/0: {words}.")), "{told}");
 }
 
 fn tool(node: &str, class: &str, arguments: &str) -> Output {

@@ -106,6 +106,12 @@ impl AuditFinding {
         self.unread.is_empty() && self.refused == 0 && is_identified
     }
 
+    /// How many indeterminate records are not in the log. `None` if one could be among the records that were not read or not identified.
+    pub(crate) fn indeterminate_absent(&self) -> Option<u64> {
+        let is_known = self.is_complete(None) && self.corrupt == 0 && self.totals.untold_found == 0;
+        is_known.then(|| self.totals.indeterminate.saturating_sub(self.totals.indeterminate_found))
+    }
+
     /// A group's records; of all groups.
     #[must_use]
     pub fn counts(&self, group: Option<&str>) -> AuditCounts {

@@ -62,24 +62,24 @@ fn what_is_lost_is_told_with_the_election_that_it_vanished_in() {
         elected_ms: Some(12_500),
         is_unclean: Some(false),
         step: Some(1),
-        in_words: "broker 3 became the leader (epoch 1) and wrote on from offset 780: what epoch 0 had written there is gone".to_owned(),
+        in_words: "broker 3 became the leader (epoch 1) and overwrote records of epoch 0 from offset 780".to_owned(),
     };
     assert_eq!(lost[0], expected);
-    assert_eq!((lost[1].records, lost[1].in_words.as_str()), (1, "among what the leader of epoch 0 wrote"));
+    assert_eq!((lost[1].records, lost[1].in_words.as_str()), (1, "missing within leader epoch 0"));
     let summary = found.summary.join(" ");
-    assert!(summary.contains("8 acknowledged records are lost, most (7) in orders/0: broker 3 became the leader"), "{summary}");
+    assert!(summary.contains("8 acknowledged records were lost, most (7) in orders/0: broker 3 became the leader"), "{summary}");
     assert!(summary.contains("no record failed") && !summary.contains("no record was lost"), "{summary}");
 }
 
 #[test]
 fn every_place_reads_as_what_it_is() {
     let rows = [
-        (CHANGE, "a leader of epoch 1 took over and wrote on from offset 780: what epoch 0 had written there is gone"),
-        (LostPlace::BeforeStart { log_start_offset: 9 }, "deleted, by request or by age: the log begins at offset 9"),
-        (LostPlace::SinceEpoch { epoch: LeaderEpoch(999) }, "in epoch 999 or a later one: there were more epochs than the audit follows"),
+        (CHANGE, "a new leader was elected (epoch 1) and overwrote records of epoch 0 from offset 780"),
+        (LostPlace::BeforeStart { log_start_offset: 9 }, "removed by retention or DeleteRecords; the log starts at offset 9"),
+        (LostPlace::SinceEpoch { epoch: LeaderEpoch(999) }, "in epoch 999 or later; the log has more leader epochs than the audit tracks"),
         (LostPlace::AtEnd { epoch: LeaderEpoch(2), end_offset: 50 }, "the log ends at offset 50, in epoch 2"),
-        (LostPlace::Nowhere, "nothing of their producer is there"),
-        (LostPlace::NoPartition, "there is no such partition any more"),
+        (LostPlace::Nowhere, "the log has no record from their producer"),
+        (LostPlace::NoPartition, "the partition no longer exists"),
     ];
     for (place, words) in rows {
         let lost = calm().lost(21_000, 0, "steady", 1, (0, 1), place).audit_ended(21_000, |_| {});
@@ -103,7 +103,7 @@ fn none_lost_of_what_could_be_read_is_unknown_not_none() {
     let unread = whole().unread(21_000, 1, "it has no leader").audit_ended(21_000, |_| {});
     let rows = [
         (unread, "not all of it could be read back: 1 of 2 partitions could not be read: orders/1: it has no leader"),
-        (whole().audit_ended(21_000, |ended| ended.refused = 4), "not all of it could be read back: 4 records are not known of"),
+        (whole().audit_ended(21_000, |ended| ended.refused = 4), "not all of it could be read back: 4 records were not audited"),
         (
             whole().audit_ended(21_000, |ended| ended.unidentified = vec!["steady".to_owned()]),
             "not all of it could be read back: records of group",
@@ -147,4 +147,18 @@ fn an_election_that_a_new_controller_does_not_have_is_none() {
         findings(sample).audit.unwrap().lost[0].leader
     };
     assert_eq!((lost(40), lost(41)), (Some(3), Some(2)));
+}
+
+#[test]
+fn an_indeterminate_record_is_reported_as_absent_only_after_a_complete_audit() {
+    let counts = AuditCounts { found: 12, indeterminate: 3, indeterminate_found: 2, ..clean(10) };
+    let read = |counts| calm().audited(21_000, 0, "steady", counts);
+    let remarks = |sample: Sample| {
+        let all = super::remarks(&audit(sample.audit_ended(21_000, |_| {})));
+        all.into_iter().filter(|remark| remark.contains("indeterminate")).collect::<Vec<_>>()
+    };
+    let present = "2 indeterminate records are in the log";
+    assert_eq!(remarks(read(counts)), [present, "1 indeterminate record is not in the log"]);
+    assert_eq!(remarks(read(counts).unread(21_000, 1, "it has no leader")), [present]);
+    assert_eq!(remarks(read(AuditCounts { found: 13, untold_found: 1, ..counts })), [present]);
 }

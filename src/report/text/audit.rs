@@ -20,26 +20,16 @@ pub(crate) fn audit(findings: &Findings) -> Titled {
 }
 
 const COLUMNS: [&str; SHOWN + 1] =
-    ["<group", "acknowledged", "found", "lost", "duplicated", "out of order", "failed", "there", "indeterminate", "there"];
+    ["<group", "acknowledged", "found", "lost", "duplicated", "reordered", "failed", "in log", "indeterminate", "in log"];
 /// How many of a group's counts have a column.
 const SHOWN: usize = 9;
 
-const TITLE: &str = "Audit: what the topics hold, against what clients were told";
+const TITLE: &str = "Audit: topic contents compared with producer outcomes";
 
 /// Where acknowledged records vanished.
 pub(crate) fn lost(findings: &Findings) -> Titled {
-    let mut table = Table::new(&[
-        "<partition",
-        "lost",
-        "producers",
-        "<due",
-        "step",
-        "elected",
-        "leader",
-        "epoch",
-        "cut off at",
-        "<where they vanished",
-    ]);
+    let mut table =
+        Table::new(&["<partition", "lost", "producers", "<due", "step", "elected", "leader", "epoch", "truncated at", "<explanation"]);
     let lost = findings.audit.as_ref().map_or(&[][..], |audit| &audit.lost);
     for place in lost {
         table.row([
@@ -57,9 +47,12 @@ pub(crate) fn lost(findings: &Findings) -> Titled {
         ]);
     }
     let untold = findings.audit.as_ref().map_or(0, |audit| audit.lost_untold);
-    let notes =
-        if untold > 0 { vec![format!("{} more were lost in too many stretches to tell of each", grouped(untold))] } else { Vec::new() };
-    Titled { notes, ..Titled::new("Acknowledged records that are not there", table) }
+    let notes = if untold > 0 {
+        vec![format!("lost records not listed because there are too many ranges: {}", grouped(untold))]
+    } else {
+        Vec::new()
+    };
+    Titled { notes, ..Titled::new("Lost records: acknowledged but not in the log", table) }
 }
 
 /// Between which due times.
