@@ -63,11 +63,14 @@ fn roll(brokers: &[BrokerId], place: Range<usize>, scene: &mut Scene<'_>) {
 
 /// Empty `brokers` means all.
 pub(super) fn operation(brokers: Vec<BrokerId>, how: Down, down: Duration, then: Option<Until>, within: Duration) -> Operation {
-    let (listed, wait) = (brokers.clone(), then.as_ref().map(|until| wait::operation(until, within)));
+    // Clients recover before the restarted broker is back, and taking the next one down then would leave two down.
+    let rejoined = matches!(then, Some(Until::ClientsRecovered)).then_some(Until::Public(Condition::IsrFull));
+    let waits: Vec<Operation> = rejoined.iter().chain(&then).map(|until| wait::operation(until, within)).collect();
+    let (listed, longest_wait) = (brokers.clone(), if rejoined.is_some() { 2 * within } else { within });
     let parts = Arc::new(move |all: Vec<BrokerId>| {
         let round = |(node, round): (&BrokerId, u32)| {
             let restart = [(None, take_down(Target::Node(*node), how)), (Some(down), start(Target::Node(*node)))];
-            let parts = restart.into_iter().chain(wait.clone().map(|wait| (None, wait)));
+            let parts = restart.into_iter().chain(waits.clone().into_iter().map(|wait| (None, wait)));
             parts.map(move |(after, operation)| Part { after, round: Some(round), operation })
         };
         (if listed.is_empty() { &all } else { &listed }).iter().zip(1..).flat_map(round).collect()
@@ -80,7 +83,7 @@ pub(super) fn operation(brokers: Vec<BrokerId>, how: Down, down: Duration, then:
 
     let (listed, outage, startup) = (brokers.len(), (operation.length)(1).acknowledged, Length::start().observed);
     let isr = if how == Down::Kill { ISR_AFTER_KILL } else { ISR_AFTER_STOP };
-    let waited = then.as_ref().map_or_else(Estimate::default, |until| wait::estimate(until, startup.expected + isr, within));
+    let waited = then.as_ref().map_or_else(Estimate::default, |until| wait::estimate(until, startup.expected + isr, longest_wait));
     let length = Arc::new(move |all| {
         let count = u32::try_from(if listed == 0 { all } else { listed }).unwrap_or(u32::MAX);
         let acknowledged = (outage + waited).times(count);

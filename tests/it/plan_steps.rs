@@ -154,15 +154,15 @@ fn clients_recovered_needs_producers() {
 #[test]
 fn a_step_that_action_cannot_express_survives_editing() {
     let length = |plan: &plan::model::Plan| plan::timeline::Timeline::of(plan).end_at;
-    let [new, old] = ["clients-recovered", "isr-full"].map(|condition| {
-        let mut plan = parsed(&format!("rolling = {{ then = \"{condition}\", within = \"7s\" }}"));
+    let [new, old] = [("clients-recovered", 7), ("isr-full", 14)].map(|(condition, within)| {
+        let mut plan = parsed(&format!("rolling = {{ then = \"{condition}\", within = \"{within}s\" }}"));
         let step = plan.steps.pop().unwrap();
         assert_eq!(step.action.name(), "rolling");
-        assert_eq!(step.action.to_string(), format!("rolling all brokers: kill, 4s down, then {condition} within 7s"));
+        assert_eq!(step.action.to_string(), format!("rolling all brokers: kill, 4s down, then {condition} within {within}s"));
         plan.steps = vec![Step { action: Action::Repeat { times: 2, steps: vec![step.clone()] }, line: 1, ..step }];
         plan
     });
-    assert_eq!(length(&new), length(&old));
+    assert_eq!(length(&new), length(&old), "`clients-recovered` also waits for the ISR");
 }
 
 #[test]
