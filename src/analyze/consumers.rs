@@ -1,9 +1,12 @@
 //! What consumers have read, and how long records were on their way to them.
 
+use std::collections::BTreeMap;
+
 use crate::analyze::findings::ConsumerFinding;
 use crate::analyze::load::{merge, quantiles};
 use crate::analyze::requesters::add_all;
 use crate::analyze::window::Window;
+use crate::kafka::wire::error::ErrorCode;
 use crate::plan::model::Window as NamedWindow;
 use crate::record::fact::{ConsumerInfo, ConsumerSecond, Fact, Stamped};
 use crate::record::histogram::{HistogramError, LatencyHistogram};
@@ -17,6 +20,20 @@ pub(crate) struct Consumers {
     pub(crate) unreadable: u64,
 }
 
+/// How often a consumer met an error in one window.
+#[derive(Clone, Debug, serde::Serialize)]
+pub(crate) struct ConsumerError {
+    pub(crate) consumer: String,
+    pub(crate) window: &'static str,
+    pub(crate) error: String,
+    pub(crate) count: u64,
+}
+
+/// Kafka's name for a kind of error that is recorded as a code.
+pub(crate) fn error_name(kind: &str) -> String {
+    kind.parse().map_or_else(|_| kind.to_owned(), |code| ErrorCode(code).name())
+}
+
 /// One consumer.
 #[derive(Clone, Debug)]
 pub(crate) struct Consumer {
@@ -25,6 +42,7 @@ pub(crate) struct Consumer {
     /// Warm-up, baseline and after: records, and their times.
     records: [u64; 3],
     times: [Option<LatencyHistogram>; 3],
+    errors: [BTreeMap<String, u64>; 3],
 }
 
 impl Consumers {
@@ -51,6 +69,21 @@ impl Consumers {
         self.all.iter().map(Consumer::finding).collect()
     }
 
+    pub(crate) fn errors(&self) -> Vec<ConsumerError> {
+        let mut all = Vec::new();
+        for Consumer { name, errors, .. } in &self.all {
+            for (window, errors) in ["warm-up", "baseline", "after"].into_iter().zip(errors) {
+                all.extend(errors.iter().map(|(kind, &count)| ConsumerError {
+                    consumer: name.clone(),
+                    window,
+                    error: error_name(kind),
+                    count,
+                }));
+            }
+        }
+        all
+    }
+
     /// All of them, or the one of a name.
     pub(crate) fn named<'a>(&'a self, name: Option<&'a str>) -> impl Iterator<Item = &'a Consumer> {
         self.all.iter().filter(move |consumer| name.is_none_or(|name| consumer.name == name))
@@ -60,7 +93,7 @@ impl Consumers {
 impl Consumer {
     fn new(info: &ConsumerInfo) -> Self {
         let finding = ConsumerFinding { name: info.name.clone(), topics: info.topics.clone(), ..ConsumerFinding::default() };
-        Self { name: info.name.clone(), finding, records: [0; 3], times: [None, None, None] }
+        Self { name: info.name.clone(), finding, records: [0; 3], times: [None, None, None], errors: Default::default() }
     }
 
     fn add(&mut self, second: &ConsumerSecond, steady_us: i64) -> Result<(), HistogramError> {
@@ -72,6 +105,7 @@ impl Consumer {
         finding.behind_at_end = second.behind;
         add_all(&mut finding.errors, &second.errors);
         let place = Window::of(second.second, steady_us) as usize;
+        add_all(&mut self.errors[place], &second.errors);
         self.records[place] += second.records;
         merge(&mut self.times[place], second.times()?)
     }

@@ -193,7 +193,7 @@ pub struct GroupFinding {
     pub first_ack_stages_ms: StageFinding,
     /// Latencies by window.
     pub latency: LatencyFinding,
-    /// A stretch without service must be longer than this to be an outage: 500 ms above the baseline's p99.
+    /// A stretch without service must be longer than this to be an outage: the plan's, or 500 ms above the baseline's p99.
     pub outage_threshold_ms: i64,
     /// Time that sends waited for metadata, over all producers.
     pub blocked_metadata_ms: Option<u64>,
@@ -411,11 +411,11 @@ pub struct OutageFigures {
     pub pairs: u64,
     /// Those with an outage.
     pub stalled: u64,
-    /// Those whose outage had begun before the step.
+    /// Those whose outage another step started.
     pub began_before: u64,
     /// The longest outage of each pair, over all pairs, 0 for those without.
     pub outage_ms: Option<Spread>,
-    /// The same over the pairs whose outage began with this step.
+    /// This step's share of the outages that it started.
     pub own_ms: Option<Spread>,
     /// From the step's request to the first ok that ended an outage, over the pairs that recovered.
     pub request_to_ok_ms: Option<Spread>,

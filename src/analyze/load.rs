@@ -7,9 +7,10 @@ use crate::analyze::findings::{LatencyFinding, Quantiles, WindowFinding};
 use crate::analyze::histograms::Histograms;
 use crate::analyze::known::Known;
 use crate::analyze::parts::{Part, Parts};
+use crate::analyze::settings::Settings;
 use crate::analyze::window::SECOND_US;
 use crate::ids::ProducerIndex;
-use crate::record::fact::{Fact, GroupSecond, Stamped, Totals};
+use crate::record::fact::{Fact, GroupSecond, Phase, Stamped, Totals};
 use crate::record::histogram::{HistogramError, LatencyHistogram};
 
 /// What a group's seconds add up to.
@@ -39,10 +40,27 @@ pub(crate) struct PartLoad {
     pub(crate) service_ok: Option<LatencyHistogram>,
 }
 
+/// The load of all producer groups together. `None`: unknown.
+#[derive(Clone, Debug, Default, serde::Serialize)]
+pub(crate) struct Traffic {
+    /// Acknowledged after the warm-up.
+    pub(crate) records_per_second: Option<f64>,
+    /// Of their values, uncompressed.
+    pub(crate) bytes_per_second: Option<u64>,
+    /// Response time after the warm-up, then in its two parts.
+    pub(crate) latency: Option<Quantiles>,
+    pub(crate) baseline_latency: Option<Quantiles>,
+    pub(crate) after_latency: Option<Quantiles>,
+    /// Over the whole run.
+    pub(crate) metadata_requests_per_second_max: Option<u64>,
+}
+
 /// All groups' loads by name.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Loads {
     groups: BTreeMap<String, GroupLoad>,
+    metadata_requests: BTreeMap<i64, u64>,
+    drain_us: Option<i64>,
     /// Histograms that could not be read: a damaged or foreign file.
     pub(crate) unreadable: u64,
 }
@@ -54,7 +72,11 @@ impl Loads {
             Fact::RunStarted(run) => {
                 self.groups.extend(run.groups.iter().map(|group| (group.name.clone(), GroupLoad::default())));
             }
+            Fact::PhaseStarted { phase: Phase::Drain } => self.drain_us = Some(stamped.time_us),
             Fact::Second(second) => {
+                if let Some(requests) = &second.metadata_requests {
+                    *self.metadata_requests.entry(second.second).or_default() += requests.values().sum::<u64>();
+                }
                 let group = self.groups.entry(second.group.clone()).or_default();
                 let is_unreadable = histograms.is_unreadable;
                 if group.add(second, histograms, parts.of(second.second)).is_err() || is_unreadable {
@@ -79,6 +101,27 @@ impl Loads {
                     .add(cached_partitions.as_ref(), |bounds, counts| counts.values().for_each(|count| widen(bounds, *count)));
             }
             _ => {}
+        }
+    }
+
+    pub(crate) fn traffic(&self, settings: &Settings) -> Traffic {
+        let due_until_us = self.groups.values().map(|load| load.due_until_us).max().unwrap_or(0);
+        let seconds = Some(due_until_us.min(self.drain_us.unwrap_or(i64::MAX)) as f64 / 1e6).filter(|seconds| *seconds > 0.0);
+        let acknowledged = |load: &GroupLoad| (load.seconds.ok - load.counts(Part::Warmup).ok) as f64;
+        let bytes: Option<f64> =
+            self.iter().map(|(name, load)| Some(acknowledged(load) * settings.group(name)?.record.size_bytes as f64)).sum();
+        let latency = |is_in: fn(Part) -> bool| {
+            let loads = self.groups.values().flat_map(GroupLoad::parts).filter(|(part, _)| is_in(*part));
+            quantiles(merged(loads.map(|(_, load)| &load.response_ok)).as_deref())
+        };
+        Traffic {
+            records_per_second: seconds
+                .map(|seconds| (100.0 * self.groups.values().map(acknowledged).sum::<f64>() / seconds).round() / 100.0),
+            bytes_per_second: bytes.zip(seconds).map(|(bytes, seconds)| (bytes / seconds).round() as u64),
+            latency: latency(|part| part != Part::Warmup),
+            baseline_latency: latency(|part| part == Part::Baseline),
+            after_latency: latency(Part::is_after),
+            metadata_requests_per_second_max: self.metadata_requests.values().copied().max(),
         }
     }
 

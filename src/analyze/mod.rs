@@ -13,7 +13,7 @@
 
 pub mod audit;
 pub mod compare;
-mod consumers;
+pub(crate) mod consumers;
 mod expect;
 pub mod figures;
 pub mod findings;
@@ -21,6 +21,7 @@ mod first_ack;
 mod generator;
 mod growth;
 mod histograms;
+pub(crate) mod incident;
 mod known;
 pub mod layers;
 pub mod live;
@@ -33,11 +34,13 @@ mod processes;
 mod requesters;
 mod requests;
 pub mod series;
+mod settings;
 mod spread;
 pub mod storm;
-mod summary;
+pub(crate) mod summary;
 mod unplanned;
 mod verdict;
+mod warnings;
 mod window;
 
 pub use expect::expectation_fact;
@@ -45,14 +48,18 @@ pub use outage::ABOVE_BASELINE_US;
 pub use spread::Spread;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::OnceLock;
 
 use crate::analyze::expect::Expected;
 use crate::analyze::figures::Measured;
-use crate::analyze::findings::{CheckFinding, Findings, GroupFinding, StepFinding, Verdict};
-use crate::analyze::outage::{GroupBasis, Hit, OutageReport, Stretches};
+use crate::analyze::findings::{Findings, GroupFinding, StepFinding, Verdict};
+use crate::analyze::incident::attribution::Attribution;
+use crate::analyze::incident::model::Diagnosis;
+use crate::analyze::layers::path::Explainer;
+use crate::analyze::outage::{GroupBasis, OutageReport, Stretches};
 use crate::analyze::parts::Part;
-use crate::analyze::verdict::{LATENESS_P99_MAX_US, Reasons};
-use crate::analyze::window::{StepWindow, step_windows};
+use crate::analyze::verdict::Reasons;
+use crate::analyze::window::StepWindow;
 use crate::record::error_sums::ErrorLedger;
 use crate::record::fact::{Fact, GroupInfo, Phase, RunStarted, Stamped, Totals};
 use crate::record::files::{RecoveryRow, millis};
@@ -61,13 +68,11 @@ use crate::record::step::{StepLedger, StepRecord};
 /// Rows for pairs that a step left alone are written up to so many; beyond it only outages are.
 pub const ZERO_ROWS_MAX: usize = 100_000;
 
-/// Steps of the machine's wall clock that are told of; what keeps it in time moves it by less.
-const CLOCK_STEP_MAX_US: u64 = 200_000;
-
 /// All folds of a run.
 #[derive(Clone, Debug, Default)]
 pub struct Analysis {
     run: Option<Box<RunStarted>>,
+    settings: settings::Settings,
     expected: Vec<Expected>,
     steps: StepLedger,
     parts: parts::Parts,
@@ -94,6 +99,9 @@ pub struct Analysis {
     load_ended_us: Option<i64>,
     /// End of the run, and what interrupted it.
     ended: Option<(i64, Option<String>)>,
+    /// Computed on first use, and dropped with the next fact.
+    attribution: OnceLock<Attribution>,
+    conclusions: OnceLock<Box<(Findings, Diagnosis)>>,
 }
 
 impl Analysis {
@@ -105,6 +113,8 @@ impl Analysis {
 
     /// Takes in a fact.
     pub fn fold(&mut self, stamped: &Stamped) {
+        self.attribution.take();
+        self.conclusions.take();
         let histograms = histograms::Histograms::of(&stamped.fact);
         self.series.fold(stamped, &histograms);
         self.generator.fold(stamped, &histograms);
@@ -126,7 +136,7 @@ impl Analysis {
         self.expected.extend(Expected::from_fact(&stamped.fact));
         self.last_us = self.last_us.max(stamped.time_us);
         match &stamped.fact {
-            Fact::RunStarted(run) => self.run = Some(run.clone()),
+            Fact::RunStarted(run) => (self.run, self.settings) = (Some(run.clone()), settings::Settings::of(run)),
             Fact::GroupStarted { group, warnings } => {
                 self.group_warnings.entry(group.clone()).or_default().extend(warnings.iter().cloned());
             }
@@ -153,17 +163,28 @@ impl Analysis {
     /// Rows of `recovery.csv` so far; with `zeros` also one for each pair that a step left alone (up to [`ZERO_ROWS_MAX`]).
     #[must_use]
     pub fn recovery_rows(&self, zeros: bool) -> Vec<RecoveryRow> {
-        let (windows, basis) = (step_windows(&self.steps), self.basis());
-        let hits = self.hits(&windows, &basis);
-        outage::rows(&self.stretches, &hits, &windows, &basis, zeros && !self.too_many_zero_rows(&windows))
+        let Attribution { windows, basis, hits, .. } = self.attribution();
+        outage::rows(&self.stretches, hits, windows, basis, zeros && !self.too_many_zero_rows(windows))
     }
 
     /// What all facts so far say together.
     #[must_use]
     pub fn finish(&self) -> Findings {
-        let (windows, basis) = (step_windows(&self.steps), self.basis());
-        let hits = self.hits(&windows, &basis);
-        let outages = outage::report(&self.stretches, &hits, &self.steps, &windows, &basis);
+        self.conclusions().0.clone()
+    }
+
+    pub(crate) fn diagnosis(&self) -> &Diagnosis {
+        &self.conclusions().1
+    }
+
+    fn conclusions(&self) -> &(Findings, Diagnosis) {
+        self.conclusions.get_or_init(|| Box::new(self.conclude()))
+    }
+
+    fn conclude(&self) -> (Findings, Diagnosis) {
+        let explainer = self.explainer(&self.attribution().outages);
+        let Attribution { windows, basis, hits, .. } = self.attribution();
+        let outages = outage::report(&self.stretches, hits, &self.steps, windows, basis);
         let groups: Vec<GroupFinding> = self.groups().iter().map(|group| self.group(group)).collect();
         let names: Vec<String> = groups.iter().map(|group| group.name.clone()).collect();
         let mut totals = Totals::default();
@@ -175,7 +196,7 @@ impl Analysis {
             totals,
             expectations: Vec::new(),
             checks: Vec::new(),
-            steps: self.steps.steps().map(|step| self.step(step, &windows, &outages)).collect(),
+            steps: self.steps.steps().map(|step| self.step(step, windows, &outages)).collect(),
             outside_steps: outages.outside.clone(),
             warm_up_stalls: outages.warm_up.clone(),
             requesters: self.requesters.findings(),
@@ -184,10 +205,11 @@ impl Analysis {
             growth: self.growth.findings(&self.steps, &names),
             layers: self.layers.findings(layers::Scene {
                 steps: &self.steps,
-                windows: &windows,
+                windows,
                 stretches: &self.stretches,
-                hits: &hits,
-                basis: &basis,
+                hits,
+                explainer: &explainer,
+                basis,
                 end_us: self.end_us(),
             }),
             probes: self.layers.probes(),
@@ -197,24 +219,29 @@ impl Analysis {
             unplanned: self.unplanned.findings(),
             facts_lost: self.facts_lost,
             relay_refused: self.relay_refused,
-            warnings: self.warnings(&windows),
+            warnings: warnings::of(self),
             ended_ms: self.ended.as_ref().map(|(time_us, _)| millis(*time_us)),
             groups,
         };
-        let measured = Measured::new(self, &findings, windows, hits);
+        let measured = Measured::of(self, &findings);
         findings.expectations = self.expected.iter().map(|expected| expected.check(&measured)).collect();
-        findings.summary = summary::sentences(&findings);
-        (findings.verdict, findings.reasons, findings.checks) = self.verdict(&findings, &outages);
-        findings
+        let reason_codes = self.reasons(&findings, &outages).decide(&mut findings);
+        let diagnosis = Diagnosis {
+            reason_codes,
+            incidents: incident::incidents(self, &explainer, &findings.layers),
+            traffic: self.loads.traffic(&self.settings),
+            consumer_errors: self.consumers.errors(),
+        };
+        findings.summary = summary::sentences(&findings, &diagnosis);
+        (findings, diagnosis)
     }
 
     /// What pictures of the run are drawn from.
     #[must_use]
     pub fn series(&self) -> series::findings::SeriesFinding {
-        let (windows, basis) = (step_windows(&self.steps), self.basis());
-        let hits = self.hits(&windows, &basis);
+        let Attribution { windows, basis, hits, .. } = self.attribution();
         let (loads, stretches) = (&self.loads, &self.stretches);
-        self.series.finding(series::Scene { loads, stretches, hits: &hits, windows: &windows, basis: &basis, end_us: self.end_us() })
+        self.series.finding(series::Scene { loads, stretches, hits, windows, basis, end_us: self.end_us() })
     }
 
     /// What went wrong with records and batches, summed.
@@ -223,7 +250,7 @@ impl Analysis {
         &self.errors
     }
 
-    fn verdict(&self, findings: &Findings, outages: &OutageReport) -> (Verdict, Vec<String>, Vec<CheckFinding>) {
+    fn reasons(&self, findings: &Findings, outages: &OutageReport) -> Reasons {
         let mut reasons = Reasons::default();
         reasons.interruption(self.ended.is_some(), self.ended.as_ref().and_then(|(_, by)| by.as_deref()));
         let groups = self.loads.unreadable + self.requesters.unreadable + self.consumers.unreadable;
@@ -237,11 +264,20 @@ impl Analysis {
         }
         reasons.steps(&self.steps);
         findings.expectations.iter().for_each(|expectation| reasons.expectation(expectation));
-        reasons.decide()
+        reasons
     }
 
-    fn hits(&self, windows: &[StepWindow], basis: &[GroupBasis]) -> Vec<Hit> {
-        outage::assign(&self.stretches, windows, basis, self.end_us())
+    fn attribution(&self) -> &Attribution {
+        self.attribution.get_or_init(|| {
+            let basis: Vec<GroupBasis> = self.stretches.groups.iter().map(|(_, name)| self.basis(name)).collect();
+            let outages = self.stretches.outages(&basis, self.end_us());
+            let explainer = self.explainer(&outages);
+            Attribution::of(&self.stretches, outages, basis, &self.steps, &explainer)
+        })
+    }
+
+    fn explainer(&self, outages: &[usize]) -> Explainer<'_> {
+        Explainer::new(&self.layers, &self.settings, &self.steps, &self.stretches, outages, self.end_us())
     }
 
     /// End of the load, or of the facts. What comes after it, such as an audit that waits for partitions, lengthens no outage.
@@ -250,16 +286,11 @@ impl Analysis {
         self.load_ended_us.or(ended_us).unwrap_or(self.last_us)
     }
 
-    /// By group number of the stretches.
-    fn basis(&self) -> Vec<GroupBasis> {
-        let basis = |name: &str| {
-            let load = self.loads.get(name);
-            GroupBasis {
-                p99_us: load.and_then(load::GroupLoad::baseline_p99_us).unwrap_or(0),
-                due_until_us: load.map_or(i64::MIN, |load| load.due_until_us),
-            }
-        };
-        self.stretches.groups.iter().map(|(_, name)| basis(name)).collect()
+    fn basis(&self, group: &str) -> GroupBasis {
+        let load = self.loads.get(group);
+        let p99_us = load.and_then(load::GroupLoad::baseline_p99_us).unwrap_or(0);
+        let threshold_us = self.settings.outage_threshold_us().unwrap_or(p99_us + ABOVE_BASELINE_US);
+        GroupBasis { p99_us, threshold_us, due_until_us: load.map_or(i64::MIN, |load| load.due_until_us) }
     }
 
     fn too_many_zero_rows(&self, windows: &[StepWindow]) -> bool {
@@ -292,7 +323,7 @@ impl Analysis {
             first_ack_ms: stages.acknowledged,
             first_ack_stages_ms: stages,
             latency: load.latency(),
-            outage_threshold_ms: millis(load.baseline_p99_us().unwrap_or(0) + ABOVE_BASELINE_US),
+            outage_threshold_ms: millis(self.basis(&info.name).threshold_us),
             blocked_metadata_ms: load.blocked_metadata_ms(),
             blocked_memory_ms: load.blocked_memory_ms(),
             process: self.processes.finding(&info.name),
@@ -318,47 +349,6 @@ impl Analysis {
             has_parts: self.steps.steps().any(|other| other.parent == Some(step.step)),
             outages: if windows.is_empty() { Vec::new() } else { outages.by_step.get(&step.step).cloned().unwrap_or_default() },
         }
-    }
-
-    fn warnings(&self, windows: &[StepWindow]) -> Vec<String> {
-        let mut warnings = self.run.as_ref().map_or_else(Vec::new, |run| run.warnings.clone());
-        if let Some(step_us) = Some(self.generator.clock_step_max_us).filter(|us| *us > CLOCK_STEP_MAX_US) {
-            let by = format!("{}.{} s", step_us / 1_000_000, step_us / 100_000 % 10);
-            let text = "figures come from a clock that nobody can set, but times in brokers' own logs do not fit them";
-            warnings.push(format!("this machine's clock was set by {by} at once while the run went: {text}"));
-        }
-        if let Some(late_us) = self.generator.after_p99_us().filter(|us| *us > LATENESS_P99_MAX_US) {
-            warnings.push(format!("after the baseline the generator was late (p99 {} ms): the machine was busy", late_us / 1000));
-        }
-        for (name, load) in self.loads.iter() {
-            if load.out_of_range > 0 {
-                warnings.push(format!("group `{name}`: {} latencies lie above the histograms' bound of 600 s", load.out_of_range));
-            }
-            let disagreeing = self.requests.disagreeing(name);
-            if disagreeing > 0 && self.facts_lost == 0 {
-                warnings.push(format!("group `{name}`: {disagreeing} producers count their Metadata requests otherwise than their events"));
-            }
-            if !windows.is_empty() && load.due_until_us > 0 && load.baseline_p99_us().is_none() {
-                warnings.push(format!("group `{name}` has no baseline: its outages are stretches above 500 ms"));
-            }
-        }
-        if self.layers.not_kept() > 0 {
-            warnings.push(format!("{} sightings of layers were too many to keep: waterfalls may lack stages", self.layers.not_kept()));
-        }
-        if self.layers.not_taken_in() > 0 {
-            warnings.push(format!(
-                "records of the controller's log that cannot be taken in: {}; what it says may differ from what is told (layers.csv has why)",
-                self.layers.not_taken_in()
-            ));
-        }
-        let more_steps = self.parts.left_out();
-        if more_steps > 0 {
-            warnings.push(format!("figures by step: the last {more_steps} steps are told together"));
-        }
-        if self.too_many_zero_rows(windows) {
-            warnings.push("recovery.csv holds outages only: a row for every pair and step would be too many".to_owned());
-        }
-        warnings
     }
 }
 

@@ -23,10 +23,10 @@ fn killed() -> Sample {
 #[test]
 fn what_a_deleted_topic_held_is_told_as_gone() {
     let summary = |stream: Sample| findings(&stream.end(20_000)).summary.join(" ");
-    assert!(summary(killed()).contains("no record failed."));
+    assert!(summary(killed()).contains(" 0 failed;"));
     let once = killed().step(2, "recreate-topic", "orders (as it was)", 14_000);
     let told = summary(once);
-    assert!(told.contains("no record failed. Topic `orders` was deleted: what was acknowledged there before is gone"), "{told}");
+    assert!(told.contains("Topic `orders` was deleted: its acknowledged records are gone"), "{told}");
     let twice = killed().step(2, "recreate-topic", "orders (3 partitions)", 14_000).step(3, "delete-topic", "orders", 16_000);
     assert!(summary(twice).contains("Topic `orders` was deleted 2 times:"));
 }
@@ -35,10 +35,11 @@ fn what_a_deleted_topic_held_is_told_as_gone() {
 const HANGS: &str = "1 producer-partition pair of group `steady` had not recovered by the end";
 
 /// The reason against a run whose generator froze.
-const STOOD_STILL: &str = "the load generator was late: it stood still for 501 ms, the limit is 500 ms: outages may be its own";
+const STOOD_STILL: &str = "the load generator was late: it stalled for 501 ms (limit 500 ms), which can look like an outage";
 
 /// The reason against a run in which a node ended that no step had touched.
-const ENDED: &str = "the container of node 3 ended (seen at 14 s), by no step of the plan: what clients met is not what the plan says";
+const ENDED: &str =
+    "the container of node 3 exited (observed at 14 s) without a step of the plan, so the results include an unplanned fault";
 
 #[test]
 fn verdicts_and_their_first_reasons() {
@@ -64,9 +65,9 @@ fn verdicts_and_their_first_reasons() {
         (
             refused(killed()).end(20_000),
             Verdict::Unknown,
-            "the relay could not take or pass on 2 connections: too many open files (`chaos doctor` shows the limit)",
+            "the proxy could not accept or forward 2 connections: too many open files (`chaos doctor` shows the limit)",
         ),
-        (lost(hang(killed())).end(20_000), Verdict::Unknown, "3 facts were lost: the writer could not keep up"),
+        (lost(hang(killed())).end(20_000), Verdict::Unknown, "3 events were lost: the writer could not keep up"),
         (
             killed().generator(0, 10, 30_000).end(20_000),
             Verdict::Unknown,
@@ -81,7 +82,7 @@ fn verdicts_and_their_first_reasons() {
         (
             out_of_files(15, 3, out_of_files(3, 2, killed())).end(20_000),
             Verdict::Unknown,
-            "3 connections to brokers could not be made: this process may open no more files (`chaos doctor` shows the limit)",
+            "3 connections to brokers failed: too many open files (`chaos doctor` shows the limit)",
         ),
         (killed().broker(3, 13, ended).end(20_000), Verdict::Unknown, ENDED),
         (killed().consumer("reader", 0, 1, damaged).end(20_000), Verdict::Unknown, "1 histograms cannot be read"),
@@ -89,7 +90,7 @@ fn verdicts_and_their_first_reasons() {
         (
             unacknowledged(Sample::new(&[("late", 1)]), 5).load("late", 10, 20).step(1, "kill", "2", 12_000).end(20_000),
             Verdict::Unknown,
-            "no record was acknowledged in the baseline: outages cannot be told from ordinary slowness",
+            "no record was acknowledged in the baseline: outages cannot be distinguished from normal latency",
         ),
         // By the plan, it begins after the baseline.
         (Sample::new(&[("late", 1)]).load("late", 10, 20).step(1, "kill", "2", 12_000).end(20_000), Verdict::Pass, ""),
@@ -104,7 +105,7 @@ fn verdicts_and_their_first_reasons() {
         (
             killed().expect("partitions.cached.min", "==", 6.0).end(20_000),
             Verdict::Unknown,
-            "expected partitions.cached.min == 6, but it could not be measured: the client does not tell it",
+            "expected partitions.cached.min == 6, but it could not be measured: the client does not report it",
         ),
         (
             unmet(killed().expect("partitions.cached.min", "==", 6.0)).end(20_000),
@@ -112,7 +113,7 @@ fn verdicts_and_their_first_reasons() {
             "expected records.ok >= 1000000000, but it is 2200",
         ),
         (stopped(lost(killed())), Verdict::Interrupted, "the run was interrupted: SIGINT"),
-        (killed(), Verdict::Interrupted, "the facts end before the run did: it was killed, or could not write any more"),
+        (killed(), Verdict::Interrupted, "the recording is incomplete: chaos was killed or could not write"),
     ];
     for (stream, verdict, reason) in table {
         let findings = findings(&stream);
@@ -135,11 +136,11 @@ fn a_clock_that_is_set_is_told_and_one_that_drifts_is_not() {
     let warned = |steps: [i64; 3]| {
         let set = |stream: Sample, (second, by)| stream.generator_second(second, |told| told.wall_set_by_us = by);
         let stream = (2..).zip(steps).fold(killed(), set).end(20_000);
-        findings(&stream).warnings.into_iter().filter(|warning| warning.contains("clock was set")).collect::<Vec<_>>()
+        findings(&stream).warnings.into_iter().filter(|warning| warning.contains("clock jumped")).collect::<Vec<_>>()
     };
     assert_eq!(warned([5_000, 150_000, 300_000]), [""; 0]);
     let said = warned([0, -7_200_000_000, 90_000_000]);
-    assert!(said.len() == 1 && said[0].starts_with("this machine's clock was set by 7290.0 s at once"), "{said:?}");
+    assert!(said.len() == 1 && said[0].starts_with("the system clock jumped by 7290.0 s"), "{said:?}");
 }
 
 /// A second in which nothing is acknowledged.
@@ -239,7 +240,7 @@ fn requests_are_counted_from_totals_or_else_from_events_and_must_agree() {
     let told = findings(&events.totals("steady", 0, Totals::default(), &[("start", 1), ("age", 4)], 6).end(20_000));
     let requests = &told.groups[0].metadata_requests;
     assert_eq!((requests.total, requests.by_age_per_producer.unwrap().max, requests.response_bytes), (Some(5), 4, Some(800)));
-    assert!(told.warnings[0].contains("count their Metadata requests otherwise"), "{:?}", told.warnings);
+    assert!(told.warnings[0].contains("differ from their recorded events"), "{:?}", told.warnings);
 }
 
 #[test]

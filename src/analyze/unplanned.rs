@@ -116,12 +116,12 @@ impl UnplannedFinding {
         let what = match self.state.as_str() {
             "absent" => "was removed",
             "paused" => "was paused",
-            "running" => "was set going again",
-            _ => "ended",
+            "running" => "was restarted",
+            _ => "exited",
         };
         let seen_s = self.seen_ms / 1000;
         format!(
-            "the container of node {} {what} (seen at {seen_s} s), by no step of the plan: what clients met is not what the plan says",
+            "the container of node {} {what} (observed at {seen_s} s) without a step of the plan, so the results include an unplanned fault",
             self.node
         )
     }

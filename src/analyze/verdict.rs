@@ -37,7 +37,7 @@ struct Checked {
     check: Check,
     name: String,
     for_ms: Option<i64>,
-    reasons: Vec<(Weight, String)>,
+    reasons: Vec<(Weight, &'static str, String)>,
 }
 
 impl Reasons {
@@ -45,9 +45,13 @@ impl Reasons {
     pub(crate) fn interruption(&mut self, ended: bool, interrupted: Option<&str>) {
         self.begin(Check::End, "the run came to its end".to_owned());
         match (ended, interrupted) {
-            (_, Some(by)) => self.add(Weight::Interrupted, format!("the run was interrupted: {by}")),
+            (_, Some(by)) => self.add(Weight::Interrupted, "interrupted", format!("the run was interrupted: {by}")),
             (false, None) => {
-                self.add(Weight::Interrupted, "the facts end before the run did: it was killed, or could not write any more".to_owned());
+                self.add(
+                    Weight::Interrupted,
+                    "incomplete_recording",
+                    "the recording is incomplete: chaos was killed or could not write".to_owned(),
+                );
             }
             (true, None) => {}
         }
@@ -57,42 +61,47 @@ impl Reasons {
     pub(crate) fn trust(&mut self, findings: &Findings, unreadable: u64, needs_baseline: bool) {
         self.begin(Check::Trust, "the figures can be trusted".to_owned());
         if findings.facts_lost > 0 {
-            self.add(Weight::Distrust, format!("{} facts were lost: the writer could not keep up", findings.facts_lost));
+            self.add(Weight::Distrust, "events_lost", format!("{} events were lost: the writer could not keep up", findings.facts_lost));
         }
         if findings.relay_refused > 0 {
             let text = "connections: too many open files (`chaos doctor` shows the limit)";
-            self.add(Weight::Distrust, format!("the relay could not take or pass on {} {text}", findings.relay_refused));
+            self.add(
+                Weight::Distrust,
+                "proxy_file_limit",
+                format!("the proxy could not accept or forward {} {text}", findings.relay_refused),
+            );
         }
         if findings.stretches_not_kept > 0 {
-            let text = "producer-partition pairs or stretches without service found no room: give the run fewer of them, or less time";
-            self.add(Weight::Distrust, format!("{} {text}", findings.stretches_not_kept));
+            let text =
+                "producer-partition pairs or outages exceeded the tracking limit; use fewer producers or partitions, or shorten the run";
+            self.add(Weight::Distrust, "tracking_limit", format!("{} {text}", findings.stretches_not_kept));
         }
         if findings.generator.refused_connections > 0 {
-            let text = "connections to brokers could not be made: this process may open no more files (`chaos doctor` shows the limit)";
-            self.add(Weight::Distrust, format!("{} {text}", findings.generator.refused_connections));
+            let text = "connections to brokers failed: too many open files (`chaos doctor` shows the limit)";
+            self.add(Weight::Distrust, "client_file_limit", format!("{} {text}", findings.generator.refused_connections));
         }
         if unreadable > 0 {
-            self.add(Weight::Distrust, format!("{unreadable} histograms cannot be read"));
+            self.add(Weight::Distrust, "unreadable_histogram", format!("{unreadable} histograms cannot be read"));
         }
         if let Some(lateness) = findings.generator.baseline_lateness.filter(|lateness| lateness.p99_us > LATENESS_P99_MAX_US) {
             let (late, limit) = (lateness.p99_us / 1000, LATENESS_P99_MAX_US / 1000);
             let text = format!("the load generator was late: p99 {late} ms in the baseline, the limit is {limit} ms");
-            self.add(Weight::Distrust, text);
+            self.add(Weight::Distrust, "generator_late", text);
         }
         self.standstill(&findings.generator);
-        findings.unplanned.iter().for_each(|found| self.add(Weight::Distrust, found.words()));
+        findings.unplanned.iter().for_each(|found| self.add(Weight::Distrust, "unplanned_fault", found.words()));
         for group in findings.groups.iter().filter(|group| group.totals.due == 0 || group.totals.sent == 0) {
-            self.add(Weight::Distrust, format!("group `{}` never sent", group.name));
+            self.add(Weight::Distrust, "nothing_sent", format!("group `{}` never sent", group.name));
         }
         // A bound that was reached is told of where figures depend on it.
         if let Some(audit) = findings.audit.as_ref().filter(|audit| audit.outcomes != audit.sent && audit.refused == 0) {
             let (told, sent) = (audit.outcomes, audit.sent);
-            self.add(Weight::Distrust, format!("clients told what became of {told} records, but {sent} were handed to them"));
+            self.add(Weight::Distrust, "outcomes_missing", format!("clients reported the outcome of {told} records, but {sent} were sent"));
         }
         let has_baseline = findings.groups.iter().any(|group| group.latency.baseline.response.is_some());
         if needs_baseline && !has_baseline {
-            let text = "no record was acknowledged in the baseline: outages cannot be told from ordinary slowness";
-            self.add(Weight::Distrust, text.to_owned());
+            let text = "no record was acknowledged in the baseline: outages cannot be distinguished from normal latency";
+            self.add(Weight::Distrust, "no_baseline", text.to_owned());
         }
     }
 
@@ -103,9 +112,8 @@ impl Reasons {
         let late_us = record_us.max(generator.standstill_max_us);
         if late_us > LATENESS_MAX_US {
             let (late, limit) = (late_us / 1000, LATENESS_MAX_US / 1000);
-            let text =
-                format!("the load generator was late: it stood still for {late} ms, the limit is {limit} ms: outages may be its own");
-            self.add(Weight::Distrust, text);
+            let text = format!("the load generator was late: it stalled for {late} ms (limit {limit} ms), which can look like an outage");
+            self.add(Weight::Distrust, "generator_stalled", text);
         }
     }
 
@@ -120,10 +128,10 @@ impl Reasons {
         }
         if never > 0 && !speaks_of_hangs {
             let text = format!("{} of group `{}` had not recovered by the end", pairs(never as u64), group.name);
-            self.add(Weight::Hang, text);
+            self.add(Weight::Hang, "not_recovered", text);
         }
         if never == 0 && got_nothing {
-            self.add(Weight::Hang, format!("not one record of group `{}` was acknowledged", group.name));
+            self.add(Weight::Hang, "nothing_acknowledged", format!("no record of group `{}` was acknowledged", group.name));
         }
     }
 
@@ -133,9 +141,9 @@ impl Reasons {
             let name = format!("step {} `{} {}`", step.step, step.action, step.target);
             let ended_us = step.observed_us.max(step.acknowledged_us);
             self.begin(Check::Step, name.clone()).for_ms = ended_us.map(|ended_us| millis(ended_us - step.requested_us));
-            if let Some(what) = complaint(step) {
+            if let Some((code, what)) = complaint(step) {
                 let detail = if step.detail.is_empty() { String::new() } else { format!(" ({})", step.detail) };
-                self.add(Weight::Fail, format!("{name} {what}{detail}"));
+                self.add(Weight::Fail, code, format!("{name} {what}{detail}"));
             }
         }
     }
@@ -146,45 +154,47 @@ impl Reasons {
         self.begin(Check::Expect, text.clone());
         match finding.met {
             Some(true) => {}
-            Some(false) => self.add(Weight::Fail, format!("expected {text}, but it is {value}")),
+            Some(false) => self.add(Weight::Fail, "expectation_not_met", format!("expected {text}, but it is {value}")),
             None => {
                 let why = finding.unknown.as_ref().map_or_else(String::new, |why| format!(": {why}"));
-                self.add(Weight::Unmeasured, format!("expected {text}, but it could not be measured{why}"));
+                self.add(Weight::Unmeasured, "expectation_not_measured", format!("expected {text}, but it could not be measured{why}"));
             }
         }
     }
 
-    /// Reasons that are added from now on are this check's.
+    /// Reasons that are added from now on are this check's. Its name identifies a JUnit test case and must not change.
     fn begin(&mut self, check: Check, name: String) -> &mut Checked {
         self.0.push(Checked { check, name, for_ms: None, reasons: Vec::new() });
         let at = self.0.len() - 1;
         &mut self.0[at]
     }
 
-    fn add(&mut self, weight: Weight, text: String) {
+    /// `code` is stable, unlike the text: `run.json` lists it in `reason_codes`.
+    fn add(&mut self, weight: Weight, code: &'static str, text: String) {
         if let Some(checked) = self.0.last_mut() {
-            checked.reasons.push((weight, text));
+            checked.reasons.push((weight, code, text));
         }
     }
 
-    /// The verdict, the reasons with the weightiest first, and what was checked in its order.
-    pub(crate) fn decide(self) -> (Verdict, Vec<String>, Vec<CheckFinding>) {
-        let mut reasons: Vec<(Weight, String)> = self.0.iter().flat_map(|checked| checked.reasons.clone()).collect();
-        reasons.sort_by_key(|(weight, _)| *weight);
-        let verdict = verdict(reasons.first().map(|(weight, _)| *weight));
-        let checks = self.0.into_iter().map(Checked::finding).collect();
-        (verdict, reasons.into_iter().map(|(_, text)| text).collect(), checks)
+    /// Sets the verdict, the reasons (the weightiest first) and the checks. Returns the reasons' codes.
+    pub(crate) fn decide(self, findings: &mut Findings) -> Vec<&'static str> {
+        let mut reasons: Vec<(Weight, &'static str, String)> = self.0.iter().flat_map(|checked| checked.reasons.clone()).collect();
+        reasons.sort_by_key(|(weight, ..)| *weight);
+        findings.verdict = verdict(reasons.first().map(|(weight, ..)| *weight));
+        findings.checks = self.0.into_iter().map(Checked::finding).collect();
+        findings.reasons = reasons.iter().map(|(.., text)| text.clone()).collect();
+        reasons.iter().map(|(_, code, _)| *code).collect()
     }
 }
 
 impl Checked {
     fn finding(mut self) -> CheckFinding {
-        self.reasons.sort_by_key(|(weight, _)| *weight);
+        self.reasons.sort_by_key(|(weight, ..)| *weight);
         CheckFinding {
             check: self.check,
             name: self.name,
-            verdict: verdict(self.reasons.first().map(|(weight, _)| *weight)),
-            reasons: self.reasons.into_iter().map(|(_, text)| text).collect(),
+            verdict: verdict(self.reasons.first().map(|(weight, ..)| *weight)),
+            reasons: self.reasons.into_iter().map(|(.., text)| text).collect(),
             for_ms: self.for_ms,
         }
     }
@@ -201,13 +211,13 @@ fn verdict(weightiest: Option<Weight>) -> Verdict {
     }
 }
 
-fn complaint(step: &StepRecord) -> Option<&'static str> {
+fn complaint(step: &StepRecord) -> Option<(&'static str, &'static str)> {
     match step.outcome {
         Some(StepOutcome::Done) => None,
-        Some(StepOutcome::NoOp) => Some("changed nothing"),
-        Some(StepOutcome::Failed) => Some("failed"),
-        Some(StepOutcome::NotObserved) => Some("was not seen from outside in time"),
-        Some(StepOutcome::Cancelled) => Some("was cancelled: the run ended first"),
-        None => Some("did not end"),
+        Some(StepOutcome::NoOp) => Some(("step_no_op", "changed nothing")),
+        Some(StepOutcome::Failed) => Some(("step_failed", "failed")),
+        Some(StepOutcome::NotObserved) => Some(("step_not_observed", "was not confirmed in time")),
+        Some(StepOutcome::Cancelled) => Some(("step_cancelled", "was cancelled: the run ended first")),
+        None => Some(("step_unfinished", "did not end")),
     }
 }

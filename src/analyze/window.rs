@@ -43,6 +43,12 @@ pub(crate) struct StepWindow {
     pub(crate) until_us: i64,
 }
 
+impl StepWindow {
+    pub(crate) fn overlaps(&self, from_us: i64, until_us: i64) -> bool {
+        from_us < self.until_us && until_us > self.requested_us
+    }
+}
+
 /// Windows of all steps that can disturb by themselves, in the order of firing.
 pub(crate) fn step_windows(steps: &StepLedger) -> Vec<StepWindow> {
     let parents: BTreeSet<StepNumber> = steps.steps().filter_map(|step| step.parent).collect();

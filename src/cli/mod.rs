@@ -18,6 +18,7 @@ pub mod plan;
 mod report;
 mod run;
 mod trace;
+mod view;
 
 use std::io::{IsTerminal, Write};
 use std::process::ExitCode;

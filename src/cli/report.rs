@@ -3,6 +3,7 @@
 use std::io::Write;
 use std::path::PathBuf;
 
+use super::view::ViewArgs;
 use super::{Exit, junit};
 use crate::analyze::findings::Verdict;
 use crate::report::html::REPORT;
@@ -14,21 +15,23 @@ use crate::report::replay::Replay;
 #[command(after_help = "\
 Examples:
   chaos report results/2026-11-29T21-48-16Z-rolling-restart
-  chaos report --no-html results/2026-11-29T21-48-16Z-rolling-restart
+  chaos report --details --no-html results/2026-11-29T21-48-16Z-rolling-restart
   chaos report --json results/* | jq '.[].verdict'")]
 pub(super) struct ReportArgs {
-    /// Folders of runs, as `chaos run` made them
+    /// Result directories of `chaos run`
     #[arg(required = true, value_name = "DIR")]
     dirs: Vec<PathBuf>,
-    /// What run.json holds; of several runs, a list. Writes no page
+    /// Print run.json (a list for several runs) and write no files
     #[arg(long)]
     json: bool,
-    /// Also write the verdicts' checks as JUnit XML to this file, a suite per run
+    /// Also write the checks as JUnit XML to this file, one suite per run
     #[arg(long, value_name = "FILE")]
     junit: Option<PathBuf>,
-    /// Do not write DIR/report.html
+    /// Do not write report.html and incidents.csv
     #[arg(long)]
     no_html: bool,
+    #[command(flatten)]
+    view: ViewArgs,
 }
 
 /// Prints the summaries and writes the pages, run by run: no more than one is in memory, for a run of hours is large. Gives the exit code of
@@ -46,7 +49,7 @@ pub(super) fn run(args: &ReportArgs, out: &mut dyn Write, warnings: &mut dyn Wri
             files.push(run.json()?);
         } else {
             let gap = if at == 0 { "" } else { "\n\n" };
-            write!(out, "{gap}{}", run.text(!args.no_html && has_page(&run, warnings), colour))?;
+            write!(out, "{gap}{}", run.view(args.view.view(), !args.no_html && has_page(&run, warnings), colour))?;
         }
     }
     if let Some(file) = &args.junit {
@@ -68,7 +71,7 @@ fn has_page(run: &Replay, warnings: &mut dyn Write) -> bool {
     let written = run.write_page();
     if let Err(error) = &written {
         // Nobody can be told that nobody can be told.
-        let _ = writeln!(warnings, "warning: there is no new {} in {}: {error}", REPORT, run.folder().display());
+        let _ = writeln!(warnings, "warning: cannot update {} in {}: {error}", REPORT, run.folder().display());
     }
     written.is_ok()
 }
@@ -89,7 +92,13 @@ mod tests {
     use crate::report::replay::sample_run;
 
     fn report(dirs: &[&Path], json: bool) -> (Exit, String) {
-        let args = ReportArgs { dirs: dirs.iter().map(|dir| dir.to_path_buf()).collect(), json, junit: None, no_html: false };
+        let args = ReportArgs {
+            view: ViewArgs::default(),
+            dirs: dirs.iter().map(|dir| dir.to_path_buf()).collect(),
+            json,
+            junit: None,
+            no_html: false,
+        };
         let (mut out, mut warnings) = (Vec::new(), Vec::new());
         let code = run(&args, &mut out, &mut warnings, false).unwrap();
         assert_eq!(String::from_utf8(warnings).unwrap(), "");
@@ -115,7 +124,7 @@ mod tests {
         sample_run(root.path(), true);
         std::fs::remove_file(root.path().join(REPORT)).unwrap();
         let dirs = vec![root.path().to_path_buf(), root.path().join("none")];
-        let args = ReportArgs { dirs, json: false, junit: None, no_html: false };
+        let args = ReportArgs { view: ViewArgs::default(), dirs, json: false, junit: None, no_html: false };
         let mut out = Vec::new();
         let error = run(&args, &mut out, &mut Vec::new(), false).unwrap_err().to_string();
         assert!(error.contains("none is not the folder of a run"), "{error}");
@@ -128,13 +137,25 @@ mod tests {
         sample_run(root.path(), true);
         let dir = root.path().to_path_buf();
         let file = root.path().join("junit.xml");
-        let args = ReportArgs { dirs: vec![dir.clone(), dir.clone()], json: false, junit: Some(file.clone()), no_html: true };
+        let args = ReportArgs {
+            view: ViewArgs::default(),
+            dirs: vec![dir.clone(), dir.clone()],
+            json: false,
+            junit: Some(file.clone()),
+            no_html: true,
+        };
         let mut out = Vec::new();
         assert_eq!(run(&args, &mut out, &mut Vec::new(), false).unwrap(), Exit::Success);
         assert!(String::from_utf8(out).unwrap().contains("sample  PASS"));
         let text = std::fs::read_to_string(file).unwrap();
         assert_eq!(text.matches("<testsuite ").count(), 2, "{text}");
-        let args = ReportArgs { dirs: vec![dir], json: false, junit: Some(root.path().join("no/such/folder.xml")), no_html: true };
+        let args = ReportArgs {
+            view: ViewArgs::default(),
+            dirs: vec![dir],
+            json: false,
+            junit: Some(root.path().join("no/such/folder.xml")),
+            no_html: true,
+        };
         let error = run(&args, &mut Vec::new(), &mut Vec::new(), false).unwrap_err().to_string();
         assert!(error.contains("no/such/folder.xml") && error.contains("--junit"), "{error}");
     }
@@ -147,7 +168,7 @@ mod tests {
         let write = |json, no_html| {
             let _ = std::fs::remove_file(&page);
             let (mut out, mut warnings) = (Vec::new(), Vec::new());
-            let args = ReportArgs { dirs: vec![root.path().to_path_buf()], json, junit: None, no_html };
+            let args = ReportArgs { view: ViewArgs::default(), dirs: vec![root.path().to_path_buf()], json, junit: None, no_html };
             let code = run(&args, &mut out, &mut warnings, false).unwrap();
             (code, String::from_utf8(out).unwrap().contains("report.html"), page.exists())
         };
@@ -163,12 +184,13 @@ mod tests {
         // A folder of that name is in the way, for whomever the tests run as.
         std::fs::remove_file(root.path().join(REPORT)).unwrap();
         std::fs::create_dir(root.path().join(REPORT)).unwrap();
-        let args = ReportArgs { dirs: vec![root.path().to_path_buf()], json: false, junit: None, no_html: false };
+        let args =
+            ReportArgs { view: ViewArgs::default(), dirs: vec![root.path().to_path_buf()], json: false, junit: None, no_html: false };
         let (mut out, mut warnings) = (Vec::new(), Vec::new());
         assert_eq!(run(&args, &mut out, &mut warnings, false).unwrap(), Exit::Success);
         let (out, warnings) = (String::from_utf8(out).unwrap(), String::from_utf8(warnings).unwrap());
         assert!(out.starts_with("sample  PASS") && !out.contains("report.html"), "{out}");
-        assert!(warnings.starts_with("warning: there is no new report.html in ") && warnings.contains("cannot replace"), "{warnings}");
+        assert!(warnings.starts_with("warning: cannot update report.html in ") && warnings.contains("cannot replace"), "{warnings}");
     }
 
     #[test]

@@ -6,6 +6,7 @@ use std::io::{IsTerminal, Write};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::{Component, Path, PathBuf};
 
+use super::view::ViewArgs;
 use super::{Exit, Globals, Output, UsageError, junit};
 use crate::clock::Clock;
 use crate::plan;
@@ -26,40 +27,42 @@ Examples:
   chaos run --metrics plans/rolling-restart.toml
   chaos run plans/broker-kill.toml --junit target/chaos.xml
 
-Ctrl-C ends the run in order: what was measured is written, the cluster is removed, the exit code is 130.")]
+Ctrl-C stops the run, writes the results so far, removes the cluster and exits with code 130.")]
 pub(super) struct Arguments {
     /// The plan (TOML)
     plan: PathBuf,
-    /// Folder for the results; must not exist or be empty [default: results/<UTC time>-<plan>]
+    /// Directory for the results, new or empty [default: results/<UTC time>-<plan>]
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
-    /// Seed of everything random, instead of the plan's
+    /// Override the plan's random seed
     #[arg(long)]
     seed: Option<u64>,
-    /// Kafka's version, instead of the plan's
+    /// Override the plan's Kafka version
     #[arg(long, value_name = "VERSION", env = "CHAOS_KAFKA", value_parser = super::kafka_version)]
     kafka: Option<String>,
-    /// Leave the cluster up at the end
+    /// Leave the cluster running at the end
     #[arg(long)]
     keep: bool,
-    /// Use a cluster that an earlier `--keep` left, if one fits the plan
+    /// Reuse a cluster left by `--keep` if it matches the plan
     #[arg(long)]
     reuse: bool,
-    /// Let the brokers log each request, save their logs, and count requests by client (requests.csv)
+    /// Enable and save the brokers' request logs, and count requests by client (requests.csv)
     #[arg(long)]
     request_log: bool,
-    /// Serve live figures to Prometheus while the run goes, at http://ADDR/metrics [default of ADDR: 127.0.0.1:9464]
+    /// Serve Prometheus metrics at http://ADDR/metrics during the run [default ADDR: 127.0.0.1:9464]
     #[arg(long, value_name = "ADDR", num_args = 0..=1, require_equals = true, default_missing_value = "9464", value_parser = metrics_address)]
     metrics: Option<SocketAddr>,
-    /// Only tell what the run would do, and need; start nothing, write nothing
-    #[arg(long)]
+    /// Print the timeline and requirements without starting anything
+    #[arg(long, conflicts_with_all = ["details", "markdown"])]
     dry_run: bool,
-    /// Write the verdict's checks as JUnit XML to this file, for programs that gather tests' results
+    /// Write the checks as JUnit XML to this file
     #[arg(long, value_name = "FILE", conflicts_with = "dry_run")]
     junit: Option<PathBuf>,
     /// Print run.json on standard output instead of the summary
     #[arg(long)]
     json: bool,
+    #[command(flatten)]
+    view: ViewArgs,
     /// Show no progress
     #[arg(long, short)]
     quiet: bool,
@@ -116,7 +119,7 @@ pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Resul
         }
     };
     // What came of the run is told in any case.
-    let exit = show(&ended, arguments.json, globals)?;
+    let exit = show(&ended, arguments.json, arguments.view, globals)?;
     file.map_or(Ok(()), |file| junit::write(file, &document([ended.taken.suite().told()])))?;
     Ok(exit)
 }
@@ -125,7 +128,7 @@ pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Resul
 fn check_places(junit: Option<&Path>, out: Option<&Path>) -> anyhow::Result<()> {
     let (Some(junit), Some(out)) = (junit, out) else { return Ok(()) };
     if place(junit)?.starts_with(place(out)?) {
-        let message = format!("--junit {} lies in the folder of --out, which must be empty: name a file beside it", junit.display());
+        let message = format!("--junit {} is inside the --out directory, which must be empty; choose a path outside it", junit.display());
         return Err(UsageError(message).into());
     }
     Ok(())
@@ -152,12 +155,12 @@ fn metrics_address(text: &str) -> Result<SocketAddr, String> {
 }
 
 /// Prints what came of it, and tells it as an exit code.
-fn show(ended: &Ended, json: bool, globals: Globals) -> anyhow::Result<Exit> {
+fn show(ended: &Ended, json: bool, view: ViewArgs, globals: Globals) -> anyhow::Result<Exit> {
     let mut out = Output::stdout();
     if json {
         write!(out, "{}", ended.taken.json()?)?;
     } else {
-        write!(out, "{}", ended.taken.summary(globals.colours_on(&std::io::stdout())))?;
+        write!(out, "{}", ended.taken.view(view.view(), globals.colours_on(&std::io::stdout())))?;
     }
     if let Some(error) = &ended.left_behind {
         let mut stderr = std::io::stderr();

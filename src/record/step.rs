@@ -132,6 +132,12 @@ impl StepRecord {
         Effect::of(&self.action, &self.target)
     }
 
+    /// Of a step on client links, the one group that it is limited to, if any. `None`: another step.
+    pub(crate) fn linked_clients(&self) -> Option<Option<&str>> {
+        let (sender, _) = self.target.split_once(" -> ").filter(|_| self.kind() == Some(StepKind::Link))?;
+        sender.strip_prefix("clients").map(|rest| rest.strip_prefix(" of "))
+    }
+
     fn add_detail(&mut self, detail: &str) {
         if detail.is_empty() || self.detail == detail {
             return;

@@ -6,6 +6,7 @@ use jiff::{SignedDuration, Timestamp};
 use serde::Serialize;
 
 use crate::analyze::findings::Findings;
+use crate::analyze::incident::model::Diagnosis;
 use crate::record::fact::RunStarted;
 
 /// The file's content; names of fields are an interface.
@@ -27,6 +28,8 @@ struct RunFile<'a> {
     #[serde(flatten)]
     findings: &'a Findings,
     #[serde(flatten)]
+    diagnosis: Option<&'a Diagnosis>,
+    #[serde(flatten)]
     left_out: LeftOut,
     plan_text: &'a str,
 }
@@ -40,11 +43,20 @@ pub struct LeftOut {
     pub layer_rows_left_out: u64,
 }
 
-/// The content of `run.json`, ending with a new line.
+/// The fields of `run.json` that [`Findings`] holds, ending with a new line. [`Replay::json`](super::replay::Replay::json) has all fields.
 ///
 /// # Errors
 /// If the serializer refuses.
 pub fn run_file(run: &RunStarted, findings: &Findings, left_out: LeftOut) -> Result<String, serde_json::Error> {
+    document(run, findings, None, left_out)
+}
+
+pub(super) fn document(
+    run: &RunStarted,
+    findings: &Findings,
+    diagnosis: Option<&Diagnosis>,
+    left_out: LeftOut,
+) -> Result<String, serde_json::Error> {
     let text = |time_us| after_steady(run, time_us).map(|at| format!("{at:.3}"));
     let file = RunFile {
         format: crate::record::format::FORMAT,
@@ -59,6 +71,7 @@ pub fn run_file(run: &RunStarted, findings: &Findings, left_out: LeftOut) -> Res
         steady_at: &run.steady_at,
         ended_at: findings.ended_ms.and_then(|ms| text(ms * 1000)),
         findings,
+        diagnosis,
         left_out,
         plan_text: &run.plan_text,
     };

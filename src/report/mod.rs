@@ -6,10 +6,13 @@
 
 pub mod compare;
 pub mod exposition;
+pub(crate) mod headline;
 pub mod html;
+mod incidents;
 pub mod json;
 pub mod junit;
 pub(crate) mod markdown;
 pub mod replay;
 pub mod results;
+pub(crate) mod summary;
 pub mod text;

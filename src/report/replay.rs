@@ -11,10 +11,12 @@ use crate::record::files::{FACTS, LayerRows, RowBudget, replace};
 use crate::record::read::FactReader;
 use crate::record::run::RunStarted;
 use crate::report::html::REPORT;
-use crate::report::json::{LeftOut, run_file};
+use crate::report::incidents;
+use crate::report::json::{LeftOut, document};
 use crate::report::junit::Suite;
 use crate::report::results::page_of;
-use crate::report::text::{self, Place};
+use crate::report::summary::{Summary, View};
+use crate::report::text::Place;
 
 /// Why a run could not be told again.
 #[derive(Debug, thiserror::Error)]
@@ -29,7 +31,7 @@ pub enum ReplayError {
         source: RecordError,
     },
     /// The fact that tells which run it was is missing.
-    #[error("{} does not begin with the run itself, so there is no run.json and no page to be made of it", folder.join(FACTS).display())]
+    #[error("{} does not begin with a run_started event, which run.json and report.html need", folder.join(FACTS).display())]
     NoRun {
         /// The folder.
         folder: PathBuf,
@@ -38,7 +40,7 @@ pub enum ReplayError {
     #[error("cannot write the findings as JSON: {0}")]
     Json(#[from] serde_json::Error),
     /// The page could not be written.
-    #[error("no page: {0}")]
+    #[error("cannot write the report: {0}")]
     Page(#[from] RecordError),
     /// A newer version of `chaos` wrote the run.
     #[error(transparent)]
@@ -76,7 +78,7 @@ impl Replay {
         }
         let mut findings = analysis.finish();
         if facts.was_cut() {
-            findings.warnings.push(format!("the last line of {FACTS} is cut off: the run was killed, or its disk full, while it wrote"));
+            findings.warnings.push(format!("the last line of {FACTS} is cut off: chaos was killed or the disk was full"));
         }
         let left_out = LeftOut { metadata_rows_left_out: budget.left_out(), layer_rows_left_out: layers.left_out() };
         Ok(Self { folder: folder.to_path_buf(), analysis, findings, left_out })
@@ -109,10 +111,15 @@ impl Replay {
     /// The summary for people; names the page if `has_page`.
     #[must_use]
     pub fn text(&self, has_page: bool, colour: bool) -> String {
-        text::render(self.analysis.run(), &self.findings, Some(Place { folder: &self.folder, has_page }), colour)
+        self.view(View::Screen, has_page, colour)
     }
 
-    /// Writes the run's page into its folder, and tells where.
+    pub(crate) fn view(&self, view: View, has_page: bool, colour: bool) -> String {
+        let place = Place { folder: &self.folder, has_page };
+        Summary { run: self.run(), findings: &self.findings, diagnosis: self.analysis.diagnosis(), place, view }.render(colour)
+    }
+
+    /// Writes the run's page and `incidents.csv` into its folder, and returns the page's path.
     ///
     /// # Errors
     /// If the run's first fact is missing, or the folder cannot be written to.
@@ -120,6 +127,7 @@ impl Replay {
         let content = page_of(&self.analysis, &self.findings)?.ok_or_else(|| ReplayError::NoRun { folder: self.folder.clone() })?;
         let path = self.folder.join(REPORT);
         replace(&path, content.as_bytes())?;
+        incidents::write(&self.folder, &self.analysis.diagnosis().incidents)?;
         Ok(path)
     }
 
@@ -135,7 +143,7 @@ impl Replay {
     /// If the run's first fact is missing.
     pub fn json(&self) -> Result<String, ReplayError> {
         let run = self.analysis.run().ok_or_else(|| ReplayError::NoRun { folder: self.folder.clone() })?;
-        Ok(run_file(run, &self.findings, self.left_out)?)
+        Ok(document(run, &self.findings, Some(self.analysis.diagnosis()), self.left_out)?)
     }
 }
 
@@ -192,7 +200,7 @@ mod tests {
         let replay = Replay::read(root.path()).unwrap();
         assert_eq!(replay.findings().verdict, Verdict::Interrupted);
         let text = replay.text(false, false);
-        assert!(text.contains("stalled up to 1 of 2") && text.contains("is cut off"), "{text}");
+        assert!(text.contains(" 1/2 ") && text.contains("is cut off"), "{text}");
     }
 
     #[test]

@@ -13,7 +13,8 @@ use crate::record::files::{Files, Interval, RECOVERY, RUN, RecoveryRow, replace,
 use crate::record::folder::RunFolder;
 use crate::record::histogram::LatencyHistogram;
 use crate::report::html::{Content, REPORT, page};
-use crate::report::json::{LeftOut, run_file};
+use crate::report::incidents;
+use crate::report::json::{LeftOut, document};
 
 /// Above so many stretches without service, `recovery.csv` waits for the end of the run.
 const LIVE_ROWS_MAX: usize = 20_000;
@@ -97,11 +98,13 @@ impl Results {
     }
 
     fn write_run(&self, findings: &Findings) -> Result<()> {
+        incidents::write(self.folder.path(), &self.analysis.diagnosis().incidents)?;
         let path = self.folder.file(RUN);
         let Some(run) = self.analysis.run() else { return Ok(()) };
         let left_out =
             LeftOut { metadata_rows_left_out: self.files.metadata_rows_left_out(), layer_rows_left_out: self.files.layer_rows_left_out() };
-        let content = run_file(run, findings, left_out).map_err(|source| RecordError::Json { path: path.clone(), source })?;
+        let content = document(run, findings, Some(self.analysis.diagnosis()), left_out)
+            .map_err(|source| RecordError::Json { path: path.clone(), source })?;
         replace(&path, content.as_bytes())
     }
 }
@@ -195,6 +198,7 @@ mod tests {
                 "brokers.csv",
                 "errors.csv",
                 "facts.jsonl",
+                "incidents.csv",
                 "latency.hlog",
                 "layers.csv",
                 "metadata.csv",
@@ -222,7 +226,7 @@ mod tests {
             "for_ms": 8_976,
             "of_ms": 9_280,
             "is_stuck": false,
-            "in_words": "orders/0: 9.0 of 9.3 s until the controller fenced broker 2 (its session timeout)",
+            "in_words": "orders/0: 9.0 of 9.3 s because broker 2 stayed in the ISR until its session expired and the controller fenced it",
         });
         let table = [
             ("/layers/0/step", serde_json::json!(1)),

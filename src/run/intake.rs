@@ -26,7 +26,8 @@ use crate::record::sink::FactSource;
 use crate::report::exposition;
 use crate::report::junit::Suite;
 use crate::report::results::Results;
-use crate::report::text::{self, Place};
+use crate::report::summary::{Summary, View};
+use crate::report::text::Place;
 use crate::ui::Screen;
 
 /// How often the screen is drawn.
@@ -56,9 +57,14 @@ impl Taken {
     /// The summary for people.
     #[must_use]
     pub fn summary(&self, colours: bool) -> String {
+        self.view(View::Screen, colours)
+    }
+
+    pub(crate) fn view(&self, view: View, colours: bool) -> String {
         // There is a page of every run whose first fact has come.
         let has_page = self.analysis.run().is_some();
-        text::render(self.analysis.run(), &self.findings, Some(Place { folder: self.folder.path(), has_page }), colours)
+        let place = Place { folder: self.folder.path(), has_page };
+        Summary { run: self.analysis.run(), findings: &self.findings, diagnosis: self.analysis.diagnosis(), place, view }.render(colours)
     }
 
     /// The run as a suite of JUnit's.

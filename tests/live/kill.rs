@@ -229,7 +229,8 @@ fn assert_layers(results: &Results, kill: &Value) {
     let seen: BTreeSet<&str> = rows.iter().map(|row| row["layer"].as_str()).collect();
     let all = ["broker_cache", "client_cache", "committed", "delivery", "detected", "fetched", "route", "servable"];
     assert_eq!(seen.into_iter().collect::<Vec<_>>(), all);
-    assert!(results.stdout.contains("held up in detected"), "{}", results.stdout);
+    let incident = results.rows_with("incidents.csv", "name", "kill broker 2").remove(0);
+    assert_eq!(["cause", "node", "stalled_pairs"].map(|column| &incident[column]), ["session_timeout", "2", "30"], "{incident:?}");
 }
 
 /// Nodes that were seen down, without figures; those that were up have some.

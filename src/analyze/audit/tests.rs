@@ -68,7 +68,7 @@ fn what_is_lost_is_told_with_the_election_that_it_vanished_in() {
     assert_eq!((lost[1].records, lost[1].in_words.as_str()), (1, "missing within leader epoch 0"));
     let summary = found.summary.join(" ");
     assert!(summary.contains("8 acknowledged records were lost, most (7) in orders/0: broker 3 became the leader"), "{summary}");
-    assert!(summary.contains("no record failed") && !summary.contains("no record was lost"), "{summary}");
+    assert!(summary.contains("0 failed, 8 lost"), "{summary}");
 }
 
 #[test]
@@ -102,12 +102,9 @@ fn none_lost_of_what_could_be_read_is_unknown_not_none() {
     assert_eq!(expected(two.audit_ended(21_000, |_| {}), "records.lost").0, Verdict::Fail);
     let unread = whole().unread(21_000, 1, "it has no leader").audit_ended(21_000, |_| {});
     let rows = [
-        (unread, "not all of it could be read back: 1 of 2 partitions could not be read: orders/1: it has no leader"),
-        (whole().audit_ended(21_000, |ended| ended.refused = 4), "not all of it could be read back: 4 records were not audited"),
-        (
-            whole().audit_ended(21_000, |ended| ended.unidentified = vec!["steady".to_owned()]),
-            "not all of it could be read back: records of group",
-        ),
+        (unread, "the audit is incomplete: 1 of 2 partitions could not be read: orders/1: it has no leader"),
+        (whole().audit_ended(21_000, |ended| ended.refused = 4), "the audit is incomplete: 4 records were not audited"),
+        (whole().audit_ended(21_000, |ended| ended.unidentified = vec!["steady".to_owned()]), "the audit is incomplete: records of group"),
         (whole(), "the topics were not read back: the run ended before that"),
         (whole().at(21_000, Fact::AuditSkipped { why: "the plan says so".to_owned() }), "the topics were not read back: the plan says so"),
     ];
@@ -123,7 +120,7 @@ fn clients_that_do_not_tell_of_every_record_are_not_trusted() {
     let sample = calm().audited(21_000, 0, "steady", clean(10)).audit_ended(21_000, |ended| (ended.sent, ended.outcomes) = (12, 10));
     let found = findings(sample);
     assert_eq!(found.verdict, Verdict::Unknown);
-    assert_eq!(found.reasons, ["clients told what became of 10 records, but 12 were handed to them"]);
+    assert_eq!(found.reasons, ["clients reported the outcome of 10 records, but 12 were sent"]);
 }
 
 #[test]

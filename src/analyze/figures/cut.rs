@@ -10,7 +10,7 @@ use crate::analyze::findings::{Findings, GroupFinding};
 use crate::analyze::outage::Hit;
 use crate::analyze::storm::clients::Covered;
 use crate::analyze::storm::over::Over;
-use crate::analyze::window::{StepWindow, step_windows};
+use crate::analyze::window::StepWindow;
 use crate::plan::model::{Asker, Metric, Window};
 
 /// All that figures are taken from.
@@ -18,21 +18,14 @@ use crate::plan::model::{Asker, Metric, Window};
 pub(crate) struct Measured<'a> {
     pub(super) analysis: &'a Analysis,
     pub(super) findings: &'a Findings,
-    pub(super) windows: Vec<StepWindow>,
-    pub(super) hits: Vec<Hit>,
+    pub(super) windows: &'a [StepWindow],
+    pub(super) hits: &'a [Hit],
 }
 
 impl<'a> Measured<'a> {
-    /// With the windows of its steps, and the outages that belong to them.
-    pub(crate) fn new(analysis: &'a Analysis, findings: &'a Findings, windows: Vec<StepWindow>, hits: Vec<Hit>) -> Self {
-        Self { analysis, findings, windows, hits }
-    }
-
-    /// Of an analysis that has told its findings.
-    pub(super) fn of(analysis: &'a Analysis, findings: &'a Findings) -> Self {
-        let windows = step_windows(&analysis.steps);
-        let hits = analysis.hits(&windows, &analysis.basis());
-        Self::new(analysis, findings, windows, hits)
+    pub(crate) fn of(analysis: &'a Analysis, findings: &'a Findings) -> Self {
+        let attribution = analysis.attribution();
+        Self { analysis, findings, windows: &attribution.windows, hits: &attribution.hits }
     }
 
     /// One figure without what happened in some windows.

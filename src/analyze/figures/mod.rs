@@ -59,31 +59,31 @@ pub enum Unknown {
     #[error("the metric is not measured over `{0}`")]
     Window(String),
     /// No group of the kind has that name.
-    #[error("the run has no group `{0}` of which it is measured")]
+    #[error("the run has no group `{0}` with this metric")]
     Group(String),
     /// The run has no such step.
-    #[error("no step of the window `{0}` was made")]
+    #[error("no step of the window `{0}` ran")]
     Step(String),
-    /// Beyond the steps that have figures of their own.
-    #[error("only the first {STEPS_MAX} steps have figures of their own")]
+    /// Beyond the steps that have separate metrics.
+    #[error("only the first {STEPS_MAX} steps have separate metrics")]
     TooManySteps,
     /// The windows that do not count are all there is.
-    #[error("the windows that do not count leave nothing of it")]
+    #[error("`except` excludes the whole window")]
     NothingLeft,
     /// A client cannot tell.
-    #[error("the client does not tell it")]
+    #[error("the client does not report it")]
     NotTold,
     /// Nothing that it is measured by was seen.
-    #[error("nothing that it is measured by was seen")]
+    #[error("there are no samples")]
     NotSeen,
     /// The topics were not read back.
     #[error("the topics were not read back: {0}")]
     NotAudited(String),
     /// They were not read back whole.
-    #[error("not all of it could be read back: {0}")]
+    #[error("the audit is incomplete: {0}")]
     NotWhole(String),
     /// No probe read the controller's log.
-    #[error("nobody read the controller's log")]
+    #[error("the metadata log was not read")]
     NotLooked,
 }
 

@@ -12,7 +12,7 @@ use crate::record::files::millis;
 /// The outages of a cut.
 #[derive(Debug)]
 pub(super) struct Outages {
-    /// Over each outage and step that it belongs to; `None` without any.
+    /// Over the outages; `None` without any.
     spread: Option<Spread>,
     /// Pairs with an outage.
     pub(super) stalled: u64,
@@ -33,17 +33,23 @@ impl Cut<'_> {
 
     fn gather(&self, selection: &Selection) -> Outages {
         let all = &self.measured.analysis.stretches;
-        let step_of = |hit: &Hit| hit.window.map(|at| self.measured.windows[at].step);
         let first_due_us = |hit: &Hit| all.stretches[hit.stretch].first_due_us;
+        // An outage that no step explains still counts in the window in which it occurred: an expectation must not miss it.
+        let step_of = |hit: &Hit| {
+            let during =
+                || self.measured.windows.iter().position(|window| window.overlaps(first_due_us(hit), first_due_us(hit) + hit.outage_us));
+            hit.window.or_else(during).map(|at| self.measured.windows[at].step)
+        };
         // An outage that began with a step that does not count is not counted at the step after it either.
         let left_out: BTreeSet<usize> = (self.measured.hits.iter())
             .filter(|hit| !hit.began_before && selection.leaves_out(step_of(hit), first_due_us(hit)))
             .map(|hit| hit.stretch)
             .collect();
         let is_of_group = |hit: &Hit| self.group.is_none_or(|name| all.groups.name(all.stretches[hit.stretch].pair.group) == name);
-        let hits: Vec<&Hit> = (self.measured.hits.iter())
+        let mut hits: Vec<&Hit> = (self.measured.hits.iter())
             .filter(|hit| selection.holds_outage(step_of(hit), first_due_us(hit)) && !left_out.contains(&hit.stretch) && is_of_group(hit))
             .collect();
+        hits.dedup_by_key(|hit| hit.stretch);
         let pairs = |hits: &mut dyn Iterator<Item = &&Hit>| {
             let pairs: BTreeSet<Pair> = hits.map(|hit| all.stretches[hit.stretch].pair).collect();
             pairs.len() as u64

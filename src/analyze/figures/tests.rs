@@ -73,7 +73,7 @@ fn loaded() -> Sample {
 
 #[test]
 fn records_are_counted_by_window_and_group() {
-    let no_step = Err("no step of the window `step 3` was made");
+    let no_step = Err("no step of the window `step 3` ran");
     check(
         &loaded(),
         &[
@@ -197,7 +197,7 @@ fn latencies_are_those_of_the_windows_seconds() {
         ],
     );
     let silent = Sample::new(&[("steady", 1)]).second("steady", 1, |figures| figures.histograms.clear()).end(5_000);
-    check(&silent, &[("latency.p99", "", "baseline", Err("nothing")), ("latency.p99", "", "after", Err("nothing"))]);
+    check(&silent, &[("latency.p99", "", "baseline", Err("no samples")), ("latency.p99", "", "after", Err("no samples"))]);
 }
 
 fn stalled() -> Sample {
@@ -219,8 +219,9 @@ fn outages_belong_to_steps_or_to_the_time_in_which_they_began() {
             ("outage.max", "", "steps", Ok(9_900.0)),
             ("outage.max", "", "step 1", Ok(5_000.0)),
             ("outage.max", "", "start", Ok(5_000.0)),
-            ("outage.median", "", "step 1", Ok(5_000.0)),
-            ("outage.median", "", "restart", Ok(5_000.0)),
+            // An outage that is listed at a kill and at its start counts once.
+            ("outage.median", "", "step 1", Ok(2_000.0)),
+            ("outage.median", "", "restart", Ok(2_000.0)),
             ("outage.p99", "", "step 2", Ok(9_900.0)),
             ("outage.max", "other", "steps", Ok(1_000.0)),
             ("outage.max", "other", "step 1", Ok(0.0)),
@@ -251,7 +252,7 @@ fn what_happened_in_windows_that_do_not_count_is_not_counted() {
         (&loaded, "records.failed", "run", &["pause"], Ok(66.0)),
         (&loaded, "records.failed", "after", &["kill"], Ok(23.0)),
         (&loaded, "records.failed", "step 1", &["kill"], Ok(20.0)),
-        (&loaded, "records.failed", "step 1", &["restart"], Err("leave nothing")),
+        (&loaded, "records.failed", "step 1", &["restart"], Err("excludes the whole")),
         // The outage that the kill began goes on at the start.
         (&stalled, "outage.max", "steps", &["step 2"], Ok(5_000.0)),
         (&stalled, "outage.max", "start", &["step 2"], Ok(5_000.0)),
@@ -283,8 +284,8 @@ fn layers_and_growth_are_those_of_steps() {
             ("layer.delivery.max", "", "steps", Ok(9_300.0)),
             ("layer.detected.max", "", "baseline", Err("not measured over `baseline`")),
             ("layer.detected.max", "", "step 2", Err("no step")),
-            ("growth.cached.max", "", "steps", Err("nothing")),
-            ("growth.never", "", "steps", Err("nothing")),
+            ("growth.cached.max", "", "steps", Err("no samples")),
+            ("growth.never", "", "steps", Err("no samples")),
         ],
     );
     // The controller notices the kill when the start is under way: the kill's figures are those of the partition that waited longest.
@@ -313,7 +314,7 @@ fn layers_and_growth_are_those_of_steps() {
             ("growth.cached.median", "", "add-partitions", Ok(1_000.0)),
             ("growth.first-use.max", "", "steps", Ok(105.0)),
             ("growth.never", "", "steps", Ok(1.0)),
-            ("layer.detected.max", "", "steps", Err("nobody read")),
+            ("layer.detected.max", "", "steps", Err("was not read")),
         ],
     );
 }
@@ -352,12 +353,12 @@ fn first_acks_nodes_and_the_generator_have_figures() {
             ("first-ack.median", "", "run", Ok(30.0)),
             ("first-ack.max", "", "run", Ok(90.0)),
             ("first-ack.connected.p99", "", "run", Ok(1.0)),
-            ("first-ack.ready.max", "", "run", Err("nothing")),
+            ("first-ack.ready.max", "", "run", Err("no samples")),
             ("first-ack.producer-id.max", "other", "run", Ok(3.0)),
             ("first-ack.metadata.max", "other", "run", Ok(2.0)),
             ("broker.cpu-percent", "", "baseline", Ok(30.0)),
             ("broker.cpu-percent.max", "", "run", Ok(40.0)),
-            ("broker.cpu-percent", "", "after", Err("nothing")),
+            ("broker.cpu-percent", "", "after", Err("no samples")),
             ("broker.cpu-percent", "steady", "run", Err("no group `steady`")),
             ("generator.lateness.p99", "", "baseline", Ok(1.0)),
             ("generator.lateness.max", "", "after", Ok(1.0)),

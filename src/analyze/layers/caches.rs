@@ -148,13 +148,6 @@ impl Caches {
         }
     }
 
-    /// Whether the last answer of a leader up to a time, in this epoch or a later one, was that it serves; `None`: it was not asked.
-    pub(crate) fn served_by(&self, part: Part, leader: BrokerId, epoch: LeaderEpoch, until_us: i64) -> Option<bool> {
-        let is_such = |served: &&Served| served.node == leader && served.epoch >= epoch && served.sight.time_us <= until_us;
-        let last = self.served.get(&part)?.iter().rfind(is_such)?;
-        Some(last.error.is_none())
-    }
-
     /// The first error with which the new leader of a change refused, before it served.
     pub(crate) fn refusal(&self, change: &Change) -> Option<i16> {
         let served = self.served.get(&change.part)?;
@@ -272,7 +265,6 @@ mod tests {
         assert_eq!(caches.serving(&log.changes()[0]), Serving::Refused(74));
         let (caches, log) = folded(&moved().serves(3, new, None, 9_030));
         assert!(matches!(caches.serving(&log.changes()[0]), Serving::Since(sight) if sight.time_us == 9_030_000));
-        assert_eq!(caches.served_by(0, BrokerId(3), LeaderEpoch(5), i64::MAX), Some(true));
         let (caches, log) = folded(&Sample::new(&[]).image(&[], -1_000).record(501, new.made(), 9_000));
         assert_eq!(caches.serving(&log.changes()[0]), Serving::NotAsked);
     }

@@ -1,7 +1,8 @@
 //! What producers knew and did: leaders and partition counts in their caches, whom they asked and why, where their requests went, and the first
-//! acknowledgement after each change. Kept from the first step on, but for what tells which producers know a topic.
+//! acknowledgement after each change. Before the first step only partition counts and signs of trouble are kept.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
 
 use super::index::{Index, Part, Room, Who};
 use super::log::{Change, Kind};
@@ -15,7 +16,13 @@ const KEPT_MAX: usize = 1_000_000;
 const CUT_OFF: i16 = 13;
 
 /// OUT_OF_ORDER_SEQUENCE_NUMBER: an idempotent producer's batch came before one that goes first.
-const OUT_OF_ORDER: i16 = 45;
+pub(super) const OUT_OF_ORDER: i16 = 45;
+
+/// REQUEST_TIMED_OUT: from a broker, or from the client itself when it closes the connection.
+const TIMED_OUT: i16 = 7;
+
+/// A timeout and the disconnection that it causes are recorded within this time.
+const SAME_EVENT_US: i64 = 50_000;
 
 /// A producer's own end closes its connections, which says nothing of the way to a broker.
 const OWN_END: &str = "closing";
@@ -24,7 +31,6 @@ const OWN_END: &str = "closing";
 #[derive(Clone, Copy, Debug)]
 struct Seen {
     time_us: i64,
-    who: Who,
     topic_id: Option<u32>,
     leader: Option<BrokerId>,
     epoch: Option<LeaderEpoch>,
@@ -56,7 +62,7 @@ pub(crate) struct Asked {
     pub(crate) is_answered: bool,
 }
 
-/// Something at one node, of one producer's partition: a route, an acknowledgement, a refusal.
+/// An acknowledgement on a producer's partition.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct At {
     pub(crate) time_us: i64,
@@ -71,11 +77,19 @@ pub(crate) struct At {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Ended {
     pub(crate) time_us: i64,
-    who: Who,
-    /// By its number among the words.
-    cause: u32,
+    pub(crate) node: BrokerId,
+    /// The client closed it when `request.timeout.ms` expired.
+    pub(crate) is_timeout: bool,
     /// Whether requests were under way.
     pub(crate) has_in_flight: bool,
+}
+
+/// An error response to a batch.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct BatchError {
+    pub(crate) time_us: i64,
+    pub(crate) node: BrokerId,
+    pub(crate) code: i16,
 }
 
 /// A client's attempt to use a connection to a node, in vain.
@@ -101,12 +115,12 @@ pub(crate) struct Learned {
 /// All that is known of one partition.
 #[derive(Clone, Debug, Default)]
 struct OfPart {
-    seen: Vec<Seen>,
+    seen: BTreeMap<Who, Vec<Seen>>,
     /// When each client's requests first went to another node.
     routed: BTreeMap<Who, Vec<(i64, BrokerId)>>,
     delivered: Vec<At>,
-    /// Answers with an error, and its code.
-    refused: Vec<(At, i16)>,
+    /// In order of time.
+    errors: BTreeMap<Who, Vec<BatchError>>,
 }
 
 /// All that producers told.
@@ -115,7 +129,7 @@ pub(crate) struct Clients {
     parts: BTreeMap<Part, OfPart>,
     counts: BTreeMap<u32, Vec<Counted>>,
     asked: BTreeMap<Who, Vec<Asked>>,
-    disconnected: BTreeMap<BrokerId, Vec<Ended>>,
+    disconnected: BTreeMap<Who, Vec<Ended>>,
     attempts: BTreeMap<Who, Vec<Attempt>>,
     /// Clients that tell of the leaders in their caches.
     telling: BTreeSet<Who>,
@@ -139,14 +153,15 @@ impl Clients {
             Fact::LeaderSeen { group, producer, topic, partition, topic_id, to, epoch, node, update_version, .. } => {
                 let who = index.who(group, *producer);
                 self.telling.insert(who);
-                if self.has_begun && self.room.take() {
+                if (self.has_begun || time_us >= 0) && self.room.take() {
                     let topic_id = topic_id.as_ref().map(|id| index.topic_ids.number(id));
                     let version = update_version.0;
-                    let seen = Seen { time_us, who, topic_id, leader: *to, epoch: *epoch, node: *node, version };
-                    self.parts.entry(index.part(topic, *partition)).or_default().seen.push(seen);
+                    let seen = Seen { time_us, topic_id, leader: *to, epoch: *epoch, node: *node, version };
+                    self.parts.entry(index.part(topic, *partition)).or_default().seen.entry(who).or_default().push(seen);
                 }
             }
-            _ if !self.has_begun => {}
+            Fact::MetadataRequest { outcome, .. } if !self.has_begun && outcome == "updated" => {}
+            Fact::RouteChanged { .. } | Fact::DeliveredAfterChange { .. } | Fact::PartitionFirstUsed { .. } if !self.has_begun => {}
             Fact::MetadataRequest { group, producer, reason, round_trip_us, node, update_version, outcome, .. } if self.room.take() => {
                 let who = index.who(group, *producer);
                 let sent_us = time_us - i64::try_from(*round_trip_us).unwrap_or(0);
@@ -160,8 +175,8 @@ impl Clients {
                     self.attempts.entry(who).or_default().push(Attempt { began_us, ended_us: time_us, node: *node });
                 }
                 if cause != OWN_END {
-                    let cause = index.word(cause);
-                    self.disconnected.entry(*node).or_default().push(Ended { time_us, who, cause, has_in_flight: *in_flight > 0 });
+                    let (is_timeout, has_in_flight) = (cause == "request_timeout", *in_flight > 0 && not_ready_us.is_none());
+                    self.disconnected.entry(who).or_default().push(Ended { time_us, node: *node, is_timeout, has_in_flight });
                 }
             }
             _ => self.fold_of_part(stamped, index),
@@ -188,7 +203,10 @@ impl Clients {
         let of_part = self.parts.entry(index.part(topic, *partition)).or_default();
         match &stamped.fact {
             Fact::RouteChanged { to, .. } => of_part.routed.entry(at.who).or_default().push((time_us, *to)),
-            Fact::BatchError { code, .. } => of_part.refused.push((at, *code)),
+            Fact::BatchError { node, code, .. } => {
+                let errors = of_part.errors.entry(at.who).or_default();
+                errors.insert(errors.partition_point(|error| error.time_us <= time_us), BatchError { time_us, node: *node, code: *code });
+            }
             _ => of_part.delivered.push(at),
         }
     }
@@ -227,7 +245,8 @@ impl Clients {
         if change.kind == Kind::Made {
             self.counted_since(change, index).for_each(|counted| _ = learned.entry(counted.who).or_insert(counted.how()));
         } else {
-            self.seen_since(change).for_each(|seen| _ = learned.entry(seen.who).or_insert_with(|| self.how_learned(seen)));
+            let clients = self.parts.get(&change.part).into_iter().flat_map(|part| part.seen.keys());
+            learned.extend(clients.filter_map(|client| Some((*client, self.learned_by(*client, change, index)?))));
         }
         learned
     }
@@ -237,7 +256,8 @@ impl Clients {
         if change.kind == Kind::Made {
             self.counted_since(change, index).find(|counted| counted.who == client).map(Counted::how)
         } else {
-            self.seen_since(change).find(|seen| seen.who == client).map(|seen| self.how_learned(seen))
+            let mut seen = self.parts.get(&change.part)?.seen.get(&client)?.iter();
+            seen.find(|seen| seen.time_us >= change.made.earliest_us() && seen.reflects(change)).map(|seen| self.how_learned(client, seen))
         }
     }
 
@@ -252,15 +272,9 @@ impl Clients {
         })
     }
 
-    /// Leaders in caches that show a change.
-    fn seen_since<'a>(&'a self, change: &'a Change) -> impl Iterator<Item = &'a Seen> {
-        let seen = self.parts.get(&change.part).into_iter().flat_map(|part| &part.seen);
-        seen.filter(|seen| seen.time_us >= change.made.earliest_us() && seen.reflects(change))
-    }
-
     /// The answer to a Metadata request is told with the same version at the same time; a leader named in an answer to Produce comes later.
-    fn how_learned(&self, seen: &Seen) -> Learned {
-        let asked = self.asked.get(&seen.who).into_iter().flatten().find(|asked| asked.is_answered && asked.version == seen.version);
+    fn how_learned(&self, client: Who, seen: &Seen) -> Learned {
+        let asked = self.asked.get(&client).into_iter().flatten().find(|asked| asked.is_answered && asked.version == seen.version);
         let is_hint = seen.node.is_some() && asked.is_none_or(|asked| asked.time_us < seen.time_us);
         let reason = asked.filter(|_| !is_hint).map(|asked| asked.reason);
         Learned { time_us: seen.time_us, node: seen.node, reason, is_hint }
@@ -300,41 +314,25 @@ impl Clients {
         self.parts.get(&part).into_iter().flat_map(|part| &part.delivered).filter(move |at| at.time_us >= after_us)
     }
 
-    /// The last error between two times with which a node answered a producer's batch on a partition.
-    pub(crate) fn last_refusal(&self, part: Part, who: Who, node: BrokerId, from_us: i64, until_us: i64) -> Option<i16> {
-        let refused = self.refusals(part, node, from_us).filter(|(at, _)| at.who == who && at.time_us <= until_us);
-        refused.max_by_key(|(at, _)| at.time_us).map(|(_, code)| *code)
+    /// The errors that brokers returned for a producer's batches. The client's own timeouts are left out.
+    pub(crate) fn errors(&self, part: Part, who: Who, during: RangeInclusive<i64>) -> Vec<BatchError> {
+        let is_own_timeout = |error: &BatchError| {
+            let around = error.time_us - SAME_EVENT_US..=error.time_us + SAME_EVENT_US;
+            error.code == TIMED_OUT && self.connections_ended(self.client_of(who).unwrap_or(who), around).any(|ended| ended.is_timeout)
+        };
+        let errors = self.parts.get(&part).and_then(|part| part.errors.get(&who)).into_iter().flatten();
+        errors.filter(|error| during.contains(&error.time_us) && !is_own_timeout(error)).copied().collect()
     }
 
-    /// Whether a node refused a producer's batches on a partition after a time because earlier ones are missing.
-    pub(crate) fn is_out_of_order(&self, part: Part, who: Who, node: BrokerId, after_us: i64) -> bool {
-        self.refusals(part, node, after_us).any(|(at, code)| at.who == who && *code == OUT_OF_ORDER)
+    pub(crate) fn pairs_with_errors(&self) -> impl Iterator<Item = (Part, Who)> {
+        self.parts.iter().flat_map(|(part, of_part)| of_part.errors.keys().map(|who| (*part, *who)))
     }
 
-    fn refusals(&self, part: Part, node: BrokerId, after_us: i64) -> impl Iterator<Item = &(At, i16)> {
-        let refused = self.parts.get(&part).into_iter().flat_map(|part| &part.refused);
-        refused.filter(move |(at, _)| at.node == Some(node) && at.time_us >= after_us)
-    }
-
-    /// When a node first answered a producer's batch on a partition with an error after a time.
-    pub(crate) fn first_refusal(&self, part: Part, who: Who, node: BrokerId, after_us: i64) -> Option<i64> {
-        self.refusals(part, node, after_us).filter(|(at, _)| at.who == who).map(|(at, _)| at.time_us).min()
-    }
-
-    /// A client's connection to a node that first ended after a time.
-    pub(crate) fn connection_ended(&self, client: Who, node: BrokerId, after_us: i64) -> Option<&Ended> {
-        let ended = self.disconnected.get(&node)?.iter().filter(|ended| ended.who == client && ended.time_us >= after_us);
-        ended.min_by_key(|ended| ended.time_us)
-    }
-
-    /// What ended a group's connections to a node between two times, as the number of the commonest cause.
-    pub(crate) fn connections_end_by(&self, group: u32, node: BrokerId, from_us: i64, until_us: i64) -> Option<u32> {
-        let mut causes: BTreeMap<u32, usize> = BTreeMap::new();
-        let is_such = |ended: &&Ended| ended.who.group == group && (from_us..=until_us).contains(&ended.time_us);
-        for ended in self.disconnected.get(&node).into_iter().flatten().filter(is_such) {
-            *causes.entry(ended.cause).or_default() += 1;
-        }
-        causes.into_iter().max_by_key(|(_, count)| *count).map(|(cause, _)| cause)
+    /// A client's connections that ended or failed, in order.
+    pub(crate) fn connections_ended(&self, client: Who, during: RangeInclusive<i64>) -> impl Iterator<Item = &Ended> {
+        let ended = self.disconnected.get(&client).map_or(&[][..], Vec::as_slice);
+        let first = ended.partition_point(|ended| ended.time_us < *during.start());
+        ended[first..].iter().take_while(move |ended| ended.time_us <= *during.end())
     }
 }
 

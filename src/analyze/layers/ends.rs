@@ -8,6 +8,9 @@ use crate::analyze::window::SECOND_US;
 use crate::ids::BrokerId;
 use crate::record::broker::BrokerSecond;
 
+/// A sample can show the state of up to this long after its time.
+const SAMPLE_TAKES_US: i64 = 300_000;
+
 /// One look at a leader's log.
 #[derive(Clone, Copy, Debug)]
 struct End {
@@ -26,7 +29,9 @@ pub(crate) enum Flow {
     Nothing,
     /// Some came in and were not committed: followers do not take them.
     Filling,
-    /// Some came in and were committed.
+    /// Some were committed, but more than a second after they came in.
+    Lagging,
+    /// Some came in and were committed promptly.
     Through,
 }
 
@@ -53,14 +58,15 @@ impl Ends {
 
     /// What came of records at a leader between two times.
     pub(crate) fn flow(&self, part: Part, leader: BrokerId, from_us: i64, until_us: i64) -> Flow {
-        let is_within = |end: &&End| end.leader == leader && (from_us..=until_us).contains(&end.time_us);
-        let of_leader = || self.ends.get(&part).into_iter().flatten().filter(is_within);
-        let (Some(first), Some(last)) = (of_leader().next(), of_leader().next_back()) else { return Flow::Unknown };
-        if first.time_us == last.time_us {
-            Flow::Unknown
-        } else if last.high_watermark.zip(first.high_watermark).is_some_and(|(last, first)| last > first) {
-            Flow::Through
-        } else if last.end > first.end {
+        let ends = self.ends.get(&part).map_or(&[][..], Vec::as_slice);
+        let later = ends[ends.partition_point(|end| end.time_us < from_us)..].iter();
+        let samples: Vec<&End> =
+            later.take_while(|end| end.time_us <= until_us - SAMPLE_TAKES_US).filter(|end| end.leader == leader).collect();
+        let [first, .., last] = samples[..] else { return Flow::Unknown };
+        if last.high_watermark.zip(first.high_watermark).is_some_and(|(last, first)| last > first) {
+            let late = samples.windows(2).filter(|pair| pair[1].high_watermark < Some(pair[0].end)).count();
+            if 2 * late >= samples.len() - 1 { Flow::Lagging } else { Flow::Through }
+        } else if last.end > last.high_watermark.unwrap_or(first.end) {
             Flow::Filling
         } else {
             Flow::Nothing
@@ -98,7 +104,9 @@ mod tests {
 
     #[test]
     fn records_come_and_are_committed_or_not_or_do_not_come() {
-        let table: [(&[Look], Flow); 7] = [
+        let table: [(&[Look], Flow); 9] = [
+            (&[(3, 50, Some(40)), (5, 50, Some(40))], Flow::Filling),
+            (&[(3, 50, Some(40)), (5, 60, Some(45))], Flow::Lagging),
             (&[(1, 40, Some(40)), (3, 50, Some(40)), (5, 60, Some(40))], Flow::Filling),
             (&[(3, 50, None), (5, 60, None)], Flow::Filling),
             (&[(1, 40, Some(40)), (3, 50, Some(50)), (5, 50, Some(50))], Flow::Nothing),

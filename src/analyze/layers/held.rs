@@ -7,10 +7,10 @@ use std::collections::BTreeMap;
 use super::findings::{Held, LayerFinding, LayerSpread, SegmentFinding, StageFinding, Waterfall};
 use super::log::{Change, Kind};
 use super::order::Placed;
-use super::path::{Path, Segment, walk};
+use super::path::Segment;
 use super::scan::{self, Late};
 use super::stages::{self, Stage, Stages};
-use super::step::{Step, Wait};
+use super::step::{Path, Step};
 use super::{Layers, remarks, words};
 use crate::analyze::spread::Spread;
 use crate::ids::BrokerId;
@@ -41,8 +41,8 @@ pub(crate) fn finding(layers: &Layers, step: &Step<'_>) -> LayerFinding {
     if let Some(late) = scan::without_record(layers, step) {
         survey.late = Some(late);
     }
-    let worst = step.waits.last().and_then(|wait| walk(layers, step, *wait));
-    let median = step.waits.get(step.waits.len().saturating_sub(1) / 2).and_then(|wait| walk(layers, step, *wait));
+    let worst = step.path(layers, step.waits.len().saturating_sub(1));
+    let median = step.path(layers, step.waits.len().saturating_sub(1) / 2);
     let held = stuck(layers, step)
         .or_else(|| survey.late.as_ref().filter(|late| late.until_us.is_none()).map(|late| of_late(layers, step, late)))
         .or_else(|| worst.as_ref().and_then(|path| of_path(layers, step, path)))
@@ -65,43 +65,44 @@ pub(crate) fn finding(layers: &Layers, step: &Step<'_>) -> LayerFinding {
 /// Where most of the waits that never ended are stuck.
 fn stuck(layers: &Layers, step: &Step<'_>) -> Option<Held> {
     let mut by_place: BTreeMap<(Layer, Option<BrokerId>, u32), (usize, Held)> = BTreeMap::new();
-    let unended: Vec<&Wait> = step.waits.iter().filter(|wait| wait.until_us.is_none()).collect();
-    for wait in unended.iter().step_by(unended.len().div_ceil(STUCK_WAITS_MAX).max(1)) {
-        let Some(path) = walk(layers, step, **wait) else { continue };
+    let unended = step.waits.partition_point(|wait| wait.until_us.is_some())..step.waits.len();
+    for at in unended.clone().step_by(unended.len().div_ceil(STUCK_WAITS_MAX).max(1)) {
+        let Some(path) = step.path(layers, at) else { continue };
         let Some(segment) = path.segments.iter().rfind(|segment| segment.for_us() >= STUCK_MIN_US) else { continue };
         let held = || held_in(layers, &path, segment, &[segment], true);
-        by_place.entry((segment.layer, segment.node, wait.who.group)).or_insert_with(|| (0, held())).0 += 1;
+        by_place.entry((segment.reason.layer, segment.reason.node, path.wait.who.group)).or_insert_with(|| (0, held())).0 += 1;
     }
     // Of equally many, the layer on which the others depend.
     by_place.into_values().rev().max_by_key(|(count, _)| *count).map(|(_, held)| held)
 }
 
 /// The layer that a wait spent most of its time in, if that is more than ordinary.
-fn of_path(layers: &Layers, step: &Step<'_>, path: &Path<'_>) -> Option<Held> {
-    let mut places: BTreeMap<(Layer, Option<BrokerId>), Vec<&Segment<'_>>> = BTreeMap::new();
+fn of_path(layers: &Layers, step: &Step<'_>, path: &Path) -> Option<Held> {
+    let mut places: BTreeMap<(Layer, Option<BrokerId>), Vec<&Segment>> = BTreeMap::new();
     for segment in &path.segments {
-        places.entry((segment.layer, segment.node)).or_default().push(segment);
+        places.entry((segment.reason.layer, segment.reason.node)).or_default().push(segment);
     }
-    let sum = |parts: &[&Segment<'_>]| parts.iter().map(|segment| segment.for_us()).sum::<i64>();
+    let sum = |parts: &[&Segment]| parts.iter().map(|segment| segment.for_us()).sum::<i64>();
     let parts = places.into_values().max_by_key(|parts| sum(parts))?;
     let longest = parts.iter().rev().max_by_key(|segment| segment.for_us())?;
     let is_told = sum(&parts) > step.ordinary_us(layers, path.wait);
-    is_told.then(|| held_in(layers, path, longest, &parts, path.is_stuck))
+    is_told.then(|| held_in(layers, path, longest, &parts, path.wait.until_us.is_none()))
 }
 
-/// The segment is the one that is told as the place; if the wait ended, the words tell all parts of it.
-fn held_in(layers: &Layers, path: &Path<'_>, segment: &Segment<'_>, parts: &[&Segment<'_>], is_stuck: bool) -> Held {
+/// `segment` is the longest of `parts`, which share its layer and node.
+fn held_in(layers: &Layers, path: &Path, segment: &Segment, parts: &[&Segment], is_stuck: bool) -> Held {
+    let for_us = parts.iter().map(|segment| segment.for_us()).sum();
     let of_us = path.segments.iter().map(Segment::for_us).sum();
     Held {
-        layer: segment.layer,
-        node: segment.node.map(|node| node.0),
-        group: segment.group.map(|group| layers.index.group_name(group).to_owned()),
+        layer: segment.reason.layer,
+        node: segment.reason.node.map(|node| node.0),
+        group: group_of(layers, path, segment),
         partition: Some(layers.index.part_name(path.wait.part)),
         since_ms: millis(segment.from_us),
-        for_ms: millis(parts.iter().map(|segment| segment.for_us()).sum()),
+        for_ms: millis(for_us),
         of_ms: millis(of_us),
         is_stuck,
-        in_words: if is_stuck { words::stuck_in(layers, path, segment) } else { words::held_in(layers, path, parts, of_us) },
+        in_words: if is_stuck { words::stuck_in(layers, path, segment) } else { words::held_in(layers, path, segment, for_us, of_us) },
     }
 }
 
@@ -187,7 +188,7 @@ impl<'a> Survey<'a> {
     }
 }
 
-fn waterfall(layers: &Layers, step: &Step<'_>, survey: &Survey<'_>, worst: Option<&Path<'_>>) -> Option<Waterfall> {
+fn waterfall(layers: &Layers, step: &Step<'_>, survey: &Survey<'_>, worst: Option<&Path>) -> Option<Waterfall> {
     let (partition, change, offset, stages) = match (&survey.worst, &survey.events) {
         (Some((change, stages)), _) => (Some(layers.index.part_name(change.part)), words::change(layers, change), change.offset, stages),
         (None, Some((what, offset, stages))) => (None, what.clone(), *offset, stages),
@@ -200,7 +201,7 @@ fn waterfall(layers: &Layers, step: &Step<'_>, survey: &Survey<'_>, worst: Optio
         offset,
         last_ack_ms: last_ack_us.map(millis),
         stages: stages.shown().map(|(stage, placed)| stage_finding(layers, step, stage, placed)).collect(),
-        segments: worst.map_or_else(Vec::new, |path| path.segments.iter().map(|segment| segment_finding(layers, segment)).collect()),
+        segments: worst.map_or_else(Vec::new, |path| path.segments.iter().map(|segment| segment_finding(layers, path, segment)).collect()),
     })
 }
 
@@ -221,12 +222,17 @@ fn stage_finding(layers: &Layers, step: &Step<'_>, stage: &Stage, placed: Placed
     }
 }
 
-fn segment_finding(layers: &Layers, segment: &Segment<'_>) -> SegmentFinding {
+fn segment_finding(layers: &Layers, path: &Path, segment: &Segment) -> SegmentFinding {
     SegmentFinding {
-        layer: segment.layer,
-        node: segment.node.map(|node| node.0),
-        group: segment.group.map(|group| layers.index.group_name(group).to_owned()),
+        layer: segment.reason.layer,
+        node: segment.reason.node.map(|node| node.0),
+        group: group_of(layers, path, segment),
         since_ms: millis(segment.from_us),
         for_ms: millis(segment.for_us()),
     }
+}
+
+/// The group, if the segment lies in one of the clients' layers.
+fn group_of(layers: &Layers, path: &Path, segment: &Segment) -> Option<String> {
+    (segment.reason.layer >= Layer::ClientCache).then(|| layers.index.group_name(path.wait.who.group).to_owned())
 }

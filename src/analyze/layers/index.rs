@@ -77,7 +77,7 @@ pub(crate) struct Index {
     parts: Numbers<(u32, i32)>,
     pub(crate) topic_ids: Numbers<TopicId>,
     sets: Numbers<Vec<BrokerId>>,
-    /// Reasons of requests, ends of connections.
+    /// Reasons of requests.
     pub(crate) words: Numbers<String>,
 }
 
@@ -98,8 +98,11 @@ impl Index {
 
     /// `orders/3`.
     pub(crate) fn part_name(&self, part: Part) -> String {
-        let Some((topic, partition)) = self.of_part(part) else { return String::new() };
-        format!("{}/{partition}", self.topics.get(topic).map_or("", |topic| topic.as_str()))
+        self.of_part(part).map_or_else(String::new, |(_, partition)| format!("{}/{partition}", self.topic_name(part)))
+    }
+
+    pub(crate) fn topic_name(&self, part: Part) -> &str {
+        self.of_part(part).and_then(|(topic, _)| self.topics.get(topic)).map_or("", TopicName::as_str)
     }
 
     pub(crate) fn who(&mut self, group: &str, producer: ProducerIndex) -> Who {

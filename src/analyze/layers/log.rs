@@ -6,6 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::index::{Index, NodeSet, Part, Room};
 use super::order::Sight;
+use crate::analyze::settings::MIN_ISR;
+use crate::analyze::window::SECOND_US;
 use crate::ids::{BrokerId, LeaderEpoch, TopicName};
 use crate::record::layer::{BrokerState, ControllerChange, ControllerImage, ControllerRecord, PartitionState};
 
@@ -47,6 +49,20 @@ pub(crate) struct Change {
     pub(crate) kind: Kind,
     pub(crate) before: Option<State>,
     pub(crate) after: State,
+}
+
+impl Change {
+    /// Whether clients must learn of it to reach the leader.
+    pub(crate) fn moves_leader(&self) -> bool {
+        self.kind == Kind::Made || self.before.is_some_and(|before| before.leader != self.after.leader)
+    }
+
+    /// The replicas that left the ISR. Before Kafka 4.1 the last one stays listed when it stops leading.
+    pub(crate) fn removed(&self, index: &Index) -> impl Iterator<Item = BrokerId> {
+        let before = self.before.filter(|before| before.leader.is_some() && self.kind != Kind::Made);
+        let members = before.map_or(&[][..], |before| index.nodes(before.isr));
+        members.iter().copied().filter(|node| self.after.leader.is_none() || !index.nodes(self.after.isr).contains(node))
+    }
 }
 
 /// What the controller noticed.
@@ -93,13 +109,15 @@ pub(crate) struct ControllerLog {
     /// Whether anything of it was ever seen.
     pub(crate) is_seen: bool,
     states: BTreeMap<Part, State>,
-    brokers: BTreeMap<BrokerId, (bool, bool)>,
+    pub(super) brokers: BTreeMap<BrokerId, (bool, bool)>,
     changes: Vec<Change>,
     /// Positions among the changes of those of each partition.
     changes_of: BTreeMap<Part, Vec<usize>>,
     events: Vec<Event>,
     /// Offsets of records of which nobody knows what they changed.
     not_taken_in: BTreeSet<i64>,
+    /// Changes of `min.insync.replicas`: time, topic (`None`: a broker default) and value (`None`: removed).
+    min_isr: Vec<(i64, Option<String>, Option<i64>)>,
     last_offset: i64,
     last_epoch: Option<LeaderEpoch>,
     pub(crate) room: Room<KEPT_MAX>,
@@ -161,11 +179,17 @@ impl ControllerLog {
             ControllerChange::BrokerChanged(state) => self.broker_changed(state).and_then(|noticed| event(Some(state.broker), noticed)),
             ControllerChange::BrokerUnregistered { broker } => event(Some(*broker), Noticed::Unregistered),
             ControllerChange::ControllerElected { node } => event(Some(*node), Noticed::Elected),
-            ControllerChange::TopicMade { topic, .. } => event(None, Noticed::Other(format!("topic {topic} made"))),
+            ControllerChange::TopicMade { topic, .. } => event(None, Noticed::Other(format!("topic {topic} created"))),
             ControllerChange::TopicRemoved { topic, topic_id } => {
                 event(None, Noticed::TopicRemoved { topic: topic.clone(), topic_id: index.topic_ids.number(topic_id) })
             }
-            ControllerChange::Config { kind, name, key, .. } => event(None, Noticed::Other(format!("{kind} {name}: {key} set"))),
+            ControllerChange::Config { kind, name, key, value } => {
+                if key == MIN_ISR.name && self.room.take() {
+                    let value = value.as_ref().and_then(|value| value.parse().ok());
+                    self.min_isr.push((made.earliest_us(), (kind == "topic").then(|| name.clone()), value));
+                }
+                event(None, Noticed::Other(format!("{kind} {name}: {key} set")))
+            }
             ControllerChange::FeatureLevel { feature, .. } => event(None, Noticed::Other(format!("feature {feature}"))),
             ControllerChange::NotTakenIn { .. } => None,
         };
@@ -203,13 +227,23 @@ impl ControllerLog {
         }
     }
 
-    /// Whether a partition exists no more: its topic was deleted, and nothing made it again.
-    pub(crate) fn is_gone(&self, part: Part) -> bool {
-        let mut removed = self.events.iter().filter_map(|event| match &event.noticed {
-            Noticed::TopicRemoved { topic_id, .. } => Some(*topic_id),
-            _ => None,
-        });
-        self.states.get(&part).is_some_and(|state| removed.any(|topic_id| topic_id == state.topic_id))
+    /// The events within a second of a time.
+    pub(crate) fn events_near(&self, time_us: i64) -> impl Iterator<Item = &Event> {
+        let first = self.events.partition_point(|event| event.made.earliest_us() < time_us - SECOND_US);
+        self.events[first..].iter().take_while(move |event| event.made.earliest_us() <= time_us + SECOND_US)
+    }
+
+    /// When the topic with this id was deleted.
+    pub(crate) fn deleted_us(&self, id: u32) -> Option<i64> {
+        let is_deletion = |event: &&Event| matches!(event.noticed, Noticed::TopicRemoved { topic_id, .. } if topic_id == id);
+        self.events.iter().find(is_deletion).map(|event| event.made.earliest_us())
+    }
+
+    /// The last change before a time that can affect a topic's `min.insync.replicas`, and the resulting value where that is certain.
+    pub(crate) fn min_isr(&self, topic: &str, time_us: i64) -> Option<(i64, Option<i64>)> {
+        let (set_us, of, value) =
+            self.min_isr.iter().rfind(|(at_us, of, _)| *at_us <= time_us && of.as_ref().is_none_or(|of| of == topic))?;
+        Some((*set_us, value.filter(|_| of.is_some())))
     }
 
     /// What has changed with a broker; `None`: nothing that counts here.

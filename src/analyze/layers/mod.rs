@@ -16,18 +16,20 @@ mod clients;
 mod cost;
 mod ends;
 pub mod findings;
+mod health;
 mod held;
 mod index;
 mod log;
 mod nodes;
 mod order;
-mod path;
+pub(crate) mod path;
 mod quorum;
 mod remarks;
 mod scan;
 mod stages;
 mod step;
-mod words;
+pub(crate) mod stuck;
+pub(crate) mod words;
 
 use crate::analyze::outage::{GroupBasis, Hit, Stretches};
 use crate::analyze::window::StepWindow;
@@ -56,6 +58,7 @@ pub(crate) struct Layers {
     caches: caches::Caches,
     clients: clients::Clients,
     nodes: nodes::Nodes,
+    health: health::Health,
     ends: ends::Ends,
     cost: cost::Cost,
 }
@@ -67,6 +70,7 @@ pub(crate) struct Scene<'a> {
     pub(crate) windows: &'a [StepWindow],
     pub(crate) stretches: &'a Stretches,
     pub(crate) hits: &'a [Hit],
+    pub(crate) explainer: &'a path::Explainer<'a>,
     pub(crate) basis: &'a [GroupBasis],
     /// End of the run, or of its facts.
     pub(crate) end_us: i64,
@@ -82,14 +86,20 @@ impl Layers {
                     && !state.is_fenced
                 {
                     self.nodes.unfenced(state.broker, stamped.time_us);
+                    self.health.unfenced(state.broker, stamped.time_us);
                 }
                 self.log.record(stamped.time_us, record, &mut self.index);
             }
             Fact::ControllerTruncated { end_offset, .. } => self.log.truncated(*end_offset),
             Fact::ControllerCommitted { .. } | Fact::ControllerFollowed { .. } | Fact::NodeFetched { .. } => self.quorum.fold(stamped),
-            Fact::BrokerShows { .. } | Fact::Servable { .. } => self.caches.fold(stamped, &mut self.index),
+            Fact::BrokerShows { node, not_before_us, shows } => {
+                self.health.responded(*node, *not_before_us, stamped.time_us, shows, &mut self.index);
+                self.caches.fold(stamped, &mut self.index);
+            }
+            Fact::Servable { .. } => self.caches.fold(stamped, &mut self.index),
             Fact::Broker(seen) => {
                 self.nodes.fold(stamped);
+                self.health.sampled(seen);
                 self.ends.fold(seen, &mut self.index);
             }
             Fact::StepRequested { .. } => {
@@ -115,6 +125,11 @@ impl Layers {
     pub(crate) fn shows(&self, broker: BrokerId, change: &log::Change) -> Option<order::Sight> {
         let later = || self.log.changes_of(change.part).filter(|later| later.offset > change.offset);
         self.caches.shows(broker, change).or_else(|| later().find_map(|later| self.caches.shows(broker, later)))
+    }
+
+    /// Whether the metadata log lists other brokers but not this node.
+    pub(crate) fn is_controller_only(&self, node: BrokerId) -> bool {
+        self.log.is_seen && !self.log.brokers.contains_key(&node)
     }
 
     /// What the probes have cost; `None`: nothing looked.

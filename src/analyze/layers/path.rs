@@ -1,301 +1,298 @@
-//! The walk from the fault to an acknowledgement, through the very broker that the client asked: each stretch of the wait is charged to the
-//! layer that had not followed yet.
+//! Divides an outage into segments, each with the observed reason why records were not acknowledged.
 //!
-//! ```text
-//! fault .. noticed .. record .. committed .. old leader knows .. asked broker knows .. client knows .. route .. servable .. ack
-//!   detected             committed         fetched, broker_cache                  client_cache    route   servable   delivery
-//! ```
+//! Three kinds of evidence are tried in order:
 //!
-//! A producer learns of a new leader by asking a broker, or from the old leader's refusals. So while the old leader runs and does not know,
-//! that is what holds it up. What was not seen is charged to the next stage that was.
+//! 1. `blocks`: the partition could not accept writes from any client.
+//! 2. `propagation`: its last change had not reached a broker or the client.
+//! 3. `delivery`: what passed between the client and the leader.
+//!
+//! Time that none of them explains is `unknown`. Steps only help to date a failure; their kind is never read.
 
+mod blocks;
+mod delivery;
+mod failures;
+mod propagation;
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::rc::Rc;
+
+use self::failures::Vacancy;
 use super::Layers;
-use super::caches::Serving;
-use super::clients::Learned;
-use super::index::Who;
-use super::log::{Change, Event, Kind};
-use super::order::{Placed, Sight};
-use super::step::{Step, Wait};
-use crate::ids::BrokerId;
+use super::index::{Part, Who};
+use super::log::Kind;
+use crate::analyze::incident::model::Cause;
+use crate::analyze::outage::{Stretch, Stretches};
+use crate::analyze::settings::Settings;
+use crate::ids::{BrokerId, PartitionIndex, TopicName};
 use crate::record::layer::Layer;
-use graph::At;
+use crate::record::step::StepLedger;
 
-/// Why a stretch of a wait belongs to its layer, as far as the layer does not say it.
-#[derive(Clone, Copy, Debug)]
-pub(crate) enum Why<'a> {
-    /// The layer itself had not followed.
-    Layer,
-    /// The controller had not noticed this yet.
-    Noticed(&'a Event),
-    /// The node was down, and the controller made no record of it.
-    NotNoticed,
-    /// No replica could be elected.
-    NoLeader,
-    /// No controller was the active one.
+/// The observation behind a segment's cause.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Why {
+    /// The broker was fenced afterwards.
+    Fenced,
+    /// The broker was down, and came back or the run ended before it was fenced.
+    NotFenced,
     NoController,
-    /// The partition's topic was deleted, and what has its name now has no such partition.
+    NoLeader,
+    /// The topic was deleted.
     Gone,
-    /// The client does not tell what it knows.
-    Untold,
-    /// Nobody looked whether requests reached the node.
-    Unseen,
-    /// The node acknowledged late, over the same connection, and committed records of the partition meanwhile.
-    Slow,
-    /// Producers still sent to this node, which did not know that it leads no more.
-    OldLeader,
-    /// This node had not answered batches that go before those which the new leader got.
-    Ahead,
-    /// The node did not answer a Metadata request.
+    BelowMinIsr,
+    /// The leader removed the follower from the ISR afterwards, or its high watermark did not advance.
+    NotReplicated,
+    LogDirectory,
+    /// The broker ran, but did not respond to the probes either.
+    Unresponsive,
+    Uncommitted,
+    /// The former leader had not applied the change.
+    StaleLeader,
+    /// Another broker had not applied the change.
+    NotApplied,
+    NotRefreshed,
+    /// The client refreshed its metadata only after a request timed out.
+    RefreshedOnTimeout,
+    /// A Metadata request or a new connection got no response.
     Unanswered,
-    /// A new connection to the node could not be used, and the client asked nobody meanwhile.
-    NotReady,
-    /// The node did not answer the probes either.
-    Silent(&'a str),
-    /// The node refused, with this error.
-    Refused(i16),
+    /// Earlier batches were still in flight to the former leader.
+    InFlight,
+    /// The leader was taking over the partition.
+    TakingOver,
+    /// The leader returned this error code.
+    Rejected(i16),
+    /// The client's own request timeout ended the connection.
+    TimedOut,
+    NotReached,
+    /// Acknowledgements kept arriving, but late.
+    Late,
+    /// The client does not report which leader it uses.
+    Unreported,
+    Unobserved,
 }
 
-/// A stretch of a wait.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Segment<'a> {
+/// The event that a segment goes back to. It decides which incident the segment belongs to.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Origin {
+    pub(crate) node: Option<BrokerId>,
+    pub(crate) time_us: i64,
+    /// The node or its disk failed outright, which no step on another node can bring about.
+    pub(crate) is_local: bool,
+}
+
+impl Origin {
+    pub(crate) fn at(node: Option<BrokerId>, time_us: i64) -> Self {
+        Self { node, time_us, is_local: false }
+    }
+}
+
+/// Why records waited.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Reason {
+    pub(crate) cause: Cause,
     pub(crate) layer: Layer,
     pub(crate) node: Option<BrokerId>,
-    pub(crate) group: Option<u32>,
-    pub(crate) why: Why<'a>,
+    pub(crate) why: Why,
+}
+
+const fn reason(cause: Cause, layer: Layer, node: Option<BrokerId>, why: Why) -> Reason {
+    Reason { cause, layer, node, why }
+}
+
+const UNOBSERVED: Reason = reason(Cause::Unknown, Layer::Delivery, None, Why::Unobserved);
+
+/// An interval with one reason.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Segment {
+    pub(crate) reason: Reason,
+    pub(crate) origin: Origin,
     pub(crate) from_us: i64,
     pub(crate) until_us: i64,
 }
 
-impl Segment<'_> {
+impl Segment {
     pub(crate) fn for_us(&self) -> i64 {
         self.until_us - self.from_us
     }
-}
 
-/// A wait, explained.
-#[derive(Debug)]
-pub(crate) struct Path<'a> {
-    pub(crate) wait: Wait,
-    /// The change that it waited for; `None`: the log has none.
-    pub(crate) change: Option<&'a Change>,
-    /// How the client learned of it, where it tells.
-    pub(crate) learned: Option<Learned>,
-    /// In order, without holes from the beginning to the end.
-    pub(crate) segments: Vec<Segment<'a>>,
-    /// The last segment had not ended by the end of the run.
-    pub(crate) is_stuck: bool,
-}
-
-/// A connection that is made within this is not in the way of a question.
-const ATTEMPT_LEAST_US: i64 = 1_000_000;
-
-/// Explains a wait of a step. `None`: nobody saw anything of the partition.
-pub(crate) fn walk<'a>(layers: &'a Layers, step: &Step<'a>, wait: Wait) -> Option<Path<'a>> {
-    let end_us = wait.until_us.unwrap_or(step.end_us);
-    let mut walk = Walk { layers, step, wait, at_us: wait.from_us, end_us, segments: Vec::new() };
-    if wait.until_us.is_none() && layers.log.is_gone(wait.part) {
-        walk.advance(Layer::Delivery, None, Why::Gone, end_us);
-        return Some(Path { wait, change: None, learned: None, segments: walk.segments, is_stuck: true });
+    /// The part of it between two times.
+    pub(crate) fn clipped(self, from_us: i64, until_us: i64) -> Option<Self> {
+        Some(Self { from_us: self.from_us.max(from_us), until_us: self.until_us.min(until_us), ..self }).filter(|part| part.for_us() > 0)
     }
-    let change = step.releasing(layers, wait.part, end_us);
-    let learned = match change {
-        Some(change) if change.after.leader.is_some() => walk.follow(change),
-        Some(change) => {
-            walk.until_made(change);
-            walk.advance(Layer::Detected, None, Why::NoLeader, end_us);
-            None
-        }
-        None => {
-            walk.without_change()?;
-            None
-        }
-    };
-    Some(Path { wait, change, learned, segments: walk.segments, is_stuck: wait.until_us.is_none() })
 }
 
-/// Where a walk is.
-struct Walk<'w, 'a> {
+/// An outage of a producer on an observed partition.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Wait {
+    pub(crate) who: Who,
+    pub(crate) part: Part,
+    /// When the first record that waited was due.
+    pub(crate) from_us: i64,
+    /// The next acknowledgement; `None`: there was none.
+    pub(crate) until_us: Option<i64>,
+}
+
+/// A partition, and whether its followers matter.
+type BlocksKey = (Part, bool);
+
+/// Explains the outages of one run.
+#[derive(Debug)]
+pub(crate) struct Explainer<'a> {
     layers: &'a Layers,
-    step: &'w Step<'a>,
-    wait: Wait,
-    at_us: i64,
+    settings: &'a Settings,
+    steps: &'a StepLedger,
+    stretches: &'a Stretches,
     end_us: i64,
-    segments: Vec<Segment<'a>>,
+    vacancies: Vec<Vacancy>,
+    /// The outages of each producer, ordered by their end.
+    waits: BTreeMap<Who, Vec<Wait>>,
+    blocks: RefCell<BTreeMap<BlocksKey, Rc<[Segment]>>>,
 }
 
-impl<'a> Walk<'_, 'a> {
-    /// Charges the time up to `to_us`, as far as it is not charged yet and lies within the wait.
-    fn advance(&mut self, layer: Layer, node: Option<BrokerId>, why: Why<'a>, to_us: i64) {
-        let until_us = to_us.min(self.end_us);
+impl<'a> Explainer<'a> {
+    /// `outages` are positions in `stretches`.
+    pub(crate) fn new(
+        layers: &'a Layers,
+        settings: &'a Settings,
+        steps: &'a StepLedger,
+        stretches: &'a Stretches,
+        outages: &[usize],
+        end_us: i64,
+    ) -> Self {
+        let vacancies = failures::vacancies(layers, settings, steps, end_us);
+        let mut this = Self { layers, settings, steps, stretches, end_us, vacancies, waits: BTreeMap::new(), blocks: RefCell::default() };
+        for outage in outages {
+            if let Some(wait) = this.wait(&stretches.stretches[*outage]) {
+                this.waits.entry(wait.who).or_default().push(wait);
+            }
+        }
+        this.waits.values_mut().for_each(|waits| waits.sort_by_key(|wait| wait.until_us.unwrap_or(end_us)));
+        this
+    }
+
+    /// `None`: nothing was observed of the partition.
+    pub(crate) fn wait(&self, stretch: &Stretch) -> Option<Wait> {
+        let (index, pair) = (&self.layers.index, stretch.pair);
+        let part = index.find_part(&TopicName::from(self.stretches.topics.name(pair.topic)), PartitionIndex(pair.partition))?;
+        let who = Who { group: index.groups.find(&self.stretches.groups.name(pair.group).to_owned())?, producer: pair.producer };
+        Some(Wait { who, part, from_us: stretch.first_due_us, until_us: stretch.first_ok_us })
+    }
+
+    /// Consecutive segments that cover the whole outage.
+    pub(crate) fn explain(&self, stretch: &Stretch) -> Vec<Segment> {
+        let (from_us, until_us) = (stretch.first_due_us, stretch.first_ok_us.unwrap_or(self.end_us));
+        match self.wait(stretch) {
+            Some(wait) => self.walk(wait, true),
+            None => vec![Segment { reason: UNOBSERVED, origin: Origin::at(None, from_us), from_us, until_us }],
+        }
+    }
+
+    /// Whether a periodic refresh gave the client a new leader during the outage.
+    pub(crate) fn learned_by_age(&self, stretch: &Stretch) -> bool {
+        let Layers { log, clients, index, .. } = self.layers;
+        let Some(wait) = self.wait(stretch) else { return false };
+        let moves = log.changes_of(wait.part).filter(|change| change.moves_leader());
+        let mut learned = moves.filter_map(|change| clients.learned_by(clients.client_of(wait.who)?, change, index));
+        let during = wait.from_us..=wait.until_us.unwrap_or(self.end_us);
+        learned.any(|learned| during.contains(&learned.time_us) && super::words::reason(self.layers, &learned) == "age")
+    }
+
+    /// The outages of a producer that ended within `margin_us` of a time.
+    fn ending_near(&self, who: Who, time_us: i64, margin_us: i64) -> impl Iterator<Item = &Wait> {
+        let waits = self.waits.get(&who).map_or(&[][..], Vec::as_slice);
+        let end_of = |wait: &Wait| wait.until_us.unwrap_or(self.end_us);
+        let first = waits.partition_point(|wait| end_of(wait) < time_us - margin_us);
+        waits[first..].iter().take_while(move |wait| end_of(wait) <= time_us + margin_us)
+    }
+
+    /// For how long a producer's partition was in an outage between two times.
+    pub(super) fn stalled_us(&self, who: Who, part: Part, from_us: i64, until_us: i64) -> i64 {
+        let waits = self.waits.get(&who).into_iter().flatten().filter(|wait| wait.part == part);
+        waits.map(|wait| (wait.until_us.unwrap_or(self.end_us).min(until_us) - wait.from_us.max(from_us)).max(0)).sum()
+    }
+
+    fn blocks(&self, part: Part, needs_followers: bool) -> Rc<[Segment]> {
+        let mut known = self.blocks.borrow_mut();
+        Rc::clone(known.entry((part, needs_followers)).or_insert_with(|| blocks::of(self, part, needs_followers).into()))
+    }
+
+    fn walk(&self, wait: Wait, may_borrow: bool) -> Vec<Segment> {
+        let end_us = wait.until_us.unwrap_or(self.end_us);
+        let needs_followers = self.settings.waits_for_followers(self.layers.index.group_name(wait.who.group));
+        let blocks = self.blocks(wait.part, needs_followers);
+        let mut walk = Walk {
+            explainer: self,
+            layers: self.layers,
+            wait,
+            client: self.layers.clients.client_of(wait.who),
+            needs_followers,
+            may_borrow,
+            at_us: wait.from_us,
+            limit_us: end_us,
+            end_us,
+            segments: Vec::new(),
+        };
+        while walk.at_us < end_us {
+            let (past, coming) = blocks.split_at(blocks.partition_point(|block| block.until_us <= walk.at_us));
+            walk.limit_us = end_us;
+            if let Some(block) = coming.first().filter(|block| block.from_us <= walk.at_us) {
+                walk.advance(block.reason, block.origin, block.until_us);
+                continue;
+            }
+            let changes = self.layers.log.changes_of(wait.part).filter(|change| change.kind != Kind::Other);
+            let next_change_us = changes.map(|change| change.made.earliest_us()).find(|made_us| *made_us > walk.at_us);
+            walk.limit_us = coming.first().map(|block| block.from_us).into_iter().chain(next_change_us).fold(end_us, i64::min);
+            let last = walk.propagate(past);
+            walk.deliver(last);
+        }
+        walk.segments
+    }
+}
+
+/// The state of one outage's explanation.
+struct Walk<'a> {
+    explainer: &'a Explainer<'a>,
+    layers: &'a Layers,
+    wait: Wait,
+    /// `None`: the client does not report its metadata cache.
+    client: Option<Who>,
+    needs_followers: bool,
+    /// Whether an outage on another partition may explain this one.
+    may_borrow: bool,
+    /// Everything before this is explained.
+    at_us: i64,
+    /// The partition's next change or block.
+    limit_us: i64,
+    end_us: i64,
+    segments: Vec<Segment>,
+}
+
+impl Walk<'_> {
+    /// Assigns the unexplained time before `to_us` to a reason.
+    fn advance(&mut self, reason: Reason, origin: Origin, to_us: i64) {
+        let until_us = to_us.min(self.limit_us);
         if until_us > self.at_us {
-            let is_of_clients = matches!(layer, Layer::ClientCache | Layer::Route | Layer::Delivery);
-            let group = Some(self.wait.who.group).filter(|_| is_of_clients);
-            self.segments.push(Segment { layer, node, group, why, from_us: self.at_us, until_us });
+            let origin = Origin { time_us: origin.time_us.min(self.at_us), ..origin };
+            push(&mut self.segments, Segment { reason, origin, from_us: self.at_us, until_us });
             self.at_us = until_us;
         }
     }
 
-    /// Up to the time at which something not yet noticed was. Without an active controller nobody can notice.
-    fn advance_detection(&mut self, node: Option<BrokerId>, why: Why<'a>, to_us: i64) {
-        for (lost_us, found_us) in self.layers.quorum.without_controller(self.at_us, to_us.min(self.end_us)) {
-            self.advance(Layer::Detected, node, why, lost_us);
-            self.advance(Layer::Committed, None, Why::NoController, found_us);
-        }
-        self.advance(Layer::Detected, node, why, to_us);
-    }
-
-    /// Up to the record.
-    fn until_made(&mut self, change: &'a Change) {
-        let causes = self.step.causes(self.layers, change.offset, change.made);
-        for cause in &causes {
-            self.advance_detection(cause.node, Why::Noticed(cause), cause.made.earliest_us());
-        }
-        let (node, why) = causes.last().map_or((None, Why::Layer), |cause| (cause.node, Why::Noticed(cause)));
-        self.advance_detection(node, why, change.made.earliest_us());
-    }
-
-    /// Follows a change through the layers; how the client learned of it, where it tells.
-    fn follow(&mut self, change: &'a Change) -> Option<Learned> {
-        let client = self.layers.clients.client_of(self.wait.who);
-        let must_learn = change.kind != Kind::Shrunk;
-        let learned = client.filter(|_| must_learn).and_then(|client| {
-            let learned = self.layers.clients.learned_by(client, change, &self.layers.index);
-            learned.filter(|learned| learned.time_us <= self.end_us)
-        });
-        let (placed, at, nodes) = self.placed(change, client, learned);
-        self.until_made(change);
-        let committed = placed[at.committed];
-        match committed.no_later_us {
-            Some(time_us) => self.advance_commit(time_us),
-            None => {
-                self.advance_commit(self.end_us);
-                return None;
-            }
-        }
-        if must_learn {
-            self.until_learned(change, client, learned, &placed, at, nodes);
-        } else {
-            self.until_applied(change.after.leader, &placed, at);
-        }
-        self.until_served(change, learned, &placed, at);
-        learned
-    }
-
-    fn advance_commit(&mut self, to_us: i64) {
-        for (lost_us, found_us) in self.layers.quorum.without_controller(self.at_us, to_us.min(self.end_us)) {
-            self.advance(Layer::Committed, None, Why::Layer, lost_us);
-            self.advance(Layer::Committed, None, Why::NoController, found_us);
-        }
-        self.advance(Layer::Committed, None, Why::Layer, to_us);
-    }
-
-    fn until_learned(
-        &mut self,
-        change: &'a Change,
-        client: Option<Who>,
-        learned: Option<Learned>,
-        placed: &[Placed],
-        at: At,
-        [old, asked]: [Option<BrokerId>; 2],
-    ) {
-        let Some(client) = client else { return };
-        let Some(learned) = learned else {
-            if self.wait.until_us.is_none() {
-                self.not_learned(change, client, old, placed, at);
-            }
-            return;
-        };
-        if let Some(old) = old {
-            self.until_known(old, Why::OldLeader, placed[at.old_fetched], placed[at.old_cache], change, learned.time_us);
-        }
-        if let Some(asked) = asked {
-            self.until_known(asked, Why::Layer, placed[at.asked_fetched], placed[at.asked_cache], change, learned.time_us);
-        }
-        self.until_asked(client, learned.time_us);
-    }
-
-    /// Up to the time at which a broker knew, but no further than `limit_us`, when the client knew without it.
-    fn until_known(&mut self, broker: BrokerId, why: Why<'a>, fetched: Placed, cache: Placed, change: &Change, limit_us: i64) {
-        if self.layers.quorum.knows(broker) {
-            self.advance(Layer::Fetched, Some(broker), why, fetched.no_later_us.unwrap_or(limit_us).min(limit_us));
-        }
-        if self.layers.caches.knows(broker, change.part) {
-            self.advance(Layer::BrokerCache, Some(broker), why, cache.no_later_us.unwrap_or(limit_us).min(limit_us));
-        }
-    }
-
-    /// Up to the time at which the client knew: it had not asked yet, or whom it asked did not answer.
-    fn until_asked(&mut self, client: Who, to_us: i64) {
-        let unanswered = self.layers.clients.asked(client, self.at_us, to_us).filter(|asked| !asked.is_answered);
-        for asked in unanswered {
-            self.advance(Layer::ClientCache, None, Why::Layer, asked.sent_us);
-            self.advance(Layer::Route, Some(asked.node), Why::Unanswered, asked.time_us.min(to_us));
-        }
-        for tried in self.layers.clients.attempts(client, self.at_us, to_us, ATTEMPT_LEAST_US) {
-            self.advance(Layer::ClientCache, None, Why::Layer, tried.began_us);
-            self.advance(Layer::Route, Some(tried.node), Why::NotReady, tried.ended_us.min(to_us));
-        }
-        self.advance(Layer::ClientCache, None, Why::Layer, to_us);
-    }
-
-    /// The client did not know by the end.
-    fn not_learned(&mut self, change: &'a Change, client: Who, old: Option<BrokerId>, placed: &[Placed], at: At) {
-        if let Some(old) = old {
-            self.until_known(old, Why::OldLeader, placed[at.old_fetched], placed[at.old_cache], change, self.end_us);
-        }
-        let last = self.layers.clients.asked(client, self.at_us, self.end_us).max_by_key(|asked| asked.sent_us);
-        if let Some(last) = last.filter(|last| last.is_answered) {
-            let made_us = change.made.earliest_us();
-            let unseen = |sight: Option<Sight>| Placed {
-                not_before_us: None,
-                time_us: None,
-                no_later_us: sight.map(|sight| sight.time_us),
-                is_pulled_in: false,
-            };
-            let fetched = unseen(self.layers.quorum.fetched(last.node, change.offset, made_us));
-            let cache = unseen(self.layers.shows(last.node, change));
-            self.until_known(last.node, Why::Layer, fetched, cache, change, self.end_us);
-        }
-        self.until_asked(client, self.end_us);
-    }
-
-    /// A smaller ISR lets the leader go on as soon as it knows.
-    fn until_applied(&mut self, leader: Option<BrokerId>, placed: &[Placed], at: At) {
-        let Some(leader) = leader else { return };
-        let limit_us = self.end_us;
-        if self.layers.quorum.knows(leader) {
-            self.advance(Layer::Fetched, Some(leader), Why::Layer, placed[at.asked_fetched].no_later_us.unwrap_or(limit_us));
-        }
-        if self.layers.caches.knows(leader, self.wait.part) {
-            self.advance(Layer::BrokerCache, Some(leader), Why::Layer, placed[at.asked_cache].no_later_us.unwrap_or(limit_us));
-        }
-    }
-
-    /// From the client's knowing (or from the commit, if it need not know) to the ack.
-    fn until_served(&mut self, change: &'a Change, learned: Option<Learned>, placed: &[Placed], at: At) {
-        let leader = change.after.leader;
-        if learned.is_some() {
-            self.until_old_answers(change, placed, at);
-        }
-        if let Some(time_us) = placed[at.route].time_us {
-            self.advance(Layer::Route, leader, Why::Layer, time_us);
-        }
-        match (placed[at.servable].no_later_us, self.layers.caches.serving(change)) {
-            (None, Serving::Refused(code)) => self.advance(Layer::Servable, leader, Why::Refused(code), self.end_us),
-            (Some(time_us), _) => self.advance(Layer::Servable, leader, Why::Layer, time_us),
-            (None, _) => {}
-        }
-        let tells = change.kind == Kind::Shrunk || self.layers.clients.client_of(self.wait.who).is_some();
-        match learned {
-            // Of a client that tells nothing of itself nobody knows whether it knew.
-            None if !tells => self.advance(Layer::Delivery, leader, Why::Untold, self.end_us),
-            _ => self.last_stretch(leader, learned.map_or(change.made.earliest_us(), |learned| learned.time_us)),
-        }
+    /// The same for a problem of the reason's own node, first seen now.
+    fn blame(&mut self, reason: Reason, to_us: i64) {
+        self.advance(reason, Origin::at(reason.node, self.at_us), to_us);
     }
 }
 
-mod graph;
-mod unmoved;
+/// Appends a segment, or extends the last one if the segment continues it.
+fn push(segments: &mut Vec<Segment>, next: Segment) {
+    match segments.last_mut() {
+        Some(last) if (last.reason, last.origin.node, last.until_us) == (next.reason, next.origin.node, next.from_us) => {
+            last.until_us = next.until_us;
+        }
+        _ => segments.push(next),
+    }
+}
 
 #[cfg(test)]
 mod tests;

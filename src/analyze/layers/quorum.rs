@@ -1,6 +1,6 @@
 //! The controllers: up to where their log is committed, who has fetched how much of it, and when there was no active controller.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::index::Room;
 use super::log::KEPT_MAX;
@@ -17,6 +17,7 @@ pub(crate) struct Quorum {
     fetched: BTreeMap<BrokerId, Vec<(i64, Sight)>>,
     /// Which controller was found to be the active one; `None`: none.
     followed: Vec<(i64, Option<BrokerId>)>,
+    voters: BTreeSet<BrokerId>,
     pub(crate) room: Room<KEPT_MAX>,
 }
 
@@ -31,7 +32,8 @@ impl Quorum {
             Fact::ControllerCommitted { high_watermark, not_before_us } => {
                 self.committed.push((*high_watermark, Sight { not_before_us: *not_before_us, time_us }));
             }
-            Fact::NodeFetched { node, log_end_offset, not_before_us, .. } => {
+            Fact::NodeFetched { node, log_end_offset, not_before_us, is_voter } => {
+                self.voters.extend(is_voter.then_some(*node));
                 let sight = Sight { not_before_us: *not_before_us, time_us };
                 self.fetched.entry(*node).or_default().push((*log_end_offset, sight));
             }
@@ -77,6 +79,15 @@ impl Quorum {
             }
         }
         stretches
+    }
+
+    pub(crate) fn voters(&self) -> &BTreeSet<BrokerId> {
+        &self.voters
+    }
+
+    /// The last active controller before a time.
+    pub(crate) fn active_before(&self, time_us: i64) -> Option<BrokerId> {
+        self.followed.iter().rev().find_map(|(at_us, node)| node.filter(|_| *at_us < time_us))
     }
 
     /// Since when there is none, if there was none at the end.

@@ -44,10 +44,11 @@ fn shown_at(layers: &Layers, step: &Step<'_>, change: &Change) -> Vec<Showing> {
     shown
 }
 
+/// Only the leader matters to a client, so brokers that differ in the ISR alone do not disagree.
 fn disagreement(layers: &Layers, step: &Step<'_>) -> Option<String> {
     let mut longest: Option<(i64, &Change, [Showing; 2])> = None;
     let mut count = 0;
-    for change in step.changes.values().filter(|change| change.kind != Kind::Other) {
+    for change in step.changes.values().filter(|change| change.moves_leader()) {
         let shown = shown_at(layers, step, change);
         let (Some(first), Some(last)) = (shown.first().copied(), shown.last().copied()) else { continue };
         let Some(first_us) = first.0 else { continue };
@@ -67,8 +68,8 @@ fn disagreement(layers: &Layers, step: &Step<'_>) -> Option<String> {
     let got = meanwhile.map_or_else(|| "no such partition".to_owned(), |shown| answer(shown.leader, shown.epoch));
     let others = if count > 1 { format!(" (the longest of {count} partitions)") } else { String::new() };
     Some(format!(
-        "Brokers disagreed on {part} for {}{end}{others}: broker {first} showed the change first, broker {last} last; a client that asked \
-         broker {last} meanwhile would have got {got}.",
+        "Brokers disagreed on the leader of {part} for {}{end}{others}: after broker {first} had the change, broker {last} still \
+         returned {got}.",
         span(length_us)
     ))
 }
@@ -110,9 +111,9 @@ fn flips(layers: &Layers, step: &Step<'_>) -> Option<String> {
     }
     let first = flips.first()?;
     Some(if flips.len() == 1 {
-        format!("A leader went and came back: {first}.")
+        format!("Leadership moved away and back on {first}.")
     } else {
-        format!("{} leaders went and came back, such as {first}.", flips.len())
+        format!("Leadership moved away and back on {} partitions, such as {first}.", flips.len())
     })
 }
 
@@ -138,9 +139,7 @@ fn skipped(layers: &Layers, step: &Step<'_>) -> Option<String> {
     let part = layers.index.part_name(part);
     let others = if count > 1 { format!(" ({count} such jumps)") } else { String::new() };
     let elections = after - before;
-    Some(format!(
-        "Broker {broker} went from epoch {before} to {after} of {part} at once: {elections} elections, of which it showed the last alone{others}."
-    ))
+    Some(format!("Broker {broker} applied {elections} elections of {part} at once, from epoch {before} to {after}{others}."))
 }
 
 /// Leaders that may lack committed records.
@@ -156,7 +155,7 @@ fn unclean(layers: &Layers, step: &Step<'_>) -> Option<String> {
     let part = layers.index.part_name(first.part);
     let others = if unclean.len() > 1 { format!(" ({} partitions)", unclean.len()) } else { String::new() };
     Some(format!(
-        "Unclean election: {part} is led by {}, ISR {before} -> {}{others}; committed records may be lost.",
+        "Unclean election: {part} now has {}, ISR {before} -> {}{others}; committed records may be lost.",
         leads(first.after),
         isr(first.after.isr)
     ))
@@ -181,8 +180,6 @@ fn refused(layers: &Layers, step: &Step<'_>, change: &Change) -> Option<String> 
     }
     let (broker, count) = by_broker.into_iter().max_by_key(|(_, count)| *count)?;
     let part = layers.index.part_name(change.part);
-    let (answers, were) = if count == 1 { ("answer", "was") } else { ("answers", "were") };
-    Some(format!(
-        "{count} late {answers} of broker {broker} named an old epoch of {part} to clients that knew the new one, and {were} refused."
-    ))
+    let responses = if count == 1 { "response" } else { "responses" };
+    Some(format!("Clients ignored {count} Metadata {responses} from broker {broker} with an outdated leader epoch for {part}."))
 }

@@ -1,6 +1,6 @@
 //! A change on its way through all layers: every node, every broker, every group, each in its place.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::Layers;
 use super::caches::Serving;
@@ -8,7 +8,8 @@ use super::clients::Learned;
 use super::index::Who;
 use super::log::{Change, Event, Kind, Noticed};
 use super::order::{Observed, Placed, Sight, place};
-use super::step::{Step, Wait};
+use super::path::Wait;
+use super::step::Step;
 use super::words;
 use crate::ids::BrokerId;
 use crate::kafka::wire::error::ErrorCode;
@@ -85,8 +86,8 @@ pub(crate) fn of_change(layers: &Layers, step: &Step<'_>, change: &Change) -> St
     let mut servable = committed;
     if let (Some(leader), true) = (change.after.leader, matches!(change.kind, Kind::Made | Kind::Led)) {
         let (sight, what) = match layers.caches.serving(change) {
-            Serving::Since(sight) => (Some(sight), "serves in its epoch".to_owned()),
-            Serving::Refused(code) => (None, format!("refuses: {}", ErrorCode(code))),
+            Serving::Since(sight) => (Some(sight), "accepts requests".to_owned()),
+            Serving::Refused(code) => (None, format!("returns {}", ErrorCode(code))),
             Serving::NotAsked => (None, "not asked".to_owned()),
         };
         let after: Vec<usize> = leader_cache.into_iter().chain([committed]).collect();
@@ -174,7 +175,7 @@ fn caches(
     let mut of_broker = |broker: BrokerId| {
         let after: Vec<usize> = fetched.get(&broker).copied().into_iter().chain([committed]).collect();
         let is_down = layers.nodes.is_down(broker, change.made.earliest_us());
-        let stage = Stage { is_down, ..stage(Layer::BrokerCache, Some(broker), "its own answer".to_owned()) };
+        let stage = Stage { is_down, ..stage(Layer::BrokerCache, Some(broker), "Metadata response".to_owned()) };
         (broker, stages.put(Some(stage), layers.shows(broker, change), &after))
     };
     layers.caches.brokers(change.made.earliest_us()).filter(watched).map(&mut of_broker).collect()
@@ -200,21 +201,38 @@ fn client_stages(
         stages.put(Some(cache), last, &first);
         firsts.insert(*group, first);
     }
+    let waiting = waiting_clients(layers, step, change, learned);
     for (group, (learned, _)) in &groups {
         let Some(leader) = change.after.leader else { continue };
-        let routed = |(who, how): &(Who, Learned)| layers.clients.routed(change.part, *who, leader, how.time_us);
+        // A client without a waiting record changes its route only with its next record: that time is idle, not a delay.
+        // For a new partition the time to its first use is what is measured.
+        let routed = |(who, how): &(Who, Learned)| {
+            layers.clients.routed(change.part, *who, leader, how.time_us).filter(|_| change.kind == Kind::Made || waiting.contains(who))
+        };
         let times_us: Vec<i64> = learned.iter().filter_map(routed).collect();
         if let Some(last) = times_us.iter().max().copied() {
-            let route = Stage { group: Some(*group), times_us, ..stage(Layer::Route, Some(leader), "requests go there".to_owned()) };
+            let route = Stage { group: Some(*group), times_us, ..stage(Layer::Route, Some(leader), "first request".to_owned()) };
             stages.put(Some(route), Some(Sight::exact(last)), &firsts[group]);
         }
     }
     firsts
 }
 
+/// The clients that had a record waiting for the partition when they learned of the change.
+fn waiting_clients(layers: &Layers, step: &Step<'_>, change: &Change, learned: &BTreeMap<Who, Learned>) -> BTreeSet<Who> {
+    let stalled =
+        step.waits_of.get(&change.part).into_iter().flatten().map(|wait| (wait.who, wait.from_us..=wait.until_us.unwrap_or(i64::MAX)));
+    let delivered = layers.clients.delivered(change.part, change.made.earliest_us()).map(|at| (at.who, at.due_us..=at.time_us));
+    let waited = stalled.chain(delivered).filter_map(|(who, during)| Some((layers.clients.client_of(who)?, during)));
+    waited
+        .filter(|(client, during)| learned.get(client).is_some_and(|how| during.contains(&how.time_us)))
+        .map(|(client, _)| client)
+        .collect()
+}
+
 /// A group's caches.
 fn cache_stage(layers: &Layers, group: u32, learned: &[(Who, Learned)], never: u64) -> Stage {
-    let mut cache = Stage { group: Some(group), never, ..stage(Layer::ClientCache, None, "its cache".to_owned()) };
+    let mut cache = Stage { group: Some(group), never, ..stage(Layer::ClientCache, None, "metadata cache".to_owned()) };
     for (_, how) in learned {
         cache.times_us.push(how.time_us);
         *cache.by_reason.entry(words::reason(layers, how)).or_default() += 1;
@@ -260,7 +278,8 @@ fn acks(layers: &Layers, step: &Step<'_>, change: &Change, learned: &BTreeMap<Wh
     let mut acks: BTreeMap<Who, Option<i64>> = BTreeMap::new();
     let of_change = |wait: &&Wait| wait.until_us.is_none_or(|until_us| until_us >= change.made.earliest_us());
     for wait in step.waits_of.get(&change.part).into_iter().flatten().filter(of_change) {
-        acks.entry(wait.who).or_insert(wait.until_us);
+        let first = acks.entry(wait.who).or_insert(wait.until_us);
+        *first = first.iter().chain(&wait.until_us).min().copied();
     }
     if !matches!(change.kind, Kind::Made | Kind::Led) {
         return acks;

@@ -3,27 +3,22 @@
 
 use std::collections::BTreeMap;
 
-use super::index::{Part, Who};
+use super::index::Part;
 use super::log::{Change, Event, Kind, Noticed};
 use super::order::Sight;
+use super::path::{Segment, Wait};
 use super::{Layers, ORDINARY_BASELINES, ORDINARY_US, Scene};
 use crate::analyze::outage::GroupBasis;
 use crate::analyze::window::StepWindow;
-use crate::ids::{PartitionIndex, TopicName};
 use crate::record::step::StepRecord;
 
 /// What the controller noticed last is told up to so many times per change.
 const CAUSES_MAX: usize = 6;
 
-/// A producer's partition whose records were not served.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Wait {
-    pub(crate) who: Who,
-    pub(crate) part: Part,
-    /// When the first record that waited was due.
-    pub(crate) from_us: i64,
-    /// The next acknowledgement; `None`: there was none.
-    pub(crate) until_us: Option<i64>,
+/// A wait and its explanation.
+pub(crate) struct Path {
+    pub(crate) wait: Wait,
+    pub(crate) segments: Vec<Segment>,
 }
 
 /// A step without parts.
@@ -43,6 +38,8 @@ pub(crate) struct Step<'a> {
     pub(crate) waits: Vec<Wait>,
     /// The same by partition.
     pub(crate) waits_of: BTreeMap<Part, Vec<Wait>>,
+    /// The stretch that each of `waits` is a share of.
+    stretches: Vec<usize>,
     scene: Scene<'a>,
 }
 
@@ -57,7 +54,8 @@ pub(crate) fn steps<'a>(layers: &'a Layers, scene: Scene<'a>) -> Vec<Step<'a>> {
                 *counts = change;
             }
         }
-        let (waits, of_unknown_parts) = waits(layers, scene, at);
+        let (waits, of_unknown_parts) = waits(scene, at);
+        let (waits, stretches): (Vec<Wait>, Vec<usize>) = waits.into_iter().unzip();
         let mut waits_of: BTreeMap<Part, Vec<Wait>> = BTreeMap::new();
         waits.iter().for_each(|wait| waits_of.entry(wait.part).or_default().push(*wait));
         Some(Step {
@@ -70,6 +68,7 @@ pub(crate) fn steps<'a>(layers: &'a Layers, scene: Scene<'a>) -> Vec<Step<'a>> {
             of_unknown_parts,
             waits,
             waits_of,
+            stretches,
             scene,
         })
     };
@@ -86,24 +85,32 @@ fn weight(change: &Change) -> u8 {
     }
 }
 
-/// A window's own outages, and how many are of partitions of which nobody saw anything.
-fn waits(layers: &Layers, scene: Scene<'_>, window: usize) -> (Vec<Wait>, u64) {
-    let own = scene.hits.iter().filter(|hit| hit.window == Some(window) && !hit.began_before);
-    let wait = |stretch: usize| {
-        let stretch = scene.stretches.stretches.get(stretch)?;
-        let topic = TopicName::from(scene.stretches.topics.name(stretch.pair.topic));
-        let part = layers.index.find_part(&topic, PartitionIndex(stretch.pair.partition))?;
-        let group = layers.index.groups.find(&scene.stretches.groups.name(stretch.pair.group).to_owned());
-        let who = Who { group: group?, producer: stretch.pair.producer };
-        Some(Wait { who, part, from_us: stretch.first_due_us, until_us: stretch.first_ok_us })
-    };
-    let (known, unknown): (Vec<_>, Vec<_>) = own.map(|hit| wait(hit.stretch)).partition(Option::is_some);
-    let mut waits: Vec<Wait> = known.into_iter().flatten().collect();
-    waits.sort_by_key(|wait| (wait.until_us.is_none(), wait.until_us.unwrap_or(scene.end_us) - wait.from_us));
-    (waits, unknown.len() as u64)
+/// A step's shares of outages with their stretches, and the number of shares on partitions that were not observed.
+fn waits(scene: Scene<'_>, window: usize) -> (Vec<(Wait, usize)>, u64) {
+    let (mut waits, mut unobserved) = (Vec::new(), 0);
+    for hit in scene.hits.iter().filter(|hit| hit.window == Some(window)) {
+        let Some((from_us, until_us)) = hit.share else { continue };
+        match scene.explainer.wait(&scene.stretches.stretches[hit.stretch]) {
+            Some(whole) => {
+                let has_ended = whole.until_us.is_some() || until_us < scene.end_us;
+                waits.push((Wait { from_us, until_us: has_ended.then_some(until_us), ..whole }, hit.stretch));
+            }
+            None => unobserved += 1,
+        }
+    }
+    waits.sort_by_key(|(wait, _)| (wait.until_us.is_none(), wait.until_us.unwrap_or(scene.end_us) - wait.from_us));
+    (waits, unobserved)
 }
 
 impl<'a> Step<'a> {
+    /// The wait at this position and its segments. `None`: the metadata log has nothing on its partition.
+    pub(crate) fn path(&self, layers: &Layers, at: usize) -> Option<Path> {
+        let wait = *self.waits.get(at).filter(|wait| !self.is_unseen(layers, wait))?;
+        let whole = self.scene.explainer.explain(&self.scene.stretches.stretches[self.stretches[at]]);
+        let segments = whole.into_iter().filter_map(|segment| segment.clipped(wait.from_us, wait.until_us.unwrap_or(self.end_us)));
+        Some(Path { wait, segments: segments.collect() })
+    }
+
     /// The change that let a waiting partition be served again (or should have): the last one with a leader up to a time, else the last one that
     /// took a replica out of its ISR, else the last one that left it without a leader. It need not lie in the step's own window.
     pub(crate) fn releasing(&self, layers: &'a Layers, part: Part, until_us: i64) -> Option<&'a Change> {

@@ -35,7 +35,7 @@ mod rounds;
 fn a_kill_is_held_up_by_the_session() {
     let finding = finding(&killed().end(40_000), 1);
     let held = finding.held.as_ref().unwrap();
-    let words = "orders/0: 9.0 of 9.3 s until the controller fenced broker 2 (its session timeout)";
+    let words = "orders/0: 9.0 of 9.3 s because broker 2 stayed in the ISR until its session expired and the controller fenced it";
     assert_eq!(answer(held), (Layer::Detected, Some(2), None, false, words));
     assert_eq!((held.since_ms, held.for_ms, held.of_ms), (10_020, 8_976, 9_280));
     assert_eq!((finding.partitions, finding.leaders_changed, finding.waits), (2, 1, 2));
@@ -63,12 +63,12 @@ fn a_waterfall_begins_at_the_fault_and_no_stage_precedes_what_it_depends_on() {
         ("fetched", "1", 19_004, 19_014, "offset 502"),
         ("fetched", "2", 18_996, -1, "offset 502"),
         ("fetched", "3", 19_004, 19_014, "offset 502"),
-        ("broker_cache", "1", 19_010, 19_020, "its own answer"),
-        ("broker_cache", "2", 19_002, -1, "its own answer"),
-        ("broker_cache", "3", 19_010, 19_020, "its own answer"),
-        ("servable", "3", 19_017, 19_027, "serves in its epoch"),
-        ("client_cache", "steady", 19_040, 19_040, "its cache"),
-        ("route", "3", 19_045, 19_045, "requests go there"),
+        ("broker_cache", "1", 19_010, 19_020, "Metadata response"),
+        ("broker_cache", "2", 19_002, -1, "Metadata response"),
+        ("broker_cache", "3", 19_010, 19_020, "Metadata response"),
+        ("servable", "3", 19_017, 19_027, "accepts requests"),
+        ("client_cache", "steady", 19_040, 19_040, "metadata cache"),
+        ("route", "3", 19_045, 19_045, "first request"),
         ("delivery", "steady", 19_300, 19_300, "first ack"),
     ];
     let expected: Vec<_> =
@@ -150,7 +150,7 @@ fn a_wait_that_a_later_step_ends_is_explained_by_that_steps_records() {
     );
     let stream = followed_by(stream, &[1, 3], 17_010).gap(STEADY, 10_020, Some(17_300)).end(40_000);
     let kill = finding(&stream, 1);
-    let words = "orders/0: 7.0 of 7.3 s until broker 2 had registered again";
+    let words = "orders/0: 7.0 of 7.3 s because broker 2 stayed in the ISR until its session expired and the controller fenced it";
     assert_eq!(answer(kill.held.as_ref().unwrap()), (Layer::Detected, Some(2), None, false, words));
     let waterfall = kill.waterfall.unwrap();
     assert_eq!((waterfall.partition.as_deref(), waterfall.offset, waterfall.last_ack_ms), (Some("orders/0"), 502, Some(17_300)));
@@ -169,7 +169,7 @@ fn a_leader_that_refuses_for_a_while_is_named_with_its_error() {
         .routed(STEADY, 3, 10_210)
         .serves(3, MOVED, None, 13_000)
         .gap(STEADY, 10_030, Some(13_020));
-    let words = "orders/0: 2.8 of 3.0 s until leader 3 served (it refused with OFFSET_NOT_AVAILABLE (78))";
+    let words = "orders/0: 2.8 of 3.0 s because broker 3 returned OFFSET_NOT_AVAILABLE (78)";
     assert_eq!(answer(&held(&stream.end(40_000), 1)), (Layer::Servable, Some(3), None, false, words));
 }
 
@@ -184,8 +184,7 @@ fn a_topic_that_is_gone_is_followed_by_brokers_and_caches() {
         [1, 2, 3].iter().fold(stream, |stream, node| stream.fetched(*node, 501, 10_032).shows(*node, gone(), 10_040 + i64::from(*node)));
     let stream = stream.counted(STEADY, (3, 0), "metadata_error", 3, 10_100).end(40_000);
     let finding = finding(&stream, 1);
-    let words =
-        "client cache: 1 of 2 producers of `steady` do not see the change since 10.0 s; they ask when their metadata.max.age.ms is over";
+    let words = "1 of 2 producers of `steady` had not discovered the change after 30.0 s";
     assert_eq!(answer(finding.held.as_ref().unwrap()), (Layer::ClientCache, None, Some("steady"), true, words));
     let waterfall = finding.waterfall.unwrap();
     let seen: Vec<_> = waterfall.stages.iter().map(|stage| (stage.layer.name(), stage.time_ms)).collect();
@@ -194,7 +193,7 @@ fn a_topic_that_is_gone_is_followed_by_brokers_and_caches() {
     expected.extend(fetched);
     expected.extend([1, 2, 3].map(|node| ("broker_cache", Some(10_040 + node))));
     expected.push(("client_cache", Some(10_100)));
-    assert_eq!((seen, waterfall.change.as_str()), (expected, "topic orders removed"));
+    assert_eq!((seen, waterfall.change.as_str()), (expected, "topic orders deleted"));
 }
 
 #[test]
@@ -204,7 +203,7 @@ fn of_a_client_that_tells_of_no_leader_nothing_is_claimed() {
     let stream = followed_by(stream.record(503, MOVED.changed(), 10_020), &[1, 2, 3], 10_030).gap(STEADY, 10_030, None).end(40_000);
     let held = held(&stream, 1);
     assert_eq!((held.layer, held.node, held.is_stuck), (Layer::Delivery, Some(3), true));
-    let words = "orders/0: `steady` gets nothing acknowledged since 10.0 s, and does not tell whether it knows leader 3, epoch 5";
+    let words = "orders/0: from 10.0 s to the end of the run because of an unknown cause: the client of `steady` does not report which leader it uses";
     assert_eq!(held.in_words, words);
 }
 
@@ -223,18 +222,18 @@ fn a_client_that_waits_for_a_paused_leader_has_not_asked() {
         .routed(STEADY, 3, 40_045)
         .gap(STEADY, 10_020, Some(40_300))
         .end(45_000);
-    let words = "orders/0: 21.0 of 30.3 s until `steady` asked again (by disconnect)";
+    let words = "orders/0: 21.0 of 30.3 s because `steady` had not refreshed its metadata";
     assert_eq!(answer(&held(&stream, 1)), (Layer::ClientCache, None, Some("steady"), false, words));
 }
 
 #[test]
 fn a_fault_that_the_controller_does_not_notice_is_held_up_there() {
-    let stream = cluster().step(1, "pause", "2", 10_000).step(2, "unpause", "2", 16_000);
+    let stream = cluster().step(1, "pause", "2", 10_000).silent(2, 10_100).step(2, "unpause", "2", 16_000).shows_count(2, 3, 16_050);
     let held_up = held(&stream.gap(STEADY, 10_020, Some(16_100)).end(40_000), 1);
-    let words = "orders/0: 6.1 of 6.1 s in which the controller did not notice that broker 2 was down";
+    let words = "orders/0: 6.1 of 6.1 s because broker 2 was down, but the controller had not fenced it";
     assert_eq!(answer(&held_up), (Layer::Detected, Some(2), None, false, words));
-    let stream = cluster().step(1, "kill", "2", 10_000).gap(STEADY, 10_020, None).end(18_000);
-    let words = "orders/0: the controller has not noticed since 10.0 s that broker 2 is down; it still says leader 2, epoch 4";
+    let stream = cluster().step(1, "kill", "2", 10_000).silent(2, 10_100).gap(STEADY, 10_020, None).end(18_000);
+    let words = "orders/0: from 10.0 s to the end of the run because broker 2 was down, but the controller had not fenced it";
     assert_eq!(answer(&held(&stream, 1)), (Layer::Detected, Some(2), None, true, words));
 }
 
@@ -243,8 +242,8 @@ fn a_partition_without_a_leader_waits_for_one() {
     let lost = Part(0, 0, 5, &[]);
     let stream =
         cluster().step(1, "kill", "2", 10_000).record(501, fenced(2), 19_000).record(502, lost.changed(), 19_001).committed(502, 19_010);
-    let words = "orders/0: no leader since 19.0 s: no replica can be elected";
-    assert_eq!(answer(&held(&stream.gap(STEADY, 10_020, None).end(40_000), 1)), (Layer::Detected, None, None, true, words));
+    let words = "orders/0: from 19.0 s to the end of the run because broker 2 was down and no other in-sync replica could lead";
+    assert_eq!(answer(&held(&stream.gap(STEADY, 10_020, None).end(40_000), 1)), (Layer::Detected, Some(2), None, true, words));
 }
 
 #[test]
@@ -302,12 +301,11 @@ fn flips_skipped_elections_unclean_ones_and_refused_answers_are_told() {
         .end(40_000);
     let remarks = finding(&stream, 1).remarks;
     let expected = [
-        "Brokers disagreed on orders/0 for 840 ms: broker 1 showed the change first, broker 2 last; a client that asked broker 2 \
-         meanwhile would have got leader 2, epoch 4.",
-        "A leader went and came back: orders/0: leader 2 -> none -> 2 within 20 ms.",
-        "Broker 1 went from epoch 4 to 6 of orders/0 at once: 2 elections, of which it showed the last alone (3 such jumps).",
-        "Unclean election: orders/2 is led by leader 1, epoch 5, ISR [1 2 3] -> [1]; committed records may be lost.",
-        "1 late answer of broker 2 named an old epoch of orders/0 to clients that knew the new one, and was refused.",
+        "Brokers disagreed on the leader of orders/0 for 840 ms: after broker 1 had the change, broker 2 still returned leader 2, epoch 4.",
+        "Leadership moved away and back on orders/0: leader 2 -> none -> 2 within 20 ms.",
+        "Broker 1 applied 2 elections of orders/0 at once, from epoch 4 to 6 (3 such jumps).",
+        "Unclean election: orders/2 now has leader 1, epoch 5, ISR [1 2 3] -> [1]; committed records may be lost.",
+        "Clients ignored 1 Metadata response from broker 2 with an outdated leader epoch for orders/0.",
     ];
     for expected in expected {
         assert!(remarks.iter().any(|remark| remark.starts_with(expected)), "{expected}\nis not in\n{}", remarks.join("\n"));
@@ -329,7 +327,7 @@ fn a_broker_that_was_away_in_between_is_not_stuck_with_what_is_so_again() {
     let back = [1, 2, 3].iter().fold(grown, |stream, node| stream.fetched(*node, 503, 40_610));
     assert_eq!(finding(&back.end(60_000), 1).held, None);
     let held = held(&away().end(60_000), 1);
-    let words = "broker 2 has fetched offset 501, but does not show it since 40.6 s; of orders/2 it still says leader 1, epoch 4";
+    let words = "broker 2 fetched offset 501 at 40.6 s but never applied it; it still reported leader 1, epoch 4 for orders/2";
     assert_eq!(answer(&held), (Layer::BrokerCache, Some(2), None, true, words));
 }
 
@@ -338,8 +336,8 @@ fn records_that_cannot_be_taken_in_are_a_warning() {
     let unreadable = ControllerChange::NotTakenIn { reason: "it ends early".into() };
     let stream = cluster().step(1, "stop", "2", 10_000).record(501, unreadable, 10_010).record(503, MOVED.changed(), 10_020);
     let findings = findings(&stream.end(40_000));
-    let told = findings.warnings.iter().find(|warning| warning.contains("controller's log"));
-    assert!(told.is_some_and(|warning| warning.contains("cannot be taken in: 1;")), "{told:?}");
+    let told = findings.warnings.iter().find(|warning| warning.contains("metadata log"));
+    assert!(told.is_some_and(|warning| warning.starts_with("1 records of the metadata log could not be applied")), "{told:?}");
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{GroupBasis, Hit, Pair, PairUse, Stretches};
+use super::{GroupBasis, Hit, Pair, Stretches};
 use crate::analyze::findings::OutageFigures;
 use crate::analyze::spread::Spread;
 use crate::analyze::window::StepWindow;
@@ -38,7 +38,7 @@ impl PairFigure {
     fn of(hit: Hit, all: &Stretches, window: Option<&StepWindow>) -> Self {
         let first_ok_us = all.stretches[hit.stretch].first_ok_us;
         Self {
-            own_us: if hit.began_before { 0 } else { hit.outage_us },
+            own_us: hit.share.filter(|_| !hit.began_before).map_or(0, |(from_us, until_us)| until_us - from_us),
             outage_us: hit.outage_us,
             to_ok_us: first_ok_us.zip(window).map(|(ok_us, window)| ok_us - window.requested_us),
             never: first_ok_us.is_none(),
@@ -89,7 +89,7 @@ pub(crate) fn report(all: &Stretches, hits: &[Hit], steps: &StepLedger, windows:
 fn single(all: &Stretches, hits: &[Hit], windows: &[StepWindow], basis: &[GroupBasis], at: usize) -> Figures {
     let window = &windows[at];
     let mut figures = Figures::new();
-    let used: Vec<Pair> = all.pairs.iter().filter(|(pair, usage)| in_use(pair, usage, window, basis)).map(|(pair, _)| *pair).collect();
+    let used: Vec<Pair> = all.in_use(window.requested_us, window.until_us, basis).collect();
     // In order, so that a table is built in one go: there may be a million pairs.
     for of_group in used.chunk_by(|pair, next| pair.group == next.group) {
         figures.insert(of_group[0].group, of_group.iter().map(|pair| ((0, *pair), PairFigure::default())).collect());
@@ -120,10 +120,6 @@ fn rounds(windows: &[StepWindow], singles: &[Figures], parts: &[usize]) -> Figur
 fn put(figures: &mut Figures, round: u32, pair: Pair, figure: PairFigure) {
     let entry = figures.entry(pair.group).or_default().entry((round, pair)).or_default();
     *entry = entry.or(figure);
-}
-
-fn in_use(pair: &Pair, usage: &PairUse, window: &StepWindow, basis: &[GroupBasis]) -> bool {
-    usage.since_us < window.until_us && basis[pair.group].due_until_us > window.requested_us
 }
 
 fn is_part(steps: &StepLedger, window: &StepWindow, whole: StepNumber) -> bool {
@@ -178,8 +174,8 @@ pub(crate) fn rows(all: &Stretches, hits: &[Hit], windows: &[StepWindow], basis:
     if zeros {
         let hit: BTreeSet<_> = keyed.iter().map(|(window, pair, _)| (*window, *pair)).collect();
         for (at, window) in windows.iter().enumerate() {
-            let idle = all.pairs.iter().filter(|(pair, usage)| in_use(pair, usage, window, basis) && !hit.contains(&(Some(at), **pair)));
-            keyed.extend(idle.map(|(pair, _)| (Some(at), *pair, empty_row(all, Some(window.step), *pair))));
+            let idle = all.in_use(window.requested_us, window.until_us, basis).filter(|pair| !hit.contains(&(Some(at), *pair)));
+            keyed.extend(idle.map(|pair| (Some(at), pair, empty_row(all, Some(window.step), pair))));
         }
     }
     // Steps first, in their order; what belongs to none comes last.

@@ -1,8 +1,8 @@
 //! Outages: stretches without service, by step, producer and partition.
 //!
 //! A stretch runs from the due time of the first record that was due after the last ok to the next ok. It is an outage if it is longer
-//! than its group's threshold. It belongs to each step whose window it overlaps; a step's *own* stretches are those that did not begin
-//! before it.
+//! than its group's threshold. It is the *own* outage of the step that caused it (`incident::attribution`), and is also listed at that
+//! step's repair.
 //!
 //! ```text
 //!            kill 4 s        start 8 s                    service 14 s
@@ -14,10 +14,8 @@
 //!
 //! Not here: gaps between acks, which sparse keys make by themselves; whoever writes [`Fact::Gap`] knows the due times.
 
-mod assign;
 mod figures;
 
-pub(crate) use assign::{GroupBasis, Hit, assign};
 pub(crate) use figures::{OutageReport, report, rows};
 
 use std::collections::BTreeMap;
@@ -39,6 +37,39 @@ pub(crate) struct Pair {
     pub(crate) producer: u32,
     pub(crate) topic: usize,
     pub(crate) partition: i32,
+}
+
+impl Pair {
+    /// Sends that the client rejected before it chose a partition are recorded under partition -1.
+    pub(crate) fn has_partition(self) -> bool {
+        self.partition >= 0
+    }
+}
+
+/// What the outages of a group are measured against.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct GroupBasis {
+    /// p99 of the response time in the baseline; 0 without a baseline.
+    pub(crate) p99_us: i64,
+    /// An outage is longer than this.
+    pub(crate) threshold_us: i64,
+    /// End of the last second in which a record was due.
+    pub(crate) due_until_us: i64,
+}
+
+/// An outage, and one step that it is listed at.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Hit {
+    /// Index into the windows; `None`: no step explains it.
+    pub(crate) window: Option<usize>,
+    /// Index into the stretches.
+    pub(crate) stretch: usize,
+    /// Its whole length; until the end of the run if it did not end.
+    pub(crate) outage_us: i64,
+    /// The interval that the step caused; `None` at a repair.
+    pub(crate) share: Option<(i64, i64)>,
+    /// Whether another step started it.
+    pub(crate) began_before: bool,
 }
 
 /// What is known of a pair's use.
@@ -114,6 +145,32 @@ impl Stretches {
             }
             _ => {}
         }
+    }
+
+    /// The positions of the stretches that are outages, in the order of their start. Sends that are rejected while one of the producer's
+    /// partitions is stalled are a consequence of that outage, not another one.
+    pub(crate) fn outages(&self, basis: &[GroupBasis], end_us: i64) -> Vec<usize> {
+        let during = |at: usize| self.stretches[at].first_due_us..self.stretches[at].first_ok_us.unwrap_or(end_us);
+        let pair = |at: usize| self.stretches[at].pair;
+        let long = (0..self.stretches.len()).filter(|at| during(*at).end - during(*at).start > basis[pair(*at).group].threshold_us);
+        let (mut outages, mut rejected): (Vec<usize>, Vec<usize>) = long.partition(|at| pair(*at).has_partition());
+        outages.sort_by_key(|at| pair(*at));
+        rejected.retain(|own| {
+            let later = outages[outages.partition_point(|at| pair(*at) < pair(*own))..].iter();
+            let mut of_topic = later.take_while(|at| Pair { partition: pair(*own).partition, ..pair(**at) } == pair(*own));
+            let is_open = |at: usize| self.stretches[at].first_ok_us.is_none();
+            !of_topic
+                .any(|at| during(*at).start < during(*own).end && during(*own).start < during(*at).end && is_open(*at) >= is_open(*own))
+        });
+        outages.extend(rejected);
+        outages.sort_by_key(|at| during(*at).start);
+        outages
+    }
+
+    /// The pairs that had been used by the end of an interval, and whose group still sent at its start.
+    pub(crate) fn in_use(&self, from_us: i64, until_us: i64, basis: &[GroupBasis]) -> impl Iterator<Item = Pair> {
+        let used = self.pairs.iter().filter(move |(pair, usage)| usage.since_us < until_us && basis[pair.group].due_until_us > from_us);
+        used.map(|(pair, _)| *pair).filter(|pair| pair.has_partition())
     }
 
     fn pair(&mut self, group: &str, producer: ProducerIndex, topic: &TopicName, partition: PartitionIndex) -> Pair {

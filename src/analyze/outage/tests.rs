@@ -174,5 +174,5 @@ fn pairs_and_stretches_beyond_the_room_are_counted_and_make_the_run_unknown() {
     assert_eq!((analysis.stretches.pairs.len(), analysis.stretches.stretches.len(), analysis.stretches.not_kept), (3, 1, 2), "each once");
     let findings = analysis.finish();
     assert_eq!(findings.verdict, Verdict::Unknown);
-    assert!(findings.reasons[0].contains("found no room"), "{:?}", findings.reasons);
+    assert!(findings.reasons[0].contains("exceeded the tracking limit"), "{:?}", findings.reasons);
 }

@@ -29,15 +29,16 @@ fn producers(findings: &Findings) -> Option<String> {
         return None;
     }
     let in_a_second = |requests, client: &ClientFinding| {
-        let bytes = client.response_bytes_per_second_max.map_or_else(String::new, |bytes| format!(" and {}", digits::bytes(bytes)));
-        format!("{}{bytes}", grouped(requests))
+        let bytes =
+            client.response_bytes_per_second_max.map_or_else(String::new, |bytes| format!(" with {}/s of responses", digits::bytes(bytes)));
+        format!("{} requests/s{bytes}", grouped(requests))
     };
     let each = client.per_client.map_or_else(String::new, |each| {
         let (median, max) = (grouped(each.median.unsigned_abs()), grouped(each.max.unsigned_abs()));
         format!(", {median} per producer (median; {max} at most)")
     });
     Some(format!(
-        "After {} `{}` sent {} Metadata requests in {} s{each}; up to {} of answers in a second (up to {} in the baseline).",
+        "After {}, `{}` sent {} Metadata requests in {} s{each}; the peak was {} (baseline {}).",
         step_of(findings, part)?,
         client.group,
         grouped(client.requests?),
@@ -55,13 +56,13 @@ fn sizes(requesters: &[RequesterFinding]) -> Option<String> {
     told.dedup_by_key(|(topics, partitions, _)| (*topics, *partitions));
     let about = |(topics, partitions, bytes): &(u32, u32, u64)| {
         let topics = match topics {
-            0 => "about none".to_owned(),
-            1 => format!("about 1 topic ({} partitions)", grouped((*partitions).into())),
-            _ => format!("about {} topics ({} partitions)", grouped((*topics).into()), grouped((*partitions).into())),
+            0 => "for no topics".to_owned(),
+            1 => format!("for 1 topic ({} partitions)", grouped((*partitions).into())),
+            _ => format!("for {} topics ({} partitions)", grouped((*topics).into()), grouped((*partitions).into())),
         };
         format!("{} {topics}", digits::bytes(*bytes))
     };
-    (told.len() > 1).then(|| format!("An answer had {}.", told.iter().take(NAMED_MAX).map(about).collect::<Vec<_>>().join(", ")))
+    (told.len() > 1).then(|| format!("A Metadata response had {}.", told.iter().take(NAMED_MAX).map(about).collect::<Vec<_>>().join(", ")))
 }
 
 /// What others' requests took, in the step in which it was worst for any of them.
@@ -71,11 +72,11 @@ fn round_trips(findings: &Findings) -> Option<String> {
     let worst = steps.max_by_key(|part| (part.clients.iter().filter_map(p99).max(), std::cmp::Reverse(part.step)))?;
     let clause = |client: &ClientFinding| {
         let (after_us, before_us) = (p99(client)?, baseline(findings, client).and_then(p99)?);
-        Some(format!("`{}` {} against {} ms", client.group, tenths(before_us), tenths(after_us)))
+        Some(format!("`{}` {} to {} ms", client.group, tenths(before_us), tenths(after_us)))
     };
     let clauses: Vec<String> = worst.clients.iter().filter_map(clause).take(NAMED_MAX).collect();
     let step = step_of(findings, worst)?;
-    (!clauses.is_empty()).then(|| format!("Requesters' round trips (p99), baseline against {step}: {}.", clauses.join(", ")))
+    (!clauses.is_empty()).then(|| format!("Requesters' p99 round-trip time from the baseline to {step}: {}.", clauses.join(", ")))
 }
 
 fn baseline<'a>(findings: &'a Findings, of: &ClientFinding) -> Option<&'a ClientFinding> {

@@ -25,6 +25,7 @@ pub use layers::LayerRows;
 pub use metadata::{ROWS_PER_SECOND_MAX as METADATA_ROWS_PER_SECOND_MAX, RowBudget};
 pub use recovery::{RecoveryRow, write_recovery};
 pub use replace::replace;
+pub(crate) use replace::replace_table;
 
 use crate::record::error::Result;
 use crate::record::fact::{Fact, Stamped};
@@ -163,7 +164,7 @@ pub(crate) fn millis(time_us: i64) -> i64 {
 }
 
 /// A cell: the value, or nothing.
-fn cell<T: ToString>(value: Option<T>) -> String {
+pub(crate) fn cell<T: ToString>(value: Option<T>) -> String {
     value.map_or_else(String::new, |value| value.to_string())
 }
 

@@ -18,7 +18,7 @@ pub fn replace(path: &Path, content: &[u8]) -> Result<()> {
 }
 
 /// The same for a table.
-pub(super) fn replace_table<C: AsRef<[u8]>, R: IntoIterator<Item = C>>(
+pub(crate) fn replace_table<C: AsRef<[u8]>, R: IntoIterator<Item = C>>(
     path: &Path,
     columns: &str,
     rows: impl IntoIterator<Item = R>,

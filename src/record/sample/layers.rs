@@ -122,6 +122,11 @@ impl Sample {
         self.at(at_ms, Fact::BrokerShows { node: BrokerId(node), not_before_us: Some((at_ms - LOOK_MS) * 1000), shows })
     }
 
+    /// A broker stops responding to the probes.
+    pub(crate) fn silent(self, node: i32, at_ms: i64) -> Self {
+        self.shows(node, BrokerShows::Nothing { why: "timed out".to_owned() }, at_ms)
+    }
+
     pub(crate) fn shows_partition(self, node: i32, part: Part, at_ms: i64) -> Self {
         let state = part.state();
         let shows = BrokerShows::Partition {

@@ -29,7 +29,7 @@ pub(crate) fn cluster() -> Sample {
 
 /// Broker 2 is killed at 10 s, fenced at 19 s; `orders/0` moves from it to 3, `orders/1` loses it from its ISR. Nobody has followed yet.
 pub(crate) fn noticed_kill() -> Sample {
-    let stream = cluster().step(1, "kill", "2", 10_000).record(501, SHRUNK.changed(), 19_001);
+    let stream = cluster().step(1, "kill", "2", 10_000).silent(2, 10_050).record(501, SHRUNK.changed(), 19_001);
     // A controller writes what follows from it first, in one batch.
     stream.record(502, MOVED.changed(), 19_001).record(503, fenced(2), 19_001)
 }

@@ -63,11 +63,11 @@ fn the_page_reads_without_its_script() {
     let markup = markup(&page);
     for part in [
         "<h1>sample</h1><p class=\"verdict verdict-pass\">PASS</p>",
-        "<p class=\"sentence\">The kill of node 2 stalled up to 2 of 6 producer-partition pairs for 9.0 to 9.3 s; no record failed.</p>",
+        "<p class=\"sentence\">Records: 4,200 acknowledged",
         "<a href=\"#step-1\">step 1, kill node 2</a>",
         "<tr id=\"step-1\"><th scope=\"row\" class=\"number\">1</th>",
         "<th scope=\"row\" class=\"text\">records.failed == 0</th><td class=\"text met\">met</td>",
-        "<p class=\"held held-up\">held up in detected: <code>orders/0</code>: 9.0 of 9.3 s until the controller fenced broker 2",
+        "<p class=\"held held-up\">delayed in detected: <code>orders/0</code>: 9.0 of 9.3 s because broker 2 stayed",
         "<td class=\"text\">TimeoutException</td><td class=\"number\">7</td><td class=\"number\">1,234</td><td class=\"number\">11.0 s</td>",
         "<figure class=\"chart\" id=\"fig-replicas\" data-chart=\"replicas\">",
         "<pre class=\"plan\"><code>name = &quot;sample&quot;",
@@ -106,7 +106,7 @@ fn each_table_tells_what_it_has_no_room_for() {
     });
     let page = markup(&page_of(&stream.end(40_000)));
     // Requests and their round trips; nobody looked at the nodes' CPU.
-    assert_eq!(page.matches("later parts are in run.json").count(), 2);
+    assert_eq!(page.matches("later windows are in run.json").count(), 2);
 }
 
 #[test]

@@ -58,7 +58,7 @@ fn a_case_stands_for_each_thing_that_the_verdict_depends_on() {
             "sample.expect",
             "partitions.cached.min == 6",
             None,
-            "error UNKNOWN: expected partitions.cached.min == 6, but it could not be measured: the client does not tell it".to_owned(),
+            "error UNKNOWN: expected partitions.cached.min == 6, but it could not be measured: the client does not report it".to_owned(),
         ),
     ];
     assert_eq!(cases(&document), expected);
@@ -81,7 +81,7 @@ fn hangs_are_failures_and_runs_that_were_cut_off_are_errors() {
     assert_eq!(wrong, ["failure HANG: 1 producer-partition pair of group `steady` had not recovered by the end"]);
     let text = told(&killed());
     let document = Document::parse(&text).unwrap();
-    assert!(cases(&document)[0].3.starts_with("error INTERRUPTED: the facts end"), "{text}");
+    assert!(cases(&document)[0].3.starts_with("error INTERRUPTED: the recording is incomplete"), "{text}");
     assert_eq!(document.root_element().first_element_child().unwrap().attribute("time"), None);
 }
 

@@ -1,39 +1,33 @@
 //! What consumers have read, and how long records were on their way to them.
 
 use super::format::span_us;
-use super::groups::listed;
 use super::head::or_dash;
 use super::table::{Table, Titled};
-use crate::analyze::findings::{ConsumerFinding, Findings, Quantiles};
+use crate::analyze::consumers::ConsumerError;
+use crate::analyze::findings::{Findings, Quantiles};
 use crate::digits::grouped;
 
 /// Each consumer, by window.
 pub(crate) fn consumers(findings: &Findings) -> Titled {
-    let mut table =
-        Table::new(&["<consumer", "<window", "records", "end to end p50", "p99", "max", "behind at most", "at the end", "<went wrong"]);
-    let after = if findings.steps.is_empty() { "after it" } else { "with steps" };
+    let mut table = Table::new(&["<consumer", "<window", "records", "end to end p50", "p99", "max", "max lag", "final lag", "errors"]);
     for consumer in &findings.consumers {
-        let windows = [("baseline", consumer.baseline), (after, consumer.after), ("warm-up", consumer.warmup)];
-        for (at, (window, times)) in windows.into_iter().filter(|(_, times)| times.is_some()).enumerate() {
-            let mut row = vec![consumer.name.clone(), window.to_owned()];
-            row.extend(cells(times));
-            row.extend(if at == 0 { of_the_run(consumer) } else { Default::default() });
-            table.row(row);
-        }
-        if [consumer.baseline, consumer.after, consumer.warmup] == [None; 3] {
-            let mut row = vec![consumer.name.clone(), "run".to_owned()];
-            row.extend([grouped(consumer.records), "-".into(), "-".into(), "-".into()]);
-            row.extend(of_the_run(consumer));
-            table.row(row);
+        let mut row = vec![consumer.name.clone(), "run".to_owned(), grouped(consumer.records), String::new(), String::new(), String::new()];
+        row.extend(
+            [consumer.behind_max, consumer.behind_at_end, Some(consumer.errors.values().sum())].map(|count| or_dash(count.map(grouped))),
+        );
+        table.row(row);
+        for (window, times) in [("warm-up", consumer.warmup), ("baseline", consumer.baseline), ("after", consumer.after)] {
+            if let Some(Quantiles { count, p50_us, p99_us, max_us }) = times {
+                table.row([String::new(), window.to_owned(), grouped(count), span_us(p50_us), span_us(p99_us), span_us(max_us)]);
+            }
         }
     }
     Titled::new("Consumers: end to end = arrival - due", table)
 }
 
-fn cells(times: Option<Quantiles>) -> [String; 4] {
-    times.map_or_else(Default::default, |q| [grouped(q.count), span_us(q.p50_us), span_us(q.p99_us), span_us(q.max_us)])
-}
-
-fn of_the_run(consumer: &ConsumerFinding) -> [String; 3] {
-    [or_dash(consumer.behind_max.map(grouped)), or_dash(consumer.behind_at_end.map(grouped)), listed(&consumer.errors)]
+/// Errors by the window in which they occurred.
+pub(crate) fn errors(errors: &[ConsumerError]) -> Titled {
+    let mut table = Table::new(&["<consumer", "<window", "<error", "count"]);
+    errors.iter().for_each(|row| table.row([row.consumer.clone(), row.window.to_owned(), row.error.clone(), grouped(row.count)]));
+    Titled::new("Consumer errors", table)
 }

@@ -6,6 +6,7 @@ use super::format::{span_ms, span_us};
 use super::head::{or_dash, three_ms};
 use super::table::{Table, Titled};
 use crate::analyze::Spread;
+use crate::analyze::consumers::error_name;
 use crate::analyze::findings::{Findings, ProcessFinding, Quantiles, WindowFinding};
 use crate::digits::{bytes, grouped};
 use crate::record::fact::Totals;
@@ -47,9 +48,8 @@ pub(crate) fn records(findings: &Findings) -> Titled {
 /// Latencies of each group by window.
 pub(crate) fn latency(findings: &Findings) -> Titled {
     let mut table = Table::new(&["<group", "<window", "ok", "response p50", "p99", "max", "service p50", "p99", "max", "not ok", "p99"]);
-    let after = if findings.steps.is_empty() { "after it" } else { "with steps" };
     for group in &findings.groups {
-        let windows = [("baseline", &group.latency.baseline), (after, &group.latency.after), ("warm-up", &group.latency.warmup)];
+        let windows = [("baseline", &group.latency.baseline), ("after", &group.latency.after), ("warm-up", &group.latency.warmup)];
         for (name, window) in windows.into_iter().filter(|(_, window)| **window != WindowFinding::default()) {
             let mut row = vec![group.name.clone(), name.to_owned(), or_dash(window.response.map(|q| grouped(q.count)))];
             row.extend(quantiles(window.response));
@@ -67,7 +67,7 @@ fn quantiles(quantiles: Option<Quantiles>) -> [String; 3] {
 
 /// Metadata requests of each group's producers.
 pub(crate) fn requests(findings: &Findings) -> Titled {
-    let mut table = Table::new(&["<group", "all", "per producer", "by age", "<reasons", "<not answered", "sent", "received"]);
+    let mut table = Table::new(&["<group", "all", "per producer", "by age", "<reasons", "<failed", "sent", "received"]);
     for group in &findings.groups {
         let requests = &group.metadata_requests;
         let has_reasons = requests.total.is_some() && !requests.by_reason.contains_key(UNKNOWN);
@@ -83,7 +83,7 @@ pub(crate) fn requests(findings: &Findings) -> Titled {
             or_unknown(requests.response_bytes.map(bytes)),
         ]);
     }
-    Titled::new("Metadata requests over the producers' lives (per producer: min / median / max)", table)
+    Titled::new("Metadata requests over the whole run (per producer: min / median / max)", table)
 }
 
 /// What a group's client cannot tell.
@@ -97,7 +97,7 @@ pub(super) fn or_unknown(text: Option<String>) -> String {
 pub(super) fn listed<'a>(counts: impl IntoIterator<Item = (&'a String, &'a u64)>) -> String {
     let mut counts: Vec<_> = counts.into_iter().collect();
     counts.sort_by_key(|(_, count)| std::cmp::Reverse(**count));
-    counts.iter().map(|(name, number)| format!("{name} {}", grouped(**number))).collect::<Vec<_>>().join(", ")
+    counts.iter().map(|(name, number)| format!("{} {}", error_name(name), grouped(**number))).collect::<Vec<_>>().join(", ")
 }
 
 pub(super) fn three(spread: Option<Spread>) -> String {
@@ -106,7 +106,7 @@ pub(super) fn three(spread: Option<Spread>) -> String {
 
 /// What caches made of steps that added partitions.
 pub(crate) fn growth(findings: &Findings) -> Titled {
-    let mut table = Table::new(&["step", "<topic", "<group", "<in caches after", "<learned by", "<then used after", "never"]);
+    let mut table = Table::new(&["step", "<topic", "<group", "<discovered after", "<refresh reason", "<then used after", "never"]);
     for growth in &findings.growth {
         let from = growth.from.map_or_else(|| "?".to_owned(), |from| from.to_string());
         table.row([
@@ -133,7 +133,7 @@ pub(crate) fn first_ack(findings: &Findings) -> Titled {
         row.extend([stages.connected, stages.ready, stages.metadata, stages.producer_id, stages.acknowledged].map(stage));
         table.row(row);
     }
-    Titled::new("From construction to the first ack (median / max over producers)", table)
+    Titled::new("From producer creation to the first ack (median / max over producers)", table)
 }
 
 /// How late the generator was, and what it used.
@@ -151,7 +151,7 @@ pub(crate) fn generator(findings: &Findings) -> Vec<String> {
         let percent =
             generator.baseline_cpu_percent.map_or_else(String::new, |percent| format!("{percent} % of one core in the baseline, "));
         let (cpu, memory) = (generator.cpu_seconds, bytes(generator.rss_bytes_max));
-        parts.push(format!("CPU {percent}{cpu:.1} s in all; memory {memory}; {} threads", generator.threads_max));
+        parts.push(format!("CPU {percent}{cpu:.1} s in total; memory {memory}; {} threads", generator.threads_max));
     }
     parts
 }
@@ -160,7 +160,7 @@ pub(crate) fn generator(findings: &Findings) -> Vec<String> {
 pub(crate) fn processes(findings: &Findings) -> Vec<String> {
     let process = |process: &ProcessFinding| {
         let (cpu, memory) = (process.cpu_seconds, bytes(process.rss_bytes_max));
-        format!("CPU {cpu:.1} s in all; memory {memory}; {} threads", process.threads_max)
+        format!("CPU {cpu:.1} s in total; memory {memory}; {} threads", process.threads_max)
     };
     findings.groups.iter().filter_map(|group| Some(format!("{}: {}", group.name, process(group.process.as_ref()?)))).collect()
 }

@@ -21,10 +21,13 @@ pub(super) fn head(page: &mut Page, run: Option<&RunStarted>, findings: &Finding
             style.bad(&format!("{mark}{line}"))
         }));
     }
+}
+
+pub(super) fn identity(page: &mut Page, run: Option<&RunStarted>) {
     if let Some(run) = run {
         let kafka = run.versions.get("kafka").map_or_else(String::new, |version| format!(", Kafka {version}"));
         let at = run.steady_at.get(..19).unwrap_or(&run.steady_at).replace('T', " ");
-        page.lines.push(style.faint(&format!("{}, seed {}{kafka}, baseline from {at} UTC", run.plan_path, run.seed)));
+        page.lines.push(page.style.faint(&format!("{}, seed {}{kafka}, baseline from {at} UTC", run.plan_path, run.seed)));
     }
 }
 

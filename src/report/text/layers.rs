@@ -30,9 +30,7 @@ pub(super) fn layers(page: &mut Page, findings: &Findings) {
         lines.push(page.style.faint(&format!("  {more} more steps are in run.json")));
     }
     if lines.iter().any(|line| line.contains('~')) {
-        lines.push(
-            page.style.faint("  = until it was seen, ~ between the last look that saw the old state and the first that saw the new one"),
-        );
+        lines.push(page.style.faint("  =: waiting; ~: the change occurred between two probes"));
     }
     page.part("Layers, from the fault to the first ack", lines);
 }
@@ -71,11 +69,13 @@ fn step(page: &Page, findings: &Findings, layers: &LayerFinding) -> Vec<String> 
 pub(crate) fn held(layers: &LayerFinding) -> String {
     layers.held.as_ref().map_or_else(
         || match layers.unexplained {
-            0 => "held up by nothing".to_owned(),
-            unexplained => format!("not known: nobody looked at what {} of {} waits were for", grouped(unexplained), grouped(layers.waits)),
+            0 => "no unusual delay".to_owned(),
+            unexplained => {
+                format!("unknown: {} of {} outages were on partitions that were not probed", grouped(unexplained), grouped(layers.waits))
+            }
         },
         |held| {
-            let stuck = if held.is_stuck { "stuck" } else { "held up" };
+            let stuck = if held.is_stuck { "stuck" } else { "delayed" };
             format!("{stuck} in {}: {}", words(held.layer), held.in_words)
         },
     )
@@ -87,15 +87,15 @@ fn item(indent: &str, text: &str) -> Vec<String> {
     parts.iter().enumerate().map(|(at, line)| format!("{indent}{} {line}", if at == 0 { "-" } else { " " })).collect()
 }
 
-/// `step 2, kill 2 at 10.0 s: orders/0, leader 2 -> 3, epoch 4 -> 5 (served last of 6 partitions)`.
+/// `step 2, kill 2 at 10.0 s: orders/0, leader 2 -> 3, epoch 4 -> 5 (the slowest of 6 partitions)`.
 pub(crate) fn title(layers: &LayerFinding, of_step: Option<&StepFinding>) -> String {
     let what = of_step.map_or_else(String::new, |step| format!(", {} {}", step.action, step.target));
     let at = moment_ms(layers.began_ms);
     let Some(waterfall) = &layers.waterfall else {
-        return format!("step {}{what} at {at}: no change of a leader or an ISR was seen in the controller's log", layers.step);
+        return format!("step {}{what} at {at}: the metadata log shows no leader or ISR change", layers.step);
     };
     let subject = waterfall.partition.as_ref().map_or_else(String::new, |partition| format!("{partition}, "));
-    let others = if layers.partitions > 1 { format!(" (served last of {} partitions)", grouped(layers.partitions)) } else { String::new() };
+    let others = if layers.partitions > 1 { format!(" (the slowest of {} partitions)", grouped(layers.partitions)) } else { String::new() };
     format!("step {}{what} at {at}: {subject}{}{others}", layers.step, waterfall.change)
 }
 
@@ -107,7 +107,7 @@ pub(crate) fn end_of(layers: &LayerFinding, waterfall: &Waterfall) -> i64 {
 }
 
 pub(crate) fn rows(layers: &LayerFinding, waterfall: &Waterfall, end_ms: i64) -> Table {
-    let mut table = Table::new(&["<layer", "<who", "<what", "after", "within", "<from the fault on"]);
+    let mut table = Table::new(&["<layer", "<node or group", "<event", "after", "within", "<timeline"]);
     let mut reached_ms = layers.began_ms;
     let mut last_layer = None;
     let mut layer_ms = layers.began_ms;
@@ -211,16 +211,16 @@ fn bar(began_ms: i64, end_ms: i64, reached_ms: i64, row: &Row) -> String {
     text
 }
 
-/// `steady's caches: 120 ms / 900 ms / 1.20 s / 1.30 s (min / median / p99 / max); by age 3; told by broker 1 (2), 3 (1)`.
+/// `steady's caches: 120 ms / 900 ms / 1.20 s / 1.30 s (min / median / p99 / max); by age 3; from broker 1 (2), 3 (1)`.
 pub(crate) fn caches(stage: &StageFinding) -> String {
     let group = stage.group.as_deref().unwrap_or("");
-    let Some(spread) = stage.after_ms else { return format!("caches of {group}: {} never knew", grouped(stage.never)) };
+    let Some(spread) = stage.after_ms else { return format!("caches of {group}: {} never updated", grouped(stage.never)) };
     let spans = [spread.min, spread.median, spread.p99, spread.max].map(span_ms).join(" / ");
     let never = if stage.never > 0 { format!(", {} never", grouped(stage.never)) } else { String::new() };
     let reasons: Vec<String> = stage.by_reason.iter().map(|(reason, count)| format!("{reason} {}", grouped(*count))).collect();
     let nodes: Vec<String> = stage.by_node.iter().map(|(node, count)| format!("{node} ({})", grouped(*count))).collect();
-    let nodes = if nodes.is_empty() { String::new() } else { format!("; told by {}", nodes.join(", ")) };
-    format!("caches of {group}: {spans} (min / median / p99 / max){never}; by {}{nodes}", reasons.join(", "))
+    let nodes = if nodes.is_empty() { String::new() } else { format!("; from broker {}", nodes.join(", ")) };
+    format!("caches of {group}: {spans} (min / median / p99 / max){never}; refresh reasons: {}{nodes}", reasons.join(", "))
 }
 
 fn words(layer: Layer) -> &'static str {
@@ -250,17 +250,17 @@ pub(crate) fn probe_costs(probes: &ProbeFinding) -> [String; 2] {
 
 /// What they did not wait for any more.
 pub(crate) fn gave_up(probes: &ProbeFinding) -> impl Iterator<Item = String> + '_ {
-    probes.gave_up.iter().map(|what| format!("gave up waiting for the layers to agree {what}"))
+    probes.gave_up.iter().map(|what| format!("stopped fast polling before the layers agreed {what}"))
 }
 
 fn cpu(probes: &ProbeFinding) -> String {
     let percent = |percent: Option<f64>| percent.map_or_else(|| "unknown CPU".to_owned(), |percent| format!("{percent:.1} % of one core"));
     let fast = if probes.fast_seconds > 0 {
-        format!(", {} in the {} s of close looks", percent(probes.fast_cpu_percent), grouped(probes.fast_seconds))
+        format!(", {} in the {} s of fast polling", percent(probes.fast_cpu_percent), grouped(probes.fast_seconds))
     } else {
         String::new()
     };
-    format!("{} while nothing changed{fast}", percent(probes.quiet_cpu_percent))
+    format!("{} in steady state{fast}", percent(probes.quiet_cpu_percent))
 }
 
 fn requests(probes: &ProbeFinding) -> String {

@@ -1,4 +1,4 @@
-//! The summary at the end of a run: first what happened in a sentence, then the figures behind it.
+//! The full tables of a run, which `--details` prints after the one-screen `summary`.
 //!
 //! Plain text at most 120 characters wide; emphasis by colour only where the caller allows it. One file per part of the page.
 //! Tables, spans and emphasis look alike in other commands' output (`cli`), which uses `table`, `format` and `style` too; the tables themselves
@@ -18,7 +18,9 @@ pub(crate) mod table;
 
 use std::path::Path;
 
+use crate::analyze::consumers::ConsumerError;
 use crate::analyze::findings::Findings;
+use crate::analyze::incident::model::Diagnosis;
 use crate::record::fact::RunStarted;
 use style::Style;
 use table::Titled;
@@ -37,26 +39,39 @@ pub struct Place<'a> {
 pub fn render(run: Option<&RunStarted>, findings: &Findings, place: Option<Place<'_>>, colour: bool) -> String {
     let mut page = Page { style: Style { colour }, lines: Vec::new() };
     head::head(&mut page, run, findings);
-    head::expectations(&mut page, findings);
+    tables(&mut page, run, findings, &[]);
+    head::warnings(&mut page, findings);
+    head::files(&mut page, place);
+    page.lines.join("\n") + "\n"
+}
+
+/// The tables alone.
+pub(crate) fn details(run: Option<&RunStarted>, findings: &Findings, diagnosis: &Diagnosis, style: Style) -> Vec<String> {
+    let mut page = Page { style, lines: Vec::new() };
+    tables(&mut page, run, findings, &diagnosis.consumer_errors);
+    page.lines
+}
+
+fn tables(page: &mut Page, run: Option<&RunStarted>, findings: &Findings, consumer_errors: &[ConsumerError]) {
+    head::identity(page, run);
+    head::expectations(page, findings);
     page.table(&steps::steps(findings, |_| true));
     steps::outside(findings).iter().for_each(|table| page.table(table));
-    layers::layers(&mut page, findings);
+    layers::layers(page, findings);
     page.table(&groups::records(findings));
     page.table(&audit::audit(findings));
     page.table(&audit::lost(findings));
     page.table(&groups::latency(findings));
     page.table(&consumers::consumers(findings));
+    page.table(&consumers::errors(consumer_errors));
     page.table(&groups::requests(findings));
     page.table(&requesters::requesters(findings));
     storm::storm(findings).iter().for_each(|table| page.table(table));
     page.table(&groups::growth(findings));
     page.table(&groups::first_ack(findings));
     page.part("Load generator", groups::generator(findings).iter().map(|line| format!("  {line}")));
-    page.part("Clients in a process of their own", groups::processes(findings).iter().map(|line| format!("  {line}")));
-    layers::probes(&mut page, findings);
-    head::warnings(&mut page, findings);
-    head::files(&mut page, place);
-    page.lines.join("\n") + "\n"
+    page.part("Client processes", groups::processes(findings).iter().map(|line| format!("  {line}")));
+    layers::probes(page, findings);
 }
 
 /// The page so far.

@@ -10,16 +10,16 @@ use crate::digits::{bytes, grouped};
 pub(crate) fn requesters(findings: &Findings) -> Titled {
     let mut table = Table::new(&[
         "<group",
-        "<asks for",
+        "<requests",
         "clients",
         "topics",
         "partitions",
         "sent",
-        "answered",
+        "responses",
         "failed",
         "bytes in",
-        "per answer",
-        "<went wrong",
+        "per response",
+        "<errors",
     ]);
     for group in &findings.requesters {
         table.row([
@@ -36,5 +36,5 @@ pub(crate) fn requesters(findings: &Findings) -> Titled {
             listed(&group.errors),
         ]);
     }
-    Titled::new("Requesters: Metadata requests beside the producers'", table)
+    Titled::new("Requesters: clients that only send Metadata requests", table)
 }

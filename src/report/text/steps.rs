@@ -11,7 +11,7 @@ pub(crate) fn steps(findings: &Findings, shown: impl Fn(&StepFinding) -> bool) -
     let mut table = Table::new(&[
         "step",
         "at",
-        "<what",
+        "<action",
         "<controller",
         "<group",
         "stalled",
@@ -19,8 +19,8 @@ pub(crate) fn steps(findings: &Findings, shown: impl Fn(&StepFinding) -> bool) -
         "median",
         "p99",
         "max",
-        "to ok",
-        "never ok",
+        "to ack",
+        "unrecovered",
         "<outcome",
     ]);
     for step in findings.steps.iter().filter(|step| is_of_interest(step) && shown(step)) {
@@ -35,7 +35,7 @@ pub(crate) fn steps(findings: &Findings, shown: impl Fn(&StepFinding) -> bool) -
         }
     }
     let notes = notes(findings).map(str::to_owned).collect();
-    Titled { notes, ..Titled::new("Steps, with outages over producers x partitions", table) }
+    Titled { notes, ..Titled::new("Steps and the outages of producer-partition pairs", table) }
 }
 
 /// Waiting is only worth a line if it went wrong.
@@ -98,8 +98,8 @@ fn notes(findings: &Findings) -> impl Iterator<Item = &'static str> {
     let stalled = outages().any(|outage| outage.stalled > 0);
     let carried = outages().any(|outage| outage.began_before > 0);
     [
-        (stalled, "to ok: the longest time from the step's request to the ok that ended an outage"),
-        (carried, "*: some or all of these outages had begun before the step"),
+        (stalled, "to ack: the longest time from the step's request to the acknowledgement that ended an outage"),
+        (carried, "*: another step caused some or all of these outages"),
     ]
     .into_iter()
     .filter_map(|(applies, note)| applies.then_some(note))
@@ -107,11 +107,11 @@ fn notes(findings: &Findings) -> impl Iterator<Item = &'static str> {
 
 /// Stalls that are no step's.
 pub(crate) fn outside(findings: &Findings) -> [Titled; 2] {
-    [stalls("Stalls outside any step", &findings.outside_steps), stalls("Stalls in the warm-up", &findings.warm_up_stalls)]
+    [stalls("Stalls that no step explains", &findings.outside_steps), stalls("Stalls in the warm-up", &findings.warm_up_stalls)]
 }
 
 fn stalls(title: &'static str, stalls: &[OutageFigures]) -> Titled {
-    let mut table = Table::new(&["<group", "stalled pairs", "min", "median", "p99", "max", "never ok"]);
+    let mut table = Table::new(&["<group", "stalled pairs", "min", "median", "p99", "max", "unrecovered"]);
     for outage in stalls {
         let [_, _, min, median, p99, max, _, never] = figures(Some(outage), false);
         table.row([outage.group.clone(), grouped(outage.stalled), min, median, p99, max, never]);

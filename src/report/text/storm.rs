@@ -24,7 +24,8 @@ pub(crate) fn storm(findings: &Findings) -> Vec<Titled> {
 }
 
 fn requests(findings: &Findings) -> Titled {
-    let mut table = Table::new(&["<time", "<group", "seconds", "requests", "in 1 s", "of each", "of one in 1 s", "bytes in", "in 1 s"]);
+    let mut table =
+        Table::new(&["<window", "<group", "seconds", "requests", "peak/s", "per client", "client peak/s", "bytes in", "peak/s"]);
     rows(&mut table, findings, |part, client| {
         // Nothing is worth a line only where others are compared with it.
         if client.requests == Some(0) && part.part != "baseline" {
@@ -46,25 +47,24 @@ fn requests(findings: &Findings) -> Titled {
             or_unknown(client.response_bytes_per_second_max.map(bytes)),
         ])
     });
-    let notes =
-        ["in 1 s: the most in any second; of each: min / median / max over producers".to_owned()].into_iter().chain(later(findings));
-    Titled { notes: notes.collect(), ..Titled::new("Metadata requests by time, in whole seconds", table) }
+    let notes = ["per client: min / median / max over producers".to_owned()].into_iter().chain(later(findings));
+    Titled { notes: notes.collect(), ..Titled::new("Metadata requests by window, in whole seconds", table) }
 }
 
 /// How many parts have no rows; each table tells it, for each is read by itself.
 fn later(findings: &Findings) -> Option<String> {
     let count = findings.storm.len().saturating_sub(SHOWN_MAX);
-    (count > 0).then(|| format!("{count} later parts are in run.json"))
+    (count > 0).then(|| format!("{count} later windows are in run.json"))
 }
 
 fn round_trips(findings: &Findings) -> Titled {
-    let mut table = Table::new(&["<time", "<group", "answered", "p50", "p99", "max"]);
+    let mut table = Table::new(&["<window", "<group", "responses", "p50", "p99", "max"]);
     rows(&mut table, findings, |_, client| {
         let times = client.round_trip?;
         Some(vec![grouped(times.count), span_us(times.p50_us), span_us(times.p99_us), span_us(times.max_us)])
     });
     let notes = later(findings).into_iter().collect();
-    Titled { notes, ..Titled::new("Round trips of Metadata requests, from send to answer", table) }
+    Titled { notes, ..Titled::new("Round-trip time of Metadata requests", table) }
 }
 
 /// A row per part and group for which `cells` has any; the part is named in its first.
@@ -79,7 +79,7 @@ fn rows(table: &mut Table, findings: &Findings, cells: impl Fn(&StormFinding, &C
 }
 
 fn cpu(findings: &Findings) -> Titled {
-    let mut table = Table::new(&["<time", "all nodes", "<each node (in its worst second)"]);
+    let mut table = Table::new(&["<window", "all nodes", "<each node (peak)"]);
     for part in findings.storm.iter().take(SHOWN_MAX).filter(|part| !part.brokers.is_empty()) {
         let all: f64 = part.brokers.iter().map(|node| node.cpu_percent).sum();
         let each = |node: &BrokerFinding| format!("{}: {:.0} ({:.0})", node.node, node.cpu_percent, node.cpu_percent_max);
@@ -90,7 +90,7 @@ fn cpu(findings: &Findings) -> Titled {
         table.row([name(findings, part), format!("{all:.0}"), nodes.join("  ")]);
     }
     let notes = later(findings).into_iter().collect();
-    Titled { notes, ..Titled::new("CPU of the nodes by time, in percent of one core, while they were up", table) }
+    Titled { notes, ..Titled::new("CPU use of running nodes, in percent of one core", table) }
 }
 
 /// `baseline`, `1 kill node 2`.

@@ -18,7 +18,7 @@ impl Style {
         self.paint("2", text)
     }
 
-    pub(super) fn bad(self, text: &str) -> String {
+    pub(crate) fn bad(self, text: &str) -> String {
         self.paint("31", text)
     }
 
@@ -26,7 +26,7 @@ impl Style {
         self.paint("33", text)
     }
 
-    pub(super) fn verdict(self, verdict: Verdict) -> String {
+    pub(crate) fn verdict(self, verdict: Verdict) -> String {
         let code = match verdict {
             Verdict::Pass => "1;32",
             Verdict::Fail | Verdict::Hang => "1;31",

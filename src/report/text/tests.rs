@@ -138,11 +138,9 @@ fn the_layers_of_two_steps_read_like_this() {
 #[test]
 fn a_run_in_which_nothing_is_held_up_says_so() {
     let page = page(&cluster().step(1, "elect-leaders", "orders", 10_000).end(20_000));
-    assert!(page.contains("No layer held any step up beyond ordinary time."), "{page}");
+    assert!(page.contains("No step stalled any partition"), "{page}");
     assert!(
-        page.contains(
-            "step 1, elect-leaders orders at 10.0 s: no change of a leader or an ISR was seen in the controller's log\n    held up by nothing\n"
-        ),
+        page.contains("step 1, elect-leaders orders at 10.0 s: the metadata log shows no leader or ISR change\n    no unusual delay\n"),
         "{page}"
     );
 }

@@ -1,13 +1,17 @@
-//! The analysis of recorded runs, compared exactly with the `run.json` that the release wrote. Each run is replayed once.
+//! The analysis of recorded runs, compared exactly with the `run.json` that the release wrote. The summary is a snapshot.
 //!
 //! Sentences are not pinned, nor are the values that the release gets wrong: each test names those.
 
+use kafka_chaos::report::replay::Replay;
 use serde_json::{Value, json};
 
-use super::{assert_keeps, printed_json, read_json, unpack};
+use super::{assert_keeps, chaos_in, read_json, unpack};
 
 /// Fields that hold prose.
 const PROSE: [&str; 6] = ["summary", "warnings", "remarks", "in_words", "value_in_words", "what"];
+
+/// The release divided outages by time window and drew idle time as a route change.
+const REDERIVED: [&str; 5] = ["held", "held_median", "waterfall/segments", "waterfall/stages", "spreads"];
 
 /// Replays a run and compares all of `run.json` except prose and the `wrong` paths.
 fn replay(name: &str, wrong: &[&str]) -> Value {
@@ -17,80 +21,112 @@ fn replay(name: &str, wrong: &[&str]) -> Value {
     for check in stored["checks"].as_array_mut().unwrap() {
         check.as_object_mut().unwrap().remove("name");
     }
-    let found = printed_json(folder.path(), &["report", "--json", "."]);
-    assert_keeps(name, &stored, &found, &[&PROSE, wrong].concat());
+    let replay = Replay::read(folder.path()).unwrap();
+    let found: Value = serde_json::from_str(&replay.json().unwrap()).unwrap();
+    let summary = replay.text(false, false).replace(folder.path().to_str().unwrap(), "DIR");
+    assert!(summary.lines().count() <= 30 && summary.lines().all(|line| line.len() <= 100), "{summary}");
+    insta::assert_snapshot!(name, summary);
+    assert_keeps(name, &stored, &found, &[&PROSE[..], &REDERIVED, wrong].concat());
     found
 }
 
-/// The layer that delayed a step most, its node, and the delay in milliseconds.
-fn delay(run: &Value, step: u32) -> Value {
-    let held = &run["layers"].as_array().unwrap().iter().find(|layers| layers["step"] == step).unwrap()["held"];
-    json!([held["layer"], held["node"], held["for_ms"]])
+/// Steps, cause, layer, node, stalled pairs, all pairs and longest outage of each incident.
+fn incidents(run: &Value) -> Value {
+    let fields = ["steps", "cause", "layer", "node", "stalled_pairs", "total_pairs", "longest_outage_ms"];
+    run["incidents"].as_array().unwrap().iter().map(|incident| json!(fields.map(|field| &incident[field]))).collect()
+}
+
+/// The steps that the released field `layers[].held` reports as delayed, with the layer and its node.
+fn delayed(run: &Value) -> Value {
+    let delayed = run["layers"].as_array().unwrap().iter().filter(|layers| !layers["held"].is_null());
+    delayed.map(|layers| json!([layers["step"], layers["held"]["layer"], layers["held"]["node"]])).collect()
 }
 
 #[test]
-fn each_kill_of_a_roll_waits_for_the_session_timeout() {
+fn each_kill_of_a_roll_is_an_incident_and_no_start_is_blamed() {
     // The release blames the starts for outages that the kills caused.
-    let run = replay("rolling-kill", &["steps/2/outages", "steps/5/outages", "steps/8/outages", "layers/1", "layers/3", "layers/5"]);
-    let expected = [json!(["detected", 1, 9145]), json!(["detected", 2, 9196]), json!(["detected", 3, 9055])];
-    assert_eq!([2, 5, 8].map(|step| delay(&run, step)), expected);
-    assert_eq!([&run["totals"]["ok"], &run["groups"][0]["metadata_requests"]["total"]], [88_242, 866]);
+    let run = replay("rolling-kill", &["outages", "waits", "waterfall"]);
+    let expected = [(2, 1, 14_261), (5, 2, 13_262), (8, 3, 14_753)];
+    assert_eq!(
+        incidents(&run),
+        json!(expected.map(|(kill, node, ms)| json!([[kill, kill + 1], "session_timeout", "detected", node, 300, 300, ms])))
+    );
+    assert_eq!(delayed(&run), json!(expected.map(|(kill, node, _)| json!([kill, "detected", node]))));
+    assert_eq!(run["incidents"][2]["overlap"], json!({"incidents": [2, 3], "outage_ms": 24_340}));
+    assert_eq!([2, 5, 8].map(|start| &run["steps"][start]["outages"][0]["own_ms"]), [&Value::Null; 3]);
 }
 
 #[test]
-fn a_stuck_record_is_not_counted_as_acknowledged() {
-    // The release misses that record's outage, and blames the start for the kill.
-    let run = replay("stuck-record", &["steps/0/outages", "steps/2/outages", "layers/1"]);
-    assert_eq!([&run["totals"]["sent"], &run["totals"]["ok"], &run["audit"]["totals"]["found"]], [6782, 6781, 6781]);
-    assert_eq!(delay(&run, 2), json!(["detected", 2, 8247]));
+fn a_stuck_record_is_an_incident() {
+    // The release blames the start for the kill.
+    let run = replay("stuck-record", &["outages", "waits", "waterfall"]);
+    let kill = json!([[2, 3], "session_timeout", "detected", 2, 867, 5213, 10_685]);
+    assert_eq!(incidents(&run), json!([kill, [[2, 3], "sequence_stuck", "delivery", 3, 1, 5213, 44_530]]));
+    assert_eq!(delayed(&run), json!([[2, "detected", 2]]));
 }
 
 #[test]
-fn a_half_open_link_delays_delivery() {
-    // The release blames the controller for follower lag, and counts one pair too many in the second group.
-    let run = replay("lag-then-half-open", &["layers/0", "outages/1"]);
-    assert_eq!(delay(&run, 4), json!(["delivery", 1, 20_129]));
-    assert_eq!([1, 3].map(|index| &run["steps"][index]["outages"][1]["outage_ms"]["max"]), [11_338, 20_129]);
+fn follower_lag_and_a_half_open_link_have_different_causes() {
+    // The release counts rejected sends of the second group as a pair.
+    let run = replay("lag-then-half-open", &["outages/1", "waits", "unexplained"]);
+    let lag = json!([[2, 3], "follower_lag", "delivery", 2, 2, 3, 11_338]);
+    assert_eq!(incidents(&run), json!([lag, [[4], "unreachable_leader", "route", 1, 3, 3, 20_129]]));
+    assert_eq!(delayed(&run), json!([[2, "delivery", 2], [4, "route", 1]]));
+    assert_eq!(["stalled", "pairs"].map(|count| &run["steps"][3]["outages"][1][count]), [1, 1]);
 }
 
 #[test]
-fn two_groups_have_their_own_outages() {
-    // The release blames the session timeout and the start, but the partition had no live replica.
-    let run = replay("two-groups", &["layers", "steps/2/outages"]);
-    assert_eq!([0, 1].map(|group| &run["steps"][1]["outages"][group]["outage_ms"]["max"]), [11_265, 11_571]);
+fn pairs_are_counted_over_all_groups() {
+    let run = replay("two-groups", &[]);
+    assert_eq!(incidents(&run), json!([[[2, 3], "no_live_replica", "detected", 2, 2, 4, 11_571]]));
 }
 
 #[test]
-fn sends_fail_while_the_only_broker_is_down() {
-    // The release blames the controller, and counts rejected sends as a partition.
-    let run = replay("only-broker-down", &["layers", "outages"]);
-    assert_eq!([&run["totals"]["failed"], &run["steps"][1]["outages"][0]["outage_ms"]["max"]], [13, 14_041]);
+fn the_only_broker_leaves_no_live_replica() {
+    // The release counts rejected sends as a partition.
+    let run = replay("only-broker-down", &["outages", "waits", "unexplained"]);
+    assert_eq!(incidents(&run), json!([[[2, 3], "no_live_replica", "detected", 1, 1, 1, 14_041]]));
+    assert_eq!(delayed(&run), json!([[2, "detected", 1]]));
 }
 
 #[test]
-fn the_audit_counts_duplicated_and_reordered_records() {
-    // The release treats lifting the limit as a fault.
-    let run = replay("duplicates", &["steps/1/outages", "layers/1"]);
-    assert_eq!(["lost", "duplicated", "out_of_order"].map(|count| &run["audit"]["totals"][count]), [0, 816, 997]);
-    assert_eq!(delay(&run, 1), json!(["fetched", 2, 8290]));
+fn lifting_a_limit_is_a_repair() {
+    let run = replay("duplicates", &[]);
+    assert_eq!(incidents(&run), json!([[[1, 2], "slow_broker", "fetched", 2, 15, 15, 15_210]]));
 }
 
 #[test]
-fn an_isolated_broker_fetches_metadata_late() {
-    // The release counts the outage again for the repair.
-    let run = replay("isolated-broker", &["steps/2/outages"]);
-    assert_eq!(delay(&run, 2), json!(["fetched", 3, 16_272]));
+fn an_isolated_broker_is_stale_on_the_partition_that_it_led() {
+    // The release blames the repair for the last stalls.
+    let run = replay("isolated-broker", &["steps/2/outages", "waits", "layers/1/waterfall"]);
+    assert_eq!(incidents(&run), json!([[[2, 3], "stale_broker", "fetched", 3, 3, 3, 25_315]]));
+    let remark = run["layers"][0]["remarks"][0].as_str().unwrap();
+    assert!(remark.contains("on the leader of t/2") && remark.contains("broker 3 still returned leader 3"), "{remark}");
 }
 
 #[test]
-fn a_graceful_roll_has_short_outages() {
-    // The release draws idle time as a wait.
-    let run = replay("graceful-roll", &["waterfall/segments"]);
-    assert_eq!([1, 4, 7].map(|index| &run["steps"][index]["outages"][0]["outage_ms"]["max"]), [1460, 1783, 1822]);
+fn a_graceful_roll_shows_no_idle_time_and_names_consumer_errors() {
+    let run = replay("graceful-roll", &["waterfall"]);
+    for waterfall in run["layers"].as_array().unwrap().iter().map(|layers| &layers["waterfall"]) {
+        let mut routes = waterfall["stages"].as_array().unwrap().iter().filter(|stage| stage["layer"] == "route");
+        assert!(routes.all(|route| route["time_ms"].as_i64() <= waterfall["last_ack_ms"].as_i64()), "{waterfall}");
+    }
+    let error = |error, count| json!({"consumer": "reader", "window": "after", "error": error, "count": count});
+    let errors = run["consumer_errors"].as_array().unwrap();
+    assert!(errors.contains(&error("UNKNOWN_LEADER_EPOCH", 218)) && errors.contains(&error("FENCED_LEADER_EPOCH", 132)), "{errors:?}");
 }
 
 #[test]
-fn a_run_without_faults_finds_every_record() {
-    let run = replay("throughput", &[]);
-    assert_eq!([&run["totals"]["ok"], &run["audit"]["totals"]["found"]], [20_779_324; 2]);
+fn a_run_without_faults_has_no_incident() {
+    assert_eq!(incidents(&replay("throughput", &[])), json!([]));
+}
+
+#[test]
+fn report_adds_incidents_csv_and_prints_each_view() {
+    let folder = unpack("runs/two-groups");
+    let printed = |flag| String::from_utf8(chaos_in(folder.path(), &["report", flag, "."]).stdout).unwrap();
+    assert!(printed("--markdown").contains("\n| 1 kill broker 2 | 2/4 | 11.6 s | no live replica "));
+    assert!(printed("--details").contains("\nLoad generator\n"));
+    insta::assert_snapshot!(std::fs::read_to_string(folder.path().join("incidents.csv")).unwrap());
+    assert_eq!(chaos_in(folder.path(), &["report", "--markdown", "--json", "."]).status.code(), Some(2));
 }

@@ -37,7 +37,7 @@ fn metadata_requests_are_told_by_window_reason_and_client() {
             ("metadata-requests.response-bytes", "", "baseline", Ok(400.0)),
             ("metadata-requests.response-bytes-per-second", "", "step 1", Ok(600.0)),
             ("metadata-requests.round-trip.max", "", "step 1", Ok(5.0)),
-            ("metadata-requests.round-trip.p99", "", "warm-up", Err("nothing")),
+            ("metadata-requests.round-trip.p99", "", "warm-up", Err("no samples")),
             ("requesters.sent", "", "run", Ok(1_400.0)),
             ("requesters.sent", "storm", "step 1", Ok(200.0)),
             ("requesters.sent", "steady", "run", Err("no group `steady`")),
@@ -99,7 +99,7 @@ fn producers_that_share_a_client_ask_as_one() {
 
 #[test]
 fn a_group_that_told_nothing_asked_and_waited_nobody_knows_how_much() {
-    let not_told = Err("does not tell");
+    let not_told = Err("does not report");
     check(
         &Sample::new(&[("steady", 2)]).end(10_000),
         &[("metadata-requests.total", "", "run", not_told), ("metadata-requests.per-producer", "", "run", not_told)],
@@ -120,7 +120,7 @@ fn what_one_client_cannot_tell_is_unknown_of_all() {
             (figures.metadata_request_bytes, figures.metadata_response_bytes) = (None, None);
         })
     });
-    let not_told = Err("does not tell");
+    let not_told = Err("does not report");
     check(
         &stream.end(10_000),
         &[

@@ -27,7 +27,7 @@ pub(super) fn removed(
     for broker in layers.caches.brokers(made_us) {
         let after: Vec<usize> = fetched.get(&broker).copied().into_iter().chain([committed]).collect();
         let is_down = layers.nodes.is_down(broker, made_us);
-        let cache = Stage { is_down, ..stage(Layer::BrokerCache, Some(broker), "its own answer".to_owned()) };
+        let cache = Stage { is_down, ..stage(Layer::BrokerCache, Some(broker), "Metadata response".to_owned()) };
         let at = stages.put(Some(cache), layers.caches.forgets(broker, topic, topic_id, made_us), &after);
         caches.insert(broker, at);
     }

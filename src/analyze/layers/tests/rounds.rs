@@ -13,9 +13,9 @@ use crate::record::second::GroupSecond;
 /// Round: the quorum has lost its majority, then a broker is killed.
 #[test]
 fn without_a_majority_nothing_is_committed() {
-    let stream = cluster().followed(None, 9_000).step(1, "kill", "2", 10_000).gap(STEADY, 10_020, None).end(40_000);
+    let stream = cluster().followed(None, 9_000).step(1, "kill", "2", 10_000).silent(2, 10_050).gap(STEADY, 10_020, None).end(40_000);
     let held = held(&stream, 1);
-    let words = "no active controller since 10.0 s: nothing is noticed or committed, orders/0 waits";
+    let words = "orders/0: from 10.0 s to the end of the run because the controllers had no quorum, so no leader or ISR could change";
     assert_eq!(answer(&held), (Layer::Committed, None, None, true, words));
     assert_eq!((held.for_ms, held.of_ms), (29_980, 29_980));
 }
@@ -26,10 +26,10 @@ fn without_a_majority_an_administrators_change_is_not_committed_either() {
     let request =
         |stream: Sample| stream.child(1, None, None, "add-partitions", "orders 3 -> 6", 10_000).done(1, 39_000, StepOutcome::Failed);
     let lost = cluster().followed(None, 9_000);
-    let words = "no active controller since 10.0 s: nothing is noticed or committed";
+    let words = "no controller was active from 10.0 s to the end of the run";
     assert_eq!(answer(&held(&request(lost).end(40_000), 1)), (Layer::Committed, None, None, true, words));
     let written = request(cluster()).record(501, Part(3, 1, 0, &[1, 2, 3]).made(), 10_030).followed(None, 13_000);
-    let words = "no active controller since 13.0 s: records from offset 501 on are not committed";
+    let words = "no controller was active from 13.0 s to the end of the run";
     assert_eq!(answer(&held(&written.end(40_000), 1)), (Layer::Committed, None, None, true, words));
 }
 
@@ -39,14 +39,13 @@ fn a_broker_that_is_cut_off_from_the_controllers_is_named() {
     let cut = || cluster().step(1, "link", "2 -> controllers", 10_000).record(501, fenced(2), 19_000).record(502, MOVED.changed(), 19_001);
     // Its clients send on to it, and it takes what they send.
     let waiting = followed_by(cut(), &[1, 3], 19_012).gap(STEADY, 19_010, None).end(40_000);
-    let words = "orders/0: broker 2 has not fetched the controller's log past offset 502 since 19.0 s; it still says leader 2, epoch 4";
+    let words = "orders/0: from 19.0 s to the end of the run because broker 2 had stale metadata and still acted as the leader";
     assert_eq!(answer(&held(&waiting, 1)), (Layer::Fetched, Some(2), None, true, words));
     // Nobody waits: its answers are wrong all the same.
     let finding = finding(&followed_by(cut(), &[1, 3], 19_012).end(40_000), 1);
-    let words = "node 2 has not fetched the controller's log past offset 501 since 19.0 s; of orders/0 it still says leader 2, epoch 4";
+    let words = "node 2 never fetched offset 502 of the metadata log, written at 19.0 s; it still reported leader 2, epoch 4 for orders/0";
     assert_eq!(answer(finding.held.as_ref().unwrap()), (Layer::Fetched, Some(2), None, true, words));
-    let remark = "Brokers disagreed on orders/0 for 21.0 s, until the end: broker 1 showed the change first, broker 2 last; a client that \
-                  asked broker 2 meanwhile would have got leader 2, epoch 4.";
+    let remark = "Brokers disagreed on the leader of orders/0 for 21.0 s, until the end: after broker 1 had the change, broker 2 still returned leader 2, epoch 4.";
     assert_eq!(finding.remarks, [remark]);
 }
 
@@ -64,7 +63,7 @@ fn a_broker_that_was_cut_off_for_a_while_is_named_too() {
         Some(31_100),
     );
     let finding = finding(&waited, 1);
-    let words = "orders/0: 12.0 of 12.1 s until broker 2, to which `steady` still sent, had fetched the record";
+    let words = "orders/0: 12.0 of 12.1 s because broker 2 had stale metadata and still acted as the leader";
     assert_eq!(answer(finding.held.as_ref().unwrap()), (Layer::Fetched, Some(2), None, false, words));
 }
 
@@ -72,7 +71,7 @@ fn a_broker_that_was_cut_off_for_a_while_is_named_too() {
 fn a_broker_that_has_fetched_but_does_not_show_it_is_stuck_in_its_cache() {
     let stream = cluster().step(1, "elect-leaders", "orders", 10_000).record(503, MOVED.changed(), 10_020);
     let stream = followed_by(stream, &[1, 3], 10_030).fetched(2, 503, 10_040).end(40_000);
-    let words = "broker 2 has fetched offset 503, but does not show it since 10.0 s; of orders/0 it still says leader 2, epoch 4";
+    let words = "broker 2 fetched offset 503 at 10.0 s but never applied it; it still reported leader 2, epoch 4 for orders/0";
     assert_eq!(answer(&held(&stream, 1)), (Layer::BrokerCache, Some(2), None, true, words));
 }
 
@@ -82,7 +81,7 @@ fn a_leader_that_refuses_is_stuck_in_serving() {
     let mut stream = followed_by(stream, &[1, 2, 3], 10_030);
     stream.facts.retain(|stamped| !matches!(stamped.fact, Fact::Servable { .. }));
     let held = held(&stream.serves(3, MOVED, Some(56), 10_050).end(40_000), 1);
-    let words = "leader 3 of orders/0 refuses: KAFKA_STORAGE_ERROR (56) since 10.0 s";
+    let words = "leader 3 never served orders/0: it returns KAFKA_STORAGE_ERROR (56)";
     assert_eq!(answer(&held), (Layer::Servable, Some(3), None, true, words));
 }
 
@@ -99,8 +98,7 @@ fn grown() -> Sample {
 #[test]
 fn caches_that_never_ask_are_stuck() {
     let held = held(&grown().counted(Pair("steady", 1, 0), (3, 4), "disconnect", 3, 14_000).end(40_000), 1);
-    let words =
-        "client cache: 1 of 2 producers of `steady` do not see orders/3 since 10.0 s; they ask when their metadata.max.age.ms is over";
+    let words = "1 of 2 producers of `steady` had not discovered orders/3 after 30.0 s";
     assert_eq!(answer(&held), (Layer::ClientCache, None, Some("steady"), true, words));
     assert_eq!(held.for_ms, 29_960);
 }
@@ -113,7 +111,7 @@ fn growth_that_all_caches_see_soon_is_held_up_by_nothing_and_late_by_their_age()
     };
     assert_eq!(finding(&seen(11_900), 1).held, None);
     let held = held(&seen(39_000), 1);
-    let words = "client cache: the last of 2 producers of `steady` saw orders/3 only after 29.0 s";
+    let words = "the producers of `steady` took up to 29.0 s to discover orders/3";
     assert_eq!(answer(&held), (Layer::ClientCache, None, Some("steady"), false, words));
 }
 
@@ -149,13 +147,12 @@ fn moved_and_known_until(ok_ms: Option<i64>) -> Sample {
 #[test]
 fn requests_that_do_not_reach_the_new_leader_are_stuck_on_their_route() {
     let stream = log_of_new_leader(log_of_new_leader(moved_and_known(), 12, 70, 70), 30, 70, 70);
-    let words = "orders/0: producers of `steady` know leader 3, epoch 5, but nothing reaches it since 10.2 s";
+    let words = "orders/0: from 10.2 s to the end of the run because `steady` could not reach the leader, broker 3";
     assert_eq!(answer(&held(&stream.routed(STEADY, 3, 10_205).end(40_000), 1)), (Layer::Route, Some(3), Some("steady"), true, words));
     // Without one, they cannot even be sent; nobody looks at the log.
     let stream = moved_and_known().disconnected(STEADY, 3, ("setup_timeout", 0), 20_400);
     let stream = (0..3).fold(stream, |stream, _| stream.disconnected(STEADY, 3, ("closing", 0), 39_900)).end(40_000);
-    let words = "orders/0: producers of `steady` know leader 3, epoch 5, but nothing reaches it since 10.2 s (their connections end by \
-                 setup_timeout)";
+    let words = "orders/0: from 10.2 s to the end of the run because `steady` could not reach the leader, broker 3";
     assert_eq!(answer(&held(&stream, 1)), (Layer::Route, Some(3), Some("steady"), true, words));
 }
 
@@ -165,7 +162,7 @@ fn a_question_that_nobody_answers_is_stuck_on_its_route_too() {
     let stream = cluster().step(1, "elect-leaders", "orders", 10_000).record(503, MOVED.changed(), 10_020);
     let unanswered = Asked { node: 3, reason: "produce_error", outcome: "unanswered", took_ms: 29_800, version: 2 };
     let stream = followed_by(stream, &[1, 2, 3], 10_030).asked(STEADY, unanswered, 40_000).gap(STEADY, 10_050, None).end(40_000);
-    let words = "orders/0: node 3 does not answer Metadata requests of `steady` since 10.2 s";
+    let words = "orders/0: from 10.2 s to the end of the run because `steady` waited for metadata from broker 3, which did not respond";
     assert_eq!(answer(&held(&stream, 1)), (Layer::Route, Some(3), Some("steady"), true, words));
 }
 
@@ -174,7 +171,7 @@ fn a_question_that_nobody_answers_is_stuck_on_its_route_too() {
 fn a_connection_that_is_never_ready_for_a_question_is_stuck_on_its_route_too() {
     let moved = || cluster().step(1, "elect-leaders", "orders", 10_000).record(503, MOVED.changed(), 10_020);
     let stream = || followed_by(moved(), &[1, 2, 3], 10_030).gap(STEADY, 10_050, None);
-    let words = "orders/0: node 3 does not answer a new connection of `steady` since 10.1 s, which asks nobody meanwhile";
+    let words = "orders/0: from 10.1 s to the end of the run because `steady` waited for metadata from broker 3, which did not respond";
     let held_by = held(&stream().never_ready(STEADY, 3, 33_000, 40_000).end(40_000), 1);
     assert_eq!(answer(&held_by), (Layer::Route, Some(3), Some("steady"), true, words));
     // Whoever asks all the same, through another connection, is not kept from it.
@@ -195,14 +192,16 @@ fn a_leader_that_clients_cannot_reach_is_named_without_any_change() {
 #[test]
 fn a_leader_that_waits_for_a_dead_replica_is_held_up_by_that() {
     let stream = |ok_ms| log_of_new_leader(log_of_new_leader(moved_and_known_until(Some(ok_ms)), 12, 70, 60), 18, 90, 60);
-    let killed = |ok_ms| stream(ok_ms).step(2, "kill", "1", 11_600).step(3, "start", "1", 15_600);
-    let held_by = held(&killed(21_600).end(40_000), 1);
-    let words = "orders/0: 10.0 of 11.6 s in which the controller did not notice that broker 1 was down";
+    let killed = |ok_ms| stream(ok_ms).step(2, "kill", "1", 11_600).silent(1, 11_650).step(3, "start", "1", 15_600);
+    let held_by = held(&killed(21_600).end(40_000), 2);
+    let words = "orders/0: 10.0 of 10.0 s because broker 1 was down, but the controller had not fenced it";
     assert_eq!(answer(&held_by), (Layer::Detected, Some(1), None, false, words));
     // Once the ISR has lost it, the leader may go on, and whoever still waits does not wait for it.
     let shrunk = Part(0, 3, 5, &[3]);
-    let held_by = held(&killed(31_600).record(504, shrunk.changed(), 13_000).committed(504, 13_010).end(40_000), 1);
-    assert_eq!((held_by.layer, held_by.for_ms), (Layer::Delivery, 20_005));
+    let removed = killed(31_600).record(504, shrunk.changed(), 13_000).committed(504, 13_010);
+    let applied = [2, 3].iter().fold(removed, |stream, node| stream.fetched(*node, 504, 13_010).shows_partition(*node, shrunk, 13_010));
+    let held_by = held(&applied.end(40_000), 2);
+    assert_eq!((held_by.layer, held_by.for_ms), (Layer::Delivery, 18_590));
     // Of a dead node that is not in its ISR it waits for nothing.
     let held_by = held(&stream(21_600).step(2, "kill", "2", 11_600).end(40_000), 1);
     assert_eq!(held_by.layer, Layer::Delivery);
@@ -211,8 +210,8 @@ fn a_leader_that_waits_for_a_dead_replica_is_held_up_by_that() {
 #[test]
 fn a_leader_that_takes_records_and_acknowledges_none_is_stuck_in_delivery() {
     let stream = log_of_new_leader(log_of_new_leader(moved_and_known(), 12, 70, 60), 30, 90, 60);
-    let words = "orders/0: requests of `steady` reach leader 3, epoch 5, but it acknowledges nothing since 10.2 s";
-    assert_eq!(answer(&held(&stream.routed(STEADY, 3, 10_205).end(40_000), 1)), (Layer::Delivery, Some(3), Some("steady"), true, words));
+    let words = "orders/0: from 10.2 s to the end of the run because broker 1 had stopped replicating but was still in the ISR";
+    assert_eq!(answer(&held(&stream.routed(STEADY, 3, 10_205).end(40_000), 1)), (Layer::Delivery, Some(1), Some("steady"), true, words));
 }
 
 /// The topic came back under its name, but without this partition.
@@ -220,7 +219,7 @@ fn a_leader_that_takes_records_and_acknowledges_none_is_stuck_in_delivery() {
 fn records_for_a_partition_that_is_gone_wait_in_the_client() {
     let removed = ControllerChange::TopicRemoved { topic: "orders".into(), topic_id: topic_id() };
     let stream = cluster().step(1, "recreate-topic", "orders", 10_000).record(503, removed, 10_020).gap(STEADY, 10_050, None).end(40_000);
-    let words = "orders/0 exists no more: records of `steady` for it wait since 10.1 s, until their delivery.timeout.ms is over";
+    let words = "orders/0: from 10.1 s to the end of the run because the partition had been deleted";
     assert_eq!(answer(&held(&stream, 1)), (Layer::Delivery, None, Some("steady"), true, words));
 }
 
@@ -229,13 +228,13 @@ fn a_broker_that_does_not_answer_though_it_runs_is_named() {
     let stream = cluster().step(1, "elect-leaders", "orders", 10_000).record(503, MOVED.changed(), 10_020);
     let stream =
         followed_by(stream, &[1, 3], 10_030).fetched(2, 503, 10_040).shows(2, BrokerShows::Nothing { why: "timed out".into() }, 11_000);
-    let words = "broker 2 does not answer Metadata requests (timed out)";
+    let words = "broker 2 did not respond to Metadata requests (timed out)";
     assert_eq!(answer(&held(&stream.end(40_000), 1)), (Layer::BrokerCache, Some(2), None, true, words));
 }
 
 /// Its only replica comes back: both what was noticed of it held it up.
 #[test]
-fn the_parts_of_a_wait_in_one_layer_are_told_each() {
+fn the_parts_of_a_wait_in_one_layer_are_summed() {
     let [lost, back] = [Part(0, 0, 5, &[]), Part(0, 2, 6, &[2])];
     let stream = cluster().step(1, "kill", "2", 10_000).record(501, lost.changed(), 20_000).record(502, fenced(2), 20_000);
     let stream =
@@ -247,8 +246,7 @@ fn the_parts_of_a_wait_in_one_layer_are_told_each() {
     });
     let stream = stream.learned(STEADY, back, 1, 4, 25_750);
     let held = held(&stream.gap(STEADY, 10_000, Some(26_000)).end(40_000), 1);
-    let words = "orders/0: 15.7 of 16.0 s: 10.0 s until the controller fenced broker 2 (its session timeout), then 2.0 s until broker 2 had \
-                 registered again, then 3.7 s until broker 2 was unfenced";
+    let words = "orders/0: 15.7 of 16.0 s because broker 2 stayed in the ISR until its session expired and the controller fenced it";
     assert_eq!(answer(&held), (Layer::Detected, Some(2), None, false, words));
 }
 
@@ -257,11 +255,10 @@ fn the_parts_of_a_wait_in_one_layer_are_told_each() {
 fn a_leader_that_serves_others_first_is_slow_and_not_out_of_reach() {
     let moved = || moved_and_known_until(Some(14_300)).routed(STEADY, 3, 10_205);
     let stream = log_of_new_leader(log_of_new_leader(moved(), 11, 70, 70), 13, 90, 90).end(40_000);
-    let words = "orders/0: 4.1 of 4.3 s until leader 3 acknowledged, which committed records of the partition meanwhile (no connection of \
-                 `steady` to it ended)";
+    let words = "orders/0: 4.1 of 4.3 s because broker 3, or the network to it, was slow";
     assert_eq!(answer(&held(&stream, 1)), (Layer::Delivery, Some(3), Some("steady"), false, words));
     let stream = log_of_new_leader(log_of_new_leader(moved(), 11, 70, 70), 13, 90, 90);
-    let words = "orders/0: 4.1 of 4.3 s in which requests of `steady` did not reach leader 3";
+    let words = "orders/0: 4.1 of 4.3 s because `steady` could not reach the leader, broker 3";
     let stream = stream.disconnected(STEADY, 3, ("reset", 1), 14_000).end(40_000);
     assert_eq!(answer(&held(&stream, 1)), (Layer::Route, Some(3), Some("steady"), false, words));
 }
@@ -274,8 +271,8 @@ fn what_is_ordinary_follows_the_baseline() {
         stream.learned(STEADY, MOVED, 1, 4, 10_060).routed(STEADY, 3, 11_660).gap(STEADY, 10_030, Some(11_670)).end(40_000)
     };
     let quick = held(&moved(), 1);
-    let words = "orders/0: 1.6 of 1.6 s in which requests of `steady` did not reach leader 3";
-    assert_eq!(answer(&quick), (Layer::Route, Some(3), Some("steady"), false, words));
+    let words = "orders/0: 1.6 of 1.6 s because broker 3 and its followers were still adjusting to the change";
+    assert_eq!(answer(&quick), (Layer::Delivery, Some(3), Some("steady"), false, words));
     let slow = |figures: &mut GroupSecond| {
         let mut latency = LatencyHistogram::new();
         latency.record_n(300_000, 100);
@@ -292,15 +289,15 @@ fn batches_behind_those_of_an_old_leader_wait_for_it() {
     let told = |stream: Sample| stream.learned(STEADY, MOVED, 1, 4, 19_040).routed(STEADY, 3, 19_045).refused(STEADY, 3, 45, 19_050);
     let ended = |stream: Sample| stream.gap(STEADY, 10_020, Some(39_000)).end(60_000);
     let knows_late = |stream: Sample| stream.fetched(2, 503, 38_900).shows_partition(2, MOVED, 38_950);
-    let words = "orders/0: 19.9 of 29.0 s until broker 2, which had not answered batches of `steady` that go first, had fetched the record";
+    let words = "orders/0: 19.9 of 29.0 s because broker 2 had stale metadata and still acted as the leader";
     let of_broker = (Layer::Fetched, Some(2), None, false, words);
     assert_eq!(answer(&held(&ended(knows_late(told(moved("link")))), 1)), of_broker);
     // It answers them as soon as it knows; nothing was sent to the new leader until then.
     let silent = knows_late(moved("link").learned(STEADY, MOVED, 1, 4, 19_040)).refused(STEADY, 2, 6, 38_951).routed(STEADY, 3, 38_960);
     assert_eq!(answer(&held(&ended(silent), 1)), of_broker);
-    let words = "orders/0: 20.0 of 29.0 s in which batches of `steady` waited for those before them, which broker 2 did not answer";
+    let words = "orders/0: 20.0 of 29.0 s because earlier batches were still in flight to the former leader, broker 2";
     let of_clients = (Layer::Delivery, Some(2), Some("steady"), false, words);
-    assert_eq!(answer(&held(&ended(told(moved("pause"))), 1)), of_clients);
+    assert_eq!(answer(&held(&ended(told(moved("pause").silent(2, 10_050))), 1)), of_clients);
 }
 
 /// A leader that takes records while a follower is cut off; after the wait they go through, and its connections end.
@@ -308,16 +305,16 @@ fn batches_behind_those_of_an_old_leader_wait_for_it() {
 fn what_comes_after_a_wait_explains_nothing_of_it() {
     let stream = log_of_new_leader(log_of_new_leader(moved_and_known_until(Some(30_000)), 12, 70, 60), 28, 90, 60);
     let stream = log_of_new_leader(stream.routed(STEADY, 3, 10_205), 33, 95, 95);
-    let words = "orders/0: 19.8 of 20.0 s in which leader 3 acknowledged nothing of `steady`, though requests reach it";
-    assert_eq!(answer(&held(&stream.end(40_000), 1)), (Layer::Delivery, Some(3), Some("steady"), false, words));
+    let words = "orders/0: 19.8 of 20.0 s because broker 1 had stopped replicating but was still in the ISR";
+    assert_eq!(answer(&held(&stream.end(40_000), 1)), (Layer::Delivery, Some(1), Some("steady"), false, words));
 }
 
 #[test]
 fn where_nobody_looked_nothing_is_claimed_of_requests() {
     let stream = moved_and_known().routed(STEADY, 3, 10_205).end(40_000);
-    let words = "orders/0: `steady` gets nothing acknowledged by leader 3 since 10.2 s; whether requests reach it, nobody saw";
+    let words = "orders/0: from 10.2 s to the end of the run because of an unknown cause: the probes and the client reported no failure";
     assert_eq!(answer(&held(&stream, 1)), (Layer::Delivery, Some(3), Some("steady"), true, words));
     let stream = moved_and_known().routed(STEADY, 3, 10_205).refused(STEADY, 3, 19, 39_000).end(40_000);
-    let words = "orders/0: leader 3 refuses since 10.2 s (NOT_ENOUGH_REPLICAS (19))";
+    let words = "orders/0: from 39.0 s to the end of the run because broker 3 returned NOT_ENOUGH_REPLICAS (19)";
     assert_eq!(answer(&held(&stream, 1)), (Layer::Delivery, Some(3), Some("steady"), true, words));
 }

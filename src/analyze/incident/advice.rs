@@ -1,0 +1,242 @@
+//! For each cause: the setting or procedure that governs it, and a comparison that measures a change. `docs/advice.md` has the effects.
+
+use std::fmt::Display;
+
+use super::model::{Advice, Cause, Incident};
+use crate::analyze::layers::path::Why;
+use crate::analyze::settings::{
+    HEARTBEAT_INTERVAL, MAX_AGE, MAX_IN_FLIGHT, MIN_ISR, Property, QUORUM_FETCH_TIMEOUT, REPLICA_BACKOFF, REPLICA_LAG, REQUEST_TIMEOUT,
+    SESSION_TIMEOUT, Settings,
+};
+use crate::ids::{BrokerId, StepNumber};
+use crate::plan::model::{Layout, Replication};
+use crate::record::step::StepLedger;
+
+/// What the advice is about.
+pub(super) struct Subject<'a> {
+    pub(super) settings: &'a Settings,
+    pub(super) steps: &'a StepLedger,
+    pub(super) incident: &'a Incident,
+    pub(super) why: Why,
+}
+
+/// A setting, its value in this run, and the arguments of `--vary` and `--along` that change it.
+struct Trial {
+    setting: &'static str,
+    value: Option<String>,
+    changes: Vec<String>,
+}
+
+fn change(path: &str, from: impl Display, to: impl Display) -> String {
+    format!("{path}={from},{to}")
+}
+
+/// A property with a lower value, if `lower` gives one.
+fn lowered(owner: &str, property: Property, value: Option<i64>, lower: impl Fn(i64) -> i64) -> Trial {
+    let path = format!("{owner}.config.\"{}\"", property.name);
+    let changes = value.filter(|value| lower(*value) < *value).map(|value| change(&path, value, lower(value)));
+    Trial { setting: property.name, value: value.map(|value| value.to_string()), changes: changes.into_iter().collect() }
+}
+
+/// A third of a timeout, in whole seconds.
+fn third(timeout_ms: i64) -> i64 {
+    (timeout_ms / 3_000).max(2) * 1_000
+}
+
+/// The most effective advice comes first.
+pub(super) fn of(subject: &Subject<'_>) -> Vec<Advice> {
+    let one = |trial, change, trade_off| vec![subject.advice(trial, change, trade_off)];
+    match (subject.incident.cause, subject.why) {
+        (Cause::None | Cause::Unknown, _) | (_, Why::Gone) => Vec::new(),
+        (Cause::SessionTimeout, _) => {
+            let trade_off = "A GC pause or network delay longer than the timeout fences a healthy broker.";
+            let timeout = subject.advice(subject.session_timeout(), "Lower it to fence a failed broker sooner.", trade_off);
+            let procedure = subject.controlled_shutdown().map(|trial| {
+                let change = "For planned restarts use a controlled shutdown, which moves leaders first.";
+                subject.advice(trial, change, "Each restart takes longer, and a crash still waits for the timeout.")
+            });
+            [timeout].into_iter().chain(procedure).collect()
+        }
+        (Cause::ControllerElection, _) => one(
+            subject.on_brokers(QUORUM_FETCH_TIMEOUT, |now| (now / 2).max(1_000)),
+            "Lower it to start the election sooner.",
+            "A brief pause of the active controller then causes an election.",
+        ),
+        (Cause::NoQuorum, _) => one(
+            subject.more_controllers(),
+            "Keep a majority running: two more controllers tolerate one more failure.",
+            "Every metadata change waits for more nodes.",
+        ),
+        (Cause::NoLiveReplica, _) => one(
+            subject.more_replicas(),
+            "Add a replica, and take a broker down only while the ISR is full.",
+            "Each replica costs disk space and replication traffic.",
+        ),
+        (Cause::NotEnoughReplicas, _) => one(
+            lowered(&subject.topic_path(), MIN_ISR, subject.settings.of_topic(subject.topic(), MIN_ISR), |now| (now - 1).max(1)),
+            "Keep it at or below the number of replicas that survive the fault.",
+            "With a lower value, fewer copies of an acknowledged record exist.",
+        ),
+        (Cause::FollowerLag, _) => one(
+            subject.on_brokers(REPLICA_LAG, third),
+            "Lower it to remove a lagging follower from the ISR sooner.",
+            "Load peaks then shrink the ISR, possibly below min.insync.replicas.",
+        ),
+        (Cause::LeaderNotReady, _) => one(
+            subject.on_brokers(REPLICA_BACKOFF, |_| 100),
+            "Lower it so that followers retry sooner when they reach a new leader before it is ready.",
+            "Followers send more requests to a leader that keeps failing.",
+        ),
+        (Cause::StaleClientMetadata, Why::NotRefreshed) => vec![subject.refresh()],
+        (Cause::StaleBroker | Cause::StaleClientMetadata | Cause::UnreachableLeader, _) => one(
+            subject.on_group(REQUEST_TIMEOUT, third),
+            "Lower it so that the producer reconnects and refreshes its metadata sooner.",
+            "Slow requests are retried, which duplicates records without idempotence. It does not help while the only leader is cut off.",
+        ),
+        (Cause::SlowBroker, _) => one(
+            subject.more_cpu(),
+            "Give the broker more CPU time if brokers.csv shows it at its limit.",
+            "Spare capacity is idle outside incidents, and does not help against a slow network.",
+        ),
+        (Cause::StorageError, _) => one(
+            subject.larger_disk(),
+            "Provide room for everything that the topics retain.",
+            "A larger disk costs more and takes longer to rebuild.",
+        ),
+        (Cause::SequenceStuck, _) => one(
+            subject.on_group(MAX_IN_FLIGHT, |_| 1),
+            "Set it to 1 so that no batch can overtake a rejected one.",
+            "The producer sends only one request per round trip to each broker.",
+        ),
+    }
+}
+
+impl Subject<'_> {
+    fn advice(&self, Trial { setting, value, changes }: Trial, change: &str, trade_off: &str) -> Advice {
+        let command = self.settings.plan.as_ref().filter(|_| !changes.is_empty()).map(|plan| {
+            let changes: Vec<String> = changes.iter().map(|change| quoted(change)).collect();
+            format!("chaos compare {} --vary {}", quoted(&plan.source.path), changes.join(" --along "))
+        });
+        Advice { setting: setting.to_owned(), value, change: change.to_owned(), trade_off: trade_off.to_owned(), command }
+    }
+
+    fn group(&self) -> &str {
+        self.incident.group.as_deref().unwrap_or_default()
+    }
+
+    fn topic(&self) -> &str {
+        self.incident.partition.as_deref().and_then(|partition| partition.split('/').next()).unwrap_or_default()
+    }
+
+    /// Topics created with `count` are changed through the entry that they were numbered from.
+    fn topic_path(&self) -> String {
+        let entries = self.settings.written.get("topic").and_then(toml::Value::as_array).into_iter().flatten();
+        let is_entry = entries.filter_map(|entry| entry.get("name")?.as_str()).any(|name| name == self.topic());
+        entry("topic", self.topic().rsplit_once('-').filter(|_| !is_entry).map_or(self.topic(), |(family, _)| family))
+    }
+
+    fn on_brokers(&self, property: Property, lower: impl Fn(i64) -> i64) -> Trial {
+        lowered("cluster", property, self.settings.of_brokers(property), lower)
+    }
+
+    fn on_group(&self, property: Property, lower: impl Fn(i64) -> i64) -> Trial {
+        lowered(&entry("producers", self.group()), property, self.settings.of_group(self.group(), property), lower)
+    }
+
+    /// The position in the plan's text of the top-level step that the incident came from, and its arguments if it has this action.
+    fn planned(&self, action: &str) -> Option<(usize, &toml::Value)> {
+        let first = self.steps.get(StepNumber(*self.incident.steps.first()?));
+        let root = std::iter::successors(first, |step| self.steps.get(step.parent?)).last()?;
+        let fired = self.steps.steps().filter(|step| step.parent.is_none()).position(|step| step.step == root.step)?;
+        let mut written: Vec<_> = self.settings.written.get("step")?.as_array()?.iter().enumerate().collect();
+        written.sort_by_key(|(_, step)| crate::plan::units::duration(step.get("at")?.as_str()?).ok());
+        written.get(fired).and_then(|(at, step)| Some((*at, step.get(action)?)))
+    }
+
+    /// A session must hold at least two heartbeats.
+    fn session_timeout(&self) -> Trial {
+        let halved = |now: i64| (now / 2).max(2_000);
+        let mut trial = self.on_brokers(SESSION_TIMEOUT, halved);
+        if let Some(session) = self.settings.of_brokers(SESSION_TIMEOUT).filter(|_| !trial.changes.is_empty()).map(halved) {
+            trial.changes.extend(self.on_brokers(HEARTBEAT_INTERVAL, |now| if 2 * now > session { session / 4 } else { now }).changes);
+        }
+        trial
+    }
+
+    fn controlled_shutdown(&self) -> Option<Trial> {
+        let path = [("restart", "how"), ("rolling", "restart")].into_iter().find_map(|(action, key)| {
+            let (at, arguments) = self.planned(action)?;
+            arguments.get(key).is_none_or(|how| how.as_str() == Some("kill")).then(|| format!("step.{at}.{action}.{key}"))
+        })?;
+        Some(Trial { setting: "restart procedure", value: Some("kill".to_owned()), changes: vec![change(&path, "kill", "stop")] })
+    }
+
+    fn refresh(&self) -> Advice {
+        const STRATEGY: &str = "metadata.recovery.strategy";
+        let strategy = self.settings.group(self.group()).and_then(|group| group.config.get(STRATEGY));
+        if strategy.is_some_and(|strategy| strategy == "none") && self.incident.never_recovered > 0 {
+            let changes = vec![change(&format!("{}.config.\"{STRATEGY}\"", entry("producers", self.group())), "none", "rebootstrap")];
+            let trial = Trial { setting: STRATEGY, value: strategy.cloned(), changes };
+            let change = "Set it to rebootstrap so that the producer returns to bootstrap.servers when every known broker is down.";
+            return self.advice(trial, change, "The bootstrap addresses must stay valid.");
+        }
+        let trial = self.on_group(MAX_AGE, |now| (now / 2).clamp(1_000, 5_000));
+        let trade_off = "Every client sends one Metadata request per period.";
+        self.advice(trial, "Lower it to discover changes that cause no error sooner.", trade_off)
+    }
+
+    fn more_controllers(&self) -> Trial {
+        let layout = self.settings.plan.as_ref().map(|plan| match plan.cluster.layout {
+            Layout::Combined { nodes } => ("cluster.nodes", nodes),
+            Layout::Dedicated { controllers, .. } => ("cluster.controllers", controllers),
+        });
+        let changes = layout.map(|(path, count)| change(path, count, count + 2)).into_iter().collect();
+        Trial { setting: "controllers", value: layout.map(|(_, count)| count.to_string()), changes }
+    }
+
+    fn more_replicas(&self) -> Trial {
+        let mut trial = Trial { setting: "replication factor", value: None, changes: Vec::new() };
+        let Some((plan, topic)) = self.settings.plan.as_ref().zip(self.settings.topic(self.topic())) else { return trial };
+        let (factor, brokers) = (topic.replication.count(), plan.cluster.layout.brokers().len());
+        trial.value = Some(factor.to_string());
+        trial.changes.push(match &topic.replication {
+            Replication::Factor(_) => change(&format!("{}.replication", self.topic_path()), factor, factor + 1),
+            Replication::Assignment(rows) => {
+                let ids = |row: &Vec<BrokerId>| row.iter().map(|broker| broker.0).collect::<Vec<_>>();
+                let extended = |row: &Vec<i32>| row.iter().copied().chain((1..).find(|id| !row.contains(id))).collect::<Vec<_>>();
+                let now: Vec<_> = rows.iter().map(ids).collect();
+                let [then, now] = [now.iter().map(extended).collect(), now].map(|rows: Vec<_>| format!("{rows:?}").replace(' ', ""));
+                change(&format!("{}.assignment", self.topic_path()), now, then)
+            }
+        });
+        trial.changes.extend((factor >= brokers).then(|| match plan.cluster.layout {
+            // Two more, so that the quorum also survives one more failure.
+            Layout::Combined { .. } => change("cluster.nodes", brokers, brokers + 2),
+            Layout::Dedicated { .. } => change("cluster.brokers", brokers, brokers + 1),
+        }));
+        trial
+    }
+
+    fn more_cpu(&self) -> Trial {
+        let limit = self.planned("limit").and_then(|(at, arguments)| Some((at, arguments.get("cpus")?.clone().try_into::<f64>().ok()?)));
+        let changes = limit.map(|(at, cpus)| change(&format!("step.{at}.limit.cpus"), cpus, (2.0 * cpus).max(0.5)));
+        Trial { setting: "broker CPU limit", value: limit.map(|(_, cpus)| cpus.to_string()), changes: changes.into_iter().collect() }
+    }
+
+    fn larger_disk(&self) -> Trial {
+        let mib = self.settings.plan.as_ref().and_then(|plan| plan.cluster.disk).map(|disk| disk.size_bytes.div_ceil(1 << 20));
+        let changes = mib.map(|mib| change("cluster.disk.size", format!("{mib}MiB"), format!("{}MiB", 8 * mib)));
+        Trial { setting: "disk size", value: mib.map(|mib| format!("{mib} MiB")), changes: changes.into_iter().collect() }
+    }
+}
+
+/// The path of a named entry of a list in the plan.
+fn entry(list: &str, name: &str) -> String {
+    if name.contains('.') { format!("{list}.\"{name}\"") } else { format!("{list}.{name}") }
+}
+
+/// One word for a POSIX shell.
+fn quoted(word: &str) -> String {
+    let is_plain = word.chars().all(|character| character.is_ascii_alphanumeric() || "_-./=,".contains(character));
+    if is_plain { word.to_owned() } else { format!("'{}'", word.replace('\'', r"'\''")) }
+}

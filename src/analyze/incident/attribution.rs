@@ -1,0 +1,170 @@
+//! Assigns each segment of each outage to the episode that caused it.
+//!
+//! A segment belongs to the fault in force on the node that it goes back to. Without one it continues the segment before it, or belongs to
+//! the latest episode from which the cluster had not yet settled. What remains is explained by no step.
+
+use super::episodes::{self, Episode};
+use super::model::Cause;
+use crate::analyze::layers::path::{Explainer, Origin, Segment};
+use crate::analyze::outage::{GroupBasis, Hit, Stretch, Stretches};
+use crate::analyze::window::{SECOND_US, StepWindow};
+use crate::record::step::StepLedger;
+
+/// A step, or a broker's return to the cluster, can cause stalls for this long.
+const SETTLES_US: i64 = 20 * SECOND_US;
+
+/// A stall that begins this soon after another one ended is its backlog.
+pub(super) const BACKLOG_US: i64 = 5 * SECOND_US;
+
+/// A record that was due this long before a step can be the first one that the step delays.
+const IN_FLIGHT_US: i64 = SECOND_US / 2;
+
+/// The part of an outage that one episode caused.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Share {
+    pub(super) stretch: usize,
+    /// `None`: no step explains it.
+    pub(super) episode: Option<usize>,
+    pub(super) from_us: i64,
+    pub(super) until_us: i64,
+}
+
+impl Share {
+    pub(super) fn for_us(&self) -> i64 {
+        self.until_us - self.from_us
+    }
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct Attribution {
+    pub(crate) windows: Vec<StepWindow>,
+    pub(crate) basis: Vec<GroupBasis>,
+    /// The positions of the stretches that are outages.
+    pub(crate) outages: Vec<usize>,
+    pub(crate) hits: Vec<Hit>,
+    pub(super) episodes: Vec<Episode>,
+    /// The shares of one outage are consecutive.
+    pub(super) shares: Vec<Share>,
+    /// Until when each episode can explain a new stall.
+    unsettled_until_us: Vec<i64>,
+}
+
+impl Attribution {
+    /// `outages` are in the order of their start.
+    pub(crate) fn of(all: &Stretches, outages: Vec<usize>, basis: Vec<GroupBasis>, steps: &StepLedger, explainer: &Explainer<'_>) -> Self {
+        let windows = crate::analyze::window::step_windows(steps);
+        let episodes = episodes::of(steps, &windows);
+        let settled_us = |episode: &Episode| match episode.end_us {
+            Some(end_us) => end_us + SETTLES_US,
+            None if episode.is_degradation() => i64::MAX,
+            None => episode.start_us() + SETTLES_US,
+        };
+        let unsettled_until_us = episodes.iter().map(settled_us).collect();
+        let mut this = Self { windows, basis, outages: Vec::new(), hits: Vec::new(), episodes, shares: Vec::new(), unsettled_until_us };
+        for outage in &outages {
+            let stretch = &all.stretches[*outage];
+            let shares = this.divide(*outage, all.groups.name(stretch.pair.group), explainer.explain(stretch));
+            let shares = without_slivers(shares, this.basis[stretch.pair.group].threshold_us);
+            // The time to a producer's first acknowledgement in the warm-up has metrics of its own.
+            let is_start_up = stretch.last_ok_us.is_none() && stretch.first_ok_us.is_some() && stretch.first_due_us < 0;
+            if !is_start_up || shares.iter().any(|share| share.episode.is_some()) {
+                this.record(stretch, &shares);
+            }
+        }
+        Self { outages, ..this }
+    }
+
+    fn divide(&self, stretch: usize, group: &str, segments: Vec<Segment>) -> Vec<Share> {
+        let mut shares: Vec<Share> = Vec::new();
+        for segment in segments {
+            let Segment { from_us, until_us, origin, .. } = segment;
+            let episode = self.fault_behind(&segment, group).or_else(|| {
+                let previous = shares.last().and_then(|share| share.episode).filter(|at| self.can_cause(*at, origin));
+                previous.or_else(|| self.unsettled(origin))
+            });
+            shares.push(Share { stretch, episode, from_us, until_us });
+            if segment.reason.cause == Cause::Unknown {
+                // Without evidence, each further fault takes over from its start.
+                let is_within = |episode: &Episode| episode.is_fault() && (from_us + 1..until_us).contains(&episode.start_us());
+                for (at, fault) in self.episodes.iter().enumerate().filter(|(_, episode)| is_within(episode)) {
+                    let before = shares.len() - 1;
+                    shares[before].until_us = fault.start_us();
+                    shares.push(Share { stretch, episode: Some(at), from_us: fault.start_us(), until_us });
+                }
+            }
+        }
+        shares
+    }
+
+    /// The fault on the segment's node: the latest one in force at its start, or else the first one during it.
+    fn fault_behind(&self, segment: &Segment, group: &str) -> Option<usize> {
+        let (node, cause) = (segment.origin.node?, segment.reason.cause);
+        let can_be_link = matches!(cause, Cause::UnreachableLeader | Cause::SlowBroker | Cause::StaleClientMetadata | Cause::Unknown);
+        let mut faults = self.episodes.iter().enumerate().filter(|(_, episode)| {
+            let is_in_force = episode.start_us() < segment.until_us && episode.end_us.is_none_or(|end_us| end_us >= segment.origin.time_us);
+            let reaches = || episode.first.linked_clients().is_none_or(|only| can_be_link && only.is_none_or(|only| only == group));
+            is_in_force && episode.nodes.contains(&node) && episode.is_fault() && reaches()
+        });
+        let earlier = faults.clone().rfind(|(_, episode)| episode.start_us() <= segment.from_us + IN_FLIGHT_US);
+        earlier.or_else(|| faults.next().filter(|_| cause != Cause::Unknown)).map(|(at, _)| at)
+    }
+
+    fn can_cause(&self, episode: usize, origin: Origin) -> bool {
+        !origin.is_local || origin.node.is_some_and(|node| self.episodes[episode].nodes.contains(&node))
+    }
+
+    /// Of the episodes that could still have effects, the one with the most recent step.
+    pub(super) fn unsettled(&self, origin: Origin) -> Option<usize> {
+        let last_step_us = |at: usize| {
+            let requests = self.episodes[at].windows.iter().map(|window| self.windows[*window].requested_us);
+            requests.filter(|requested_us| *requested_us <= origin.time_us + IN_FLIGHT_US).max()
+        };
+        let candidates =
+            (0..self.episodes.len()).filter(|at| origin.time_us <= self.unsettled_until_us[*at] && self.can_cause(*at, origin));
+        candidates.filter_map(|at| Some((last_step_us(at)?, at))).max().map(|(_, at)| at)
+    }
+
+    /// An outage is listed at the first step of each episode with a share, and at the episode's later steps while it lasts.
+    fn record(&mut self, stretch: &Stretch, shares: &[Share]) {
+        let outage_us = shares.iter().map(Share::for_us).sum();
+        let mut hits: Vec<Hit> = Vec::new();
+        for share in shares {
+            let windows = share.episode.map_or(&[][..], |at| &self.episodes[at].windows);
+            let own = Hit {
+                window: windows.first().copied(),
+                stretch: share.stretch,
+                outage_us,
+                share: Some((share.from_us, share.until_us)),
+                began_before: share.from_us > stretch.first_due_us,
+            };
+            let later = windows.iter().skip(1).filter(|at| self.windows[**at].overlaps(share.from_us, share.until_us));
+            hits.push(own);
+            hits.extend(later.map(|at| Hit { window: Some(*at), share: None, began_before: true, ..own }));
+            if let Some(until_us) = share.episode.map(|at| &mut self.unsettled_until_us[at]) {
+                *until_us = (share.until_us + BACKLOG_US).max(*until_us);
+            }
+        }
+        hits.sort_by_key(|hit| hit.window);
+        hits.dedup_by_key(|hit| hit.window);
+        self.hits.extend(hits);
+        self.shares.extend(shares);
+    }
+}
+
+/// Joins consecutive shares of one episode. A share too short to be an outage by itself goes to its longer neighbour.
+fn without_slivers(mut shares: Vec<Share>, threshold_us: i64) -> Vec<Share> {
+    loop {
+        shares.dedup_by(|next, share| {
+            let is_same = next.episode == share.episode;
+            if is_same {
+                share.until_us = next.until_us;
+            }
+            is_same
+        });
+        let shortest = (0..shares.len()).min_by_key(|at| shares[*at].for_us()).filter(|at| shares[*at].for_us() <= threshold_us);
+        let Some(at) = shortest else { return shares };
+        let neighbours = [at.checked_sub(1), Some(at + 1)].into_iter().filter_map(|at| shares.get(at?));
+        let Some(episode) = neighbours.max_by_key(|share| share.for_us()).map(|share| share.episode) else { return shares };
+        shares[at].episode = episode;
+    }
+}

@@ -1,0 +1,99 @@
+//! Groups steps into episodes: a fault or admin change together with its repair.
+
+use crate::analyze::layers::Layers;
+use crate::analyze::window::{SECOND_US, StepWindow};
+use crate::ids::BrokerId;
+use crate::record::step::{StepLedger, StepRecord};
+use crate::step::{Effect, NodeEffect, StepKind};
+
+/// Node faults of one kind that follow each other within this time are one fault.
+const TOGETHER_US: i64 = SECOND_US;
+
+#[derive(Clone, Debug)]
+pub(crate) struct Episode {
+    pub(super) first: StepRecord,
+    /// Positions among the step windows, in order.
+    pub(super) windows: Vec<usize>,
+    pub(super) nodes: Vec<BrokerId>,
+    /// When the last repair, or the change itself, was complete. `None`: never.
+    pub(super) end_us: Option<i64>,
+    unrepaired: Vec<StepRecord>,
+}
+
+impl Episode {
+    pub(super) fn start_us(&self) -> i64 {
+        self.first.requested_us
+    }
+
+    pub(super) fn is_fault(&self) -> bool {
+        matches!(self.first.effect(), Effect::Fault(_))
+    }
+
+    /// A degraded link or node can stall clients at any time. The cluster settles without a node that is down.
+    pub(super) fn is_degradation(&self) -> bool {
+        self.first.effect() == Effect::Fault(NodeEffect::Unchanged)
+    }
+
+    /// `kill broker 1`, `link 2 -> 1 black-hole`.
+    pub(super) fn name(&self, layers: &Layers) -> String {
+        let StepRecord { action, target, .. } = &self.first;
+        if self.nodes.is_empty() || self.first.kind() == Some(StepKind::Link) || self.first.effect() == Effect::AdminChange {
+            return format!("{action} {target}").trim_end().to_owned();
+        }
+        let role = if self.nodes.iter().all(|node| layers.is_controller_only(*node)) { "controller" } else { "broker" };
+        let nodes: Vec<String> = self.nodes.iter().map(ToString::to_string).collect();
+        format!("{action} {role}{} {}", if nodes.len() > 1 { "s" } else { "" }, nodes.join(", "))
+    }
+
+    /// Whether a step is a further part of the same fault or change.
+    fn continues_with(&self, step: &StepRecord, steps: &StepLedger) -> bool {
+        let parent = step.parent.filter(|_| step.parent == self.first.parent).and_then(|parent| steps.get(parent));
+        let is_simultaneous = |fault: &StepRecord| fault.action == step.action && step.requested_us - fault.requested_us <= TOGETHER_US;
+        parent.is_some_and(|parent| parent.effect() != Effect::Group)
+            || (!self.is_degradation() && self.unrepaired.first().is_some_and(is_simultaneous))
+    }
+
+    fn add(&mut self, window: usize, step: &StepRecord) {
+        self.windows.push(window);
+        if matches!(step.effect(), Effect::Fault(_)) {
+            self.unrepaired.push(step.clone());
+        }
+        self.end_us = self.unrepaired.is_empty().then(|| step.observed_us.or(step.acknowledged_us).unwrap_or(step.requested_us));
+    }
+}
+
+/// The episodes of a run, in order. A repair without a fault is an episode of its own.
+pub(super) fn of(steps: &StepLedger, windows: &[StepWindow]) -> Vec<Episode> {
+    let mut episodes: Vec<Episode> = Vec::new();
+    for (at, step) in windows.iter().enumerate().filter_map(|(at, window)| Some((at, steps.get(window.step)?))) {
+        let mut has_repaired = false;
+        for episode in episodes.iter_mut().filter(|episode| episode.unrepaired.iter().any(|fault| repairs(step, fault))) {
+            episode.unrepaired.retain(|fault| !repairs(step, fault));
+            episode.add(at, step);
+            has_repaired = true;
+        }
+        if has_repaired {
+            continue;
+        }
+        let new = || Episode { first: step.clone(), windows: Vec::new(), nodes: Vec::new(), end_us: None, unrepaired: Vec::new() };
+        let mut episode = episodes.pop_if(|last| last.continues_with(step, steps)).unwrap_or_else(new);
+        episode.nodes.extend(&step.nodes);
+        episode.add(at, step);
+        episodes.push(episode);
+    }
+    episodes
+}
+
+fn repairs(step: &StepRecord, fault: &StepRecord) -> bool {
+    let (Effect::Repair(restored), Effect::Fault(broken)) = (step.effect(), fault.effect()) else { return false };
+    let covers = |one: &StepRecord, other: &StepRecord| other.nodes.iter().all(|node| one.nodes.contains(node));
+    let fits = match (restored, broken) {
+        (NodeEffect::Running, NodeEffect::Exited | NodeEffect::Paused) | (NodeEffect::Connected, NodeEffect::Disconnected) => true,
+        (NodeEffect::Unchanged, NodeEffect::Unchanged) => {
+            let (repaired, broken) = (step.linked_clients(), fault.linked_clients());
+            step.action == fault.action && (repaired == broken || (repaired == Some(None) && broken.is_some()))
+        }
+        _ => false,
+    };
+    fits && (covers(step, fault) || covers(fault, step))
+}

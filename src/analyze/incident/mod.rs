@@ -1,0 +1,247 @@
+//! Incidents: what each fault or admin change cost the clients, why, and what to change.
+//!
+//! ```text
+//! steps   -> episodes             \
+//! outages -> layers::path segments > attribution -> shares -> incidents -> advice
+//! ```
+//!
+//! The per-step metrics (`outage`) and the waterfalls (`layers`) are derived from the same attribution.
+
+mod advice;
+pub(super) mod attribution;
+mod episodes;
+pub(crate) mod model;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use self::advice::Subject;
+use self::attribution::{Attribution, BACKLOG_US, Share};
+use self::model::{Cause, Incident, Overlap, Segment};
+use crate::analyze::Analysis;
+use crate::analyze::layers::findings::LayerFinding;
+use crate::analyze::layers::path::{self, Explainer, Origin, Reason, Why};
+use crate::analyze::layers::stuck::StuckBatch;
+use crate::analyze::layers::words::{because, seconds};
+use crate::analyze::outage::Pair;
+use crate::analyze::summary::capital;
+use crate::record::files::millis;
+use crate::record::layer::Layer;
+use crate::step::Effect;
+
+/// A client that already requests metadata because of errors gets the new leader within this time.
+const PROMPT_REFRESH_MS: i64 = 2_000;
+
+struct Builder<'a> {
+    analysis: &'a Analysis,
+    attribution: &'a Attribution,
+    explainer: &'a Explainer<'a>,
+    layers: &'a [LayerFinding],
+}
+
+/// All incidents in order of time.
+pub(super) fn incidents(analysis: &Analysis, explainer: &Explainer<'_>, layers: &[LayerFinding]) -> Vec<Incident> {
+    let attribution = analysis.attribution();
+    let builder = Builder { analysis, attribution, explainer, layers };
+    let mut by_episode: BTreeMap<Option<usize>, Vec<Share>> = BTreeMap::new();
+    attribution.shares.iter().for_each(|share| by_episode.entry(share.episode).or_default().push(*share));
+    let mut all: Vec<(Incident, Vec<Share>)> = Vec::new();
+    for (at, episode) in attribution.episodes.iter().enumerate() {
+        let shares = by_episode.remove(&Some(at)).unwrap_or_default();
+        if !shares.is_empty() || !matches!(episode.first.effect(), Effect::Repair(_)) {
+            all.push((builder.of_episode(at, &shares), shares));
+        }
+    }
+    all.extend(unexplained(by_episode.remove(&None).unwrap_or_default()).into_iter().map(|shares| (builder.without_step(&shares), shares)));
+    all.extend(builder.stuck().into_iter().map(|incident| (incident, Vec::new())));
+    all.sort_by_key(|(incident, _)| incident.start_ms);
+    numbered(all)
+}
+
+/// Groups the stalls that no step explains by time. Stalls of cold brokers in the warm-up are left out, unless they last.
+fn unexplained(mut shares: Vec<Share>) -> Vec<Vec<Share>> {
+    shares.retain(|share| share.from_us >= 0 || share.until_us > BACKLOG_US);
+    shares.sort_by_key(|share| share.from_us);
+    let (mut groups, mut until_us) = (Vec::<Vec<Share>>::new(), i64::MIN);
+    for share in shares {
+        match groups.last_mut().filter(|_| share.from_us <= until_us + BACKLOG_US) {
+            Some(group) => group.push(share),
+            None => groups.push(vec![share]),
+        }
+        until_us = until_us.max(share.until_us);
+    }
+    groups
+}
+
+/// Numbers the incidents and marks those that share an outage.
+fn numbered(all: Vec<(Incident, Vec<Share>)>) -> Vec<Incident> {
+    let mut outages: BTreeMap<usize, (Vec<u32>, i64)> = BTreeMap::new();
+    for (number, share) in (1..).zip(&all).flat_map(|(number, (_, shares))| shares.iter().map(move |share| (number, share))) {
+        let (incidents, outage_us) = outages.entry(share.stretch).or_default();
+        incidents.extend((incidents.last() != Some(&number)).then_some(number));
+        *outage_us += share.for_us();
+    }
+    let marked = |(number, (incident, shares)): (u32, (Incident, Vec<Share>))| {
+        let shared = shares.iter().map(|share| &outages[&share.stretch]).filter(|(incidents, _)| incidents.len() > 1);
+        let overlap =
+            shared.max_by_key(|(_, us)| *us).map(|(incidents, us)| Overlap { incidents: incidents.clone(), outage_ms: millis(*us) });
+        Incident { incident: number, overlap, ..incident }
+    };
+    (1..).zip(all).map(marked).collect()
+}
+
+fn harmless(name: String, steps: Vec<u32>, start_us: i64, end_us: Option<i64>) -> Incident {
+    Incident {
+        incident: 0,
+        name,
+        steps,
+        start_ms: millis(start_us),
+        end_ms: end_us.map(millis),
+        cause: Cause::None,
+        layer: None,
+        node: None,
+        group: None,
+        partition: None,
+        stalled_pairs: 0,
+        total_pairs: 0,
+        never_recovered: 0,
+        longest_outage_ms: 0,
+        is_partial: false,
+        overlap: None,
+        breakdown: Vec::new(),
+        explanation: "No producer stalled for longer than the outage threshold.".to_owned(),
+        advice: Vec::new(),
+    }
+}
+
+impl Builder<'_> {
+    fn steps_of(&self, episode: usize) -> Vec<u32> {
+        self.attribution.episodes[episode].windows.iter().map(|at| self.attribution.windows[*at].step.0).collect()
+    }
+
+    fn of_episode(&self, at: usize, shares: &[Share]) -> Incident {
+        let episode = &self.attribution.episodes[at];
+        let mut incident = harmless(episode.name(&self.analysis.layers), self.steps_of(at), episode.start_us(), episode.end_us);
+        let until_us = episode.windows.iter().map(|at| self.attribution.windows[*at].until_us).max().unwrap_or(i64::MAX);
+        self.measure(&mut incident, shares, episode.start_us(), until_us);
+        let layers = self.layers.iter().find(|layers| layers.step == episode.first.step.0).filter(|_| shares.is_empty());
+        match layers.and_then(|layers| layers.held.as_ref()) {
+            // Nothing stalls, but the producers do not use the new partitions.
+            Some(held) if held.layer == Layer::ClientCache => {
+                (incident.group, incident.partition) = (held.group.clone(), held.partition.clone());
+                incident.explanation = format!("No write stalled, but {}.", held.in_words);
+                self.conclude(
+                    &mut incident,
+                    Reason { cause: Cause::StaleClientMetadata, layer: held.layer, node: None, why: Why::NotRefreshed },
+                );
+            }
+            Some(held) => incident.explanation += &format!(" {}.", capital(&held.in_words)),
+            None => {}
+        }
+        incident
+    }
+
+    fn without_step(&self, shares: &[Share]) -> Incident {
+        let (from_us, until_us) =
+            shares.iter().fold((i64::MAX, i64::MIN), |(from, until), share| (share.from_us.min(from), share.until_us.max(until)));
+        let mut incident = harmless(format!("no step (at {} s)", seconds(from_us)), Vec::new(), from_us, Some(until_us));
+        self.measure(&mut incident, shares, from_us, until_us);
+        incident
+    }
+
+    /// Counts the pairs and explains the longest share.
+    fn measure(&self, incident: &mut Incident, shares: &[Share], from_us: i64, until_us: i64) {
+        let all = &self.analysis.stretches;
+        let pair = |share: &Share| all.stretches[share.stretch].pair;
+        let is_open = |share: &&Share| all.stretches[share.stretch].first_ok_us.is_none() && share.until_us == self.analysis.end_us();
+        let stalled: BTreeSet<Pair> = shares.iter().map(pair).collect();
+        let unaffected = all.in_use(from_us, until_us, &self.attribution.basis).filter(|pair| !stalled.contains(pair)).count();
+        (incident.stalled_pairs, incident.total_pairs) = (stalled.len() as u64, (stalled.len() + unaffected) as u64);
+        incident.never_recovered = shares.iter().filter(is_open).map(pair).collect::<BTreeSet<_>>().len() as u64;
+
+        let Some(longest) = shares.iter().max_by_key(|share| share.for_us()) else { return };
+        let (stretch, group) = (&all.stretches[longest.stretch], all.groups.name(pair(longest).group));
+        let topic = all.topics.name(stretch.pair.topic);
+        let partition = if stretch.pair.has_partition() { format!("{topic}/{}", stretch.pair.partition) } else { topic.to_owned() };
+        let whole = self.explainer.explain(stretch);
+        let segments: Vec<_> = whole.into_iter().filter_map(|segment| segment.clipped(longest.from_us, longest.until_us)).collect();
+        (incident.longest_outage_ms, incident.breakdown) = (millis(longest.for_us()), breakdown(&segments, longest.from_us));
+        let sums = incident.by_cause();
+        let Some(&(cause, cause_ms)) = sums.iter().max_by_key(|(_, sum_ms)| *sum_ms) else { return };
+        let Some(main) = segments.iter().filter(|segment| segment.reason.cause == cause).max_by_key(|segment| segment.for_us()) else {
+            return;
+        };
+        incident.explanation =
+            format!("Writes to {partition} waited {} s because {}.", seconds(cause_ms * 1_000), because(main.reason, group));
+        let could_be_age = |(part, sum_ms): &(Cause, i64)| {
+            let depends_on_refresh = matches!(part, Cause::StaleClientMetadata | Cause::StaleBroker | Cause::SlowBroker | Cause::Unknown);
+            depends_on_refresh && (*part == cause || *sum_ms > PROMPT_REFRESH_MS)
+        };
+        if !sums.iter().any(could_be_age) && !self.explainer.learned_by_age(stretch) {
+            incident.explanation += " metadata.max.age.ms played no part.";
+        }
+        (incident.group, incident.partition) = (Some(group.to_owned()), Some(partition));
+        self.conclude(incident, main.reason);
+    }
+
+    fn conclude(&self, incident: &mut Incident, reason: Reason) {
+        (incident.cause, (incident.layer, incident.node)) = (reason.cause, place(reason));
+        incident.advice =
+            advice::of(&Subject { settings: &self.analysis.settings, steps: &self.analysis.steps, incident, why: reason.why });
+    }
+
+    /// One incident for the stuck batches that each episode left behind.
+    fn stuck(&self) -> Vec<Incident> {
+        let mut by_episode: BTreeMap<Option<usize>, Vec<StuckBatch>> = BTreeMap::new();
+        for batch in self.analysis.layers.stuck_batches(self.explainer) {
+            by_episode.entry(self.attribution.unsettled(Origin::at(None, *batch.retries.during.start()))).or_default().push(batch);
+        }
+        by_episode.into_iter().filter_map(|(episode, batches)| self.of_stuck(episode, &batches)).collect()
+    }
+
+    fn of_stuck(&self, episode: Option<usize>, batches: &[StuckBatch]) -> Option<Incident> {
+        let StuckBatch { group, producer, partition, retries } =
+            batches.iter().max_by_key(|batch| batch.retries.during.end() - batch.retries.during.start())?;
+        let (from_us, until_us) = retries.during.clone().into_inner();
+        let pairs: BTreeSet<_> = batches.iter().map(|batch| (&batch.group, batch.producer, &batch.partition)).collect();
+        let in_use = self.analysis.stretches.in_use(from_us, until_us, &self.attribution.basis).count();
+        let reason = retries.reason();
+        let end = if self.analysis.end_us() - until_us <= PROMPT_REFRESH_MS * 1_000 { ", the end of the run," } else { "" };
+        let mut incident = Incident {
+            group: Some(group.clone()),
+            partition: Some(partition.clone()),
+            stalled_pairs: pairs.len() as u64,
+            total_pairs: in_use.max(pairs.len()) as u64,
+            longest_outage_ms: millis(until_us - from_us),
+            is_partial: true,
+            breakdown: breakdown(&[path::Segment { reason, origin: Origin::at(None, from_us), from_us, until_us }], from_us),
+            explanation: format!(
+                "Producer {producer} of `{group}` retried one batch for {partition} from {} s until {} s{end} because {} after it had \
+                 accepted a later batch.",
+                seconds(from_us),
+                seconds(until_us),
+                because(reason, group)
+            ),
+            ..harmless("stuck record".to_owned(), episode.map_or_else(Vec::new, |at| self.steps_of(at)), from_us, Some(until_us))
+        };
+        self.conclude(&mut incident, reason);
+        Some(incident)
+    }
+}
+
+/// The layer and node of a reason. An unknown cause has neither.
+fn place(reason: Reason) -> (Option<String>, Option<i32>) {
+    if reason.cause == Cause::Unknown { (None, None) } else { (Some(reason.layer.name().to_owned()), reason.node.map(|node| node.0)) }
+}
+
+/// Boundaries are rounded from the outage's start, so that the durations add up to its rounded length.
+fn breakdown(segments: &[path::Segment], from_us: i64) -> Vec<Segment> {
+    let rounded = |segment: &path::Segment| {
+        let ((layer, node), after_ms) = (place(segment.reason), millis(segment.from_us - from_us));
+        let duration_ms = millis(segment.until_us - from_us) - after_ms;
+        Segment { cause: segment.reason.cause, layer, node, start_ms: millis(from_us) + after_ms, duration_ms }
+    };
+    segments.iter().map(rounded).filter(|segment| segment.duration_ms > 0).collect()
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,154 @@
+//! Incidents as plain values. Field names and codes are an interface: `run.json` and `incidents.csv` hold them.
+//!
+//! Times are in milliseconds since the start of `steady`.
+
+use serde::{Serialize, Serializer};
+
+use crate::analyze::consumers::ConsumerError;
+use crate::analyze::load::Traffic;
+
+/// Why records were not acknowledged.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Cause {
+    SessionTimeout,
+    ControllerElection,
+    NoQuorum,
+    NoLiveReplica,
+    NotEnoughReplicas,
+    FollowerLag,
+    StaleBroker,
+    LeaderNotReady,
+    StaleClientMetadata,
+    UnreachableLeader,
+    SlowBroker,
+    StorageError,
+    SequenceStuck,
+    None,
+    Unknown,
+}
+
+impl Cause {
+    pub(crate) fn label(self) -> &'static str {
+        match self {
+            Self::SessionTimeout => "session timeout",
+            Self::ControllerElection => "controller election",
+            Self::NoQuorum => "no quorum",
+            Self::NoLiveReplica => "no live replica",
+            Self::NotEnoughReplicas => "not enough replicas",
+            Self::FollowerLag => "follower lag",
+            Self::StaleBroker => "stale broker",
+            Self::LeaderNotReady => "leader not ready",
+            Self::StaleClientMetadata => "stale client metadata",
+            Self::UnreachableLeader => "unreachable leader",
+            Self::SlowBroker => "slow broker",
+            Self::StorageError => "storage error",
+            Self::SequenceStuck => "sequence stuck",
+            Self::None => "none",
+            Self::Unknown => "unknown",
+        }
+    }
+
+    pub(crate) fn code(self) -> String {
+        self.label().replace(' ', "_")
+    }
+}
+
+impl Serialize for Cause {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.serialize_str(&self.code())
+    }
+}
+
+/// What the analysis concludes beyond the public [`Findings`](crate::analyze::findings::Findings), which cannot gain fields.
+#[derive(Clone, Debug, Default, Serialize)]
+pub(crate) struct Diagnosis {
+    /// One for each of the verdict's reasons, in their order.
+    pub(crate) reason_codes: Vec<&'static str>,
+    /// In order of time.
+    pub(crate) incidents: Vec<Incident>,
+    pub(crate) traffic: Traffic,
+    pub(crate) consumer_errors: Vec<ConsumerError>,
+}
+
+impl Diagnosis {
+    /// The incidents that affected clients, the worst first.
+    pub(crate) fn by_severity(&self) -> Vec<&Incident> {
+        let mut incidents: Vec<&Incident> = self.incidents.iter().filter(|incident| incident.cause != Cause::None).collect();
+        incidents.sort_by_key(|incident| (incident.never_recovered == 0, -incident.longest_outage_ms));
+        incidents
+    }
+}
+
+/// A fault or admin change, its repair and everything it caused; or a stall that no step explains.
+#[derive(Clone, Debug, Serialize)]
+pub(crate) struct Incident {
+    /// From 1.
+    pub(crate) incident: u32,
+    pub(crate) name: String,
+    /// The fault or change, then its repair.
+    pub(crate) steps: Vec<u32>,
+    pub(crate) start_ms: i64,
+    /// `None`: in force until the end of the run.
+    pub(crate) end_ms: Option<i64>,
+    /// The cause with the largest part of the longest outage. The next four fields say where it was.
+    pub(crate) cause: Cause,
+    pub(crate) layer: Option<String>,
+    pub(crate) node: Option<i32>,
+    pub(crate) group: Option<String>,
+    pub(crate) partition: Option<String>,
+    pub(crate) stalled_pairs: u64,
+    pub(crate) total_pairs: u64,
+    pub(crate) never_recovered: u64,
+    /// Of an outage that spans several incidents, only this incident's share counts.
+    pub(crate) longest_outage_ms: i64,
+    /// Single batches were stuck while later ones were acknowledged, so `recovery.csv` has no outage for it.
+    pub(crate) is_partial: bool,
+    pub(crate) overlap: Option<Overlap>,
+    /// Consecutive parts of the longest outage.
+    pub(crate) breakdown: Vec<Segment>,
+    pub(crate) explanation: String,
+    pub(crate) advice: Vec<Advice>,
+}
+
+impl Incident {
+    /// The breakdown summed by cause, in order of first appearance.
+    pub(crate) fn by_cause(&self) -> Vec<(Cause, i64)> {
+        let mut sums: Vec<(Cause, i64)> = Vec::new();
+        for segment in &self.breakdown {
+            match sums.iter_mut().find(|(cause, _)| *cause == segment.cause) {
+                Some((_, sum)) => *sum += segment.duration_ms,
+                None => sums.push((segment.cause, segment.duration_ms)),
+            }
+        }
+        sums
+    }
+}
+
+/// The longest outage that an incident shares with others.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub(crate) struct Overlap {
+    pub(crate) incidents: Vec<u32>,
+    /// Its whole length.
+    pub(crate) outage_ms: i64,
+}
+
+#[derive(Clone, Debug, Serialize)]
+pub(crate) struct Segment {
+    pub(crate) cause: Cause,
+    pub(crate) layer: Option<String>,
+    pub(crate) node: Option<i32>,
+    pub(crate) start_ms: i64,
+    pub(crate) duration_ms: i64,
+}
+
+/// A setting or procedure that governs a cause.
+#[derive(Clone, Debug, Serialize)]
+pub(crate) struct Advice {
+    pub(crate) setting: String,
+    /// Its value in this run; `None`: unknown.
+    pub(crate) value: Option<String>,
+    pub(crate) change: String,
+    pub(crate) trade_off: String,
+    /// A shell command that measures the change; `None`: the plan leaves no room for one.
+    pub(crate) command: Option<String>,
+}

@@ -1,0 +1,205 @@
+//! Time spent until a partition's last change had reached the quorum, the brokers and the client.
+//!
+//! A producer learns of a new leader from a Metadata response or from the former leader's errors. A former leader that runs with stale
+//! metadata therefore delays it.
+
+use super::delivery::{BACKOFF_US, rejection};
+use super::{Origin, Reason, Segment, Walk, Why, reason};
+use crate::analyze::incident::model::Cause;
+use crate::analyze::layers::caches::Serving;
+use crate::analyze::layers::clients::{Learned, OUT_OF_ORDER};
+use crate::analyze::layers::index::Who;
+use crate::analyze::layers::log::{Change, Kind};
+use crate::analyze::window::SECOND_US;
+use crate::ids::BrokerId;
+use crate::record::layer::Layer;
+
+/// A broker that fetches a committed metadata record later than this is stale.
+const STALE_AFTER_US: i64 = 2 * SECOND_US;
+
+/// The probes query a new leader for this long.
+const PROBED_FOR_US: i64 = 60 * SECOND_US;
+
+/// A change and what led to it.
+#[derive(Clone, Copy)]
+pub(super) struct Update<'a> {
+    pub(super) change: &'a Change,
+    pub(super) origin: Origin,
+}
+
+impl Update<'_> {
+    pub(super) fn made_us(self) -> i64 {
+        self.change.made.earliest_us()
+    }
+
+    fn former_leader(self) -> Option<BrokerId> {
+        self.change.before?.leader.filter(|former| Some(*former) != self.change.after.leader)
+    }
+}
+
+impl<'a> Walk<'a> {
+    /// Follows the last change of leader and any later change that shrank the ISR, and returns the later one.
+    pub(super) fn propagate(&mut self, past_blocks: &[Segment]) -> Option<Update<'a>> {
+        let (layers, part, at_us) = (self.layers, self.wait.part, self.at_us);
+        let earlier = || layers.log.changes_of(part).rev().filter(move |change| (0..=at_us).contains(&change.made.earliest_us()));
+        let update = |change: &'a Change| {
+            let made_us = change.made.earliest_us();
+            let block = past_blocks.iter().rfind(|block| block.until_us == made_us);
+            Update { change, origin: block.map_or(Origin::at(change.removed(&layers.index).next(), made_us), |block| block.origin) }
+        };
+        let last = update(earlier().find(|change| change.kind != Kind::Other)?);
+        let leader = last.change.after.leader?;
+        self.until_committed(last);
+        if let Some(moved) = earlier().find(|change| change.moves_leader()).map(update) {
+            self.until_client_moved(moved, leader);
+            self.until_leader_serves(moved, leader);
+        }
+        self.until_leader_applied(last, leader);
+        Some(last)
+    }
+
+    fn until_committed(&mut self, update: Update<'_>) {
+        let committed = self.layers.quorum.committed(update.change.offset, update.made_us());
+        // The commit can be seen late, but no broker applies a record before it.
+        let applied = update.change.after.leader.and_then(|leader| self.layers.shows(leader, update.change));
+        let seen_us = committed.into_iter().chain(applied).map(|sight| sight.time_us).min();
+        let during = self.at_us..seen_us.unwrap_or(self.limit_us);
+        let vacancy =
+            self.explainer.vacancies.iter().find(|vacancy| vacancy.during.start < during.end && during.start < vacancy.during.end);
+        let (cause, why) = match vacancy {
+            Some(vacancy) => (vacancy.cause, Why::NoController),
+            None if seen_us.is_some() => (Cause::LeaderNotReady, Why::Uncommitted),
+            None => return,
+        };
+        self.advance(reason(cause, Layer::Committed, None, why), update.origin, during.end);
+    }
+
+    /// When a broker had fetched a change, and when its responses showed it: `i64::MAX` if never, `i64::MIN` if it was not observed.
+    fn applied_us(&self, broker: BrokerId, update: Update<'_>) -> (i64, i64) {
+        let (layers, change) = (self.layers, update.change);
+        let shown_us = layers.shows(broker, change).map_or(i64::MAX, |sight| sight.time_us);
+        let fetched_us = layers.quorum.fetched(broker, change.offset, update.made_us()).map_or(i64::MAX, |sight| sight.time_us);
+        (
+            if layers.quorum.knows(broker) { fetched_us.min(shown_us) } else { i64::MIN },
+            if layers.caches.knows(broker, change.part) { shown_us } else { i64::MIN },
+        )
+    }
+
+    fn is_stale(&self, broker: BrokerId, update: Update<'_>) -> bool {
+        self.applied_us(broker, update).0 > update.made_us() + STALE_AFTER_US
+    }
+
+    /// Up to the time at which a broker had applied a change or went down, but not past `to_us`.
+    fn until_applied(&mut self, broker: BrokerId, update: Update<'_>, (cause, why): (Cause, Why), to_us: i64) {
+        let (fetched_us, shown_us) = self.applied_us(broker, update);
+        let silences = self.layers.health.silences(broker, &(update.made_us()..fetched_us.max(shown_us).min(to_us)));
+        let to_us = silences.iter().filter(|silence| !silence.is_slow).map(|silence| silence.during.start).fold(to_us, i64::min);
+        let overlap_us = |during: &std::ops::Range<i64>| (during.end.min(to_us) - during.start.max(self.at_us)).max(0);
+        let slow_us: i64 = silences.iter().map(|silence| overlap_us(&silence.during)).sum();
+        let is_slow = 2 * slow_us > fetched_us.max(shown_us).min(to_us).saturating_sub(self.at_us);
+        let (cause, why) = if is_slow { (Cause::SlowBroker, Why::Unresponsive) } else { (cause, why) };
+        let origin = if self.is_stale(broker, update) { Origin::at(Some(broker), update.made_us()) } else { update.origin };
+        self.advance(reason(cause, Layer::Fetched, Some(broker), why), origin, fetched_us.min(to_us));
+        self.advance(reason(cause, Layer::BrokerCache, Some(broker), why), origin, shown_us.min(to_us));
+    }
+
+    fn until_former_leader_applied(&mut self, update: Update<'_>, to_us: i64) {
+        if let Some(former) = update.former_leader() {
+            self.until_applied(former, update, (Cause::StaleBroker, Why::StaleLeader), to_us);
+        }
+    }
+
+    fn until_leader_applied(&mut self, update: Update<'_>, leader: BrokerId) {
+        let cause = if self.is_stale(leader, update) { Cause::StaleBroker } else { Cause::LeaderNotReady };
+        self.until_applied(leader, update, (cause, Why::NotApplied), self.limit_us);
+    }
+
+    fn until_client_moved(&mut self, update: Update<'_>, leader: BrokerId) {
+        let Some(client) = self.client else {
+            // Without the client's view, the former leader explains an outage only if the outage ended when that broker caught up.
+            let applied_us = update.former_leader().map(|former| self.applied_us(former, update).0);
+            if applied_us.is_some_and(|applied_us| applied_us.abs_diff(self.end_us) < STALE_AFTER_US.unsigned_abs()) {
+                self.until_former_leader_applied(update, self.end_us);
+            }
+            return;
+        };
+        let learned = self.layers.clients.learned_by(client, update.change, &self.layers.index);
+        let Some(learned) = learned.filter(|learned| learned.time_us <= self.end_us) else {
+            // A client that was acknowledged without learning of the change still had the right leader.
+            if self.wait.until_us.is_none() {
+                self.until_learned(update, client, None);
+            }
+            return;
+        };
+        self.until_learned(update, client, Some(learned));
+        self.until_earlier_batches_end(update, client, learned);
+        let routed_us = self.layers.clients.routed(self.wait.part, client, leader, learned.time_us);
+        if let Some(routed_us) = routed_us.filter(|routed_us| *routed_us - self.at_us <= BACKOFF_US) {
+            self.advance(reason(Cause::LeaderNotReady, Layer::Route, Some(leader), Why::TakingOver), update.origin, routed_us);
+        }
+    }
+
+    fn until_learned(&mut self, update: Update<'_>, client: Who, learned: Option<Learned>) {
+        let (clients, to_us) = (&self.layers.clients, learned.map_or(self.end_us, |learned| learned.time_us));
+        if to_us <= self.at_us {
+            return;
+        }
+        self.until_former_leader_applied(update, to_us);
+        let last_asked = || clients.asked(client, self.at_us, to_us).filter(|asked| asked.is_answered).last().map(|asked| asked.node);
+        if let Some(asked) = learned.map_or_else(last_asked, |learned| learned.node) {
+            self.until_applied(asked, update, (Cause::StaleBroker, Why::NotApplied), to_us);
+        }
+        let has_timed_out = clients.connections_ended(client, self.at_us..=to_us).any(|ended| ended.is_timeout);
+        let why = if has_timed_out { Why::RefreshedOnTimeout } else { Why::NotRefreshed };
+        let stale = reason(Cause::StaleClientMetadata, Layer::ClientCache, None, why);
+        let requests = clients.asked(client, self.at_us, to_us).filter(|asked| !asked.is_answered);
+        let attempts = clients.attempts(client, self.at_us, to_us, SECOND_US).map(|tried| (tried.began_us, tried.ended_us, tried.node));
+        let mut unanswered: Vec<_> = requests.map(|asked| (asked.sent_us, asked.time_us, asked.node)).chain(attempts).collect();
+        unanswered.sort_unstable();
+        for (from_us, until_us, node) in unanswered {
+            self.advance(stale, update.origin, from_us);
+            let cause = if Some(node) == update.change.after.leader { Cause::UnreachableLeader } else { Cause::StaleClientMetadata };
+            self.blame(reason(cause, Layer::Route, Some(node), Why::Unanswered), until_us.min(to_us));
+        }
+        self.advance(stale, update.origin, to_us);
+    }
+
+    /// An idempotent producer's batches wait behind those in flight to the former leader. The evidence is that broker's late response, a
+    /// connection that ends with requests in flight, or sequence errors from the new leader.
+    fn until_earlier_batches_end(&mut self, update: Update<'_>, client: Who, learned: Learned) {
+        let Some(former) = update.former_leader().filter(|_| self.wait.from_us <= learned.time_us) else { return };
+        let clients = &self.layers.clients;
+        let ended = clients.connections_ended(client, self.wait.from_us..=self.end_us).find(|ended| ended.node == former);
+        let errors = clients.errors(self.wait.part, self.wait.who, self.at_us..=self.end_us);
+        let responded_us = errors.iter().find(|error| error.node == former).map(|error| error.time_us);
+        let is_out_of_order = errors.iter().any(|error| error.code == OUT_OF_ORDER) && self.is_stale(former, update);
+        if responded_us.is_some() || is_out_of_order || ended.is_some_and(|ended| ended.has_in_flight) {
+            let to_us = responded_us.into_iter().chain(ended.map(|ended| ended.time_us)).fold(self.end_us, i64::min);
+            self.until_former_leader_applied(update, to_us);
+            if to_us - self.at_us > BACKOFF_US {
+                self.blame(reason(Cause::UnreachableLeader, Layer::Delivery, Some(former), Why::InFlight), to_us);
+            }
+        }
+    }
+
+    fn until_leader_serves(&mut self, update: Update<'_>, leader: BrokerId) {
+        let layers = self.layers;
+        self.until_leader_applied(update, leader);
+        let state = layers.log.state_at(self.wait.part, self.at_us).filter(|_| self.needs_followers);
+        for follower in state.into_iter().flat_map(|state| layers.index.nodes(state.isr)) {
+            if self.is_stale(*follower, update) {
+                self.until_applied(*follower, update, (Cause::StaleBroker, Why::NotApplied), self.limit_us);
+            }
+        }
+        let (code, to_us) = match layers.caches.serving(update.change) {
+            Serving::Since(sight) => (layers.caches.refusal(update.change), sight.time_us),
+            Serving::Refused(code) => (Some(code), update.made_us() + PROBED_FOR_US),
+            Serving::NotAsked => return,
+        };
+        let taking_over = reason(Cause::LeaderNotReady, Layer::Servable, Some(leader), Why::TakingOver);
+        match code {
+            Some(code) => self.advance(Reason { layer: Layer::Servable, ..rejection(leader, code) }, update.origin, to_us),
+            None => self.advance(taking_over, update.origin, to_us.min(update.made_us() + STALE_AFTER_US)),
+        }
+    }
+}

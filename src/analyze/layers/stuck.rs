@@ -1,0 +1,72 @@
+//! Batches that an idempotent producer retries without end because the leader has accepted a later sequence number.
+
+use std::ops::RangeInclusive;
+
+use super::Layers;
+use super::clients::{Clients, OUT_OF_ORDER};
+use super::index::{Part, Who};
+use super::path::{Explainer, Reason, Why};
+use crate::analyze::incident::model::Cause;
+use crate::analyze::window::SECOND_US;
+use crate::ids::BrokerId;
+use crate::record::layer::Layer;
+
+/// Sequence errors that only follow another error end sooner than this.
+const LOOP_MIN_US: i64 = 3 * SECOND_US;
+
+/// Errors further apart than this are not retries of one batch.
+const RETRY_INTERVAL_MAX_US: i64 = 3 * SECOND_US;
+
+/// Fewer errors can belong to different batches.
+const RETRIES_MIN: usize = 4;
+
+/// Consecutive sequence errors of one pair.
+#[derive(Clone, Debug)]
+pub(crate) struct RetryLoop {
+    pub(crate) during: RangeInclusive<i64>,
+    pub(crate) node: BrokerId,
+}
+
+impl RetryLoop {
+    pub(crate) fn reason(&self) -> Reason {
+        Reason { cause: Cause::SequenceStuck, layer: Layer::Delivery, node: Some(self.node), why: Why::Rejected(OUT_OF_ORDER) }
+    }
+}
+
+/// A retry loop that no outage shows, because later records were acknowledged.
+#[derive(Clone, Debug)]
+pub(crate) struct StuckBatch {
+    pub(crate) group: String,
+    pub(crate) producer: u32,
+    pub(crate) partition: String,
+    pub(crate) retries: RetryLoop,
+}
+
+pub(super) fn retry_loops(clients: &Clients, part: Part, who: Who) -> Vec<RetryLoop> {
+    let errors = clients.errors(part, who, i64::MIN..=i64::MAX);
+    let series = errors.chunk_by(|error, next| {
+        (error.code, error.node) == (next.code, next.node) && next.time_us - error.time_us <= RETRY_INTERVAL_MAX_US
+    });
+    series
+        .filter(|errors| errors.len() >= RETRIES_MIN)
+        .map(|errors| (errors[0], errors[errors.len() - 1]))
+        .filter(|(first, last)| first.code == OUT_OF_ORDER && last.time_us - first.time_us > LOOP_MIN_US)
+        .map(|(first, last)| RetryLoop { during: first.time_us..=last.time_us, node: last.node })
+        .collect()
+}
+
+impl Layers {
+    pub(crate) fn stuck_batches(&self, explainer: &Explainer<'_>) -> Vec<StuckBatch> {
+        let mut stuck = Vec::new();
+        for (part, who) in self.clients.pairs_with_errors() {
+            for retries in retry_loops(&self.clients, part, who) {
+                let (from_us, until_us) = retries.during.clone().into_inner();
+                if until_us - from_us - explainer.stalled_us(who, part, from_us, until_us) > LOOP_MIN_US {
+                    let (group, partition) = (self.index.group_name(who.group).to_owned(), self.index.part_name(part));
+                    stuck.push(StuckBatch { group, producer: who.producer, partition, retries });
+                }
+            }
+        }
+        stuck
+    }
+}

@@ -1,0 +1,80 @@
+//! The configuration of a run, read from the plan text in its first fact.
+
+use crate::plan::model::{EngineKind, Plan, ProducerGroup, TopicSpec};
+use crate::record::fact::RunStarted;
+
+/// A numeric Kafka property and its default.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Property {
+    pub(crate) name: &'static str,
+    pub(crate) default: i64,
+}
+
+const fn property(name: &'static str, default: i64) -> Property {
+    Property { name, default }
+}
+
+pub(crate) const SESSION_TIMEOUT: Property = property("broker.session.timeout.ms", 9_000);
+pub(crate) const HEARTBEAT_INTERVAL: Property = property("broker.heartbeat.interval.ms", 2_000);
+pub(crate) const QUORUM_FETCH_TIMEOUT: Property = property("controller.quorum.fetch.timeout.ms", 2_000);
+pub(crate) const REPLICA_LAG: Property = property("replica.lag.time.max.ms", 30_000);
+pub(crate) const REPLICA_BACKOFF: Property = property("replica.fetch.backoff.ms", 1_000);
+pub(crate) const MIN_ISR: Property = property("min.insync.replicas", 1);
+pub(crate) const REQUEST_TIMEOUT: Property = property("request.timeout.ms", 30_000);
+pub(crate) const MAX_AGE: Property = property("metadata.max.age.ms", 300_000);
+pub(crate) const MAX_IN_FLIGHT: Property = property("max.in.flight.requests.per.connection", 5);
+
+/// What the plan configured. Every value is `None` if this version cannot read the plan.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Settings {
+    pub(crate) plan: Option<Box<Plan>>,
+    /// The plan as it was written, for what [`Plan`] does not hold.
+    pub(crate) written: toml::Table,
+}
+
+impl Settings {
+    pub(crate) fn of(run: &RunStarted) -> Self {
+        let plan = crate::plan::parse(&run.plan_path, &run.plan_text).ok().map(|checked| Box::new(checked.plan));
+        Self { plan, written: run.plan_text.parse().unwrap_or_default() }
+    }
+
+    pub(crate) fn outage_threshold_us(&self) -> Option<i64> {
+        crate::plan::units::duration(self.written.get("outage-threshold")?.as_str()?).ok()?.as_micros().try_into().ok()
+    }
+
+    pub(crate) fn group(&self, name: &str) -> Option<&ProducerGroup> {
+        self.plan.as_ref()?.producers.iter().find(|group| group.name == name)
+    }
+
+    pub(crate) fn topic(&self, name: &str) -> Option<&TopicSpec> {
+        self.plan.as_ref()?.topics.iter().find(|topic| topic.name.as_str() == name)
+    }
+
+    pub(crate) fn of_brokers(&self, property: Property) -> Option<i64> {
+        number(self.plan.as_ref()?.cluster.config.get(property.name), Some(property.default))
+    }
+
+    pub(crate) fn of_topic(&self, topic: &str, property: Property) -> Option<i64> {
+        number(self.topic(topic)?.config.get(property.name), self.of_brokers(property))
+    }
+
+    /// The defaults are the Java client's, so an unset property of librdkafka is unknown.
+    pub(crate) fn of_group(&self, group: &str, property: Property) -> Option<i64> {
+        let group = self.group(group)?;
+        number(group.config.get(property.name), (group.engine != EngineKind::Librdkafka).then_some(property.default))
+    }
+
+    /// A broker timeout in microseconds, as a bound on how long ago a failure began. Kafka's default serves where it is unknown.
+    pub(crate) fn timeout_us(&self, property: Property) -> i64 {
+        self.of_brokers(property).unwrap_or(property.default).clamp(0, i32::MAX.into()) * 1_000
+    }
+
+    /// Whether a group's acknowledgements can depend on followers.
+    pub(crate) fn waits_for_followers(&self, group: &str) -> bool {
+        !matches!(self.group(group).and_then(|group| group.config.get("acks")).map(|acks| acks.trim()), Some("0" | "1"))
+    }
+}
+
+fn number(set: Option<&String>, default: Option<i64>) -> Option<i64> {
+    set.map_or(default, |text| text.trim().parse().ok())
+}

@@ -1,0 +1,71 @@
+//! Remarks on the quality of a run's measurements that do not change its verdict.
+
+use super::layers::words::span;
+use super::load::GroupLoad;
+use super::verdict::LATENESS_P99_MAX_US;
+use super::{ABOVE_BASELINE_US, Analysis};
+
+/// Time synchronisation adjusts the wall clock by less than this.
+const CLOCK_STEP_MAX_US: u64 = 200_000;
+
+pub(super) fn of(analysis: &Analysis) -> Vec<String> {
+    let Analysis { generator, layers, .. } = analysis;
+    let mut warnings = analysis.run().map_or_else(Vec::new, |run| run.warnings.clone());
+    if let Some(step_us) = Some(generator.clock_step_max_us).filter(|us| *us > CLOCK_STEP_MAX_US) {
+        let by = format!("{}.{} s", step_us / 1_000_000, step_us / 100_000 % 10);
+        warnings.push(format!("the system clock jumped by {by}: measurements use a monotonic clock, but times in broker logs are shifted"));
+    }
+    if let Some(late_us) = generator.after_p99_us().filter(|us| *us > LATENESS_P99_MAX_US) {
+        warnings.push(format!("after the baseline the generator was late (p99 {} ms): the machine was busy", late_us / 1000));
+    }
+    for (name, load) in analysis.loads.iter() {
+        if load.out_of_range > 0 {
+            warnings.push(format!("group `{name}`: {} latencies exceed the histogram limit of 600 s", load.out_of_range));
+        }
+        let disagreeing = analysis.requests.disagreeing(name);
+        if disagreeing > 0 && analysis.facts_lost == 0 {
+            warnings
+                .push(format!("group `{name}`: the Metadata request totals of {disagreeing} producers differ from their recorded events"));
+        }
+        warnings.extend(baseline(analysis, name, load));
+    }
+    if layers.not_kept() > 0 {
+        warnings.push(format!("{} observations exceeded the tracking limit: causes and waterfalls may be incomplete", layers.not_kept()));
+    }
+    if layers.not_taken_in() > 0 {
+        let count = layers.not_taken_in();
+        warnings.push(format!("{count} records of the metadata log could not be applied, so causes may be incomplete; see layers.csv"));
+    }
+    let more_steps = analysis.parts.left_out();
+    if more_steps > 0 {
+        warnings.push(format!("the metrics of the last {more_steps} steps are combined"));
+    }
+    if analysis.too_many_zero_rows(&analysis.attribution().windows) {
+        warnings.push("recovery.csv holds outages only: a row for every pair and step would be too many".to_owned());
+    }
+    warnings
+}
+
+/// The default outage threshold follows the baseline, so a missing or slow one changes what counts as an outage.
+fn baseline(analysis: &Analysis, name: &str, load: &GroupLoad) -> Option<String> {
+    if analysis.settings.outage_threshold_us().is_some() || load.due_until_us <= 0 {
+        return None;
+    }
+    let Some(p99_us) = load.baseline_p99_us() else {
+        let has_steps = !analysis.attribution().windows.is_empty();
+        return has_steps.then(|| format!("group `{name}` has no baseline: its outage threshold is 500 ms"));
+    };
+    let (all, threshold_us) = (&analysis.stretches, analysis.basis(name).threshold_us);
+    let group = all.groups.find(name)?;
+    let stalls = all.stretches.iter().filter(|stretch| stretch.pair.group == group && stretch.first_due_us >= 0);
+    let lengths = stalls.map(|stretch| stretch.first_ok_us.unwrap_or(analysis.end_us()) - stretch.first_due_us);
+    let hidden = lengths.filter(|length_us| (ABOVE_BASELINE_US + 1..=threshold_us).contains(length_us)).count();
+    (hidden > 0 && 2 * p99_us > ABOVE_BASELINE_US).then(|| {
+        format!(
+            "the slow baseline of `{name}` (p99 {}) raises its outage threshold to {}, which hides {hidden} of its stalls over 500 ms; \
+             lengthen the warm-up or set `outage-threshold`",
+            span(p99_us),
+            span(threshold_us)
+        )
+    })
+}

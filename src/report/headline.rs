@@ -1,0 +1,105 @@
+//! The key numbers of a run, worded once for the terminal, Markdown and HTML.
+
+use crate::analyze::findings::{Findings, GroupFinding};
+use crate::analyze::incident::model::Diagnosis;
+use crate::analyze::summary;
+use crate::digits::{bytes, grouped};
+use crate::report::text::format::{span_ms, span_us};
+
+/// A record is worth a line if it waited twice as long as any outage, and this much more.
+const SLOWEST_MARGIN_MS: i64 = 2_000;
+
+#[derive(Debug)]
+pub(crate) struct Headline {
+    /// What the verdict rests on, such as `3 of 3 expectations`.
+    pub(crate) qualifier: String,
+    pub(crate) rows: Vec<Row>,
+}
+
+#[derive(Debug)]
+pub(crate) struct Row {
+    pub(crate) label: &'static str,
+    pub(crate) text: String,
+    pub(crate) is_alarming: bool,
+}
+
+impl Headline {
+    pub(crate) fn of(findings: &Findings, diagnosis: &Diagnosis) -> Self {
+        let met = findings.expectations.iter().filter(|expectation| expectation.met == Some(true)).count();
+        let qualifier = match findings.expectations.len() {
+            0 => "the plan has no expectations".to_owned(),
+            all => format!("{met} of {all} expectations"),
+        };
+        let is_damaged = |counts: crate::record::fact::AuditCounts| counts.lost + counts.duplicated + counts.out_of_order > 0;
+        let is_alarming = findings.totals.ok < findings.totals.due || findings.audit.as_ref().is_some_and(|audit| is_damaged(audit.totals));
+        let rows = [
+            Some(Row { label: "Records", text: summary::records(findings), is_alarming }),
+            stuck(diagnosis).or_else(|| slowest(findings, diagnosis)),
+            throughput(findings, diagnosis),
+            Some(metadata(findings, diagnosis)),
+            consumers(findings),
+        ];
+        Self { qualifier, rows: rows.into_iter().flatten().collect() }
+    }
+}
+
+fn stuck(diagnosis: &Diagnosis) -> Option<Row> {
+    let incident = diagnosis.by_severity().into_iter().find(|incident| incident.is_partial)?;
+    let (partition, time) = (incident.partition.as_ref()?, span_ms(incident.longest_outage_ms));
+    let text = format!("a batch for {partition} was retried for {time} while later ones passed ({})", incident.cause.code());
+    Some(Row { label: "Stuck", text, is_alarming: true })
+}
+
+/// Shows a record that was left behind whatever the reason, also of a client that reports no retries.
+fn slowest(findings: &Findings, diagnosis: &Diagnosis) -> Option<Row> {
+    let longest_us = |group: &GroupFinding| {
+        let windows = [&group.latency.baseline, &group.latency.after];
+        windows.into_iter().flat_map(|window| [window.response, window.response_bad]).flatten().map(|times| times.max_us).max()
+    };
+    let (waited_us, group) = findings.groups.iter().filter_map(|group| Some((longest_us(group)?, &group.name))).max()?;
+    let whole = diagnosis.incidents.iter().filter_map(|incident| incident.overlap.as_ref()).map(|overlap| overlap.outage_ms);
+    let outage_ms = diagnosis.incidents.iter().map(|incident| incident.longest_outage_ms).chain(whole).max().unwrap_or(0);
+    let text = format!("a record of `{group}` waited {} while others were acknowledged", span_us(waited_us));
+    (waited_us / 1_000 > (2 * outage_ms + SLOWEST_MARGIN_MS).unsigned_abs()).then_some(Row { label: "Slowest", text, is_alarming: true })
+}
+
+fn throughput(findings: &Findings, diagnosis: &Diagnosis) -> Option<Row> {
+    let traffic = &diagnosis.traffic;
+    let rate = traffic.records_per_second?;
+    let mut text = if rate < 10.0 { format!("{rate:.1} records/s") } else { format!("{} records/s", grouped(rate.round() as u64)) };
+    text.extend(traffic.bytes_per_second.map(|rate| format!(" ({}/s)", bytes(rate))));
+    let latency = match (traffic.baseline_latency, traffic.after_latency) {
+        (Some(before), Some(during)) if !findings.steps.is_empty() => {
+            Some(format!("; p99 latency {} before faults, {} during", span_us(before.p99_us), span_us(during.p99_us)))
+        }
+        _ => traffic
+            .latency
+            .map(|all| format!("; latency p50 {}, p99 {}, max {}", span_us(all.p50_us), span_us(all.p99_us), span_us(all.max_us))),
+    };
+    text.extend(latency);
+    Some(Row { label: "Throughput", text, is_alarming: false })
+}
+
+fn metadata(findings: &Findings, diagnosis: &Diagnosis) -> Row {
+    let total: Option<u64> = findings.groups.iter().map(|group| group.metadata_requests.total).sum();
+    let mut text = total.map_or_else(
+        || "request count unknown".to_owned(),
+        |total| format!("{} request{}", grouped(total), if total == 1 { "" } else { "s" }),
+    );
+    text.extend(total.and(diagnosis.traffic.metadata_requests_per_second_max).map(|peak| format!(", peak {}/s", grouped(peak))));
+    if !findings.requesters.is_empty() {
+        let (sent, received) = findings.requesters.iter().fold((0, 0), |sum, group| (sum.0 + group.sent, sum.1 + group.response_bytes));
+        text += &format!("; requesters sent {} more and received {}", grouped(sent), bytes(received));
+    }
+    Row { label: "Metadata", text, is_alarming: false }
+}
+
+fn consumers(findings: &Findings) -> Option<Row> {
+    let all = Some(&findings.consumers).filter(|all| !all.is_empty())?;
+    let mut text = format!("{} records read", grouped(all.iter().map(|consumer| consumer.records).sum()));
+    let worst_us = all.iter().filter_map(|consumer| consumer.after.or(consumer.baseline)).map(|times| times.p99_us).max();
+    text.extend(worst_us.map(|p99_us| format!(", end-to-end p99 {}", span_us(p99_us))));
+    let truncations: u64 = all.iter().filter_map(|consumer| consumer.errors.get("LOG_TRUNCATION")).sum();
+    text.extend((truncations > 0).then(|| format!("; log truncations after reading: {}", grouped(truncations))));
+    Some(Row { label: "Consumers", text, is_alarming: truncations > 0 })
+}

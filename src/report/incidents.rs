@@ -1,0 +1,45 @@
+//! `incidents.csv`: one row for each incident.
+
+use std::path::Path;
+
+use crate::analyze::incident::model::Incident;
+use crate::record::error::Result;
+use crate::record::files::{cell, replace_table};
+
+pub(super) const INCIDENTS: &str = "incidents.csv";
+
+const COLUMNS: &str = "incident,name,steps,start_ms,end_ms,cause,layer,node,group,partition,stalled_pairs,total_pairs,never_recovered,\
+                       longest_outage_ms,is_partial,overlap_incidents,overlap_outage_ms,breakdown,advice";
+
+pub(super) fn write(folder: &Path, incidents: &[Incident]) -> Result<()> {
+    replace_table(&folder.join(INCIDENTS), COLUMNS, incidents.iter().map(cells))
+}
+
+fn joined(items: impl IntoIterator<Item = impl ToString>, separator: &str) -> String {
+    items.into_iter().map(|item| item.to_string()).collect::<Vec<_>>().join(separator)
+}
+
+fn cells(incident: &Incident) -> [String; 19] {
+    let overlap = incident.overlap.as_ref();
+    [
+        incident.incident.to_string(),
+        incident.name.clone(),
+        joined(&incident.steps, " "),
+        incident.start_ms.to_string(),
+        cell(incident.end_ms),
+        incident.cause.code(),
+        cell(incident.layer.as_ref()),
+        cell(incident.node),
+        cell(incident.group.as_ref()),
+        cell(incident.partition.as_ref()),
+        incident.stalled_pairs.to_string(),
+        incident.total_pairs.to_string(),
+        incident.never_recovered.to_string(),
+        incident.longest_outage_ms.to_string(),
+        incident.is_partial.to_string(),
+        cell(overlap.map(|overlap| joined(&overlap.incidents, " "))),
+        cell(overlap.map(|overlap| overlap.outage_ms)),
+        joined(incident.by_cause().iter().map(|(cause, ms)| format!("{}={ms}", cause.code())), " "),
+        joined(incident.advice.iter().map(|advice| &advice.setting), "; "),
+    ]
+}
