@@ -60,23 +60,23 @@ demo: setup build ## set up, build, and run a plan on a real cluster
 	$(CHAOS) run $(PLAN) --kafka $(KAFKA)
 
 .PHONY: test
-test: ## every feature, on real brokers too, and the demo (11 minutes after the build)
+test: ## test every feature and the demo, including on real brokers (11 minutes after the build)
 	scripts/setup test-tools
 	$(if $(filter-out 0,$(CHAOS_TEST_BROWSER)),CHAOS_TEST_BROWSER='$(CHAOS_TEST_BROWSER)' scripts/setup browser)
 	CHAOS_TEST_BROWSER='$(CHAOS_TEST_BROWSER)' $(MAKE) --no-print-directory quick
 	$(MAKE) --no-print-directory test-live
 
 .PHONY: test-live
-test-live: live-setup ## the part of "make test" that starts brokers
+test-live: live-setup ## run the part of "make test" that starts brokers
 	$(if $(SKIP_ROOT),@echo 'not root: leaving out the tests named as_root_*')
 	$(LIVE) --skip full:: $(ONLY)
 
 .PHONY: test-full
-test-full: test ## "make test", then "make test-long"
+test-full: test ## run "make test", then "make test-long"
 	$(MAKE) --no-print-directory test-long
 
 .PHONY: test-long
-test-long: live-setup ## every shipped plan, older Kafka versions, torture and the blind test (over an hour)
+test-long: live-setup ## test every shipped plan and older Kafka versions; run the torture and blind tests (over an hour)
 	scripts/setup image 3.9.2 4.0.2
 	$(LIVE) full::$(ONLY)
 
@@ -97,20 +97,20 @@ blind: live-setup ## rounds that stick one layer unseen: 20 with and 10 without,
 	CHAOS_BLIND_ROUNDS=20 CHAOS_BLIND_ROUNDS_OF_NOTHING=10 $(LIVE) full::blind
 
 .PHONY: torture
-torture: setup ## what chaos itself survives: killed, stopped, frozen and starved on real brokers; rewrites results/torture (25 minutes)
+torture: setup ## kill, interrupt, suspend and starve chaos during runs; rewrites results/torture (25 minutes)
 	cargo build --release $(LOCKED) --bin chaos --example torture
 	$(TARGET)/release/examples/torture --chaos $(CHAOS) --kafka $(KAFKA) --out results/torture $(TORTURE_FLAGS)
 
 .PHONY: quick
-quick: c-toolchain ## only the tests that need no container engine
+quick: c-toolchain ## run the tests that do not need Docker
 	cargo test $(LOCKED) $(CARGO_FEATURES) $(CARGO_TEST_FLAGS)
 
 .PHONY: build
-build: ## the program, optimised
+build: ## build the release binary
 	cargo build --release $(LOCKED)
 
 .PHONY: bench
-bench: setup c-toolchain java ## all benchmarks, with other producers on a real cluster; rewrites results/bench (25 minutes)
+bench: setup c-toolchain java ## run all benchmarks, including Java and librdkafka; rewrites results/bench (25 minutes)
 	cargo build --release $(LOCKED) --all-features --bin chaos --example bench
 	$(BENCH) about --command 'make bench' --out $(BENCH_OUT)
 	$(BENCH) paired --kafka $(KAFKA) --out $(BENCH_OUT) $(BENCH_PAIRED_FLAGS)
@@ -123,11 +123,11 @@ bench: setup c-toolchain java ## all benchmarks, with other producers on a real 
 	$(BENCH) page --out $(BENCH_OUT)
 
 .PHONY: bench-observers
-bench-observers: setup c-toolchain browser ## speed of the probes, the metadata log reader, "chaos trace" and report.html
+bench-observers: setup c-toolchain browser ## benchmark the probes, the metadata log reader, "chaos trace" and report.html
 	CHAOS_TEST_BROWSER='$(CHAOS_TEST_BROWSER)' cargo bench $(LOCKED) --all-features --bench observers
 
 .PHONY: conformance
-conformance: c-toolchain ## our producer against Java's and librdkafka, on real brokers: hours
+conformance: c-toolchain ## compare the native producer's behaviour with Java and librdkafka (2 hours)
 	scripts/setup all $(KAFKA_TEST_VERSIONS)
 	scripts/setup java $(KAFKA_TEST_VERSIONS)
 	cargo build --release $(LOCKED) --all-features --bin chaos --example conformance
@@ -140,7 +140,7 @@ AGE := producers.*.config."metadata.max.age.ms"
 VARY_AGE := --vary '$(AGE)=$(AGES)' --along 'producers.*.ramp=$(AGES)' --along 'phases.warmup=$(AROUND_AGES)'
 
 .PHONY: results
-results: setup browser ## what metadata.max.age.ms decides, and a roll under two ages; rewrites results/max-age and results/rolling-restart (2 hours)
+results: setup browser ## measure the effects of metadata.max.age.ms; rewrites results/max-age and results/rolling-restart (2 hours)
 	cargo build --release $(LOCKED) --bin chaos --example results
 	$(CHAOS) compare plans/max-age-growth.toml --kafka $(KAFKA) --repeat $(RESULTS_REPEAT) --out $(RESULTS_WORK)/growth \
 	  $(VARY_AGE) --along 'phases.recovery=$(AROUND_AGES)'
@@ -158,12 +158,12 @@ FUZZ_FLAGS := -Cpasses=sancov-module $(addprefix -Cllvm-args=-sanitizer-coverage
   -Cdebug-assertions -Coverflow-checks -Ccodegen-units=1
 
 .PHONY: fuzz
-fuzz: c-toolchain ## whatever finds new paths through the wire's decoders, for FUZZ_SECONDS
+fuzz: c-toolchain ## fuzz the protocol decoders for FUZZ_SECONDS
 	RUSTFLAGS='$(FUZZ_FLAGS)' cargo run --release $(LOCKED) --manifest-path fuzz/Cargo.toml --target-dir $(TARGET)/fuzz \
 	  --target $$(rustc -vV | sed -n 's/^host: //p') --bin wire -- -max_total_time=$(FUZZ_SECONDS) -rss_limit_mb=1024 -malloc_limit_mb=256
 
 .PHONY: lint
-lint: c-toolchain ## format, clippy, documentation, shell scripts
+lint: c-toolchain ## run rustfmt, clippy, rustdoc and shellcheck
 	cargo fmt --check
 	cargo clippy $(LOCKED) --all-features --all-targets -- -D warnings
 	cargo clippy $(LOCKED) --all-features --test live --bench observers -- -D warnings
@@ -172,10 +172,10 @@ lint: c-toolchain ## format, clippy, documentation, shell scripts
 	@for script in $(BASH_SCRIPTS); do bash -n $$script || exit 1; done
 	@for script in $(SH_SCRIPTS); do sh -n $$script || exit 1; done
 	@if command -v shellcheck >/dev/null; then shellcheck $(BASH_SCRIPTS) $(SH_SCRIPTS); \
-	  else echo 'lint: no shellcheck here, the scripts were only parsed'; fi
+	  else echo 'lint: shellcheck is not installed; checked script syntax only'; fi
 
 .PHONY: librdkafka
-librdkafka: c-toolchain ## the program, optimised, with the C client as an engine
+librdkafka: c-toolchain ## build the release binary with the librdkafka engine
 	cargo build --release $(LOCKED) --features librdkafka
 
 .PHONY: browser
@@ -188,7 +188,7 @@ c-toolchain:
 	@$(if $(or $(CARGO_FEATURES),$(filter librdkafka bench conformance fuzz,$(MAKECMDGOALS))),scripts/setup librdkafka)
 
 .PHONY: setup
-setup: ## toolchain, container engine, the image of KAFKA
+setup: ## check Rust, set up Docker, and pull or build the image for KAFKA
 	@scripts/setup all $(KAFKA)
 
 .PHONY: image
@@ -197,9 +197,9 @@ image: ## build the image of KAFKA, e.g. make image KAFKA=4.3.0
 	@images/kafka/build $(KAFKA)
 
 .PHONY: java
-java: ## build the Java producer program for KAFKA, e.g. make java KAFKA=4.3.0
+java: ## build the Java driver for KAFKA, e.g. make java KAFKA=4.3.0
 	@scripts/setup java $(KAFKA)
 
 .PHONY: clean
-clean: build ## remove the containers and networks that runs have left
+clean: build ## remove the containers and networks left by killed runs
 	$(CHAOS) clean

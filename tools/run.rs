@@ -55,7 +55,7 @@ impl Drop for Run {
             Err(error) => error.to_string(),
         };
         // Nobody is left to hand the error to.
-        let _ = writeln!(io::stderr(), "a run could not be ended in order ({problem}): `chaos clean` removes the containers it has left");
+        let _ = writeln!(io::stderr(), "a run did not shut down cleanly ({problem}): `chaos clean` removes its containers");
     }
 }
 

@@ -14,7 +14,7 @@ const FILE: &str = "about.json";
 /// The circumstances. Empty texts would be lies, so what cannot be found out is `unknown`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct About {
-    /// The command that takes all figures.
+    /// Command that runs all benchmarks.
     pub(crate) command: String,
     /// When it began.
     pub(crate) began_at: String,

@@ -38,7 +38,7 @@ impl BenchCluster {
         let plan = kafka_chaos::plan::parse("bench", &text).map_err(|problems| anyhow::anyhow!("{}", problems.render(false)))?.plan;
         let clock = Clock::real();
         let options = UpOptions::new(clock.clone(), Arc::new(|_| {}));
-        let docker = DockerCluster::up(&plan.cluster, &RunId::fresh(&clock), &options).await.context("the cluster does not start")?;
+        let docker = DockerCluster::up(&plan.cluster, &RunId::fresh(&clock), &options).await.context("cannot start the cluster")?;
         let admin = Admin::new(docker.bootstrap(), "bench-admin", clock.clone());
         Ok(Self { docker, admin, clock, topics_made: 0 })
     }
@@ -69,7 +69,7 @@ impl BenchCluster {
         self.admin.create_topics(&[NewTopic { name: name.clone(), placement, config }]).await?;
         let give_up_at = self.clock.now() + KNOWN_WITHIN;
         while !self.is_known_everywhere(&name).await {
-            ensure!(self.clock.now() < give_up_at, "not every broker knows {name} within {} s", KNOWN_WITHIN.as_secs());
+            ensure!(self.clock.now() < give_up_at, "topic {name} did not reach every broker within {} s", KNOWN_WITHIN.as_secs());
             tokio::time::sleep(ROUND).await;
         }
         Ok(name)
@@ -90,11 +90,11 @@ impl BenchCluster {
 
     /// Deletes a topic, so that the disk does not fill.
     pub(crate) async fn delete_topic(&self, name: TopicName) -> anyhow::Result<()> {
-        self.admin.delete_topics(&[name]).await.context("a topic cannot be deleted")
+        self.admin.delete_topics(&[name]).await.context("cannot delete the topic")
     }
 
     /// Removes the cluster.
     pub(crate) async fn down(self) -> anyhow::Result<()> {
-        self.docker.down().await.context("the cluster cannot be removed: chaos clean")
+        self.docker.down().await.context("cannot remove the cluster; run `chaos clean`")
     }
 }

@@ -61,12 +61,12 @@ pub(crate) async fn run(job: Job<'_>) -> anyhow::Result<Measured> {
     command.args(["--payload-file", RECORD_FILE, "--throughput", "-1", "--producer-props"]);
     command.arg(format!("bootstrap.servers={}", job.cluster.bootstrap()));
     command.args(job.setting.properties(Subject::Java));
-    let output = command.stdin(Stdio::null()).stderr(Stdio::piped()).kill_on_drop(true).output().await.context("docker does not start")?;
+    let output = command.stdin(Stdio::null()).stderr(Stdio::piped()).kill_on_drop(true).output().await.context("cannot run docker")?;
     let text = String::from_utf8_lossy(&output.stdout);
     let errors = String::from_utf8_lossy(&output.stderr);
     ensure!(output.status.success(), "ProducerPerformance ended with {}:\n{text}{errors}", output.status);
     let version = job.cluster.image().rsplit_once(':').map_or("unknown", |(_, version)| version);
-    read(&text, version).with_context(|| format!("the output of ProducerPerformance is not understood:\n{text}"))
+    read(&text, version).with_context(|| format!("cannot parse the output of ProducerPerformance:\n{text}"))
 }
 
 /// The figures in the output.

@@ -71,7 +71,7 @@ pub(crate) fn run(load: &LoadArgs) -> anyhow::Result<Measured> {
         config.set(name, value);
     }
     let producer: BaseProducer<Observer> =
-        config.create_with_context(Observer { clock: clock.clone() }).context("librdkafka refuses its configuration")?;
+        config.create_with_context(Observer { clock: clock.clone() }).context("librdkafka rejected its configuration")?;
     let mut value = load.value();
     send(&producer, &clock, load, &mut value, 0, 1)?;
     first_acknowledged(&producer, &clock)?;
@@ -116,7 +116,7 @@ fn send(producer: &BaseProducer<Observer>, clock: &Clock, load: &LoadArgs, value
                     record = returned;
                     wait_and_poll(producer);
                 }
-                Err((error, _)) => bail!("librdkafka refuses a record: {error}"),
+                Err((error, _)) => bail!("librdkafka rejected a record: {error}"),
             }
         }
     }

@@ -22,7 +22,7 @@ pub(crate) struct LoadArgs {
     /// Size of a record's value
     #[arg(long, value_name = "BYTES", default_value_t = 100, value_parser = clap::value_parser!(u64).range(8..=1_000_000))]
     pub(crate) record_bytes: u64,
-    /// A property of the client, by its own names; may be given again
+    /// Client property, using the client's own name; repeatable
     #[arg(long = "set", value_name = "NAME=VALUE", value_parser = property)]
     pub(crate) properties: Vec<(String, String)>,
 }

@@ -54,30 +54,30 @@ struct Args {
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Notes where and of what figures are taken; to be run before the others
+    /// Records the machine and commit; run this first
     About {
-        /// The command that takes all figures
+        /// Command that runs all benchmarks
         #[arg(long)]
         command: String,
-        /// Folder of the results
+        /// Results directory
         #[arg(long, value_name = "DIR", default_value = "results/bench")]
         out: PathBuf,
     },
-    /// Gathers the figures that `cargo bench` has left; writes micro.csv
+    /// Collects the results of `cargo bench`; writes micro.csv
     Micro(MicroArgs),
     /// Many producers in one process, with `chaos run`; writes many.csv
     Many(ManyArgs),
-    /// Makes the page from the files
+    /// Generates README.md from the result files
     Page {
-        /// Folder of the results
+        /// Results directory
         #[arg(long, value_name = "DIR", default_value = "results/bench")]
         out: PathBuf,
     },
-    /// All subjects in turn on one cluster; writes producers.csv
+    /// Measures each client in turn on one cluster; writes producers.csv
     Paired(PairedArgs),
-    /// This project's producer alone, as fast as it goes; prints one line of JSON
+    /// Measures the native producer at maximum throughput; prints one line of JSON
     Native(LoadArgs),
-    /// librdkafka alone, in the same way
+    /// Measures librdkafka in the same way
     #[cfg(feature = "librdkafka")]
     Librdkafka(LoadArgs),
 }

@@ -34,7 +34,7 @@ pub(crate) struct ManyArgs {
     /// Kafka's version
     #[arg(long, value_name = "VERSION", default_value = "4.3.0")]
     pub(crate) kafka: String,
-    /// Folder of the results
+    /// Results directory
     #[arg(long, value_name = "DIR", default_value = "results/bench")]
     pub(crate) out: PathBuf,
 }
@@ -83,7 +83,7 @@ pub(crate) async fn run(args: &ManyArgs, out: &mut impl Write) -> anyhow::Result
         row.memory_bytes_per_producer = base_of(&rows, &row).and_then(|base| row.above(base));
         writeln!(
             out,
-            "{:<10} {:>5} producers  {} KiB each  {} threads  {} % of a core  late by p99 {} ms",
+            "{:<10} {:>5} producers  {} KiB each  {} threads  {} % of a core  p99 lateness {} ms",
             row.engine,
             row.producers,
             text(row.memory_bytes_per_producer.map(|bytes| bytes / 1_024.0)),
@@ -121,7 +121,7 @@ async fn measure(case: &Case, args: &ManyArgs) -> anyhow::Result<Value> {
     let said = folder.path().join("said.txt");
     let file = fs::File::create(&said)?;
     command.stdin(Stdio::null()).stdout(file.try_clone()?).stderr(file);
-    let run = Run::start(&mut command).with_context(|| format!("{} does not start", chaos.display()))?;
+    let run = Run::start(&mut command).with_context(|| format!("cannot run {}", chaos.display()))?;
     let status = ended(run).await?;
     let has_results = status.code().is_some_and(|code| ENDED_WITH_RESULTS.contains(&code));
     ensure!(has_results, "chaos run ended with {status}:\n{}", fs::read_to_string(said).unwrap_or_default());
@@ -141,7 +141,7 @@ async fn ended(mut run: Run) -> io::Result<ExitStatus> {
 /// `target/release/chaos` for `target/release/examples/bench`.
 fn beside_this_program() -> anyhow::Result<PathBuf> {
     let own = std::env::current_exe()?;
-    let folder = own.parent().and_then(Path::parent).context("this program lies in no folder")?;
+    let folder = own.parent().and_then(Path::parent).context("cannot locate this program's directory; use --chaos")?;
     Ok(folder.join("chaos"))
 }
 

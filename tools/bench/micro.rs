@@ -19,7 +19,7 @@ pub(crate) struct MicroArgs {
     /// Criterion's folder
     #[arg(long, value_name = "DIR", default_value = "target/criterion")]
     criterion: PathBuf,
-    /// Folder of the results
+    /// Results directory
     #[arg(long, value_name = "DIR", default_value = "results/bench")]
     out: PathBuf,
 }
@@ -43,7 +43,7 @@ pub(crate) fn run(args: &MicroArgs) -> anyhow::Result<()> {
     find(&args.criterion, DEPTH_MAX, &mut folders)
         .with_context(|| format!("cannot list {}: run cargo bench first", args.criterion.display()))?;
     let mut rows = folders.iter().map(|folder| read(folder)).collect::<anyhow::Result<Vec<Row>>>()?;
-    ensure!(!rows.is_empty(), "{} holds no figures: run cargo bench first", args.criterion.display());
+    ensure!(!rows.is_empty(), "{} contains no results: run cargo bench first", args.criterion.display());
     rows.sort_by(|left, right| left.benchmark.cmp(&right.benchmark));
     fs::create_dir_all(&args.out)?;
     let mut writer = csv::Writer::from_path(args.out.join(FILE))?;

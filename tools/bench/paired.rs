@@ -28,23 +28,23 @@ pub(crate) struct PairedArgs {
     /// Records per run
     #[arg(long, value_name = "N", default_value_t = 2_000_000)]
     pub(crate) records: u64,
-    /// Records of each one's short run, whose CPU time is taken off to see what a further record costs; 0: no short runs [default: a quarter
+    /// Records in the short run that is subtracted to calculate marginal CPU time; 0 disables short runs [default: a quarter
     /// of --records]
     #[arg(long, value_name = "N")]
     pub(crate) short_records: Option<u64>,
     /// Size of a record's value
     #[arg(long, value_name = "BYTES", default_value_t = 100)]
     pub(crate) record_bytes: u64,
-    /// Who is measured
+    /// Clients to measure
     #[arg(long, value_delimiter = ',', default_values = ["native", "librdkafka", "java"])]
     pub(crate) subjects: Vec<Subject>,
-    /// With which properties
+    /// Property sets to use
     #[arg(long, value_delimiter = ',', default_values = ["same", "defaults"])]
     pub(crate) settings: Vec<Setting>,
     /// Kafka's version
     #[arg(long, value_name = "VERSION", default_value = "4.3.0")]
     pub(crate) kafka: String,
-    /// Folder of the results
+    /// Results directory
     #[arg(long, value_name = "DIR", default_value = "results/bench")]
     pub(crate) out: PathBuf,
 }

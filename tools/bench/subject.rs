@@ -44,7 +44,7 @@ impl Subject {
     }
 }
 
-/// With which properties.
+/// Property sets to use.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
 pub(crate) enum Setting {
     /// The same for all: see [`Setting::properties`].
@@ -132,7 +132,7 @@ async fn run_myself(subject: Subject, job: Job<'_>) -> anyhow::Result<Measured> 
     }
     let output = command.stdin(Stdio::null()).stderr(Stdio::inherit()).kill_on_drop(true).output().await?;
     ensure!(output.status.success(), "{} ended with {}", subject.name(), output.status);
-    serde_json::from_slice(&output.stdout).with_context(|| format!("{} did not print its figures", subject.name()))
+    serde_json::from_slice(&output.stdout).with_context(|| format!("{} printed no results", subject.name()))
 }
 
 #[cfg(test)]

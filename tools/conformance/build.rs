@@ -18,9 +18,9 @@ const MEASURED: [&str; 6] = ["src", "clients", "images", "plans", "Cargo.toml", 
 /// # Errors
 /// The program cannot be read, or is older than one of its sources.
 pub(crate) fn name(program: &Path) -> anyhow::Result<String> {
-    let made_at = modified_at(program).with_context(|| format!("cannot read {}: cargo build --release makes it", program.display()))?;
+    let made_at = modified_at(program).with_context(|| format!("cannot read {}: run cargo build --release", program.display()))?;
     if let Some(newer) = newer_source(made_at) {
-        bail!("{} is older than {}: cargo build --release makes it anew", program.display(), newer.display());
+        bail!("{} is older than {}: run cargo build --release", program.display(), newer.display());
     }
     let (kind, digest) = match contents() {
         Some(contents) => ("sources", Sha256::digest(contents)),

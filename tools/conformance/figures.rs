@@ -157,10 +157,10 @@ pub(crate) fn run_row(cell: &Cell, run: &RunFile, variant: &Variant, (build, com
 fn distrust(run: &RunFile, variant: &Variant) -> Vec<String> {
     let mut reasons = Vec::new();
     if run.facts_lost > 0 {
-        reasons.push(format!("{} facts were lost", run.facts_lost));
+        reasons.push(format!("{} events were dropped", run.facts_lost));
     }
     if variant.has_due_times && run.generator.baseline_lateness.is_none() {
-        reasons.push("nobody knows how late the load generator was".to_owned());
+        reasons.push("the load generator's lateness is unknown".to_owned());
     }
     reasons.extend(run.groups.iter().filter(|group| group.totals.sent == 0).map(|group| format!("`{}` never sent", group.name)));
     reasons

@@ -68,22 +68,22 @@ struct Arguments {
     /// How often each plan is run on each version
     #[arg(long, default_value_t = 3)]
     repeat: u32,
-    /// Runs whose load generator was later than this are tried again, and not used: p99 in the baseline, in milliseconds
+    /// Repeat or exclude runs whose baseline p99 generator lateness exceeds this many milliseconds
     #[arg(long, value_name = "MS", default_value_t = LATE_MS_MAX)]
     late_ms: u64,
-    /// Only make the pages anew from the tables
+    /// Regenerate the reports from the CSV files without running plans
     #[arg(long)]
     only_table: bool,
-    /// Only say what would be run, and how long it would take
+    /// Print the schedule and estimated duration without running plans
     #[arg(long)]
     dry_run: bool,
     /// The program to run plans with
     #[arg(long, value_name = "FILE", default_value = "target/release/chaos")]
     chaos: PathBuf,
-    /// Folder of the tables and pages
+    /// Directory for CSV files and reports
     #[arg(long, value_name = "DIR", default_value = "results/conformance")]
     out: PathBuf,
-    /// Folder of the runs themselves
+    /// Directory for individual runs
     #[arg(long, value_name = "DIR", default_value = "target/conformance")]
     work: PathBuf,
 }
@@ -97,7 +97,7 @@ fn shipped_plans() -> Vec<PathBuf> {
 
 fn main() -> anyhow::Result<()> {
     let arguments = Arguments::parse();
-    fs::create_dir_all(&arguments.out).with_context(|| format!("cannot make {}", arguments.out.display()))?;
+    fs::create_dir_all(&arguments.out).with_context(|| format!("cannot create {}", arguments.out.display()))?;
     let mut store = Store::read(&arguments.out, arguments.late_ms)?;
     if !arguments.only_table {
         measure_missing(&arguments, &mut store)?;
@@ -148,7 +148,7 @@ fn measure_missing(arguments: &Arguments, store: &mut Store) -> anyhow::Result<(
 fn asked(arguments: &Arguments) -> anyhow::Result<Vec<Cell>> {
     let name = |plan: &PathBuf| -> anyhow::Result<String> {
         let text = fs::read_to_string(plan).with_context(|| format!("cannot read {}", plan.display()))?;
-        let table: toml::Table = text.parse().with_context(|| format!("{} is no TOML", plan.display()))?;
+        let table: toml::Table = text.parse().with_context(|| format!("{} is not valid TOML", plan.display()))?;
         let name = table.get("name").and_then(toml::Value::as_str);
         name.map(str::to_owned).with_context(|| format!("{} has no name", plan.display()))
     };
@@ -174,7 +174,7 @@ fn clients(names: &[String]) -> anyhow::Result<Vec<Client>> {
     let mut chosen = Vec::new();
     for name in names {
         let Some(client) = CLIENTS.iter().find(|client| client.name == name) else {
-            bail!("no client is called `{name}`; there are {}", CLIENTS.map(|client| client.name).join(", "));
+            bail!("unknown client `{name}`; choose from {}", CLIENTS.map(|client| client.name).join(", "));
         };
         let kind = EngineKind::of_name(client.engine).context("the plan language has no such engine")?;
         registry::engine(kind).with_context(|| format!("leave it out with --clients, or build it in: `{name}`"))?;

@@ -26,7 +26,7 @@ const ATTEMPTS: u32 = 2;
 const WITH_RESULTS: [i32; 3] = [0, 1, 4];
 
 /// What is said when somebody wanted the end.
-const STOPPED: &str = "stopped; what was measured so far is kept, and the same command goes on from there";
+const STOPPED: &str = "stopped; completed runs are saved, and the same command resumes the measurement";
 
 /// What is run, and where.
 #[derive(Debug)]
@@ -58,7 +58,7 @@ impl Bench<'_> {
                 Err(error) => problem = format!("{error:#}"),
             }
         }
-        bail!("{} on Kafka {} broke down {ATTEMPTS} times: {problem}", cell.plan, cell.kafka)
+        bail!("{} on Kafka {} failed {ATTEMPTS} times: {problem}", cell.plan, cell.kafka)
     }
 
     fn attempt(&self, cell: &Cell, variant: &Variant) -> anyhow::Result<(PathBuf, RunFile)> {
@@ -66,7 +66,7 @@ impl Bench<'_> {
         if folder.exists() {
             fs::remove_dir_all(&folder).with_context(|| format!("cannot remove {}", folder.display()))?;
         }
-        fs::create_dir_all(&folder).with_context(|| format!("cannot make {}", folder.display()))?;
+        fs::create_dir_all(&folder).with_context(|| format!("cannot create {}", folder.display()))?;
         let (plan, out, said) = (folder.join("plan.toml"), folder.join("run"), folder.join("progress.txt"));
         fs::write(&plan, &variant.text)?;
         let mut command = Command::new(self.program);
@@ -113,7 +113,7 @@ impl Bench<'_> {
         match Command::new(self.program).arg("clean").stdout(Stdio::null()).status() {
             Ok(cleaned) if cleaned.success() => Ok(ended),
             _ => bail!(
-                "a run did not end in order, and its containers could not be removed: `chaos clean` removes them, `docker ps` shows them"
+                "a run did not shut down cleanly, and its containers could not be removed: `chaos clean` removes them, `docker ps` shows them"
             ),
         }
     }

@@ -191,14 +191,14 @@ impl<'de> Deserialize<'de> for Values {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let text = String::deserialize(deserializer)?;
         let values = text.split_whitespace().map(str::parse).collect::<Result<_, _>>();
-        values.map(Self).map_err(|_| D::Error::custom(format!("`{text}` is no list of values")))
+        values.map(Self).map_err(|_| D::Error::custom(format!("`{text}` is not a list of values")))
     }
 }
 
 /// Both tables.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Store {
-    /// Runs whose load generator was later than this are not used: p99 in the baseline, in milliseconds.
+    /// Repeat or exclude runs whose baseline p99 generator lateness exceeds this many milliseconds.
     pub(crate) late_ms_max: u64,
     /// Runs.
     pub(crate) runs: Vec<RunRow>,
@@ -215,7 +215,7 @@ impl Store {
         let store = Self { late_ms_max, runs: read_table(&runs_file(folder))?, figures: read_table(&figures_file(folder))? };
         let cells: BTreeSet<Cell> = store.runs.iter().map(RunRow::cell).collect();
         let stray = store.figures.iter().find(|row| !cells.contains(&cell_of(row)));
-        anyhow::ensure!(stray.is_none(), "figures.csv speaks of a run that runs.csv does not hold: {stray:?}");
+        anyhow::ensure!(stray.is_none(), "figures.csv refers to a run that is missing from runs.csv: {stray:?}");
         Ok(store)
     }
 

@@ -80,7 +80,7 @@ pub(crate) type Refusal<'a> = &'a dyn Fn(&ProducerGroup) -> Option<String>;
 /// # Errors
 /// The plan is not sound, or no client can make the load of one of its groups.
 pub(crate) fn derive(text: &str, clients: &[Client], refusal: Refusal<'_>) -> anyhow::Result<Variant> {
-    let mut plan: Table = text.parse().context("the plan is no TOML")?;
+    let mut plan: Table = text.parse().context("the plan is not valid TOML")?;
     let name = plan.get("name").and_then(Value::as_str).context("the plan has no name")?.to_owned();
     let originals = tables(&plan, "producers");
     let mut groups = Vec::new();
@@ -94,14 +94,14 @@ pub(crate) fn derive(text: &str, clients: &[Client], refusal: Refusal<'_>) -> an
         for client in clients {
             let clone = clone_of(original, *client, of, each)?;
             if let Some(why) = refused(&plan, &clone, refusal)? {
-                left_out.push(format!("{} cannot make `{of}`: {why}", client.name));
+                left_out.push(format!("{} cannot run `{of}`: {why}", client.name));
                 continue;
             }
             groups.push(VariantGroup { name: group_name(*client, of), client: client.name, of: of.to_owned(), count: each });
             clones.push(Value::Table(clone));
         }
         if !groups.iter().any(|group| group.of == of) {
-            bail!("no client can make the load of `{of}`: {}", left_out.join("; "));
+            bail!("no client can run the group `{of}`: {}", left_out.join("; "));
         }
     }
     plan.insert("producers".to_owned(), Value::Array(clones));
@@ -217,7 +217,7 @@ mod tests {
                 if original.cluster.security.is_some() { (original.producers.len(), CLIENTS.len() - 1) } else { (0, CLIENTS.len()) };
             assert_eq!(variant.left_out.len(), left_out, "{}: {:?}", variant.plan, variant.left_out);
             assert!(
-                variant.left_out.iter().all(|why| why.ends_with("the engine librdkafka cannot speak SASL_SSL")),
+                variant.left_out.iter().all(|why| why.ends_with("the librdkafka engine does not support SASL_SSL")),
                 "{:?}",
                 variant.left_out
             );
@@ -282,7 +282,7 @@ is = "== 1"
     fn a_client_that_refuses_is_left_out_with_its_reason() {
         let refusal = |group: &ProducerGroup| (group.engine.name() == "librdkafka").then(|| "no such key".to_owned());
         let variant = derive(PLAN, &CLIENTS, &refusal).unwrap();
-        assert_eq!(variant.left_out, ["librdkafka cannot make `steady`: no such key"]);
+        assert_eq!(variant.left_out, ["librdkafka cannot run `steady`: no such key"]);
         assert_eq!(variant.groups.len(), 3);
         assert!(!variant.text.contains("librdkafka"));
         assert!(derive(PLAN, &CLIENTS, &|_| Some("no".to_owned())).is_err());

@@ -67,7 +67,7 @@ impl Run {
 /// # Errors
 /// It cannot be read.
 pub(crate) fn manifest(comparison: &Path) -> anyhow::Result<Manifest> {
-    Manifest::read(comparison)?.with_context(|| format!("{} is no comparison's folder", comparison.display()))
+    Manifest::read(comparison)?.with_context(|| format!("{} is not a comparison directory", comparison.display()))
 }
 
 /// All runs of a comparison that are in its figures, in their order: no controls, which repeat the first setting alone.
@@ -77,7 +77,7 @@ pub(crate) fn manifest(comparison: &Path) -> anyhow::Result<Manifest> {
 pub(crate) fn runs(comparison: &Path) -> anyhow::Result<Vec<Run>> {
     let manifest = manifest(comparison)?;
     if !states(comparison, &manifest)?.iter().all(|state| state.is_finished()) {
-        bail!("not all runs of {0} are there: chaos compare --resume {0}", comparison.display());
+        bail!("not all runs of {0} have finished; run chaos compare --resume {0}", comparison.display());
     }
     let of_entry = |entry: &RunEntry| {
         let folder = comparison.join(RUNS).join(&entry.folder);
@@ -117,12 +117,12 @@ fn run(folder: &Path) -> anyhow::Result<Run> {
     }
     let findings = analysis.finish();
     if matches!(findings.verdict, Verdict::Interrupted | Verdict::Unknown) {
-        bail!("its figures cannot be trusted: {} ({})", findings.verdict.word(), findings.reasons.join("; "));
+        bail!("its measurements are unreliable: {} ({})", findings.verdict.word(), findings.reasons.join("; "));
     }
     if let Some(step) = findings.checks.iter().find(|check| check.is_unconfirmed_step()) {
-        bail!("a step was not what the plan wanted: {}", step.reasons.join("; "));
+        bail!("a step did not complete as planned: {}", step.reasons.join("; "));
     }
-    let started = analysis.run().context("its first fact is missing")?.clone();
+    let started = analysis.run().context("its first event is missing")?.clone();
     let plan = plan::parse(&started.plan_path, &started.plan_text)?.plan;
     let name = folder.file_name().map_or_else(String::new, |name| name.to_string_lossy().into_owned());
     Ok(Run { name, started, plan, findings, lives })
@@ -152,7 +152,7 @@ mod tests {
     #[test]
     fn a_comparison_that_is_not_whole_is_refused() {
         let folder = tempfile::tempdir().unwrap();
-        assert!(runs(folder.path()).unwrap_err().to_string().contains("is no comparison's folder"));
+        assert!(runs(folder.path()).unwrap_err().to_string().contains("is not a comparison directory"));
         manifest().write(folder.path()).unwrap();
         assert!(runs(folder.path()).unwrap_err().to_string().starts_with("not all runs of "));
     }

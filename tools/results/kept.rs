@@ -32,7 +32,7 @@ pub(crate) fn write(comparison: &Path, path: &Path) -> anyhow::Result<()> {
 /// The run cannot be read, or its report cannot be written.
 pub(crate) fn report(comparison: &Path, run: &str, path: &Path) -> anyhow::Result<()> {
     let made = Replay::read(&comparison.join(RUNS).join(run)).and_then(|run| run.write_page());
-    let made = made.with_context(|| format!("cannot make the report of {run} in {}", comparison.display()))?;
+    let made = made.with_context(|| format!("cannot generate the report of {run} in {}", comparison.display()))?;
     fs::copy(&made, path).with_context(|| format!("cannot write {}", path.display()))?;
     Ok(())
 }

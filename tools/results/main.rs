@@ -23,7 +23,7 @@ use std::path::PathBuf;
 
 use clap::{Parser, Subcommand};
 
-/// Pages of results, from the folders of comparisons.
+/// Generates the reports in `results/` from comparison directories.
 #[derive(Debug, Parser)]
 #[command(name = "results")]
 struct Args {
@@ -33,7 +33,7 @@ struct Args {
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// What metadata.max.age.ms decides, and what it costs
+    /// Effects and cost of metadata.max.age.ms
     MaxAge {
         /// The comparison of plans/max-age-growth.toml
         #[arg(long, value_name = "DIR")]
@@ -41,20 +41,20 @@ enum Command {
         /// The comparison of plans/max-age-pause.toml
         #[arg(long, value_name = "DIR")]
         pause: PathBuf,
-        /// Folder of the page
+        /// Output directory
         #[arg(long, value_name = "DIR", default_value = "results/max-age")]
         out: PathBuf,
     },
-    /// A rolling restart under two ages
+    /// A rolling restart with two values of metadata.max.age.ms
     RollingRestart {
         /// The comparison of plans/rolling-restart.toml
         #[arg(long, value_name = "DIR")]
         compared: PathBuf,
-        /// Folder of the page
+        /// Output directory
         #[arg(long, value_name = "DIR", default_value = "results/rolling-restart")]
         out: PathBuf,
     },
-    /// The top of a page, as CHAOS_TEST_BROWSER draws it
+    /// Screenshot of a report's first screen, taken with CHAOS_TEST_BROWSER
     Picture {
         /// The page
         #[arg(value_name = "HTML")]

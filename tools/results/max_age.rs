@@ -109,7 +109,7 @@ pub(crate) fn write(growth: &Path, pause: &Path, out: &Path) -> anyhow::Result<(
     for run in growth.iter().chain(&pause) {
         all.requests.extend(request_rows(run)?);
     }
-    fs::create_dir_all(out).with_context(|| format!("cannot make {}", out.display()))?;
+    fs::create_dir_all(out).with_context(|| format!("cannot create {}", out.display()))?;
     kept::write(of_growth, &out.join(page::max_age::GROWTH_COMPARED))?;
     kept::write(of_pause, &out.join(page::max_age::PAUSE_COMPARED))?;
     table::write(&out.join("growth.csv"), &all.growth)?;
@@ -119,8 +119,8 @@ pub(crate) fn write(growth: &Path, pause: &Path, out: &Path) -> anyhow::Result<(
 }
 
 fn growth_row(run: &Run) -> anyhow::Result<GrowthRow> {
-    let growth = run.findings.growth.first().with_context(|| format!("{}: no topic grew", run.name))?;
-    let seen = growth.cached_ms.with_context(|| format!("{}: no cache ever showed the growth", run.name))?;
+    let growth = run.findings.growth.first().with_context(|| format!("{}: no partitions were added", run.name))?;
+    let seen = growth.cached_ms.with_context(|| format!("{}: no producer discovered the new partitions", run.name))?;
     let age_ms = run.property_ms(&growth.group, AGE, AGE_DEFAULT_MS)?;
     Ok(GrowthRow {
         run: run.name.clone(),
@@ -138,8 +138,8 @@ fn growth_row(run: &Run) -> anyhow::Result<GrowthRow> {
 
 fn pause_rows(run: &Run) -> anyhow::Result<Vec<PauseRow>> {
     let of = |action: &str| run.findings.steps.iter().find(|step| step.action == action);
-    let step = of("pause").with_context(|| format!("{}: nothing froze", run.name))?;
-    let thawed = of("unpause").with_context(|| format!("{}: what froze stayed so", run.name))?;
+    let step = of("pause").with_context(|| format!("{}: no broker was paused", run.name))?;
+    let thawed = of("unpause").with_context(|| format!("{}: the paused broker was never resumed", run.name))?;
     let frozen_ms = thawed.requested_ms - step.requested_ms;
     let row = |outage: &kafka_chaos::analyze::findings::OutageFigures| {
         let spread = outage.outage_ms.with_context(|| format!("{}: `{}` had no pairs in use", run.name, outage.group))?;

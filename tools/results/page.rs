@@ -12,7 +12,7 @@ use crate::gather::Run;
 
 /// What the pages do not show.
 pub(crate) const CONTROLS: &str = "\
-The controls of each comparison (its first setting once more, before the first round and after the last) show drift, and are in no figure of this page.";
+Control runs repeat the first variant before and after each comparison to detect drift. They are excluded from these results.";
 
 /// Something that is claimed of every run.
 #[derive(Clone, Debug)]
@@ -51,7 +51,7 @@ pub(crate) fn hold_to(claims: &[Claim]) -> anyhow::Result<()> {
         .map(|claim| format!("{} ({} of {}; {})", claim.text, claim.holds, claim.of, claim.worst))
         .collect();
     if !broken.is_empty() {
-        bail!("what the page claims does not hold: {}", broken.join("; "));
+        bail!("the results contradict the report's claims: {}", broken.join("; "));
     }
     Ok(())
 }
@@ -76,7 +76,7 @@ pub(crate) fn about<'r>(runs: impl Iterator<Item = &'r Run>) -> anyhow::Result<S
     let all: BTreeSet<String> = runs.map(of).collect();
     match all.len() {
         1 => Ok(all.into_iter().collect()),
-        _ => bail!("the runs were not made with the same versions on the same machine: {all:?}"),
+        _ => bail!("the runs used different versions or machines: {all:?}"),
     }
 }
 
@@ -108,7 +108,7 @@ mod tests {
     fn a_page_is_held_to_what_it_claims_and_nothing_speaks_for_no_run() {
         assert!(hold_to(&[claim(5, 5)]).is_ok());
         let broken = hold_to(&[claim(5, 5), claim(4, 5), claim(0, 0)]).unwrap_err().to_string();
-        assert_eq!(broken, "what the page claims does not hold: it holds (4 of 5; 9 s); it holds (0 of 0; 9 s)");
+        assert_eq!(broken, "the results contradict the report's claims: it holds (4 of 5; 9 s); it holds (0 of 0; 9 s)");
         assert!(claims_table(&[claim(4, 5)]).ends_with("| it holds | 4 of 5 | 9 s |\n"));
     }
 

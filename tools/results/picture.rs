@@ -25,7 +25,7 @@ const ALL_IN_VIEW_ARE_DRAWN: &str = "[...document.querySelectorAll('figure.chart
 /// There is no page or no browser, or the picture cannot be written.
 pub(crate) fn write(page: &Path, out: &Path) -> anyhow::Result<()> {
     let page = page.canonicalize().with_context(|| format!("there is no page {}", page.display()))?;
-    let mut browser = Browser::start().context("a picture needs a browser: CHAOS_TEST_BROWSER=1, or its program")?;
+    let mut browser = Browser::start().context("a screenshot needs a browser: set CHAOS_TEST_BROWSER to 1 or an executable")?;
     let window = json!({"width": WIDTH, "height": HEIGHT, "deviceScaleFactor": 1, "mobile": false});
     browser.call("Emulation.setDeviceMetricsOverride", &window);
     browser.call("Emulation.setScrollbarsHidden", &json!({"hidden": true}));
@@ -34,7 +34,7 @@ pub(crate) fn write(page: &Path, out: &Path) -> anyhow::Result<()> {
     // Charts draw in a microtask, observers call before the next frame.
     browser.run("await new Promise(requestAnimationFrame); await new Promise(requestAnimationFrame);");
     let shot = browser.call("Page.captureScreenshot", &json!({"format": "png"}));
-    let png = STANDARD.decode(shot["data"].as_str().unwrap_or_default()).context("the browser made no picture")?;
+    let png = STANDARD.decode(shot["data"].as_str().unwrap_or_default()).context("the browser returned no screenshot")?;
     table::write_bytes(out, &png)
 }
 
@@ -50,7 +50,7 @@ mod tests {
         std::fs::write(&page, "<!DOCTYPE html><title>p</title><body style=\"background: #123456\"><p>A page").unwrap();
         // Without a browser there is none, and that is said.
         if let Err(error) = write(&page, &out) {
-            return assert!(error.to_string().contains("a picture needs a browser"), "{error}");
+            return assert!(error.to_string().contains("a screenshot needs a browser"), "{error}");
         }
         let png = std::fs::read(&out).unwrap();
         // The header's width and height, behind the signature.

@@ -104,11 +104,11 @@ pub(crate) fn write(compared: &Path, out: &Path) -> anyhow::Result<()> {
     let rows: Vec<RollRow> = runs.iter().map(row).collect::<anyhow::Result<_>>()?;
     let path = compared.join(COMPARISON);
     let text = fs::read_to_string(&path).with_context(|| format!("cannot read {}", path.display()))?;
-    let comparison: Comparison = serde_json::from_str(&text).with_context(|| format!("{} is no comparison", path.display()))?;
-    fs::create_dir_all(out).with_context(|| format!("cannot make {}", out.display()))?;
+    let comparison: Comparison = serde_json::from_str(&text).with_context(|| format!("{} is not a comparison", path.display()))?;
+    fs::create_dir_all(out).with_context(|| format!("cannot create {}", out.display()))?;
     table::write(&out.join("runs.csv"), &rows)?;
     for name in KEPT {
-        fs::copy(compared.join(name), out.join(name)).with_context(|| format!("cannot keep {name} of {}", compared.display()))?;
+        fs::copy(compared.join(name), out.join(name)).with_context(|| format!("cannot copy {name} from {}", compared.display()))?;
     }
     kept::write(compared, &out.join(COMPARE))?;
     if let Some(first) = rows.first() {
@@ -118,9 +118,13 @@ pub(crate) fn write(compared: &Path, out: &Path) -> anyhow::Result<()> {
 }
 
 fn row(run: &Run) -> anyhow::Result<RollRow> {
-    let roll =
-        run.findings.steps.iter().find(|step| step.action == "rolling").with_context(|| format!("{}: nothing was rolled", run.name))?;
-    let outage = roll.outages.first().with_context(|| format!("{}: nobody sent during the roll", run.name))?;
+    let roll = run
+        .findings
+        .steps
+        .iter()
+        .find(|step| step.action == "rolling")
+        .with_context(|| format!("{}: the run has no `rolling` step", run.name))?;
+    let outage = roll.outages.first().with_context(|| format!("{}: no producer sent during the rolling restart", run.name))?;
     let longest = outage.outage_ms.with_context(|| format!("{}: no pairs were in use", run.name))?;
     let waits = waits_after_kills(&run.findings);
     Ok(RollRow {

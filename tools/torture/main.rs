@@ -14,7 +14,7 @@ use clap::Parser;
 
 use self::rounds::Setting;
 
-/// Rounds of `chaos` under blows.
+/// Disrupts `chaos` at random moments and checks its results and cleanup.
 #[derive(Debug, Parser)]
 #[command(name = "torture")]
 struct Args {
@@ -27,13 +27,13 @@ struct Args {
     /// How many rounds
     #[arg(long, default_value_t = 60)]
     rounds: u32,
-    /// What everything is drawn from
+    /// Random seed
     #[arg(long, default_value_t = 1)]
     seed: u64,
-    /// Folder of the page; none is written without it
+    /// Write a report to this directory
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
-    /// Folder for what the rounds leave, to be looked at afterwards; else a temporary one
+    /// Keep each round's files in this directory [default: a temporary directory]
     #[arg(long, value_name = "DIR")]
     work: Option<PathBuf>,
 }
@@ -44,16 +44,16 @@ fn main() -> anyhow::Result<()> {
     let work = args.work.as_deref().unwrap_or(temporary.path());
     std::fs::create_dir_all(work).with_context(|| format!("cannot create {}", work.display()))?;
     let chaos = std::path::absolute(&args.chaos)?;
-    anyhow::ensure!(chaos.exists(), "{} is not there: build it, or name it with --chaos", chaos.display());
+    anyhow::ensure!(chaos.exists(), "{} does not exist: build it, or name it with --chaos", chaos.display());
     let setting = Setting { chaos: &chaos, kafka: &args.kafka, rounds: args.rounds, seed: args.seed, work };
     let outcomes = rounds::carry_out(&setting, &mut |outcome| say(&outcome.line()))?;
     let failed = outcomes.iter().filter(|outcome| !outcome.problems.is_empty()).count();
     say(&format!("{} rounds with seed {}, {failed} with problems", outcomes.len(), args.seed));
     if let Some(out) = &args.out {
         page::write(out, &page::About { seed: args.seed, kafka: &args.kafka }, &outcomes)?;
-        say(&format!("the page is {}", out.join("README.md").display()));
+        say(&format!("wrote {}", out.join("README.md").display()));
     }
-    anyhow::ensure!(failed == 0, "{failed} of {} rounds were not survived; the same again: --seed {}", outcomes.len(), args.seed);
+    anyhow::ensure!(failed == 0, "{failed} of {} rounds failed; reproduce with --seed {}", outcomes.len(), args.seed);
     Ok(())
 }
 

@@ -42,7 +42,7 @@ impl Bar {
 /// All of them.
 pub(super) fn table<'a>(bars: impl Iterator<Item = &'a Bar>) -> String {
     let rows: Vec<_> = bars.map(Bar::row).collect();
-    format!("## Bars\n\n{}", super::table(&["", "bar", "measured", ""], &rows))
+    format!("## Targets\n\n{}", super::table(&["", "target", "measured", ""], &rows))
 }
 
 #[cfg(test)]

@@ -16,7 +16,7 @@ const KIB: f64 = 1_024.0;
 /// The section.
 pub(super) fn section(folder: &Path, about: &About) -> anyhow::Result<Section> {
     let measured = rows::<Row>(folder, FILE)?.unwrap_or_default();
-    let mut text = String::from("## Many producers in one process, one record a second each\n\n");
+    let mut text = String::from("## Many producers in one process, one record per second each\n\n");
     if measured.is_empty() {
         text.push_str("Not measured.\n\n");
     } else {
@@ -27,13 +27,14 @@ pub(super) fn section(folder: &Path, about: &About) -> anyhow::Result<Section> {
             "peak memory MiB",
             "threads",
             "CPU % of a core",
-            "late by p50 ms",
-            "late by p99 ms",
-            "records lost",
+            "p50 lateness ms",
+            "p99 lateness ms",
+            "unacknowledged records",
         ];
         text.push_str(&table(&columns, &measured.iter().map(cells).collect::<Vec<_>>()));
         text.push_str(
-            "KiB each: resident memory above the run with one producer (of its own engine, or else of ours), by each producer more.\n\n",
+            "*KiB each* is the resident memory per additional producer, relative to a run with one producer\n\
+             (of the same engine if measured, otherwise native).\n\n",
         );
     }
     let of_ours =
@@ -43,7 +44,7 @@ pub(super) fn section(folder: &Path, about: &About) -> anyhow::Result<Section> {
     let bars = vec![
         bar("memory each", 60.0, " KiB", of_ours(|row| row.memory_bytes_per_producer.map(|bytes| bytes / KIB))),
         bar("threads", about.cores as f64 + THREADS_BESIDE_CORES, "", of_ours(|row| row.threads_max.map(|threads| threads as f64))),
-        bar("late by p99", 20.0, " ms", of_ours(|row| row.lateness_p99_us.map(|us| us as f64 / 1e3))),
+        bar("p99 lateness", 20.0, " ms", of_ours(|row| row.lateness_p99_us.map(|us| us as f64 / 1e3))),
     ];
     Ok(Section { text, bars })
 }

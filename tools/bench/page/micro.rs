@@ -7,10 +7,12 @@ use crate::page::{Section, rows, table, three_digits};
 
 /// The section.
 pub(super) fn section(folder: &Path) -> anyhow::Result<Section> {
-    let mut text = String::from("## Parts of the hot path, on one thread\n\n");
+    let mut text = String::from("## Single-threaded microbenchmarks\n\n");
     match rows::<Row>(folder, FILE)? {
         None => text.push_str("Not measured.\n\n"),
-        Some(rows) => text.push_str(&table(&["benchmark", "median", "95 % confidence", "by"], &rows.iter().map(cells).collect::<Vec<_>>())),
+        Some(rows) => {
+            text.push_str(&table(&["benchmark", "median", "95% confidence interval", "per"], &rows.iter().map(cells).collect::<Vec<_>>()))
+        }
     }
     Ok(Section { text, bars: Vec::new() })
 }

@@ -26,7 +26,7 @@ const FURTHER_CPU: Figure = |row| row.further_cpu_seconds_per_million;
 /// The section, with its picture beside it.
 pub(super) fn section(folder: &Path) -> anyhow::Result<Section> {
     let measured = rows::<Row>(folder, FILE)?.unwrap_or_default();
-    let mut text = String::from("## One producer as fast as it goes\n\n");
+    let mut text = String::from("## Single-producer throughput\n\n");
     if measured.is_empty() {
         text.push_str("Not measured.\n\n");
         return Ok(Section { text, bars: bars(&measured) });
@@ -35,10 +35,10 @@ pub(super) fn section(folder: &Path) -> anyhow::Result<Section> {
     let (records, rounds) = (grouped(measured[0].records), measured.iter().map(|row| row.round).max().unwrap_or(0));
     let short = measured[0].short_records.map_or_else(|| "unknown".to_owned(), grouped);
     text.push_str(&format!(
-        "{records} records a run, {rounds} rounds, three brokers, 6 partitions, 3 replicas. CPU is the whole process's, and so Java's has the start \
-         of the JVM and its compiler in it; *further* is what a run needs more than one of {short} records, by a record more: the start is not \
-         in it, but a compiler that is still at work is. Java's latencies are its tool's: whole milliseconds, of a part of the records if there \
-         are a million or more.\n\n![Records per second and CPU time of three \
+        "{records} records per run, {rounds} rounds, three brokers, 6 partitions, 3 replicas. CPU time covers the whole process,\n\
+         including JVM startup and JIT compilation. *Marginal* CPU time subtracts a run of {short} records, which removes startup\n\
+         but not ongoing compilation. Java's tool reports latency in whole milliseconds, and samples it in runs of a million\n\
+         records or more.\n\n![Records per second and CPU time of three \
          producers]({PICTURE})\n\n"
     ));
     for setting in [Setting::Same, Setting::Defaults] {
@@ -51,7 +51,7 @@ fn of_setting(measured: &[Row], setting: Setting) -> String {
     let figures: [(&str, Figure); 7] = [
         ("records/s", RATE),
         ("CPU s per million", CPU),
-        ("per further million", FURTHER_CPU),
+        ("marginal CPU s per million", FURTHER_CPU),
         ("peak memory MiB", |row| row.memory_bytes_max.map(|bytes| bytes as f64 / MIB)),
         ("threads", |row| row.threads.map(|threads| threads as f64)),
         ("latency p50 ms", |row| row.latency_p50_us.map(|us| us as f64 / 1e3)),
@@ -71,7 +71,7 @@ fn of_setting(measured: &[Row], setting: Setting) -> String {
         let ratio = |figure| ranged(ratios(measured, setting, other, figure), three_digits);
         vec![format!("chaos / {}", other.title()), ratio(RATE), ratio(CPU), ratio(FURTHER_CPU)]
     };
-    text.push_str(&table(&["ratio, round by round", "records/s", "CPU per record", "per further record"], &OTHERS.map(of_other)));
+    text.push_str(&table(&["ratio within a round", "records/s", "CPU per record", "marginal CPU per record"], &OTHERS.map(of_other)));
     text
 }
 
@@ -81,7 +81,7 @@ fn with(setting: Setting) -> String {
         |properties: &[(&str, &str)]| properties.iter().map(|(name, value)| format!("`{name}={value}`")).collect::<Vec<_>>().join(", ");
     let shared = text(setting.shared_properties());
     if shared.is_empty() {
-        return "each one's own defaults".to_owned();
+        return "each client's defaults".to_owned();
     }
     let [ours, theirs] = [Subject::Native, Subject::Librdkafka].map(|subject| text(setting.own_properties(subject)));
     format!("{shared}; chaos and Java {ours}; librdkafka {theirs}")
@@ -95,10 +95,10 @@ fn bars(measured: &[Row]) -> Vec<Bar> {
     let ratio = |other, figure: Figure| ratios(measured, Setting::Same, other, figure).map(|spread| spread.median);
     let bar = |what: &str, limit, measured| Bar { what: what.to_owned(), limit, unit: "x", measured };
     vec![
-        bar("CPU per record, of librdkafka's", Limit::AtMost(0.7), ratio(Subject::Librdkafka, CPU)),
-        bar("records/s, of librdkafka's", Limit::AtLeast(1.0), ratio(Subject::Librdkafka, RATE)),
-        bar("CPU per record, of Java's", Limit::AtMost(0.1), ratio(Subject::Java, CPU)),
-        bar("CPU per further record, of Java's", Limit::AtMost(0.1), ratio(Subject::Java, FURTHER_CPU)),
+        bar("CPU per record relative to librdkafka", Limit::AtMost(0.7), ratio(Subject::Librdkafka, CPU)),
+        bar("records/s relative to librdkafka", Limit::AtLeast(1.0), ratio(Subject::Librdkafka, RATE)),
+        bar("CPU per record relative to Java", Limit::AtMost(0.1), ratio(Subject::Java, CPU)),
+        bar("marginal CPU per record relative to Java", Limit::AtMost(0.1), ratio(Subject::Java, FURTHER_CPU)),
     ]
 }
 

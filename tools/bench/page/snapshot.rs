@@ -20,7 +20,7 @@ const SHOWN_PARTITIONS: i32 = 1_000;
 /// The section, with its picture beside it.
 pub(super) fn section(folder: &Path) -> anyhow::Result<Section> {
     let measured = rows::<Row>(folder, FILE)?.unwrap_or_default();
-    let mut text = String::from("## Reading the snapshot while it is swapped\n\n");
+    let mut text = String::from("## Metadata snapshot reads during updates\n\n");
     if measured.is_empty() {
         text.push_str("Not measured.\n\n");
         return Ok(Section { text, bars: bars(&measured) });
@@ -28,7 +28,8 @@ pub(super) fn section(folder: &Path) -> anyhow::Result<Section> {
     fs::write(folder.join(PICTURE), picture(&measured))?;
     let unit = Spread::of(measured.iter().filter(|row| row.way == UNIT).filter_map(|row| row.cpu_ns));
     text.push_str(&format!(
-        "CPU time per read and wall time per read, {} partitions, {} swaps/s asked for; one undisturbed `arc-swap` load takes {}.\n\n![CPU time \
+        "CPU and wall time per read with {} partitions and a target of {} swaps/s.\n\
+         An uncontended `arc-swap` load takes {}.\n\n![CPU time \
          per read]({PICTURE})\n\n",
         grouped(SHOWN_PARTITIONS.unsigned_abs().into()),
         grouped(MOST_SWAPS_PER_SECOND.into()),
@@ -36,9 +37,10 @@ pub(super) fn section(folder: &Path) -> anyhow::Result<Section> {
     ));
     text.push_str(&reads_table(&measured));
     text.push_str(&format!(
-        "`swaps/s`, `swap`: swaps that were made, and the writer's time for one, with {MOST_READERS} readers. `seen`: until the slowest of \
-         {MOST_READERS} readers has read the new snapshot, which with more readers than cores is when the scheduler lets it (median / longest). \
-         An asterisk: fewer than nine in ten of the swaps asked for were made in each round, so its readers were disturbed less often; for the bars, a case of ours with one is not measured.\n\n"
+        "With {MOST_READERS} readers, `swaps/s` is the achieved rate and `swap` is the writer's time per swap. `seen` is the median and\n\
+         maximum time until all readers have the new snapshot; it depends on the scheduler when readers outnumber cores.\n\
+         An asterisk marks cases that achieved under 90% of the target rate in every round, and so had less contention.\n\
+         Such `snapshot_cell` cases count as not measured in the table of targets.\n\n"
     ));
     text.push_str(&drop_table(&measured));
     Ok(Section { text, bars: bars(&measured) })
@@ -104,7 +106,7 @@ fn drop_table(measured: &[Row]) -> String {
         vec![three_digits(f64::from(*partitions)), median(Spread::of(drops))]
     };
     let rows: Vec<_> = sizes.iter().map(of_size).collect();
-    table(&["partitions of a snapshot whose last holder is a reader", "its drop takes that reader"], &rows)
+    table(&["partitions in the snapshot", "time for the last reader to free it"], &rows)
 }
 
 fn bars(measured: &[Row]) -> Vec<Bar> {
@@ -114,13 +116,13 @@ fn bars(measured: &[Row]) -> Vec<Bar> {
     let swaps = grouped(MOST_SWAPS_PER_SECOND.into());
     vec![
         Bar {
-            what: "snapshot: CPU per read, of one undisturbed load, worst case".to_owned(),
+            what: "snapshot: CPU per read relative to an uncontended load, worst case".to_owned(),
             limit: Limit::AtMost(1.3),
             unit: "x",
             measured: worst(measured, |_| true, |row| row.way == UNIT, cpu, f64::max),
         },
         Bar {
-            what: format!("snapshot: {MOST_READERS} readers, {swaps} swaps/s, faster than `RwLock<Arc>`, worst case"),
+            what: format!("snapshot: {MOST_READERS} readers, {swaps} swaps/s, speedup over `RwLock<Arc>`, worst case"),
             limit: Limit::AtLeast(10.0),
             unit: "x",
             measured: worst(measured, is_most, |row| row.way == RW_LOCK && is_most(row), faster, f64::min),

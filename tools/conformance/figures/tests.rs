@@ -137,11 +137,8 @@ fn a_failed_expectation_is_a_finding_but_lateness_makes_a_run_unusable() {
     assert_eq!(row.clients, "librdkafka 2.10");
     let rows = [
         (RUN.replace("\"p99_us\": 900", "\"p99_us\": 30000"), "the load generator was late: p99 30 ms in the baseline"),
-        (RUN.replace("\"facts_lost\": 0", "\"facts_lost\": 3"), "3 facts were lost"),
-        (
-            RUN.replace(r#"{"count": 9, "p50_us": 1, "p99_us": 900, "max_us": 1000}"#, "null"),
-            "nobody knows how late the load generator was",
-        ),
+        (RUN.replace("\"facts_lost\": 0", "\"facts_lost\": 3"), "3 events were dropped"),
+        (RUN.replace(r#"{"count": 9, "p50_us": 1, "p99_us": 900, "max_us": 1000}"#, "null"), "the load generator's lateness is unknown"),
         (RUN.replace("\"sent\": 9", "\"sent\": 0"), "`native-g` never sent"),
     ];
     let closed = Variant { has_due_times: false, ..variant() };

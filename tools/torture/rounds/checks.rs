@@ -44,7 +44,7 @@ pub(crate) struct Left {
 pub(crate) fn after(scene: &Scene<'_>) -> anyhow::Result<Left> {
     let mut left = Left { verdict: "none".to_owned(), ..Left::default() };
     if scene.said.contains("panicked") || scene.said.contains("internal error") {
-        left.problems.push(format!("a panic; it said:\n{}", scene.said));
+        left.problems.push(format!("a panic; output:\n{}", scene.said));
     }
     let of_run = [scene.out.to_owned()];
     let of_comparison = runs_of(scene.out);
@@ -55,19 +55,19 @@ pub(crate) fn after(scene: &Scene<'_>) -> anyhow::Result<Left> {
         (left.verdict, left.reasons) = (folder.verdict.clone(), folder.reasons.clone());
         left.problems.extend(folder.problems.iter().cloned());
         if scene.trial.blow != Blow::Kill && !folder.parts.is_empty() {
-            left.problems.push(format!("half files: {}", folder.parts.join(", ")));
+            left.problems.push(format!("incomplete files: {}", folder.parts.join(", ")));
         }
         report(scene.site, path, &folder, &mut left.problems)?;
     }
     // The runs of a comparison that are over by the blow have nothing to do with it.
     left.problems.extend(ending(scene, &read(folders.last().map_or(scene.out, PathBuf::as_path))));
     for (seen, path) in scene.seen.iter().filter(|(seen, path)| !read(path).bytes.starts_with(seen)) {
-        left.problems.push(format!("{} bytes of facts were seen in {}, and are not there any more", seen.len(), path.display()));
+        left.problems.push(format!("{} bytes of events disappeared from {}", seen.len(), path.display()));
     }
     clean(scene, &mut left)?;
     match scene.site.foreign.change() {
         Ok(change) => left.problems.extend(change),
-        Err(error) => left.problems.push(format!("what is not ours cannot be seen any more: {error:#}")),
+        Err(error) => left.problems.push(format!("cannot inspect the unrelated Docker resources: {error:#}")),
     }
     Ok(left)
 }
@@ -85,7 +85,7 @@ fn ending(scene: &Scene<'_>, folder: &Folder) -> Option<String> {
         blow if blow.ends() => stopped(scene.trial, code, folder),
         _ => gone_on(scene.trial, code, folder),
     }?;
-    Some(format!("{wrong}: code {code:?}, verdict {} for {:?}; it said:\n{}", folder.verdict, folder.reasons, scene.said))
+    Some(format!("{wrong}: code {code:?}, verdict {} for {:?}; output:\n{}", folder.verdict, folder.reasons, scene.said))
 }
 
 fn code_of(verdict: &str) -> i32 {
@@ -129,7 +129,7 @@ fn stopped(trial: &Trial, code: Option<i32>, folder: &Folder) -> Option<&'static
         _ => is_late(trial),
     };
     let is_well = (code == Some(130) && is_told) || is_over(trial, code, folder);
-    (!is_well).then_some("stopped, but not as it should be")
+    (!is_well).then_some("wrong result for an interrupted run")
 }
 
 fn gone_on(trial: &Trial, code: Option<i32>, folder: &Folder) -> Option<&'static str> {
@@ -137,13 +137,13 @@ fn gone_on(trial: &Trial, code: Option<i32>, folder: &Folder) -> Option<&'static
     // A reader that goes away is no reason to doubt a run; being frozen or starved is one, and the only one.
     let may_be = if matches!(trial.blow, Blow::CloseOutput | Blow::CloseErrors) { LATE_BY_ITSELF } else { LATE };
     if code != Some(code_of(&folder.verdict)) || code == Some(130) {
-        Some("it should have gone on")
+        Some("the run should have continued")
     } else if must_be_unknown(trial.blow, trial.moment) && !is_unknown {
-        Some("its load was late, but it trusts its figures")
+        Some("the generator was late, but the verdict is not UNKNOWN")
     } else if is_unknown && !folder.reasons.iter().all(|reason| may_be.iter().any(|words| reason.starts_with(words))) {
-        Some("it doubts its figures for another reason than the blow")
+        Some("the verdict is UNKNOWN for a reason unrelated to the fault")
     } else if !is_unknown && folder.verdict != "PASS" {
-        Some("its verdict is not the plan's")
+        Some("unexpected verdict for this plan")
     } else {
         None
     }
@@ -176,7 +176,7 @@ fn report(site: &Site<'_>, path: &Path, folder: &Folder, problems: &mut Vec<Stri
         return Ok(());
     }
     if folder.is_complete && told.stdout != folder.run {
-        problems.push("report --json tells something else than run.json".to_owned());
+        problems.push("report --json differs from run.json".to_owned());
     }
     if !folder.has_ended && told.status.code() != Some(130) {
         problems.push(format!("report of a run without an end: {}", told.status));
@@ -189,7 +189,7 @@ fn report(site: &Site<'_>, path: &Path, folder: &Folder, problems: &mut Vec<Stri
         problems.push(format!("report: {}, {}", again.status, text(&again.stderr)));
     }
     if folder.is_complete && drawn.is_some() && drawn != redrawn {
-        problems.push("the page made again is another one".to_owned());
+        problems.push("the regenerated report.html differs".to_owned());
     }
     Ok(())
 }
@@ -200,7 +200,7 @@ fn clean(scene: &Scene<'_>, left: &mut Left) -> anyhow::Result<()> {
     left.cleaned = before.len();
     let was_killed = scene.trial.blow == Blow::Kill || scene.status.is_none();
     if !was_killed && !before.is_empty() {
-        left.problems.push(format!("it has left {}", before.join(", ")));
+        left.problems.push(format!("the run left {}", before.join(", ")));
     }
     let cleaned = chaos(scene.site, &["clean"])?;
     if !cleaned.status.success() {

@@ -36,7 +36,7 @@ pub(crate) fn read(path: &Path) -> Folder {
         folder.facts += 1;
         match serde_json::from_slice::<Value>(line) {
             Ok(fact) if fact["fact"].is_string() && fact["time_us"].is_i64() => folder.has_ended |= fact["fact"] == "run_ended",
-            Ok(_) => folder.problems.push(format!("line {} of facts.jsonl is no fact", folder.facts)),
+            Ok(_) => folder.problems.push(format!("line {} of facts.jsonl is not an event", folder.facts)),
             Err(error) => folder.problems.push(format!("line {} of facts.jsonl: {error}", folder.facts)),
         }
     }

@@ -40,7 +40,7 @@ impl Foreign {
     /// The engine does not answer, or one of them is gone.
     pub(crate) fn change(&self) -> anyhow::Result<Option<String>> {
         let now = self.inspect()?;
-        Ok((now != self.before).then(|| format!("what is not ours was touched: {} became {now}", self.before)))
+        Ok((now != self.before).then(|| format!("an unrelated Docker resource changed: {} became {now}", self.before)))
     }
 
     fn inspect(&self) -> anyhow::Result<String> {

@@ -90,11 +90,11 @@ pub(crate) fn carry_out(trial: &Trial, site: &Site<'_>) -> anyhow::Result<Outcom
         seen.extend(runs_of(&out).into_iter().map(|run| (read(&run).bytes, run)));
         trial.blow.strike(&mut child)?;
     } else {
-        problems.push(format!("the moment never came; it said:\n{}", child.said()));
+        problems.push(format!("the run never reached the trigger point; output:\n{}", child.said()));
     }
     let status = child.end(WITHIN)?;
     if status.is_none() {
-        problems.push(format!("it has not ended within {} s; it said:\n{}", WITHIN.as_secs(), child.said()));
+        problems.push(format!("the run did not end within {} s; output:\n{}", WITHIN.as_secs(), child.said()));
     }
     let pid = child.pid();
     let said = child.said();
