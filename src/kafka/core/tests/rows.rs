@@ -1,5 +1,5 @@
-//! The rules by their numbers in the list that this client was ported by (of the Java producer, 4.3.0): which tests show each, and those
-//! that show what no other file does.
+//! `ROWS` below numbers the metadata rules of the Java producer 4.3.0 and names the tests of each. This file also holds the tests for
+//! rules that no other file covers.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
