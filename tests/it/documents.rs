@@ -2,6 +2,9 @@
 
 mod examples;
 
+use std::fs;
+use std::path::Path;
+
 use self::examples::{Rule, rule_of};
 
 #[test]
@@ -17,6 +20,29 @@ fn commands_in_documents_work() {
         true
     });
     assert!(ran > 0, "no commands found: the search is broken");
+}
+
+/// The anchor that GitHub gives a heading.
+fn anchor(heading: &str) -> String {
+    heading.trim_start_matches('#').trim().to_lowercase().replace(' ', "-").replace(|c: char| !c.is_alphanumeric() && !"-_".contains(c), "")
+}
+
+#[test]
+fn links_lead_to_existing_files_and_headings() {
+    let mut broken = Vec::new();
+    for document in examples::documents(Path::new(env!("CARGO_MANIFEST_DIR"))) {
+        let text = fs::read_to_string(&document).unwrap();
+        for link in text.split("](").skip(1).filter_map(|rest| rest.split(')').next()).filter(|link| !link.contains("://")) {
+            let (file, fragment) = link.split_once('#').unwrap_or((link, ""));
+            let target = if file.is_empty() { document.clone() } else { document.parent().unwrap().join(file) };
+            let has_heading = |page: String| page.lines().any(|line| line.starts_with('#') && anchor(line) == fragment);
+            let exists = if fragment.is_empty() { target.exists() } else { fs::read_to_string(&target).is_ok_and(has_heading) };
+            if !exists {
+                broken.push(format!("{}: {link}", document.display()));
+            }
+        }
+    }
+    assert!(broken.is_empty(), "{broken:#?}");
 }
 
 #[test]

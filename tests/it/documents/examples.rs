@@ -81,7 +81,7 @@ pub(crate) fn for_each(check: impl Fn(&mut Example, &Path) -> bool) -> usize {
 }
 
 /// Every document that may show commands.
-fn documents(root: &Path) -> Vec<PathBuf> {
+pub(crate) fn documents(root: &Path) -> Vec<PathBuf> {
     let mut found = vec![root.join("README.md"), root.join("CONTRIBUTING.md")];
     let pages = ["docs", "docs/reference"]
         .into_iter()
