@@ -109,7 +109,7 @@ pub(crate) fn derive(text: &str, clients: &[Client], refusal: Refusal<'_>) -> an
     plan.insert("expect".to_owned(), Value::Array(expectations));
     let text = toml::to_string(&plan)?;
     let checked = plan::parse("the derived plan", &text)?.plan;
-    let takes_nodes_down = checked.steps.iter().any(|step| takes_a_node_away(&step.action));
+    let takes_nodes_down = tables(&plan, "step").iter().any(takes_a_node_away);
     let has_due_times = checked.producers.iter().any(|group| matches!(group.load, Load::Open { .. }));
     let growth = growth(&checked);
     let load = Timeline::of(&checked).end_at.expected;
@@ -124,11 +124,11 @@ fn growth(plan: &Plan) -> Option<(String, u32)> {
     })
 }
 
-fn takes_a_node_away(action: &Action) -> bool {
-    match action {
-        Action::AddPartitions { .. } | Action::CreateTopic { .. } | Action::DeleteTopic { .. } | Action::Wait { .. } => false,
-        Action::Repeat { steps, .. } => steps.iter().any(|step| takes_a_node_away(&step.action)),
-        _ => true,
+/// Reads the TOML, because the public `Action` shows steps that it cannot express as waits.
+fn takes_a_node_away(step: &Table) -> bool {
+    match step.get("repeat").and_then(Value::as_table) {
+        Some(repeat) => tables(repeat, "steps").iter().any(takes_a_node_away),
+        None => !["add-partitions", "create-topic", "delete-topic", "delete-records", "wait"].iter().any(|key| step.contains_key(*key)),
     }
 }
 
@@ -182,8 +182,6 @@ fn expectations(plan: &Table, groups: &[VariantGroup]) -> Vec<Value> {
 mod tests {
     use std::path::Path;
 
-    use kafka_chaos::plan::model::Step;
-
     use super::*;
 
     fn shipped() -> Vec<String> {
@@ -191,18 +189,6 @@ mod tests {
         let files = std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
         let plans = files.filter(|file| file.extension().is_some_and(|extension| extension == "toml"));
         plans.map(|file| std::fs::read_to_string(file).unwrap()).collect()
-    }
-
-    /// Steps, those within repeats too, wherever they stand in their file.
-    fn without_lines(steps: &[Step]) -> Vec<Step> {
-        let mut steps = steps.to_vec();
-        for step in &mut steps {
-            step.line = 0;
-            if let Action::Repeat { steps, .. } = &mut step.action {
-                *steps = without_lines(steps);
-            }
-        }
-        steps
     }
 
     #[test]
@@ -223,7 +209,8 @@ mod tests {
             );
             assert_eq!(derived.producers.len(), original.producers.len() * clients);
             assert_eq!((&derived.cluster, &derived.topics, derived.phases), (&original.cluster, &original.topics, original.phases));
-            assert_eq!(without_lines(&derived.steps), without_lines(&original.steps));
+            assert_eq!(tables(&variant.text.parse().unwrap(), "step"), tables(&text.parse().unwrap(), "step"));
+            assert_eq!(derived.steps.len(), original.steps.len());
             for (clone, told) in derived.producers.iter().zip(&variant.groups) {
                 let source = original.producers.iter().find(|group| group.name == told.of).unwrap();
                 assert_eq!(clone.name, format!("{}-{}", told.client, told.of));
@@ -306,6 +293,8 @@ is = "== 1"
         };
         assert!(!with("add-partitions = { topic = 'orders', to = 6 }"));
         assert!(with("kill = { broker = 2 }"));
+        assert!(with("rolling = { then = 'clients-recovered' }"));
+        assert!(!with("wait = { for = 'clients-recovered' }"));
         assert!(with("repeat = { times = 2, steps = [{ at = '0s', restart = { broker = 1, down = '4s' } }] }"));
     }
 }
