@@ -124,27 +124,54 @@ fn retries_that_come_back_out_of_order_are_queued_in_the_order_of_their_numbers(
     }
 }
 
-/// A broker that refuses a partition's first batch, because it has not made its replica yet, and then takes the second: it knows no producer, and
-/// up to Kafka 4.4 it takes any first number from one (KAFKA-15591). The first batch is never taken any more. To a client it looks like any batch
-/// that came back behind an acknowledged one, as here; Java's does not tell them apart either.
-#[test]
-fn a_batch_that_later_ones_overtook_is_sent_in_vain_until_its_time_is_over() {
-    let mut lab = Lab::settled(&[("linger.ms", "0"), ("request.timeout.ms", "3000"), ("delivery.timeout.ms", "10000")]);
-    let [first, second] = [1, 2].map(|mark| sent(&mut lab, 0, mark));
+/// Sends three records to a broker that rejects the first request and then, having no producer state, accepts any sequence number.
+/// Returns each record's outcome and the whole seconds after which it was reported.
+fn after_a_rejected_first_batch(in_flight: &str) -> Vec<(u64, Outcome, u64)> {
+    let mut lab = Lab::settled(&[
+        ("linger.ms", "0"),
+        ("request.timeout.ms", "3000"),
+        ("delivery.timeout.ms", "10000"),
+        ("max.in.flight.requests.per.connection", in_flight),
+    ]);
+    let began = lab.now;
+    let first = sent(&mut lab, 0, 1);
+    lab.append(0, 2);
+    lab.run_silent(ms(1));
     lab.answer_produce(&first, 6);
-    lab.answer_well(&second);
     lab.append(0, 3);
-    let mut told = Vec::new();
+    let (mut outcomes, mut expected) = (Vec::new(), None);
     for _ in 0..12_000 {
         lab.run_silent(ms(1));
         lab.take_written(3).iter().for_each(|metadata| lab.answer_well(metadata));
         for written in lab.take_written(PRODUCE) {
-            lab.answer_produce(&written, if written.numbers() == [(0, 0, 1, 1)] { 45 } else { 0 });
+            let (_, _, sequence, records) = written.numbers()[0];
+            let is_accepted = expected.is_none_or(|expected| expected == sequence);
+            if is_accepted {
+                expected = Some(sequence + i32::try_from(records).unwrap());
+            }
+            lab.answer_produce(&written, if is_accepted { 0 } else { 45 });
         }
-        told.append(&mut lab.take_outcomes());
+        let seconds = lab.now.since(began).as_secs();
+        outcomes.extend(lab.take_outcomes().into_iter().map(|(mark, outcome)| (mark, outcome, seconds)));
     }
-    assert!(matches!(&told[..], [(2, Outcome::Ok { .. }), (3, Outcome::Ok { .. }), (1, Outcome::Indeterminate(_))]), "{told:?}");
-    assert_eq!(bumps(&lab), [0_i16; 0], "no gap is seen");
+    assert_eq!(bumps(&lab), [0_i16; 0], "the producer sees no gap");
+    outcomes
+}
+
+/// As in Java 4.3.0 (KAFKA-14359): `TransactionManager.canRetry` bumps the epoch only for the batch after the last acknowledged one.
+#[test]
+fn an_overtaken_first_batch_is_retried_until_the_delivery_timeout() {
+    let outcomes = after_a_rejected_first_batch("5");
+    assert!(
+        matches!(&outcomes[..], [(2, Outcome::Ok { .. }, 0), (3, Outcome::Ok { .. }, 0), (1, Outcome::Indeterminate(_), 10)]),
+        "{outcomes:?}"
+    );
+}
+
+#[test]
+fn with_one_request_in_flight_the_first_batch_is_not_overtaken() {
+    let outcomes = after_a_rejected_first_batch("1");
+    assert!(matches!(&outcomes[..], [(1, Outcome::Ok { .. }, 0), (2, Outcome::Ok { .. }, 0), (3, Outcome::Ok { .. }, 0)]), "{outcomes:?}");
 }
 
 #[test]
