@@ -115,7 +115,7 @@ mod tests {
     #[test]
     fn what_is_not_built_in_names_its_feature() {
         let error = codec(&[("compression.type", "zstd")]).unwrap_err();
-        assert_eq!(error.to_string(), "`compression.type` = zstd is not built in: it is C code, and comes with the cargo feature `zstd`");
+        assert_eq!(error.to_string(), "`compression.type` = zstd is not available in this build; rebuild with `--features zstd`");
     }
 
     #[cfg(feature = "zstd")]

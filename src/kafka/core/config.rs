@@ -173,10 +173,10 @@ pub enum ConfigError {
     #[error("To use the idempotent producer, max.in.flight.requests.per.connection must be set to at most 5. Current value is {0}.")]
     IdempotenceWithTooManyInFlight(usize),
     /// A property that this producer cannot follow, and must not ignore.
-    #[error("`{0}` cannot be set: this producer has no transactions; leave it out (idempotence needs only `enable.idempotence`)")]
+    #[error("`{0}` cannot be set: transactions are not supported; remove it (idempotence requires only `enable.idempotence`)")]
     NoTransactions(String),
     /// It needs code that this build does not have.
-    #[error("`{key}` = {value} is not built in: it is C code, and comes with the cargo feature `{feature}`")]
+    #[error("`{key}` = {value} is not available in this build; rebuild with `--features {feature}`")]
     NotBuiltIn {
         /// The key.
         key: &'static str,
@@ -308,7 +308,7 @@ fn buffer_bytes(key: &str, value: &str) -> Result<Option<u32>, ConfigError> {
     match value.parse() {
         Ok(-1_i64) => Ok(None),
         Ok(bytes @ 0..) if bytes <= i64::from(i32::MAX) => Ok(u32::try_from(bytes).ok()),
-        _ => Err(bad(key, value, "a whole number of bytes, or -1 for the system's own")),
+        _ => Err(bad(key, value, "a whole number of bytes, or -1 for the operating system's default")),
     }
 }
 
@@ -378,7 +378,7 @@ mod tests {
     #[test]
     fn transactions_are_refused_and_not_ignored() {
         let error = read(&[("transactional.id", "t-1")]).unwrap_err();
-        assert!(error.to_string().contains("has no transactions"), "{error}");
+        assert!(error.to_string().contains("transactions are not supported"), "{error}");
     }
 
     #[test]

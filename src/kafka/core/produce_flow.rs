@@ -155,7 +155,12 @@ impl ProducerCore {
             }
         }
         for sent in batches.into_rest() {
-            self.complete(node, sent, Reply::error(ErrorCode::UNKNOWN_SERVER_ERROR, "not in the response".to_owned()), now);
+            self.complete(
+                node,
+                sent,
+                Reply::error(ErrorCode::UNKNOWN_SERVER_ERROR, "The Produce response omits this partition".to_owned()),
+                now,
+            );
         }
         self.take_leader_hints(node, &hints, now);
     }
