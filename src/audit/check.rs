@@ -8,7 +8,7 @@ use rustc_hash::FxHashMap;
 use super::ledger::{Index, Outcomes};
 use super::lost::{self, Edge, Segments};
 use super::sequences::Sequences;
-use crate::ids::{LeaderEpoch, TopicPartition};
+use crate::ids::{LeaderEpoch, TopicId, TopicPartition};
 use crate::kafka::wire::log::LogBatch;
 use crate::load::payload;
 use crate::record::audit::{AuditCounts, AuditPair, AuditPartition, EpochStart, LostPlace, LostRecords};
@@ -20,6 +20,7 @@ pub(super) const EPOCHS_MAX: usize = 1_000;
 #[derive(Debug)]
 pub struct PartitionCheck {
     partition: TopicPartition,
+    topic_id: Option<TopicId>,
     next_offset: i64,
     summary: AuditPartition,
     /// By the producer's place in the index.
@@ -54,7 +55,12 @@ impl PartitionCheck {
     #[must_use]
     pub fn new(partition: TopicPartition, log_start_offset: i64) -> Self {
         let summary = AuditPartition::empty(partition.clone(), log_start_offset);
-        Self { partition, next_offset: log_start_offset, summary, found: FxHashMap::default() }
+        Self { partition, topic_id: None, next_offset: log_start_offset, summary, found: FxHashMap::default() }
+    }
+
+    /// Identifies the topic, so that records which the plan deleted from it do not count as lost.
+    pub(super) fn with_topic_id(self, id: TopicId) -> Self {
+        Self { topic_id: Some(id), ..self }
     }
 
     /// First offset that has not been seen: what comes before it is passed over.
@@ -141,7 +147,8 @@ impl PartitionCheck {
         self.summary.end_offset = self.next_offset;
         let (mut pairs, mut lost, mut lost_untold) = (Vec::new(), Vec::new(), 0);
         // Each offset that the plan deleted accounts for at most one record, from before its producer's first remaining one.
-        let mut deletable = index.deleted.get(&self.partition).map_or(0, |before| self.summary.log_start_offset.min(*before) as usize);
+        let deleted_before = self.topic_id.and_then(|id| index.deleted.get(&(id, self.partition.partition)));
+        let mut deletable = deleted_before.map_or(0, |before| self.summary.log_start_offset.min(*before) as usize);
         for (place, said) in index.on(&self.partition) {
             let found = self.found.remove(&place).unwrap_or_default();
             let missing = said.acknowledged.without(&found.numbers);

@@ -10,7 +10,7 @@ use std::sync::{Mutex, PoisonError};
 
 use super::sequences::Sequences;
 use super::service::Service;
-use crate::ids::{PartitionIndex, ProducerIndex, TopicName, TopicPartition};
+use crate::ids::{PartitionIndex, ProducerIndex, TopicId, TopicName, TopicPartition};
 use crate::load::seed::group_hash;
 
 /// Records of which outcomes are kept, unless told otherwise: up to 16 bits each, some 400 MB if all are spread as badly as can be.
@@ -103,7 +103,7 @@ pub struct Ledger {
     admitted: AtomicU64,
     refused: AtomicU64,
     producers: Mutex<BTreeMap<(String, ProducerIndex), ProducerEntry>>,
-    deleted: Mutex<BTreeMap<TopicPartition, i64>>,
+    deleted: Mutex<BTreeMap<(TopicId, PartitionIndex), i64>>,
     /// Kept even when the audit is off.
     pub(crate) service: Service,
 }
@@ -162,8 +162,8 @@ impl Ledger {
     }
 
     /// The plan deletes the records before this offset, so the audit does not count them as lost.
-    pub(crate) fn deleting(&self, partition: TopicPartition, before: i64) {
-        self.deleted.lock().unwrap_or_else(PoisonError::into_inner).insert(partition, before);
+    pub(crate) fn deleting(&self, topic: TopicId, partition: PartitionIndex, before: i64) {
+        self.deleted.lock().unwrap_or_else(PoisonError::into_inner).insert((topic, partition), before);
     }
 }
 
@@ -177,8 +177,8 @@ pub struct Index {
     by_author: HashMap<Author, usize>,
     /// For each partition: producer (its place) and pair (its place among the producer's).
     by_partition: BTreeMap<TopicPartition, Vec<(usize, usize)>>,
-    /// The offset before which the plan deleted each partition's records.
-    pub(super) deleted: BTreeMap<TopicPartition, i64>,
+    /// The offset before which the plan deleted each partition's records. By topic id, because a recreated topic reuses offsets.
+    pub(super) deleted: BTreeMap<(TopicId, PartitionIndex), i64>,
 }
 
 impl Index {

@@ -5,12 +5,16 @@ use kafka_protocol::records::{Compression, Record, RecordBatchEncoder, RecordEnc
 
 use super::check::{EPOCHS_MAX, PartitionCheck, PartitionFindings};
 use super::ledger::{Index, Ledger, NO_PARTITION, Outcomes, PairOutcomes, ProducerEntry};
-use crate::ids::{LeaderEpoch, PartitionIndex, ProducerIndex, TopicPartition};
+use crate::ids::{LeaderEpoch, PartitionIndex, ProducerIndex, TopicId, TopicPartition};
 use crate::kafka::wire::log::next_unpacked;
 use crate::load::payload::Payload;
 use crate::record::audit::{AuditCounts, LostPlace};
 
 const GROUP: &str = "steady";
+
+fn topic_id(number: u128) -> TopicId {
+    TopicId(uuid::Uuid::from_u128(number))
+}
 
 fn partition() -> TopicPartition {
     TopicPartition { topic: "orders".into(), partition: PartitionIndex(0) }
@@ -79,7 +83,7 @@ impl Log {
     }
 
     fn check_against(self, start: i64, index: &Index) -> PartitionFindings {
-        let mut check = PartitionCheck::new(partition(), start);
+        let mut check = PartitionCheck::new(partition(), start).with_topic_id(topic_id(2));
         let (mut bytes, end) = (self.bytes.freeze(), self.next);
         while let Some(batch) = next_unpacked(&mut bytes).unwrap() {
             check.batch(&batch, index);
@@ -292,8 +296,15 @@ fn records_that_the_plan_deleted_are_not_lost_and_hide_no_other_loss() {
     // Deleted before, log start offset, remaining records, lost.
     for (before, start, remaining, lost) in [(4, 4, 4..10, 0), (4, 6, 6..10, 2), (4, 4, 5..10, 1), (5, 5, 4..9, 1), (4, 0, 4..10, 4)] {
         let mut index = index(&[(0, 0, said.clone())]);
-        index.deleted.insert(partition(), before);
+        index.deleted.insert((topic_id(2), PartitionIndex(0)), before);
         let findings = Log::new().gap(start).batch(0, remaining).check_against(start, &index);
         assert_eq!(findings.pairs[0].counts.lost, lost, "deleted before {before}, log starts at {start}");
     }
+}
+
+#[test]
+fn a_deletion_before_the_topic_was_recreated_excuses_no_loss() {
+    let mut index = index(&[(0, 0, acknowledged(0..10))]);
+    index.deleted.insert((topic_id(1), PartitionIndex(0)), 4);
+    assert_eq!(Log::new().gap(4).batch(0, 4..10).check_against(4, &index).pairs[0].counts.lost, 4);
 }

@@ -37,8 +37,9 @@ async fn perform(step: Attempt, (topic, partition, before): (TopicName, Option<P
     let both = || Look::after(try_join(list(End::Start), list(End::HighWatermark)), async |both| Look::Seen(both));
     let (_, (starts, ends)) = step.watch.until(RETRY_EVERY, RETRY_FOR, both).await.map_err(Outcome::Failed)?;
     let wanted = new_starts(&starts, ends, before)?;
+    let id = step.hands.topic(&topic).await?.0.id.ok_or_else(|| Outcome::Failed(format!("the brokers report no id for topic {topic}")))?;
     // Before the request, which may take effect even if it fails.
-    wanted.iter().for_each(|(partition, offset)| step.hands.ledger.deleting(partition.clone(), *offset));
+    wanted.iter().for_each(|(partition, offset)| step.hands.ledger.deleting(id, partition.partition, *offset));
     let attempt = || delete(&step, &topic, partition, &wanted).unwrap_or_else(Look::NotYet);
     step.inject(step.watch.until(RETRY_EVERY, RETRY_FOR, attempt).map_err(Outcome::Failed)).await?;
     let count: i64 = wanted.iter().map(|(partition, offset)| offset - starts[partition]).sum();
