@@ -286,6 +286,9 @@ impl Run<'_> {
         }
         topics::create(&admin, cluster.nodes(), &plan.topics).await?;
         self.screen.stage("making producers ready");
+        if let Some(relay) = cluster.relay() {
+            relay.set_consumers(plan.consumers.iter().map(|consumer| consumer.name.clone()));
+        }
         try_join_all(self.workloads.iter().map(|workload| workload.prepare(cluster, self.clock))).await?;
         Ok(())
     }

@@ -4,7 +4,7 @@
 //! reached ends the client's connection at once.
 
 use std::cell::{Cell, RefCell};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::net::{Shutdown, SocketAddr};
 use std::rc::Rc;
@@ -24,7 +24,7 @@ use super::pace::Lane;
 use super::pipe::{Due, End};
 use crate::clock::{Clock, Moment};
 use crate::ids::BrokerId;
-use crate::plan::model::ClientLinks;
+use crate::plan::model::{ClientFault, ClientLinks};
 
 /// Bytes read from a socket at a time.
 const READ_BYTES: usize = 64 * 1024;
@@ -33,6 +33,7 @@ const READ_BYTES: usize = 64 * 1024;
 #[derive(Debug)]
 pub(super) struct OfThread {
     pub(super) clock: Clock,
+    consumers: watch::Receiver<BTreeSet<String>>,
     scratch: RefCell<Vec<u8>>,
     lanes: RefCell<BTreeMap<LinkKey, Rc<Lanes>>>,
     /// Connections that could not be taken or made, for lack of files.
@@ -50,8 +51,8 @@ struct Lanes {
 }
 
 impl OfThread {
-    pub(super) fn new(clock: Clock, refused: Arc<AtomicU64>) -> Self {
-        Self { clock, scratch: RefCell::new(vec![0; READ_BYTES]), lanes: RefCell::default(), refused }
+    pub(super) fn new(clock: Clock, refused: Arc<AtomicU64>, consumers: watch::Receiver<BTreeSet<String>>) -> Self {
+        Self { clock, consumers, scratch: RefCell::new(vec![0; READ_BYTES]), lanes: RefCell::default(), refused }
     }
 
     /// Notes an error that says that this process has no more files to open.
@@ -85,10 +86,19 @@ struct Session {
 }
 
 impl Connection {
+    /// The fault for a client whose id has not arrived yet. If some group is exempt from a reset, the connection waits for the id.
+    fn fault_until_identified(&mut self) -> ClientFault {
+        let links = self.links.borrow_and_update();
+        match links.fault(self.broker, None) {
+            ClientFault::Reset if !links.is_so(self.broker, None, ClientFault::Reset) => ClientFault::BlackHole,
+            fault => fault,
+        }
+    }
+
     /// Serves a client until both sides have ended.
     pub(super) async fn serve(mut self, client: TcpStream) {
         let now = self.thread.clock.now();
-        let fault = self.links.borrow_and_update().fault(self.broker, None);
+        let fault = self.fault_until_identified();
         let (flow, turn) = Flow::begin(fault, now);
         let mut session = Session { from: self, greeting: Greeting::default(), group: None, flow, turn, lanes: Rc::new(Lanes::default()) };
         session.choose_lanes();
@@ -205,7 +215,8 @@ impl Session {
         if side == Side::Broker || self.greeting.is_over() {
             return self.take(side, Bytes::copy_from_slice(bytes), now);
         }
-        if let Heard::Named(bytes, group) = self.greeting.hear(bytes) {
+        let heard = self.greeting.hear(bytes, &self.from.thread.consumers.borrow());
+        if let Heard::Named(bytes, group) = heard {
             self.group = group;
             let fault = self.from.links.borrow().fault(self.from.broker, self.group.as_deref());
             let turn = self.flow.meets(fault, now);
@@ -237,7 +248,11 @@ impl Session {
 
     /// Another fault is in force somewhere: perhaps it is about this connection.
     fn look_up(&mut self) {
-        let fault = self.from.links.borrow_and_update().fault(self.from.broker, self.group.as_deref());
+        let fault = if self.greeting.is_over() {
+            self.from.links.borrow_and_update().fault(self.from.broker, self.group.as_deref())
+        } else {
+            self.from.fault_until_identified()
+        };
         let turn = self.flow.change(fault, self.now());
         if turn != Turn::GoOn {
             self.turn = turn;

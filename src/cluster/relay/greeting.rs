@@ -3,6 +3,8 @@
 //! The first bytes are kept back until the id is known, which is with the first read of any real client: a request whose header is not
 //! complete does nothing at a broker either.
 
+use std::collections::BTreeSet;
+
 use bytes::{Bytes, BytesMut};
 
 /// Length, api key, api version and correlation id come before the client id's length.
@@ -34,13 +36,13 @@ impl Greeting {
         self.is_over
     }
 
-    /// Takes bytes of the client.
-    pub(super) fn hear(&mut self, bytes: &[u8]) -> Heard {
+    /// Takes bytes of the client. Each of the `consumers` uses its name as its client id and is a group by itself.
+    pub(super) fn hear(&mut self, bytes: &[u8], consumers: &BTreeSet<String>) -> Heard {
         self.first.extend_from_slice(bytes);
         match client_id(&self.first) {
             None => Heard::NotYet,
             Some(id) => {
-                let group = id.and_then(group_of).map(str::to_owned);
+                let group = id.and_then(|id| if consumers.contains(id) { Some(id) } else { group_of(id) }).map(str::to_owned);
                 Heard::Named(self.give_up(), group)
             }
         }
@@ -90,7 +92,7 @@ mod tests {
     }
 
     fn heard(bytes: &[u8]) -> Heard {
-        Greeting::default().hear(bytes)
+        Greeting::default().hear(bytes, &BTreeSet::new())
     }
 
     #[test]
@@ -116,10 +118,10 @@ mod tests {
         let needed = BEFORE_ID + 2 + "steady-0".len();
         for cut in 0..bytes.len() {
             let mut greeting = Greeting::default();
-            let first = greeting.hear(&bytes[..cut]);
+            let first = greeting.hear(&bytes[..cut], &BTreeSet::new());
             if cut < needed {
                 assert_eq!(first, Heard::NotYet, "cut at {cut}");
-                assert_eq!(greeting.hear(&bytes[cut..]), Heard::Named(bytes.clone().into(), Some("steady".to_owned())));
+                assert_eq!(greeting.hear(&bytes[cut..], &BTreeSet::new()), Heard::Named(bytes.clone().into(), Some("steady".to_owned())));
             } else {
                 assert_eq!(first, Heard::Named(bytes[..cut].to_vec().into(), Some("steady".to_owned())));
             }
@@ -135,7 +137,7 @@ mod tests {
         tls.extend_from_slice(&[0xff, 0xfe]);
         assert_eq!(heard(&tls), Heard::Named(tls.clone().into(), None), "no text");
         let mut greeting = Greeting::default();
-        assert_eq!(greeting.hear(b"short"), Heard::NotYet);
+        assert_eq!(greeting.hear(b"short", &BTreeSet::new()), Heard::NotYet);
         assert_eq!(greeting.give_up(), Bytes::from_static(b"short"));
     }
 }

@@ -18,7 +18,7 @@ mod pipe;
 #[cfg(test)]
 mod tests;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::rc::Rc;
@@ -64,6 +64,7 @@ pub struct Leg {
 #[derive(Debug)]
 pub struct Relay {
     links: watch::Sender<Arc<ClientLinks>>,
+    consumers: watch::Sender<BTreeSet<String>>,
     listeners: BTreeMap<BrokerId, SocketAddr>,
     refused: Arc<AtomicU64>,
     end: CancellationToken,
@@ -92,17 +93,18 @@ impl Relay {
             doors.push((*leg, socket));
         }
         let (links, reader) = watch::channel(Arc::new(ClientLinks::default()));
+        let (consumers, names) = watch::channel(BTreeSet::new());
         let (end, refused) = (CancellationToken::new(), Arc::new(AtomicU64::new(0)));
         let (until, clock, counter) = (end.clone(), clock.clone(), Arc::clone(&refused));
         let work = async move || {
-            let thread = Rc::new(OfThread::new(clock, counter));
+            let thread = Rc::new(OfThread::new(clock, counter, names));
             let all = LocalSet::new();
             for (leg, socket) in doors {
                 all.spawn_local(attend(leg, socket, reader.clone(), Rc::clone(&thread), seed));
             }
             all.run_until(until.cancelled()).await;
         };
-        Ok((Self { links, listeners, refused, end, thread: None }, work))
+        Ok((Self { links, consumers, listeners, refused, end, thread: None }, work))
     }
 
     /// Starts the relay that these nodes advertise; `None`: they advertise none.
@@ -122,6 +124,11 @@ impl Relay {
     #[must_use]
     pub fn listener(&self, broker: BrokerId) -> Option<HostPort> {
         self.listeners.get(&broker).copied().map(HostPort::from)
+    }
+
+    /// Names the run's consumers, before they connect. Their client ids lack the `-N` suffix that identifies members of other groups.
+    pub(crate) fn set_consumers(&self, names: impl IntoIterator<Item = String>) {
+        self.consumers.send_replace(names.into_iter().collect());
     }
 
     /// Puts a fault in force, or none, on the links between these brokers and all clients or one group, on connections that are there and on

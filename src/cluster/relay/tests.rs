@@ -258,3 +258,31 @@ async fn a_port_that_is_taken_is_an_error() {
     let leg = Leg { broker: ONE, port: taken.local_addr().unwrap().port(), target: taken.local_addr().unwrap() };
     assert_eq!(Relay::start(&[leg], &Clock::real(), 7).unwrap_err().kind(), ErrorKind::AddrInUse);
 }
+
+#[tokio::test]
+async fn a_fault_for_a_consumer_affects_only_that_consumer() {
+    let bench = Bench::new().await;
+    bench.relay.set_consumers(["reader", "reader-2"].map(str::to_owned));
+    let (mut first, _first_server) = bench.pair("reader").await;
+    let (mut second, mut second_server) = bench.pair("reader-2").await;
+    bench.set(Some("reader"), ClientFault::Reset);
+    assert_eq!(end(&mut first).await, Some(Err(ErrorKind::ConnectionReset)));
+    passes(&mut second, &mut second_server).await;
+    bench.set(Some("reader-2"), ClientFault::Reset);
+    assert_eq!(end(&mut second).await, Some(Err(ErrorKind::ConnectionReset)));
+}
+
+#[tokio::test]
+async fn a_group_that_is_exempt_from_a_reset_reconnects() {
+    let bench = Bench::new().await;
+    bench.set(None, ClientFault::Reset);
+    bench.set(Some("a"), ClientFault::None);
+    let mut other = bench.connect().await;
+    other.write_all(&greeting("b-0")).await.unwrap();
+    assert_eq!(end(&mut other).await, Some(Err(ErrorKind::ConnectionReset)));
+    let mut client = bench.connect().await;
+    client.write_all(&greeting("a-0")).await.unwrap();
+    let (mut server, _) = timeout(HANG, bench.broker.accept()).await.unwrap().unwrap();
+    assert_eq!(read(&mut server, greeting("a-0").len()).await, greeting("a-0"));
+    passes(&mut server, &mut client).await;
+}
