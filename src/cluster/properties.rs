@@ -20,7 +20,7 @@ pub(crate) const CONTROLLER_PORT: u16 = 9093;
 pub(crate) const CLIENT_PORT: u16 = 9094;
 
 /// Where a node keeps its data: in the container's own layer, so that it comes back with the container and goes with it.
-const LOG_DIR: &str = "/tmp/kafka-data";
+pub(crate) const LOG_DIR: &str = "/tmp/kafka-data";
 /// Where a small disk is mounted. The controller's log, which lies in the first directory, is not on it.
 pub(crate) const SMALL_DISK: &str = "/tmp/kafka-small-disk";
 

@@ -93,6 +93,26 @@ async fn a_full_log_directory_loses_nothing_and_stalls_what_it_only_follows() {
     assert_stalled_by_a_full_disk(&results, 4e3, 6e3);
 }
 
+const DISK_RESTART: &str = r#"
+name = "disk-restart"
+cluster = { nodes = 2, disk = { broker = 2, size = "16 MiB" } }
+topic = [{ name = "orders", assignment = [[1, 2], [1, 2]], config = { "min.insync.replicas" = 2 } }]
+producers = [{ name = "steady", topics = ["orders"], rate = "20/s", record = { size = "100 B", keys = 100 } }]
+phases = { warmup = "1s", steady = "2s", recovery = "0s" }
+"#;
+
+/// Each log directory has one partition, and neither accepts writes until broker 2 has caught up.
+#[tokio::test]
+async fn a_broker_rejoins_with_an_empty_disk() {
+    let _turn = support::turn(2).await;
+    let steps =
+        steps(["kill = { broker = 2 }", "start = { broker = 2 }", "wait = { for = 'isr-full' }", "wait = { for = 'clients-recovered' }"]);
+    let results = run_text(&format!("{DISK_RESTART}{steps}"), &[]);
+    results.assert_passed();
+    results.assert_all_acknowledged("steady");
+    audit::nothing_is_lost(&results);
+}
+
 /// What a group has lost; `lost.csv` must list as many records.
 fn lost(results: &Results, group: &str) -> f64 {
     audit::everything_was_read(results);

@@ -22,6 +22,12 @@ const LOG_FILE_SIZE: &str = "64m";
 const LOG_FILES: &str = "4";
 /// Memory of an anchor: a shell that sleeps.
 const ANCHOR_MEMORY_BYTES: i64 = 64 << 20;
+/// The default command of both Kafka images.
+const START_SCRIPT: &str = "/etc/kafka/docker/run";
+/// Formats the log directory `$2` like `$1`, if that one is formatted. A tmpfs is empty after a restart, and the start script formats
+/// either all directories or none. Kafka generates the missing directory id, and so treats the disk as a replacement.
+const FORMAT_EMPTY_DISK: &str =
+    r#"if [ -f "$1/meta.properties" ]; then grep -v '^directory.id=' "$1/meta.properties" >"$2/meta.properties"; fi"#;
 
 /// What all containers of a run share.
 pub(super) struct Common<'a> {
@@ -73,8 +79,14 @@ pub(super) fn node(common: &Common<'_>, node: &Wiring, environment: BTreeMap<Str
         NetworkMode::Bridge => format!("container:{}", common.run.anchor_name(node.id)),
     };
     let log_options = [("max-size", LOG_FILE_SIZE), ("max-file", LOG_FILES)].map(|(name, value)| (name.to_owned(), value.to_owned()));
+    let has_small_disk = properties::has_small_disk(common.spec, node);
+    let script = format!("{FORMAT_EMPTY_DISK} && exec {START_SCRIPT}");
+    let command = ["/bin/sh", "-c", &script, "sh", properties::LOG_DIR, properties::SMALL_DISK];
     ContainerCreateBody {
         image: Some(common.image.to_owned()),
+        cmd: has_small_disk.then(|| command.map(str::to_owned).into()),
+        // On a restart, runc 1.1.5 ignores the mode of a tmpfs and lets only root write to it. The official image has another user.
+        user: has_small_disk.then(|| "0".to_owned()),
         env: Some(environment.into_iter().map(|(name, value)| format!("{name}={value}")).collect()),
         labels: Some(with(common.labels.clone(), labels_of(node))),
         host_config: Some(HostConfig {
@@ -156,6 +168,20 @@ mod tests {
         assert_eq!(host.network_mode.as_deref(), Some("container:chaos-r1-1-anchor"));
         assert_eq!((host.memory, host.memory_swap), (Some(768 << 20), Some(768 << 20)));
         assert_eq!(host.auto_remove, None, "a killed node must come back with its data");
+    }
+
+    #[test]
+    fn an_empty_disk_is_formatted_on_a_restart_only_and_gets_no_directory_id() {
+        let (data, disk) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+        let start = || {
+            let status =
+                std::process::Command::new("/bin/sh").args(["-c", FORMAT_EMPTY_DISK, "sh"]).args([data.path(), disk.path()]).status();
+            assert!(status.unwrap().success());
+            std::fs::read_to_string(disk.path().join("meta.properties")).ok()
+        };
+        assert_eq!(start(), None);
+        std::fs::write(data.path().join("meta.properties"), "node.id=2\ndirectory.id=d\nversion=1\ncluster.id=c\n").unwrap();
+        assert_eq!(start().as_deref(), Some("node.id=2\nversion=1\ncluster.id=c\n"));
     }
 
     #[test]
