@@ -32,6 +32,7 @@ pub(crate) fn lose_records(kafka: &str) {
         &load("patient", "[1, 2]", "'min.insync.replicas' = 2", "acks = 'all'"),
         &load("unclean", "[1, 3]", "'min.insync.replicas' = 1, 'unclean.leader.election.enable' = true", "acks = 'all'"),
         &load("clean", "[1, 3]", "'min.insync.replicas' = 1", "acks = 'all'"),
+        "[[consumers]]\nname = 'of-unclean'\ntopics = ['unclean']\n[[consumers]]\nname = 'of-hasty'\ntopics = ['hasty']\n",
         &steps([
             "stop = { broker = 3 }",
             "pause = { broker = 2 }",
@@ -50,6 +51,16 @@ pub(crate) fn lose_records(kafka: &str) {
     results.assert_passed();
     assert_lost_with_acks_1(&results);
     assert_lost_in_an_unclean_election(&results, 3);
+    let named = |list: &Value, name: &str| list.as_array().unwrap().iter().find(|item| item["name"] == name).unwrap().clone();
+    let found = |group| named(&results.run["audit"]["groups"], group)["found"].as_f64().unwrap();
+    // What `hasty` lost was never committed, so no consumer saw it.
+    let reader = named(&results.run["consumers"], "of-hasty");
+    assert_eq!((reader["records"].as_f64(), &reader["errors"]["LOG_TRUNCATION"]), (Some(found("hasty")), &Value::Null), "{reader}");
+    let reader = named(&results.run["consumers"], "of-unclean");
+    assert_eq!((&reader["errors"]["LOG_TRUNCATION"], &reader["errors"]["1"]), (&1.into(), &Value::Null), "{reader}");
+    // The kill can fall between a record's fetch and its acknowledgement: allow one second of records.
+    let truncated = reader["records"].as_f64().unwrap() - found("unclean");
+    assert!((truncated - lost(&results, "unclean")).abs() <= 40.0, "{reader}");
 }
 
 const DISK_FULL: &str = r#"

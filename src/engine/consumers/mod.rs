@@ -10,6 +10,7 @@
 //! They know their partitions and offsets by themselves: no group, no commits, so nothing but the brokers and the links stands between a record and
 //! them. They read from the beginning, and everything. Not here: whether all records arrive (`audit`).
 
+mod cursor;
 mod positions;
 mod read;
 mod second;

@@ -5,14 +5,17 @@ use std::sync::Mutex;
 
 use tokio::sync::Notify;
 
+use super::cursor::Cursor;
 use crate::engine::recorder::lock;
-use crate::ids::{BrokerId, LeaderEpoch, TopicId, TopicName, TopicPartition};
-use crate::kafka::admin::{ClusterView, FetchFrom};
+use crate::ids::{BrokerId, LeaderEpoch, PartitionIndex, TopicId, TopicName, TopicPartition};
+use crate::kafka::admin::{ClusterView, FetchFrom, FetchPosition};
 
 /// All partitions of a consumer's topics.
 #[derive(Debug, Default)]
 pub(super) struct Positions {
     by_partition: Mutex<BTreeMap<TopicPartition, Position>>,
+    /// Positions in topics that were replaced by one of the same name. Locked after `by_partition`.
+    replaced: Mutex<BTreeMap<TopicId, Vec<(TopicPartition, Position)>>>,
     /// Somebody leads other partitions than before.
     pub(super) moved: Notify,
     /// Somebody does not lead what it was thought to lead.
@@ -20,16 +23,22 @@ pub(super) struct Positions {
 }
 
 /// One partition.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Debug)]
 pub(super) struct Position {
     pub(super) topic: TopicId,
     /// `None`: nobody, or it is doubted.
     pub(super) leader: Option<BrokerId>,
     pub(super) leader_epoch: Option<LeaderEpoch>,
-    /// First offset that was not read.
-    pub(super) offset: i64,
+    cursor: Cursor,
     /// First offset that cannot be read yet, by the last leader that said so.
     pub(super) end: Option<i64>,
+}
+
+impl Position {
+    fn to_fetch(&self, partition: PartitionIndex) -> FetchPosition {
+        let from = FetchFrom { topic: self.topic, partition, leader_epoch: self.leader_epoch, offset: self.cursor.offset };
+        FetchPosition { from, last_epoch: self.cursor.last_epoch() }
+    }
 }
 
 impl Positions {
@@ -39,13 +48,13 @@ impl Positions {
         let mut positions = lock(&self.by_partition);
         for name in topics {
             let Some((topic, id)) = view.topic(name).and_then(|topic| Some((topic, topic.id?))) else { continue };
+            if !self.select_topic(&mut positions, name, id) {
+                continue;
+            }
             for seen in &topic.partitions {
                 let key = TopicPartition { topic: name.clone(), partition: seen.partition };
-                let new = Position { topic: id, leader: None, leader_epoch: None, offset: 0, end: None };
+                let new = Position { topic: id, leader: None, leader_epoch: None, cursor: Cursor::default(), end: None };
                 let position = positions.entry(key).or_insert(new);
-                if position.topic != id {
-                    *position = new;
-                }
                 if seen.leader_epoch >= position.leader_epoch {
                     (position.leader, position.leader_epoch) = (seen.leader, seen.leader_epoch);
                 }
@@ -55,37 +64,50 @@ impl Positions {
         self.moved.notify_waiters();
     }
 
-    /// What this broker leads, with where to read on.
-    pub(super) fn of(&self, node: BrokerId) -> Vec<(TopicPartition, FetchFrom)> {
-        let from = |key: &TopicPartition, position: &Position| FetchFrom {
-            topic: position.topic,
-            partition: key.partition,
-            leader_epoch: position.leader_epoch,
-            offset: position.offset,
-        };
-        let positions = lock(&self.by_partition);
-        positions
-            .iter()
-            .filter(|(_, position)| position.leader == Some(node))
-            .map(|(key, position)| (key.clone(), from(key, position)))
-            .collect()
-    }
-
-    /// This partition was read up to there; `false`: somebody else has read it meanwhile, or the topic was made anew, and what was read does not count.
-    pub(super) fn advance(&self, key: &TopicPartition, asked: &FetchFrom, next: i64, end: i64) -> bool {
-        let mut positions = lock(&self.by_partition);
-        let Some(position) = positions.get_mut(key).filter(|position| position.topic == asked.topic && position.offset == asked.offset)
-        else {
+    /// Makes `id` the topic that is read under this name. Returns `false` if the metadata that reports it is stale.
+    ///
+    /// Topic ids have no order, so a replaced topic may turn out to be the newer one. Its positions are restored, but only when the
+    /// current topic has no leader left.
+    fn select_topic(&self, positions: &mut BTreeMap<TopicPartition, Position>, name: &TopicName, id: TopicId) -> bool {
+        let key = |partition| TopicPartition { topic: name.clone(), partition: PartitionIndex(partition) };
+        let others = || positions.range(key(0)..=key(i32::MAX)).filter(|(_, position)| position.topic != id);
+        let mut replaced = lock(&self.replaced);
+        if replaced.contains_key(&id) && others().any(|(_, position)| position.leader.is_some()) {
             return false;
-        };
-        (position.offset, position.end) = (next, Some(end));
+        }
+        let keys: Vec<_> = others().map(|(key, _)| key.clone()).collect();
+        for (key, position) in keys.iter().filter_map(|key| positions.remove_entry(key)) {
+            replaced.entry(position.topic).or_default().push((key, position));
+        }
+        positions.extend(replaced.remove(&id).unwrap_or_default());
         true
     }
 
+    /// What this broker leads, with where to read on.
+    pub(super) fn of(&self, node: BrokerId) -> Vec<(TopicPartition, FetchPosition)> {
+        let positions = lock(&self.by_partition);
+        let led = positions.iter().filter(|(_, position)| position.leader == Some(node));
+        led.map(|(key, position)| (key.clone(), position.to_fetch(key.partition))).collect()
+    }
+
+    /// Applies a response with the high watermark `end`, and returns the new offset. `None`: the response is obsolete, because the
+    /// cursor has moved or the topic was recreated since the request.
+    pub(super) fn update(&self, key: &TopicPartition, asked: &FetchPosition, end: i64, change: impl FnOnce(&mut Cursor)) -> Option<i64> {
+        let mut positions = lock(&self.by_partition);
+        let position = positions.get_mut(key)?;
+        if (position.topic, position.cursor.offset, position.cursor.last_epoch()) != (asked.from.topic, asked.from.offset, asked.last_epoch)
+        {
+            return None;
+        }
+        change(&mut position.cursor);
+        position.end = Some(end);
+        Some(position.cursor.offset)
+    }
+
     /// This broker does not lead the partition, or cannot be reached.
-    pub(super) fn doubt(&self, key: &TopicPartition, asked: &FetchFrom) {
+    pub(super) fn doubt(&self, key: &TopicPartition, asked: &FetchPosition) {
         if let Some(position) = lock(&self.by_partition).get_mut(key)
-            && position.leader_epoch == asked.leader_epoch
+            && (position.topic, position.leader_epoch) == (asked.from.topic, asked.from.leader_epoch)
         {
             position.leader = None;
         }
@@ -101,7 +123,7 @@ impl Positions {
     /// Records that could be read and were not, by the leaders' last word, and partitions without a leader.
     pub(super) fn behind(&self) -> (Option<u64>, u64) {
         let positions = lock(&self.by_partition);
-        let behind = positions.values().filter_map(|position| Some((position.end? - position.offset).max(0).unsigned_abs()));
+        let behind = positions.values().filter_map(|position| Some((position.end? - position.cursor.offset).max(0).unsigned_abs()));
         let is_known = positions.values().any(|position| position.end.is_some());
         let without = positions.values().filter(|position| position.leader.is_none()).count();
         (is_known.then(|| behind.sum()), without as u64)

@@ -4,9 +4,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::Shared;
+use super::cursor::Cursor;
 use crate::clock::Moment;
-use crate::ids::{BrokerId, HostPort, TopicPartition};
-use crate::kafka::admin::{Admin, Caller, End, ErrorCode, FetchBounds, FetchFrom, Fetched, Traffic};
+use crate::ids::{BrokerId, HostPort, LeaderEpoch, TopicPartition};
+use crate::kafka::admin::{Admin, Caller, End, ErrorCode, FetchBounds, FetchPosition, Fetched, Traffic};
 use crate::kafka::wire::log::{LogError, next_unpacked};
 use crate::load::payload;
 
@@ -62,12 +63,15 @@ pub(super) async fn read(consumer: Arc<Shared>, node: BrokerId, listener: HostPo
             moved.await;
             continue;
         }
-        let from: Vec<FetchFrom> = asked.iter().map(|(_, from)| *from).collect();
-        match caller.fetch(&from, BOUNDS).await {
+        let from: Vec<FetchPosition> = asked.iter().map(|(_, from)| *from).collect();
+        match caller.fetch_validated(&from, BOUNDS).await {
             Ok(fetched) => {
                 let at = consumer.context.clock.now();
-                for ((key, from), fetched) in asked.iter().zip(fetched) {
-                    take(&consumer, at, key, from, &fetched);
+                for ((key, from), (fetched, divergence)) in asked.iter().zip(fetched) {
+                    match divergence {
+                        Some(divergence) => seek(&consumer, key, from, fetched.high_watermark, |cursor| cursor.rewind(divergence)),
+                        None => take(&consumer, at, key, from, &fetched),
+                    }
                     if fetched.error == Some(OFFSET_OUT_OF_RANGE) && reset(&consumer, &mut caller, key, from).await.is_none() {
                         consumer.positions.doubt(key, from);
                     }
@@ -83,26 +87,35 @@ pub(super) async fn read(consumer: Arc<Shared>, node: BrokerId, listener: HostPo
 }
 
 /// Moves a position that is outside the log to its nearer end. The Fetch response has -1 for both ends, so this uses ListOffsets.
-async fn reset(consumer: &Shared, caller: &mut Caller, key: &TopicPartition, from: &FetchFrom) -> Option<bool> {
-    let partition = [(key.clone(), from.leader_epoch)];
+async fn reset(consumer: &Shared, caller: &mut Caller, key: &TopicPartition, asked: &FetchPosition) -> Option<()> {
+    let partition = [(key.clone(), asked.from.leader_epoch)];
     let start = caller.ends(End::Start, &partition).await.ok()?.remove(key)?.ok()?;
     let end = caller.ends(End::HighWatermark, &partition).await.ok()?.remove(key)?.ok()?;
-    Some(consumer.positions.advance(key, from, from.offset.min(end).max(start), end))
+    seek(consumer, key, asked, end, |cursor| cursor.reset(start, end));
+    Some(())
+}
+
+/// Moves a position without reading. A move backwards means that records already read were truncated.
+fn seek(consumer: &Shared, key: &TopicPartition, asked: &FetchPosition, end: i64, change: impl FnOnce(&mut Cursor)) {
+    if consumer.positions.update(key, asked, end, change).is_some_and(|offset| offset < asked.from.offset) {
+        consumer.gathered.truncated();
+    }
 }
 
 /// Takes in what a leader gave of one partition.
-fn take(consumer: &Shared, at: Moment, key: &TopicPartition, from: &FetchFrom, fetched: &Fetched) {
+fn take(consumer: &Shared, at: Moment, key: &TopicPartition, asked: &FetchPosition, fetched: &Fetched) {
     match fetched.error {
         None => {}
         Some(OFFSET_OUT_OF_RANGE) => return consumer.gathered.code(OFFSET_OUT_OF_RANGE),
         Some(code) => {
             consumer.gathered.code(code);
-            return consumer.positions.doubt(key, from);
+            return consumer.positions.doubt(key, asked);
         }
     }
-    let mut arrived = Arrived { next: from.offset, ages_us: Vec::new(), undated: 0 };
+    let mut arrived = Arrived { next: asked.from.offset, batches: Vec::new(), ages_us: Vec::new(), undated: 0 };
     let is_read = arrived.read(fetched, consumer.context.facts.time_us(at)).is_ok();
-    if !consumer.positions.advance(key, from, arrived.next, fetched.high_watermark) {
+    let advance = |cursor: &mut Cursor| arrived.batches.iter().for_each(|(epoch, next)| cursor.advance(*epoch, *next));
+    if consumer.positions.update(key, asked, fetched.high_watermark, advance).is_none() {
         return;
     }
     consumer.gathered.arrived(at, &arrived.ages_us, arrived.undated, fetched.records.len() as u64);
@@ -114,6 +127,8 @@ fn take(consumer: &Shared, at: Moment, key: &TopicPartition, from: &FetchFrom, f
 /// Records of one answer.
 struct Arrived {
     next: i64,
+    /// The leader epoch and end offset of each batch.
+    batches: Vec<(LeaderEpoch, i64)>,
     ages_us: Vec<u64>,
     undated: u64,
 }
@@ -135,6 +150,7 @@ impl Arrived {
                 }
             }
             self.next = self.next.max(batch.next_offset);
+            self.batches.push((LeaderEpoch(batch.leader_epoch), self.next));
         }
         Ok(())
     }

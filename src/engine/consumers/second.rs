@@ -49,6 +49,11 @@ impl Gathered {
         self.error(&code.0.to_string());
     }
 
+    /// Records that were already read are no longer in the log.
+    pub(super) fn truncated(&self) {
+        self.error("LOG_TRUNCATION");
+    }
+
     /// A batch could not be read.
     pub(super) fn malformed(&self) {
         self.error("malformed");

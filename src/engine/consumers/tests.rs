@@ -1,8 +1,9 @@
+use super::cursor::Cursor;
 use super::positions::Positions;
 use super::second::Gathered;
 use crate::clock::Moment;
-use crate::ids::{BrokerId, PartitionIndex, TopicId, TopicName, TopicPartition};
-use crate::kafka::admin::{AdminError, ClusterView, ErrorCode, PartitionView, TopicView};
+use crate::ids::{BrokerId, LeaderEpoch, PartitionIndex, TopicId, TopicName, TopicPartition};
+use crate::kafka::admin::{AdminError, ClusterView, Divergence, ErrorCode, FetchPosition, PartitionView, TopicView};
 
 const ORDERS: u128 = 7;
 
@@ -27,9 +28,13 @@ fn following(positions: &Positions, view: &ClusterView) {
     positions.follow(view, &[TopicName::from("orders")]);
 }
 
+fn advance(positions: &Positions, key: &TopicPartition, asked: &FetchPosition, next: i64, end: i64) -> bool {
+    positions.update(key, asked, end, |cursor| cursor.advance(LeaderEpoch(0), next)).is_some()
+}
+
 /// Partitions that a broker leads, with where to read on.
 fn of(positions: &Positions, node: i32) -> Vec<(i32, i64)> {
-    positions.of(BrokerId(node)).iter().map(|(key, from)| (key.partition.0, from.offset)).collect()
+    positions.of(BrokerId(node)).iter().map(|(key, asked)| (key.partition.0, asked.from.offset)).collect()
 }
 
 #[test]
@@ -39,8 +44,8 @@ fn each_partition_is_read_from_its_leader_and_on_from_where_it_was_read_to() {
     following(&positions, &view(ORDERS, &[(1, 0), (2, 0), (1, 0)]));
     assert_eq!((of(&positions, 1), of(&positions, 2)), (vec![(0, 0), (2, 0)], vec![(1, 0)]));
     let (key, from) = positions.of(BrokerId(2)).remove(0);
-    assert!(positions.advance(&key, &from, 40, 50));
-    assert!(!positions.advance(&key, &from, 60, 60), "what was asked for before does not count twice");
+    assert!(advance(&positions, &key, &from, 40, 50));
+    assert!(!advance(&positions, &key, &from, 60, 60), "what was asked for before does not count twice");
     assert_eq!((of(&positions, 2), positions.behind()), (vec![(1, 40)], (Some(10), 0)));
 }
 
@@ -66,13 +71,13 @@ fn partitions_that_are_added_are_read_and_a_topic_that_is_made_anew_from_its_beg
     let positions = Positions::default();
     following(&positions, &view(ORDERS, &[(1, 9)]));
     let (key, from) = positions.of(BrokerId(1)).remove(0);
-    assert!(positions.advance(&key, &from, 40, 40));
+    assert!(advance(&positions, &key, &from, 40, 40));
     following(&positions, &view(ORDERS, &[(1, 9), (1, 0)]));
     assert_eq!(of(&positions, 1), [(0, 40), (1, 0)]);
     let old = positions.of(BrokerId(1)).remove(0).1;
     following(&positions, &view(ORDERS + 1, &[(1, 0)]));
-    assert_eq!(of(&positions, 1)[0], (0, 0));
-    assert!(!positions.advance(&orders(0), &old, 50, 50), "what the old topic gave does not count");
+    assert_eq!(of(&positions, 1), [(0, 0)], "the new topic has no second partition");
+    assert!(!advance(&positions, &orders(0), &old, 50, 50), "what the old topic gave does not count");
 }
 
 #[tokio::test]
@@ -81,10 +86,61 @@ async fn what_a_consumer_gathers_is_told_once() {
     gathered.arrived(Moment(5), &[4_000, 9_000], 1, 300);
     gathered.arrived(Moment(9), &[], 0, 60);
     gathered.code(ErrorCode::NOT_LEADER_OR_FOLLOWER);
+    gathered.truncated();
     gathered.failed(&AdminError::NoBootstrap);
     assert_eq!(gathered.last_arrival(), Moment(5), "an answer without records is no arrival");
     let told = gathered.take();
     assert_eq!((told.records, told.undated, told.bytes, told.end_to_end_max_us), (3, 1, 360, 9_000));
-    assert_eq!(told.errors, [("6".to_owned(), 1), ("refused".to_owned(), 1)].into());
+    assert_eq!(told.errors, [("6".to_owned(), 1), ("LOG_TRUNCATION".to_owned(), 1), ("refused".to_owned(), 1)].into());
     assert_eq!(gathered.take(), crate::record::consumers::ConsumerSecond::default());
+}
+
+#[test]
+fn stale_metadata_of_a_recreated_topic_causes_no_record_to_be_read_twice() {
+    let positions = Positions::default();
+    let (old, new) = (view(ORDERS, &[(1, 0)]), view(ORDERS + 1, &[(1, 0)]));
+    let [of_old, of_new] = [(&old, 40), (&new, 5)].map(|(view, next)| {
+        following(&positions, view);
+        let (key, asked) = positions.of(BrokerId(1)).remove(0);
+        assert!(advance(&positions, &key, &asked, next, next));
+        asked
+    });
+    positions.doubt(&orders(0), &of_old);
+    following(&positions, &old);
+    assert_eq!(of(&positions, 1), [(0, 5)], "errors and metadata of the old topic are ignored");
+    for (failed, view, offset) in [(of_new, &old, 40), (of_old, &new, 5)] {
+        positions.doubt(&orders(0), &failed);
+        following(&positions, view);
+        assert_eq!(of(&positions, 1), [(0, offset)]);
+    }
+}
+
+/// Has read offsets 0 to 39 in epoch 1, and 40 to 99 in epoch 3.
+fn cursor() -> Cursor {
+    let mut cursor = Cursor::default();
+    for (epoch, next) in [(1, 10), (1, 40), (3, 70), (3, 100)] {
+        cursor.advance(LeaderEpoch(epoch), next);
+    }
+    cursor
+}
+
+#[test]
+fn after_a_truncation_reading_resumes_where_the_logs_diverge() {
+    // The leader's epoch and its end offset; then the new offset and the epoch to validate next.
+    for (epoch, end_offset, offset, last) in
+        [(3, 70, 70, Some(3)), (1, 10, 10, Some(1)), (1, 60, 40, Some(1)), (2, 500, 40, Some(1)), (0, 20, 0, None)]
+    {
+        let mut cursor = cursor();
+        cursor.rewind(Divergence { epoch: LeaderEpoch(epoch), end_offset });
+        assert_eq!((cursor.offset, cursor.last_epoch()), (offset, last.map(LeaderEpoch)), "epoch {epoch} ends at {end_offset}");
+    }
+}
+
+#[test]
+fn an_offset_out_of_range_moves_to_the_nearer_end_and_forgets_its_epoch() {
+    for (start, end, offset) in [(150, 200, 150), (0, 80, 80), (0, 200, 100)] {
+        let mut cursor = cursor();
+        cursor.reset(start, end);
+        assert_eq!((cursor.offset, cursor.last_epoch()), (offset, None));
+    }
 }

@@ -49,6 +49,23 @@ pub struct Fetched {
     pub records: Bytes,
 }
 
+/// The leader's log differs from what the consumer has read.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Divergence {
+    /// The leader's latest epoch that is not after the last one read.
+    pub(crate) epoch: LeaderEpoch,
+    /// Where that epoch ends in the leader's log.
+    pub(crate) end_offset: i64,
+}
+
+/// A fetch position that the leader validates against its log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct FetchPosition {
+    pub(crate) from: FetchFrom,
+    /// The leader epoch of the last batch read. `None` skips the validation.
+    pub(crate) last_epoch: Option<LeaderEpoch>,
+}
+
 impl Caller {
     /// Reads on, of all these partitions at once. The answer is in their order; a partition that the node says nothing of has no item of its own
     /// but an error.
@@ -56,17 +73,28 @@ impl Caller {
     /// # Errors
     /// No answer, or one that is an error as a whole.
     pub async fn fetch(&mut self, from: &[FetchFrom], bounds: FetchBounds) -> Result<Vec<Fetched>, AdminError> {
+        let positions: Vec<_> = from.iter().map(|from| FetchPosition { from: *from, last_epoch: None }).collect();
+        Ok(self.fetch_validated(&positions, bounds).await?.into_iter().map(|(fetched, _)| fetched).collect())
+    }
+
+    /// Like [`Caller::fetch`], but a partition that was truncated below its position returns a divergence and no records.
+    pub(crate) async fn fetch_validated(
+        &mut self,
+        from: &[FetchPosition],
+        bounds: FetchBounds,
+    ) -> Result<Vec<(Fetched, Option<Divergence>)>, AdminError> {
         read(self.ask(&request(from, bounds)).await?, from).map_err(Failure::into_error)
     }
 }
 
-fn request(from: &[FetchFrom], bounds: FetchBounds) -> FetchRequest {
+fn request(from: &[FetchPosition], bounds: FetchBounds) -> FetchRequest {
     let mut topics: Vec<FetchTopic> = Vec::new();
-    for wanted in from {
+    for FetchPosition { from: wanted, last_epoch } in from {
         let partition = FetchPartition::default()
             .with_partition(wanted.partition.0)
             .with_current_leader_epoch(wanted.leader_epoch.map_or(-1, |epoch| epoch.0))
             .with_fetch_offset(wanted.offset)
+            .with_last_fetched_epoch(last_epoch.map_or(-1, |epoch| epoch.0))
             .with_partition_max_bytes(bounds.partition_bytes);
         match topics.last_mut().filter(|topic| topic.topic_id == wanted.topic.0) {
             Some(topic) => topic.partitions.push(partition),
@@ -80,11 +108,11 @@ fn request(from: &[FetchFrom], bounds: FetchBounds) -> FetchRequest {
         .with_topics(topics)
 }
 
-fn read(response: FetchResponse, from: &[FetchFrom]) -> Result<Vec<Fetched>, Failure> {
+fn read(response: FetchResponse, from: &[FetchPosition]) -> Result<Vec<(Fetched, Option<Divergence>)>, Failure> {
     if let Some(code) = ErrorCode::from_wire(response.error_code) {
         return Err(Failure::refused("Fetch", code, None));
     }
-    let mut given: HashMap<(Uuid, i32), Fetched> = HashMap::new();
+    let mut given: HashMap<(Uuid, i32), _> = HashMap::new();
     for topic in response.responses {
         for partition in topic.partitions {
             let fetched = Fetched {
@@ -93,9 +121,12 @@ fn read(response: FetchResponse, from: &[FetchFrom]) -> Result<Vec<Fetched>, Fai
                 high_watermark: partition.high_watermark,
                 records: partition.records.unwrap_or_default(),
             };
-            given.insert((topic.topic_id, partition.partition_index), fetched);
+            let diverging = partition.diverging_epoch;
+            let divergence =
+                (diverging.end_offset >= 0).then_some(Divergence { epoch: LeaderEpoch(diverging.epoch), end_offset: diverging.end_offset });
+            given.insert((topic.topic_id, partition.partition_index), (fetched, divergence));
         }
     }
-    let unsaid = || Fetched { error: Some(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION), ..Fetched::default() };
-    Ok(from.iter().map(|wanted| given.remove(&(wanted.topic.0, wanted.partition.0)).unwrap_or_else(unsaid)).collect())
+    let unsaid = || (Fetched { error: Some(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION), ..Fetched::default() }, None);
+    Ok(from.iter().map(|wanted| given.remove(&(wanted.from.topic.0, wanted.from.partition.0)).unwrap_or_else(unsaid)).collect())
 }

@@ -34,6 +34,7 @@ use kafka_protocol::protocol::Request;
 pub use caller::{Caller, MetadataAnswer};
 pub use configs::{ConfigChange, ConfigResource, ConfigValue};
 pub use error::{AdminError, PartitionFailure, TopicFailure};
+pub(crate) use fetch::{Divergence, FetchPosition};
 pub use fetch::{FetchBounds, FetchFrom, Fetched};
 pub use offsets::{End, InEpoch};
 pub use partitions::{Election, Replicas};

@@ -1,0 +1,47 @@
+//! How far a consumer has read one partition, and in which leader epochs, so that it can find where a truncated log diverges. Pure.
+//!
+//! Not here: leaders and topic ids (`positions`, which owns the cursors).
+
+use std::collections::BTreeMap;
+
+use crate::ids::LeaderEpoch;
+use crate::kafka::admin::Divergence;
+
+/// Only this many of the latest epochs are kept.
+const EPOCHS_MAX: usize = 1_000;
+
+#[derive(Debug, Default)]
+pub(super) struct Cursor {
+    /// The next offset to read.
+    pub(super) offset: i64,
+    /// The first offset read in each epoch.
+    epochs: BTreeMap<LeaderEpoch, i64>,
+}
+
+impl Cursor {
+    pub(super) fn last_epoch(&self) -> Option<LeaderEpoch> {
+        self.epochs.last_key_value().map(|(epoch, _)| *epoch)
+    }
+
+    /// Moves past a batch that ends before `next_offset`.
+    pub(super) fn advance(&mut self, epoch: LeaderEpoch, next_offset: i64) {
+        self.epochs.entry(epoch).or_insert(self.offset);
+        if self.epochs.len() > EPOCHS_MAX {
+            self.epochs.pop_first();
+        }
+        self.offset = self.offset.max(next_offset);
+    }
+
+    /// Moves back to the end of the leader's epoch, in its log or in the records read, whichever is lower.
+    pub(super) fn rewind(&mut self, divergence: Divergence) {
+        let own_end = self.epochs.iter().find(|(epoch, _)| **epoch > divergence.epoch).map_or(self.offset, |(_, start)| *start);
+        self.offset = own_end.min(divergence.end_offset);
+        self.epochs.retain(|_, start| *start < self.offset);
+    }
+
+    /// Moves an offset that is out of range to the nearer end of the log, where the epoch is unknown.
+    pub(super) fn reset(&mut self, start: i64, end: i64) {
+        self.offset = self.offset.min(end).max(start);
+        self.epochs.clear();
+    }
+}
