@@ -28,19 +28,19 @@ pub(super) enum ReadError {
     #[error(transparent)]
     Asking(#[from] AdminError),
     /// The leader refuses.
-    #[error("its leader refuses to be read: {0}")]
+    #[error("the leader rejected the fetch: {0}")]
     Refused(ErrorCode),
     /// What it gave cannot be read.
     #[error("{0}")]
     Damaged(#[from] LogError),
     /// A batch that is too large, or none at all where there must be one.
-    #[error("its leader gives nothing at offset {offset}, before its end at {end}")]
+    #[error("the leader returned no records at offset {offset}, below the end offset {end}")]
     Nothing { offset: i64, end: i64 },
     /// Not all of it is committed.
-    #[error("offsets {from} to {to} are not committed: a replica that counts as in sync does not fetch them")]
+    #[error("offsets {from} to {to} are not committed: an in-sync replica is not fetching them")]
     Uncommitted { from: i64, to: i64 },
     /// There was no time left.
-    #[error("there was no time left to read on from offset {offset}")]
+    #[error("the audit timed out at offset {offset}")]
     Late { offset: i64 },
 }
 

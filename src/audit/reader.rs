@@ -136,7 +136,7 @@ impl Round<'_> {
                     leaders.spawn(read_leader(reader, places, Against { index, progress, lost_max: LOST_MAX }));
                 }
                 None => {
-                    let why = format!("its leader, node {leader}, is no node of this run");
+                    let why = format!("its leader, node {leader}, is not part of this run");
                     self.reading.unread.extend(places.into_iter().map(|(place, _)| (place.partition, why.clone())));
                 }
             }
@@ -196,7 +196,7 @@ fn sorted(view: &ClusterView, topics: &[TopicName], index: &Index) -> Sorted {
                     sorted.waiting.insert(partition_of(partition.partition), "it has no leader".to_owned());
                 }
                 (_, None) => {
-                    sorted.waiting.insert(partition_of(partition.partition), "brokers do not tell the topic's id".to_owned());
+                    sorted.waiting.insert(partition_of(partition.partition), "the Metadata response has no topic id".to_owned());
                 }
             }
         }
@@ -206,10 +206,10 @@ fn sorted(view: &ClusterView, topics: &[TopicName], index: &Index) -> Sorted {
         match topic.map(|topic| (topic.error, topic.partition(partition.partition))) {
             Some((Some(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION) | None, None)) => sorted.gone.push(partition.clone()),
             Some((Some(code), None)) => {
-                sorted.waiting.insert(partition.clone(), format!("brokers say: {code}"));
+                sorted.waiting.insert(partition.clone(), format!("the Metadata request failed with {code}"));
             }
             None => {
-                sorted.waiting.insert(partition.clone(), "brokers say nothing of its topic".to_owned());
+                sorted.waiting.insert(partition.clone(), "the topic is missing from the Metadata response".to_owned());
             }
             Some((_, Some(_))) => {}
         }

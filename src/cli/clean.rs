@@ -15,13 +15,13 @@ Examples:
   chaos clean --dry-run
   chaos clean --all
 
-Without options: clusters whose `chaos` is dead. With --all also those that `--keep` and `chaos cluster up` have left. The cluster of a
-`chaos` that runs is never removed; with --all, a kept cluster is, also if a run with --reuse works with it.")]
+By default, removes clusters whose `chaos` process has exited. --all also removes clusters kept by `--keep` or
+`chaos cluster up`, even if a run is using one with --reuse. Any other cluster of a running `chaos` is never removed.")]
 pub(super) struct CleanArgs {
-    /// Kept clusters too, and those whose owner cannot be seen from here
+    /// Also remove kept clusters and clusters whose owner process cannot be checked
     #[arg(long)]
     all: bool,
-    /// Only say what would be removed
+    /// List the resources without removing them
     #[arg(long)]
     dry_run: bool,
 }
@@ -42,7 +42,7 @@ pub(super) async fn run(args: &CleanArgs, out: &mut dyn Write) -> anyhow::Result
         let fate = janitor::fate_of(&objects);
         let words = fate.words();
         if !fate.is_swept(args.all) {
-            writeln!(out, "{run}: {words}; left alone")?;
+            writeln!(out, "{run}: {words}; skipped")?;
         } else if args.dry_run {
             let found = remove::Removed { containers: objects.containers.len(), networks: objects.networks.len() };
             writeln!(out, "{run}: {words}; would remove {}", found.words())?;
@@ -50,7 +50,7 @@ pub(super) async fn run(args: &CleanArgs, out: &mut dyn Write) -> anyhow::Result
             match remove::run(&daemon, &run).await {
                 Ok(removed) => writeln!(out, "{run}: {words}; removed {}", removed.words())?,
                 Err(error) => {
-                    writeln!(out, "{run}: {words}; not all of it could be removed")?;
+                    writeln!(out, "{run}: {words}; some resources could not be removed")?;
                     failed.push(error);
                 }
             }

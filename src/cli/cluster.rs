@@ -42,17 +42,17 @@ pub(super) struct ClusterArgs {
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Starts a cluster and leaves it running
+    /// Start a cluster and leave it running
     Up(UpArgs),
-    /// Removes a cluster: containers, their data, the network
+    /// Remove a cluster's containers, data and network
     Down {
-        /// Its id, from `chaos cluster status`; not needed if there is only one
+        /// Cluster id from `chaos cluster status`; optional if there is only one cluster
         #[arg(value_name = "ID")]
         run: Option<String>,
     },
-    /// Lists the clusters on this engine
+    /// List the clusters on the container engine
     Status {
-        /// As JSON, for scripts
+        /// Print JSON
         #[arg(long)]
         json: bool,
     },
@@ -65,39 +65,39 @@ Examples:
   chaos cluster up --kafka 3.9.2 --brokers 3 --controllers 1
   chaos cluster up plans/rolling-restart.toml        the plan's cluster, for `chaos run PLAN --reuse`")]
 struct UpArgs {
-    /// A plan; the cluster that it describes is started
+    /// Start the cluster defined in this plan
     #[arg(value_name = "PLAN")]
     plan: Option<PathBuf>,
-    /// Kafka's version [default: the plan's, else 4.3.0]
+    /// Kafka version [default: from the plan, otherwise 4.3.0]
     #[arg(long, value_name = "VERSION", env = "CHAOS_KAFKA", value_parser = super::kafka_version)]
     kafka: Option<String>,
-    /// So many nodes, each broker and controller [default: 3]
+    /// Number of combined broker and controller nodes [default: 3]
     #[arg(long, value_name = "N", conflicts_with_all = ["plan", "brokers", "controllers"])]
     nodes: Option<u16>,
-    /// So many brokers, with controllers apart
+    /// Number of dedicated brokers
     #[arg(long, value_name = "N", conflicts_with = "plan", requires = "controllers")]
     brokers: Option<u16>,
-    /// So many dedicated controllers
+    /// Number of dedicated controllers
     #[arg(long, value_name = "N", conflicts_with = "plan", requires = "brokers")]
     controllers: Option<u16>,
-    /// How nodes reach this machine
+    /// Container network mode
     #[arg(long, value_enum, default_value = "bridge", conflicts_with = "plan")]
     network: NetworkArgument,
-    /// A property for every node, as NAME=VALUE; may be given again
+    /// Set a Kafka property on every node; can be repeated
     #[arg(long = "set", value_name = "NAME=VALUE", value_parser = property, conflicts_with = "plan")]
     config: Vec<(String, String)>,
 }
 
 #[derive(Clone, Copy, Debug, ValueEnum)]
 enum NetworkArgument {
-    /// A network of the cluster's own, listeners published on 127.0.0.1
+    /// A dedicated network, with listeners published on 127.0.0.1
     Bridge,
-    /// The host's own network (Linux)
+    /// The host network (Linux only)
     Host,
 }
 
 fn property(text: &str) -> Result<(String, String), String> {
-    let (name, value) = text.split_once('=').ok_or("write NAME=VALUE")?;
+    let (name, value) = text.split_once('=').ok_or("expected NAME=VALUE")?;
     Ok((name.trim().to_owned(), value.trim().to_owned()))
 }
 
@@ -143,7 +143,7 @@ async fn up(args: &UpArgs, out: &mut dyn Write, painter: Painter) -> anyhow::Res
         writeln!(out, "{}", painter.paint(Tone::Faint, &step.to_string()))?;
     }
     let Some(cluster) = cluster else {
-        writeln!(out, "interrupted: removing what was started")?;
+        writeln!(out, "interrupted: removing the partially started cluster")?;
         drop(starting);
         return Ok(Exit::Interrupted);
     };
@@ -158,9 +158,9 @@ fn show_started(cluster: &DockerCluster, out: &mut dyn Write) -> anyhow::Result<
     writeln!(out, "bootstrap    {bootstrap}")?;
     writeln!(out, "controllers  {}", joined(controllers.map(|address| address.to_string()).collect()))?;
     if cluster.relay().is_some() {
-        writeln!(out, "its brokers advertise a relay, which stands before them only while `chaos run --reuse` uses the cluster")?;
+        writeln!(out, "the brokers advertise a proxy that is only available while `chaos run --reuse` is using the cluster")?;
     }
-    writeln!(out, "take it down with: chaos cluster down {}", cluster.run_id())?;
+    writeln!(out, "remove it with: chaos cluster down {}", cluster.run_id())?;
     Ok(Exit::Success)
 }
 
@@ -198,7 +198,7 @@ async fn down(run: Option<&str>, out: &mut dyn Write) -> anyhow::Result<Exit> {
     let run = match choose(run, &runs) {
         Choice::This(run) => run,
         Choice::Nothing => {
-            writeln!(out, "there is no cluster to take down")?;
+            writeln!(out, "there is no cluster to remove")?;
             return Ok(Exit::Success);
         }
         Choice::Refused(why) => {
@@ -224,7 +224,7 @@ fn choose(named: Option<&str>, runs: &BTreeMap<String, RunObjects>) -> Choice {
     if let Some(named) = named {
         return match runs.contains_key(named) {
             true => Choice::This(named.to_owned()),
-            false => Choice::Refused(format!("there is no cluster `{named}`; `chaos cluster status` lists those that are there")),
+            false => Choice::Refused(format!("there is no cluster `{named}`; list clusters with `chaos cluster status`")),
         };
     }
     let free: Vec<&String> =
@@ -232,7 +232,7 @@ fn choose(named: Option<&str>, runs: &BTreeMap<String, RunObjects>) -> Choice {
     match free.as_slice() {
         [] => Choice::Nothing,
         [only] => Choice::This((*only).clone()),
-        [first, ..] => Choice::Refused(format!("there are {} clusters; name one, as in: chaos cluster down {first}", free.len())),
+        [first, ..] => Choice::Refused(format!("there are {} clusters; specify one, for example: chaos cluster down {first}", free.len())),
     }
 }
 

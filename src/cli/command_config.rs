@@ -17,5 +17,5 @@ pub(super) fn read(path: &Path) -> anyhow::Result<Security> {
     let shown = path.display();
     let text = std::fs::read_to_string(path).with_context(|| UsageError(format!("{shown}: cannot be read")))?;
     Security::of_java_properties(&text, |named| std::fs::read_to_string(named))
-        .with_context(|| UsageError(format!("{shown}: cannot be followed")))
+        .with_context(|| UsageError(format!("{shown}: invalid client configuration")))
 }

@@ -12,14 +12,14 @@ use super::Exit;
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:
-  source <(chaos completions bash)                                              (for the shell at hand alone)
-  chaos completions bash > ~/.local/share/bash-completion/completions/chaos     (needs the package bash-completion)
+  source <(chaos completions bash)                                              (current shell only)
+  chaos completions bash > ~/.local/share/bash-completion/completions/chaos     (requires bash-completion)
   chaos completions zsh > ~/.zfunc/_chaos                                       (with `fpath+=~/.zfunc` before `compinit` in ~/.zshrc)
   chaos completions fish > ~/.config/fish/completions/chaos.fish
   chaos completions elvish >> ~/.config/elvish/rc.elv
   chaos completions powershell >> $PROFILE")]
 pub(super) struct CompletionsArgs {
-    /// The shell
+    /// Shell to generate completions for
     #[arg(value_enum)]
     shell: Shell,
 }

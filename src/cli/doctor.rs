@@ -34,12 +34,12 @@ Examples:
   chaos doctor --kafka 3.9.2
   chaos doctor --json | jq '.checks[] | select(.ok | not)'
 
-The exit code is 3 if something is missing.")]
+The exit code is 3 if a prerequisite is missing.")]
 pub(super) struct DoctorArgs {
-    /// Kafka's version to look for
+    /// Kafka version whose images to check
     #[arg(long, value_name = "VERSION", env = "CHAOS_KAFKA", default_value = KAFKA_DEFAULT, value_parser = super::kafka_version)]
     kafka: String,
-    /// As JSON, for scripts
+    /// Print JSON
     #[arg(long)]
     json: bool,
 }
@@ -118,7 +118,7 @@ async fn examine(kafka: &str) -> Vec<Check> {
     let range = ports::usable_range();
     let taken = runs.iter().flat_map(RunObjects::ports).collect();
     checks.push(match ports::choose(PORTS_WANTED, &range, &taken, "doctor", ports::is_free) {
-        Ok(_) => Check::good("ports", format!("{PORTS_WANTED} and more are free between {} and {}", range.start(), range.end())),
+        Ok(_) => Check::good("ports", format!("at least {PORTS_WANTED} free between {} and {}", range.start(), range.end())),
         Err(error) => Check::bad("ports", first_line(&error), "chaos clean"),
     });
     checks.push(open_files(rustix::process::getrlimit(rustix::process::Resource::Nofile).maximum));
@@ -145,7 +145,7 @@ fn engine_mend(error: &str, is_installed: bool, is_debian: bool) -> &'static str
     } else if is_debian {
         "sudo apt-get install docker.io"
     } else {
-        "install Docker 20.10 or later, or let DOCKER_HOST name an engine"
+        "install Docker 20.10 or later, or set DOCKER_HOST to a running container engine"
     }
 }
 
@@ -154,7 +154,7 @@ fn api(version: &str) -> Check {
     let (major, minor) = API_OLDEST;
     match number {
         Some(number) if number >= API_OLDEST => Check::good("engine API", version),
-        _ => Check::bad("engine API", format!("{version}; {major}.{minor} is the oldest that was tried"), "install Docker 20.10 or later"),
+        _ => Check::bad("engine API", format!("{version}; the oldest tested version is {major}.{minor}"), "install Docker 20.10 or later"),
     }
 }
 
@@ -164,8 +164,8 @@ fn image(kafka: &str, found: Result<Option<String>, ClusterError>) -> Check {
         Ok(Some(image)) => Check::good("image", image),
         Ok(None) => Check::bad(
             "image",
-            format!("none of Kafka {kafka}"),
-            format!("make image KAFKA={kafka}     (or, where the engine reaches a registry: docker pull {official})"),
+            format!("no image for Kafka {kafka}"),
+            format!("make image KAFKA={kafka}     (or, with registry access: docker pull {official})"),
         ),
         Err(error) => Check::bad("image", first_line(&error), "docker images"),
     }
@@ -176,8 +176,8 @@ fn java(kafka: &str, found: Result<JavaImage, ClusterError>) -> Check {
     let mend = format!("{}     (only plans with engine = \"java\" need it)", JavaImage::mend(kafka));
     match found {
         Ok(JavaImage::Ready(image)) => Check::good("java engine", image),
-        Ok(JavaImage::Stale(image)) => Check::optional("java engine", format!("{image} is from other sources than this chaos"), mend),
-        Ok(JavaImage::Missing(image)) => Check::optional("java engine", format!("no {image}"), mend),
+        Ok(JavaImage::Stale(image)) => Check::optional("java engine", format!("{image} was built for a different version of chaos"), mend),
+        Ok(JavaImage::Missing(image)) => Check::optional("java engine", format!("{image} not found"), mend),
         Err(error) => Check::bad("java engine", first_line(&error), "docker images"),
     }
 }
@@ -199,13 +199,13 @@ fn memory(total: u64, available: Option<u64>) -> Check {
     if available.unwrap_or(total) >= MEMORY_WANTED {
         Check::good("memory", found)
     } else {
-        Check::bad("memory", found, "chaos clean --all     (or stop other programs, or set `memory` and `nodes` of the plan lower)")
+        Check::bad("memory", found, "chaos clean --all     (or stop other programs, or reduce `memory` or `nodes` in the plan)")
     }
 }
 
 fn leftovers(runs: &[RunObjects]) -> Option<Check> {
     let count = runs.iter().filter(|run| janitor::fate_of(run).is_swept(false)).count();
-    (count > 0).then(|| Check::bad("clusters", format!("{count} left over from runs that died"), "chaos clean"))
+    (count > 0).then(|| Check::bad("clusters", format!("{count} orphaned by earlier runs"), "chaos clean"))
 }
 
 /// Checks the hard limit, because this process raises its soft limit to that. `None`: unlimited.
@@ -215,7 +215,7 @@ fn open_files(hard: Option<u64>) -> Check {
         return Check::good("open files", found);
     }
     let mend = format!("sudo prlimit --pid $$ --nofile={OPEN_FILES_WANTED}     (ulimit -n cannot go above the hard limit)");
-    Check::bad("open files", format!("{found}; {OPEN_FILES_WANTED} are wanted"), mend)
+    Check::bad("open files", format!("{found}; at least {OPEN_FILES_WANTED} needed"), mend)
 }
 
 #[cfg(test)]
@@ -228,7 +228,7 @@ mod tests {
             ("Permission denied (os error 13)", true, true, "sudo usermod -aG docker $USER     (then log in again)"),
             ("Socket not found", true, true, "sudo systemctl start docker     (or: sudo service docker start)"),
             ("Socket not found", false, true, "sudo apt-get install docker.io"),
-            ("Socket not found", false, false, "install Docker 20.10 or later, or let DOCKER_HOST name an engine"),
+            ("Socket not found", false, false, "install Docker 20.10 or later, or set DOCKER_HOST to a running container engine"),
         ];
         for (error, is_installed, is_debian, expected) in cases {
             assert_eq!(engine_mend(error, is_installed, is_debian), expected);
@@ -254,7 +254,7 @@ mod tests {
         let image = || "chaos-java-client:4.3.0".to_owned();
         assert!(java("4.3.0", Ok(JavaImage::Ready(image()))).ok);
         for (found, said) in
-            [(JavaImage::Stale(image()), "from other sources"), (JavaImage::Missing(image()), "no chaos-java-client:4.3.0")]
+            [(JavaImage::Stale(image()), "for a different version"), (JavaImage::Missing(image()), "chaos-java-client:4.3.0 not found")]
         {
             let check = java("4.3.0", Ok(found));
             assert!(check.ok && check.found.contains(said) && check.mend.unwrap().starts_with("make java KAFKA=4.3.0"));

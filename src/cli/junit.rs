@@ -12,7 +12,8 @@ use crate::report::junit;
 /// # Errors
 /// If it cannot be written.
 pub(super) fn write(path: &Path, document: &str) -> anyhow::Result<()> {
-    fs::write(path, document).with_context(|| format!("cannot write {}: give --junit a file in a folder that exists", path.display()))
+    fs::write(path, document)
+        .with_context(|| format!("cannot write {}: --junit needs a file path in an existing directory", path.display()))
 }
 
 /// Writes that the run has not come to its end: true until the end replaces it, whatever happens to the process.
@@ -20,5 +21,5 @@ pub(super) fn write(path: &Path, document: &str) -> anyhow::Result<()> {
 /// # Errors
 /// If it cannot be written.
 pub(super) fn begin(path: &Path, plan: &str) -> anyhow::Result<()> {
-    write(path, &junit::unfinished(plan, "the run was killed before it could tell what came of it"))
+    write(path, &junit::unfinished(plan, "the run was killed before it reported a result"))
 }

@@ -17,10 +17,10 @@ Examples:
   chaos man plan check | man -l -
   chaos man --out ~/.local/share/man/man1")]
 pub(super) struct ManArgs {
-    /// The command whose page is printed, such as `plan check` [default: the program itself]
+    /// Command to print the page for, such as `plan check` [default: chaos]
     #[arg(value_name = "COMMAND", conflicts_with = "out")]
     command: Vec<String>,
-    /// Write the pages of all commands into this folder instead; pages that are there are replaced
+    /// Write all man pages to this directory, replacing existing pages
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
 }
@@ -35,16 +35,16 @@ pub(super) fn run(args: &ManArgs, program: Command, out: &mut dyn Write) -> anyh
     // Gives every command its whole name, such as `chaos-plan-check`.
     program.build();
     if let Some(folder) = &args.out {
-        std::fs::create_dir_all(folder).with_context(|| format!("cannot make the folder {}", folder.display()))?;
+        std::fs::create_dir_all(folder).with_context(|| format!("cannot create directory {}", folder.display()))?;
         let count = write_all(&program, folder)?;
-        writeln!(out, "{count} pages are in {}", folder.display())?;
+        writeln!(out, "wrote {count} pages to {}", folder.display())?;
         return Ok(Exit::Success);
     }
     let mut command = &program;
     for name in &args.command {
         let Some(below) = command.find_subcommand(name) else {
             let known: Vec<&str> = command.get_subcommands().map(Command::get_name).collect();
-            let known = if known.is_empty() { "there is none".to_owned() } else { format!("there are {}", known.join(", ")) };
+            let known = if known.is_empty() { "it has no subcommands".to_owned() } else { format!("expected one of {}", known.join(", ")) };
             return Err(UsageError(format!("`{}` has no command `{name}`: {known}", words(command))).into());
         };
         command = below;

@@ -58,8 +58,7 @@ pub fn main() -> ExitCode {
     exit.into()
 }
 
-/// Shows, on real Kafka brokers in containers, what clients lose when the cluster changes under them, for how long, and where the time
-/// is spent.
+/// Kafka load generator and chaos runner: injects faults into real brokers and reports client outages, data loss and their causes.
 #[derive(Debug, Parser)]
 #[command(name = "chaos", version, propagate_version = true, after_help = EXAMPLES)]
 struct Arguments {
@@ -71,14 +70,14 @@ struct Arguments {
 
 const EXAMPLES: &str = "\
 Examples:
-  chaos doctor                                what is missing on this machine, and the command that mends it
-  chaos plan check plans/rolling-restart.toml all problems of a plan, with line and hint
-  chaos run plans/rolling-restart.toml        start a cluster, load it, do the plan's steps, tell what was lost
+  chaos doctor                                 check prerequisites and suggest fixes
+  chaos plan check plans/rolling-restart.toml  validate a plan
+  chaos run plans/rolling-restart.toml         start a cluster, generate load, inject faults and report the impact
   chaos compare plans/broker-kill.toml --vary cluster.kafka=3.9.2,4.3.0
-                                              what differs between two settings of a plan, run by run
-  chaos trace --bootstrap 10.0.0.1:9092       which layer of a live cluster is stuck
+                                               compare two variants of a plan over repeated runs
+  chaos trace --bootstrap 10.0.0.1:9092        diagnose a live cluster
 
-Exit codes: 0 pass, 1 fail or hang, 2 bad plan or arguments, 3 environment, 4 unknown, 130 interrupted.";
+Exit codes: 0 pass, 1 fail or hang, 2 invalid plan or arguments, 3 environment error, 4 unknown, 130 interrupted.";
 
 /// Options of every command.
 #[derive(Clone, Copy, Debug, clap::Args)]
@@ -86,7 +85,7 @@ pub struct Globals {
     /// When to use colours (NO_COLOR is honoured with `auto`)
     #[arg(long, global = true, value_enum, default_value = "auto", env = "CHAOS_COLOR")]
     color: ColorArgument,
-    /// Tell more on standard error: -v informs, -vv debugs, -vvv traces
+    /// Log to standard error: -v info, -vv debug, -vvv trace
     #[arg(short, long, global = true, action = clap::ArgAction::Count)]
     verbose: u8,
 }
@@ -100,25 +99,25 @@ enum ColorArgument {
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Run a plan: cluster up, load, steps, analysis, cluster down
+    /// Run a plan on a Kafka cluster and report the results
     Run(run::Arguments),
-    /// Run a plan with several settings and tell which figures differ; or compare runs that are there
+    /// Run and compare variants of a plan, or compare recorded runs
     Compare(compare::Arguments),
-    /// Check, show and list plans
+    /// Create, check, show and list plans
     Plan(plan::PlanArgs),
-    /// Print a run's summary again, from its facts
+    /// Analyse a recorded run and print its summary
     Report(report::ReportArgs),
-    /// Say which layer of a live cluster is stuck, and what to look at next
+    /// Diagnose metadata and availability problems in a live cluster
     Trace(trace::TraceArgs),
     /// Start, list and remove clusters
     Cluster(cluster::ClusterArgs),
-    /// Say what this machine lacks for real brokers, and the command that mends it
+    /// Check prerequisites and suggest fixes
     Doctor(doctor::DoctorArgs),
-    /// Remove clusters that a killed `chaos` has left
+    /// Remove clusters left behind by a killed `chaos` process
     Clean(clean::CleanArgs),
-    /// Print the script with which a shell completes commands and options
+    /// Print a shell completion script
     Completions(completions::CompletionsArgs),
-    /// Print a manual page, or write those of all commands
+    /// Print a man page, or write all man pages to a directory
     Man(man::ManArgs),
 }
 
@@ -230,7 +229,7 @@ fn write_error(error: &anyhow::Error, painter: Painter, out: &mut impl Write) ->
         let cause = cause.to_string();
         // Typed errors often say their source's words themselves.
         if !told.contains(&cause) {
-            writeln!(out, "  because: {cause}")?;
+            writeln!(out, "  caused by: {cause}")?;
         }
         told = cause;
     }

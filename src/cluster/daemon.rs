@@ -51,7 +51,7 @@ impl Daemon {
         };
         let (docker, answer) = tokio::time::timeout(CONNECT_WITHIN, negotiate)
             .await
-            .map_err(|_| unreachable(format!("no answer within {} s", CONNECT_WITHIN.as_secs())))?
+            .map_err(|_| unreachable(format!("no response within {} s", CONNECT_WITHIN.as_secs())))?
             .map_err(|error| unreachable(root_of(&error)))?;
         let api_version = docker.client_version().to_string();
         Ok(Self { docker, address: address.to_owned(), version: answer.version.unwrap_or_default(), api_version })
@@ -80,7 +80,7 @@ impl Daemon {
     /// # Errors
     /// If the engine does not answer.
     pub async fn memory_bytes(&self) -> Result<Option<u64>, ClusterError> {
-        let info = self.docker.info().await.map_err(could_not("tell its memory"))?;
+        let info = self.docker.info().await.map_err(could_not("report its total memory"))?;
         Ok(info.mem_total.and_then(|bytes| u64::try_from(bytes).ok()))
     }
 
@@ -149,6 +149,6 @@ mod tests {
         let _listener = tokio::net::UnixListener::bind(folder.path().join("engine.sock")).unwrap();
         let address = format!("unix://{}", folder.path().join("engine.sock").display());
         let error = Daemon::connect_to(&address).await.unwrap_err();
-        assert!(error.to_string().contains("no answer within 10 s"), "{error}");
+        assert!(error.to_string().contains("no response within 10 s"), "{error}");
     }
 }

@@ -15,8 +15,8 @@ pub enum ClusterError {
     NoSuchNode(BrokerId),
     /// No container engine answers.
     #[error(
-        "no container engine answers at {address}: {reason}\n  start it (systemctl start docker), or let DOCKER_HOST name another one; \
-         `chaos doctor` checks the rest"
+        "cannot reach a container engine at {address}: {reason}\n  start it (systemctl start docker) or set DOCKER_HOST; `chaos doctor` \
+         checks the other prerequisites"
     )]
     EngineUnreachable {
         /// Where it was looked for.
@@ -33,7 +33,7 @@ pub enum ClusterError {
         source: Box<bollard::errors::Error>,
     },
     /// The engine did not answer a request in time.
-    #[error("the container engine did not {doing} within {} s; `chaos doctor` shows whether it still answers", within.as_secs())]
+    #[error("the container engine did not {doing} within {} s; check it with `chaos doctor`", within.as_secs())]
     EngineTooSlow {
         /// The request, as it reads after "did not".
         doing: String,
@@ -51,7 +51,7 @@ pub enum ClusterError {
         because: String,
     },
     /// A command inside a node's network failed.
-    #[error("`{command}` failed beside node {node} with code {code}: {}", said.trim())]
+    #[error("`{command}` failed in the network namespace of node {node} with exit code {code}: {}", said.trim())]
     CommandFailed {
         /// Beside which node.
         node: BrokerId,
@@ -64,7 +64,7 @@ pub enum ClusterError {
     },
     /// There is no image of this Kafka version and no way to get one.
     #[error(
-        "there is no image of Kafka {version}: neither apache/kafka:{version} nor chaos-kafka:{version} is here, and pulling failed \
+        "no image for Kafka {version}: neither apache/kafka:{version} nor chaos-kafka:{version} exists locally, and the pull failed \
          ({reason})\n  build one with: make image KAFKA={version}"
     )]
     ImageMissing {
@@ -75,8 +75,8 @@ pub enum ClusterError {
     },
     /// Too few free ports in the range that clusters may use.
     #[error(
-        "{wanted} free ports are needed on 127.0.0.1 between {first} and {last}, and only {found} are there\n  `chaos clean` removes \
-         clusters that were left over; `chaos cluster status` lists those that run"
+        "{wanted} free ports are needed on 127.0.0.1 between {first} and {last}, but only {found} are available\n  `chaos clean` \
+         removes orphaned clusters; `chaos cluster status` lists running ones"
     )]
     NoFreePorts {
         /// How many are needed.
@@ -90,8 +90,8 @@ pub enum ClusterError {
     },
     /// The engine gave the run's network too few addresses.
     #[error(
-        "the container engine gave the network {network} the addresses {subnets}, and a cluster needs an IPv4 network of 24 bits or wider\n  \
-         set `default-address-pools` in the engine's configuration"
+        "the container engine assigned {subnets} to the network {network}, but a cluster needs an IPv4 subnet of /24 or larger\n  set \
+         `default-address-pools` in the container engine's configuration"
     )]
     TooFewAddresses {
         /// The network.
@@ -100,7 +100,7 @@ pub enum ClusterError {
         subnets: String,
     },
     /// Other programs took the chosen ports each time before the engine could.
-    #[error("the ports chosen for the cluster were taken by another program {attempts} times in a row; the last time: {message}")]
+    #[error("another program took the ports chosen for the cluster {attempts} times in a row; last error: {message}")]
     PortsTaken {
         /// How often other ports were tried.
         attempts: u32,
@@ -108,13 +108,13 @@ pub enum ClusterError {
         message: String,
     },
     /// The relay between clients and brokers could not be started.
-    #[error("the relay between clients and brokers cannot be started: {source}")]
+    #[error("cannot start the proxy between clients and brokers: {source}")]
     Relay {
         /// What the system said.
         source: std::io::Error,
     },
     /// A node ended while the cluster was starting.
-    #[error("node {node} ended with code {code} while the cluster was starting; it said:\n{log}")]
+    #[error("node {node} exited with code {code} while the cluster was starting; its log:\n{log}")]
     NodeEnded {
         /// Which node.
         node: BrokerId,
@@ -124,7 +124,7 @@ pub enum ClusterError {
         log: String,
     },
     /// The cluster did not become ready in time.
-    #[error("the cluster was not ready within {} s: {missing}\nthe nodes said:\n{log}", within.as_secs())]
+    #[error("the cluster was not ready within {} s: {missing}\nnode logs:\n{log}", within.as_secs())]
     NotReady {
         /// The bound that passed.
         within: Duration,
@@ -134,14 +134,15 @@ pub enum ClusterError {
         log: String,
     },
     /// The plan sets a property that the cluster's own wiring depends on. The plan's fault: exit code 2.
-    #[error("the property `{name}` cannot be set by a plan: chaos wires the nodes together with it; remove it from [cluster] config")]
+    #[error("the property `{name}` is reserved because chaos uses it to connect the nodes; remove it from [cluster] config")]
     ReservedProperty {
         /// The property.
         name: String,
     },
     /// A cluster without brokers or controllers, or larger than the engine's names and ports allow. The plan's fault: exit code 2.
     #[error(
-        "a cluster of {brokers} brokers and {controllers} controllers cannot be started: at least 1 of each, at most {max} nodes in all"
+        "cannot start a cluster of {brokers} brokers and {controllers} controllers: use at least 1 of each and at most {max} nodes in \
+         total"
     )]
     BadLayout {
         /// Brokers asked for.
@@ -152,16 +153,16 @@ pub enum ClusterError {
         max: usize,
     },
     /// Something already carries this run's id. The caller's fault: exit code 2.
-    #[error("there is already a cluster of run {0}; remove it with: chaos cluster down {0}")]
+    #[error("a cluster for run {0} already exists; remove it with: chaos cluster down {0}")]
     RunExists(String),
     /// A run's id that cannot be part of host names. The caller's fault: exit code 2.
-    #[error("`{0}` cannot name a run: 1 to 40 of a-z, 0-9 and -, beginning and ending with a letter or digit")]
+    #[error("`{0}` is not a valid run id: use 1 to 40 characters from a-z, 0-9 and -, beginning and ending with a letter or digit")]
     BadRunId(String),
     /// A cluster that brokers may have joined was to serve one more run. The caller's fault: exit code 2.
-    #[error("brokers may have joined the cluster {0} since its start, so it cannot be made as it was: each run needs one of its own")]
+    #[error("cluster {0} cannot be reset because brokers may have been added to it; use a new cluster for each run")]
     NotAsStarted(String),
     /// Certificates or a password that the cluster needs are not to be had.
-    #[error("the cluster's {what} cannot be had: {reason}")]
+    #[error("cannot set up the cluster's {what}: {reason}")]
     Secret {
         /// Which.
         what: &'static str,
@@ -169,7 +170,7 @@ pub enum ClusterError {
         reason: String,
     },
     /// A cluster was to be kept whose secrets go with this process. The caller's fault: exit code 2.
-    #[error("a cluster with [cluster.security] cannot be kept: its passwords and keys are nowhere but in the process that starts it")]
+    #[error("a cluster with [cluster.security] cannot be kept: only the process that starts it has its passwords and keys")]
     SecuredCannotStay,
     /// A file of this machine that the cluster needs could not be read or written.
     #[error("{}: {source}", path.display())]
@@ -192,7 +193,8 @@ pub enum ClusterError {
         label: &'static str,
     },
     /// Something was still there after the last attempt to remove it.
-    #[error("not all of run {run} could be removed within {} s: {left}\n  try again with: chaos cluster down {run}", within.as_secs())]
+    #[error("some resources of run {run} could not be removed within {} s: {left}\n  \
+             try again with: chaos cluster down {run}", within.as_secs())]
     NotRemoved {
         /// The run.
         run: String,

@@ -94,7 +94,7 @@ impl GuestHost {
         let client = self.daemon.client();
         let named = CreateContainerOptionsBuilder::new().name(&name).build();
         let made = client.create_container(Some(named), self.body(request)).await;
-        made.map_err(could_not(format!("make the container {name}")))?;
+        made.map_err(could_not(format!("create the container {name}")))?;
         let remover = GuestRemover { host: self.clone(), name };
         match self.start_made(&remover).await {
             Ok(guest) => Ok(guest),

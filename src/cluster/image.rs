@@ -23,7 +23,7 @@ pub async fn find(daemon: &Daemon, version: &str) -> Result<Option<String>, Clus
         match daemon.client().inspect_image(&image).await {
             Ok(_) => return Ok(Some(image)),
             Err(error) if status_of(&error) == Some(404) => {}
-            Err(error) => return Err(could_not(format!("look for the image {image}"))(error)),
+            Err(error) => return Err(could_not(format!("look up the image {image}"))(error)),
         }
     }
     Ok(None)
@@ -42,12 +42,12 @@ pub async fn pull(daemon: &Daemon, version: &str, within: Duration) -> Result<St
     match tokio::time::timeout(within, layers).await {
         Ok(Ok(())) => {}
         Ok(Err(error)) => return Err(missing(error.to_string())),
-        Err(_) => return Err(missing(format!("not done within {} s", within.as_secs()))),
+        Err(_) => return Err(missing(format!("timed out after {} s", within.as_secs()))),
     }
     // The stream can end well although nothing came; only the image itself counts.
     match find(daemon, version).await? {
         Some(image) => Ok(image),
-        None => Err(missing(format!("the engine reported no error, but {image} is not here"))),
+        None => Err(missing(format!("the container engine reported no error, but {image} is still missing"))),
     }
 }
 

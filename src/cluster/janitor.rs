@@ -42,7 +42,7 @@ impl Fate {
     #[must_use]
     pub fn words(self) -> &'static str {
         match self {
-            Self::Leftover => "left over (its owner is dead)",
+            Self::Leftover => "orphaned (its process has exited)",
             Self::Kept => "kept",
             Self::InUse => "in use",
             Self::Unknown => "unknown owner",

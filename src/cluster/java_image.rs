@@ -69,7 +69,7 @@ impl JavaImage {
                 Ok(if is_ready { Self::Ready(image) } else { Self::Stale(image) })
             }
             Err(error) if status_of(&error) == Some(404) => Ok(Self::Missing(image)),
-            Err(error) => Err(could_not(format!("look for the image {image}"))(error)),
+            Err(error) => Err(could_not(format!("look up the image {image}"))(error)),
         }
     }
 

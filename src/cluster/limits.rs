@@ -33,12 +33,12 @@ impl fmt::Display for Limits {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.cpu_thousandths {
             Some(thousandths) => write!(f, "{} cores", thousandths as f64 / 1000.0)?,
-            None => f.write_str("every core")?,
+            None => f.write_str("no CPU limit")?,
         }
         match self.memory_bytes {
             Some(bytes) if bytes.is_multiple_of(1 << 20) => write!(f, ", {} MiB", bytes >> 20),
             Some(bytes) => write!(f, ", {bytes} B"),
-            None => f.write_str(", all memory"),
+            None => f.write_str(", no memory limit"),
         }
     }
 }
@@ -53,7 +53,7 @@ mod tests {
         let tight = Limits { cpu_thousandths: Some(500), memory_bytes: Some(512 << 20) };
         let rows = [
             (LimitChange { cpu_thousandths: Some(Ceiling::AtMost(250)), memory_bytes: None }, "0.25 cores, 512 MiB"),
-            (LimitChange { cpu_thousandths: Some(Ceiling::Usual), memory_bytes: None }, "every core, 512 MiB"),
+            (LimitChange { cpu_thousandths: Some(Ceiling::Usual), memory_bytes: None }, "no CPU limit, 512 MiB"),
             (LimitChange { cpu_thousandths: None, memory_bytes: Some(Ceiling::Usual) }, "0.5 cores, 768 MiB"),
             (LimitChange { cpu_thousandths: None, memory_bytes: Some(Ceiling::AtMost(1000)) }, "0.5 cores, 1000 B"),
         ];

@@ -64,13 +64,13 @@ pub enum Progress {
 impl fmt::Display for Progress {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Swept { runs } => write!(f, "removed what dead runs had left: {}", runs.join(", ")),
-            Self::NotSwept { run, message } => write!(f, "what a dead run had left is still there, {run}: {message}"),
+            Self::Swept { runs } => write!(f, "removed orphaned resources: {}", runs.join(", ")),
+            Self::NotSwept { run, message } => write!(f, "could not remove the orphaned resources of {run}: {message}"),
             Self::Pulling { image } => write!(f, "pulling {image}"),
             Self::PortsChosen { ports } => {
                 write!(f, "ports {}", ports.iter().map(ToString::to_string).collect::<Vec<_>>().join(", "))
             }
-            Self::PortsTaken { message } => write!(f, "a port was taken, trying others ({message})"),
+            Self::PortsTaken { message } => write!(f, "a port is in use, trying others ({message})"),
             Self::Started { node } => write!(f, "node {node} started"),
             Self::Waiting { missing } => write!(f, "waiting: {missing}"),
             Self::Attached { run } => write!(f, "using the kept cluster {run}"),

@@ -41,7 +41,7 @@ pub(crate) async fn enrol(cluster: &DockerCluster, user: &Credentials, clock: &C
     match admin.enrol(user).await {
         Ok(()) => Ok(()),
         Err(error) => {
-            let missing = format!("the user {} could not be made: {error}", user.user);
+            let missing = format!("could not create user {}: {error}", user.user);
             Err(ClusterError::NotReady { within, missing, log: all_telling_lines(cluster).await })
         }
     }
@@ -104,17 +104,17 @@ fn end_offset(nodes: &[&Node], quorum: Option<&QuorumView>) -> Option<i64> {
 fn missing(nodes: &[&Node], target: Option<i64>, round: &Round) -> Option<String> {
     let silent: Vec<BrokerId> = round.views.iter().filter(|(_, view)| view.is_none()).map(|(id, _)| *id).collect();
     if !silent.is_empty() {
-        return Some(format!("no answer from broker {}", join(&silent)));
+        return Some(format!("no response from broker {}", join(&silent)));
     }
     let Some(quorum) = &round.quorum else { return Some("no active controller".into()) };
     let Some(target) = target else {
         let unseen = nodes.iter().map(|node| node.id).filter(|id| quorum.replicas().all(|replica| replica.id != *id));
-        return Some(format!("the controller does not know node {} yet", join(&unseen.collect::<Vec<_>>())));
+        return Some(format!("node {} is not yet known to the controller", join(&unseen.collect::<Vec<_>>())));
     };
     let behind = quorum.replicas().filter(|replica| replica.log_end_offset.is_none_or(|offset| offset < target));
     let behind: Vec<BrokerId> = behind.map(|replica| replica.id).filter(|id| nodes.iter().any(|node| node.id == *id)).collect();
     if !behind.is_empty() {
-        return Some(format!("node {} has not reached offset {target} of the controller's log", join(&behind)));
+        return Some(format!("node {} has not reached offset {target} of the metadata log", join(&behind)));
     }
     round.views.iter().find_map(|(broker, view)| view.as_ref().and_then(|view| missing_in(nodes, *broker, view)))
 }
@@ -177,16 +177,16 @@ mod tests {
         let full = || Some(view(&[1, 2], &[1, 2]));
         let all = || Some(quorum(&[(1, 9), (2, 9), (3, 9)]));
         let cases = [
-            ("silent broker", Some(9), all(), full(), None, Some("no answer from broker 2")),
+            ("silent broker", Some(9), all(), full(), None, Some("no response from broker 2")),
             ("no quorum", Some(9), None, full(), full(), Some("no active controller")),
-            ("unknown node", None, Some(quorum(&[(1, 9), (3, 9)])), full(), full(), Some("the controller does not know node 2 yet")),
+            ("unknown node", None, Some(quorum(&[(1, 9), (3, 9)])), full(), full(), Some("node 2 is not yet known to the controller")),
             (
                 "behind",
                 Some(9),
                 Some(quorum(&[(1, 9), (2, 8), (3, 12)])),
                 full(),
                 full(),
-                Some("node 2 has not reached offset 9 of the controller's log"),
+                Some("node 2 has not reached offset 9 of the metadata log"),
             ),
             ("unlisted", Some(9), all(), full(), Some(view(&[2], &[1, 2])), Some("broker 2 does not list broker 1")),
             ("ISR not full", Some(9), all(), Some(view(&[1, 2], &[1])), full(), Some("orders/0 is under-replicated in broker 1's view")),

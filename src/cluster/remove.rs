@@ -153,7 +153,7 @@ impl Removal<'_> {
         match (self.failing.or(self.failed), self.left) {
             (Some(error), _) => error,
             (None, Some(left)) => ClusterError::NotRemoved { run: self.run.to_owned(), left, within },
-            (None, None) => ClusterError::EngineTooSlow { doing: format!("list what is left of {}", self.run), within },
+            (None, None) => ClusterError::EngineTooSlow { doing: format!("list the remaining resources of {}", self.run), within },
         }
     }
 }
@@ -222,7 +222,7 @@ impl LastResort {
         });
         match removal.join() {
             Ok(outcome) => outcome.map(|_| ()),
-            Err(_) => Err(no_runtime(std::io::Error::other("the removing thread panicked"))),
+            Err(_) => Err(no_runtime(std::io::Error::other("the cleanup thread panicked"))),
         }
     }
 }
@@ -241,11 +241,11 @@ async fn connected(address: &str) -> Result<Daemon, ClusterError> {
     };
     tokio::time::timeout(CONNECT_WITHIN, attempts)
         .await
-        .map_err(|_| refused.unwrap_or_else(|| ClusterError::EngineTooSlow { doing: "answer at all".to_owned(), within: CONNECT_WITHIN }))
+        .map_err(|_| refused.unwrap_or_else(|| ClusterError::EngineTooSlow { doing: "respond".to_owned(), within: CONNECT_WITHIN }))
 }
 
 fn no_runtime(source: std::io::Error) -> ClusterError {
-    ClusterError::File { path: "the last resort's thread".into(), source }
+    ClusterError::File { path: "emergency cleanup thread".into(), source }
 }
 
 /// Fires the last resort when it is dropped: on a panic, an error, or when the future that holds it is cancelled.

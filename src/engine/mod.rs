@@ -159,7 +159,7 @@ pub enum EngineError {
         hint: &'static str,
     },
     /// The image of the clients' program is not here, or from other sources. The environment's fault (exit code 3).
-    #[error("producers `{group}`: the image {image} of the Java program {state}; build it with: {mend}")]
+    #[error("producers `{group}`: the Java driver image {image} {state}; build it with: {mend}")]
     ImageMissing {
         /// The group's name.
         group: String,

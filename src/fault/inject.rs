@@ -63,7 +63,7 @@ impl Hands {
     pub(crate) async fn answer_after<T>(&self, grace: Duration, call: impl Future<Output = Result<T, ClusterError>>) -> Result<T, Outcome> {
         let bound = grace + ENGINE_TIMEOUT;
         let answer = timeout_at(self.clock.instant_of(self.clock.now() + bound), call).await;
-        let answer = answer.map_err(|_| Outcome::Failed(format!("the container engine did not answer within {bound:?}")))?;
+        let answer = answer.map_err(|_| Outcome::Failed(format!("the container engine did not respond within {bound:?}")))?;
         answer.map_err(|error| Outcome::Failed(error.to_string()))
     }
 
@@ -81,7 +81,7 @@ impl Hands {
             let views = join_all(brokers.iter().map(|(_, listener)| self.admin.metadata_of(listener, asked))).await;
             Ok(freshest(name, views.into_iter().flatten(), &self.gone(name)))
         });
-        found.await?.ok_or_else(|| Outcome::Failed(format!("no running broker that answers shows topic {name}")))
+        found.await?.ok_or_else(|| Outcome::Failed(format!("no responding broker reports topic {name}")))
     }
 
     /// Ids of topics of this name that were deleted.

@@ -43,7 +43,7 @@ pub enum TargetError {
     #[error("node {0} does not exist")]
     NoSuchNode(BrokerId),
     /// No running broker could be asked.
-    #[error("no running broker answered, so {0} is not known")]
+    #[error("cannot resolve {0}: no running broker responded")]
     NobodyAnswered(String),
     /// The partition does not exist.
     #[error("partition {0} does not exist")]
@@ -55,7 +55,7 @@ pub enum TargetError {
     #[error("partition {0} has no follower in its ISR")]
     NoFollower(TopicPartition),
     /// There is no active controller, or nobody knows it.
-    #[error("no running broker knows an active controller")]
+    #[error("no running broker reports an active controller")]
     NoController,
     /// A link from a node to itself.
     #[error("node {0} has no link to itself")]
@@ -64,7 +64,7 @@ pub enum TargetError {
     #[error("no broker is running")]
     NobodyRuns,
     /// Every broker that was made for it has joined.
-    #[error("no broker is left that could join the cluster")]
+    #[error("no spare broker is left to add to the cluster")]
     NobodyJoins,
 }
 

@@ -329,7 +329,7 @@ async fn a_limit_changes_what_it_names_and_is_undone_where_the_cluster_stays() {
     assert_eq!(cluster.calls(), ["limit to 0.5 cores, 512 MiB: 1", "limit to 0.5 cores, 768 MiB: 1"]);
     assert_eq!(run.guards.in_force(), [Heal::Limits(BrokerId(1))]);
     assert!(run.guards.heal_all(&*cluster, &Clock::real(), true).await.is_empty());
-    assert_eq!(cluster.calls()[2..], ["limit to every core, 768 MiB: 1"]);
+    assert_eq!(cluster.calls()[2..], ["limit to no CPU limit, 768 MiB: 1"]);
 }
 
 #[tokio::test(start_paused = true)]

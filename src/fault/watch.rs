@@ -58,7 +58,7 @@ impl Watch {
         L: Future<Output = Look<T>>,
     {
         let give_up_at = self.clock.now() + within;
-        let mut why = "the first look did not end".to_owned();
+        let mut why = "the first check did not complete".to_owned();
         loop {
             let began = self.clock.now();
             match timeout_at(self.clock.instant_of(give_up_at), look()).await {

@@ -100,7 +100,7 @@ impl Look<'_> {
         match self.patiently(caller.ends(End::HighWatermark, &in_epochs)).await {
             Ok(answers) => self.board.broker_served(self.node, &asked, &answers, asked_at),
             // A broker that cannot be asked this is not silent for that; whether it is still there, the next look shows.
-            Err(Failed::Silent(error)) => tracing::debug!(node = %self.node, %error, "a broker does not say what it serves"),
+            Err(Failed::Silent(error)) => tracing::debug!(node = %self.node, %error, "the ListOffsets probe failed"),
             Err(Failed::Overtaken) => return Err(Failed::Overtaken),
         }
         Ok(())
@@ -113,7 +113,7 @@ impl Look<'_> {
             return answer.map_err(Failed::Silent);
         }
         let mended = self.board.mended.notified();
-        let why = format!("it has not answered for {} s", SILENT_AFTER.as_secs());
+        let why = format!("timed out after {} s", SILENT_AFTER.as_secs());
         self.board.broker_silent(self.node, why, self.began, true);
         tokio::select! {
             answer = question => answer.map_err(Failed::Silent),

@@ -117,7 +117,7 @@ fn changes_of(change: &Change, watched: &BTreeSet<TopicName>) -> Vec<ControllerC
         Change::FeatureLevel { feature, level } => Some(ControllerChange::FeatureLevel { feature: feature.clone(), level: *level }),
         Change::ControllerElected { node } => Some(ControllerChange::ControllerElected { node: *node }),
         Change::Refused { reason } => {
-            tracing::warn!(%reason, "a record of the controller's log cannot be taken in");
+            tracing::warn!(%reason, "cannot apply a metadata log record");
             Some(ControllerChange::NotTakenIn { reason: reason.clone() })
         }
         // The rest changes nothing that a layer below would show.

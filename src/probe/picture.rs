@@ -167,17 +167,17 @@ impl Picture {
 
     fn uncommitted(&self) -> Option<String> {
         let first = self.uncommitted.first()?;
-        Some(format!("offset {first} of the controller's log is not committed"))
+        Some(format!("offset {first} of the metadata log is not committed"))
     }
 
     fn unfetched(&self) -> Option<String> {
         let (node, end) = self.fetched.behind()?;
-        Some(format!("node {node} has fetched the controller's log up to offset {end}"))
+        Some(format!("node {node} has fetched the metadata log up to offset {end}"))
     }
 
     fn awaited(&self) -> Option<String> {
         let (id, _) = self.brokers.iter().find(|(_, broker)| broker.is_awaited)?;
-        Some(format!("broker {id} does not answer yet, though the controller has unfenced it"))
+        Some(format!("broker {id} is unfenced but not responding yet"))
     }
 
     /// Brokers that answer and, by the controller's word, are not fenced.
@@ -190,13 +190,13 @@ impl Picture {
     fn otherwise_shown(&self) -> Option<String> {
         match &self.image {
             Some(image) => self.live().find_map(|(id, view)| {
-                image.difference_in(view).map(|what| format!("broker {id} shows {what} otherwise than the controller"))
+                image.difference_in(view).map(|what| format!("broker {id} disagrees with the controller about {what}"))
             }),
             None => {
                 let mut live = self.live();
                 let (first, first_view) = live.next()?;
                 let (other, _) = live.find(|(_, view)| *view != first_view)?;
-                Some(format!("brokers {first} and {other} do not show the same"))
+                Some(format!("brokers {first} and {other} report different metadata"))
             }
         }
     }
@@ -254,7 +254,7 @@ impl Image {
     fn difference_in(&self, view: &ClusterView) -> Option<String> {
         let unfenced = self.brokers.values().filter(|broker| !broker.is_fenced).map(|broker| broker.broker);
         if !unfenced.eq(view.brokers.iter().map(|broker| broker.id)) {
-            return Some("the brokers".to_owned());
+            return Some("the broker list".to_owned());
         }
         view.topics.iter().find_map(|topic| {
             let known = self.topics.get(&topic.name);
@@ -344,15 +344,15 @@ mod tests {
     fn a_change_is_followed_through_all_layers() {
         let mut picture = settled();
         picture.apply(&moved(120, 2, 4));
-        assert_eq!(picture.difference(), Some("offset 120 of the controller's log is not committed"));
+        assert_eq!(picture.difference(), Some("offset 120 of the metadata log is not committed"));
         assert!(!picture.committed(120), "it is the first that is not");
         assert!(picture.committed(121) && !picture.committed(125), "told once");
-        assert_eq!(picture.difference(), Some("node 1 has fetched the controller's log up to offset 100"));
+        assert_eq!(picture.difference(), Some("node 1 has fetched the metadata log up to offset 100"));
         picture.quorum_answered(&quorum(&[(1, 125), (2, 121)]), AT);
-        assert_eq!(picture.difference(), Some("broker 1 shows orders/0 otherwise than the controller"));
+        assert_eq!(picture.difference(), Some("broker 1 disagrees with the controller about orders/0"));
         let moved = view(&[("orders", 7, &[(2, 4), (2, 0)])]);
         picture.show(ONE, Some(moved.clone()));
-        assert_eq!(picture.difference(), Some("broker 2 shows orders/0 otherwise than the controller"));
+        assert_eq!(picture.difference(), Some("broker 2 disagrees with the controller about orders/0"));
         // The new leader is asked before it shows that it leads.
         assert_eq!(answer(&mut picture, TWO, Err(ErrorCode(75))), ["orders/0 in 4"]);
         picture.show(TWO, Some(moved));
@@ -373,7 +373,7 @@ mod tests {
         picture.apply(&record(120, ControllerChange::BrokerChanged(sample::brokers(&[-2]).remove(0))));
         picture.committed(121);
         picture.quorum_answered(&quorum(&[(1, 121), (2, 121)]), AT);
-        assert_eq!(picture.difference(), Some("broker 1 shows the brokers otherwise than the controller"));
+        assert_eq!(picture.difference(), Some("broker 1 disagrees with the controller about the broker list"));
         picture.show(ONE, Some(comparable(sample::view(&[1], &[ORDERS]))));
         assert_eq!(picture.difference(), None);
         // Back, and fenced: what it shows is old, and no client is sent to it.
@@ -389,11 +389,11 @@ mod tests {
         for (offset, id, expected) in [
             (120, -2, None),
             (121, -2, None),
-            (122, 2, Some("broker 2 does not answer yet, though the controller has unfenced it")),
+            (122, 2, Some("broker 2 is unfenced but not responding yet")),
             // About to stop: the controller still has it unfenced.
-            (123, 2, Some("broker 2 does not answer yet, though the controller has unfenced it")),
+            (123, 2, Some("broker 2 is unfenced but not responding yet")),
             (124, -2, None),
-            (125, 2, Some("broker 2 does not answer yet, though the controller has unfenced it")),
+            (125, 2, Some("broker 2 is unfenced but not responding yet")),
         ] {
             picture.apply(&record(offset, ControllerChange::BrokerChanged(sample::brokers(&[id]).remove(0))));
             picture.committed(offset + 1);
@@ -421,9 +421,9 @@ mod tests {
         let anew: TopicSample<'_> = ("orders", 8, &[(1, 0)]);
         picture.show(TWO, Some(view(&[anew])));
         for (shown, expected) in [
-            (ORDERS, Some("broker 1 shows orders otherwise than the controller")),
-            (unknown, Some("broker 1 shows orders otherwise than the controller")),
-            (("orders", 7, &[(1, 0)]), Some("broker 1 shows orders/0 otherwise than the controller")),
+            (ORDERS, Some("broker 1 disagrees with the controller about orders")),
+            (unknown, Some("broker 1 disagrees with the controller about orders")),
+            (("orders", 7, &[(1, 0)]), Some("broker 1 disagrees with the controller about orders/0")),
             (anew, Some("broker 1 does not serve orders/0 in epoch 0 yet")),
         ] {
             picture.show(ONE, Some(view(&[shown])));
@@ -449,7 +449,7 @@ mod tests {
         assert_eq!(picture.difference(), None);
         picture.show(ONE, Some(view(&[ORDERS])));
         picture.show(TWO, Some(view(&[("orders", 7, &[(1, 2), (2, 0)])])));
-        assert_eq!(picture.difference(), Some("brokers 1 and 2 do not show the same"));
+        assert_eq!(picture.difference(), Some("brokers 1 and 2 report different metadata"));
         picture.show(TWO, Some(view(&[ORDERS])));
         assert_eq!(picture.difference(), Some("broker 1 does not serve orders/0 in epoch 3 yet"));
         assert_eq!(answer(&mut picture, ONE, Ok(1)), ["orders/0 in 3"], "by its own word");

@@ -40,6 +40,6 @@ async fn ask(board: &Board, node: BrokerId, caller: &mut Caller) {
     match outcome.await {
         Ok((quorum, asked_at)) => board.quorum_answered(&quorum, asked_at),
         // Nothing is learned of any node; that there is no active controller, the tail tells.
-        Err(error) => tracing::debug!(%node, %error, "the active controller does not say how far nodes have fetched"),
+        Err(error) => tracing::debug!(%node, %error, "the DescribeQuorum probe failed"),
     }
 }

@@ -25,7 +25,7 @@ pub enum RecordError {
     },
     /// A file has reached its bound.
     #[error(
-        "{} has grown as long as it may: {} GiB\n  shorten the run, or give it fewer producers and partitions; what was recorded is kept",
+        "{} reached the size limit of {} GiB\n  shorten the run or use fewer producers and partitions; the data recorded so far is kept",
         path.display(),
         bytes_max >> 30
     )]
@@ -36,13 +36,13 @@ pub enum RecordError {
         bytes_max: u64,
     },
     /// `--out` names a folder that holds something already.
-    #[error("{} exists and is not empty: results of one run are never mixed with another's; name a new folder", path.display())]
+    #[error("{} exists and is not empty; specify a new directory for the results", path.display())]
     FolderInUse {
         /// The folder.
         path: PathBuf,
     },
     /// A line of `facts.jsonl` before the last is not a fact.
-    #[error("{} line {line}: not a fact ({source})", path.display())]
+    #[error("{} line {line}: invalid event ({source})", path.display())]
     BadFact {
         /// The file.
         path: PathBuf,
@@ -78,7 +78,7 @@ pub enum RecordError {
         source: HistogramError,
     },
     /// A newer version of `chaos` wrote the file.
-    #[error("{} has format {found}, and this version of chaos knows {FORMAT}\n  upgrade chaos to read it", path.display())]
+    #[error("{} has format {found}, but this version of chaos supports format {FORMAT}\n  upgrade chaos to read it", path.display())]
     Format {
         /// The file.
         path: PathBuf,
@@ -99,7 +99,7 @@ impl RecordError {
 fn mend(source: &io::Error) -> &'static str {
     match source.kind() {
         io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => {
-            "\n  free some space there, or name a folder elsewhere with --out; what was recorded before is kept, and `chaos report` reads it"
+            "\n  free some space, or choose another directory with --out; `chaos report` can read the data recorded so far"
         }
         _ => "",
     }

@@ -50,7 +50,7 @@ impl ErrorLedger {
             }
             Fact::BatchError { group, node, code, retried: true, topic, partition, .. } => {
                 let key = ErrorKey { group: group.clone(), outcome: String::new(), kind: RETRIED.to_owned(), code: Some(*code) };
-                let text = format!("sent again; the first was for {topic}/{partition} on node {node}");
+                let text = format!("retried; first occurred for {topic}/{partition} on node {node}");
                 self.add(key, ErrorSum { count: 1, first_us: stamped.time_us, last_us: stamped.time_us, text });
             }
             _ => return false,

@@ -29,7 +29,7 @@ pub enum HistogramError {
     #[error("histogram cannot be decoded: {0}")]
     Decode(#[from] DeserializeError),
     /// Its bound differs from ours.
-    #[error("histogram has another bound than {BOUND_US} us")]
+    #[error("histogram upper bound is not {BOUND_US} us")]
     Bound,
 }
 

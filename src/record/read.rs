@@ -85,6 +85,6 @@ mod tests {
     #[test]
     fn a_broken_line_in_the_middle_is_an_error_with_its_number() {
         let (facts, _) = read(&format!("{LINE}\nnonsense\n{LINE}\n"));
-        assert!(facts[1].as_ref().unwrap_err().to_string().contains("line 2: not a fact"));
+        assert!(facts[1].as_ref().unwrap_err().to_string().contains("line 2: invalid event"));
     }
 }

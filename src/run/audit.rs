@@ -57,5 +57,5 @@ fn stage(index: &Index, progress: &reader::Progress) -> String {
     let sent: u64 = index.producers().map(|producer| producer.sent).sum();
     let records = progress.records.load(Ordering::Relaxed);
     let (read, all) = (progress.partitions_read.load(Ordering::Relaxed), progress.partitions.load(Ordering::Relaxed));
-    format!("reading the topics back: {} of some {} records, {read} of {all} partitions", grouped(records), grouped(sent))
+    format!("auditing topics: {} of about {} records, {read} of {all} partitions", grouped(records), grouped(sent))
 }

@@ -52,7 +52,7 @@ use crate::ui::colour::Tone;
 const LOAD_LEAD: Duration = Duration::from_millis(300);
 
 /// Why there is no count of requests by a cluster that is used again.
-const SERVED_BEFORE: &str = "the cluster has served earlier runs, and its logs hold their requests too: run without --reuse to count";
+const SERVED_BEFORE: &str = "the broker logs include requests from earlier runs; run without --reuse to count requests";
 
 /// Folder of the brokers' logs, in the run's folder.
 const LOGS: &str = "logs";
@@ -125,7 +125,7 @@ pub(super) async fn run_on(source: Source<'_>, request: &Request, screen: &Scree
         let address = endpoint.address();
         screen.note(Tone::Plain, &format!("metrics are at http://{address}/metrics"));
         if !address.ip().is_loopback() {
-            screen.note(Tone::Warning, &format!("whoever reaches {address} can read them: there is no password"));
+            screen.note(Tone::Warning, &format!("the metrics endpoint has no authentication; anyone who can reach {address} can read it"));
         }
     }
     let folder = match &request.out {
@@ -135,14 +135,15 @@ pub(super) async fn run_on(source: Source<'_>, request: &Request, screen: &Scree
     stop.catch_panics();
     let id = RunId::fresh(clock);
     let run = Run { source, request, screen, clock, stop, workloads, warnings, metrics, folder, id, is_healed: AtomicBool::new(true) };
-    tracing::info!(run = %run.id, folder = %run.folder.path().display(), "the run begins");
+    tracing::info!(run = %run.id, folder = %run.folder.path().display(), "run started");
     let outcome = run.carry_out().await;
     if outcome.is_err() {
         // Only an empty folder can be removed like this: nothing was measured, so there is nothing to keep.
         let _ = std::fs::remove_dir(run.folder.path());
     }
     if let Some(refused) = run.metrics.as_ref().map(Endpoint::refused).filter(|refused| *refused > 0) {
-        screen.note(Tone::Warning, &format!("{refused} requests for metrics were refused: malformed, too slow, or too many at once"));
+        screen
+            .note(Tone::Warning, &format!("{refused} metrics requests were rejected as malformed, too slow or over the connection limit"));
     }
     screen.clear();
     outcome
@@ -185,7 +186,7 @@ impl Run<'_> {
         let cluster = cluster?;
         let measured = AssertUnwindSafe(self.measure(&cluster)).catch_unwind().await;
         // The panic hook has kept the words.
-        let measured = measured.unwrap_or_else(|_| Err(RunError::Panicked("the conductor panicked".to_owned())));
+        let measured = measured.unwrap_or_else(|_| Err(RunError::Panicked("the run's main task panicked".to_owned())));
         let is_panic = matches!(self.stop.cause(), Some(StopCause::Panic(_)));
         let is_failure = is_panic || measured.as_ref().map_or(true, Taken::is_failure);
         if (is_failure || self.request.request_log) && !self.stop.is_hurried() {
@@ -235,7 +236,7 @@ impl Run<'_> {
         let runtime = match &self.source {
             Source::Runtime(runtime) => runtime,
             Source::Lent(cluster) => {
-                self.screen.stage("making the cluster whole");
+                self.screen.stage("resetting the cluster");
                 cluster.reset(spec, &options).await?;
                 return Ok(Arc::clone(cluster));
             }
@@ -243,11 +244,11 @@ impl Run<'_> {
         if self.request.reuse {
             if let Some(cluster) = runtime.attach(spec, &options).await? {
                 if self.request.request_log {
-                    self.screen.note(Tone::Warning, &format!("there will be no {REQUESTS}: {SERVED_BEFORE}"));
+                    self.screen.note(Tone::Warning, &format!("{REQUESTS} will not be written: {SERVED_BEFORE}"));
                 }
                 return Ok(cluster);
             }
-            self.screen.note(Tone::Warning, "no kept cluster fits this plan: starting one");
+            self.screen.note(Tone::Warning, "no kept cluster matches this plan; starting a new one");
         }
         self.screen.stage(&format!("starting {} nodes of Kafka {}", spec.layout.nodes().len(), spec.kafka));
         Ok(runtime.start(spec, &self.id, &options).await?)
@@ -277,7 +278,7 @@ impl Run<'_> {
     /// Creates the topics and prepares the workloads, before the start time of the load is fixed.
     async fn prepare(&self, cluster: &dyn Deployment) -> Result<(), RunError> {
         let plan = &self.request.plan;
-        self.screen.stage("making topics");
+        self.screen.stage("creating topics");
         let admin = Admin::new(cluster::bootstrap(cluster.nodes()), cluster.access().clients.named("chaos-admin"), self.clock.clone());
         if matches!(self.source, Source::Lent(_)) {
             topics::delete_all(&admin, cluster.nodes()).await?;
@@ -285,7 +286,7 @@ impl Run<'_> {
             topics::delete_left_over(&admin, cluster.nodes(), plan).await?;
         }
         topics::create(&admin, cluster.nodes(), &plan.topics).await?;
-        self.screen.stage("making producers ready");
+        self.screen.stage("preparing producers");
         if let Some(relay) = cluster.relay() {
             relay.set_consumers(plan.consumers.iter().map(|consumer| consumer.name.clone()));
         }
@@ -361,14 +362,14 @@ impl Run<'_> {
     async fn audit(&self, cluster: &dyn Deployment, ledger: &Ledger, facts: &FactSink) {
         let plan = &self.request.plan;
         let why = if plan.audit.is_on {
-            self.screen.stage("reading the topics back");
+            self.screen.stage("auditing topics");
             let audit = audit::audit(plan, cluster, ledger, self.clock, self.screen, facts);
             match self.unless_stopped(audit).await {
                 Some(()) => return,
                 None => "the run was interrupted",
             }
         } else {
-            "the plan says `read = \"none\"`"
+            "the plan sets `read = \"none\"`"
         };
         facts.emit(self.clock.now(), Fact::AuditSkipped { why: why.to_owned() });
     }
@@ -412,7 +413,7 @@ impl Run<'_> {
 
     async fn save_logs(&self, cluster: &dyn Deployment) {
         let folder = self.folder.file(LOGS);
-        self.screen.stage("saving the brokers' logs");
+        self.screen.stage("saving broker logs");
         let enough = async {
             // Without a stop before, the first request already means that nobody waits for logs.
             if self.stop.cause().is_some() { self.stop.hurried().await } else { self.stop.requested().await }
@@ -423,11 +424,11 @@ impl Run<'_> {
                 Ok(SavedLogs { logs, failed }) => {
                     failed.iter().for_each(|error| self.screen.note(Tone::Warning, &format!("a node's log could not be saved: {error}")));
                     if !logs.is_empty() {
-                        self.screen.note(Tone::Plain, &format!("brokers' logs are in {}", folder.display()));
+                        self.screen.note(Tone::Plain, &format!("broker logs are in {}", folder.display()));
                     }
                     self.count_requests(cluster, failed.is_empty().then_some(&logs));
                 }
-                Err(error) => self.screen.note(Tone::Warning, &format!("brokers' logs could not be saved: {error}")),
+                Err(error) => self.screen.note(Tone::Warning, &format!("broker logs could not be saved: {error}")),
             },
         }
     }
@@ -442,9 +443,9 @@ impl Run<'_> {
             Ok(Some(true)) => return,
             Ok(None) => "a node's log is missing".to_owned(),
             Ok(Some(false)) if cluster.is_attached() => SERVED_BEFORE.to_owned(),
-            Ok(Some(false)) => "the container engine has dropped the beginning of a node's log: its requests are not counted".to_owned(),
+            Ok(Some(false)) => "the container engine truncated the beginning of a node's log, so its requests cannot be counted".to_owned(),
             Err(error) => error.to_string(),
         };
-        self.screen.note(Tone::Warning, &format!("no {REQUESTS}: {remark}"));
+        self.screen.note(Tone::Warning, &format!("{REQUESTS} was not written: {remark}"));
     }
 }

@@ -20,7 +20,7 @@ pub enum RunError {
     #[error(transparent)]
     Engine(#[from] EngineError),
     /// The plan's topics could not be made.
-    #[error("the plan's topics could not be made: {0}")]
+    #[error("cannot create the plan's topics: {0}")]
     Topics(#[source] AdminError),
     /// Not every broker knew and served the topics in time, or had forgotten those that were deleted.
     #[error("the brokers did not agree on the plan's topics within {} s: {problem}", within.as_secs())]
@@ -35,7 +35,7 @@ pub enum RunError {
     Record(#[from] RecordError),
     /// The address for metrics cannot be had.
     #[error(
-        "cannot serve metrics at {address}: {source}\n  choose another port, such as --metrics=127.0.0.1:9465; port 0 takes one that is free"
+        "cannot serve metrics at {address}: {source}\n  choose another port, such as --metrics=127.0.0.1:9465; port 0 selects a free port"
     )]
     Metrics {
         /// The address.

@@ -117,7 +117,7 @@ impl Intake {
         self.ended.cancel();
         match self.outcome.await {
             Ok(outcome) => Ok(outcome?),
-            Err(_) => Err(RunError::Panicked("the thread that writes the results is gone".to_owned())),
+            Err(_) => Err(RunError::Panicked("the result writer thread has exited".to_owned())),
         }
     }
 }

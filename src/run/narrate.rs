@@ -51,7 +51,7 @@ impl Narrator {
             Fact::StepObserved { detail, .. } if detail.is_empty() => None,
             Fact::StepObserved { step, detail } => {
                 let known = self.steps.get(step)?;
-                let after = known.acknowledged_us.map_or(String::new(), |done| format!(", {} after it was done", seconds(time_us - done)));
+                let after = known.acknowledged_us.map_or(String::new(), |done| format!(" {} later", seconds(time_us - done)));
                 Some((Tone::Step, at(time_us, &format!("step {step}: observed{after}: {detail}"))))
             }
             Fact::StepFinished { step, outcome, detail } => {
@@ -60,7 +60,9 @@ impl Narrator {
             Fact::GroupStarted { group, warnings } if !warnings.is_empty() => {
                 Some((Tone::Warning, format!("{group}: {}", warnings.join("; "))))
             }
-            Fact::FactsLost { count } => Some((Tone::Bad, at(time_us, &format!("{count} facts did not fit into the stream and are lost")))),
+            Fact::FactsLost { count } => {
+                Some((Tone::Bad, at(time_us, &format!("{count} events were dropped because the event queue was full"))))
+            }
             _ => None,
         }
     }
@@ -72,7 +74,7 @@ impl Narrator {
             StepOutcome::NoOp => "changed nothing",
             StepOutcome::Failed => "failed",
             StepOutcome::NotObserved => "was not observed",
-            StepOutcome::Cancelled => "was cut off",
+            StepOutcome::Cancelled => "was cancelled",
         };
         let tone = if outcome == StepOutcome::Cancelled { Tone::Faint } else { Tone::Bad };
         Some((tone, format!("step {step}: {what} {ended}: {detail}")))
@@ -147,7 +149,7 @@ mod tests {
         assert_eq!(told(narrator, 10_000, kill(1, "2", 2, true)).unwrap(), "10.0 s  step 1: kill node 2 (active controller) requested");
         assert_eq!(told(narrator, 10_210, Fact::StepAcknowledged { step }).unwrap(), "10.2 s  step 1: kill node 2 done in 0.2 s");
         let observed = Fact::StepObserved { step, detail: "exited with 137".into() };
-        assert_eq!(told(narrator, 10_510, observed).unwrap(), "10.5 s  step 1: observed, 0.3 s after it was done: exited with 137");
+        assert_eq!(told(narrator, 10_510, observed).unwrap(), "10.5 s  step 1: observed 0.3 s later: exited with 137");
         let done = Fact::StepFinished { step, outcome: StepOutcome::Done, detail: String::new() };
         assert_eq!(told(narrator, 10_510, done), None);
     }

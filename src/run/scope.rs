@@ -31,8 +31,8 @@ pub(super) fn watched(plan: &Plan) -> (Vec<WatchedTopic>, Option<String>) {
     let all: u64 = sizes.iter().map(|(_, partitions)| u64::from(*partitions)).sum();
     let is_all = all == u64::from(probed_partitions);
     let warning = format!(
-        "brokers.csv: of {} topics with {all} partitions it covers leaders and under-replication of {} topics with {watched_partitions}, \
-         and offsets of {probed_partitions} partitions",
+        "brokers.csv is partial: of {} topics with {all} partitions, it covers leaders and under-replication for {} topics with \
+         {watched_partitions} partitions, and offsets for {probed_partitions} partitions",
         sizes.len(),
         watched.len(),
     );
@@ -53,7 +53,7 @@ pub(super) fn followed(plan: &Plan) -> (Vec<TopicName>, Option<String>) {
     let warning = left_out.first().map(|(first, _)| {
         let partitions: u64 = left_out.iter().map(|(_, partitions)| u64::from(*partitions)).sum();
         let count = left_out.len();
-        format!("layers: {count} of {} topics, with {partitions} partitions, are not followed: {first} is the first of them", sizes.len())
+        format!("layers: {count} of {} topics ({partitions} partitions) are not traced, starting with {first}", sizes.len())
     });
     (followed, warning)
 }
@@ -142,14 +142,9 @@ mod tests {
                 &[("a", 1_999), ("b", 2), ("c", 1), ("d", 4)],
                 "topics = [\"a\"]",
                 &["a", "c"],
-                Some("layers: 2 of 4 topics, with 6 partitions, are not followed: b is the first of them"),
+                Some("layers: 2 of 4 topics (6 partitions) are not traced, starting with b"),
             ),
-            (
-                &[("a", 10_000)],
-                "topics = [\"a\"]",
-                &[],
-                Some("layers: 1 of 1 topics, with 10000 partitions, are not followed: a is the first of them"),
-            ),
+            (&[("a", 10_000)], "topics = [\"a\"]", &[], Some("layers: 1 of 1 topics (10000 partitions) are not traced, starting with a")),
         ];
         for (topics, group, expected, warning) in rows {
             let (names, told) = followed_of(topics, group);
@@ -163,7 +158,8 @@ mod tests {
         assert_eq!(watched, [("a".to_owned(), 60), ("b".to_owned(), 4), ("d".to_owned(), 0)]);
         assert_eq!(
             warning.unwrap(),
-            "brokers.csv: of 4 topics with 1059 partitions it covers leaders and under-replication of 3 topics with 69, and offsets of 64 \
+            "brokers.csv is partial: of 4 topics with 1059 partitions, it covers leaders and under-replication for 3 topics \
+                 with 69 partitions, and offsets for 64 \
              partitions"
         );
     }

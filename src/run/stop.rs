@@ -59,7 +59,7 @@ struct Shared {
 impl Stop {
     /// Asks for the end. The first cause is kept; any further request makes the rest hurry.
     pub fn request(&self, cause: StopCause) {
-        tracing::info!(%cause, "the run is to end");
+        tracing::info!(%cause, "stopping the run");
         if self.0.cause.set(cause).is_ok() {
             self.0.stop.cancel();
         } else {
@@ -130,7 +130,7 @@ impl Stop {
     fn panicked(&self, info: &PanicHookInfo<'_>) {
         let payload = info.payload();
         let said = payload.downcast_ref::<&str>().copied().or_else(|| payload.downcast_ref::<String>().map(String::as_str));
-        let said = said.unwrap_or("a panic without words");
+        let said = said.unwrap_or("panic without a message");
         let place = info.location().map(|location| format!(" ({}:{})", location.file(), location.line())).unwrap_or_default();
         // Never a hurry: an ordinary end must not be cut short by a panic on the way.
         if self.0.cause.set(StopCause::Panic(format!("{said}{place}"))).is_ok() {

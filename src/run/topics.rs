@@ -75,7 +75,7 @@ async fn delete(admin: &Admin, nodes: &[Node], names: &[TopicName]) -> Result<()
     admin.delete_topics(names).await.map_err(RunError::Topics)?;
     let left = |view: &ClusterView| {
         let left = names.iter().find(|name| view.topic(name).is_some_and(|topic| topic.error.is_none()))?;
-        Some(format!("{left} is still there"))
+        Some(format!("{left} still exists"))
     };
     let listeners = listeners(nodes);
     until_none(async || in_views(admin, &listeners, left).await).await
@@ -96,7 +96,7 @@ fn listeners(nodes: &[Node]) -> Vec<(BrokerId, &HostPort)> {
 
 /// Looks until there is no problem.
 async fn until_none(problem: impl AsyncFn() -> Option<String>) -> Result<(), RunError> {
-    let mut last = "no broker has answered".to_owned();
+    let mut last = "no broker has responded".to_owned();
     let looks = async {
         while let Some(problem) = problem().await {
             last = problem;
@@ -140,7 +140,7 @@ async fn unserved(admin: &Admin, listeners: &[(BrokerId, &HostPort)], topics: &[
     // What a broker without an answer leads is missing in the others' answers.
     let served: BTreeSet<TopicPartition> = answers.into_iter().flatten().flat_map(BTreeMap::into_keys).collect();
     let unserved = asked.iter().find(|(partition, _)| !served.contains(partition));
-    unserved.map(|(partition, _)| format!("{partition} has no leader that serves it"))
+    unserved.map(|(partition, _)| format!("{partition} has no available leader"))
 }
 
 #[cfg(test)]

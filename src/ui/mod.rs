@@ -185,7 +185,7 @@ mod tests {
         let kept = Kept::default();
         let whole = Screen { drawn: Arc::new(Mutex::new(Box::new(kept.clone()))), style, is_part: false, told: Arc::default() };
         for part in [whole.of_a_part(), whole.of_a_part()] {
-            part.stage("making topics");
+            part.stage("creating topics");
             part.phase("steady", None);
             part.groups(&[]);
             part.note(Tone::Step, "step 1 requested");
@@ -215,7 +215,7 @@ mod tests {
         let first = ["note a setting without effect", "note failed", "note a run is over"];
         let second = ["note failed", "note a run is over"];
         assert_eq!(drawn(Style::Lines), [&first[..], &second[..]].concat());
-        let progress = ["stage making topics", "phase steady", "groups"];
+        let progress = ["stage creating topics", "phase steady", "groups"];
         assert_eq!(drawn(Style::Bars), [&progress[..], &first[..], &progress[..], &second[..]].concat());
     }
 }

@@ -73,7 +73,7 @@ fn a_dry_run_needs_no_engine_and_writes_nothing() {
     };
     let output = dry(&["plans/metadata-storm.toml"]);
     let said = text(&output);
-    assert!(output.status.success() && said.contains("Time line") && said.contains("records/s"), "{said}");
+    assert!(output.status.success() && said.contains("Timeline") && said.contains("records/s"), "{said}");
     let output = dry(&["--json", "--seed", "9", "plans/metadata-storm.toml"]);
     let value: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
     assert_eq!((output.status.code(), &value["seed"], value["load"].as_array().map(Vec::len)), (Some(0), &9.into(), Some(1)));
@@ -101,9 +101,9 @@ fn metrics_need_a_port_that_is_free_and_say_who_can_read_them() {
     let expected = format!("error: cannot serve metrics at 127.0.0.1:{port}: ");
     assert!(code == Some(3) && said.contains(&expected) && !said.contains("starting"), "{said}");
     let (code, said) = run("--metrics=0.0.0.0:0");
-    assert!(code == Some(3) && said.contains("there is no password") && said.contains("no/such.sock"), "{said}");
+    assert!(code == Some(3) && said.contains("has no authentication") && said.contains("no/such.sock"), "{said}");
     let (_, said) = run("--metrics=0");
-    assert!(said.contains("metrics are at http://127.0.0.1:") && !said.contains("password"), "{said}");
+    assert!(said.contains("metrics are at http://127.0.0.1:") && !said.contains("authentication"), "{said}");
     let (code, said) = run("--metrics=localhost");
     assert!(code == Some(2) && said.contains("write --metrics=PORT"), "{said}");
     assert!(!out.exists(), "an empty folder was left");

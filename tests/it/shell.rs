@@ -72,7 +72,7 @@ fn every_command_has_a_manual_page_that_renders() {
     let pages: BTreeSet<String> =
         std::fs::read_dir(&into).unwrap().map(|entry| entry.unwrap().file_name().into_string().unwrap()).collect();
     assert_eq!(pages, expected);
-    assert!(said.starts_with(&format!("{} pages are in ", pages.len())), "{said}");
+    assert!(said.starts_with(&format!("wrote {} pages to ", pages.len())), "{said}");
     for page in &pages {
         renders(&into, page);
     }
@@ -96,5 +96,9 @@ fn a_page_can_be_had_alone_and_one_that_is_not_there_is_said() {
     assert!(page.contains(".TH chaos-plan-check 1"), "{page}");
     let wrong = chaos(&["man", "plan", "chck"]).output().unwrap();
     let said = String::from_utf8_lossy(&wrong.stderr).into_owned();
-    assert_eq!((wrong.status.code(), said.contains("`chaos plan` has no command `chck`: there are check")), (Some(2), true), "{said}");
+    assert_eq!(
+        (wrong.status.code(), said.contains("`chaos plan` has no command `chck`: expected one of check")),
+        (Some(2), true),
+        "{said}"
+    );
 }

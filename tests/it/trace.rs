@@ -25,7 +25,7 @@ fn where_nobody_is_it_says_so() {
     let output = chaos(&["trace", "--bootstrap", "127.0.0.1:1,[::1]:1"]).output().unwrap();
     let text = String::from_utf8_lossy(&output.stdout);
     assert_eq!(output.status.code(), Some(3), "{text}");
-    assert!(text.starts_with("UNREACHABLE\nNone of the 2 addresses answers as a broker: 127.0.0.1:1 (no connection)"), "{text}");
+    assert!(text.starts_with("UNREACHABLE\nNone of the 2 addresses responds as a broker: 127.0.0.1:1 (connection failed)"), "{text}");
 }
 
 /// A reader that stands still, such as a pager or a terminal after Ctrl-S.
@@ -74,6 +74,9 @@ fn what_a_file_of_properties_has_wrong_is_told_without_its_secrets() {
     let output = chaos(&["trace", "--bootstrap", "a:1", "--command-config", path.to_str().unwrap()]).output().unwrap();
     let said = String::from_utf8_lossy(&output.stderr).into_owned();
     assert_eq!(output.status.code(), Some(2), "{said}");
-    assert!(said.contains("client.properties: cannot be followed") && said.contains("`sasl.jaas.config` does not read"), "{said}");
+    assert!(
+        said.contains("client.properties: invalid client configuration") && said.contains("`sasl.jaas.config` must have the form"),
+        "{said}"
+    );
     assert!(!said.contains("pencil"), "{said}");
 }

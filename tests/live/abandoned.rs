@@ -54,10 +54,10 @@ async fn what_a_killed_chaos_leaves_is_valid_and_only_that_is_cleaned() {
 
     let orphan = abandon_a_start().await;
     let dry = succeeded(&["clean", "--dry-run"]);
-    assert!(dry.contains(&format!("{orphan}: left over")) && dry.contains("would remove"), "{dry}");
+    assert!(dry.contains(&format!("{orphan}: orphaned")) && dry.contains("would remove"), "{dry}");
     assert_eq!((fate(&orphan).await, fate(living).await), (Fate::Leftover, Fate::InUse));
     let cleaned = succeeded(&["clean"]);
-    assert!(cleaned.contains(&format!("{living}: in use; left alone")), "{cleaned}");
+    assert!(cleaned.contains(&format!("{living}: in use; skipped")), "{cleaned}");
     assert_nothing_left(&orphan).await;
 
     support::until("two seconds are recorded", || facts(&out, &["generator"]).len() >= 2).await;

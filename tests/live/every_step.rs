@@ -63,7 +63,7 @@ recovery = "1s"
 /// Each action, and what is seen of it from outside.
 const STEPS: &[(&str, &str)] = &[
     ("limit = { broker = \"leader-of(orders/1)\", cpus = 0.5, memory = \"640 MiB\" }", "container limits: 0.5 cores, 640 MiB"),
-    ("limit = { broker = 2, cpus = \"none\", memory = \"none\" }", "container limits: every core, 768 MiB"),
+    ("limit = { broker = 2, cpus = \"none\", memory = \"none\" }", "container limits: no CPU limit, 768 MiB"),
     (
         "config = { topic = \"moved\", set = { \"retention.ms\" = 600000, \"min.cleanable.dirty.ratio\" = \"0.40\" } }",
         "confirmed by broker 1, 2, 3",

@@ -83,7 +83,7 @@ async fn no_container_of_it_outlives_an_interruption_or_its_own_death() {
         }
         let (status, _) = running.end();
         assert_eq!(status.code(), Some(code), "{ends}: {}", running.said);
-        assert_eq!(running.said.contains("the Java program ended with code 137"), code == 3, "{}", running.said);
+        assert_eq!(running.said.contains("the Java driver exited with code 137"), code == 3, "{}", running.said);
         assert_eq!(left_of(&run), [""; 0], "{ends}");
         if code == 130 {
             let run = run_json(&out);

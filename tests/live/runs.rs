@@ -65,7 +65,11 @@ async fn a_kept_cluster_is_used_again_with_fresh_topics() {
     let second = run_text(&plan, &["--reuse", "--request-log"]);
     second.assert_passed();
     assert!(!second.folder.join("requests.csv").exists(), "it would count the first run's requests too");
-    assert!(second.said.contains("no requests.csv: the cluster has served earlier runs"), "{}", second.said);
+    assert!(
+        second.said.contains("requests.csv will not be written: the broker logs include requests from earlier runs"),
+        "{}",
+        second.said
+    );
     assert_eq!(first.run["totals"], second.run["totals"]);
     assert!(second.said.contains("using the kept cluster"), "{}", second.said);
     drop(kept);

@@ -120,7 +120,7 @@ pub(crate) async fn diagnose(topics: usize) {
 
     cluster.cut_links(BrokerId(other), &[BrokerId(i32::try_from(active).unwrap())]).await.unwrap();
     let cut = until(&["--bootstrap", &bootstrap], "not_fetching").await;
-    cut.expect("a link is cut", 1, "not_fetching", &format!("Broker {other} no longer fetches the controller's log"));
+    cut.expect("a link is cut", 1, "not_fetching", &format!("Broker {other} no longer fetches the metadata log"));
 
     cluster.kill(BrokerId(killed)).await.unwrap();
     let stuck = until(&["--bootstrap", &bootstrap, "--controller", &controllers], "no_active_controller").await;
@@ -135,8 +135,8 @@ async fn a_broker_hangs(cluster: &DockerCluster, bootstrap: &str, paused: i32, t
     let mut watching = Running::start(&["trace", "--bootstrap", bootstrap, "--topic", "orders", "--watch", "--json"]);
     watching.wait_for("\"picture\"");
     cluster.pause(BrokerId(paused)).await.unwrap();
-    watching.wait_for("answers yes -> silent");
-    until(&all, "undetected").await.expect("a paused broker", 1, "undetected", &format!("Broker {paused} does not answer (silent"));
+    watching.wait_for("responds yes -> timed out");
+    until(&all, "undetected").await.expect("a paused broker", 1, "undetected", &format!("Broker {paused} is not responding (timed out"));
 
     let fenced = until(&all, "no_leader_all_replicas_down").await;
     let words = "have no leader: all replicas are down";
@@ -149,7 +149,7 @@ async fn a_broker_hangs(cluster: &DockerCluster, bootstrap: &str, paused: i32, t
     watching.wait_for("fenced no -> yes");
     cluster.unpause(BrokerId(paused)).await.unwrap();
     settled(&all).await;
-    watching.wait_for("now: All that was asked agrees");
+    watching.wait_for("now: Metadata is consistent");
     watched(&mut watching, paused);
 }
 
@@ -168,12 +168,12 @@ async fn healthy(bootstrap: &str, controllers: &str, topics: usize) {
     assert_eq!(one.picture["partitions"][0]["versions"].as_array().unwrap().len(), 1);
     assert_eq!(one.picture["partitions"][0]["elr"], serde_json::json!([]), "asked for, and nobody is");
     let missing = trace(&["--bootstrap", bootstrap, "--topic", "ordrs"]);
-    missing.expect("a topic that does not exist", 1, "unknown_topic", "knows a topic `ordrs`");
+    missing.expect("a topic that does not exist", 1, "unknown_topic", "Topic `ordrs` was not found");
     let beyond = trace(&["--bootstrap", bootstrap, "--topic", "orders", "--partition", "9"]);
-    beyond.expect("a partition that does not exist", 1, "unknown_partition", "knows this partition of it");
+    beyond.expect("a partition that does not exist", 1, "unknown_partition", "the partition was not found");
     let first = controllers.split(',').next().unwrap();
     let wrong = trace(&["--bootstrap", first]);
-    wrong.expect("a controller's listener as bootstrap", 3, "nobody_answers", "does not answer as a broker");
+    wrong.expect("a controller's listener as bootstrap", 3, "nobody_answers", "does not respond as a broker");
     assert!(wrong.picture["next"].as_str().unwrap().contains("--controller"), "{:#}", wrong.picture);
 }
 
@@ -186,10 +186,10 @@ fn watched(watching: &mut Running, paused: i32) {
     assert_eq!(lines[0]["kind"], "picture", "{stdout}");
     let told: Vec<&str> = lines.iter().filter_map(|line| line["text"].as_str()).collect();
     for part in [
-        format!("node {paused}: answers yes -> silent"),
+        format!("node {paused}: responds yes -> timed out"),
         format!("node {paused}: fenced no -> yes"),
-        format!("now: Broker {paused} does not answer"),
-        "now: All that was asked agrees".to_owned(),
+        format!("now: Broker {paused} is not responding"),
+        "now: Metadata is consistent".to_owned(),
     ] {
         assert!(told.iter().any(|text| text.contains(&part)), "no `{part}` in {told:#?}");
     }
@@ -203,7 +203,7 @@ fn documented_commands_succeed(bootstrap: &str, controllers: &str) {
         }
         example.command = example.command.replace("127.0.0.1:9092", bootstrap).replace("127.0.0.1:9093", controllers);
         let output = example.run(folder);
-        assert!(text(&output).contains("agrees"), "{}", text(&output));
+        assert!(text(&output).contains("Metadata is consistent"), "{}", text(&output));
         true
     });
     assert!(ran > 0);

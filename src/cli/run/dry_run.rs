@@ -19,8 +19,8 @@ use crate::report::text::style::Style;
 use crate::report::text::table::{Table, WIDTH};
 
 /// What figures that come from the plan alone do not hold.
-const IN_PEACE: &str = "Metadata requests are those of a run in which nothing happens: one for each topic and client, and those for age. \
-                        What the steps cause, and what a missing topic costs, comes on top.";
+const IN_PEACE: &str = "Metadata requests are steady-state estimates: one per topic and client, plus periodic refreshes. Steps and \
+     missing topics cause additional requests.";
 
 /// Prints it.
 ///
@@ -37,10 +37,10 @@ pub(super) fn run(plan: &Plan, warnings: &[String], json: bool, out: &mut dyn Wr
 
 fn text(plan: &Plan, warnings: &[String], style: Style) -> String {
     let forecast = Forecast::of(plan);
-    let mut lines = vec![style.heading(&format!("{}: a dry run; nothing is started or written", plan.name))];
+    let mut lines = vec![style.heading(&format!("{}: dry run; nothing is started or written", plan.name))];
     lines.push(format!("{}, seed {}, Kafka {}: {}", plan.source.path, plan.seed, plan.cluster.kafka, plan.cluster.layout));
     lines.extend(wrapped(&needs(plan, &forecast), WIDTH));
-    part(&mut lines, "Time line, from the start of the load", time_line(plan).lines(style), style);
+    part(&mut lines, "Timeline from the start of the load", time_line(plan).lines(style), style);
     part(&mut lines, "Load", load(&forecast).lines(style), style);
     part(&mut lines, "Requesters", requesters(&forecast).lines(style), style);
     let expected = plan.expectations.iter().map(|expectation| format!("  {expectation}")).collect();
@@ -64,12 +64,12 @@ fn part(lines: &mut Vec<String>, title: &str, body: Vec<String>, style: Style) {
 fn needs(plan: &Plan, forecast: &Forecast) -> String {
     let ports = ports_wanted(&plan.cluster);
     let network = match plan.cluster.network {
-        NetworkMode::Bridge => "a network of its own",
-        NetworkMode::Host => "this machine's network",
+        NetworkMode::Bridge => "a dedicated network",
+        NetworkMode::Host => "the host network",
     };
     let mut text = format!(
-        "It needs {} nodes of Kafka with up to {} MiB of memory together, {network} and {ports} ports of 127.0.0.1; {} clients make up to {} \
-         connections.",
+        "Requires {} Kafka nodes with up to {} MiB of memory in total, {network} and {ports} ports on 127.0.0.1; {} clients open up to \
+         {} connections.",
         forecast.nodes,
         forecast.memory_bytes >> 20,
         grouped(forecast.clients()),
@@ -78,23 +78,23 @@ fn needs(plan: &Plan, forecast: &Forecast) -> String {
     let foreign: Vec<&str> =
         plan.producers.iter().filter(|group| group.engine == EngineKind::Java).map(|group| group.name.as_str()).collect();
     if !foreign.is_empty() {
-        text.push_str(&format!(" The clients of {} run in JVMs of their own, whose memory comes on top.", foreign.join(", ")));
+        text.push_str(&format!(" The clients of {} run in separate JVMs, which need additional memory.", foreign.join(", ")));
     }
     text
 }
 
 fn time_line(plan: &Plan) -> Table {
     let timeline = Timeline::of(plan);
-    let mut table = Table::new(&["expected", "<range", "<what"]);
+    let mut table = Table::new(&["expected", "<range", "<event"]);
     let row = |at: Estimate, what: String| [about(at), range(at), what];
-    table.row(row(Estimate::default(), format!("warm-up of {}", units::show_duration(plan.phases.warmup))));
-    let steady = format!("steady for {}: the baseline", units::show_duration(plan.phases.steady));
+    table.row(row(Estimate::default(), format!("warm-up for {}", units::show_duration(plan.phases.warmup))));
+    let steady = format!("steady state for {} (baseline)", units::show_duration(plan.phases.steady));
     table.row(row(Estimate::exactly(timeline.steady_at), steady));
     for ((at, step), number) in timeline.steps.iter().zip(1..) {
         table.row(row(*at, format!("{} (step {number}, line {})", step.action, step.line)));
         rounds(&mut table, step, 1);
     }
-    table.row(row(timeline.recovery_at, format!("recovery of {}", units::show_duration(plan.phases.recovery))));
+    table.row(row(timeline.recovery_at, format!("recovery for {}", units::show_duration(plan.phases.recovery))));
     table.row(row(timeline.end_at, "end of the load".to_owned()));
     table
 }
@@ -124,17 +124,8 @@ fn whole(time: Duration) -> String {
 }
 
 fn load(forecast: &Forecast) -> Table {
-    let mut table = Table::new(&[
-        "<group",
-        "producers",
-        "clients",
-        "records/s",
-        "bytes/s",
-        "records",
-        "connections",
-        "Metadata requests",
-        "<sends for",
-    ]);
+    let mut table =
+        Table::new(&["<group", "producers", "clients", "records/s", "bytes/s", "records", "connections", "Metadata requests", "<duration"]);
     for group in &forecast.groups {
         let per_second = |figure: Option<f64>, show: fn(u64) -> String| figure.map_or("?".to_owned(), |figure| show(figure.round() as u64));
         table.row([

@@ -48,30 +48,30 @@ Examples:
   chaos trace --bootstrap 10.0.0.1:9092 --watch
   chaos trace --bootstrap 10.0.0.1:9092 --json | jq -r .sentence
 
-It only asks; it changes nothing. It answers within 5 seconds, whoever is silent. Listeners with TLS or SASL
-are spoken to as --command-config says.
-Exit codes: 0 nothing is wrong, 1 something is stuck or differs, 2 bad arguments, 3 no broker could be asked, 4 too much is unknown to say,
-130 a watch was ended.")]
+This command is read-only and reports within 5 seconds, even if nodes do not respond. Use --command-config for
+TLS or SASL listeners.
+Exit codes: 0 healthy, 1 unhealthy or inconsistent, 2 invalid arguments, 3 no broker reachable, 4 inconclusive,
+130 --watch interrupted.")]
 pub(super) struct TraceArgs {
-    /// Brokers to begin with; those that they name are asked, too
+    /// Bootstrap brokers; all brokers in their metadata are also queried
     #[arg(long, required = true, value_name = "HOST:PORT", value_delimiter = ',', value_parser = super::host_port)]
     bootstrap: Vec<HostPort>,
-    /// Controllers' own listeners, asked besides
+    /// Controller listeners to query for the quorum state and the KRaft metadata log
     #[arg(long, value_name = "HOST:PORT", value_delimiter = ',', value_parser = super::host_port)]
     controller: Vec<HostPort>,
-    /// How listeners are secured: a file with the properties that Kafka's own tools take; stores are PEM
+    /// Client properties file with TLS and SASL settings, as for Kafka's tools; stores must be PEM
     #[arg(long, value_name = "FILE")]
     command_config: Option<PathBuf>,
-    /// Only this topic, all of its partitions [default: all topics, what differs or is unhealthy]
+    /// Show all partitions of this topic [default: unhealthy or inconsistent partitions of all topics]
     #[arg(long)]
     topic: Option<String>,
-    /// Only this partition of it
+    /// Show only this partition of --topic
     #[arg(long, value_name = "N", requires = "topic", value_parser = clap::value_parser!(i32).range(0..))]
     partition: Option<i32>,
-    /// Look again and again, and print what changes, until Ctrl-C
+    /// Poll the cluster and print changes until Ctrl-C
     #[arg(long)]
     watch: bool,
-    /// As JSON; with --watch one object per line
+    /// Print JSON; with --watch, one object per line
     #[arg(long)]
     json: bool,
 }
@@ -223,7 +223,7 @@ impl Shown {
     fn first(self, picture: &Picture, out: &mut impl Write) -> anyhow::Result<()> {
         match self.as_json {
             true => writeln!(out, "{}", serde_json::to_string(&Line::Picture(picture))?)?,
-            false => writeln!(out, "{}\nWatching; Ctrl-C ends it.", page::render(picture, self.painter.enabled))?,
+            false => writeln!(out, "{}\nWatching for changes; press Ctrl-C to stop.", page::render(picture, self.painter.enabled))?,
         }
         Ok(())
     }

@@ -42,8 +42,8 @@ impl Page {
             Outcome::Unknown => ("UNKNOWN", Tone::Warning),
         };
         let word = match (picture.outcome, picture.layer) {
-            (Outcome::Stuck, None) => "UNHEALTHY, though no layer is stuck".to_owned(),
-            (Outcome::Stuck, Some(layer)) => format!("{word} in the layer `{}`", layer.name()),
+            (Outcome::Stuck, None) => "UNHEALTHY, but no layer is stuck".to_owned(),
+            (Outcome::Stuck, Some(layer)) => format!("{word} in layer `{}`", layer.name()),
             _ => word.to_owned(),
         };
         self.lines.push(self.painter.paint(tone, &word));
@@ -75,13 +75,13 @@ impl Page {
             || "active controller unknown".to_owned(),
             |quorum| {
                 let committed = count(u64::try_from(quorum.high_watermark).ok());
-                format!("active controller {} in epoch {}, its log committed to {committed}", quorum.leader, quorum.leader_epoch)
+                format!("active controller {} in epoch {}, metadata log committed to {committed}", quorum.leader, quorum.leader_epoch)
             },
         );
         self.lines.push(String::new());
         let read = picture.controller_log_offset.map_or_else(String::new, |offset| format!(", read to {}", signed(Some(offset))));
         let took = span_ms(i64::try_from(picture.took_ms).unwrap_or(i64::MAX));
-        self.lines.push(format!("Cluster {id}: {quorum}{read}; asked in {took}"));
+        self.lines.push(format!("Cluster {id}: {quorum}{read}; took {took}"));
     }
 
     fn nodes(&mut self, nodes: &[NodeRow]) {
@@ -89,7 +89,7 @@ impl Page {
             "<",
             "node",
             "<address",
-            "<answers",
+            "<responds",
             "<listed by",
             "<fenced",
             "<quorum",
@@ -121,27 +121,27 @@ impl Page {
     fn addresses(&mut self, rows: &[AddressRow]) {
         let mut table = Table::new(&["<", "<address", "<"]);
         for row in rows {
-            table.row([mark(!row.answers), row.address.clone(), row.why.clone().unwrap_or_else(|| "answers".to_owned())]);
+            table.row([mark(!row.answers), row.address.clone(), row.why.clone().unwrap_or_else(|| "responds".to_owned())]);
         }
-        self.table("Other addresses, which no broker calls its own", &table, rows.iter().map(|row| !row.answers));
+        self.table("Addresses not advertised by any broker", &table, rows.iter().map(|row| !row.answers));
     }
 
     fn controllers(&mut self, rows: &[ControllerRow]) {
         let mut table = Table::new(&["<", "<address", "<"]);
         let state = |row: &ControllerRow| match (row.active, &row.why) {
-            (Some(true), _) => "the active controller".to_owned(),
-            (Some(false), _) => "answers; not the active one".to_owned(),
+            (Some(true), _) => "active controller".to_owned(),
+            (Some(false), _) => "responds, not active".to_owned(),
             (None, why) => why.clone().unwrap_or_else(|| "unknown".to_owned()),
         };
         for row in rows {
             table.row([mark(row.active.is_none()), row.address.clone(), state(row)]);
         }
-        self.table("Controllers' listeners that were given", &table, rows.iter().map(|row| row.active.is_none()));
+        self.table("Controller listeners (--controller)", &table, rows.iter().map(|row| row.active.is_none()));
     }
 
     fn partitions(&mut self, picture: &Picture) {
         let mut table =
-            Table::new(&["<", "<partition", "<shown by", "leader", "epoch", "<replicas", "<ISR", "<ELR", "<offline", "<serves"]);
+            Table::new(&["<", "<partition", "<reported by", "leader", "epoch", "<replicas", "<ISR", "<ELR", "<offline", "<serves"]);
         let mut marks = Vec::new();
         let most = if picture.topic.is_some() { usize::MAX } else { PARTITIONS_MAX };
         for partition in picture.partitions.iter().take(most) {
@@ -157,7 +157,7 @@ impl Page {
         let seen = count(u64::try_from(picture.partitions_seen).ok());
         let topics = count(u64::try_from(picture.topics).ok()) + if picture.topics == 1 { " topic" } else { " topics" };
         let notable = count(u64::try_from(picture.partitions_notable).ok());
-        let title = format!("Partitions: {seen} in {topics}, {notable} of them unhealthy or different");
+        let title = format!("Partitions: {seen} in {topics}, {notable} unhealthy or inconsistent");
         if picture.partitions.is_empty() {
             self.lines.push(String::new());
             self.lines.push(title);
@@ -183,7 +183,7 @@ impl Page {
         }
         for (id, shown_by) in ids {
             let shown_by: Vec<Speaker> = shown_by.into_iter().cloned().collect();
-            self.lines.push(self.style.faint(&format!("  {topic}: topic id {}, shown by {}", id.0, speakers(&shown_by))));
+            self.lines.push(self.style.faint(&format!("  {topic}: topic id {}, reported by {}", id.0, speakers(&shown_by))));
         }
     }
 
@@ -202,7 +202,7 @@ fn partition_cells(partition: &PartitionRow, version: &VersionRow, is_newest: bo
     let name = if is_newest { format!("{}/{}", partition.topic, partition.partition) } else { String::new() };
     let mut cells = vec![mark(partition.is_marked), name, speakers(&version.shown_by)];
     if !version.known {
-        cells.extend(["unknown".to_owned(), "there".to_owned()]);
+        cells.extend(["not".to_owned(), "found".to_owned()]);
         return cells;
     }
     cells.extend([
@@ -224,7 +224,7 @@ fn logged_cells(partition: &PartitionRow, logged: &LoggedRow) -> Vec<String> {
     vec![
         mark(true),
         format!("{}/{}", partition.topic, partition.partition),
-        "the log".to_owned(),
+        "metadata log".to_owned(),
         leader(logged.leader),
         logged.leader_epoch.to_string(),
         ids(&logged.replicas),
@@ -239,7 +239,7 @@ fn leader(leader: Option<BrokerId>) -> String {
 fn serves(partition: &PartitionRow, version: &VersionRow) -> String {
     match (version.leader, partition.high_watermark, &partition.refused_name) {
         (None, ..) => "no".to_owned(),
-        (_, Some(end), _) => format!("to {}", signed(Some(end))),
+        (_, Some(end), _) => format!("to offset {}", signed(Some(end))),
         (_, _, Some(code)) => format!("no: {code}"),
         _ => "unknown".to_owned(),
     }
@@ -258,14 +258,14 @@ fn answers(node: &NodeRow) -> String {
     match (node.answers, &node.why_short) {
         (Some(true), _) => "yes".to_owned(),
         (_, Some(why)) => why.clone(),
-        _ => "not asked".to_owned(),
+        _ => "not queried".to_owned(),
     }
 }
 
 fn listed_by(node: &NodeRow) -> String {
     match (node.listed_by.len(), node.listed_of) {
         (_, 0) => "unknown".to_owned(),
-        (0, _) => "nobody".to_owned(),
+        (0, _) => "none".to_owned(),
         (all, of) if all == of => format!("all {of}"),
         _ => format!("only {}", speakers(&node.listed_by)),
     }
@@ -353,7 +353,7 @@ mod tests {
         sighting.scope.topic = Some("orders".into());
         world::edit(&mut sighting, &[3], 0, |p| p.isr = world::ids(&[1, 2]));
         let text = page(&sighting);
-        assert!(text.contains("  orders: topic id 00000000-0000-0000-0000-000000000007, shown by 1,2,3\n"), "{text}");
+        assert!(text.contains("  orders: topic id 00000000-0000-0000-0000-000000000007, reported by 1,2,3\n"), "{text}");
     }
 
     /// All names below an object or a list.

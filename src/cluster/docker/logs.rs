@@ -98,7 +98,7 @@ impl DockerCluster {
         let log = self.read_log(node.id, Part::Last { bytes: SAVED_BYTES_MAX }).await?;
         let mut bytes = log.bytes;
         if log.bytes_cut > 0 {
-            let note = format!("[chaos: {} bytes before this were left out]\n", log.bytes_cut);
+            let note = format!("[chaos: {} earlier bytes omitted]\n", log.bytes_cut);
             bytes.splice(0..0, note.into_bytes());
         }
         tokio::fs::write(&path, bytes).await.map_err(not_written(&path))?;
@@ -128,7 +128,7 @@ impl DockerCluster {
             }
             Ok(())
         };
-        bounded(READ_WITHIN, &format!("hand over the log of {container}"), read).await?;
+        bounded(READ_WITHIN, &format!("return the log of {container}"), read).await?;
         Ok(end.finish())
     }
 }

@@ -165,20 +165,20 @@ fn acted(node: BrokerId, action: &'static str, outcome: Result<(), Error>) -> Re
             Err(ClusterError::Refused { node, action, because: message })
         }
         Err(error) if status_of(&error) == Some(404) => {
-            Err(ClusterError::Refused { node, action, because: "its container is gone".to_owned() })
+            Err(ClusterError::Refused { node, action, because: "its container no longer exists".to_owned() })
         }
-        other => other.map_err(could_not(format!("have node {node} {action}"))),
+        other => other.map_err(could_not(format!("change the state of node {node} to {action}"))),
     }
 }
 
 fn ended_already(state: NodeState) -> Option<&'static str> {
-    matches!(state, NodeState::Exited { .. } | NodeState::NotStarted).then_some("it does not run")
+    matches!(state, NodeState::Exited { .. } | NodeState::NotStarted).then_some("it is not running")
 }
 
 fn runs_already(state: NodeState) -> Option<&'static str> {
     match state {
-        NodeState::Running | NodeState::Disconnected => Some("it runs already"),
-        NodeState::Paused => Some("it is paused, not ended"),
+        NodeState::Running | NodeState::Disconnected => Some("it is already running"),
+        NodeState::Paused => Some("it is paused, not stopped"),
         NodeState::Exited { .. } | NodeState::NotStarted | NodeState::Absent => None,
     }
 }

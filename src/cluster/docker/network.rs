@@ -51,13 +51,13 @@ impl DockerCluster {
         let name = self.run.network_name();
         let mut attempt = 1;
         loop {
-            self.create_network(labels.clone(), None).await.map_err(could_not(format!("make the network {name}")))?;
+            self.create_network(labels.clone(), None).await.map_err(could_not(format!("create the network {name}")))?;
             let subnet = self.subnet_in_use().await?;
             self.daemon.client().remove_network(&name).await.map_err(could_not(format!("remove the network {name}")))?;
             match self.create_network(labels.clone(), Some(subnet)).await {
                 Ok(()) => return Ok(*self.network.subnet.get_or_init(|| subnet)),
                 Err(error) if attempt < SUBNET_ATTEMPTS && error.to_string().contains(TAKEN) => attempt += 1,
-                Err(error) => return Err(could_not(format!("make the network {name}"))(error)),
+                Err(error) => return Err(could_not(format!("create the network {name}"))(error)),
             }
         }
     }
@@ -102,10 +102,10 @@ impl DockerCluster {
     pub(super) async fn take_off(&self, node: BrokerId) -> Result<(), ClusterError> {
         let refused = |because: &str| ClusterError::Refused { node, action: "disconnected", because: because.to_owned() };
         if self.subnet().await?.is_none() {
-            return Err(refused("it is on the host's network"));
+            return Err(refused("it uses the host network"));
         }
         if !self.is_on(node).await? {
-            return Err(refused("it is off the network already"));
+            return Err(refused("it is already disconnected"));
         }
         let request = NetworkDisconnectRequest { container: self.run.anchor_name(node), force: None };
         // Before the call: one that is cut off may have taken effect.
@@ -116,9 +116,9 @@ impl DockerCluster {
     /// Brings a node back onto the network, under its address and name and with its ports.
     pub(super) async fn bring_back(&self, node: BrokerId) -> Result<(), ClusterError> {
         let refused = |because: &str| ClusterError::Refused { node, action: "connected", because: because.to_owned() };
-        let Some(subnet) = self.subnet().await? else { return Err(refused("it is on the host's network")) };
+        let Some(subnet) = self.subnet().await? else { return Err(refused("it uses the host network")) };
         if self.is_on(node).await? {
-            return Err(refused("it is on the network already"));
+            return Err(refused("it is already connected"));
         }
         let endpoint = container::endpoint(&self.run, node, subnet);
         let request = NetworkConnectRequest { container: self.run.anchor_name(node), endpoint_config: Some(endpoint) };

@@ -200,7 +200,7 @@ impl DockerCluster {
     async fn make_container(&self, name: &str, request: ContainerCreateBody) -> Result<(), ClusterError> {
         let named = CreateContainerOptionsBuilder::new().name(name).build();
         let made = self.daemon.client().create_container(Some(named), request).await;
-        made.map(|_| ()).map_err(could_not(format!("make the container {name}")))
+        made.map(|_| ()).map_err(could_not(format!("create the container {name}")))
     }
 
     /// Puts the properties that hold secrets into a container that has not run yet: its environment can be read from outside, its files cannot.

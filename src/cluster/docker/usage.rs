@@ -42,7 +42,7 @@ impl DockerCluster {
         let answer = self.daemon.client().stats(container, Some(options));
         match std::pin::pin!(answer).try_next().await {
             Err(error) if status_of(&error) == Some(404) => Ok(None),
-            other => other.map_err(could_not(format!("read what {container} uses"))),
+            other => other.map_err(could_not(format!("read the resource usage of {container}"))),
         }
     }
 }

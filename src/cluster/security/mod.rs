@@ -126,7 +126,7 @@ impl Secrets {
 
 fn credentials_of(login: &Login) -> Result<Credentials, ClusterError> {
     let mechanism = Mechanism::named(login.mechanism)
-        .ok_or_else(|| ClusterError::Secret { what: "mechanism", reason: format!("{} is not known", login.mechanism) })?;
+        .ok_or_else(|| ClusterError::Secret { what: "mechanism", reason: format!("{} is not supported", login.mechanism) })?;
     Ok(Credentials { mechanism, user: login.user.clone(), password: password_of(&login.password)? })
 }
 
@@ -135,8 +135,8 @@ fn password_of(source: &PasswordSource) -> Result<Secret, ClusterError> {
     let (found, place) = match source {
         PasswordSource::MadeUp => return made_up(),
         PasswordSource::Env(name) => {
-            let value = std::env::var(name).map_err(|_| failed(format!("the environment has no variable {name} (or it is not UTF-8)")))?;
-            (value, format!("the variable {name}"))
+            let value = std::env::var(name).map_err(|_| failed(format!("environment variable {name} is not set or is not UTF-8")))?;
+            (value, format!("environment variable {name}"))
         }
         PasswordSource::File(path) => {
             let text = std::fs::read_to_string(path).map_err(|error| failed(format!("{}: {error}", path.display())))?;
@@ -174,7 +174,7 @@ mod tests {
         for (source, words) in [
             (PasswordSource::File(path), "is empty"),
             (PasswordSource::File(folder.path().join("none")), "No such file"),
-            (PasswordSource::Env("CHAOS_NO_SUCH_VARIABLE".into()), "has no variable CHAOS_NO_SUCH_VARIABLE"),
+            (PasswordSource::Env("CHAOS_NO_SUCH_VARIABLE".into()), "variable CHAOS_NO_SUCH_VARIABLE is not set"),
         ] {
             let error = Secrets::prepare(&spec(source), Duration::ZERO).unwrap_err();
             assert!(error.to_string().contains(words) && !error.is_request_fault(), "{error}");

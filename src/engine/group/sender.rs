@@ -206,7 +206,7 @@ impl<M: MakeClient> Sender<M> {
         }
         self.progress.unblock();
         let now = self.group.clock.now();
-        let text = format!("not taken by the client within {} s", wait.as_secs_f64());
+        let text = format!("not accepted by the client within {} s", wait.as_secs_f64());
         let failure = Failure { kind: "TimeoutException".to_owned(), code: None, text };
         self.made.recorder.taken_back(now, on, topic, tag, &failure);
         self.content.next();

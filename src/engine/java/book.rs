@@ -56,7 +56,7 @@ struct Known {
 
 /// A word of something that there is not.
 fn unknown(what: &str, number: impl std::fmt::Display) -> ProgramError {
-    ProgramError::Unknown(format!("{what} {number}"))
+    ProgramError::Unknown(format!("{what} {number} does not exist"))
 }
 
 impl Book {

@@ -51,12 +51,12 @@ pub struct JavaEngine {
 
 /// A group that is too large for one JVM.
 #[derive(Debug, thiserror::Error)]
-#[error("{0} producers are more than the {PRODUCERS_MAX} that the java engine takes in a group: each has a thread; make more groups")]
+#[error("{0} producers exceed the java engine's limit of {PRODUCERS_MAX} per group (one thread each); split them into several groups")]
 struct TooManyProducers(u32);
 
 /// A group that was started before it was made ready.
 #[derive(Debug, thiserror::Error)]
-#[error("the Java program was not made ready before the start")]
+#[error("the Java driver was started before it was prepared")]
 struct NotPrepared;
 
 impl Engine for JavaEngine {
@@ -100,8 +100,8 @@ async fn prepare(group: &ProducerGroup, stage: &Stage) -> Result<Program, Engine
     };
     let image = match JavaImage::find(daemon, &stage.kafka).await.map_err(of_engine)? {
         JavaImage::Ready(image) => image,
-        JavaImage::Stale(image) => return Err(missing(image, "was built from other sources than this chaos")),
-        JavaImage::Missing(image) => return Err(missing(image, "is not here")),
+        JavaImage::Stale(image) => return Err(missing(image, "was built for a different version of chaos")),
+        JavaImage::Missing(image) => return Err(missing(image, "was not found")),
     };
     let heap = heap_bytes(group);
     let environment = vec![format!("CHAOS_JAVA_OPTIONS=-Xmx{}m", heap >> 20)];
@@ -147,7 +147,7 @@ fn heap_bytes(group: &ProducerGroup) -> u64 {
 
 fn start(program: Program, group: &ProducerGroup, context: &EngineContext) -> JavaHandle {
     let remark = format!(
-        "Kafka's client {} on {}, heap up to {} MiB; its times are right to {} us",
+        "Kafka client {} on {}, maximum heap {} MiB; timestamps are accurate to {} us",
         program.version,
         program.java,
         program.heap_bytes >> 20,

@@ -38,31 +38,31 @@ pub(super) enum ProgramError {
     #[error("{0}")]
     Refused(String),
     /// The program ended before it was told to.
-    #[error("the Java program ended{}{}", code_words(*code), last_words(said))]
+    #[error("the Java driver exited{}{}", code_words(*code), last_words(said))]
     Ended { code: Option<i64>, said: String },
     /// It says nothing.
-    #[error("the Java program has said nothing for {} s{}", within.as_secs(), last_words(said))]
+    #[error("the Java driver sent no data for {} s{}", within.as_secs(), last_words(said))]
     Silent { within: Duration, said: String },
     /// It was told to finish, and has not.
     #[error(
-        "the Java program has not closed its clients and told what became of their records within {} s; the machine may be too busy",
+        "the Java driver did not close its clients and report their results within {} s; the machine may be overloaded",
         within.as_secs()
     )]
     NotFinished { within: Duration },
     /// It says what nobody understands.
-    #[error("the Java program wrote a line that cannot be read ({source}): {start}")]
+    #[error("the Java driver wrote a malformed line ({source}): {start}")]
     Malformed { start: String, source: serde_json::Error },
     /// It writes a line without end.
-    #[error("the Java program wrote a line of more than {LINE_BYTES_MAX} bytes")]
+    #[error("the Java driver wrote a line of more than {LINE_BYTES_MAX} bytes")]
     TooLong,
     /// It has spoken of something that is not there.
-    #[error("the Java program told of {0}, which there is not")]
+    #[error("the Java driver sent an unexpected message: {0}")]
     Unknown(String),
     /// The engine.
     #[error(transparent)]
     Engine(#[from] ClusterError),
     /// Nothing can be said to it.
-    #[error("the Java program cannot be spoken to: {0}")]
+    #[error("cannot write to the Java driver: {0}")]
     Input(#[from] std::io::Error),
 }
 
@@ -71,7 +71,7 @@ fn code_words(code: Option<i64>) -> String {
 }
 
 fn last_words(said: &str) -> String {
-    if said.is_empty() { "; it said nothing more".to_owned() } else { format!("; it said:\n{said}") }
+    if said.is_empty() { "; no error output".to_owned() } else { format!("; error output:\n{said}") }
 }
 
 /// The program's voice.
@@ -120,7 +120,7 @@ impl Program {
             return Err(ProgramError::Refused(because));
         }
         let Some((version, java, heap_bytes, on_metadata, on_memory)) = first.ready else {
-            return Err(ProgramError::Unknown("a start".to_owned()));
+            return Err(ProgramError::Unknown("the first message is not `ready`".to_owned()));
         };
         let offset = compare_clocks(&mut voice, &mut ear, &mut end, clock).await?;
         Ok(Self { voice, ear, end, offset, version, java, heap_bytes, tells_waits: (on_metadata == 1, on_memory == 1) })
@@ -136,10 +136,10 @@ async fn compare_clocks(voice: &mut Voice, ear: &mut Ear, end: &mut GuestEnd, cl
         let answered = clock.now();
         match answer.clock {
             Some((of, nanos)) if of == number => rounds.push(Round { asked, answered, nanos }),
-            _ => return Err(ProgramError::Unknown("another clock".to_owned())),
+            _ => return Err(ProgramError::Unknown("the clock response does not match the request".to_owned())),
         }
     }
-    Offset::of(&rounds).ok_or_else(|| ProgramError::Unknown("no clock".to_owned()))
+    Offset::of(&rounds).ok_or_else(|| ProgramError::Unknown("no clock sample".to_owned()))
 }
 
 impl Ear {
@@ -150,7 +150,7 @@ impl Ear {
             self.0.flush().await
         };
         let in_time = tokio::time::timeout(TELL_WITHIN, told).await;
-        Ok(in_time.unwrap_or_else(|_| Err(std::io::Error::new(std::io::ErrorKind::TimedOut, "it does not listen")))?)
+        Ok(in_time.unwrap_or_else(|_| Err(std::io::Error::new(std::io::ErrorKind::TimedOut, "the write timed out")))?)
     }
 }
 

@@ -173,7 +173,7 @@ impl Shared {
         // Created before the look, it misses nothing.
         let made = self.made.notified();
         if !self.is_made() && timeout_at(until, made).await.is_err() && !self.is_made() {
-            return Err(not_made(format!("not made within {} s", self.block_max.as_secs_f64())));
+            return Err(not_made(format!("the client was not created within {} s", self.block_max.as_secs_f64())));
         }
         Ok(())
     }
@@ -256,6 +256,6 @@ fn not_made(text: String) -> Failure {
 }
 
 fn closed() -> Failure {
-    let text = "the client was closed before it had room for the record".to_owned();
+    let text = "the client was closed while the record waited for buffer space".to_owned();
     Failure { kind: "Closed".to_owned(), code: None, text }
 }

@@ -247,7 +247,7 @@ impl ClientContext for Context {
         match Statistics::read(statistics) {
             Ok(statistics) => self.look(statistics),
             Err(error) => {
-                tracing::warn!(target: "librdkafka", "statistics that cannot be read make figures unknown: {error}");
+                tracing::warn!(target: "librdkafka", "cannot parse librdkafka statistics; the affected metrics are unknown: {error}");
                 self.cannot_look();
             }
         }

@@ -79,7 +79,7 @@ fn run(post: &Post, clock: &Clock) {
         // The last hold on a client is this one: dropped here, it ends here.
         clients.retain(|client| Arc::strong_count(client) > 1);
         if clients.is_empty() && is_closed {
-            tracing::debug!(target: "librdkafka", longest_us = longest.as_micros(), "longest time from one round of looks at clients to the next");
+            tracing::debug!(target: "librdkafka", longest_us = longest.as_micros(), "longest interval between client polls");
             return;
         }
         // One per round, so that the others' outcomes do not wait for all of them.

@@ -315,7 +315,7 @@ impl ClientRecorder {
         let (name, failure) = match outcome {
             Outcome::Ok { .. } if !late => return,
             Outcome::Ok { .. } => {
-                let text = "acknowledged after its sender had given it up".to_owned();
+                let text = "acknowledged after the sender stopped waiting".to_owned();
                 ("late_ok", &Failure { kind: "LateAcknowledgement".to_owned(), code: None, text })
             }
             Outcome::Failed(failure) => (if late { "late_failed" } else { "failed" }, failure),
@@ -342,7 +342,7 @@ impl ClientRecorder {
             }
         }
         if early > 0 {
-            let text = "told with a time before it was due or handed over; its latency counts as 0".to_owned();
+            let text = "completion time precedes the scheduled time or the send() call; latency recorded as 0".to_owned();
             let failure = Failure { kind: "EarlyOutcome".to_owned(), code: None, text };
             lock(&self.group.record_errors).enter(at, "early", &failure, early);
         }

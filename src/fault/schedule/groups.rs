@@ -52,6 +52,6 @@ impl Groups {
             return None;
         }
         let group = self.0.remove(&number)?;
-        Some(group.failed.map_or(Outcome::Done, |step| Outcome::Failed(format!("its step {step} failed"))))
+        Some(group.failed.map_or(Outcome::Done, |step| Outcome::Failed(format!("nested step {step} failed"))))
     }
 }

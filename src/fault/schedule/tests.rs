@@ -335,7 +335,7 @@ fn a_broker_that_joins_is_rolled_with_the_others_and_none_joins_twice() {
     }
     let log = driver.take_log();
     assert_eq!((log[0].as_str(), log[8].as_str()), ("0s 1 add-broker 5", "13s 9 kill 5 in 2 round 4"));
-    assert_eq!(log.last().unwrap(), "17s 11 add-broker: no broker is left that could join the cluster");
+    assert_eq!(log.last().unwrap(), "17s 11 add-broker: no spare broker is left to add to the cluster");
 }
 
 #[test]

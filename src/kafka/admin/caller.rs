@@ -167,7 +167,7 @@ mod tests {
         caller.connect().await.unwrap();
         broker.freeze(true);
         let silent = caller.quorum().await.unwrap_err().to_string();
-        assert!(silent.ends_with("did not answer DescribeQuorum within 300ms"), "{silent}");
+        assert!(silent.ends_with("did not respond to DescribeQuorum within 300ms"), "{silent}");
         broker.freeze(false);
         caller.quorum().await.unwrap();
         assert_eq!(connections(&state), 2);

@@ -15,7 +15,7 @@ pub enum AdminError {
     #[error(transparent)]
     Rpc(#[from] RpcError),
     /// A broker answered the whole request with an error.
-    #[error("{asked} was refused: {code}{}", told(message.as_deref()))]
+    #[error("{asked} was rejected: {code}{}", told(message.as_deref()))]
     Refused {
         /// Kafka's name of the request.
         asked: &'static str,
@@ -37,7 +37,7 @@ pub enum AdminError {
         failed: Vec<PartitionFailure>,
     },
     /// A response lacks what was asked for.
-    #[error("the response to {asked} holds no {missing}")]
+    #[error("the {asked} response contains no {missing}")]
     Incomplete {
         /// Kafka's name of the request.
         asked: &'static str,
@@ -45,7 +45,7 @@ pub enum AdminError {
         missing: &'static str,
     },
     /// A password cannot be made checkable.
-    #[error("cannot make a user of SCRAM: {0}")]
+    #[error("cannot create SCRAM credentials: {0}")]
     Scram(ScramError),
     /// There is nobody to ask.
     #[error("no bootstrap address was given")]

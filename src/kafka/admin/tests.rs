@@ -215,7 +215,7 @@ async fn failures_name_the_address_and_the_reason() {
     let refused = hasty.api_versions(&dead).await.unwrap_err().to_string();
     assert!(refused.starts_with(&format!("cannot connect to {dead}: ")), "{refused}");
     let silent = hasty.api_versions(&frozen.host_port()).await.unwrap_err().to_string();
-    assert_eq!(silent, format!("{} did not answer ApiVersions within 50ms", frozen.host_port()));
+    assert_eq!(silent, format!("{} did not respond to ApiVersions within 50ms", frozen.host_port()));
     assert!(matches!(hasty.describe_quorum().await, Err(AdminError::NoBootstrap)));
 }
 

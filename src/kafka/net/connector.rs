@@ -106,7 +106,9 @@ async fn resolve(address: &HostPort, attempt: u32) -> io::Result<SocketAddr> {
     let preferred_is_v4 = addresses.first().is_some_and(SocketAddr::is_ipv4);
     let family: Vec<SocketAddr> = addresses.into_iter().filter(|address| address.is_ipv4() == preferred_is_v4).collect();
     let position = (attempt as usize).checked_rem(family.len());
-    position.map(|position| family[position]).ok_or_else(|| io::Error::new(io::ErrorKind::NotFound, format!("{address} has no address")))
+    position
+        .map(|position| family[position])
+        .ok_or_else(|| io::Error::new(io::ErrorKind::NotFound, format!("{address} did not resolve to an IP address")))
 }
 
 #[cfg(test)]

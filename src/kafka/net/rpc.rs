@@ -50,7 +50,7 @@ pub enum RpcError {
         source: HandshakeError,
     },
     /// Nothing came in time. A request that was sent may still be carried out.
-    #[error("{address} did not answer {doing} within {waited:?}")]
+    #[error("{address} did not respond to {doing} within {waited:?}")]
     TimedOut {
         /// Whom.
         address: HostPort,
@@ -76,7 +76,7 @@ pub enum RpcError {
         source: WireError,
     },
     /// A response came that belongs to another request.
-    #[error("{address} answered request {told:?} instead of request {asked}")]
+    #[error("{address} responded with correlation id {told:?}, expected {asked}")]
     OutOfOrder {
         /// Whom.
         address: HostPort,
@@ -86,7 +86,7 @@ pub enum RpcError {
         told: Option<i32>,
     },
     /// The request cannot be put in a version that both sides know.
-    #[error("{address} has no version of {api} that this client speaks")]
+    #[error("{address} and this client have no {api} version in common")]
     Unsupported {
         /// Whom.
         address: HostPort,
@@ -94,7 +94,7 @@ pub enum RpcError {
         api: String,
     },
     /// The request cannot be encoded.
-    #[error("cannot ask {address}: {source}")]
+    #[error("cannot send a request to {address}: {source}")]
     Unsendable {
         /// Whom.
         address: HostPort,
@@ -102,7 +102,7 @@ pub enum RpcError {
         source: WireError,
     },
     /// The broker refused to say which versions it speaks.
-    #[error("{address} refused ApiVersions: {code}")]
+    #[error("{address} rejected ApiVersions: {code}")]
     Refused {
         /// Whom.
         address: HostPort,
@@ -183,7 +183,9 @@ impl Rpc {
                 exhausted::note(&source);
                 return Err(RpcError::Connect { address: address.clone(), source });
             }
-            Err(_) => return Err(RpcError::TimedOut { address: address.clone(), doing: "a connection".to_owned(), waited: timeout }),
+            Err(_) => {
+                return Err(RpcError::TimedOut { address: address.clone(), doing: "a connection attempt".to_owned(), waited: timeout });
+            }
         };
         stream.set_nodelay(true).map_err(|source| RpcError::Connect { address: address.clone(), source })?;
         let client_id = StrBytes::from_string(identity.client_id.to_string());
@@ -415,10 +417,10 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn after_a_failed_call_the_connection_is_spent() {
         let rows: [(&'static [u8], &str); 4] = [
-            (&[], "did not answer Metadata within 1s"),
-            (&[0, 0, 0, 4, 0, 0, 0, 9], "answered request Some(9) instead of request 2"),
+            (&[], "did not respond to Metadata within 1s"),
+            (&[0, 0, 0, 4, 0, 0, 0, 9], "responded with correlation id Some(9), expected 2"),
             (&[0, 0, 0, 5, 0, 0, 0, 2, 0], "malformed response: cannot decode the response to Metadata version 13"),
-            (&[0, 0, 0, 1], "malformed response: a frame of 1 bytes was announced"),
+            (&[0, 0, 0, 1], "malformed response: invalid frame length 1 "),
         ];
         for (bytes, text) in rows {
             let (mut rpc, _peer) = connected(bytes).await;

@@ -53,7 +53,7 @@ struct Pending {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum AppendError {
     /// It does not follow on what is there.
-    #[error("a batch begins at offset {offset}, and {end} is awaited")]
+    #[error("a batch begins at offset {offset}, expected {end}")]
     Gap { offset: i64, end: i64 },
     /// Its records cannot be told apart.
     #[error(transparent)]

@@ -156,14 +156,14 @@ impl Machine {
             Stage::Fetching(_) | Stage::Loading(..) => epoch.0 > self.epoch,
         };
         if !is_news {
-            let words = format!("node {node} says that it leads in epoch {}, and epoch {} is known", epoch.0, self.epoch);
+            let words = format!("node {node} claims leadership in epoch {}, but the latest known epoch is {}", epoch.0, self.epoch);
             return self.heard(now, address, words, observer);
         }
         self.epoch = epoch.0;
         self.stage = Stage::Fetching(Leader { address, node, epoch: epoch.0 });
         self.has_told_loss = false;
         self.looked_around_at = now;
-        let detail = format!("node {node} says that it leads in epoch {}", epoch.0);
+        let detail = format!("node {node} claims leadership in epoch {}", epoch.0);
         observer.event(now, &TailEvent::Followed { controller: Some(node), epoch: Some(epoch), detail: &detail });
     }
 
@@ -172,7 +172,7 @@ impl Machine {
         let Stage::Looking { .. } = self.stage else { return };
         self.heard[address] = Some(words);
         if let Some(heard) = self.heard.iter().map(Option::as_deref).collect::<Option<Vec<_>>>() {
-            let detail = format!("no controller leads: {}", heard.join("; "));
+            let detail = format!("the quorum has no leader: {}", heard.join("; "));
             self.tell_loss(now, &detail, observer);
         }
     }

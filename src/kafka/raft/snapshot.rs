@@ -18,16 +18,16 @@ pub(super) enum SnapshotError {
     #[error(transparent)]
     Log(#[from] LogError),
     /// A piece of another place.
-    #[error("bytes from position {told} came, and those from {asked} were asked for")]
+    #[error("received data at position {told}, expected {asked}")]
     Position { asked: i64, told: i64 },
     /// A piece without bytes before the end.
-    #[error("nothing came at position {position} of {size}")]
+    #[error("received no data at position {position} of {size}")]
     Empty { position: i64, size: i64 },
     /// It ends before its footer.
     #[error("the snapshot ends at {size} bytes without a footer")]
     NoFooter { size: i64 },
     /// Records that do not make an image.
-    #[error("a record of the snapshot is refused: {reason}")]
+    #[error("invalid snapshot record: {reason}")]
     Refused { reason: String },
 }
 

@@ -109,7 +109,7 @@ impl Follower {
 
     async fn run(mut self) {
         if self.config.controllers.is_empty() {
-            return self.machine.lost(self.clock.now(), "no controller's address is known", &*self.observer);
+            return self.machine.lost(self.clock.now(), "no controller address is known", &*self.observer);
         }
         loop {
             match self.machine.next(self.clock.now()) {
@@ -197,14 +197,14 @@ impl Asker {
         let version = version_of::<FetchRequest>(rpc, FETCH_VERSION_MIN)?;
         let answer =
             rpc.call_version(&fetch_request(ask, version), version, WAIT + ANSWER_WITHIN).await.map_err(|error| error.to_string())?;
-        fetch_answer(answer).ok_or_else(|| "an answer to Fetch is without the controller's log".to_owned())
+        fetch_answer(answer).ok_or_else(|| "the Fetch response does not contain the metadata partition".to_owned())
     }
 
     async fn fetch_snapshot(&mut self, address: usize, ask: &SnapshotAsk) -> Result<SnapshotAnswer, String> {
         let rpc = self.connected(address).await?;
         let version = version_of::<FetchSnapshotRequest>(rpc, 0)?;
         let answer = rpc.call_version(&snapshot_request(ask), version, WAIT + ANSWER_WITHIN).await.map_err(|error| error.to_string())?;
-        snapshot_answer(answer).ok_or_else(|| "an answer to FetchSnapshot is without the controller's log".to_owned())
+        snapshot_answer(answer).ok_or_else(|| "the FetchSnapshot response does not contain the metadata partition".to_owned())
     }
 
     /// The connection to a controller, made if there is none.
@@ -225,5 +225,7 @@ impl Asker {
 /// The version that both sides know, if it is new enough.
 fn version_of<R: Request>(rpc: &Rpc, least: i16) -> Result<i16, String> {
     let version = rpc.versions().highest_common::<R>().filter(|version| *version >= least);
-    version.ok_or_else(|| format!("the controller has no version of request {} from {least} on that this client speaks", R::KEY))
+    version.ok_or_else(|| {
+        format!("the controller and this client have no common version of API key {} (version {least} or later is required)", R::KEY)
+    })
 }

@@ -103,7 +103,7 @@ pub fn decompress(id: u8, compressed: &[u8], bytes_max: usize) -> io::Result<Vec
 }
 
 fn too_long(bytes_max: usize) -> io::Error {
-    io::Error::new(io::ErrorKind::InvalidData, format!("more than {bytes_max} bytes come out"))
+    io::Error::new(io::ErrorKind::InvalidData, format!("the decompressed size exceeds {bytes_max} bytes"))
 }
 
 fn limited(from: impl Read, bytes_max: usize) -> io::Result<Vec<u8>> {
@@ -113,7 +113,7 @@ fn limited(from: impl Read, bytes_max: usize) -> io::Result<Vec<u8>> {
 }
 
 fn unsnappy(compressed: &[u8], bytes_max: usize) -> io::Result<Vec<u8>> {
-    let cut_short = || io::Error::new(io::ErrorKind::UnexpectedEof, "a snappy block is cut short");
+    let cut_short = || io::Error::new(io::ErrorKind::UnexpectedEof, "a snappy block is truncated");
     let mut rest = compressed.strip_prefix(SNAPPY_HEADER).ok_or_else(cut_short)?;
     let mut plain = Vec::new();
     while !rest.is_empty() {
@@ -175,7 +175,7 @@ mod tests {
             let mut compressed = Vec::new();
             codec.compress(&vec![0; 1_000_000], &mut compressed);
             let error = decompress(codec.id(), &compressed, 999_999).unwrap_err();
-            assert_eq!(error.to_string(), "more than 999999 bytes come out", "{codec:?}");
+            assert_eq!(error.to_string(), "the decompressed size exceeds 999999 bytes", "{codec:?}");
         }
     }
 

@@ -36,7 +36,7 @@ pub enum WireError {
         reason: String,
     },
     /// A length prefix outside 4 to [`FRAME_BYTES_MAX`].
-    #[error("a frame of {0} bytes was announced (4 to {FRAME_BYTES_MAX} are allowed)")]
+    #[error("invalid frame length {0} (expected 4 to {FRAME_BYTES_MAX} bytes)")]
     FrameLength(i32),
 }
 

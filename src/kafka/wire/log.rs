@@ -28,7 +28,7 @@ const CONTROL_BIT: i16 = 1 << 5;
 #[non_exhaustive]
 pub enum LogError {
     /// A batch announces less than a header, or more than any answer can hold.
-    #[error("a batch at offset {offset} is said to have {bytes} bytes")]
+    #[error("the batch at offset {offset} has an invalid length of {bytes} bytes")]
     Length {
         /// The batch's base offset.
         offset: i64,
@@ -36,7 +36,7 @@ pub enum LogError {
         bytes: i32,
     },
     /// Another format than v2.
-    #[error("the batch at offset {offset} has format {magic}; only 2 is read")]
+    #[error("the batch at offset {offset} has message format {magic}; only 2 is supported")]
     Magic {
         /// The batch's base offset.
         offset: i64,
@@ -44,13 +44,13 @@ pub enum LogError {
         magic: u8,
     },
     /// Its checksum is not that of its bytes.
-    #[error("the batch at offset {offset} is damaged: its checksum does not fit")]
+    #[error("the batch at offset {offset} is corrupt: checksum mismatch")]
     Checksum {
         /// The batch's base offset.
         offset: i64,
     },
     /// It cannot be unpacked.
-    #[error("the batch at offset {offset}, compressed with codec {codec}, cannot be unpacked: {what}")]
+    #[error("cannot decompress the batch at offset {offset} (codec {codec}): {what}")]
     Unpack {
         /// The batch's base offset.
         offset: i64,
@@ -60,7 +60,7 @@ pub enum LogError {
         what: String,
     },
     /// It is compressed.
-    #[error("the batch at offset {offset} is compressed with codec {codec}, which no controller does")]
+    #[error("the batch at offset {offset} is compressed with codec {codec}, but metadata log batches must be uncompressed")]
     Compressed {
         /// The batch's base offset.
         offset: i64,
@@ -68,7 +68,7 @@ pub enum LogError {
         codec: i16,
     },
     /// Its offsets or counts contradict each other.
-    #[error("the batch at offset {offset} counts {records} records up to offset delta {last_delta}")]
+    #[error("the batch at offset {offset} has {records} records, but its last offset delta is {last_delta}")]
     Counts {
         /// The batch's base offset.
         offset: i64,
@@ -198,7 +198,7 @@ impl LogBatch {
         std::iter::from_fn(move || {
             if left == 0 {
                 let surplus = !std::mem::take(&mut rest).is_empty();
-                return surplus.then_some(Err(self.malformed("there are bytes behind the last record")));
+                return surplus.then_some(Err(self.malformed("trailing bytes after the last record")));
             }
             let read = self.record(&mut rest);
             left = if read.is_ok() { left - 1 } else { 0 };
@@ -212,7 +212,7 @@ impl LogBatch {
     fn record<'a>(&self, rest: &mut &'a [u8]) -> Result<LogRecord<'a>, LogError> {
         let length = self.varint(rest)?;
         let length = usize::try_from(length).map_err(|_| self.malformed("its length is negative"))?;
-        let (mut record, behind) = rest.split_at_checked(length).ok_or_else(|| self.malformed("it is cut short"))?;
+        let (mut record, behind) = rest.split_at_checked(length).ok_or_else(|| self.malformed("it is truncated"))?;
         *rest = behind;
         if !record.has_remaining() {
             return Err(self.malformed("it is empty"));
@@ -237,7 +237,7 @@ impl LogBatch {
             return Ok(None);
         }
         let length = usize::try_from(length).map_err(|_| self.malformed("a length is negative"))?;
-        let (bytes, behind) = rest.split_at_checked(length).ok_or_else(|| self.malformed("a key or value is cut short"))?;
+        let (bytes, behind) = rest.split_at_checked(length).ok_or_else(|| self.malformed("a key or value is truncated"))?;
         *rest = behind;
         Ok(Some(bytes))
     }
@@ -246,7 +246,7 @@ impl LogBatch {
     fn varint(&self, rest: &mut &[u8]) -> Result<i64, LogError> {
         let mut value = 0_u64;
         for shift in (0..70).step_by(7) {
-            let Some((byte, behind)) = rest.split_first() else { return Err(self.malformed("a number is cut short")) };
+            let Some((byte, behind)) = rest.split_first() else { return Err(self.malformed("a number is truncated")) };
             *rest = behind;
             value |= u64::from(byte & 0x7f) << shift;
             if byte & 0x80 == 0 {
@@ -336,12 +336,12 @@ mod tests {
     #[test]
     fn what_is_wrong_with_a_batch_is_told() {
         let rows = [
-            (spoilt(two(), at::LENGTH, &[0, 0, 0, 9]), "a batch at offset 40 is said to have 9 bytes"),
-            (spoilt(two(), at::LENGTH, &[0x7f; 4]), "a batch at offset 40 is said to have 2139062143 bytes"),
-            (spoilt(two(), 16, &[1]), "has format 1"),
-            (spoilt(two(), at::LAST_OFFSET_DELTA, &[0; 4]), "counts 2 records up to offset delta 0"),
-            (spoilt(two(), at::RECORD_COUNT, &[0xff; 4]), "counts -1 records"),
-            (spoilt(two(), 0, &[0x7f, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff]), "counts 2 records"),
+            (spoilt(two(), at::LENGTH, &[0, 0, 0, 9]), "the batch at offset 40 has an invalid length of 9 bytes"),
+            (spoilt(two(), at::LENGTH, &[0x7f; 4]), "the batch at offset 40 has an invalid length of 2139062143 bytes"),
+            (spoilt(two(), 16, &[1]), "has message format 1"),
+            (spoilt(two(), at::LAST_OFFSET_DELTA, &[0; 4]), "has 2 records, but its last offset delta is 0"),
+            (spoilt(two(), at::RECORD_COUNT, &[0xff; 4]), "has -1 records"),
+            (spoilt(two(), 0, &[0x7f, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff]), "has 2 records"),
             (batch(&[record(40, 0, None, vec![7; 90])], Compression::Gzip).freeze(), "is compressed with codec 1"),
         ];
         for (mut log, words) in rows {
@@ -358,10 +358,10 @@ mod tests {
         let at = HEADER_BYTES;
         let rows: [(usize, &[u8], &str); 6] = [
             (at, &[0x7f], "its length is negative"),
-            (at, &[0xfe, 0x01], "it is cut short"),
+            (at, &[0xfe, 0x01], "it is truncated"),
             (at, &[0], "it is empty"),
             (at + 3, &[4], "its offset lies outside its batch"),
-            (at + 4, &[40], "a key or value is cut short"),
+            (at + 4, &[40], "a key or value is truncated"),
             (at, &[0xff; 10], "a number has more than 64 bits"),
         ];
         for (at, bytes, words) in rows {
@@ -373,7 +373,7 @@ mod tests {
         }
         let fewer = next_batch(&mut spoilt(two(), at::RECORD_COUNT, &[0, 0, 0, 1])).unwrap().unwrap();
         let error = fewer.records().last().unwrap().unwrap_err();
-        assert!(error.to_string().contains("behind the last record"), "{error}");
+        assert!(error.to_string().contains("after the last record"), "{error}");
     }
 
     #[test]
@@ -387,7 +387,7 @@ mod tests {
         }
         let mut broken = spoilt(batch(&written, Compression::Gzip), HEADER_BYTES, &[0]);
         let error = next_unpacked(&mut broken).unwrap_err();
-        assert!(error.to_string().contains("codec 1, cannot be unpacked"), "{error}");
+        assert!(error.to_string().contains("cannot decompress the batch at offset 40 (codec 1)"), "{error}");
         let mut unknown = spoilt(two(), at::ATTRIBUTES, &[0, 7]);
         let error = next_unpacked(&mut unknown).unwrap_err();
         assert!(error.to_string().contains("codec 7 is not built in"), "{error}");

@@ -48,7 +48,7 @@ pub fn encode_produce(
     let failed = |reason: String| WireError::Encode { api: ApiKey::Produce, version, reason };
     let versions = <ProduceRequest as Message>::VERSIONS;
     if version < versions.min || version > versions.max {
-        return Err(failed(format!("only {} to {} exist", versions.min, versions.max)));
+        return Err(failed(format!("only versions {} to {} are supported", versions.min, versions.max)));
     }
     let mut writer = Writer { pieces: Vec::new(), text: BytesMut::with_capacity(256), is_flexible: version >= FIRST_FLEXIBLE_VERSION };
     writer.text.put_i32(0);
@@ -209,7 +209,7 @@ mod tests {
     fn a_version_that_does_not_exist_is_refused() {
         for version in [2, 14] {
             let error = encode_produce(1, &StrBytes::from_static_str("c"), version, 1, 1, &[]).unwrap_err();
-            assert!(error.to_string().contains("only 3 to 13 exist"), "{error}");
+            assert!(error.to_string().contains("only versions 3 to 13 are supported"), "{error}");
         }
     }
 }

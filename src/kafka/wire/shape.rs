@@ -62,7 +62,7 @@ pub(super) const fn tagged(tag: u32, since: i16, kind: Kind) -> Field {
 /// # Errors
 /// What is wrong with it, in words.
 pub(super) fn check(frame: &[u8], api: ApiKey, version: i16, header_version: i16) -> Result<(), String> {
-    let layout = layout_of(api).ok_or("this client has no layout of it")?;
+    let layout = layout_of(api).ok_or("this client has no schema for the response")?;
     let mut walker = Walker { rest: frame, version, is_flexible: header_version > 0 };
     walker.fields(&[since(0, Kind::Fixed(4))])?;
     walker.is_flexible = version >= layout.flexible_since;
@@ -98,7 +98,7 @@ impl Walker<'_> {
                 self.rest = value;
                 self.value(&field.kind)?;
                 if !self.rest.is_empty() {
-                    return Err(format!("tagged field {tag} is said to have {bytes} bytes, {} more than it has", self.rest.len()));
+                    return Err(format!("tagged field {tag} declares {bytes} bytes, {} more than its value uses", self.rest.len()));
                 }
             }
             self.rest = after;
@@ -120,7 +120,7 @@ impl Walker<'_> {
             Kind::Optional(fields) => match self.take()? {
                 [1] => self.fields(fields),
                 [0xff] => Ok(()),
-                [byte] => Err(format!("a byte {byte} where 1 (there) or 255 (not there) is expected")),
+                [byte] => Err(format!("invalid marker byte {byte}, expected 1 (present) or 255 (null)")),
             },
         }
     }
@@ -131,7 +131,7 @@ impl Walker<'_> {
             return self.skip("array", count.saturating_mul(*bytes));
         }
         if count > self.rest.len() {
-            return Err(format!("an array of {count} elements is announced, and {} bytes are left", self.rest.len()));
+            return Err(format!("an array declares {count} elements, but only {} bytes remain", self.rest.len()));
         }
         (0..count).try_for_each(|_| self.value(element))
     }
@@ -186,6 +186,6 @@ impl Walker<'_> {
     }
 
     fn short(&self, what: &str, bytes: usize) -> String {
-        format!("a {what} of {bytes} bytes is announced, and {} bytes are left", self.rest.len())
+        format!("a {what} declares {bytes} bytes, but only {} remain", self.rest.len())
     }
 }

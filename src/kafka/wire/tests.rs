@@ -166,25 +166,17 @@ fn what_may_be_left_out_says_whether_it_is_there() {
     };
     assert_eq!(answer(1).unwrap().next_cursor.unwrap().partition_index, 3);
     let error = answer(2).unwrap_err();
-    assert!(error.to_string().contains("a byte 2 where 1 (there) or 255 (not there) is expected"), "{error}");
+    assert!(error.to_string().contains("invalid marker byte 2, expected 1 (present) or 255 (null)"), "{error}");
 }
 
 #[test]
 fn a_count_that_no_bytes_bear_out_is_refused_in_words() {
     let rows: [(i16, &[u8], &str); 5] = [
-        (
-            8,
-            &[0, 0, 0, 1, 0, 0, 0, 0, 0x7f, 0xff, 0xff, 0xff, 1, 2, 3],
-            "an array of 2147483647 elements is announced, and 3 bytes are left",
-        ),
+        (8, &[0, 0, 0, 1, 0, 0, 0, 0, 0x7f, 0xff, 0xff, 0xff, 1, 2, 3], "an array declares 2147483647 elements, but only 3 bytes remain"),
         (8, &[0, 0, 0, 1, 0, 0, 0, 0, 0x80, 0, 0, 0], "an array of length -2147483648"),
-        (
-            12,
-            &[0, 0, 0, 1, 0, 0, 0, 0, 0, 0xff, 0xff, 0xff, 0xff, 0x0f],
-            "an array of 4294967294 elements is announced, and 0 bytes are left",
-        ),
+        (12, &[0, 0, 0, 1, 0, 0, 0, 0, 0, 0xff, 0xff, 0xff, 0xff, 0x0f], "an array declares 4294967294 elements, but only 0 bytes remain"),
         (12, &[0, 0, 0, 1, 0, 0, 0, 0, 0, 0xff, 0xff, 0xff, 0xff, 0x7f], "a number of more than 32 bits"),
-        (12, &[0, 0, 0, 1, 1, 9, 0x20, 0], "a tagged field of 32 bytes is announced, and 1 bytes are left"),
+        (12, &[0, 0, 0, 1, 1, 9, 0x20, 0], "a tagged field declares 32 bytes, but only 1 remain"),
     ];
     for (version, frame, words) in rows {
         let error = decode_response::<MetadataRequest>(Bytes::copy_from_slice(frame), version).unwrap_err();

@@ -88,7 +88,7 @@ impl Asker {
         question: impl Future<Output = Result<T, AdminError>>,
     ) -> Heard<T> {
         let Ok(_permit) = timeout_at(self.clock.instant_of(until), permits.acquire()).await else {
-            return Err(Unheard::not_asked("too many others were silent"));
+            return Err(Unheard::not_asked("skipped because too many other requests were pending"));
         };
         let began = self.clock.now();
         let give_up_at = until.min(began + bound);
@@ -132,7 +132,7 @@ impl Asker {
                     (leader, told)
                 }),
                 Some((_, Err(unheard))) => drop(served.insert(leader, Err(unheard.clone()))),
-                None => drop(served.insert(leader, Err(Unheard::not_asked("nobody tells its address")))),
+                None => drop(served.insert(leader, Err(Unheard::not_asked("no broker reports its address")))),
             }
         }
         served.extend(asking.collect::<Vec<_>>().await);
@@ -143,7 +143,7 @@ impl Asker {
     pub(super) async fn log(&self, reader: Option<&LogReader>, until: Moment) -> Heard<ControllerLog> {
         match reader {
             Some(reader) => reader.current(&self.clock, until).await,
-            None => Err(Unheard::not_asked("no controller's listener was given")),
+            None => Err(Unheard::not_asked("--controller was not specified")),
         }
     }
 
@@ -156,7 +156,7 @@ impl Asker {
     ) -> Heard<BTreeMap<TopicPartition, EligibleReplicas>> {
         match trusted(sighting).filter(|_| !topics.is_empty()) {
             Some(address) => self.hear(bounds.question, bounds.whole, self.admin.eligible_of(address, topics)).await,
-            None => Err(Unheard::not_asked("no partition was worth the question")),
+            None => Err(Unheard::not_asked("not needed for any partition")),
         }
     }
 }

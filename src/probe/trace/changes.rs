@@ -56,7 +56,7 @@ impl Change {
         if self.shown_by.is_empty() {
             return self.text.clone();
         }
-        let verb = if self.shown_by.len() == 1 { "shows" } else { "show" };
+        let verb = if self.shown_by.len() == 1 { "reports" } else { "report" };
         format!("{} {verb} {}", words::brokers(&self.shown_by), self.text)
     }
 }
@@ -99,16 +99,16 @@ fn nodes(roll_before: &Roll<'_>, roll: &Roll<'_>, before: &Sighting, after: &Sig
     let yes_no = |state: Option<bool>| state.map_or("unknown", |state| if state { "yes" } else { "no" });
     let answers = |node: &Node<'_>| match node.voice.map(|voice| &voice.view) {
         Some(Ok(_)) => "yes".to_owned(),
-        Some(Err(unheard)) => unheard.word(),
-        None => "not asked".to_owned(),
+        Some(Err(unheard)) => unheard.summary(),
+        None => "not queried".to_owned(),
     };
     let difference = |node: &Node<'_>| {
         let was = roll_before.node(node.id)?;
         let follows = [was.follows(before.quorum().is_some()), node.follows(after.quorum().is_some())].map(following);
         let parts = [
-            arrow("answers", &answers(was), &answers(node)),
+            arrow("responds", &answers(was), &answers(node)),
             arrow("fenced", yes_no(was.is_fenced), yes_no(node.is_fenced)),
-            arrow("fetches the controller's log", follows[0], follows[1]),
+            arrow("fetching the metadata log", follows[0], follows[1]),
         ];
         Some(format!("node {}: {}", node.id, joined(&parts)?))
     };
@@ -138,7 +138,7 @@ fn shown(before: &Sighting, after: &Sighting, roll: &Roll<'_>) -> Vec<Change> {
     let change = |((about, text), speakers): (_, BTreeSet<Speaker>)| Change { about, shown_by: speakers.into_iter().collect(), text };
     let mut told: Vec<Change> = by_text.into_iter().take(TOLD_MAX).map(change).collect();
     if left_out > 0 {
-        let text = format!("and {} like these", words::counted(left_out, "more change"));
+        let text = format!("and {}", words::counted(left_out, "similar change"));
         told.push(Change { about: Subject::Partition, shown_by: vec![], text });
     }
     told
@@ -158,10 +158,10 @@ fn of_view(before: &View, after: &View) -> Vec<(Subject, String)> {
     };
     let (was, is) = (known(before), known(after));
     let gone = was.keys().filter(|name| !is.contains_key(*name));
-    told.extend(gone.map(|name| (Subject::Topic, format!("{name}: gone"))));
+    told.extend(gone.map(|name| (Subject::Topic, format!("{name}: deleted"))));
     for (name, topic) in &is {
         match was.get(name) {
-            None => told.push((Subject::Topic, format!("{name}: new, with {}", words::counted(topic.partitions.len(), "partition")))),
+            None => told.push((Subject::Topic, format!("{name}: created with {}", words::counted(topic.partitions.len(), "partition")))),
             Some(old) if old == topic => {}
             Some(old) => told.extend(of_topic(old, topic)),
         }
@@ -187,15 +187,15 @@ fn of_topic(before: &TopicView, after: &TopicView) -> Vec<(Subject, String)> {
 fn served(before: &Sighting, after: &Sighting) -> Vec<String> {
     let (was, is) = (refused(before), refused(after));
     let newly = is.iter().filter(|(partition, refusal)| was.get(*partition) != Some(*refusal));
-    let mut told: Vec<String> = newly.map(|(partition, (leader, code))| format!("{partition}: broker {leader} answers {code}")).collect();
+    let mut told: Vec<String> = newly.map(|(partition, (leader, code))| format!("{partition}: broker {leader} returns {code}")).collect();
     let again =
         |partition: &&&TopicPartition| after.served.values().flatten().any(|served| served.get(**partition).is_some_and(Result::is_ok));
     let ended: Vec<&TopicPartition> = was.keys().filter(|partition| !is.contains_key(*partition)).collect();
-    told.extend(ended.iter().filter(again).map(|partition| format!("{partition}: served again")));
+    told.extend(ended.iter().filter(again).map(|partition| format!("{partition}: available again")));
     let left_out = told.len().saturating_sub(TOLD_MAX);
     told.truncate(TOLD_MAX);
     if left_out > 0 {
-        told.push(format!("and {} like these", words::counted(left_out, "more change")));
+        told.push(format!("and {}", words::counted(left_out, "similar change")));
     }
     told
 }

@@ -82,7 +82,7 @@ impl LogReader {
 fn not_read(held: &Held, waited: Duration) -> Unheard {
     match &held.lost {
         Some(why) => Unheard { why: Silence::Unreachable, detail: why.clone() },
-        None => Unheard { why: Silence::Silent, detail: format!("it was not read to its end within {:.1} s", waited.as_secs_f64()) },
+        None => Unheard { why: Silence::Silent, detail: format!("not fully read within {:.1} s", waited.as_secs_f64()) },
     }
 }
 

@@ -96,7 +96,7 @@ impl<'a> Round<'a> {
 
     /// What is heard so far.
     pub(super) fn sighting(&mut self, bootstrap: &[HostPort]) -> Sighting {
-        let not_yet = || Unheard::not_asked("not asked yet");
+        let not_yet = || Unheard::not_asked("not queried yet");
         let heard = mem::take(&mut self.heard).into_iter();
         let voices = heard.map(|(address, (view, cluster))| Voice { address, view, cluster, quorum: Err(not_yet()) });
         Sighting {

@@ -139,7 +139,22 @@ impl Unheard {
     /// Nothing came within the bound.
     #[must_use]
     pub fn silent(within: Duration) -> Self {
-        Self { why: Silence::Silent, detail: format!("no answer within {:.1} s", within.as_secs_f64()) }
+        Self { why: Silence::Silent, detail: format!("no response within {:.1} s", within.as_secs_f64()) }
+    }
+
+    /// The reason as a short phrase for messages. The values of [`Self::word`] appear in JSON and cannot be reworded.
+    pub(super) fn summary(&self) -> String {
+        match self.why {
+            Silence::NotAsked => "not queried".to_owned(),
+            Silence::Silent => "timed out".to_owned(),
+            Silence::Unreachable => "connection failed".to_owned(),
+            Silence::Insecure => "handshake failed".to_owned(),
+            Silence::Closed => "connection closed".to_owned(),
+            Silence::Unsupported => "unsupported request".to_owned(),
+            Silence::Denied => "access denied".to_owned(),
+            Silence::Refused(code) => code.name(),
+            Silence::Malformed => "malformed response".to_owned(),
+        }
     }
 
     /// What an address that does not answer is like, in a word or two.

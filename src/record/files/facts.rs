@@ -66,7 +66,7 @@ mod tests {
         file.room = 120;
         file.write(&fact).unwrap();
         let error = std::iter::repeat_with(|| file.write(&fact)).take(120).find_map(Result::err).unwrap();
-        assert!(error.to_string().contains("has grown as long as it may"), "{error}");
+        assert!(error.to_string().contains("reached the size limit"), "{error}");
         file.flush().unwrap();
         let text = std::fs::read_to_string(&path).unwrap();
         assert!(text.len() <= 120 && text.ends_with('\n') && text.lines().count() > 1, "{text}");

@@ -196,7 +196,7 @@ fn rows_follow_their_columns() {
         (
             ERRORS,
             &[
-                "steady,BatchRetried,6,2,10300,10301,sent again; the first was for orders/0 on node 2",
+                "steady,BatchRetried,6,2,10300,10301,retried; first occurred for orders/0 on node 2",
                 "steady,TimeoutException,,5,10300,10500,\"indeterminate: no answer, sorry\"",
             ],
         ),

@@ -91,7 +91,7 @@ pub enum CompareError {
         host: String,
     },
     /// The manifest is of another version.
-    #[error("{} has format {found}, and this version of chaos knows {known}\n  upgrade chaos to read it", path.display())]
+    #[error("{} has format {found}, but this version of chaos supports format {known}\n  upgrade chaos to read it", path.display())]
     Format {
         /// The file.
         path: PathBuf,

@@ -63,11 +63,11 @@ async fn a_run_starts_only_what_is_supported_and_tears_down_only_what_it_started
     let (signal, panic) = (|| StopCause::Signal("SIGINT"), || StopCause::Panic("a bug".into()));
     // The cluster has no brokers, so a run that is not stopped fails to create its topics.
     for (more, is_lent, stops, calls, end) in [
-        ("", false, vec![], "attach start logs teardown", "topics could not be made"),
+        ("", false, vec![], "attach start logs teardown", "cannot create the plan's topics"),
         ("", false, vec![signal()], "attach start teardown", "SIGINT"),
         ("", false, vec![panic()], "attach start logs teardown", "a bug"),
         ("", false, vec![panic(), signal()], "attach start teardown", "a bug"),
-        ("", true, vec![], "reset logs", "topics could not be made"),
+        ("", true, vec![], "reset logs", "cannot create the plan's topics"),
         (PAUSE, false, vec![], "", "needs to pause nodes"),
         (PAUSE, true, vec![], "", "needs to pause nodes"),
         ("engine = 'java'", false, vec![], "", "needs to run clients in containers"),

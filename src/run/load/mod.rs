@@ -102,7 +102,7 @@ impl Load<'_> {
     fn tell(&self, phase: Phase) {
         let now = self.context.clock.now();
         self.context.facts.emit(now, Fact::PhaseStarted { phase });
-        tracing::debug!(?phase, "a phase begins");
+        tracing::debug!(?phase, "phase started");
         let length = match phase {
             Phase::Drain => Some(DRAIN_MAX),
             _ => self.phases.until().map(|until| until.since(now)),

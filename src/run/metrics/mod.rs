@@ -166,7 +166,7 @@ async fn serve(mut stream: TcpStream, shared: &Shared) -> bool {
 
 fn respond<B>(request: &Request<B>, shared: &Shared) -> hyper::http::Result<Response<String>> {
     let response = Response::builder();
-    let hint = ("text/plain; charset=utf-8", "the figures are at /metrics\n".to_owned());
+    let hint = ("text/plain; charset=utf-8", "metrics are at /metrics\n".to_owned());
     let (response, (media_type, body)) = match (request.method(), request.uri().path()) {
         (&Method::GET | &Method::HEAD, "/metrics") => {
             let refused = exposition::counter(REFUSED.0, REFUSED.1, shared.refused.load(Ordering::Relaxed));
@@ -182,4 +182,4 @@ fn respond<B>(request: &Request<B>, shared: &Shared) -> hyper::http::Result<Resp
 
 /// The endpoint's own counter, with its help.
 const REFUSED: (&str, &str) =
-    ("chaos_metrics_refused_total", "Requests to this endpoint that were malformed or too slow, and connections beyond its bound.");
+    ("chaos_metrics_refused_total", "Requests to this endpoint rejected as malformed, too slow or over the connection limit.");

@@ -29,7 +29,7 @@ fn assert_rejected(folder: &Path, file: &str, commands: &[&[&str]], code: i32) {
     let before = files(folder);
     for arguments in commands {
         let output = chaos_in(folder, arguments);
-        let expected = format!("error: {file} has format 2, and this version of chaos knows 1\n  upgrade chaos to read it\n");
+        let expected = format!("error: {file} has format 2, but this version of chaos supports format 1\n  upgrade chaos to read it\n");
         assert_eq!((text(&output).replace("./", ""), output.status.code()), (expected, Some(code)), "{arguments:?}");
         assert!(files(folder) == before, "{arguments:?} changed files");
     }

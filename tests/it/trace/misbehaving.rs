@@ -9,14 +9,14 @@ type Manner = fn(TcpStream, Vec<u8>);
 
 /// How they behave, and what `chaos trace` says of each.
 pub(super) const MANNERS: [(&str, Manner, &str); 5] = [
-    ("garbage", |mut stream, _| drop(stream.write_all(&[0xa5; 300])), "sent a malformed response: a frame of -"),
+    ("garbage", |mut stream, _| drop(stream.write_all(&[0xa5; 300])), "sent a malformed response: invalid frame length -"),
     (
         "web",
         |mut stream, _| drop(stream.write_all(b"HTTP/1.1 400 Bad Request\r\n\r\n")),
-        "sent a malformed response: a frame of 1213486160 bytes",
+        "sent a malformed response: invalid frame length 1213486160",
     ),
     ("nonsense", |mut stream, asked| drop(stream.write_all(&well_framed(&asked))), "sent a malformed response: cannot decode"),
-    ("silence", |stream, _| linger(&stream), "no answer within 2.0 s"),
+    ("silence", |stream, _| linger(&stream), "no response within 2.0 s"),
     ("hang-up", |stream, _| drop(stream), "closed the connection"),
 ];
 

@@ -27,7 +27,7 @@ async fn a_node_goes_through_its_states_and_a_panic_removes_it() {
     assert!(cluster.start(node).await.is_err(), "paused is not ended");
     cluster.unpause(node).await.unwrap();
     assert_eq!(cluster.state(node).await.unwrap(), NodeState::Running);
-    assert!(cluster.start(node).await.is_err(), "it runs already");
+    assert!(cluster.start(node).await.is_err(), "it is already running");
 
     // Also a paused node dies at once.
     cluster.pause(node).await.unwrap();

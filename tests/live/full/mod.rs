@@ -18,7 +18,7 @@ use crate::{support, trace};
 #[tokio::test]
 async fn signals() {
     let _turn = support::turn(1).await;
-    interrupt_at("making topics", &["INT"]);
+    interrupt_at("creating topics", &["INT"]);
     interrupt_at("warm-up", &["INT"]);
     interrupt_at("steady: 1 s", &["INT", "INT"]);
     interrupt_at("steps", &["TERM"]);

@@ -22,10 +22,10 @@ async fn an_expired_broker_certificate_is_named() {
     assert_eq!(trace().0, Some(0));
     support::until("the certificate has expired", || trace().0 == Some(3)).await;
     let (_, picture) = trace();
-    assert!(picture.to_string().contains("is not valid now"), "{picture:#}");
+    assert!(picture.to_string().contains("is expired or not yet valid"), "{picture:#}");
     let settings = security::refusals::tls(&secured);
     let client = kafka_chaos::kafka::net::security::Security::new(Some(&settings), None).unwrap().named("late");
     let admin = Admin::new(vec![secured.broker()], client, Clock::real()).with_patience(Duration::ZERO);
     let error = admin.describe_cluster().await.unwrap_err().to_string();
-    assert!(error.contains("shows a certificate that is not valid now"), "{error}");
+    assert!(error.contains("presented a certificate that is expired or not yet valid"), "{error}");
 }

@@ -80,5 +80,5 @@ fn a_password_that_is_not_there_is_told_before_anything_is_started() {
     let output = chaos(&["run", plan.to_str().unwrap(), "--out", out.to_str().unwrap()]).output().unwrap();
     let said = String::from_utf8_lossy(&output.stderr).into_owned();
     assert_eq!(output.status.code(), Some(3), "{said}");
-    assert!(said.contains("the cluster's password cannot be had: the environment has no variable CHAOS_TEST_NO_SUCH"), "{said}");
+    assert!(said.contains("cannot set up the cluster's password: environment variable CHAOS_TEST_NO_SUCH"), "{said}");
 }

@@ -37,17 +37,17 @@ pub(super) async fn of_certificates(secured: &Secured) {
     let (broker, right) = (secured.broker(), tls(secured));
     let security = |settings: &TlsSettings| Security::new(Some(settings), None).unwrap();
     let without = refusal(&security(&TlsSettings { client: None, ..right.clone() }), &broker).await;
-    assert!(without.contains("refused the TLS connection with the alert CertificateRequired: it wants a certificate"), "{without}");
+    assert!(without.contains("rejected the TLS connection with alert CertificateRequired: a client certificate is required"), "{without}");
     let own = rcgen::generate_simple_self_signed(vec!["localhost".to_owned()]).unwrap();
     let stranger = TlsSettings { authorities: own.cert.pem(), ..right.clone() };
-    assert!(refusal(&security(&stranger), &broker).await.ends_with("none of the trusted authorities has signed"));
+    assert!(refusal(&security(&stranger), &broker).await.ends_with("is not signed by a trusted CA"));
     let unknown = ClientCertificate { chain: own.cert.pem(), key: Secret::new(own.signing_key.serialize_pem()) };
     let unknown = refusal(&security(&TlsSettings { client: Some(unknown), ..right.clone() }), &broker).await;
-    assert!(unknown.contains("it does not accept the client's certificate"), "{unknown}");
+    assert!(unknown.contains("the client certificate was not accepted"), "{unknown}");
 
     let stream = TcpStream::connect((&*broker.host, broker.port)).await.unwrap();
     let elsewhere = security(&right).secure(stream, "broker.example", &StrBytes::from_static_str("test")).await.unwrap_err().to_string();
-    assert!(elsewhere.contains("is not for this host") && elsewhere.contains("127.0.0.1"), "{elsewhere}");
+    assert!(elsewhere.contains("does not match the host name") && elsewhere.contains("127.0.0.1"), "{elsewhere}");
     let plain = Admin::new(vec![broker.clone()], "plain", Clock::real()).with_patience(Duration::ZERO);
     let plain = plain.describe_cluster().await.unwrap_err().to_string();
     assert!(plain.contains("TLS") || plain.contains("closed the connection"), "{plain}");
@@ -60,15 +60,15 @@ pub(super) async fn of_passwords(secured: &Secured) {
     let security = |credentials: Credentials| Security::new(None, Some(credentials)).unwrap();
     let wrong = security(Credentials { password: Secret::new("wrong-pencil"), ..right.clone() });
     let told = refusal(&wrong, &broker).await;
-    assert!(told.ends_with("refused the credentials: Authentication failed: Invalid username or password"), "{told}");
+    assert!(told.ends_with("rejected the credentials: Authentication failed: Invalid username or password"), "{told}");
     a_send_fails(&wrong, &broker, "Authentication failed: Invalid username or password").await;
     let other = security(Credentials { mechanism: Mechanism::ScramSha256, ..right });
-    assert!(refusal(&other, &broker).await.ends_with("does not have the SASL mechanism SCRAM-SHA-256; it offers PLAIN"));
+    assert!(refusal(&other, &broker).await.ends_with("does not support the SASL mechanism SCRAM-SHA-256; it offers PLAIN"));
     let own = rcgen::generate_simple_self_signed(vec!["localhost".to_owned()]).unwrap();
     let in_tls = Security::new(Some(&TlsSettings { authorities: own.cert.pem(), client: None, verifies_host: true }), None).unwrap();
     let admin = Admin::new(vec![broker.clone()], in_tls.named("in-tls"), Clock::real()).with_patience(Duration::ZERO);
     let told = admin.describe_cluster().await.unwrap_err().to_string();
-    assert!(told.contains("in the TLS handshake, as a listener without TLS does"), "{told}");
+    assert!(told.contains("during the TLS handshake (the listener may not use TLS)"), "{told}");
     let (code, picture) = secured.trace(None, false);
     assert_eq!(code, Some(3), "a client that does not log in: {picture:#}");
 }
@@ -80,7 +80,7 @@ pub(super) async fn of_either(secured: &Secured) {
     let wrong = Credentials { password: Secret::new("wrong-pencil"), ..right };
     let wrong = Security::new(Some(&tls(secured)), Some(wrong)).unwrap();
     let words = format!("Authentication failed during authentication due to invalid credentials with SASL mechanism {mechanism}");
-    assert!(refusal(&wrong, &broker).await.ends_with(&format!("refused the credentials: {words}")));
+    assert!(refusal(&wrong, &broker).await.ends_with(&format!("rejected the credentials: {words}")));
     a_send_fails(&wrong, &broker, &words).await;
     let properties = secured.client_properties().replace(secured.parts().credentials.unwrap().password.expose(), "wrong-pencil");
     let (code, picture) = secured.trace(Some(&properties), false);

@@ -43,8 +43,7 @@ async fn as_root_a_full_disk_ends_the_run_at_once_and_what_was_recorded_stays() 
     let mut running = Running::start(&["run", plan.to_str().unwrap(), "--out", out.to_str().unwrap()]);
     let (status, _) = running.end();
     assert_eq!(status.code(), Some(3), "{}", running.said);
-    let (refused, hint) =
-        (format!("error: cannot write {}", out.display()), "free some space there, or name a folder elsewhere with --out");
+    let (refused, hint) = (format!("error: cannot write {}", out.display()), "free some space, or choose another directory with --out");
     for words in [&*refused, "No space left on device", hint] {
         assert!(running.said.contains(words), "{words}");
     }

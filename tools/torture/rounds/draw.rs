@@ -71,7 +71,7 @@ impl Moment {
             Self::Containers => ("starting", None),
             Self::Waiting => ("waiting", None),
             Self::Topics if command == Command::Compare => ("cluster ready", None),
-            Self::Topics => ("making topics", None),
+            Self::Topics => ("creating topics", None),
             Self::WarmUp => ("warm-up", Some(r#""phase":"warmup""#)),
             Self::Steady => ("steady", Some(r#""phase":"steady""#)),
             Self::Paused => (": pause node 1 done in", Some(r#""action":"pause""#)),
@@ -79,7 +79,7 @@ impl Moment {
             Self::Disconnected => (": disconnect node 1 done in", Some(r#""action":"disconnect""#)),
             Self::Recovery => ("recovery", Some(r#""phase":"recovery""#)),
             Self::Drain => ("drain", Some(r#""phase":"drain""#)),
-            Self::Audit => ("reading the topics back", Some(r#""fact":"audit_"#)),
+            Self::Audit => ("auditing topics", Some(r#""fact":"audit_"#)),
             // It shows in the facts alone.
             Self::Report => return Mark::Fact(r#""run_ended""#),
             Self::Removal => ("removing the cluster", None),

@@ -32,31 +32,31 @@ pub enum SecurityError {
 #[non_exhaustive]
 pub enum HandshakeError {
     /// The connection ended while TLS was agreed on. So does one to a listener without TLS, to which the client's greeting is a request of absurd size.
-    #[error("closed the connection in the TLS handshake, as a listener without TLS does: {0}")]
+    #[error("closed the connection during the TLS handshake (the listener may not use TLS): {0}")]
     TlsClosed(io::Error),
     /// What came is not TLS.
-    #[error("does not speak TLS: is its listener a plaintext one?")]
+    #[error("did not respond with TLS; check whether the listener is plaintext")]
     NotTls,
     /// No trusted authority has signed the broker's certificate.
-    #[error("shows a certificate that none of the trusted authorities has signed")]
+    #[error("presented a certificate that is not signed by a trusted CA")]
     UnknownAuthority,
     /// The broker's certificate is for other names.
-    #[error("shows a certificate that is not for this host: {0}")]
+    #[error("presented a certificate that does not match the host name: {0}")]
     WrongHost(String),
     /// The broker's certificate is out of its time.
-    #[error("shows a certificate that is not valid now: {0}")]
+    #[error("presented a certificate that is expired or not yet valid: {0}")]
     OutOfTime(String),
     /// The broker ended the handshake, or refused the client's certificate behind it.
-    #[error("refused the TLS connection with the alert {0}{hint}", hint = alert_hint(.0))]
+    #[error("rejected the TLS connection with alert {0}{hint}", hint = alert_hint(.0))]
     Alert(String),
     /// Anything else that TLS found wrong.
-    #[error("cannot agree on TLS: {0}")]
+    #[error("failed TLS negotiation: {0}")]
     Tls(String),
     /// The connection ended while SASL went on.
     #[error("closed the connection during SASL: {0}")]
     SaslClosed(io::Error),
     /// The broker does not have the mechanism.
-    #[error("does not have the SASL mechanism {mechanism}; it offers {offered}", offered = list(.offered))]
+    #[error("does not support the SASL mechanism {mechanism}; it offers {offered}", offered = list(.offered))]
     MechanismRefused {
         /// Which was asked for.
         mechanism: &'static str,
@@ -64,19 +64,19 @@ pub enum HandshakeError {
         offered: Vec<String>,
     },
     /// The broker does not speak SASL on this listener, or refused to begin.
-    #[error("refused SASL: {0}: is its listener one with SASL?")]
+    #[error("rejected the SASL handshake: {0}; check whether the listener uses SASL")]
     SaslRefused(ErrorCode),
     /// The broker does not accept the credentials.
-    #[error("refused the credentials: {0}")]
+    #[error("rejected the credentials: {0}")]
     Denied(String),
     /// The broker's part of SCRAM is not right.
     #[error("cannot be authenticated: {0}")]
     Scram(#[from] ScramError),
     /// A message that cannot be read or made.
-    #[error("broke the protocol during SASL: {0}")]
+    #[error("violated the protocol during SASL authentication: {0}")]
     Wire(#[from] WireError),
     /// A listener without TLS was expected, and what came looks like TLS.
-    #[error("answered with TLS: its listener is not a plaintext one")]
+    #[error("responded with TLS; the listener is not plaintext")]
     UnexpectedTls,
 }
 
@@ -145,8 +145,8 @@ fn tls_error(error: &io::Error) -> Option<&rustls::Error> {
 
 fn alert_hint(alert: &str) -> &'static str {
     match alert {
-        "CertificateRequired" => ": it wants a certificate of the client",
-        "BadCertificate" | "UnknownCA" | "CertificateUnknown" | "CertificateExpired" => ": it does not accept the client's certificate",
+        "CertificateRequired" => ": a client certificate is required",
+        "BadCertificate" | "UnknownCA" | "CertificateUnknown" | "CertificateExpired" => ": the client certificate was not accepted",
         _ => "",
     }
 }

@@ -84,7 +84,7 @@ impl Security {
             "SSL" => (true, false),
             "SASL_PLAINTEXT" => (false, true),
             "SASL_SSL" => (true, true),
-            _ => return Err(wrong(PROTOCOL, "is none of PLAINTEXT, SSL, SASL_PLAINTEXT and SASL_SSL")),
+            _ => return Err(wrong(PROTOCOL, "must be PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL")),
         };
         let tls = if tls { Some(properties.tls(&read)?) } else { None };
         let credentials = if sasl { Some(properties.credentials()?) } else { None };
@@ -105,7 +105,10 @@ impl Properties {
         let file = |name: &'static str, type_name: &'static str| -> Result<Option<String>, PropertiesError> {
             let Some(path) = self.get(name) else { return Ok(None) };
             if !self.get(type_name).is_some_and(|kind| kind.eq_ignore_ascii_case("PEM")) {
-                return Err(wrong(type_name, "must be PEM: Java's own formats of stores are not read (keytool and openssl convert them)"));
+                return Err(wrong(
+                    type_name,
+                    "must be PEM: JKS and PKCS12 stores are not supported (convert them with keytool and openssl)",
+                ));
             }
             read(path).map(Some).map_err(|source| PropertiesError::File { name, path: path.to_owned(), source })
         };
@@ -114,12 +117,12 @@ impl Properties {
             None => file(TRUST_FILE, TRUST_TYPE)?,
         };
         let why =
-            "TLS needs to know whom to trust; for the system's authorities name their file, such as /etc/ssl/certs/ca-certificates.crt";
+            "TLS requires trusted CA certificates; to use the system CAs, specify their file, such as /etc/ssl/certs/ca-certificates.crt";
         let authorities = authorities.ok_or(PropertiesError::Missing { name: TRUST_FILE, why })?;
         let client = match (self.get(CHAIN), self.get(KEY), file(KEY_FILE, KEY_TYPE)?) {
             (Some(chain), Some(key), _) => Some(ClientCertificate { chain: chain.to_owned(), key: Secret::new(key) }),
-            (Some(_), None, _) => return Err(PropertiesError::Missing { name: KEY, why: "a certificate is of no use without its key" }),
-            (None, Some(_), _) => return Err(PropertiesError::Missing { name: CHAIN, why: "a key is of no use without its certificate" }),
+            (Some(_), None, _) => return Err(PropertiesError::Missing { name: KEY, why: "a client certificate requires a private key" }),
+            (None, Some(_), _) => return Err(PropertiesError::Missing { name: CHAIN, why: "a private key requires a client certificate" }),
             // One file with both, as Java takes it.
             (None, None, Some(pem)) => Some(ClientCertificate { chain: pem.clone(), key: Secret::new(pem) }),
             (None, None, None) => None,
@@ -128,7 +131,7 @@ impl Properties {
             None => true,
             Some("") => false,
             Some(name) if name.eq_ignore_ascii_case("https") => true,
-            Some(_) => return Err(wrong(HOST_CHECK, "is neither https nor empty")),
+            Some(_) => return Err(wrong(HOST_CHECK, "must be https or empty")),
         };
         Ok(TlsSettings { authorities, client, verifies_host })
     }
@@ -138,11 +141,11 @@ impl Properties {
             self.get(MECHANISM).ok_or(PropertiesError::Missing { name: MECHANISM, why: "Java's default, GSSAPI, is not supported" })?;
         let mechanism = Mechanism::named(name).ok_or_else(|| {
             let known: Vec<&str> = Mechanism::ALL.into_iter().map(Mechanism::name).collect();
-            wrong(MECHANISM, format!("is none of {}", known.join(", ")))
+            wrong(MECHANISM, format!("must be one of {}", known.join(", ")))
         })?;
-        let jaas = self.get(JAAS).ok_or(PropertiesError::Missing { name: JAAS, why: "it holds the user's name and password" })?;
+        let jaas = self.get(JAAS).ok_or(PropertiesError::Missing { name: JAAS, why: "SASL requires a username and password" })?;
         let mut options =
-            jaas_options(jaas).ok_or_else(|| wrong(JAAS, "does not read `MODULE required username=\"...\" password=\"...\";`"))?;
+            jaas_options(jaas).ok_or_else(|| wrong(JAAS, "must have the form `MODULE required username=\"...\" password=\"...\";`"))?;
         let mut take = |name: &str| options.remove(name).ok_or_else(|| wrong(JAAS, format!("has no {name}")));
         let (user, password) = (take("username")?, take("password")?);
         Ok(Credentials { mechanism, user, password: Secret::new(password) })
@@ -324,24 +327,27 @@ mod tests {
     #[test]
     fn what_cannot_be_followed_is_refused_without_showing_a_secret() {
         let rows = [
-            ("security.protocol=TLS", "`security.protocol` is none of PLAINTEXT, SSL"),
-            ("security.protocol=SSL", "`ssl.truststore.location` is missing: TLS needs to know whom to trust"),
+            ("security.protocol=TLS", "`security.protocol` must be PLAINTEXT, SSL"),
+            ("security.protocol=SSL", "`ssl.truststore.location` is missing: TLS requires trusted CA certificates"),
             ("security.protocol=SSL\nssl.truststore.location=a.jks", "`ssl.truststore.type` must be PEM"),
             ("security.protocol=SSL\nssl.truststore.type=PEM\nssl.truststore.location=a", "`ssl.truststore.location`: a: "),
-            ("security.protocol=SSL\nssl.truststore.certificates=x", "the file of authorities to trust cannot be read as PEM"),
+            ("security.protocol=SSL\nssl.truststore.certificates=x", "the truststore cannot be read as PEM"),
             ("ssl.truststore.password=pencil", "`ssl.truststore.password` is not supported"),
             (
                 "security.protocol=SSL\nssl.truststore.certificates=x\nssl.keystore.key=pencil",
                 "`ssl.keystore.certificate.chain` is missing",
             ),
             ("security.protocol=SASL_SSL\nssl.truststore.certificates=x", "`sasl.mechanism` is missing: Java's default, GSSAPI"),
-            ("security.protocol=SASL_PLAINTEXT\nsasl.mechanism=GSSAPI", "`sasl.mechanism` is none of PLAIN, SCRAM-SHA-256, SCRAM-SHA-512"),
+            (
+                "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=GSSAPI",
+                "`sasl.mechanism` must be one of PLAIN, SCRAM-SHA-256, SCRAM-SHA-512",
+            ),
             ("security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN", "`sasl.jaas.config` is missing"),
             (&format!("{LOGIN}module required username=pencil;"), "`sasl.jaas.config` has no password"),
-            (&format!("{LOGIN}pencil"), "`sasl.jaas.config` does not read"),
+            (&format!("{LOGIN}pencil"), "`sasl.jaas.config` must have the form"),
             (
                 "security.protocol=SSL\nssl.truststore.certificates=x\nssl.endpoint.identification.algorithm=ldap",
-                "`ssl.endpoint.identification.algorithm` is",
+                "`ssl.endpoint.identification.algorithm` must be https",
             ),
         ];
         for (text, expected) in rows {

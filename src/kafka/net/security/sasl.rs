@@ -208,7 +208,7 @@ impl<'a> Login<'a> {
         let frame = encode_request(self.correlation_id, &self.client_id, version, request);
         // A codec's words could hold what was to be encoded.
         let hidden = |error| match error {
-            WireError::Encode { api, version, .. } => WireError::Encode { api, version, reason: "it does not fit".to_owned() },
+            WireError::Encode { api, version, .. } => WireError::Encode { api, version, reason: "a field cannot be encoded".to_owned() },
             other => other,
         };
         Ok(Step::Send(frame.map_err(hidden)?))

@@ -25,25 +25,25 @@ const NONCE_BYTES: usize = 24;
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ScramError {
     /// A message without what belongs in it.
-    #[error("the broker's SCRAM message lacks `{0}` or has it in a wrong form")]
+    #[error("`{0}` is missing or malformed in the broker's SCRAM message")]
     Malformed(char),
     /// The broker's nonce does not begin with the client's.
-    #[error("the broker answered with a nonce of another conversation")]
+    #[error("the broker's nonce does not match the client's")]
     ForeignNonce,
     /// Too few iterations, or too many.
-    #[error("the broker asks for {0} iterations; {ITERATIONS_MIN} to {ITERATIONS_MAX} are accepted")]
+    #[error("the broker requires {0} iterations; the supported range is {ITERATIONS_MIN} to {ITERATIONS_MAX}")]
     Iterations(u32),
     /// The broker says that it failed.
-    #[error("the broker says: {0}")]
+    #[error("the broker returned an error: {0}")]
     Told(String),
     /// The broker does not know the password either.
-    #[error("the broker could not prove that it knows the password")]
+    #[error("the broker's SCRAM server signature is invalid")]
     NotProven,
     /// A mechanism without SCRAM.
-    #[error("{0} is none of its mechanisms")]
+    #[error("{0} is not a SCRAM mechanism")]
     OtherMechanism(&'static str),
     /// The system gives no random numbers.
-    #[error("the system gives no random numbers")]
+    #[error("the system random number generator failed")]
     NoRandomness,
 }
 

@@ -37,8 +37,8 @@ pub struct ClientCertificate {
 pub(super) fn client_config(settings: &TlsSettings) -> Result<Arc<ClientConfig>, SecurityError> {
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let mut roots = RootCertStore::empty();
-    for certificate in certificates("the file of authorities to trust", &settings.authorities)? {
-        let refused = |error: rustls::Error| SecurityError::Pem { what: "an authority's certificate", reason: error.to_string() };
+    for certificate in certificates("the truststore", &settings.authorities)? {
+        let refused = |error: rustls::Error| SecurityError::Pem { what: "a CA certificate", reason: error.to_string() };
         roots.add(certificate).map_err(refused)?;
     }
     let versions = ClientConfig::builder_with_provider(Arc::clone(&provider)).with_safe_default_protocol_versions();
@@ -63,7 +63,7 @@ fn certificates(what: &'static str, pem: &str) -> Result<Vec<CertificateDer<'sta
     let found: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem.as_bytes()).collect();
     let found = found.map_err(|error| SecurityError::Pem { what, reason: error.to_string() })?;
     if found.is_empty() {
-        return Err(SecurityError::Pem { what, reason: "no CERTIFICATE section is in it".to_owned() });
+        return Err(SecurityError::Pem { what, reason: "no CERTIFICATE section found".to_owned() });
     }
     Ok(found)
 }
@@ -74,7 +74,7 @@ fn private_key(pem: &Secret) -> Result<PrivateKeyDer<'static>, SecurityError> {
         let reason = if pem.expose().contains("BEGIN ENCRYPTED PRIVATE KEY") {
             "it is encrypted, which is not supported"
         } else {
-            "no PRIVATE KEY section that can be read is in it"
+            "no valid PRIVATE KEY section found"
         };
         SecurityError::Pem { what: "the client's key", reason: reason.to_owned() }
     })
@@ -86,7 +86,7 @@ struct AnyHost(Arc<WebPkiServerVerifier>);
 impl AnyHost {
     fn new(roots: RootCertStore, provider: &Arc<CryptoProvider>) -> Result<Self, SecurityError> {
         let verifier = WebPkiServerVerifier::builder_with_provider(Arc::new(roots), Arc::clone(provider)).build();
-        verifier.map(Self).map_err(|error| SecurityError::Pem { what: "the file of authorities to trust", reason: error.to_string() })
+        verifier.map(Self).map_err(|error| SecurityError::Pem { what: "the truststore", reason: error.to_string() })
     }
 }
 

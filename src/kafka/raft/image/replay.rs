@@ -29,7 +29,7 @@ pub enum ReplayError {
         broker: BrokerId,
     },
     /// It is about another registration of a broker.
-    #[error("broker {broker} is registered in epoch {registered}, and the record is about epoch {told}")]
+    #[error("broker {broker} is registered with epoch {registered}, but the record has epoch {told}")]
     BrokerEpoch {
         /// Which.
         broker: BrokerId,
@@ -39,7 +39,7 @@ pub enum ReplayError {
         told: i64,
     },
     /// A field holds a value that means nothing.
-    #[error("its {field} is {value}, which means nothing")]
+    #[error("invalid value {value} for {field}")]
     Value {
         /// Which field.
         field: &'static str,
@@ -47,7 +47,7 @@ pub enum ReplayError {
         value: i8,
     },
     /// A transaction ends that has not begun, or begins within another.
-    #[error("it does not fit to the transaction before it")]
+    #[error("unmatched or nested transaction marker")]
     Transaction,
 }
 

@@ -207,16 +207,16 @@ fn what_does_not_fit_is_refused_and_changes_nothing() {
     let rows = [
         (leads(9, 0, 1), "there is no topic 00000000-0000-0000-0000-000000000009"),
         (leads(ORDERS, 2, 1), "the topic orders has no partition 2"),
-        (changed(|record| record.recovery = Some(2)), "its leader recovery state is 2, which means nothing"),
+        (changed(|record| record.recovery = Some(2)), "invalid value 2 for leader recovery state"),
         (MetadataRecord::Partition(partition_record(9, 0)), "there is no topic"),
         (MetadataRecord::RemoveTopic { id: topic_id(9) }, "there is no topic"),
         (MetadataRecord::ClearElr { topic: "nobody".to_owned() }, "there is no topic nobody"),
         (MetadataRecord::UnregisterBroker { broker: BrokerId(2), broker_epoch: 1 }, "broker 2 is not registered"),
         (of_broker(2, 100, 1, 0), "broker 2 is not registered"),
-        (of_broker(1, 99, 1, 0), "broker 1 is registered in epoch 100, and the record is about epoch 99"),
-        (of_broker(1, 100, 2, 0), "its fenced is 2"),
-        (of_broker(1, 100, 0, -1), "its in controlled shutdown is -1"),
-        (MetadataRecord::EndTransaction, "it does not fit to the transaction before it"),
+        (of_broker(1, 99, 1, 0), "broker 1 is registered with epoch 100, but the record has epoch 99"),
+        (of_broker(1, 100, 2, 0), "invalid value 2 for fenced"),
+        (of_broker(1, 100, 0, -1), "invalid value -1 for in controlled shutdown"),
+        (MetadataRecord::EndTransaction, "unmatched or nested transaction marker"),
     ];
     for (record, words) in rows {
         let error = image.replay(&record).unwrap_err();

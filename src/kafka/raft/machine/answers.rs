@@ -19,7 +19,7 @@ impl Machine {
     pub(in crate::kafka::raft) fn fetched(&mut self, now: Moment, answer: FetchAnswer, observer: &dyn TailObserver) {
         let Stage::Fetching(leader) = self.stage else { return };
         if let Some(code) = answer.error {
-            return self.lost(now, &format!("node {} answers Fetch with {code}", leader.node), observer);
+            return self.lost(now, &format!("node {} responded to Fetch with {code}", leader.node), observer);
         }
         if let Some(at) = answer.snapshot {
             self.stage = Stage::Loading(leader, Box::new(SnapshotReader::new(at)));
@@ -29,7 +29,7 @@ impl Machine {
             return self.diverged(now, leader, diverging, observer);
         }
         if let Err(why) = self.append(now, leader, answer.records, observer) {
-            return self.lost(now, &format!("node {} sends what is no log: {why}", leader.node), observer);
+            return self.lost(now, &format!("node {} sent invalid log data: {why}", leader.node), observer);
         }
         self.failures = 0;
         if let Some(high_watermark) = answer.high_watermark {
@@ -63,7 +63,7 @@ impl Machine {
             self.tell_latest(now, leader, observer);
         }
         if answer_bytes > 0 && self.ledger.end() == end {
-            return Err(format!("no new record is whole in {answer_bytes} bytes"));
+            return Err(format!("no complete new record in {answer_bytes} bytes"));
         }
         Ok(())
     }
@@ -93,7 +93,7 @@ impl Machine {
         let to_offset = self.ledger.divergence(diverging.epoch, diverging.offset);
         let end = self.ledger.end().offset;
         if to_offset >= end {
-            let why = format!("node {} says that its log differs from offset {to_offset} on, and {end} is not known yet", leader.node);
+            let why = format!("node {} reports log divergence at offset {to_offset}, at or beyond the local end offset {end}", leader.node);
             return self.lost(now, &why, observer);
         }
         let is_told = self.image_due.is_none();
@@ -130,7 +130,7 @@ impl Machine {
         let Stage::Loading(leader, snapshot) = &mut self.stage else { return };
         let leader = *leader;
         if let Some(code) = answer.error {
-            return self.lost(now, &format!("node {} answers FetchSnapshot with {code}", leader.node), observer);
+            return self.lost(now, &format!("node {} responded to FetchSnapshot with {code}", leader.node), observer);
         }
         match snapshot.push(answer.position, answer.size, &answer.piece) {
             Ok(false) => {}
@@ -144,7 +144,7 @@ impl Machine {
                     self.uncommitted_since = None;
                 }
             }
-            Err(error) => self.lost(now, &format!("node {} sends what is no snapshot: {error}", leader.node), observer),
+            Err(error) => self.lost(now, &format!("node {} sent an invalid snapshot: {error}", leader.node), observer),
         }
     }
 

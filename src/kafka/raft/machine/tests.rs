@@ -152,12 +152,12 @@ fn what_is_no_snapshot_is_told_and_looked_for_anew() {
     let size = whole.len() as i64;
     let answer = |position, size, piece: &Bytes| SnapshotAnswer { error: None, position, size, piece: piece.clone() };
     let rows = [
-        (SnapshotAnswer { error: Some(ErrorCode(98)), ..SnapshotAnswer::default() }, "node 1 answers FetchSnapshot with"),
-        (answer(3, size, &whole), "bytes from position 3 came, and those from 0 were asked for"),
-        (answer(0, size, &Bytes::new()), "nothing came at position 0"),
+        (SnapshotAnswer { error: Some(ErrorCode(98)), ..SnapshotAnswer::default() }, "node 1 responded to FetchSnapshot with"),
+        (answer(3, size, &whole), "received data at position 3, expected 0"),
+        (answer(0, size, &Bytes::new()), "received no data at position 0"),
         (answer(0, size, &whole), "ends at 95 bytes without a footer"),
-        (answer(0, 200, &Bytes::from_static(&[0; 80])), "is said to have 0 bytes"),
-        (answer(0, size, &batch(0, 0, &[leads(9, 0, 1)])), "a record of the snapshot is refused: there is no topic"),
+        (answer(0, 200, &Bytes::from_static(&[0; 80])), "has an invalid length of 0 bytes"),
+        (answer(0, size, &batch(0, 0, &[leads(9, 0, 1)])), "invalid snapshot record: there is no topic"),
     ];
     for (answer, words) in rows {
         let mut lab = Lab::following();
@@ -226,13 +226,13 @@ fn what_is_no_log_is_told_and_the_controller_looked_for_anew() {
     let mut damaged = whole.to_vec();
     *damaged.last_mut().unwrap() ^= 1;
     let rows = [
-        (FetchAnswer { error: Some(ErrorCode::NOT_LEADER_OR_FOLLOWER), ..FetchAnswer::default() }, "node 1 answers Fetch with"),
-        (FetchAnswer { records: damaged.into(), ..FetchAnswer::default() }, "its checksum does not fit"),
-        (FetchAnswer { records: whole.slice(..70), ..FetchAnswer::default() }, "no new record is whole in 70 bytes"),
-        (FetchAnswer { records: topics(4, 1, &["a"]), ..FetchAnswer::default() }, "a batch begins at offset 4, and 0 is awaited"),
+        (FetchAnswer { error: Some(ErrorCode::NOT_LEADER_OR_FOLLOWER), ..FetchAnswer::default() }, "node 1 responded to Fetch with"),
+        (FetchAnswer { records: damaged.into(), ..FetchAnswer::default() }, "checksum mismatch"),
+        (FetchAnswer { records: whole.slice(..70), ..FetchAnswer::default() }, "no complete new record in 70 bytes"),
+        (FetchAnswer { records: topics(4, 1, &["a"]), ..FetchAnswer::default() }, "a batch begins at offset 4, expected 0"),
         (
             FetchAnswer { diverging: Some(LogPoint { offset: 3, epoch: 0 }), ..FetchAnswer::default() },
-            "differs from offset 3 on, and 0 is not",
+            "divergence at offset 3, at or beyond the local end offset 0",
         ),
     ];
     for (answer, words) in rows {
@@ -311,7 +311,7 @@ fn that_nobody_leads_is_told_once_all_have_been_heard() {
     assert_eq!((lab.next(), lab.lines().len()), (Ask::Look, 0));
     heard(&mut lab, 2);
     heard(&mut lab, 0);
-    assert_eq!(lab.lines(), ["follows nobody: no controller leads: 0 does not; 1 does not; 2 does not"]);
+    assert_eq!(lab.lines(), ["follows nobody: the quorum has no leader: 0 does not; 1 does not; 2 does not"]);
     lab.says(1, 2, 4);
     lab.machine.lost(lab.clock.now(), "gone", &lab.told);
     lab.says(0, 1, 3);

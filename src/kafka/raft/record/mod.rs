@@ -28,7 +28,7 @@ const FRAME_VERSION: u32 = 1;
 #[non_exhaustive]
 pub enum RecordError {
     /// More bytes are announced than there are.
-    #[error("{needed} bytes are announced, and {left} are left")]
+    #[error("expected {needed} bytes, but only {left} remain")]
     Short {
         /// Announced.
         needed: usize,
@@ -45,19 +45,19 @@ pub enum RecordError {
     #[error("a field that must not be null is null")]
     Null,
     /// Bytes behind the last field.
-    #[error("{bytes} bytes are left over")]
+    #[error("{bytes} trailing bytes")]
     Surplus {
         /// How many.
         bytes: usize,
     },
     /// Another frame than that of all Kafka releases.
-    #[error("its frame has version {version}, only {FRAME_VERSION} is known")]
+    #[error("unsupported frame version {version}, expected {FRAME_VERSION}")]
     Frame {
         /// The frame's version.
         version: u32,
     },
     /// A kind that is known, in a version that is not.
-    #[error("version {version} of kind {api_key} is not known; the newest that is known is {newest}")]
+    #[error("unsupported version {version} of record type {api_key}; the latest supported version is {newest}")]
     Version {
         /// The kind.
         api_key: i16,

@@ -90,7 +90,7 @@ async fn a_controller_that_steps_down_is_left() {
     lines(&told, 3).await;
     quorum.lock().unwrap().active = Some((1, 2));
     let moved = lines(&told, 2).await;
-    assert!(moved[0].starts_with("follows nobody: node 1 answers Fetch with NOT_LEADER"), "{moved:?}");
+    assert!(moved[0].starts_with("follows nobody: node 1 responded to Fetch with NOT_LEADER"), "{moved:?}");
     assert_eq!(moved[1], "follows 2 in epoch 2");
 }
 
@@ -121,7 +121,10 @@ async fn who_speaks_too_old_a_fetch_is_named() {
     let (_quorum, controllers) = three(11).await;
     let (told, _tail) = start(addresses(&controllers), &Traffic::default());
     let lines = lines(&told, 2).await;
-    assert_eq!(lines[1], "follows nobody: the controller has no version of request 1 from 12 on that this client speaks");
+    assert_eq!(
+        lines[1],
+        "follows nobody: the controller and this client have no common version of API key 1 (version 12 or later is required)"
+    );
 }
 
 #[tokio::test(start_paused = true)]
@@ -132,7 +135,7 @@ async fn without_any_controller_that_is_told_once() {
     let (told, _tail) = start(dead, &Traffic::default());
     let lost = lines(&told, 1).await;
     assert!(
-        lost[0].starts_with("follows nobody: no controller leads: 127.0.0.1:") && lost[0].matches("cannot connect").count() == 3,
+        lost[0].starts_with("follows nobody: the quorum has no leader: 127.0.0.1:") && lost[0].matches("cannot connect").count() == 3,
         "{lost:?}"
     );
     tokio::time::sleep(Duration::from_millis(200)).await;
@@ -182,5 +185,5 @@ async fn one_that_was_cut_off_is_left_though_it_says_that_it_leads() {
 #[tokio::test(start_paused = true)]
 async fn without_addresses_it_says_so() {
     let (told, _tail) = start(Vec::new(), &Traffic::default());
-    assert_eq!(lines(&told, 1).await, ["follows nobody: no controller's address is known"]);
+    assert_eq!(lines(&told, 1).await, ["follows nobody: no controller address is known"]);
 }

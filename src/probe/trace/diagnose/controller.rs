@@ -12,7 +12,7 @@ use crate::probe::trace::words::{brokers, controllers, counted, listed};
 const CONTROLLERS_MIN: usize = 2;
 /// What still goes on without a controller, and what does not.
 const NOTHING_CHANGES: &str =
-    "Leaders that live go on serving, but nothing can change: no new leader, no topic, no broker that comes or goes";
+    "Running leaders keep serving clients, but leader elections, topic changes and broker membership changes are blocked";
 
 pub(super) fn findings(case: &Case<'_>) -> Vec<Finding> {
     let Some(quorum) = case.quorum else { return no_active_controller(case).into_iter().collect() };
@@ -76,17 +76,16 @@ fn no_active_controller(case: &Case<'_>) -> Option<Finding> {
         .filter(|(_, told)| told.is_err())
         .filter_map(|(address, told)| {
             let unheard = told.as_ref().err()?;
-            (!matches!(unheard.why, Silence::Refused(_))).then(|| format!("{address} ({})", unheard.word()))
+            (!matches!(unheard.why, Silence::Refused(_))).then(|| format!("{address} ({})", unheard.summary()))
         })
         .collect();
     let they_are = if refusals == 1 { "it is" } else { "they are" };
-    let among_controllers =
-        (refusals > 0).then(|| format!("{} answered that {they_are} not the active one", counted(refusals, "controller")));
-    let silent_ones = (!silent.is_empty()).then(|| format!("{} did not answer", listed(&silent)));
-    let through_brokers = (!ids.is_empty()).then(|| format!("{} reached none", brokers(&ids)));
+    let among_controllers = (refusals > 0).then(|| format!("{} reported that {they_are} not active", counted(refusals, "controller")));
+    let silent_ones = (!silent.is_empty()).then(|| format!("{} did not respond", listed(&silent)));
+    let through_brokers = (!ids.is_empty()).then(|| format!("{} could not reach one", brokers(&ids)));
     let evidence: Vec<String> = [through_brokers, among_controllers, silent_ones].into_iter().flatten().collect();
     let (none, consequence) = if ids.is_empty() {
-        ("There is no active controller among those that were given", "If there is no other, nothing in the cluster can change")
+        ("None of the specified controllers is active", "Unless another controller is active, cluster metadata cannot change")
     } else {
         ("There is no active controller", NOTHING_CHANGES)
     };
@@ -96,8 +95,8 @@ fn no_active_controller(case: &Case<'_>) -> Option<Finding> {
         partitions: vec![],
         partition_count: 0,
         sentence: format!("{none}: {}. {consequence}.", evidence.join("; ")),
-        next: "See which controllers run: most of the voters must, and must reach each other. Start those that are down, then look for elections in \
-               their logs; an election takes 2 to 4 seconds. With --controller this command asks them one by one."
+        next: "Check that a majority of the voters are running and can reach each other. Start any that are down, then check their logs \
+             for an election, which takes 2 to 4 seconds. Use --controller to query each controller directly."
             .to_owned(),
     })
 }
@@ -107,14 +106,15 @@ fn no_majority(quorum: &QuorumView, stale: Vec<BrokerId>) -> Finding {
     Finding {
         cause: Cause::NoMajority,
         sentence: format!(
-            "Controller {} is active in epoch {} but has lost the majority: {left} of {} follow it, {} not. {NOTHING_CHANGES}.",
+            "Controller {} is active in epoch {} but has lost its majority: the quorum is down to {left} of {}, and {} not fetching. \
+             {NOTHING_CHANGES}.",
             quorum.leader,
             quorum.leader_epoch.0,
             counted(all, "voter"),
-            controllers(&stale) + if stale.len() == 1 { " does" } else { " do" },
+            controllers(&stale) + if stale.len() == 1 { " is" } else { " are" },
         ),
         next: format!(
-            "Start {}, or mend the network between the controllers: it gives up its leadership within seconds.",
+            "Start {}, or restore the network between the controllers. The active controller will resign within seconds.",
             controllers(&stale)
         ),
         nodes: stale,
@@ -131,11 +131,11 @@ fn voter_down(case: &Case<'_>, quorum: &QuorumView, stale: &[BrokerId]) -> Optio
     (!only_voters.is_empty()).then(|| Finding {
         cause: Cause::VoterDown,
         sentence: format!(
-            "{} not follow the active controller {}; the quorum works, and can lose {spare} more.",
-            capitalised(&controllers(&only_voters)) + if only_voters.len() == 1 { " does" } else { " do" },
+            "{} not fetching from active controller {}; the quorum still has a majority and can lose {spare} more.",
+            capitalised(&controllers(&only_voters)) + if only_voters.len() == 1 { " is" } else { " are" },
             quorum.leader,
         ),
-        next: "Start it, or see in its log why it does not fetch; with --controller this command asks it directly.".to_owned(),
+        next: "Start the controller, or check its log for fetch errors. Use --controller to query it directly.".to_owned(),
         nodes: only_voters,
         partitions: vec![],
         partition_count: 0,

@@ -62,8 +62,8 @@ fn conclude(case: &Case<'_>, findings: Vec<Finding>, counts: &Counts) -> Diagnos
     let (sentence, next) = match (findings.first(), deciding.first()) {
         (Some(first), _) => (first.sentence.clone(), first.next.clone()),
         (None, Some(reason)) => (
-            format!("Nothing wrong was seen, but too much is unknown to say that all is well: {reason}."),
-            "Ask with the rights to describe the cluster and its topics, or again when nothing is slow.".to_owned(),
+            format!("No problem was found, but the following could not be checked: {reason}."),
+            "Retry with Describe ACLs on the cluster and its topics, or when the cluster responds faster.".to_owned(),
         ),
         (None, None) => (agreement(case, counts), LOOK_AT_THE_CLIENT.to_owned()),
     };
@@ -71,26 +71,23 @@ fn conclude(case: &Case<'_>, findings: Vec<Finding>, counts: &Counts) -> Diagnos
 }
 
 /// The layers that cannot be seen from here.
-const LOOK_AT_THE_CLIENT: &str = "If a client still fails, look at the client. Run this command where it runs: its way to each address of the nodes may be \
-    blocked, or a name resolve differently there. Its copy of the metadata may be old: it asks again after metadata.max.age.ms (5 minutes) \
-    or when a broker refuses it, so restart it or wait. Then compare its bootstrap.servers, security settings and the topic's name, and read \
-    its log for the error code.";
+const LOOK_AT_THE_CLIENT: &str = "If a client still fails, run this command on the client's host, where broker addresses may be blocked \
+     or resolve differently. The client's metadata may be stale: it is refreshed after metadata.max.age.ms (default 5 minutes) or \
+     an error response, so wait or restart the client. Then check its bootstrap.servers, security settings and topic name, and look \
+     for error codes in its log.";
 
 fn agreement(case: &Case<'_>, counts: &Counts) -> String {
     let heard: Vec<BrokerId> = case.roll.nodes().iter().filter(|node| node.is_heard()).map(|node| node.id).collect();
     let controller = case.quorum.map_or_else(String::new, |quorum| format!(", controller {} is active", quorum.leader));
     let who = if heard.is_empty() { counted(case.sighting.views().count(), "address") } else { brokers(&heard) };
     let (partitions, topics) = (counted(counts.partitions, "partition"), counted(counts.topics, "topic"));
-    let served = if counts.partitions == 0 {
-        "there is no topic".to_owned()
-    } else {
-        format!("each leader serves its part of {partitions} in {topics}")
-    };
+    let served =
+        if counts.partitions == 0 { "there are no topics".to_owned() } else { format!("leaders are serving {partitions} in {topics}") };
     let reassigned = match counts.reassigned {
         0 => String::new(),
         count => format!("; {} being reassigned", counted(count, "partition") + if count == 1 { " is" } else { " are" }),
     };
-    format!("All that was asked agrees: {who}{controller}, and {served}{reassigned}.")
+    format!("Metadata is consistent on {who}{controller}, and {served}{reassigned}.")
 }
 
 /// Why nothing is known of the quorum, though brokers answer.
@@ -98,7 +95,7 @@ fn unknown_quorum(case: &Case<'_>) -> Option<String> {
     let mut heard = case.sighting.voices.iter().filter(|voice| voice.view.is_ok()).peekable();
     heard.peek()?;
     let why = heard.find_map(|voice| voice.quorum.as_ref().err());
-    Some(format!("the metadata quorum ({})", why.map_or_else(|| "nobody was asked".to_owned(), ToString::to_string)))
+    Some(format!("the metadata quorum ({})", why.map_or_else(|| "not queried".to_owned(), ToString::to_string)))
 }
 
 /// What could not be asked: what a clean bill of health needs, and the rest.
@@ -114,34 +111,34 @@ fn unknown(case: &Case<'_>, counts: &Counts) -> (Vec<String>, Vec<String>) {
     for (leader, served) in &sighting.served {
         let is_heard = case.roll.node(*leader).is_some_and(Node::is_heard);
         if let (true, Err(unheard)) = (is_heard, served) {
-            deciding.push(format!("whether broker {leader} serves what it leads ({unheard})"));
+            deciding.push(format!("whether broker {leader} serves the partitions it leads ({unheard})"));
         }
     }
     if counts.untold > 0 {
-        deciding.push(format!("the service of {}: leaders did not say", counted(counts.untold, "partition")));
+        deciding.push(format!("the availability of {} (missing from the leaders' responses)", counted(counts.untold, "partition")));
     }
     if sighting.partitions_left_out > 0 {
-        deciding.push(format!("the service of {}: so many are not asked for at once", counted(sighting.partitions_left_out, "partition")));
+        deciding.push(format!("the availability of {} (query limit exceeded)", counted(sighting.partitions_left_out, "partition")));
     }
     if sighting.brokers_left_out > 0 {
-        deciding.push(format!("{}: so many are not asked at once", counted(sighting.brokers_left_out, "broker")));
+        deciding.push(format!("{} (query limit exceeded)", counted(sighting.brokers_left_out, "broker")));
     }
     let only_logged = nodes::only_logged(case);
     if !only_logged.is_empty() {
-        deciding.push(format!("{}, of which only the controllers' log knows", brokers(&only_logged)));
+        deciding.push(format!("{} (found only in the metadata log)", brokers(&only_logged)));
     }
     let tells_fenced = sighting.voices.iter().filter_map(|voice| voice.cluster.as_ref().ok()).any(|cluster| cluster.includes_fenced);
     if !tells_fenced && sighting.log.is_err() {
-        besides.push("which brokers are fenced (Kafka tells since 4.0)".to_owned());
+        besides.push("which brokers are fenced (requires Kafka 4.0 or later)".to_owned());
     }
     if let Err(unheard) = &sighting.log
         && !sighting.controllers.is_empty()
         && case.quorum.is_some()
     {
-        besides.push(format!("the controllers' log ({unheard})"));
+        besides.push(format!("the metadata log ({unheard})"));
     }
     if sighting.log.is_ok() && sighting.log_before.is_none() {
-        besides.push("whether brokers are behind the controllers' log (it was read only after they were asked)".to_owned());
+        besides.push("whether brokers lag behind the metadata log (it was read after they were queried)".to_owned());
     }
     if let Err(unheard) = &sighting.eligible
         && unheard.why != Silence::NotAsked
@@ -151,7 +148,7 @@ fn unknown(case: &Case<'_>, counts: &Counts) -> (Vec<String>, Vec<String>) {
     // The controllers' log tells them as well.
     if sighting.topics_left_out > 0 && sighting.log.is_err() {
         let topics = counted(sighting.topics_left_out, "topic");
-        besides.push(format!("eligible leader replicas of {topics}: so many are not asked for at once"));
+        besides.push(format!("eligible leader replicas of {topics} (query limit exceeded)"));
     }
     (deciding, besides)
 }

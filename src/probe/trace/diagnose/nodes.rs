@@ -68,51 +68,60 @@ fn was_asked(node: &Node<'_>) -> bool {
 
 fn finding(case: &Case<'_>, cause: Cause, nodes: &[&Node<'_>]) -> Finding {
     let ids: Vec<BrokerId> = nodes.iter().map(|node| node.id).collect();
-    let (is, does, it) = if ids.len() == 1 { ("is", "does", "it") } else { ("are", "do", "them") };
+    let (is, it) = if ids.len() == 1 { ("is", "it") } else { ("are", "them") };
     let who = brokers(&ids);
     let subject = capitalised(&who);
     let details = described(cause, nodes, case.quorum.is_some());
     let (sentence, next) = match cause {
         Cause::Undetected => (
-            format!("{subject} {does} not answer{details}, and clients are still sent to {it}: no controller has fenced {it}."),
+            format!("{subject} {is} not responding{details}. Clients are still routed to {it} because no controller has fenced {it}."),
             format!(
-                "Look at {who}: process, machine, disk, garbage collection; a paused or hung process looks just like this. An active controller fences \
-                 {it} when broker.session.timeout.ms (by default 9 s) is over, and moves the leaders then."
+                "Check the process, host, disk and garbage collection of {who}; a paused or hung process has these symptoms. The active \
+                 controller fences {it} and elects new leaders when broker.session.timeout.ms (default 9 s) expires."
             ),
         ),
         Cause::OutOfReachFromHere => (
-            format!("{subject} {does} not answer here{details}: either it has only just stopped, or the way from here is cut."),
-            "Ask again in a few seconds. If it stays so, the broker is well and its advertised address is wrong or blocked from here: check \
-             advertised.listeners, names, firewalls; clients in the same place have the same trouble."
+            format!(
+                "{subject} {is} unreachable from this host{details}: either the process has just stopped or the network path is blocked."
+            ),
+            "Retry in a few seconds. If this persists, the broker is running but its advertised address is wrong or blocked, which also \
+             affects clients on this host. Check advertised.listeners, DNS and firewalls."
                 .to_owned(),
         ),
         Cause::NotFetching => (
-            format!("{subject} no longer {} the controller's log{details}: what it tells clients is as old as that.", if ids.len() == 1 { "fetches" } else { "fetch" }),
             format!(
-                "Clients that ask {who} get old answers. Check its way to the controllers' listeners, then its log for the metadata loader and \
-                 the raft client; restart it if the way is free."
+                "{subject} no longer {} the metadata log{details}, so clients receive stale metadata from {it}.",
+                if ids.len() == 1 { "fetches" } else { "fetch" }
+            ),
+            format!(
+                "Check connectivity from {who} to the controller listeners, then check the broker log for metadata loader and Raft \
+                 client errors. If the network is healthy, restart the broker."
             ),
         ),
         Cause::Lagging => (
-            format!("{subject} {is} behind in the controller's log, though fetching{details}: what is told to clients is as old as that."),
-            format!("A broker that was down catches up like this: ask again. If the distance does not shrink, look at CPU, disk and network of {who}."),
+            format!("{subject} {is} fetching the metadata log but lagging{details}, so clients receive stale metadata from {it}."),
+            format!(
+                "This is normal after a restart, so retry first. If the lag does not shrink, check the CPU, disk and network of {who}."
+            ),
         ),
         Cause::ControllerOutOfReach => {
-            let (reaches, own) = if ids.len() == 1 { ("reaches", "its own") } else { ("reach", "their own") };
-            (format!("{subject} {reaches} no active controller with requests of {own}{details}."), out_of_reach_next(case, &who))
+            (format!("{subject} cannot forward requests to an active controller{details}."), out_of_reach_next(case, &who))
         }
         Cause::Fenced => (
-            format!("{subject} {is} up, but the controller has fenced {it}{details}: clients are not sent there, and it leads nothing."),
-            format!("It may still be starting. If it stays so, its heartbeats do not arrive or are refused: read the log of {who} and the active controller's."),
+            format!("{subject} {is} running but fenced{details}. A fenced broker leads no partitions and is not advertised to clients."),
+            format!(
+                "The broker may still be starting. If this persists, its heartbeats are being lost or rejected; check the logs of \
+                 {who} and the active controller."
+            ),
         ),
         // Before Kafka 4.0 nobody tells the address of a broker that is fenced, so that it cannot be asked.
         _ if nodes.iter().any(|node| node.address.is_none()) => (
-            format!("{subject} {is} down, or up and fenced{details}; the cluster goes on without {it}."),
-            format!("See whether {who} runs. If not, start it; if so, its heartbeats do not arrive or are refused: read its log."),
+            format!("{subject} {is} either down or running but fenced{details}; the cluster is operating without {it}."),
+            format!("Start {who} if stopped. Otherwise, check the broker log for lost or rejected heartbeats."),
         ),
         _ => (
-            format!("{subject} {is} down{details}; the cluster has noticed and goes on without {it}."),
-            format!("Start {who}. Until then its replicas are missing: the next failure may cost a leader."),
+            format!("{subject} {is} down{details}; the cluster has detected this and is operating without {it}."),
+            format!("Start {who}. While replicas are offline, another failure may leave partitions without a leader."),
         ),
     };
     Finding { cause, nodes: ids, partitions: vec![], partition_count: 0, sentence, next }
@@ -121,12 +130,11 @@ fn finding(case: &Case<'_>, cause: Cause, nodes: &[&Node<'_>]) -> Finding {
 fn out_of_reach_next(case: &Case<'_>, who: &str) -> String {
     if is_some_active(case) {
         format!(
-            "Heartbeats go that way, too: it may be fenced soon. Check the way from {who} to the active controller, and its log for the channel to it."
+            "Heartbeats use the same path, so the broker may be fenced soon. Check connectivity from {who} to the active controller, \
+             and check the broker log for controller channel errors."
         )
     } else {
-        format!(
-            "Whether there is one is not known: ask the controllers themselves with --controller, then check the way from {who} to the active one."
-        )
+        format!("Use --controller to find out whether a controller is active, then check connectivity from {who} to that controller.")
     }
 }
 
@@ -145,7 +153,8 @@ fn described(cause: Cause, nodes: &[&Node<'_>], is_quorum_known: bool) -> String
 }
 
 fn words(cause: Cause, node: &Node<'_>, is_quorum_known: bool) -> String {
-    let silence = node.voice.and_then(|voice| voice.view.as_ref().err()).map(|unheard| format!("{} at {}", unheard.word(), address(node)));
+    let silence =
+        node.voice.and_then(|voice| voice.view.as_ref().err()).map(|unheard| format!("{} at {}", unheard.summary(), address(node)));
     let fenced = match (node.is_fenced, node.is_listed()) {
         (Some(true), _) => Some("fenced".to_owned()),
         (_, false) => Some(if node.is_heard() { "no other broker lists it" } else { "no broker lists it" }.to_owned()),
@@ -167,13 +176,13 @@ fn address(node: &Node<'_>) -> String {
 }
 
 fn fetches(log: Option<LogCopy>) -> String {
-    let Some(log) = log else { return "the active controller has heard no fetch from it".to_owned() };
+    let Some(log) = log else { return "the active controller has received no fetch from it".to_owned() };
     let last =
         log.fetched_ms_ago.map_or_else(|| "it has not fetched from this controller".to_owned(), |ms| format!("last fetch {} ago", age(ms)));
     let offset = log.offset.map(|offset| format!(" at offset {}", number(offset))).unwrap_or_default();
     let is_recent = log.fetched_ms_ago.is_some_and(|age| age <= FETCH_AGE_MS_MAX);
     let caught_up = log.caught_up_ms_ago.filter(|age| is_recent && *age > CAUGHT_UP_AGE_MS_MAX);
-    let caught_up = caught_up.map(|ms| format!(", last had all {} ago", age(ms))).unwrap_or_default();
-    let behind = log.behind.filter(|behind| *behind > 0).map(|behind| format!(", {} behind", number(behind))).unwrap_or_default();
+    let caught_up = caught_up.map(|ms| format!(", last caught up {} ago", age(ms))).unwrap_or_default();
+    let behind = log.behind.filter(|behind| *behind > 0).map(|behind| format!(", lag {}", number(behind))).unwrap_or_default();
     format!("{last}{offset}{behind}{caught_up}")
 }

@@ -115,8 +115,8 @@ fn refusal(code: ErrorCode) -> Cause {
 }
 
 fn asked(leader: BrokerId, view: &PartitionView, code: ErrorCode) -> String {
-    let epoch = view.leader_epoch.map_or_else(|| "no epoch".to_owned(), |epoch| format!("epoch {}", epoch.0));
-    format!("broker {leader}, asked with {epoch}, answers {code}")
+    let epoch = view.leader_epoch.map_or_else(|| "a request without an epoch".to_owned(), |epoch| format!("leader epoch {}", epoch.0));
+    format!("broker {leader} returns {code} for {epoch}")
 }
 
 fn replicas(view: &PartitionView, eligible: Option<&EligibleReplicas>) -> String {
@@ -127,9 +127,9 @@ fn replicas(view: &PartitionView, eligible: Option<&EligibleReplicas>) -> String
 /// The newest version against the next.
 fn disagreement(surveyed: &Surveyed<'_>) -> String {
     let [newest, other, ..] = surveyed.versions.as_slice() else { return String::new() };
-    let shows = |speakers: &[Speaker]| format!("{} {}", brokers(speakers), if speakers.len() == 1 { "shows" } else { "show" });
+    let shows = |speakers: &[Speaker]| format!("{} {}", brokers(speakers), if speakers.len() == 1 { "reports" } else { "report" });
     let (here, there) = (words::version(newest, other), words::version(other, newest));
-    format!("{} {here}, {} {there}", shows(&newest.speakers), shows(&other.speakers))
+    format!("{} {here}; {} {there}", shows(&newest.speakers), shows(&other.speakers))
 }
 
 /// The controllers' log against what brokers show.
@@ -147,11 +147,12 @@ fn behind_log(case: &Case<'_>, surveyed: &Surveyed<'_>) -> String {
         offline: shown.view.map(|view| view.offline.clone()).unwrap_or_default(),
     };
     let of_log = Version { speakers: [].into(), topic_id: Some(id), view: Some(&of_log) };
-    format!("the log has {}, brokers show {}", words::version(&of_log, shown), words::version(shown, &of_log))
+    format!("the log has {}; brokers report {}", words::version(&of_log, shown), words::version(shown, &of_log))
 }
 
-const BEHIND_NEXT: &str = "Ask again in a second: brokers apply what they fetch a moment later. If it stays so, compare the nodes' log offsets: if they are \
-    behind, look at the controllers and the way to them; if not, read the brokers' logs for the metadata loader.";
+const BEHIND_NEXT: &str = "Retry in a second, because brokers apply metadata shortly after fetching it. If this persists, compare the \
+     nodes' metadata log offsets. If they lag, check the controllers and connectivity to them; otherwise check the broker logs for \
+     metadata loader errors.";
 
 /// Where all agree on partitions, they may still list different brokers.
 fn different_lists(case: &Case<'_>) -> Option<Finding> {
@@ -171,35 +172,36 @@ fn different_lists(case: &Case<'_>) -> Option<Finding> {
         nodes: minority,
         partitions: vec![],
         partition_count: 0,
-        sentence: format!("Brokers disagree about who is in the cluster: {}.", told.join("; ")),
+        sentence: format!("Brokers disagree about cluster membership: {}.", told.join("; ")),
         next: DISAGREE_NEXT.to_owned(),
     })
 }
 
-const DISAGREE_NEXT: &str = "Ask again in a second: a change that is just passing looks like this. If it stays so, whoever shows the older state is \
-    behind: compare the log offsets of the nodes. If it has fetched all, read its log for the metadata loader, and restart it.";
+const DISAGREE_NEXT: &str = "Retry in a second, because a change may still be propagating. If this persists, check the metadata log \
+     offset of the broker that reports the older state. If it has caught up, check its log for metadata loader errors and restart \
+     it.";
 
 /// Nobody knows the topic or the partition that was asked for.
 fn unknown_name(case: &Case<'_>, counts: &Counts) -> Option<Finding> {
     let topic = case.sighting.scope.topic.as_ref()?;
     let heard: Vec<BrokerId> = case.roll.nodes().iter().filter(|node| node.is_heard()).map(|node| node.id).collect();
-    let who = if heard.is_empty() { "Nobody who answers".to_owned() } else { format!("None of {}", brokers(&heard)) };
+    let who = if heard.is_empty() { "any responding broker".to_owned() } else { brokers(&heard) };
     let (cause, sentence, next) = match survey::topic_refusal(case.sighting) {
         Some(ErrorCode::TOPIC_AUTHORIZATION_FAILED) => return None,
         // The controllers' log knows it: brokers are behind.
         Some(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION) if counts.partitions > 0 => return None,
         Some(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION) => (
             Cause::UnknownTopic,
-            format!("{who} knows a topic `{topic}` ({}).", ErrorCode::UNKNOWN_TOPIC_OR_PARTITION),
-            "Check the spelling, and that this is the right cluster. If it was there before, it was deleted: the active controller's log says when.",
+            format!("Topic `{topic}` was not found on {who} ({}).", ErrorCode::UNKNOWN_TOPIC_OR_PARTITION),
+            "Check the topic name and that this is the right cluster. If the topic was deleted, the active controller's server log \
+             shows when.",
         ),
-        Some(code) => (Cause::Unserved(code), format!("Brokers refuse the topic `{topic}`: {code}."), "Check the topic's name."),
+        Some(code) => (Cause::Unserved(code), format!("Brokers reject requests for topic `{topic}`: {code}."), "Check the topic name."),
         None if counts.partitions == 0 && case.sighting.views().next().is_some() => (
             Cause::UnknownPartition,
-            format!("The topic `{topic}` is there, but {who} knows this partition of it.")
-                .replace("None of", "none of")
-                .replace("Nobody", "nobody"),
-            "Partitions are counted from 0. If it was added just now, the controller has refused or not committed it: list the topic without --partition.",
+            format!("Topic `{topic}` exists, but the partition was not found on {who}."),
+            "Partitions are numbered from 0. If this one was just added, the controller has rejected the change or not yet committed \
+             it. Omit --partition to list all partitions.",
         ),
         None => return None,
     };
@@ -214,49 +216,54 @@ fn finding(case: &Case<'_>, cause: Cause, trouble: Trouble) -> Finding {
     let (has, is) = if count == 1 { ("has", "is") } else { ("have", "are") };
     let (sentence, next) = match cause {
         Cause::BrokersDisagree => (format!("Brokers disagree about {which}: {example}."), DISAGREE_NEXT.to_owned()),
-        Cause::BrokersBehind => {
-            (format!("The controllers' log has newer things of {which} than any broker shows: {example}."), BEHIND_NEXT.to_owned())
-        }
+        Cause::BrokersBehind => (format!("All brokers lag behind the metadata log for {which}: {example}."), BEHIND_NEXT.to_owned()),
         Cause::NoLeader(why) => no_leader(why, &which, &nodes, has, &example),
         Cause::ListenerNotFound => (
-            format!("{which} {has} a leader without a listener of the name that was asked through ({}).", ErrorCode::LISTENER_NOT_FOUND),
+            format!(
+                "{which} {has} a leader that does not advertise the listener used for this request ({}).",
+                ErrorCode::LISTENER_NOT_FOUND
+            ),
             "Give every broker the same listener names in advertised.listeners.".to_owned(),
         ),
         Cause::StorageError => (
-            format!("{which} {is} not served, since a disk has failed: {example}."),
-            format!("Look at the log directories of {who}: its log names the one that is offline. Mend the disk and restart the broker."),
+            format!("{which} {is} unavailable because of a disk failure: {example}."),
+            format!("Find the offline log directory in the server log of {who}. Repair the disk and restart the broker."),
         ),
         Cause::NotLeader => (
-            format!("{which} {is} not served: {example}, though it is shown as the leader."),
-            format!("Ask again in a second. If it stays so, {who} has not applied the election: compare its log offset, read its log for the replica manager."),
+            format!("{which} {is} unavailable: {example}, although metadata lists it as the leader."),
+            format!(
+                "Retry in a second. If this persists, the election has not been applied on {who}; check the metadata log offset, \
+                 and the broker log for replica manager errors."
+            ),
         ),
         Cause::FencedEpoch => (
-            format!("Brokers show an old leader epoch of {which}: {example}, so the leader has a newer one."),
-            "Clients that ask these brokers are refused until the brokers' copies catch up: compare the log offsets of the nodes, and ask again in a second.".to_owned(),
+            format!("Brokers report a stale leader epoch for {which}: {example}, so the leader has a newer one."),
+            "Requests with the stale epoch are rejected until the brokers' metadata catches up. Compare the nodes' metadata log offsets \
+             and retry in a second."
+                .to_owned(),
         ),
         Cause::UnknownEpoch => (
-            format!("{which} {is} not served: {example}, so it has not heard of that epoch yet."),
-            format!("Ask again in a second. If it stays so, {who} is behind in the controller's log: compare its log offset, check its way to the controllers."),
+            format!("{which} {is} unavailable: {example}, so it has not applied that epoch yet."),
+            format!("Retry in a second. If this persists, check {who} for metadata log lag and for connectivity to the controllers."),
         ),
         Cause::NotYetServed => (
-            format!("{which} {has} a new leader that does not know yet what is committed: {example}."),
-            "Ask again in a second: it waits for its followers' next fetch. If it stays so, look at the followers in the ISR.".to_owned(),
+            format!("{which} {has} a new leader whose high watermark has not caught up yet: {example}."),
+            "Retry in a second, because the leader is waiting for its followers to fetch. If this persists, check the followers in the \
+             ISR."
+                .to_owned(),
         ),
-        Cause::OutOfSync => (
-            format!("{which} {is} under-replicated: {example}."),
-            out_of_sync_next(&who, case.sighting.log.is_ok()),
-        ),
-        _ => (format!("{which} {is} not served: {example}."), format!("Read the log of {who} for the error.")),
+        Cause::OutOfSync => (format!("{which} {is} under-replicated: {example}."), out_of_sync_next(&who, case.sighting.log.is_ok())),
+        _ => (format!("{which} {is} unavailable: {example}."), format!("Check the server log of {who} for this error.")),
     };
     Finding { cause, nodes, partitions: first, partition_count: count, sentence, next }
 }
 
 /// Without the controllers' log, replicas that a reassignment adds look like those that have fallen behind.
 fn out_of_sync_next(who: &str, is_log_read: bool) -> String {
-    let perhaps = if is_log_read { "" } else { "; or a reassignment adds these replicas and they are on their way (--controller tells)" };
+    let perhaps = if is_log_read { "" } else { " A reassignment may also be adding these replicas; use --controller to find out." };
     format!(
-        "Look at {who}: down, restarted and catching up, or too slow{perhaps}. With acks=all and fewer replicas than min.insync.replicas, writes are \
-         refused."
+        "Check {who}: the replicas may be offline, slow or catching up after a restart.{perhaps} Writes with acks=all are rejected when \
+         the ISR is smaller than min.insync.replicas."
     )
 }
 
@@ -264,23 +271,31 @@ fn no_leader(why: NoLeader, which: &str, nodes: &[BrokerId], has: &str, example:
     let who = brokers(nodes);
     let (because, next) = match why {
         NoLeader::AllReplicasDown if nodes.len() == 1 && has == "has" => ("its only replica is down", format!("Start {who}.")),
-        NoLeader::AllReplicasDown => ("all replicas are down", format!("Start {who}; first the one that led last, since it has all that was acknowledged.")),
+        NoLeader::AllReplicasDown => {
+            ("all replicas are down", format!("Start {who}, beginning with the last leader, which has all acknowledged records."))
+        }
         NoLeader::IsrEmpty => (
-            "nobody is in sync, and nobody else may lead",
-            format!("Start whichever of {who} led last. Electing another one uncleanly loses what only the last leader has."),
+            "the ISR is empty and there are no eligible leader replicas",
+            format!(
+                "Start the last leader among {who}. An unclean election of another replica loses the records that only the last \
+                 leader has."
+            ),
         ),
         NoLeader::IsrEmptyElrUnknown => (
-            "nobody is in sync; who else may lead (the ELR) could not be asked",
-            "Ask again with --topic. Start the replicas that are down, and elect none uncleanly before the ELR is known: who is in it may lead without loss."
+            "the ISR is empty and the eligible leader replicas (ELR) could not be queried",
+            "Retry with --topic and start the offline replicas. Avoid an unclean election until the ELR is known, because an ELR member \
+             can become leader without data loss."
                 .to_owned(),
         ),
         NoLeader::IsrDown => (
-            "all replicas that may lead are down; those that live may lack what is committed",
-            "Start a broker of the ISR. Only if it is lost for good elect another one uncleanly (kafka-leader-election.sh): records are lost then.".to_owned(),
+            "all eligible replicas are down, and the running replicas may lack committed records",
+            "Start a broker in the ISR. Use an unclean election (kafka-leader-election.sh) only if none can be recovered, because it \
+             loses records."
+                .to_owned(),
         ),
         NoLeader::NotElected => (
-            "though a replica that may lead is up",
-            "Ask again in a second. If it stays so, the active controller does not elect: read its log.".to_owned(),
+            "an eligible replica is running but has not been elected",
+            "Retry in a second. If this persists, check the active controller's server log for election errors.".to_owned(),
         ),
     };
     (format!("{which} {has} no leader: {because} ({example})."), next)

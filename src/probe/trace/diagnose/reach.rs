@@ -22,15 +22,16 @@ fn nobody(case: &Case<'_>) -> Finding {
     let voices = &case.sighting.voices;
     let is_controller = voices.iter().any(|voice| matches!(&voice.view, Err(unheard) if unheard.why == Silence::Unsupported));
     let next = if is_controller {
-        "An address that speaks Kafka but knows no Metadata is a controller's listener: give it as --controller, and a broker's as --bootstrap."
+        "A Kafka endpoint that does not support Metadata requests is a controller listener. Pass it to --controller, and pass a broker \
+         address to --bootstrap."
     } else {
-        "Check each address from this machine: name, port, firewall; whether the process runs; and whether the listener wants TLS or SASL (without \
-         them it closes, or stays silent): --command-config says how."
+        "Check the host name, port and firewall for each address, and that the broker is running. If the listener requires TLS or SASL, \
+         use --command-config; otherwise the connection is closed or times out."
     };
     let who = if voices.len() == 1 {
-        "The address does not answer".to_owned()
+        "The address does not respond".to_owned()
     } else {
-        format!("None of {} answers", format_args!("the {} addresses", voices.len()))
+        format!("None of {} responds", format_args!("the {} addresses", voices.len()))
     };
     finding(Cause::NobodyAnswers, format!("{who} as a broker: {}.", reasons(voices)), next)
 }
@@ -48,7 +49,7 @@ fn two_clusters(case: &Case<'_>) -> Option<Finding> {
         finding(
             Cause::TwoClusters,
             format!("The addresses belong to {} different clusters: {}.", clusters.len(), listed(&told)),
-            "A client goes on with whichever answers first. Take the wrong addresses out of bootstrap.servers, or find out which name resolves wrongly.",
+            "A client uses whichever cluster responds first. Remove the wrong addresses from bootstrap.servers, or fix their DNS records.",
         )
     })
 }
@@ -59,11 +60,11 @@ fn bootstrap_silent(case: &Case<'_>) -> Option<Finding> {
     let silent: Vec<Voice> =
         case.sighting.voices.iter().filter(given).filter(|voice| case.roll.is_nobodys(&voice.address)).cloned().collect();
     (!silent.is_empty()).then(|| {
-        let (noun, verb) = if silent.len() == 1 { ("An address", "does") } else { ("Addresses", "do") };
+        let (noun, verb) = if silent.len() == 1 { ("A bootstrap address", "does") } else { ("Bootstrap addresses", "do") };
         finding(
             Cause::BootstrapSilent,
-            format!("{noun} that you gave {verb} not answer as a broker: {}.", reasons(&silent)),
-            "A client that has only this address never starts: correct its bootstrap.servers, or start what should be there.",
+            format!("{noun} {verb} not respond as a broker: {}.", reasons(&silent)),
+            "A client with only this address cannot bootstrap. Correct its bootstrap.servers, or start the broker at that address.",
         )
     })
 }
@@ -71,7 +72,7 @@ fn bootstrap_silent(case: &Case<'_>) -> Option<Finding> {
 /// `host:1 (no connection), host:2 (silent)`.
 fn reasons(voices: &[Voice]) -> String {
     let reason =
-        |voice: &Voice| format!("{} ({})", voice.address, voice.view.as_ref().map_or_else(Unheard::word, |_| "answers".to_owned()));
+        |voice: &Voice| format!("{} ({})", voice.address, voice.view.as_ref().map_or_else(Unheard::summary, |_| "responds".to_owned()));
     let mut reasons: Vec<String> = voices.iter().take(NAMED_MAX).map(reason).collect();
     if voices.len() > NAMED_MAX {
         reasons.push(format!("{} more", voices.len() - NAMED_MAX));

@@ -15,9 +15,9 @@ fn a_healthy_cluster_leaves_the_client() {
     assert_eq!((diagnosis.outcome, diagnosis.layer()), (Outcome::Healthy, None), "{:#?}", diagnosis.findings);
     assert_eq!(
         diagnosis.sentence,
-        "All that was asked agrees: brokers 1, 2 and 3, controller 1 is active, and each leader serves its part of 3 partitions in 1 topic."
+        "Metadata is consistent on brokers 1, 2 and 3, controller 1 is active, and leaders are serving 3 partitions in 1 topic."
     );
-    assert!(diagnosis.next.contains("look at the client") && diagnosis.unknown.is_empty(), "{diagnosis:#?}");
+    assert!(diagnosis.next.contains("on the client's host") && diagnosis.unknown.is_empty(), "{diagnosis:#?}");
 }
 
 #[test]
@@ -31,14 +31,14 @@ fn nodes_that_are_gone_cut_off_or_not_noticed() {
             },
             Cause::Undetected,
             &[3],
-            "Broker 3 does not answer (silent at b3:9092, last fetch 4.2 s ago at offset 492, 8 behind), and clients are still sent to it",
+            "Broker 3 is not responding (timed out at b3:9092, last fetch 4.2 s ago at offset 492, lag 8). Clients are still routed to it",
         ),
         (
             "its advertised address is out of reach from here",
             |s| silence(s, &[3]),
             Cause::OutOfReachFromHere,
             &[3],
-            "Broker 3 does not answer here (silent at b3:9092, last fetch 0.3 s ago at offset 500)",
+            "Broker 3 is unreachable from this host (timed out at b3:9092, last fetch 0.3 s ago at offset 500)",
         ),
         (
             "down, and noticed",
@@ -49,7 +49,7 @@ fn nodes_that_are_gone_cut_off_or_not_noticed() {
             },
             Cause::Down,
             &[3],
-            "Broker 3 is down (silent at b3:9092, fenced)",
+            "Broker 3 is down (timed out at b3:9092, fenced)",
         ),
         (
             "down, and noticed, before Kafka 4.0",
@@ -60,7 +60,7 @@ fn nodes_that_are_gone_cut_off_or_not_noticed() {
             },
             Cause::Down,
             &[3],
-            "Broker 3 is down, or up and fenced (no broker lists it); the cluster goes on without it.",
+            "Broker 3 is either down or running but fenced (no broker lists it); the cluster is operating without it.",
         ),
         (
             "it answers, and its link to the controller is cut",
@@ -71,29 +71,29 @@ fn nodes_that_are_gone_cut_off_or_not_noticed() {
             },
             Cause::NotFetching,
             &[3],
-            "Broker 3 no longer fetches the controller's log (last fetch 12 s ago at offset 476, 24 behind, fenced)",
+            "Broker 3 no longer fetches the metadata log (last fetch 12 s ago at offset 476, lag 24, fenced)",
         ),
         (
             "the active controller of a new epoch has never heard of it",
             |s| edit_quorum(s, |quorum| quorum.voters.retain(|voter| voter.id != BrokerId(3))),
             Cause::NotFetching,
             &[3],
-            "the active controller has heard no fetch from it",
+            "the active controller has received no fetch from it",
         ),
         (
             "it fetches, but does not keep up",
             |s| edit_quorum(s, |quorum| quorum.voters[2].last_caught_up_ms = Some(NOW_MS - 11_000)),
             Cause::Lagging,
             &[3],
-            "Broker 3 is behind in the controller's log, though fetching (last fetch 0.3 s ago at offset 500, last had all 11 s ago)",
+            "Broker 3 is fetching the metadata log but lagging (last fetch 0.3 s ago at offset 500, last caught up 11 s ago)",
         ),
-        ("fenced, though it is up", |s| fence(s, &[1, 2, 3], 3), Cause::Fenced, &[3], "Broker 3 is up, but the controller has fenced it"),
+        ("fenced, though it is up", |s| fence(s, &[1, 2, 3], 3), Cause::Fenced, &[3], "Broker 3 is running but fenced"),
         (
             "only its own requests do not reach the controller",
             |s| no_quorum(s, &[3], Silence::Silent),
             Cause::ControllerOutOfReach,
             &[3],
-            "Broker 3 reaches no active controller with requests of its own",
+            "Broker 3 cannot forward requests to an active controller",
         ),
         (
             "two at once",
@@ -103,7 +103,7 @@ fn nodes_that_are_gone_cut_off_or_not_noticed() {
             },
             Cause::Undetected,
             &[2, 3],
-            "Brokers 2 and 3 do not answer (2: silent at b2:9092, the active controller has heard no fetch from it; 3:",
+            "Brokers 2 and 3 are not responding (2: timed out at b2:9092, the active controller has received no fetch from it; 3:",
         ),
     ]);
 }
@@ -116,7 +116,7 @@ fn addresses_that_lead_nowhere_or_elsewhere() {
             |s| silence(s, &[1, 2, 3]),
             Cause::NobodyAnswers,
             &[],
-            "None of the 3 addresses answers as a broker: b1:9092 (silent), b2:9092",
+            "None of the 3 addresses responds as a broker: b1:9092 (timed out), b2:9092",
         ),
         (
             "a controller's listener",
@@ -126,14 +126,14 @@ fn addresses_that_lead_nowhere_or_elsewhere() {
             },
             Cause::NobodyAnswers,
             &[],
-            "The address does not answer as a broker: b1:9092 (not known there)",
+            "The address does not respond as a broker: b1:9092 (unsupported request)",
         ),
         (
             "one of those given",
             |s| stranger(s, Err(unheard(Silence::Closed))),
             Cause::BootstrapSilent,
             &[],
-            "An address that you gave does not answer as a broker: lb:9092 (closes).",
+            "A bootstrap address does not respond as a broker: lb:9092 (connection closed).",
         ),
         (
             "another cluster",
@@ -144,7 +144,7 @@ fn addresses_that_lead_nowhere_or_elsewhere() {
         ),
     ]);
     let hint = diagnosed(|s| s.voices.iter_mut().for_each(|voice| voice.view = Err(unheard(Silence::Unsupported)))).next;
-    assert!(hint.contains("give it as --controller"), "{hint}");
+    assert!(hint.contains("Pass it to --controller"), "{hint}");
 }
 
 #[test]
@@ -155,11 +155,15 @@ fn what_could_not_be_asked_is_unknown_and_not_well() {
         (
             "a leader does not say",
             |s| drop(s.served.insert(BrokerId(2), Err(unheard(Silence::Silent)))),
-            "whether broker 2 serves what it leads",
+            "whether broker 2 serves the partitions it leads",
         ),
-        ("nor of one partition", |s| drop(s.served.insert(BrokerId(2), Ok([].into()))), "the service of 1 partition: leaders did not say"),
-        ("too many partitions", |s| s.partitions_left_out = 12_000, "the service of 12,000 partitions: so many are not asked for at once"),
-        ("too many brokers", |s| s.brokers_left_out = 3, "3 brokers: so many are not asked at once"),
+        (
+            "nor of one partition",
+            |s| drop(s.served.insert(BrokerId(2), Ok([].into()))),
+            "the availability of 1 partition (missing from the leaders' responses)",
+        ),
+        ("too many partitions", |s| s.partitions_left_out = 12_000, "the availability of 12,000 partitions (query limit exceeded)"),
+        ("too many brokers", |s| s.brokers_left_out = 3, "3 brokers (query limit exceeded)"),
     ];
     for (name, spoil, words) in rows {
         let diagnosis = diagnosed(spoil);
@@ -175,12 +179,12 @@ fn what_could_not_be_asked_is_unknown_and_not_well() {
         s.brokers_left_out = 1;
     });
     assert_eq!((fenced.outcome, fenced.findings.len()), (Outcome::Unknown, 0), "{fenced:#?}");
-    assert_eq!(fenced.unknown, ["1 broker: so many are not asked at once"]);
+    assert_eq!(fenced.unknown, ["1 broker (query limit exceeded)"]);
     let bound = diagnosed(|s| {
         edit(s, &[1, 2, 3], 0, |p| p.isr = ids(&[1, 2]));
         s.topics_left_out = 7;
     });
-    assert_eq!(bound.unknown, ["eligible leader replicas of 7 topics: so many are not asked for at once"]);
+    assert_eq!(bound.unknown, ["eligible leader replicas of 7 topics (query limit exceeded)"]);
     // What besides is unknown does not spoil a clean bill of health.
     let diagnosis = diagnosed(|s| {
         s.voices.iter_mut().for_each(|voice| voice.cluster.as_mut().unwrap().includes_fenced = false);

@@ -16,7 +16,7 @@ fn controllers_that_cannot_commit() {
             |s| no_quorum(s, &[1, 2, 3], Silence::Silent),
             Cause::NoActiveController,
             &[],
-            "There is no active controller: brokers 1, 2 and 3 reached none",
+            "There is no active controller: brokers 1, 2 and 3 could not reach one",
         ),
         (
             "two of three nodes are paused",
@@ -26,7 +26,7 @@ fn controllers_that_cannot_commit() {
             },
             Cause::NoActiveController,
             &[],
-            "broker 1 reached none",
+            "broker 1 could not reach one",
         ),
         (
             "the last one is alone, and does not know it yet",
@@ -37,7 +37,7 @@ fn controllers_that_cannot_commit() {
             },
             Cause::NoMajority,
             &[2, 3],
-            "Controller 1 is active in epoch 7 but has lost the majority: 1 of 3 voters follow it",
+            "Controller 1 is active in epoch 7 but has lost its majority: the quorum is down to 1 of 3 voters",
         ),
         (
             "a dedicated controller is down",
@@ -49,7 +49,7 @@ fn controllers_that_cannot_commit() {
             },
             Cause::VoterDown,
             &[12],
-            "Controller 12 does not follow the active controller 1; the quorum works, and can lose 0 more.",
+            "Controller 12 is not fetching from active controller 1; the quorum still has a majority and can lose 0 more.",
         ),
     ]);
     let diagnosis = diagnosed(|s| {
@@ -60,15 +60,15 @@ fn controllers_that_cannot_commit() {
             (controller(3), Err(unheard(Silence::Unreachable))),
         ];
     });
-    let words = "1 controller answered that it is not the active one; c:2 (silent) and c:3 (no connection) did not answer";
+    let words = "1 controller reported that it is not active; c:2 (timed out) and c:3 (connection failed) did not respond";
     assert!(diagnosis.sentence.contains(words), "{}", diagnosis.sentence);
 }
 
 #[test]
 fn one_broker_that_reaches_no_controller_is_the_odd_one_and_not_the_last_word() {
     let rows = [
-        (Silence::Denied, "Check the way from broker 3 to the active controller"),
-        (Silence::Malformed, "Whether there is one is not known: ask the controllers themselves with --controller"),
+        (Silence::Denied, "Check connectivity from broker 3 to the active controller"),
+        (Silence::Malformed, "Use --controller to find out whether a controller is active"),
     ];
     for (others, next) in rows {
         let diagnosis = diagnosed(|s| {
@@ -77,7 +77,7 @@ fn one_broker_that_reaches_no_controller_is_the_odd_one_and_not_the_last_word() 
         });
         assert_eq!((diagnosis.findings.len(), diagnosis.findings[0].cause), (1, Cause::ControllerOutOfReach), "{diagnosis:#?}");
         assert_eq!(diagnosis.findings[0].nodes, ids(&[3]));
-        assert_eq!(diagnosis.sentence, "Broker 3 reaches no active controller with requests of its own (Silent).");
+        assert_eq!(diagnosis.sentence, "Broker 3 cannot forward requests to an active controller (Silent).");
         assert!(diagnosis.next.contains(next), "{}", diagnosis.next);
         assert!(diagnosis.unknown[0].contains("the metadata quorum"), "{diagnosis:#?}");
     }
@@ -114,8 +114,8 @@ fn several_controllers_that_all_say_no_are_believed_without_a_broker() {
     let unsaid = diagnosed(2, 0, |s| no_quorum(s, &[1, 2, 3], Silence::Malformed));
     assert_eq!(
         unsaid.sentence,
-        "There is no active controller among those that were given: 2 controllers answered that they are not the active one. If there is no \
-         other, nothing in the cluster can change."
+        "None of the specified controllers is active: 2 controllers reported that they are not active. Unless another controller is \
+         active, cluster metadata cannot change."
     );
 }
 

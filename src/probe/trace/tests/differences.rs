@@ -31,9 +31,9 @@ fn every_kind_of_change_has_its_line() {
             |s| no_quorum(s, &[1, 2, 3], Silence::Silent),
             &[
                 "active controller 1 -> unknown, epoch 7 -> unknown",
-                "node 1: fetches the controller's log yes -> unknown",
-                "node 2: fetches the controller's log yes -> unknown",
-                "node 3: fetches the controller's log yes -> unknown",
+                "node 1: fetching the metadata log yes -> unknown",
+                "node 2: fetching the metadata log yes -> unknown",
+                "node 3: fetching the metadata log yes -> unknown",
             ],
         ),
         (
@@ -43,8 +43,8 @@ fn every_kind_of_change_has_its_line() {
                 last_fetch(s, 3, 20_000);
             },
             &[
-                "node 3: answers yes -> silent, fenced no -> yes, fetches the controller's log yes -> no",
-                "brokers 1 and 2 show brokers 1,2,3 -> 1,2",
+                "node 3: responds yes -> timed out, fenced no -> yes, fetching the metadata log yes -> no",
+                "brokers 1 and 2 report brokers 1,2,3 -> 1,2",
             ],
         ),
         (
@@ -53,12 +53,12 @@ fn every_kind_of_change_has_its_line() {
                     (p.leader, p.leader_epoch, p.isr, p.offline) = (Some(BrokerId(2)), Some(LeaderEpoch(5)), ids(&[2, 3]), ids(&[1]));
                 });
             },
-            &["brokers 1 and 3 show orders/0: leader 1 in epoch 4, ISR 1,2,3, offline none -> leader 2 in epoch 5, ISR 2,3, offline 1"],
+            &["brokers 1 and 3 report orders/0: leader 1 in epoch 4, ISR 1,2,3, offline none -> leader 2 in epoch 5, ISR 2,3, offline 1"],
         ),
-        (|s| view_of(s, 2).topics.clear(), &["broker 2 shows orders: gone"]),
+        (|s| view_of(s, 2).topics.clear(), &["broker 2 reports orders: deleted"]),
         (
             |s| [1, 2, 3].into_iter().for_each(|id| view_of(s, id).topics.push(topic("payments", vec![partition(0)]).into())),
-            &["brokers 1, 2 and 3 show payments: new, with 1 partition"],
+            &["brokers 1, 2 and 3 report payments: created with 1 partition"],
         ),
         (
             |s| {
@@ -66,9 +66,9 @@ fn every_kind_of_change_has_its_line() {
                     view_of(s, id).topics = vec![topic("orders", [0, 1, 2, 3].map(partition).to_vec()).into()];
                 }
             },
-            &["brokers 1 and 2 show orders: partitions 3 -> 4"],
+            &["brokers 1 and 2 report orders: partitions 3 -> 4"],
         ),
-        (|s| refuse(s, 1, 0, 75), &["orders/0: broker 1 answers UNKNOWN_LEADER_EPOCH (75)"]),
+        (|s| refuse(s, 1, 0, 75), &["orders/0: broker 1 returns UNKNOWN_LEADER_EPOCH (75)"]),
     ];
     for (spoil, expected) in rows {
         assert_eq!(lines(spoil), expected);
@@ -79,10 +79,10 @@ fn every_kind_of_change_has_its_line() {
 fn a_refusal_that_is_over_is_told_only_if_the_leader_serves() {
     let mut refused = healthy();
     refuse(&mut refused, 1, 0, 6);
-    assert_eq!(between(&refused, &healthy()), ["orders/0: served again"]);
+    assert_eq!(between(&refused, &healthy()), ["orders/0: available again"]);
     let mut silent = healthy();
     silence(&mut silent, &[1]);
-    assert!(!between(&refused, &silent).iter().any(|line| line.contains("served")));
+    assert!(!between(&refused, &silent).iter().any(|line| line.contains("available")));
 }
 
 #[test]
@@ -96,7 +96,7 @@ fn what_always_moves_is_no_change_and_the_diagnosis_is_told_once() {
     assert_ne!(diagnose(&early).sentence, diagnose(&late).sentence);
     assert_eq!(changes((&early, &diagnose(&early)), (&late, &diagnose(&late))), []);
     let told = changes((&healthy(), &diagnose(&healthy())), (&early, &diagnose(&early)));
-    assert!(told.last().unwrap().text.starts_with("now: Broker 3 does not answer"), "{told:?}");
+    assert!(told.last().unwrap().text.starts_with("now: Broker 3 is not responding"), "{told:?}");
 }
 
 #[test]
@@ -116,5 +116,5 @@ fn thousands_of_changes_are_counted_beyond_some() {
     };
     let told = between(&many(1), &many(2));
     assert_eq!(told.len(), 51);
-    assert_eq!(told[50], "and 2,950 more changes like these");
+    assert_eq!(told[50], "and 2,950 similar changes");
 }

@@ -83,7 +83,7 @@ async fn where_nobody_answers_it_still_ends() {
     assert!(sighting.took <= WITHIN, "{:?}", sighting.took);
     let diagnosis = diagnose(&sighting);
     assert_eq!(diagnosis.outcome, Outcome::Unreachable);
-    assert!(diagnosis.sentence.contains(&format!("{nobody} (no connection)")), "{}", diagnosis.sentence);
+    assert!(diagnosis.sentence.contains(&format!("{nobody} (connection failed)")), "{}", diagnosis.sentence);
 }
 
 #[tokio::test(start_paused = true)]

@@ -15,7 +15,7 @@ fn replicas_that_a_reassignment_adds_are_not_missing() {
     };
     let diagnosis = diagnosed(|s| adds_3(s, &[]));
     assert_eq!((diagnosis.outcome, diagnosis.findings.len()), (Outcome::Healthy, 0), "{diagnosis:#?}");
-    assert!(diagnosis.sentence.ends_with("of 3 partitions in 1 topic; 1 partition is being reassigned."), "{}", diagnosis.sentence);
+    assert!(diagnosis.sentence.ends_with("serving 3 partitions in 1 topic; 1 partition is being reassigned."), "{}", diagnosis.sentence);
     assert_eq!(diagnosed(|s| adds_3(s, &[3])).findings[0].cause, Cause::OutOfSync, "it is down");
 
     let ended = diagnosed(|s| {
@@ -26,7 +26,7 @@ fn replicas_that_a_reassignment_adds_are_not_missing() {
     assert_eq!(ended.outcome, Outcome::Healthy, "it has ended since brokers answered: {ended:#?}");
 
     let unread = diagnosed(|s| edit(s, &[1, 2, 3], 0, |p| p.isr = ids(&[1, 2])));
-    assert!(unread.next.contains("or a reassignment adds these replicas"), "{}", unread.next);
+    assert!(unread.next.contains("A reassignment may also be adding these replicas"), "{}", unread.next);
 }
 
 #[test]
@@ -37,7 +37,7 @@ fn what_the_controllers_log_has_and_no_broker_shows() {
             |s| logged(s, |p| (p.leader, p.leader_epoch, p.isr) = (BrokerId(2), 5, ids(&[2, 3]))),
             Cause::BrokersBehind,
             &[],
-            "The controllers' log has newer things of orders/0 than any broker shows: the log has leader 2 in epoch 5, ISR 2,3, brokers show \
+            "All brokers lag behind the metadata log for orders/0: the log has leader 2 in epoch 5, ISR 2,3; brokers report \
              leader 1 in epoch 4, ISR 1,2,3.",
         ),
         (
@@ -45,7 +45,7 @@ fn what_the_controllers_log_has_and_no_broker_shows() {
             |s| logged(s, |p| p.isr = ids(&[1, 2])),
             Cause::BrokersBehind,
             &[],
-            "the log has ISR 1,2, brokers show ISR 1,2,3",
+            "the log has ISR 1,2; brokers report ISR 1,2,3",
         ),
         (
             "a topic that was made",
@@ -55,8 +55,8 @@ fn what_the_controllers_log_has_and_no_broker_shows() {
             },
             Cause::BrokersBehind,
             &[],
-            "The controllers' log has newer things of orders/0 and 2 other partitions than any broker shows: for orders/0, the log has leader 1 \
-             in epoch 4, brokers show no such partition.",
+            "All brokers lag behind the metadata log for orders/0 and 2 other partitions: for orders/0, the log has leader 1 \
+             in epoch 4; brokers report no such partition.",
         ),
         (
             "the topic that was asked for",
@@ -66,7 +66,7 @@ fn what_the_controllers_log_has_and_no_broker_shows() {
             },
             Cause::BrokersBehind,
             &[],
-            "The controllers' log has newer things of orders/0 and 2 other partitions than any broker shows",
+            "All brokers lag behind the metadata log for orders/0 and 2 other partitions",
         ),
         (
             "the partition that was asked for",
@@ -78,7 +78,7 @@ fn what_the_controllers_log_has_and_no_broker_shows() {
             },
             Cause::BrokersBehind,
             &[],
-            "The controllers' log has newer things of orders/2 than any broker shows: the log has leader 3 in epoch 4, brokers show no such",
+            "All brokers lag behind the metadata log for orders/2: the log has leader 3 in epoch 4; brokers report no such",
         ),
         (
             "a topic that was made anew",
@@ -93,7 +93,7 @@ fn what_the_controllers_log_has_and_no_broker_shows() {
             },
             Cause::BrokersBehind,
             &[],
-            "orders/0 and 2 other partitions than any broker shows: for orders/0, the log has topic id 00000000-0000-0000-0000-000000000007",
+            "orders/0 and 2 other partitions: for orders/0, the log has topic id 00000000-0000-0000-0000-000000000007",
         ),
     ]);
     // As the log has it, though in another order; and a log that was read before the brokers were asked.
@@ -141,7 +141,7 @@ fn what_has_changed_in_the_controllers_log_while_brokers_were_asked_puts_nobody_
             s.log_before = None;
         });
         assert_eq!(diagnosis.outcome, Outcome::Healthy, "nobody knows how it was before: {diagnosis:#?}");
-        assert_eq!(diagnosis.unknown, ["whether brokers are behind the controllers' log (it was read only after they were asked)"]);
+        assert_eq!(diagnosis.unknown, ["whether brokers lag behind the metadata log (it was read after they were queried)"]);
     }
 }
 
@@ -162,7 +162,7 @@ fn a_fenced_broker_without_replicas_is_known_from_the_controllers_log() {
         logged(s, |_| {});
     });
     let down = diagnosis.findings.iter().find(|finding| finding.cause == Cause::Down).unwrap();
-    assert_eq!(down.sentence, "Broker 3 is down, or up and fenced (fenced); the cluster goes on without it.");
+    assert_eq!(down.sentence, "Broker 3 is either down or running but fenced (fenced); the cluster is operating without it.");
     assert_eq!(down.nodes, ids(&[3]));
 }
 
@@ -176,7 +176,7 @@ fn a_broker_that_only_the_controllers_log_knows_is_unknown_unless_it_is_fenced()
     };
     let unfenced = diagnosed(false);
     assert_eq!((unfenced.outcome, unfenced.findings.len()), (Outcome::Unknown, 0), "{unfenced:#?}");
-    assert_eq!(unfenced.unknown, ["broker 4, of which only the controllers' log knows"]);
+    assert_eq!(unfenced.unknown, ["broker 4 (found only in the metadata log)"]);
     let fenced = diagnosed(true);
     assert_eq!((fenced.findings[0].cause, fenced.unknown.len()), (Cause::Down, 0), "{fenced:#?}");
 }
@@ -190,6 +190,6 @@ fn the_controllers_log_tells_who_is_fenced_and_who_is_eligible() {
     });
     assert!(diagnosis.sentence.contains("ISR none, eligible 2"), "{}", diagnosis.sentence);
     let fenced = diagnosis.findings.iter().find(|finding| finding.cause == Cause::Down).unwrap();
-    assert!(fenced.sentence.starts_with("Broker 3 is down, or up and fenced (fenced)"), "{}", fenced.sentence);
+    assert!(fenced.sentence.starts_with("Broker 3 is either down or running but fenced (fenced)"), "{}", fenced.sentence);
     assert_eq!((fenced.nodes.as_slice(), diagnosis.unknown.len()), (&[BrokerId(3)][..], 0), "{diagnosis:#?}");
 }

@@ -38,14 +38,14 @@ fn partitions_without_a_leader() {
             },
             Cause::NoLeader(NoLeader::IsrEmpty),
             &[1, 2, 3],
-            "nobody is in sync, and nobody else may lead (replicas 1,2,3, offline 1, ISR none, eligible none)",
+            "the ISR is empty and there are no eligible leader replicas (replicas 1,2,3, offline 1, ISR none, eligible none)",
         ),
         (
             "nobody is in sync, and the rest could not be asked",
             |s| edit(s, BY_ALL, 0, |p| (p.leader, p.isr, p.offline) = (None, vec![], ids(&[1]))),
             Cause::NoLeader(NoLeader::IsrEmptyElrUnknown),
             &[1, 2, 3],
-            "who else may lead (the ELR) could not be asked (replicas 1,2,3, offline 1, ISR none, eligible unknown)",
+            "the eligible leader replicas (ELR) could not be queried (replicas 1,2,3, offline 1, ISR none, eligible unknown)",
         ),
         (
             "the eligible one is down",
@@ -55,7 +55,7 @@ fn partitions_without_a_leader() {
             },
             Cause::NoLeader(NoLeader::IsrDown),
             &[1, 2, 3],
-            "all replicas that may lead are down; those that live may lack what is committed",
+            "all eligible replicas are down, and the running replicas may lack committed records",
         ),
         (
             "the last in sync is down",
@@ -69,14 +69,14 @@ fn partitions_without_a_leader() {
             |s| edit(s, BY_ALL, 0, |p| (p.leader, p.isr) = (None, ids(&[2, 3]))),
             Cause::NoLeader(NoLeader::NotElected),
             &[1, 2, 3],
-            "though a replica that may lead is up",
+            "an eligible replica is running but has not been elected",
         ),
         (
             "the leader has no such listener",
             |s| edit(s, BY_ALL, 0, |p| (p.leader, p.error) = (None, Some(ErrorCode::LISTENER_NOT_FOUND))),
             Cause::ListenerNotFound,
             &[],
-            "orders/0 has a leader without a listener of the name that was asked through (LISTENER_NOT_FOUND (72))",
+            "orders/0 has a leader that does not advertise the listener used for this request (LISTENER_NOT_FOUND (72))",
         ),
     ]);
 }
@@ -89,14 +89,14 @@ fn leaders_that_refuse() {
             |s| refuse(s, 1, 0, 6),
             Cause::NotLeader,
             &[1],
-            "broker 1, asked with epoch 4, answers NOT_LEADER_OR_FOLLOWER (6)",
+            "broker 1 returns NOT_LEADER_OR_FOLLOWER (6) for leader epoch 4",
         ),
-        ("fenced epoch", |s| refuse(s, 1, 0, 74), Cause::FencedEpoch, &[1], "Brokers show an old leader epoch of orders/0"),
-        ("unknown epoch", |s| refuse(s, 1, 0, 75), Cause::UnknownEpoch, &[1], "so it has not heard of that epoch yet"),
-        ("storage error", |s| refuse(s, 1, 0, 56), Cause::StorageError, &[1], "orders/0 is not served, since a disk has failed"),
+        ("fenced epoch", |s| refuse(s, 1, 0, 74), Cause::FencedEpoch, &[1], "Brokers report a stale leader epoch for orders/0"),
+        ("unknown epoch", |s| refuse(s, 1, 0, 75), Cause::UnknownEpoch, &[1], "so it has not applied that epoch yet"),
+        ("storage error", |s| refuse(s, 1, 0, 56), Cause::StorageError, &[1], "orders/0 is unavailable because of a disk failure"),
         ("no listener there", |s| refuse(s, 1, 0, 72), Cause::ListenerNotFound, &[1], "LISTENER_NOT_FOUND (72)"),
-        ("not committed yet", |s| refuse(s, 1, 0, 78), Cause::NotYetServed, &[1], "does not know yet what is committed"),
-        ("another code", |s| refuse(s, 1, 0, 3), Cause::Unserved(ErrorCode(3)), &[1], "answers UNKNOWN_TOPIC_OR_PARTITION (3)"),
+        ("not committed yet", |s| refuse(s, 1, 0, 78), Cause::NotYetServed, &[1], "high watermark has not caught up yet"),
+        ("another code", |s| refuse(s, 1, 0, 3), Cause::Unserved(ErrorCode(3)), &[1], "returns UNKNOWN_TOPIC_OR_PARTITION (3)"),
     ]);
 }
 
@@ -118,28 +118,28 @@ fn brokers_that_disagree() {
             |s| edit(s, &[1, 2], 0, |p| (p.leader, p.leader_epoch) = (Some(BrokerId(2)), Some(LeaderEpoch(5)))),
             Cause::BrokersDisagree,
             &[3],
-            "Brokers disagree about orders/0: brokers 1 and 2 show leader 2 in epoch 5, broker 3 shows leader 1 in epoch 4.",
+            "Brokers disagree about orders/0: brokers 1 and 2 report leader 2 in epoch 5; broker 3 reports leader 1 in epoch 4.",
         ),
         (
             "the newest is right, also where it is alone",
             |s| edit(s, &[1], 0, |p| (p.leader, p.leader_epoch) = (Some(BrokerId(2)), Some(LeaderEpoch(5)))),
             Cause::BrokersDisagree,
             &[2, 3],
-            "broker 1 shows leader 2 in epoch 5, brokers 2 and 3 show leader 1 in epoch 4",
+            "broker 1 reports leader 2 in epoch 5; brokers 2 and 3 report leader 1 in epoch 4",
         ),
         (
             "another ISR",
             |s| edit(s, &[2], 1, |p| p.isr = ids(&[1, 2])),
             Cause::BrokersDisagree,
             &[2],
-            "orders/1: brokers 1 and 3 show ISR 1,2,3, broker 2 shows ISR 1,2",
+            "orders/1: brokers 1 and 3 report ISR 1,2,3; broker 2 reports ISR 1,2",
         ),
         (
             "one does not know the topic",
             |s| view_of(s, 2).topics.clear(),
             Cause::BrokersDisagree,
             &[2],
-            "orders/0 and 2 other partitions: for orders/0, brokers 1 and 3 show leader 1 in epoch 4, broker 2 shows no such partition",
+            "orders/0 and 2 other partitions: for orders/0, brokers 1 and 3 report leader 1 in epoch 4; broker 2 reports no such partition",
         ),
         (
             "one knows the topic that was there before",
@@ -150,14 +150,14 @@ fn brokers_that_disagree() {
             },
             Cause::BrokersDisagree,
             &[3],
-            "brokers 1 and 2 show topic id 00000000-0000-0000-0000-000000000007, leader 1 in epoch 4, broker 3 shows topic id",
+            "brokers 1 and 2 report topic id 00000000-0000-0000-0000-000000000007, leader 1 in epoch 4; broker 3 reports topic id",
         ),
         (
             "only about who is there",
             |s| view_of(s, 2).brokers.retain(|broker| broker.id != BrokerId(3)),
             Cause::BrokersDisagree,
             &[2],
-            "Brokers disagree about who is in the cluster: broker 2 lists 1,2; brokers 1 and 3 list 1,2,3.",
+            "Brokers disagree about cluster membership: broker 2 lists 1,2; brokers 1 and 3 list 1,2,3.",
         ),
     ]);
 }
@@ -170,7 +170,7 @@ fn names_that_nobody_knows() {
             |s| ask_for(s, "ordrs", Some(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION)),
             Cause::UnknownTopic,
             &[],
-            "None of brokers 1, 2 and 3 knows a topic `ordrs` (UNKNOWN_TOPIC_OR_PARTITION (3)).",
+            "Topic `ordrs` was not found on brokers 1, 2 and 3 (UNKNOWN_TOPIC_OR_PARTITION (3)).",
         ),
         (
             "the partition",
@@ -180,14 +180,14 @@ fn names_that_nobody_knows() {
             },
             Cause::UnknownPartition,
             &[],
-            "The topic `orders` is there, but none of brokers 1, 2 and 3 knows this partition of it.",
+            "Topic `orders` exists, but the partition was not found on brokers 1, 2 and 3.",
         ),
         (
             "no name at all",
             |s| ask_for(s, "a b", Some(ErrorCode::INVALID_TOPIC_EXCEPTION)),
             Cause::Unserved(ErrorCode::INVALID_TOPIC_EXCEPTION),
             &[],
-            "Brokers refuse the topic `a b`",
+            "Brokers reject requests for topic `a b`",
         ),
     ]);
     let denied = diagnosed(|s| {

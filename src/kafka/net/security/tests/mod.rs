@@ -93,9 +93,9 @@ fn what_is_no_pem_is_said_to_be_none() {
     let settings = |authorities: &str, client| TlsSettings { authorities: authorities.to_owned(), client, verifies_host: false };
     let (_, other) = authority.client("other");
     let rows = [
-        (settings("", None), "the file of authorities to trust cannot be read as PEM: no CERTIFICATE section is in it"),
+        (settings("", None), "the truststore cannot be read as PEM: no CERTIFICATE section found"),
         (settings(&authority.pem(), client("x", &key)), "the client's certificate cannot be read as PEM"),
-        (settings(&authority.pem(), client(&chain, "x")), "the client's key cannot be read as PEM: no PRIVATE KEY section"),
+        (settings(&authority.pem(), client(&chain, "x")), "the client's key cannot be read as PEM: no valid PRIVATE KEY section"),
         (
             settings(
                 &authority.pem(),

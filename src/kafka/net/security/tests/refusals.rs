@@ -40,7 +40,7 @@ async fn a_client_without_a_certificate_is_told_that_one_is_wanted() {
     // In TLS 1.3 the client is done before the broker has looked at its certificate.
     let secured = secure(&security, Broker { tls: Some(server), ..Broker::default() }, "localhost").await.unwrap();
     let error = HandshakeError::refusal_in(&greets(secured.stream).await.unwrap_err()).unwrap();
-    assert_eq!(error.to_string(), "refused the TLS connection with the alert CertificateRequired: it wants a certificate of the client");
+    assert_eq!(error.to_string(), "rejected the TLS connection with alert CertificateRequired: a client certificate is required");
     assert_eq!(error.to_failure().kind, "SslAuthenticationException");
 }
 
@@ -74,7 +74,7 @@ async fn a_wrong_password_fails_in_the_brokers_words() {
         let error = refusal(&security, Broker::with_sasl(&[mechanism], PASSWORD), "localhost").await;
         let words =
             format!("Authentication failed during authentication due to invalid credentials with SASL mechanism {}", mechanism.name());
-        assert_eq!(error.to_string(), format!("refused the credentials: {words}"));
+        assert_eq!(error.to_string(), format!("rejected the credentials: {words}"));
         let failure = error.to_failure();
         assert_eq!(
             (failure.kind.as_str(), failure.code.map(|code| code.0), failure.text),
@@ -88,7 +88,7 @@ async fn a_mechanism_that_is_not_offered_fails_with_those_that_are() {
     let security = Security::new(None, Some(credentials(Mechanism::ScramSha512, PASSWORD))).unwrap();
     let broker = Broker::with_sasl(&[Mechanism::Plain, Mechanism::ScramSha256], PASSWORD);
     let error = refusal(&security, broker, "localhost").await;
-    assert_eq!(error.to_string(), "does not have the SASL mechanism SCRAM-SHA-512; it offers PLAIN, SCRAM-SHA-256");
+    assert_eq!(error.to_string(), "does not support the SASL mechanism SCRAM-SHA-512; it offers PLAIN, SCRAM-SHA-256");
     assert_eq!(error.to_failure().kind, "UnsupportedSaslMechanismException");
     let without = refusal(&security, Broker::default(), "localhost").await;
     assert!(matches!(without, HandshakeError::SaslClosed(_)), "{without}");
