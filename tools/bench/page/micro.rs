@@ -11,7 +11,7 @@ pub(super) fn section(folder: &Path) -> anyhow::Result<Section> {
     match rows::<Row>(folder, FILE)? {
         None => text.push_str("Not measured.\n\n"),
         Some(rows) => {
-            text.push_str(&table(&["benchmark", "median", "95% confidence interval", "per"], &rows.iter().map(cells).collect::<Vec<_>>()))
+            text.push_str(&table(&["benchmark", "median", "95% confidence interval", "per"], &rows.iter().map(cells).collect::<Vec<_>>()));
         }
     }
     Ok(Section { text, bars: Vec::new() })
