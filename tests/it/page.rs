@@ -187,7 +187,7 @@ fn the_keyboard_moves_the_cursor_says_what_is_there_and_zooms() {
     browser.run("document.querySelector('#fig-records .canvas').focus();");
     browser.press("ArrowRight");
     let first = said(&mut browser);
-    assert!(first.contains("-10.0 s") && first.contains("warm-up") && first.contains("ok "), "{first}");
+    assert!(first.contains("-10.0 s") && first.contains("warm-up") && first.contains("acknowledged "), "{first}");
     browser.press("ArrowRight");
     assert_ne!(said(&mut browser), first);
     browser.press("+");
@@ -206,11 +206,11 @@ fn the_keyboard_moves_the_cursor_says_what_is_there_and_zooms() {
     assert!(said(&mut browser).contains(" %"), "{}", said(&mut browser));
     // At the end of the longest curve stands its greatest value: none took longer.
     (0..80).for_each(|_| browser.press("ArrowRight"));
-    assert!(said(&mut browser).contains("(the longest of ") && !said(&mut browser).contains("took longer"), "{}", said(&mut browser));
+    assert!(said(&mut browser).contains("(maximum of ") && !said(&mut browser).contains("took longer"), "{}", said(&mut browser));
     // The first producer is at its end five seconds before the run.
     browser.run("document.querySelector('#fig-caches .canvas').focus();");
     browser.press("End");
-    assert!(said(&mut browser).ends_with("steady 0 orders: not known from 55.0 s on"), "{}", said(&mut browser));
+    assert!(said(&mut browser).ends_with("steady 0 orders: unknown after 55.0 s"), "{}", said(&mut browser));
     browser.run("document.querySelector('#fig-outages canvas').focus();");
     browser.press("ArrowRight");
     assert!(said(&mut browser).contains("steady 0, orders/"), "{}", said(&mut browser));

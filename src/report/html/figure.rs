@@ -8,7 +8,7 @@ pub(crate) fn figure(name: &str, caption: &str, file: &str) -> Markup {
         figure class="chart" id={ "fig-" (name) } data-chart=(name) {
             figcaption { (caption) }
             div class="plot" {}
-            p class="note without-script" { "This picture needs JavaScript. Its figures are in " (file) "." }
+            p class="note without-script" { "This chart requires JavaScript. Its data is in " (file) "." }
         }
     }
 }

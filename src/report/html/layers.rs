@@ -31,10 +31,10 @@ pub(super) fn section(content: Content<'_>) -> Markup {
     let shown = shown(findings);
     html! {
         @if shown.iter().any(|layers| layers.waterfall.is_some()) {
-            (figure("layers", "From the fault to the first ack, layer by layer", "layers.csv"))
+            (figure("layers", "Propagation from the step to the first acknowledgement", "layers.csv"))
         }
         @for layers in &shown { (step(findings, layers)) }
-        (more(findings.layers.len() - shown.len(), "steps, those held up for the shortest time,"))
+        (more(findings.layers.len() - shown.len(), "steps with shorter delays"))
     }
 }
 
@@ -55,7 +55,7 @@ fn step(findings: &Findings, layers: &LayerFinding) -> Markup {
             @if let Some(waterfall) = &layers.waterfall { (stages_of(layers, waterfall)) }
             @if !remarks.is_empty() {
                 ul class="remarks" { @for remark in remarks.iter().take(ROWS_MAX) { li { (words(&shortened(remark))) } } }
-                (more(remarks.len().saturating_sub(ROWS_MAX), "remarks"))
+                (more(remarks.len().saturating_sub(ROWS_MAX), "notes"))
             }
         }
     }
@@ -66,7 +66,7 @@ fn stages_of(layers: &LayerFinding, waterfall: &Waterfall) -> Markup {
     html! {
         details class="stages" {
             summary { "Stages" }
-            (table(&Titled::new("When each layer knew, since the fault", without_bars(&rows)), Look::NAMELESS))
+            (table(&Titled::new("Time from the step until each layer showed the change", without_bars(&rows)), Look::NAMELESS))
             (more(rows.rows().len().saturating_sub(ROWS_MAX), "stages"))
         }
     }
@@ -82,7 +82,7 @@ fn held_class(layers: &LayerFinding) -> &'static str {
 }
 
 fn without_bars(bars: &Table) -> Table {
-    let mut table = Table::new(&["<layer", "<who", "<what", "after", "within"]);
+    let mut table = Table::new(&["<layer", "<node or group", "<event", "after", "uncertainty"]);
     bars.rows().iter().take(ROWS_MAX).for_each(|row| table.row(row[..BARS].iter().cloned()));
     table
 }

@@ -41,7 +41,7 @@ fn timeline(content: Content<'_>) -> Markup {
     html! {
         @if has_load {
             (figure("records", "Records per second: due, ok, failed, indeterminate", "seconds.csv"))
-            (figure("in-flight", "Records in flight, and producer-partition pairs without service", "seconds.csv"))
+            (figure("in-flight", "Records in flight and stalled pairs", "seconds.csv"))
         }
         (table(&groups::records(content.findings), Look::plain("table-records")))
     }
@@ -58,8 +58,8 @@ fn latency(content: Content<'_>) -> Markup {
     let has_latency = !content.series.percentiles.is_empty();
     html! {
         @if has_latency {
-            (figure("latency", "Latency over time: response = ack - due, service = ack - send", "seconds.csv"))
-            (figure("percentiles", "Latency by percentile: the baseline and what came after it", "latency.hlog"))
+            (figure("latency", "Latency over time", "seconds.csv"))
+            (figure("percentiles", "Latency percentiles during and after the baseline", "latency.hlog"))
         }
         (table(&groups::latency(content.findings), Look::plain("table-latency")))
         (table(&consumers::consumers(content.findings), Look::plain("table-consumers")))
@@ -69,10 +69,10 @@ fn latency(content: Content<'_>) -> Markup {
 fn cluster(content: Content<'_>) -> Markup {
     html! {
         @if !content.series.partitions.topics.is_empty() {
-            (figure("replicas", "Leaders, in-sync replicas and high watermarks, by the controller's log and the leaders' word", "layers.csv"))
+            (figure("replicas", "Leaders, in-sync replicas and high watermarks", "layers.csv"))
         }
         @if !content.series.brokers.nodes.is_empty() {
-            (figure("brokers", "CPU and memory of the nodes", "brokers.csv"))
+            (figure("brokers", "Node state and resource usage", "brokers.csv"))
         }
     }
 }
@@ -92,11 +92,11 @@ fn clients(content: Content<'_>) -> Markup {
             (table(part, Look::plain(["table-requests-by-time", "table-round-trips", "table-cpu"][at])))
         }
         @if has_caches {
-            (figure("caches", "What producers' caches showed: partition counts and leaders", "layers.csv"))
+            (figure("caches", "Producer metadata caches", "layers.csv"))
         }
         (table(&groups::growth(findings), Look::plain("table-growth")))
         @if has_first_ack {
-            (figure("first-ack", "From construction to the first ack, stage by stage", "run.json"))
+            (figure("first-ack", "Producer startup: time to the first acknowledgement", "run.json"))
         }
         (table(&groups::first_ack(findings), Look::plain("table-first-ack")))
     }
@@ -106,7 +106,7 @@ fn clients(content: Content<'_>) -> Markup {
 const ERRORS_MAX: usize = 300;
 
 fn errors(content: Content<'_>) -> Markup {
-    let mut rows = Table::new(&["<group", "<kind", "code", "count", "first", "last", "<text of the first"]);
+    let mut rows = Table::new(&["<group", "<kind", "code", "count", "first", "last", "<first message"]);
     let mut sums: Vec<_> = content.errors.sums().collect();
     let left_out = sums.len().saturating_sub(ERRORS_MAX);
     sums.sort_by_key(|(_, sum)| Reverse(sum.count));
@@ -124,8 +124,8 @@ fn errors(content: Content<'_>) -> Markup {
         ]);
     }
     html! {
-        (table(&Titled::new("What went wrong with records and batches", rows), Look::plain("table-errors")))
-        (more(left_out, "rows, those with the fewest records,"))
+        (table(&Titled::new("Record and batch errors", rows), Look::plain("table-errors")))
+        (more(left_out, "errors with lower counts"))
     }
 }
 
@@ -134,10 +134,10 @@ fn generator(content: Content<'_>) -> Markup {
     let has_lines = content.series.timeline.generator.rss_bytes.iter().any(Option::is_some);
     html! {
         @if has_lines {
-            (figure("generator", "The load generator: lateness of sends, CPU, memory", "facts.jsonl"))
+            (figure("generator", "Send delay, CPU and memory", "facts.jsonl"))
         }
         (lines("Load generator", &groups::generator(findings)))
-        (lines("Clients in a process of their own", &groups::processes(findings)))
+        (lines("External client processes", &groups::processes(findings)))
         (lines("Probes", &probe_lines(findings)))
     }
 }

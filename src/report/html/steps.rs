@@ -26,7 +26,7 @@ pub(super) fn section(content: Content<'_>) -> Markup {
     let [outside, warm_up] = steps::outside(findings);
     html! {
         (table(&steps::steps(findings, |step| shown.contains(&step.step)), STEPS))
-        (more(all - shown.len(), "steps, those with the shortest outages,"))
+        (more(all - shown.len(), "steps with shorter outages"))
         @if !content.series.outages.steps.is_empty() {
             (figure("outages", "Outages by producer and partition, for each step", "recovery.csv"))
         }

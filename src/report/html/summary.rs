@@ -86,9 +86,9 @@ fn longest(findings: &Findings) -> Option<(&StepFinding, &OutageFigures, i64)> {
 pub(super) fn expectations(findings: &Findings) -> Markup {
     html! {
         @if !findings.expectations.is_empty() {
-            div class="scroll" tabindex="0" role="region" aria-label="What the plan expects" {
+            div class="scroll" tabindex="0" role="region" aria-label="Expectations" {
                 table class="figures" id="table-expectations" {
-                    caption { "What the plan expects" }
+                    caption { "Expectations" }
                     thead { tr { th scope="col" class="text" { "expected" } th scope="col" class="text" { "outcome" } th scope="col" class="text" { "measured" } } }
                     tbody { @for expectation in findings.expectations.iter().take(SHOWN_MAX) { (expectation_row(expectation)) } }
                 }

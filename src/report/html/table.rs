@@ -66,7 +66,7 @@ pub(crate) fn table(titled: &Titled, look: Look) -> Markup {
 /// A remark that something is left out, if it is.
 pub(crate) fn more(left_out: usize, what: &str) -> Markup {
     html! {
-        @if left_out > 0 { p class="note" { (grouped(left_out as u64)) " more " (what) " are not on this page; the other files beside it have them." } }
+        @if left_out > 0 { p class="note" { (grouped(left_out as u64)) " more " (what) " are not shown; see the result files in this directory." } }
     }
 }
 

@@ -78,7 +78,7 @@ fn the_page_reads_without_its_script() {
     assert_eq!(page, page_of(&stream), "the same facts give another page");
     // A script that was blocked leaves no `noscript` behind: the page itself says what is missing, until the script hides that.
     let pictures = markup.matches("<figure ").count();
-    let told = markup.matches("<p class=\"note without-script\">This picture needs JavaScript. Its figures are in ").count();
+    let told = markup.matches("<p class=\"note without-script\">This chart requires JavaScript. Its data is in ").count();
     assert!(pictures > 8 && told == pictures && !markup.contains("<noscript"), "{told} of {pictures}");
     assert!(assets::STYLES[1].contains("html.js .without-script { display: none; }"));
     assert!(!markup.contains("class=\"js"), "nothing is hidden before the script runs");
@@ -251,7 +251,10 @@ fn keys_of(value: &Value, keys: &mut BTreeSet<String>) {
 #[test]
 fn a_run_that_was_cut_off_or_never_began_has_a_page_too() {
     let cut = page_of(&Sample::new(&[("steady", 1)]).load("steady", -2, 5).step(1, "kill", "1", 4_000));
-    assert!(cut.contains("<p class=\"verdict verdict-interrupted\">INTERRUPTED</p>") && cut.contains("<dd>the run was cut off</dd>"));
+    assert!(
+        cut.contains("<p class=\"verdict verdict-interrupted\">INTERRUPTED</p>")
+            && cut.contains("<dd>not recorded: the run was aborted</dd>")
+    );
     let stopped = Fact::RunEnded { interrupted: Some("SIGINT".to_owned()) };
     let nothing = page_of(&Sample { facts: Sample::new(&[("steady", 1)]).at(-2_000, stopped).facts });
     assert!(nothing.contains("INTERRUPTED") && !nothing.contains("<figure"), "there is nothing to draw");

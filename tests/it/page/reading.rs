@@ -11,7 +11,7 @@ use super::{FIGURES, Page, draw_all, opened};
 fn who_told_nothing_is_named_where_it_is_missing() {
     let Some(mut browser) = opened(Shape { producers: 6, ..ORDINARY }, 1280) else { return };
     let notes = browser.run("return [...document.querySelectorAll('#fig-caches .note')].map((note) => note.textContent);");
-    let told = json!("4 of the 6 clients of steady told which leaders their caches show.");
+    let told = json!("4 of the 6 clients in steady reported cached leaders.");
     assert!(notes.as_array().unwrap().contains(&told), "{notes}");
     assert_eq!(browser.complaints(), [""; 0]);
 }
@@ -20,7 +20,7 @@ fn who_told_nothing_is_named_where_it_is_missing() {
 fn a_cache_that_did_not_follow_has_a_row_beside_those_that_did() {
     let Some(mut browser) = opened(ORDINARY, 1280) else { return };
     let notes = browser.run("return [...document.querySelectorAll('#fig-caches .note')].map((note) => note.textContent).join(' ');");
-    assert!(!notes.as_str().unwrap().contains("from the first answer on"), "all showed one topic, which grew: {notes}");
+    assert!(!notes.as_str().unwrap().contains("partitions throughout"), "all showed one topic, which grew: {notes}");
     browser.run("document.querySelector('#fig-caches .canvas').focus();");
     browser.press("End");
     let mut rows = Vec::new();
@@ -28,8 +28,8 @@ fn a_cache_that_did_not_follow_has_a_row_beside_those_that_did() {
         rows.push(browser.run("return document.querySelector('#fig-caches .said').textContent;").to_string());
         browser.press("ArrowDown");
     }
-    assert!(rows.iter().any(|said| said.contains("steady 3 orders: 6 partitions, since a request by reason start")), "{rows:?}");
-    assert!(rows.iter().any(|said| said.contains("steady 2 orders: 7 partitions, since a request by reason age")), "{rows:?}");
+    assert!(rows.iter().any(|said| said.contains("steady 3 orders: 6 partitions, refresh reason: start")), "{rows:?}");
+    assert!(rows.iter().any(|said| said.contains("steady 2 orders: 7 partitions, refresh reason: age")), "{rows:?}");
     assert_eq!(browser.complaints(), [""; 0]);
 }
 

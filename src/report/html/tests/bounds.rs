@@ -38,7 +38,7 @@ fn the_page_of_a_run_at_all_bounds_is_below_five_megabytes() {
     assert!(page.len() < BYTES_MAX, "{} bytes", page.len());
     assert!(page.len() > BYTES_MAX / 2, "{} bytes: the bounds are not reached any more", page.len());
     links_lead_somewhere(&markup(&page));
-    assert!(page.contains("1,700 more rows, those with the fewest records, are not on this page"), "what is left out is told");
+    assert!(page.contains("1,700 more errors with lower counts are not shown"), "what is left out is told");
     assert!(page.contains("<td class=\"number\">1999</td><td class=\"number\">1,235</td>"), "the most frequent error has no row");
 }
 

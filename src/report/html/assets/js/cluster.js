@@ -12,7 +12,7 @@ function nodeBlock(node) {
 }
 
 /** A topic that is gone has no partition that anybody could lead: that is no partition without a leader. */
-const DELETED = { key: "deleted", text: "deleted", words: "the topic is deleted", color: null, outline: "ink-soft" };
+const DELETED = { key: "deleted", text: "deleted", words: "topic deleted", color: null, outline: "ink-soft" };
 
 /** An event of the controller's log without a leader epoch says that the topic is gone. */
 const isDeleted = ([, , epoch]) => !isKnown(epoch);
@@ -31,24 +31,24 @@ function rankNodes(data) {
 
 function replicas(plot, data) {
   const { topics, left_out: leftOut } = data.partitions ?? { topics: [] };
-  if (topics.length === 0) return "Nobody saw the controller’s log in this run, so who led and who was in sync is not known.";
+  if (topics.length === 0) return "Leaders and ISRs are unknown because the KRaft metadata log was not read.";
   // Those that changed are why one looks.
   const sorted = [...topics].sort((a, b) => (b.events.length > 1) - (a.events.length > 1));
   const rows = sorted.map((topic) => replicaRow(topic));
   lanes(plot, {
-    label: "Leader, replicas in sync and high watermark of partitions",
-    unit: "leader (number), replicas in sync (strip under it), high watermark (line)",
+    label: "Leader, ISR and high watermark by partition",
+    unit: "leader (number) and ISR size (strip) from the KRaft metadata log; high watermark (line) from the leader",
     rows,
     rowPx: 42,
   });
   plot.append(nodeKey());
-  noteLeftOut(plot, leftOut, "partitions, those that changed least,");
+  noteLeftOut(plot, leftOut, "partitions with fewer changes");
   noteCut(plot, topics, "partitions");
   plot.append(
     tableOnDemand(
-      "Leaders and replicas in sync as a table",
-      "What the controller’s log said, by partition and time",
-      ["partition", "time", "leader", "leader epoch", "in sync", "replicas"],
+      "Table of leader and ISR changes",
+      "Partition changes in the KRaft metadata log",
+      ["partition", "time", "leader", "leader epoch", "ISR", "replicas"],
       () => sorted.flatMap(replicaCells),
     ),
   );
@@ -71,7 +71,7 @@ const notKnownFrom = (lane) => (lane.events.length > 0 && endOf(lane) < Time.ful
 /** Lanes that end early because their later events found no room. */
 function noteCut(plot, lanes, what) {
   const cut = lanes.reduce((sum, lane) => sum + lane.events_left_out, 0);
-  noteLeftOut(plot, cut, `later changes of these ${what}, from where their rows end,`);
+  noteLeftOut(plot, cut, `changes to these ${what}, after their rows end,`);
 }
 
 function replicaRow(topic) {
@@ -105,7 +105,7 @@ function replicaRow(topic) {
       if (block.isDeleted) return DELETED.words;
       const mark = marks.findLast((one) => one[0] <= at);
       const who = isKnown(block.leader) ? `leader ${block.leader}, epoch ${block.epoch}` : "no leader";
-      return `${who}, in sync ${block.isr.join(" ") || "none"} of ${number(block.replicas)} replicas, high watermark ${mark && isKnown(mark[1]) ? number(mark[1]) : UNKNOWN}`;
+      return `${who}, ISR [${block.isr.join(", ")}], replication factor ${number(block.replicas)}, high watermark ${mark && isKnown(mark[1]) ? number(mark[1]) : UNKNOWN}`;
     },
   };
 }
@@ -153,7 +153,7 @@ function nodeStates(plot, line) {
   if (rows.length > 0)
     lanes(plot, {
       label: "State of each node",
-      unit: `state of each node, as the container engine says${within(line, "the last that is not running of each")}`,
+      unit: `container state${within(line, "showing any downtime within each")}`,
       rows,
       rowPx: 22,
     });
@@ -162,7 +162,7 @@ function nodeStates(plot, line) {
 function caches(plot, data) {
   const all = data.caches ?? { counts: [], leaders: [], untold: [] };
   const { counts, leaders } = all;
-  if (counts.length + leaders.length === 0) return "No producer told what its cache shows: only some engines do.";
+  if (counts.length + leaders.length === 0) return "No producer reported its metadata cache. Only some client engines support this.";
   const grown = ofChanged(counts, (cache) => cache.topic);
   const told = ofChanged(leaders, (cache) => `${cache.topic}/${cache.partition}`);
   if (counts.length > grown.length)
@@ -173,7 +173,7 @@ function caches(plot, data) {
       const blocks = blocksOf(cache.events, endOf(cache), ([, count, reason]) => ({
         key: `${count} ${reason}`,
         text: `${count}${reason ? ` ${reason.replaceAll("_", " ")}` : ""}`,
-        words: `${number(count)} partitions${reason ? `, since a request by reason ${reason.replaceAll("_", " ")}` : ""}`,
+        words: `${number(count)} partitions${reason ? `, refresh reason: ${reason.replaceAll("_", " ")}` : ""}`,
         color: seriesColor(known.indexOf(count)),
       }));
       return {
@@ -183,20 +183,20 @@ function caches(plot, data) {
       };
     });
     lanes(plot, {
-      label: "Partitions in the caches of producers",
-      unit: "partitions that each producer’s cache shows, and the reason of the request that brought them",
+      label: "Cached partition count by producer",
+      unit: "cached partition count and the reason for the refresh that returned it",
       rows,
       rowPx: 28,
     });
   }
   noteCaches(plot, counts, all.counts_left_out, all.counts_refused, "partition counts");
-  noteUntold(plot, all.untold, "counts", "how many partitions their caches show");
+  noteUntold(plot, all.untold, "counts", "cached partition counts");
   if (leaders.length > told.length)
     plot.append(
       element(
         "p",
         { class: "note" },
-        `${number(leaders.length - told.length)} of ${number(leaders.length)} cached leaders are of partitions whose leader stayed the same in all caches of this page.`,
+        `${number(leaders.length - told.length)} of ${number(leaders.length)} cached leaders are hidden because they did not change in any cache shown.`,
       ),
     );
   if (told.length > 0) {
@@ -209,8 +209,8 @@ function caches(plot, data) {
       };
     });
     lanes(plot, {
-      label: "Leaders in the caches of producers",
-      unit: "leader that each producer’s cache shows",
+      label: "Cached leader by producer",
+      unit: "cached leader",
       rows,
       rowPx: 28,
       isPlain: grown.length > 0,
@@ -218,9 +218,9 @@ function caches(plot, data) {
     plot.append(nodeKey());
   }
   noteCaches(plot, leaders, all.leaders_left_out, all.leaders_refused, "leaders");
-  noteUntold(plot, all.untold, "leaders", "which leaders their caches show");
+  noteUntold(plot, all.untold, "leaders", "cached leaders");
   plot.append(
-    tableOnDemand("Caches as a table", "What each producer’s cache showed, by time", ["cache", "time", "shows"], () => [
+    tableOnDemand("Table of cache changes", "Changes in producer metadata caches", ["cache", "time", "value"], () => [
       ...counts.flatMap((cache) =>
         cacheCells(cache, cache.topic, ([, count, reason]) => `${number(count)} partitions${reason ? ` (${reason})` : ""}`),
       ),
@@ -237,13 +237,13 @@ function cacheCells(cache, subject, words) {
 }
 
 /** A cache that shows no leader may hold the topic no more. */
-const cachedLeader = (leader) => (isKnown(leader) ? nodeBlock(leader) : { ...nodeBlock(null), words: "no leader, or no such topic" });
+const cachedLeader = (leader) => (isKnown(leader) ? nodeBlock(leader) : { ...nodeBlock(null), words: "no leader, or topic not cached" });
 
 /** What bounds refused of the caches above. */
 function noteCaches(plot, shown, leftOut, refused, what) {
-  noteLeftOut(plot, leftOut, `caches’ ${what}`);
+  noteLeftOut(plot, leftOut, `cached ${what}`);
   noteCut(plot, shown, "caches");
-  noteLeftOut(plot, refused, `changes of ${what} of further caches`);
+  noteLeftOut(plot, refused, `changes to ${what} in other caches`);
 }
 
 /** Who has no row because nobody told of it, not because nothing changed. */
@@ -254,9 +254,9 @@ function noteUntold(plot, untold, which, what) {
       element(
         "p",
         { class: "note" },
-        `${who} of the ${number(group.clients)} clients of `,
+        `${who} of the ${number(group.clients)} clients in `,
         element("code", {}, group.group),
-        ` told ${what}.`,
+        ` reported ${what}.`,
       ),
     );
   }
@@ -272,6 +272,6 @@ function ofChanged(caches, subject) {
 function unchangedCounts(counts) {
   const shown = [...new Set(counts.map((cache) => cache.events[0]?.[1]).filter(isKnown))].sort((a, b) => a - b);
   const what =
-    shown.length === 0 ? "no partition count" : `${shown.map(number).join(" or ")} partitions from the first answer on, as long as it told`;
-  return `${number(counts.length)} ${counts.length === 1 ? "cache" : "caches"} of a producer and a topic showed ${what}.`;
+    shown.length === 0 ? "no partition count" : `${shown.map(number).join(" or ")} partitions throughout`;
+  return `${number(counts.length)} ${counts.length === 1 ? "topic entry" : "topic entries"} in producer caches had ${what}.`;
 }

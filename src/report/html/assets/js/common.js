@@ -76,7 +76,7 @@ const withPartitions = (text) =>
 
 /** What a bound refused is told. */
 function noteLeftOut(plot, count, what) {
-  if (count > 0) plot.append(element("p", { class: "note" }, `${number(count)} more ${what} are left out here.`));
+  if (count > 0) plot.append(element("p", { class: "note" }, `${number(count)} more ${what} are not shown.`));
 }
 
 /** In place of a chart: why there is none. */

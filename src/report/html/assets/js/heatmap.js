@@ -10,7 +10,7 @@ const WORST_ROWS = 50;
 function outages(plot, data) {
   const map = data.outages ?? { rows: [], columns: [], steps: [] };
   const { rows, columns, steps } = map;
-  if (steps.length === 0 || rows.length === 0) return "No step stalled any producer’s partition for longer than the threshold.";
+  if (steps.length === 0 || rows.length === 0) return "No step caused a stall longer than the outage threshold.";
   const worst = (step) => step.cells.reduce((most, cell) => Math.max(most, cell[2]), 0);
   // One scale for all steps: they are to be compared.
   const most = Math.max(1, ...steps.map(worst));
@@ -21,24 +21,24 @@ function outages(plot, data) {
   const show = (at) => {
     const step = steps[at];
     heat.show(step);
-    const stalled = `${number(step.cells.length)} of ${number(pairsInUse(map, step))} pairs that are shown here and were in use stalled`;
-    about.textContent = `step ${step.step}, ${step.label}: ${stalled}, the longest for ${milliseconds(worst(step))}; figures in seconds`;
+    const stalled = `${number(step.cells.length)} of ${number(pairsInUse(map, step))} active pairs shown stalled`;
+    about.textContent = `step ${step.step}, ${step.label}: ${stalled} for up to ${milliseconds(worst(step))}; values in seconds`;
     listed.replaceChildren(
       tableOnDemand(
-        "The longest as a table",
+        "Table of the longest outages",
         `Longest outages of step ${step.step}`,
         ["producer", "partition", "outage", "recovered"],
         () => worstRows(step, rows, columns),
       ),
     );
-    noteLeftOut(listed.firstChild, step.cells.length - WORST_ROWS, "outages of this step, the shortest,");
+    noteLeftOut(listed.firstChild, step.cells.length - WORST_ROWS, "outages");
   };
   plot.append(...choiceOfSteps(steps, longest, show));
   plot.append(about, heat.root, heatKey(most), listed);
-  noteLeftOut(plot, map.rows_left_out, "producers, those with the shortest outages,");
-  noteLeftOut(plot, map.columns_left_out, "partitions, those with the shortest outages,");
-  noteLeftOut(plot, map.steps_left_out, "steps, those with the shortest outages,");
-  noteLeftOut(plot, map.left_out, "outages, of these producers, partitions and steps,");
+  noteLeftOut(plot, map.rows_left_out, "producers with shorter outages");
+  noteLeftOut(plot, map.columns_left_out, "partitions with shorter outages");
+  noteLeftOut(plot, map.steps_left_out, "steps with shorter outages");
+  noteLeftOut(plot, map.left_out, "outages of those producers, partitions and steps");
   show(longest);
   return null;
 }
@@ -64,7 +64,7 @@ function whyUnused(map, step, row, column) {
   if (!isKnown(first)) return "never used";
   if (isKnown(step.until_ms) && first >= step.until_ms) return `not used before ${moment(first)}`;
   const until = map.rows[row].due_until_ms;
-  return isKnown(until) && until > step.requested_ms ? null : "not used any more";
+  return isKnown(until) && until > step.requested_ms ? null : "no longer used";
 }
 
 function pairsInUse(map, step) {
@@ -85,7 +85,7 @@ function heatKey(most) {
         { width: 18, height: 14, "aria-hidden": "true", class: `ink-heat-${at}` },
         svg("rect", { width: 18, height: 14, class: "area" }),
       ),
-      `to ${roundMilliseconds((most * (at + 1)) / HEAT_SHADES)}`,
+      `up to ${roundMilliseconds((most * (at + 1)) / HEAT_SHADES)}`,
     ),
   );
   const never = element(
@@ -130,7 +130,7 @@ class HeatMap {
       tabindex: 0,
       role: "application",
       "aria-roledescription": "heat map",
-      "aria-label": "Outages by producer (down) and partition (across). Arrow keys go from cell to cell.",
+      "aria-label": "Outages by producer (rows) and partition (columns). Arrow keys move between cells.",
     });
     this.box = element("div", { class: "scroll heat" }, this.canvas);
     this.said = element("p", { class: "said" });

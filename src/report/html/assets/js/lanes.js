@@ -8,8 +8,8 @@ const endOf = (lane) => Math.min(lane.known_until_ms ?? Infinity, Time.full.to);
 
 /** What is not known of a lane at a moment that no block of it holds. */
 function unknownAt(lane, at) {
-  if (lane.events.length > 0 && at >= endOf(lane)) return `not known from ${moment(endOf(lane))} on`;
-  return "not known yet";
+  if (lane.events.length > 0 && at >= endOf(lane)) return `unknown after ${moment(endOf(lane))}`;
+  return "not yet observed";
 }
 
 /** What lanes show: [from, to, value] from a list of [time, value...] events, until `end`. */

@@ -30,20 +30,20 @@ function sums(lists) {
 const within = (line, what) => (line.bucket_ms > 1000 ? `, ${what} ${line.bucket_ms / 1000} s` : "");
 
 /** Groups that a figure would show if there were room. */
-const noteGroups = (plot, data) => noteLeftOut(plot, data.timeline.groups_left_out, "groups, the last of the plan,");
+const noteGroups = (plot, data) => noteLeftOut(plot, data.timeline.groups_left_out, "groups");
 
 /** Groups of which a figure has nothing to show. */
 function noteWithout(plot, groups, why) {
   if (groups.length === 0) return;
   const names = groups.flatMap((group, at) => [at > 0 ? ", " : "", element("code", {}, group.name)]);
-  plot.append(element("p", { class: "note" }, "Without ", ...names, `: ${why}.`));
+  plot.append(element("p", { class: "note" }, "No data for ", ...names, `: ${why}.`));
 }
 
 const hasLoad = (data) => data.timeline.groups.length > 0 && data.timeline.time_ms.length > 0;
 
 function records(plot, data) {
   const { groups } = data.timeline;
-  if (!hasLoad(data)) return "No group sent anything in this run, so there are no records to show.";
+  if (!hasLoad(data)) return "No records were sent.";
   const { times, extend } = stepped(data.timeline);
   perGroup(plot, groups, true, (box, chosen) => {
     const of = (name) => extend(sums(chosen.map((group) => group[name])));
@@ -53,13 +53,13 @@ function records(plot, data) {
     };
     new TimeChart(box, {
       label: "Records per second",
-      unit: `records per second${within(data.timeline, "the mean of each")}`,
+      unit: `records per second${within(data.timeline, "averaged over")}`,
       height: LINE_PX + 40,
       times,
       y: { format: number },
       series: [
-        { name: "due", values: of("due"), color: "ink-soft", dash: [2, 3], isStepped: true },
-        { name: "ok", values: of("ok"), color: "ok", isFilled: true, isStepped: true },
+        { name: "scheduled", values: of("due"), color: "ink-soft", dash: [2, 3], isStepped: true },
+        { name: "acknowledged", values: of("ok"), color: "ok", isFilled: true, isStepped: true },
         rare("indeterminate", { name: "indeterminate", color: "doubt", dash: [6, 3], width: 2.25 }),
         rare("failed", { name: "failed", color: "bad", width: 2.5, hasPoints: true }),
       ],
@@ -72,13 +72,13 @@ function records(plot, data) {
 
 function inFlight(plot, data) {
   const { groups } = data.timeline;
-  if (!hasLoad(data)) return "No group sent anything in this run, so nothing was in flight.";
+  if (!hasLoad(data)) return "No records were sent.";
   const times = timesOf(data.timeline, 1);
   perGroup(plot, groups, true, (box, chosen) => {
     const of = (name) => sums(chosen.map((group) => group[name]));
     new TimeChart(box, {
       label: "Records in flight",
-      unit: `records in flight, at each second’s end${within(data.timeline, "the most of each")}`,
+      unit: `records in flight at the end of each second${within(data.timeline, "maximum per")}`,
       height: LINE_PX,
       times,
       y: { format: number },
@@ -88,7 +88,7 @@ function inFlight(plot, data) {
     if (!hasAny(stalled)) return;
     new TimeChart(box, {
       label: "Stalled pairs",
-      unit: `producer-partition pairs that stall${within(data.timeline, "the most of each")}`,
+      unit: `stalled producer-partition pairs${within(data.timeline, "maximum per")}`,
       height: SMALL_PX,
       isPlain: true,
       times,
@@ -119,18 +119,18 @@ const REASONS = [
 function metadataRequests(plot, data) {
   const { groups, requesters } = data.timeline;
   if (data.timeline.time_ms.length === 0 || groups.length + requesters.length === 0)
-    return "No client sent Metadata requests that were counted.";
+    return "No Metadata requests were recorded.";
   const counting = groups.filter((group) => group.requests !== null && group.requests !== undefined);
   const { times, extend } = stepped(data.timeline);
-  const unit = `Metadata requests of producers per second, by reason${within(data.timeline, "the mean of each")}`;
+  const unit = `requests per second from producers${within(data.timeline, "averaged over")}`;
   if (counting.length > 0) perGroup(plot, counting, true, (box, chosen) => stackedReasons(box, chosen, times, extend, unit));
   const silent = groups.filter((group) => !counting.includes(group));
-  noteWithout(plot, silent, "its clients do not count their Metadata requests");
+  noteWithout(plot, silent, "the client does not report Metadata requests");
   noteGroups(plot, data);
   if (requesters.length > 0) {
     new TimeChart(plot, {
-      label: "Requests of requesters per second",
-      unit: `requests of requesters per second${within(data.timeline, "the mean of each")}`,
+      label: "Metadata requests per second from requesters",
+      unit: `requests per second from requesters${within(data.timeline, "averaged over")}`,
       height: SMALL_PX + 20,
       isPlain: counting.length > 0,
       times,
@@ -149,7 +149,7 @@ function metadataRequests(plot, data) {
       ]),
     });
   }
-  noteLeftOut(plot, data.timeline.requesters_left_out, "groups of requesters, the last of the plan,");
+  noteLeftOut(plot, data.timeline.requesters_left_out, "requester groups");
   return null;
 }
 
@@ -182,7 +182,7 @@ function stackedReasons(box, groups, times, extend, unit) {
     });
   }
   if (stack.length === 0) {
-    box.append(empty("No Metadata request was sent."));
+    box.append(empty("No Metadata requests were sent."));
     return;
   }
   new TimeChart(box, {
@@ -199,12 +199,12 @@ function stackedReasons(box, groups, times, extend, unit) {
 function latency(plot, data) {
   const times = timesOf(data.timeline, 0.5);
   const groups = data.timeline.groups.filter((group) => hasAny(group.response_max_us) || hasAny(group.service_max_us));
-  if (groups.length === 0) return "No record was acknowledged, so there is no latency to show.";
+  if (groups.length === 0) return "No records were acknowledged.";
   perGroup(plot, groups, false, (box, [group]) => {
     const line = (name, field, colorName, rest) => ({ name, values: group[field], color: colorName, ...rest });
     new TimeChart(box, {
       label: `Latency of ${group.name} over time`,
-      unit: `latency of acknowledged records, by the second of the ack${within(data.timeline, "over each")}`,
+      unit: `time to acknowledgement from the scheduled send (response) or from send() (service)${within(data.timeline, "in intervals of")}`,
       height: LINE_PX + 40,
       times,
       y: { format: microseconds, tick: roundMicroseconds, isLog: true },
@@ -219,14 +219,14 @@ function latency(plot, data) {
     });
   });
   const silent = data.timeline.groups.filter((group) => !groups.includes(group));
-  noteWithout(plot, silent, "no record of it was acknowledged");
+  noteWithout(plot, silent, "no records were acknowledged");
   noteGroups(plot, data);
   return null;
 }
 
 function brokers(plot, data) {
   const { nodes } = data.brokers ?? { nodes: [] };
-  if (nodes.length === 0) return "Nobody looked at the brokers from outside in this run.";
+  if (nodes.length === 0) return "No broker metrics were collected.";
   const lines = (field) =>
     nodes.map((node, at) => ({ name: `node ${node.node}`, values: node[field], color: seriesColor(at), dash: DASHES[at % DASHES.length] }));
   const chart = (field, share, unit, format, height) => {
@@ -242,27 +242,27 @@ function brokers(plot, data) {
     });
   };
   nodeStates(plot, data.brokers);
-  const mean = within(data.brokers, "the mean of each");
-  const most = within(data.brokers, "the most of each");
-  chart("cpu_percent", 0.5, `CPU, in percent of one core${mean}`, number, LINE_PX - 20);
+  const mean = within(data.brokers, "averaged over");
+  const most = within(data.brokers, "maximum per");
+  chart("cpu_percent", 0.5, `CPU (% of one core)${mean}`, number, LINE_PX - 20);
   chart("memory_bytes", 1, `resident memory${most}`, bytes, SMALL_PX + 20);
-  const last = within(data.brokers, "at the end of each");
-  chart("leaders", 1, `partitions led, by each broker’s own word${last}`, number, SMALL_PX);
-  chart("under_replicated", 1, `partitions with too few replicas in sync, by their leader’s word${most}`, number, SMALL_PX);
+  const last = within(data.brokers, "sampled every");
+  chart("leaders", 1, `leader count reported by each broker${last}`, number, SMALL_PX);
+  chart("under_replicated", 1, `under-replicated partitions reported by each leader${most}`, number, SMALL_PX);
   noteLeftOut(plot, data.brokers.left_out, "nodes");
   return null;
 }
 
 function generator(plot, data) {
   const { generator: own } = data.timeline;
-  if (!own || ![own.lateness_max_us, own.cpu_percent, own.rss_bytes].some(hasAny)) return "The load generator told nothing of itself.";
+  if (!own || ![own.lateness_max_us, own.cpu_percent, own.rss_bytes].some(hasAny)) return "No load generator metrics were collected.";
   const times = timesOf(data.timeline, 0.5);
   const chart = (label, height, y, series, isPlain) => {
     const known = series.filter((one) => hasAny(one.values));
     if (known.length > 0) new TimeChart(plot, { label, unit: label, height, isPlain, times, y, series: known });
   };
   chart(
-    `records handed over late by${within(data.timeline, "over each")}`,
+    `delay from the scheduled time to send()${within(data.timeline, "in intervals of")}`,
     LINE_PX,
     { format: microseconds, tick: roundMicroseconds, isLog: true },
     [
@@ -273,14 +273,14 @@ function generator(plot, data) {
     false,
   );
   chart(
-    `CPU, in percent of one core${within(data.timeline, "the mean of each")}`,
+    `CPU (% of one core)${within(data.timeline, "averaged over")}`,
     SMALL_PX,
     { format: number },
     [{ name: "CPU", values: own.cpu_percent, color: seriesColor(0), isFilled: true }],
     true,
   );
   chart(
-    `resident memory of chaos${within(data.timeline, "the most of each")}`,
+    `resident memory of chaos${within(data.timeline, "maximum per")}`,
     SMALL_PX,
     { format: bytes },
     [{ name: "memory", values: own.rss_bytes, color: seriesColor(2), dash: DASHES[1] }],

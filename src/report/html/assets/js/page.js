@@ -15,7 +15,7 @@ function fillFigure(figure, fillers, data) {
     if (why !== null) plot.append(empty(why));
   } catch (error) {
     console.error(`figure ${figure.dataset.chart}`, error);
-    plot.replaceChildren(empty(`This figure could not be drawn (${error.message}). The tables of this page do not depend on it.`));
+    plot.replaceChildren(empty(`This chart could not be drawn (${error.message}). The tables are not affected.`));
   }
 }
 

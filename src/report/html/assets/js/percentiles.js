@@ -38,11 +38,11 @@ function percentileChart(parent, curves, options) {
     const own = indexIn(at, index);
     if (own === null) return "";
     const isLongest = own === lasts[at] && options.maximumAt === undefined;
-    return `${microseconds(values[at][own])}${isLongest ? ` (the longest of ${number(curves[at].count)})` : ""}`;
+    return `${microseconds(values[at][own])}${isLongest ? ` (maximum of ${number(curves[at].count)})` : ""}`;
   };
   const placeInWords = (index) => {
     if (index < places.length - 1) return percentileInWords(places[index]);
-    return options.maximumAt === undefined ? "" : "the longest";
+    return options.maximumAt === undefined ? "" : "maximum";
   };
   const furthest = Math.max(1, Math.ceil(places[places.length - 1]));
   const frame = new Frame(parent, {
@@ -56,7 +56,7 @@ function percentileChart(parent, curves, options) {
       scale: { range: () => [0, furthest] },
       axis: {
         splits: () => Array.from({ length: furthest + 1 }, (_, at) => at),
-        values: (u, splits) => splits.map((at) => (at === options.maximumAt ? "longest" : nameOfNines(at))),
+        values: (u, splits) => splits.map((at) => (at === options.maximumAt ? "max" : nameOfNines(at))),
         grid: { show: true, stroke: () => color("grid"), width: 1 },
         space: 40,
       },
@@ -124,7 +124,7 @@ const WINDOWS = { baseline: "baseline", after: "after" };
 
 function percentiles(plot, data) {
   const curves = (data.percentiles ?? []).filter((curve) => curve.points.length > 0);
-  if (curves.length === 0) return "No record was acknowledged, so there are no percentiles to show.";
+  if (curves.length === 0) return "No records were acknowledged.";
   const groups = [...new Set(curves.map((curve) => curve.group))].map((name) => ({ name }));
   perGroup(plot, groups, false, (box, [group]) => {
     const own = curves.filter((curve) => curve.group === group.name);
@@ -139,11 +139,11 @@ function percentiles(plot, data) {
         width: curve.window === "baseline" ? 1.75 : 2.25,
         isShown: curve.kind === "response",
       })),
-      { label: `Percentiles of latency of ${group.name}`, unit: "latency by percentile; baseline dashed, after it solid; (records)" },
+      { label: `Latency percentiles of ${group.name}`, unit: "latency by percentile, with record counts in parentheses" },
     );
   });
   const silent = data.timeline.groups.filter((group) => !groups.some((one) => one.name === group.name));
-  noteWithout(plot, silent, "no record of it was acknowledged");
+  noteWithout(plot, silent, "no records were acknowledged");
   noteGroups(plot, data);
   return null;
 }

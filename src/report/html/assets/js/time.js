@@ -218,7 +218,7 @@ class TimeChart {
         tabindex: 0,
         role: "application",
         "aria-roledescription": "chart",
-        "aria-label": `${this.options.label}. Arrow keys move the cursor, with shift by ten; plus and minus zoom, escape shows all.`,
+        "aria-label": `${this.options.label}. Arrow keys move the cursor, faster with Shift. Plus and minus zoom; Escape resets the zoom.`,
       },
       [],
     );

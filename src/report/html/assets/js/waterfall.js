@@ -38,7 +38,7 @@ function scaleBar(length, before = 0) {
 
 function layers(plot, data) {
   const steps = (data.layers ?? []).filter((step) => step.stages.length > 0);
-  if (steps.length === 0) return "No change was seen in the controller’s log after a step, so there is no way through layers to show.";
+  if (steps.length === 0) return "No step was followed by a change in the KRaft metadata log.";
   const box = element("div");
   const longest = steps.reduce((best, step, at) => (heldMs(step) > heldMs(steps[best]) ? at : best), 0);
   const show = (at) => box.replaceChildren(...waterfall(steps[at]));
@@ -47,9 +47,9 @@ function layers(plot, data) {
   const without = data.layers.length - steps.length;
   if (without > 0)
     plot.append(
-      element("p", { class: "note" }, `${number(without)} of the steps below changed nothing that was seen in the controller’s log.`),
+      element("p", { class: "note" }, `No metadata change was observed for ${number(without)} of the steps below.`),
     );
-  noteLeftOut(plot, data.layers_left_out, "steps, those held up for the shortest time,");
+  noteLeftOut(plot, data.layers_left_out, "steps with shorter delays");
   show(longest);
   return null;
 }
@@ -80,13 +80,13 @@ function waterfall(step) {
   const head = element(
     "tr",
     {},
-    ...["layer", "who", "what", "after", "within"].map((name) =>
-      element("th", { scope: "col", class: name === "after" || name === "within" ? "number" : "text" }, name),
+    ...["layer", "node or group", "event", "after", "uncertainty"].map((name) =>
+      element("th", { scope: "col", class: name === "after" || name === "uncertainty" ? "number" : "text" }, name),
     ),
     element(
       "th",
       { scope: "col", class: "picture" },
-      element("span", { class: "for-readers" }, "when, from the step on"),
+      element("span", { class: "for-readers" }, "time since the step"),
       scaleBar(length * 1.02, step.began_ms - from),
     ),
   );
@@ -103,8 +103,8 @@ function waterfall(step) {
     ),
   );
   const notes = element("div");
-  noteLeftOut(notes, step.stages_left_out, "stages, the last of this change,");
-  noteLeftOut(notes, step.segments_left_out, "stretches of the longest wait, the last,");
+  noteLeftOut(notes, step.stages_left_out, "stages");
+  noteLeftOut(notes, step.segments_left_out, "intervals of the longest wait");
   return [
     element(
       "p",
@@ -132,7 +132,7 @@ function stageRow(stage, step, share, held) {
   const after = isKnown(stage.time_ms) ? stage.time_ms - step.began_ms : null;
   const within = isKnown(stage.time_ms) && isKnown(stage.not_before_ms) ? stage.time_ms - stage.not_before_ms : null;
   const who = [stage.group, isKnown(stage.node) ? `node ${stage.node}` : null].filter(Boolean).join(" to ");
-  const what = [stage.what, stage.is_down ? "was down" : null, stage.never > 0 ? `${number(stage.never)} never` : null]
+  const what = [stage.what, stage.is_down ? "was down" : null, stage.never > 0 ? `${number(stage.never)} did not complete` : null]
     .filter(Boolean)
     .join(", ");
   // Nobody looked: that is no sign that it did not happen.
@@ -147,17 +147,17 @@ function stageRow(stage, step, share, held) {
       ]
     : [...(isUnasked ? [] : [[share(step.began_ms), 1, "never-seen"]]), ...held];
   const words = isKnown(after)
-    ? `seen ${milliseconds(after)} after the step${within > 0 ? `, at most ${milliseconds(within)} late` : ""}`
+    ? `observed ${milliseconds(after)} after the step${within > 0 ? `, with an uncertainty of ${milliseconds(within)}` : ""}`
     : isUnasked
-      ? "nobody asked"
-      : "not seen";
+      ? "not probed"
+      : "not observed";
   return element(
     "tr",
     { class: stage.is_down ? "down" : null },
     element("th", { scope: "row", class: "text" }, layerTitle(stage.layer)),
     element("td", { class: "text" }, who),
     element("td", { class: "text" }, what),
-    element("td", { class: "number" }, isKnown(after) ? milliseconds(after) : isUnasked ? UNKNOWN : "not seen"),
+    element("td", { class: "number" }, isKnown(after) ? milliseconds(after) : isUnasked ? UNKNOWN : "not observed"),
     element("td", { class: "number within" }, within > 0 ? milliseconds(within) : ""),
     element("td", { class: "picture" }, bar([[share(step.began_ms), "fault"], ...shapes], words)),
   );
@@ -222,12 +222,12 @@ function waterfallKey() {
   return element(
     "ul",
     { class: "key" },
-    mark("fault", "the step"),
-    entry("waiting", "still the old state"),
-    entry("unsure", "changed in here"),
-    mark("seen", "seen"),
+    mark("fault", "step requested"),
+    entry("waiting", "previous state"),
+    entry("unsure", "changed between two polls"),
+    mark("seen", "change observed"),
     entry("segment", "part of the longest wait"),
-    entry("never-seen", "not seen"),
+    entry("never-seen", "not observed"),
   );
 }
 
@@ -235,14 +235,14 @@ function waterfallKey() {
 
 function firstAck(plot, data) {
   const groups = (data.first_ack ?? []).filter((group) => group.stages.some((stage) => stage.ms));
-  if (groups.length === 0) return "No producer told how it came to its first acknowledgement.";
+  if (groups.length === 0) return "No producer reported startup timings.";
   const longest = Math.max(1, ...groups.flatMap((group) => group.stages.map((stage) => stage.ms?.max ?? 0))) * 1.04;
   const head = element(
     "tr",
     {},
     ...["group", "stage"].map((name) => element("th", { scope: "col", class: "text" }, name)),
     ...["min", "median", "p99", "max"].map((name) => element("th", { scope: "col", class: "number" }, name)),
-    element("th", { scope: "col", class: "picture" }, element("span", { class: "for-readers" }, "spread"), scaleBar(longest)),
+    element("th", { scope: "col", class: "picture" }, element("span", { class: "for-readers" }, "distribution"), scaleBar(longest)),
   );
   const rows = groups.flatMap((group) =>
     group.stages.map(({ stage, ms }, at) => {
@@ -257,7 +257,7 @@ function firstAck(plot, data) {
           ]
         : [];
       const words = ms
-        ? `${milliseconds(ms.min)} to ${milliseconds(ms.max)}, half of ${number(ms.count)} within ${milliseconds(ms.median)}`
+        ? `${milliseconds(ms.min)} to ${milliseconds(ms.max)}, median ${milliseconds(ms.median)}, sample size ${number(ms.count)}`
         : "none";
       return element(
         "tr",
@@ -269,9 +269,9 @@ function firstAck(plot, data) {
       );
     }),
   );
-  plot.append(waterfallTable("From construction to the first acknowledgement, by stage", head, rows));
-  noteLeftOut(plot, data.first_ack_left_out, "groups, the last of the plan,");
+  plot.append(waterfallTable("Producer startup by stage", head, rows));
+  noteLeftOut(plot, data.first_ack_left_out, "groups");
   const silent = data.timeline.groups.filter((group) => !groups.some((one) => one.group === group.name));
-  noteWithout(plot, silent, "its producers did not tell how they came to their first acknowledgement");
+  noteWithout(plot, silent, "the producers reported no startup timings");
   return null;
 }
