@@ -12,7 +12,7 @@ use crate::record::fact::{Fact, Stamped};
 use crate::record::files::{Files, Interval, RECOVERY, RUN, RecoveryRow, replace, write_recovery};
 use crate::record::folder::RunFolder;
 use crate::record::histogram::LatencyHistogram;
-use crate::report::html::{Content, REPORT, page};
+use crate::report::html::{Content, REPORT, diagnosed_page};
 use crate::report::incidents;
 use crate::report::json::{LeftOut, document};
 
@@ -115,7 +115,7 @@ impl Results {
 /// If the serializer refuses.
 pub(super) fn page_of(analysis: &Analysis, findings: &Findings) -> std::result::Result<Option<String>, serde_json::Error> {
     let Some(run) = analysis.run() else { return Ok(None) };
-    page(Content { run, findings, series: &analysis.series(), errors: analysis.errors() }).map(Some)
+    diagnosed_page(Content { run, findings, series: &analysis.series(), errors: analysis.errors() }, analysis.diagnosis()).map(Some)
 }
 
 /// Outages of one group at one step, and the time that they span.

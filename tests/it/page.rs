@@ -6,6 +6,7 @@
 mod browser;
 mod compare;
 mod facts;
+mod overview;
 mod reading;
 
 use std::path::PathBuf;
@@ -34,6 +35,14 @@ impl Page {
     fn of(shape: Shape) -> Self {
         let folder = tempfile::tempdir().unwrap();
         facts::write(shape, folder.path());
+        Self::report(folder)
+    }
+
+    fn recorded(name: &str) -> Self {
+        Self::report(crate::released::unpack(&format!("runs/{name}")))
+    }
+
+    fn report(folder: tempfile::TempDir) -> Self {
         let report = chaos(&["report", folder.path().to_str().unwrap()]).output().unwrap();
         assert!(report.stderr.is_empty(), "{}", String::from_utf8_lossy(&report.stderr));
         Self { folder }
@@ -54,18 +63,12 @@ fn opened(shape: Shape, width: u32) -> Option<Browser> {
     Some(browser)
 }
 
-/// Figures are drawn when they come near the window, so all of it is shown once.
+/// Expands every folded section and waits for the charts to take their size.
 fn draw_all(browser: &mut Browser) {
     browser.run(
-        "for (let top = 0; top < document.documentElement.scrollHeight; top += 400) {
-           scrollTo({ top, behavior: 'instant' });
-           await new Promise(requestAnimationFrame);
-         }",
-    );
-    browser.wait_until("[...document.querySelectorAll('figure.chart')].every((figure) => figure.dataset.drawn !== undefined)");
-    // uPlot draws in a microtask, observers call before the next frame.
-    browser.run(
-        "scrollTo({ top: 0, behavior: 'instant' }); await new Promise(requestAnimationFrame); await new Promise(requestAnimationFrame);",
+        "document.querySelectorAll('details.fold').forEach((details) => { details.open = true; });
+         await new Promise(requestAnimationFrame);
+         await new Promise(requestAnimationFrame);",
     );
 }
 

@@ -14,7 +14,7 @@ use tempfile::TempDir;
 use crate::program::{chaos, text};
 
 /// Unpacks an archive's only folder into a temporary one.
-fn unpack(name: &str) -> TempDir {
+pub(crate) fn unpack(name: &str) -> TempDir {
     let folder = tempfile::tempdir().unwrap();
     let archive = format!("{}/tests/data/released/{name}.tar.xz", env!("CARGO_MANIFEST_DIR"));
     let output = Command::new("tar").args(["-xJf", &archive, "--strip-components=1"]).current_dir(&folder).output().unwrap();

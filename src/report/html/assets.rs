@@ -5,7 +5,8 @@ use base64::engine::general_purpose::STANDARD;
 use sha2::{Digest, Sha256};
 
 /// Style sheets in order.
-pub(crate) const STYLES: [&str; 2] = [include_str!("assets/uplot.min.css"), include_str!("assets/report.css")];
+pub(crate) const STYLES: [&str; 2] =
+    [include_str!("assets/uplot.min.css"), concat!(include_str!("assets/report.css"), include_str!("assets/overview.css"))];
 
 /// Scripts of a page in order: the library that draws lines, then ours.
 pub(crate) type Scripts = [&'static str; 2];
@@ -17,6 +18,7 @@ pub(super) const RUN_SCRIPTS: Scripts = [
         include_str!("assets/js/common.js"),
         include_str!("assets/js/frame.js"),
         include_str!("assets/js/time.js"),
+        include_str!("assets/js/bands.js"),
         include_str!("assets/js/lines.js"),
         include_str!("assets/js/lanes.js"),
         include_str!("assets/js/cluster.js"),

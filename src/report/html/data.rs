@@ -4,20 +4,23 @@ use serde::Serialize;
 
 use super::Content;
 use super::frame::inert;
+use super::incidents::by_severity;
 use super::layers::{STAGES_MAX, shown};
 use super::steps::longest_ms;
 use super::table::shortened;
 use crate::analyze::Spread;
 use crate::analyze::findings::{Findings, GroupFinding, StepFinding};
+use crate::analyze::incident::model::Incident;
 use crate::analyze::layers::findings::{LayerFinding, SegmentFinding, StageFinding};
 use crate::analyze::series::findings::{
     Caches, Figures, Lanes, NodeLines, OutageCell, OutageColumn, OutageMap, OutageRow, PercentileCurve, PhaseSpan, SeriesFinding, Timeline,
 };
 use crate::record::layer::Layer;
 use crate::report::text::steps::what;
+use crate::step::Effect;
 
-/// Steps that are drawn.
-const STEPS_MAX: usize = 500;
+/// Bands that are drawn.
+const BANDS_MAX: usize = 500;
 
 /// Groups whose way to the first acknowledgement is drawn.
 const FIRST_ACK_MAX: usize = 100;
@@ -27,8 +30,8 @@ struct Data<'a> {
     from_ms: i64,
     to_ms: i64,
     phases: &'a [PhaseSpan],
-    steps: Vec<Step>,
-    steps_left_out: usize,
+    bands: Vec<Band>,
+    bands_left_out: usize,
     timeline: &'a Timeline,
     brokers: &'a NodeLines,
     percentiles: &'a [PercentileCurve],
@@ -41,14 +44,13 @@ struct Data<'a> {
     first_ack_left_out: usize,
 }
 
+/// The time during which a fault or admin change is in force.
 #[derive(Debug, Serialize)]
-struct Step {
-    step: u32,
+struct Band {
     label: String,
-    requested_ms: i64,
-    acknowledged_ms: Option<i64>,
-    observed_ms: Option<i64>,
-    has_parts: bool,
+    from_ms: i64,
+    /// `None`: until the end of the run.
+    to_ms: Option<i64>,
 }
 
 #[derive(Debug, Serialize)]
@@ -121,18 +123,18 @@ struct FirstAckStage {
 }
 
 /// The data as text that may stand within a `script` element.
-pub(super) fn json(content: Content<'_>) -> Result<String, serde_json::Error> {
+pub(super) fn json(content: Content<'_>, incidents: Option<&[Incident]>) -> Result<String, serde_json::Error> {
     let Content { findings, series, .. } = content;
     let SeriesFinding { from_ms, to_ms, phases, timeline, brokers, percentiles, partitions, caches, outages } = series;
-    let (steps, steps_left_out) = steps(findings);
+    let bands = incidents.map_or_else(|| step_marks(findings), bands);
     let shown = shown(findings);
     let telling = || findings.groups.iter().filter(|group| group.first_ack_stages_ms.acknowledged.is_some());
     let data = Data {
         from_ms: *from_ms,
         to_ms: *to_ms,
         phases,
-        steps,
-        steps_left_out,
+        bands_left_out: bands.len().saturating_sub(BANDS_MAX),
+        bands: bands.into_iter().take(BANDS_MAX).collect(),
         timeline,
         brokers,
         percentiles,
@@ -147,25 +149,17 @@ pub(super) fn json(content: Content<'_>) -> Result<String, serde_json::Error> {
     Ok(inert(&serde_json::to_string(&data)?))
 }
 
-/// Those with the longest outages, if they are too many; in the order of firing.
-fn steps(findings: &Findings) -> (Vec<Step>, usize) {
-    let mut order: Vec<&StepFinding> = findings.steps.iter().collect();
-    order.sort_by_key(|step| std::cmp::Reverse(longest_ms(step)));
-    order.truncate(STEPS_MAX);
-    order.sort_by_key(|step| step.step);
-    let left_out = findings.steps.len() - order.len();
-    (order.into_iter().map(step).collect(), left_out)
+/// Most severe first. Stuck records and stalls that no step explains are not faults and have no band.
+fn bands(incidents: &[Incident]) -> Vec<Band> {
+    let faults = by_severity(incidents).into_iter().filter(|incident| !incident.steps.is_empty() && !incident.is_partial);
+    faults.map(|incident| Band { label: shortened(&incident.name), from_ms: incident.start_ms, to_ms: incident.end_ms }).collect()
 }
 
-fn step(step: &StepFinding) -> Step {
-    Step {
-        step: step.step,
-        label: shortened(&what(step)),
-        requested_ms: step.requested_ms,
-        acknowledged_ms: step.acknowledged_ms,
-        observed_ms: step.observed_ms,
-        has_parts: step.has_parts,
-    }
+/// Without a diagnosis, faults are not paired with their repairs, so each step is marked at its request.
+fn step_marks(findings: &Findings) -> Vec<Band> {
+    let mut steps: Vec<&StepFinding> = findings.steps.iter().filter(|step| !step.has_parts && step.effect() != Effect::Wait).collect();
+    steps.sort_by_key(|step| std::cmp::Reverse(longest_ms(step)));
+    steps.iter().map(|step| Band { label: shortened(&what(step)), from_ms: step.requested_ms, to_ms: Some(step.requested_ms) }).collect()
 }
 
 /// What a step is called; `step 7` if nothing is known of it.

@@ -23,6 +23,8 @@ pub(crate) struct Page<'a> {
     pub(crate) masthead: Markup,
     /// In order; those without anything to say are left out.
     pub(crate) sections: Vec<Section>,
+    /// Sections that start collapsed, after the others. Their headings replace the table of contents.
+    pub(crate) folded: Vec<Section>,
     /// Below everything.
     pub(crate) colophon: Markup,
     /// What the scripts draw: JSON that [`inert`] has made harmless.
@@ -49,13 +51,21 @@ pub(crate) fn document(page: Page<'_>) -> Markup {
             body {
                 a class="skip" href="#main" { "Skip to the report" }
                 header class="masthead" { (page.masthead) }
-                nav class="contents" aria-label="Contents" {
-                    ul { @for section in &sections { li { a href={ "#" (section.id) } { (section.title) } } } }
+                @if page.folded.is_empty() {
+                    nav class="contents" aria-label="Contents" {
+                        ul { @for section in &sections { li { a href={ "#" (section.id) } { (section.title) } } } }
+                    }
                 }
                 main id="main" {
                     @for section in &sections {
                         section id=(section.id) class="part" aria-labelledby={ (section.id) "-title" } {
                             h2 id={ (section.id) "-title" } { (section.title) }
+                            (section.body)
+                        }
+                    }
+                    @for section in page.folded.iter().filter(|section| !section.body.0.is_empty()) {
+                        details id=(section.id) class="fold" {
+                            summary { h2 { (section.title) } }
                             (section.body)
                         }
                     }

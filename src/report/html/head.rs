@@ -5,13 +5,18 @@ use maud::{Markup, html};
 use super::Content;
 use crate::analyze::findings::Verdict;
 use crate::record::fact::RunStarted;
+use crate::report::headline::Headline;
+use crate::report::text::head::all_warnings;
 
 /// Heading, verdict, and what was run.
-pub(super) fn masthead(content: Content<'_>) -> Markup {
+pub(super) fn masthead(content: Content<'_>, headline: Option<&Headline>) -> Markup {
     let Content { run, findings, .. } = content;
+    let warnings = all_warnings(findings).len();
     html! {
         h1 { (run.plan) }
         p class={ "verdict " (verdict_class(findings.verdict)) } { (findings.verdict.word()) }
+        @if let Some(headline) = headline { p class="qualifier" { (headline.qualifier) } }
+        @if warnings > 0 { a class="warning-count" href="#warnings" { (warnings) @if warnings == 1 { " warning" } @else { " warnings" } } }
         p class="facts" { (facts(run)) }
     }
 }

@@ -14,7 +14,7 @@ use crate::report::text::layers::{caches, end_of, held, held_longest, rows, titl
 use crate::report::text::table::{Table, Titled};
 
 /// Steps whose layers are shown; those that were held up longest.
-const SHOWN_MAX: usize = 30;
+const SHOWN_MAX: usize = 25;
 
 /// Stages, and stretches of the longest wait, that are drawn of one step: more than a dozen nodes and as many groups have.
 pub(super) const STAGES_MAX: usize = 60;

@@ -17,7 +17,9 @@ mod data;
 pub(crate) mod figure;
 pub(crate) mod frame;
 pub(crate) mod head;
+mod incidents;
 mod layers;
+mod overview;
 mod sections;
 mod steps;
 pub(crate) mod summary;
@@ -30,9 +32,11 @@ mod tests;
 use self::assets::RUN_SCRIPTS;
 use self::frame::{Page, document};
 use crate::analyze::findings::Findings;
+use crate::analyze::incident::model::Diagnosis;
 use crate::analyze::series::findings::SeriesFinding;
 use crate::record::error_sums::ErrorLedger;
 use crate::record::fact::RunStarted;
+use crate::report::headline::Headline;
 
 /// Name of the page in a run's folder.
 pub const REPORT: &str = "report.html";
@@ -50,19 +54,31 @@ pub struct Content<'a> {
     pub errors: &'a ErrorLedger,
 }
 
-/// The whole page.
+/// The page without key numbers, incidents and advice, which need more than [`Content`] holds. `chaos report` writes the full page.
 ///
 /// # Errors
-/// If the serializer refuses.
+/// If the chart data cannot be serialized.
 pub fn page(content: Content<'_>) -> Result<String, serde_json::Error> {
+    render(content, None)
+}
+
+/// The full page.
+pub(crate) fn diagnosed_page(content: Content<'_>, diagnosis: &Diagnosis) -> Result<String, serde_json::Error> {
+    render(content, Some(diagnosis))
+}
+
+fn render(content: Content<'_>, diagnosis: Option<&Diagnosis>) -> Result<String, serde_json::Error> {
     let Content { run, findings, .. } = content;
+    let headline = diagnosis.map(|diagnosis| Headline::of(findings, diagnosis));
+    let incidents = diagnosis.map(|diagnosis| diagnosis.incidents.as_slice());
     let page = Page {
         title: format!("{}: {}", run.plan, findings.verdict.word()),
         version: head::version(run, "chaos"),
-        masthead: head::masthead(content),
-        sections: sections::all(content),
+        masthead: head::masthead(content, headline.as_ref()),
+        sections: sections::open(content, headline.as_ref(), incidents),
+        folded: sections::folded(content, incidents),
         colophon: head::colophon(run),
-        data: &data::json(content)?,
+        data: &data::json(content, incidents)?,
         scripts: RUN_SCRIPTS,
     };
     Ok(document(page).into_string())

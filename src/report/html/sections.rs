@@ -8,39 +8,54 @@ use super::figure::figure;
 use super::frame::Section;
 use super::table::{Look, more, shortened, table};
 use super::words::words;
-use super::{Content, about, layers, steps, summary};
+use super::{Content, about, incidents, layers, overview, steps, summary};
 use crate::analyze::findings::Findings;
+use crate::analyze::incident::model::Incident;
 use crate::digits::grouped;
 use crate::record::files::millis;
+use crate::report::headline::Headline;
 use crate::report::text::format::moment_ms;
+use crate::report::text::head::all_warnings;
 use crate::report::text::table::{Table, Titled};
 use crate::report::text::{audit as audits, consumers, groups, layers as probes, requesters, storm};
 
-/// All of them; one without anything to say is empty.
-pub(super) fn all(content: Content<'_>) -> Vec<Section> {
-    let findings = content.findings;
-    let section = |id, title, body| Section { id, title, body };
+fn section(id: &'static str, title: &'static str, body: Markup) -> Section {
+    Section { id, title, body }
+}
+
+/// The sections that are always visible. `incidents` is `None` for a page without a diagnosis.
+pub(super) fn open(content: Content<'_>, headline: Option<&Headline>, incidents: Option<&[Incident]>) -> Vec<Section> {
     vec![
-        section("summary", "What happened", summary::summary(content)),
-        section("expectations", "Expectations", summary::expectations(findings)),
-        section("timeline", "The load over time", timeline(content)),
-        section("steps", "Steps and outages", steps::section(content)),
-        section("layers", "Layers: who held it up", layers::section(content)),
-        section("audit", "Audit: what the topics hold", audit(content)),
-        section("latency", "Latency", latency(content)),
-        section("cluster", "The cluster", cluster(content)),
-        section("clients", "Clients and their metadata", clients(content)),
-        section("errors", "Errors", errors(content)),
-        section("generator", "Load generator and probes", generator(content)),
-        section("about", "What was run", about::section(content)),
+        section("overview", "Overview", overview::section(content, headline, incidents)),
+        section("causes", "Causes", incidents::causes(incidents.unwrap_or_default())),
+        section("advice", "What to change", incidents::advice(incidents.unwrap_or_default())),
+        section("warnings", "Warnings", summary::list("warnings", &all_warnings(content.findings), "warnings")),
     ]
 }
 
-fn timeline(content: Content<'_>) -> Markup {
-    let has_load = !content.series.timeline.time_ms.is_empty() && !content.series.timeline.groups.is_empty();
+/// The sections that start collapsed.
+pub(super) fn folded(content: Content<'_>, incidents: Option<&[Incident]>) -> Vec<Section> {
+    let findings = content.findings;
+    vec![
+        section("other-incidents", "Other incidents", incidents::others(incidents.unwrap_or_default())),
+        section("expectations", "Verdict and expectations", summary::verdict(findings)),
+        section("summary", "Observations", summary::list("lines", &findings.summary, "observations")),
+        section("timeline", "Records", records(content)),
+        section("steps", "Steps and outages", steps::section(content)),
+        section("layers", "Metadata propagation", layers::section(content)),
+        section("audit", "Audit", audit(content)),
+        section("latency", "Latency", latency(content, incidents)),
+        section("cluster", "Partitions and brokers", cluster(content)),
+        section("clients", "Client metadata", clients(content)),
+        section("errors", "Errors", errors(content)),
+        section("generator", "Load generator and probes", generator(content)),
+        section("about", "Plan and environment", about::section(content)),
+    ]
+}
+
+fn records(content: Content<'_>) -> Markup {
     html! {
-        @if has_load {
-            (figure("records", "Records per second: due, ok, failed, indeterminate", "seconds.csv"))
+        @if overview::has_load(content) {
             (figure("in-flight", "Records in flight and stalled pairs", "seconds.csv"))
         }
         (table(&groups::records(content.findings), Look::plain("table-records")))
@@ -54,11 +69,11 @@ fn audit(content: Content<'_>) -> Markup {
     }
 }
 
-fn latency(content: Content<'_>) -> Markup {
+fn latency(content: Content<'_>, incidents: Option<&[Incident]>) -> Markup {
     let has_latency = !content.series.percentiles.is_empty();
     html! {
+        @if !overview::shows_latency(incidents) { (overview::latency(content)) }
         @if has_latency {
-            (figure("latency", "Latency over time", "seconds.csv"))
             (figure("percentiles", "Latency percentiles during and after the baseline", "latency.hlog"))
         }
         (table(&groups::latency(content.findings), Look::plain("table-latency")))

@@ -1,6 +1,7 @@
 //! The page as a whole: what it holds, what it never does, and how large it may get.
 
 mod bounds;
+mod incidents;
 
 use std::collections::BTreeSet;
 
@@ -9,8 +10,8 @@ use serde_json::{Value, json};
 use super::*;
 use crate::analyze::Analysis;
 use crate::record::fact::{Fact, RunStarted};
+use crate::record::sample::Sample;
 use crate::record::sample::scenes::killed;
-use crate::record::sample::{Pair, Sample};
 
 fn analysis(stream: &Sample) -> Analysis {
     let mut analysis = Analysis::new();
@@ -19,9 +20,15 @@ fn analysis(stream: &Sample) -> Analysis {
 }
 
 fn page_of(stream: &Sample) -> String {
+    page_with(stream, |_| {})
+}
+
+fn page_with(stream: &Sample, change: impl FnOnce(&mut Diagnosis)) -> String {
     let analysis = analysis(stream);
-    let (findings, series) = (analysis.finish(), analysis.series());
-    page(Content { run: analysis.run().unwrap(), findings: &findings, series: &series, errors: analysis.errors() }).unwrap()
+    let (findings, series, mut diagnosis) = (analysis.finish(), analysis.series(), analysis.diagnosis().clone());
+    change(&mut diagnosis);
+    let content = Content { run: analysis.run().unwrap(), findings: &findings, series: &series, errors: analysis.errors() };
+    diagnosed_page(content, &diagnosis).unwrap()
 }
 
 /// The page without its own styles and scripts.
@@ -63,8 +70,9 @@ fn the_page_reads_without_its_script() {
     let markup = markup(&page);
     for part in [
         "<h1>sample</h1><p class=\"verdict verdict-pass\">PASS</p>",
-        "<p class=\"sentence\">Records: 4,200 acknowledged",
-        "<a href=\"#step-1\">step 1, kill node 2</a>",
+        "<dt>Records</dt><dd><strong>4,200</strong> acknowledged",
+        "<li>Records: 4,200 acknowledged",
+        "<a href=\"#incident-1\">kill broker 2</a>",
         "<tr id=\"step-1\"><th scope=\"row\" class=\"number\">1</th>",
         "<th scope=\"row\" class=\"text\">records.failed == 0</th><td class=\"text met\">met</td>",
         "<p class=\"held held-up\">delayed in detected: <code>orders/0</code>: 9.0 of 9.3 s because broker 2 stayed",
@@ -82,18 +90,6 @@ fn the_page_reads_without_its_script() {
     assert!(pictures > 8 && told == pictures && !markup.contains("<noscript"), "{told} of {pictures}");
     assert!(assets::STYLES[1].contains("html.js .without-script { display: none; }"));
     assert!(!markup.contains("class=\"js"), "nothing is hidden before the script runs");
-}
-
-/// An outage that had begun before its step is as long as any other.
-#[test]
-fn the_longest_outage_is_the_longest() {
-    let stream = Sample::new(&[("steady", 1)]).pairs("steady", 1, 2).load("steady", -2, 40);
-    let stream = stream.step(1, "kill", "1", 10_000).step(2, "kill", "2", 20_000);
-    let stream = stream.gap(Pair("steady", 0, 0), 9_000, Some(17_000)).gap(Pair("steady", 0, 1), 20_000, Some(25_000));
-    let page = markup(&page_of(&stream.end(40_000)));
-    let told =
-        "The longest outage at a step: <strong>8.00 s</strong>, of <code>steady</code>, at <a href=\"#step-1\">step 1, kill node 1</a>";
-    assert!(page.contains(told), "{page}");
 }
 
 #[test]
@@ -178,10 +174,10 @@ fn the_data_have_the_keys_that_the_script_reads() {
     let table = [
         (
             "",
-            "brokers caches first_ack first_ack_left_out from_ms layers layers_left_out outages partitions percentiles phases steps steps_left_out timeline to_ms",
+            "bands bands_left_out brokers caches first_ack first_ack_left_out from_ms layers layers_left_out outages partitions percentiles phases timeline to_ms",
         ),
         ("/phases/0", "from_ms name to_ms"),
-        ("/steps/0", "acknowledged_ms has_parts label observed_ms requested_ms step"),
+        ("/bands/0", "from_ms label to_ms"),
         ("/timeline", "bucket_ms generator groups groups_left_out requesters requesters_left_out time_ms"),
         (
             "/timeline/groups/0",
@@ -209,7 +205,7 @@ fn the_data_have_the_keys_that_the_script_reads() {
         assert_eq!(keys(pointer), expected, "{pointer}");
     }
     each_key_is_read_and_each_that_is_read_is_there(&data);
-    assert_eq!(data["steps"][0]["label"], "kill node 2");
+    assert_eq!(data["bands"][0]["label"], "kill broker 2");
     assert_eq!(data["outages"]["steps"][0]["cells"][0], json!([0, 0, 9_280, true]));
     assert_eq!(data["timeline"]["generator"]["cpu_percent"][0], Value::Null, "what was not measured");
 }

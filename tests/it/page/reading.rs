@@ -56,6 +56,7 @@ fn without_its_script_the_page_says_where_the_figures_of_each_picture_are() {
     let text = std::fs::read_to_string(page.path()).unwrap();
     std::fs::write(page.path(), text.split_once("<script>").unwrap().0).unwrap();
     browser.open(&page.path());
+    draw_all(&mut browser);
     let figures = browser.run(
         "return [...document.querySelectorAll('figure.chart')].map((figure) =>
            [figure.querySelector('.without-script').clientHeight > 0, figure.querySelector('.plot').clientHeight]);",
@@ -91,7 +92,7 @@ fn dark_is_drawn_anew_and_paper_has_every_figure_on_white() {
     browser.wait_until("document.querySelector('#fig-records canvas').toDataURL() !== window.inLight");
     assert_eq!(browser.complaints(), [""; 0]);
 
-    // Opened anew, nothing far down has been drawn yet.
+    // Reload, so that the sections are folded again.
     browser.open(&page.path());
     browser.run(
         "addEventListener('beforeprint', () => {

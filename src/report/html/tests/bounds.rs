@@ -13,7 +13,7 @@ use crate::record::fact::{Fact, RunStarted, Stamped};
 use crate::record::layer::Layer;
 use crate::record::sample::Pair;
 use crate::record::sample::scenes::killed;
-use crate::report::html::{Content, page};
+use crate::report::html::{Content, diagnosed_page};
 
 const BYTES_MAX: usize = 5_000_000;
 
@@ -34,7 +34,10 @@ fn the_page_of_a_run_at_all_bounds_is_below_five_megabytes() {
     cluster_at_bounds(&mut series);
     outages_at_bounds(&mut series);
     let run = RunStarted { plan_text: "[[step]]\n".repeat(100_000), ..analysis.run().unwrap().clone() };
-    let page = page(Content { run: &run, findings: &findings, series: &series, errors: &errors_beyond_bounds() }).unwrap();
+    let mut diagnosis = analysis.diagnosis().clone();
+    diagnosis.incidents = super::incidents::copies(&diagnosis.incidents[0], 1_500);
+    let content = Content { run: &run, findings: &findings, series: &series, errors: &errors_beyond_bounds() };
+    let page = diagnosed_page(content, &diagnosis).unwrap();
     assert!(page.len() < BYTES_MAX, "{} bytes", page.len());
     assert!(page.len() > BYTES_MAX / 2, "{} bytes: the bounds are not reached any more", page.len());
     links_lead_somewhere(&markup(&page));

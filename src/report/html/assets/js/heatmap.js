@@ -35,6 +35,8 @@ function outages(plot, data) {
   };
   plot.append(...choiceOfSteps(steps, longest, show));
   plot.append(about, heat.root, heatKey(most), listed);
+  // The box has no width until it is in the document.
+  onWidth(heat.box, (width) => heat.layOut(width));
   noteLeftOut(plot, map.rows_left_out, "producers with shorter outages");
   noteLeftOut(plot, map.columns_left_out, "partitions with shorter outages");
   noteLeftOut(plot, map.steps_left_out, "steps with shorter outages");
@@ -139,7 +141,6 @@ class HeatMap {
     this.canvas.addEventListener("mouseleave", () => this.choose(null));
     this.canvas.addEventListener("blur", () => this.choose(null));
     this.canvas.addEventListener("keydown", (event) => this.pressed(event));
-    onWidth(this.box, (width) => this.layOut(width));
     redraws.add(() => this.draw());
   }
 

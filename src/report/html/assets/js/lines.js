@@ -54,7 +54,7 @@ function records(plot, data) {
     new TimeChart(box, {
       label: "Records per second",
       unit: `records per second${within(data.timeline, "averaged over")}`,
-      height: LINE_PX + 40,
+      height: LINE_PX + 20,
       times,
       y: { format: number },
       series: [
@@ -66,7 +66,7 @@ function records(plot, data) {
     });
   });
   noteGroups(plot, data);
-  noteLeftOut(plot, data.steps_left_out, "steps, those with the shortest outages, have no mark in the charts over time and");
+  noteLeftOut(plot, data.bands_left_out, "faults with shorter outages");
   return null;
 }
 
@@ -205,7 +205,7 @@ function latency(plot, data) {
     new TimeChart(box, {
       label: `Latency of ${group.name} over time`,
       unit: `time to acknowledgement from the scheduled send (response) or from send() (service)${within(data.timeline, "in intervals of")}`,
-      height: LINE_PX + 40,
+      height: LINE_PX + 20,
       times,
       y: { format: microseconds, tick: roundMicroseconds, isLog: true },
       series: [

@@ -1,12 +1,11 @@
-// What every page does with its figures: reads its data, fills each figure when it comes near the screen, follows light and dark, and is
-// white on paper. Which figures there are, the page's own script says.
+// Behaviour shared by all pages: draws the charts, follows the colour scheme, and expands folded sections for links and for printing.
+// Each page's own script lists its charts.
 
 /** What one paper page is wide, in CSS pixels. */
 const PAPER_PX = 680;
 
-/** Fills one figure, once. What goes wrong is said in its place, and the others are drawn all the same. */
+/** Draws one chart. A failure is shown in its place and does not affect the others. */
 function fillFigure(figure, fillers, data) {
-  if (figure.dataset.drawn !== undefined) return;
   figure.dataset.drawn = "";
   const plot = figure.querySelector(".plot");
   plot.replaceChildren();
@@ -26,28 +25,25 @@ function dataOfPage() {
 
 /** `fillers`: by a figure's name, what fills its box, or returns why it stays empty; null where it does not. */
 function beginPage(fillers, data) {
-  const figures = [...document.querySelectorAll("figure[data-chart]")];
-  const near = new IntersectionObserver(
-    (entries) => {
-      for (const entry of entries) {
-        if (!entry.isIntersecting) continue;
-        near.unobserve(entry.target);
-        fillFigure(entry.target, fillers, data);
-      }
-    },
-    { rootMargin: "400px 0px" },
-  );
   document.documentElement.classList.add("js");
-  figures.forEach((figure) => near.observe(figure));
+  // Draw before the load event: screenshot and PDF tools do not scroll, and may not wait for another frame.
+  document.querySelectorAll("figure[data-chart]").forEach((figure) => fillFigure(figure, fillers, data));
   matchMedia("(prefers-color-scheme: dark)").addEventListener("change", recolor);
-  onPaper(figures, fillers, data);
+  document.addEventListener("click", (event) => expand(event.target.closest('a[href^="#"]')?.hash));
+  expand(location.hash);
+  onPaper();
+}
+
+/** Opens the folded section that a URL fragment points to or into. */
+function expand(hash) {
+  if (hash) document.getElementById(hash.slice(1))?.closest("details")?.toggleAttribute("open", true);
 }
 
 /** What is folded away in the page's own text; a figure's table is made only when somebody opens it. */
 const folded = () => [...document.querySelectorAll("main details:not([open])")].filter((details) => details.closest(".plot") === null);
 
 /** Print shows every figure, on white, as wide as a page, and all that is folded away. */
-function onPaper(figures, fillers, data) {
+function onPaper() {
   const root = document.documentElement;
   let opened = [];
   const openAll = (isOpen) => opened.forEach((details) => details.toggleAttribute("open", isOpen));
@@ -55,7 +51,6 @@ function onPaper(figures, fillers, data) {
     root.classList.add("printing");
     opened = folded();
     openAll(true);
-    figures.forEach((figure) => fillFigure(figure, fillers, data));
     resizes.forEach((resize) => resize(PAPER_PX));
     recolor();
   });

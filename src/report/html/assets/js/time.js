@@ -1,4 +1,4 @@
-// Charts over time: one view (zoom) and one cursor for all of them, phases and steps behind them, and the keyboard.
+// Charts over time: one view (zoom) and one cursor for all of them, and the keyboard. js/bands.js draws phases and faults.
 // All times are milliseconds since the start of steady; uPlot's x axis is in seconds.
 
 /** What all charts over time show; null until `Time.begin`. */
@@ -6,7 +6,7 @@ const Time = {
   full: null,
   view: null,
   phases: [],
-  steps: [],
+  bands: [],
   shortest: 1000,
   charts: new Set(),
 
@@ -14,8 +14,7 @@ const Time = {
     this.full = { from: data.from_ms, to: Math.max(data.to_ms, data.from_ms + 1) };
     this.view = { ...this.full };
     this.phases = data.phases ?? [];
-    // The parts of a step stand for it.
-    this.steps = (data.steps ?? []).filter((step) => !step.has_parts && isKnown(step.requested_ms));
+    this.bands = data.bands.map((band) => ({ ...band, to_ms: band.to_ms ?? this.full.to }));
     this.shortest = Math.min(2 * (data.timeline?.bucket_ms ?? 1000), this.full.to - this.full.from);
   },
 
@@ -50,17 +49,18 @@ const Time = {
     });
   },
 
-  /** Which phase and step a moment belongs to, in words. */
+  /** Describes a moment: its phase, and the latest fault in force or else the latest one before it. */
   place(at) {
     const phase = this.phases.find((one) => at >= one.from_ms && at < one.to_ms);
-    const step = this.steps.filter((one) => one.requested_ms <= at).pop();
-    const after = step ? `${moment(at - step.requested_ms)} after step ${step.step}, ${step.label}` : null;
+    const begun = this.bands.filter((band) => band.from_ms <= at).sort((a, b) => b.from_ms - a.from_ms);
+    const band = begun.find((one) => at <= one.to_ms) ?? begun[0];
+    const after = band ? `${moment(at - band.from_ms)} after ${band.label}` : null;
     return [moment(at), phase && !(after && phase.name === "steps") ? phase.name : null, after].filter(Boolean).join(" · ");
   },
 };
 
-/** Space above a chart for the names of phases and steps. */
-const STRIP_PX = 30;
+/** Space above a chart for the names of phases and faults. */
+const STRIP_PX = 36;
 
 /** Ticks of the x axis: seconds up to two minutes, else minutes and seconds. */
 function timeTicks(u, splits) {
@@ -74,7 +74,7 @@ function timeTicks(u, splits) {
 
 const TIME_STEPS = [0.05, 0.1, 0.2, 0.5, 1, 2, 5, 10, 15, 20, 30, 60, 120, 300, 600, 900, 1800, 3600, 7200, 14400];
 
-/** A `Frame` over time. Beside a frame's options: `times` (ms, of each value), `isPlain` (no names of phases and steps above),
+/** A `Frame` over time. Beside a frame's options: `times` (ms, of each value), `isPlain` (no names of phases and faults above),
  *  `draw(u)` (over the lines), `onPoint(index, at, u)` and `wordsAt(index)` for charts that are not of lines. */
 class TimeChart {
   constructor(parent, options) {
@@ -110,7 +110,7 @@ class TimeChart {
         drawClear: [(u) => drawBands(u)],
         draw: [
           (u) => {
-            drawSteps(u, isPlain);
+            if (!isPlain) drawLabels(u);
             if (options.draw) options.draw(u);
           },
         ],
@@ -276,105 +276,5 @@ class TimeChart {
     const words = this.options.wordsAt ? this.options.wordsAt(this.index, at) : this.frame.wordsAt(this.index);
     announce(`${Time.place(at)}: ${words}`);
     return true;
-  }
-}
-
-// --- Phases and steps, drawn behind and above the lines. ---
-
-/** Left and right of [from, to] on the canvas, or null where it is out of view. */
-function span(u, from, to) {
-  const { left, width } = u.bbox;
-  const start = Math.max(u.valToPos(from / 1000, "x", true), left);
-  const end = Math.min(u.valToPos(to / 1000, "x", true), left + width);
-  return end > start ? [start, end] : null;
-}
-
-/** What only waits does nothing: it has no band of its own, and its name gives way to others. */
-const isWait = (step) => step.label.startsWith("wait");
-
-/** Phases without steps are shaded: what happens there is no step's doing. Steps are, from their request until they were seen. */
-function drawBands(u) {
-  const { ctx } = u;
-  const { top, height } = u.bbox;
-  const band = (colorName, from, to) => {
-    const place = span(u, from, to);
-    if (place === null) return;
-    ctx.fillStyle = color(colorName);
-    ctx.fillRect(place[0], top, place[1] - place[0], height);
-  };
-  ctx.save();
-  for (const phase of Time.phases) {
-    if (phase.name !== "steady" && phase.name !== "steps") band("phase", phase.from_ms, phase.to_ms);
-  }
-  for (const step of Time.steps) {
-    if (!isWait(step)) band("step-soft", step.requested_ms, step.observed_ms ?? step.acknowledged_ms ?? step.requested_ms);
-  }
-  ctx.restore();
-}
-
-/** A line at each step, which goes up to its name where there is room for one. */
-function drawSteps(u, isPlain) {
-  const { ctx } = u;
-  const { left, top, width, height } = u.bbox;
-  const scale = uPlot.pxRatio;
-  const marks = Time.steps
-    .map((step) => [Math.round(u.valToPos(step.requested_ms / 1000, "x", true)), step])
-    .filter(([x]) => x >= left - 1 && x <= left + width + 1);
-  ctx.save();
-  const named = isPlain ? new Set() : drawStepNames(u, marks);
-  if (!isPlain) drawPhaseNames(u);
-  ctx.strokeStyle = color("step");
-  ctx.lineWidth = scale;
-  for (const isDotted of [false, true]) {
-    ctx.setLineDash(isDotted ? [2 * scale, 3 * scale] : []);
-    ctx.beginPath();
-    for (const [x, step] of marks) {
-      if (isWait(step) !== isDotted) continue;
-      ctx.moveTo(x + 0.5, named.has(step) ? top - 13 * scale : top);
-      ctx.lineTo(x + 0.5, top + height);
-    }
-    ctx.stroke();
-  }
-  ctx.restore();
-}
-
-/** A step's name where there is room, else its number, else nothing. Returns the steps that are named. */
-function drawStepNames(u, marks) {
-  const { ctx } = u;
-  const scale = uPlot.pxRatio;
-  const right = u.bbox.left + u.bbox.width + RIGHT_PX * scale;
-  ctx.font = font(10.5 * scale);
-  ctx.textBaseline = "middle";
-  ctx.textAlign = "left";
-  ctx.fillStyle = color("step-ink");
-  const named = new Set();
-  const taken = [];
-  for (const list of [marks.filter(([, step]) => !isWait(step)), marks.filter(([, step]) => isWait(step))]) {
-    list.forEach(([x, step], at) => {
-      const start = x + 4 * scale;
-      const next = Math.min(at + 1 < list.length ? list[at + 1][0] : right, ...taken.map(([from]) => from).filter((from) => from > x));
-      const name = [`${step.step} ${step.label}`, String(step.step)].find(
-        (text) => start + ctx.measureText(text).width + 5 * scale <= next,
-      );
-      if (name === undefined || taken.some(([from, to]) => start >= from && start < to)) return;
-      ctx.fillText(name, start, u.bbox.top - 8 * scale);
-      taken.push([x, start + ctx.measureText(name).width + 4 * scale]);
-      named.add(step);
-    });
-  }
-  return named;
-}
-
-function drawPhaseNames(u) {
-  const { ctx } = u;
-  const scale = uPlot.pxRatio;
-  ctx.font = font(10.5 * scale);
-  ctx.textBaseline = "middle";
-  ctx.textAlign = "left";
-  ctx.fillStyle = color("ink-soft");
-  for (const phase of Time.phases) {
-    const place = span(u, phase.from_ms, phase.to_ms);
-    if (place === null || ctx.measureText(phase.name).width + 6 * scale > place[1] - place[0]) continue;
-    ctx.fillText(phase.name, place[0] + 2 * scale, u.bbox.top - 22 * scale);
   }
 }

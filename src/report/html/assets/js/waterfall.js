@@ -66,7 +66,7 @@ function waterfallTable(caption, head, rows) {
 
 const heldMs = (step) => step.segments.reduce((sum, segment) => sum + segment.for_ms, 0);
 
-/** One step's: its longest wait as a strip, and a row per stage. */
+/** The chart of one step, with a row per stage. */
 function waterfall(step) {
   const ends = [
     step.last_ack_ms,
@@ -114,7 +114,6 @@ function waterfall(step) {
       ),
     ),
     step.held ? element("p", { class: "held" }, ...sentence(step.held)) : null,
-    waitStrip(step, share, length),
     waterfallTable(`Layers after step ${step.step}`, head, rows),
     waterfallKey(),
     notes,
@@ -160,47 +159,6 @@ function stageRow(stage, step, share, held) {
     element("td", { class: "number" }, isKnown(after) ? milliseconds(after) : isUnasked ? UNKNOWN : "not observed"),
     element("td", { class: "number within" }, within > 0 ? milliseconds(within) : ""),
     element("td", { class: "picture" }, bar([[share(step.began_ms), "fault"], ...shapes], words)),
-  );
-}
-
-/** The longest wait from end to end, charged to layers. */
-function waitStrip(step, share, length) {
-  if (step.segments.length === 0) return null;
-  const picture = svg("svg", { class: "strip", width: "100%", height: 34, role: "img", "aria-label": "the longest wait, by layer" });
-  const list = [];
-  step.segments.forEach((segment) => {
-    const who = [layerName(segment.layer), isKnown(segment.node) ? `node ${segment.node}` : null, segment.group].filter(Boolean).join(", ");
-    const words = `${who}: ${milliseconds(segment.for_ms)}`;
-    const from = share(segment.since_ms);
-    const width = segment.for_ms / (length * 1.02);
-    picture.append(
-      svg(
-        "svg",
-        { x: `${100 * from}%`, width: `${100 * width}%`, height: 34 },
-        svg("title", {}, words),
-        svg("rect", { class: `layer-${segment.layer} segment`, width: "100%", height: 22, y: 6 }),
-        width > 0.12 ? svg("text", { x: 6, y: 21, class: "on-area" }, layerName(segment.layer)) : null,
-      ),
-    );
-    list.push(
-      element(
-        "li",
-        {},
-        svg(
-          "svg",
-          { width: 14, height: 12, "aria-hidden": "true" },
-          svg("rect", { class: `layer-${segment.layer} segment`, width: 14, height: 12, rx: 2 }),
-        ),
-        words,
-      ),
-    );
-  });
-  return element(
-    "div",
-    { class: "wait" },
-    element("p", { class: "unit" }, "the longest wait, charged to layers"),
-    picture,
-    element("ul", { class: "key" }, ...list),
   );
 }
 

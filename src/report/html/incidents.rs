@@ -1,0 +1,184 @@
+//! Incidents on a run's page: a stacked bar and an explanation for each, and their advice. The bars are static SVG and need no script.
+
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+use std::ops::Range;
+
+use maud::{Markup, html};
+
+use super::table::{more, shortened};
+use super::words::words;
+use crate::analyze::incident::model::{Cause, Incident};
+use crate::digits::grouped;
+use crate::report::text::format::{moment_ms, span_ms};
+
+/// Incidents on the first screen.
+const FIRST_MAX: usize = 6;
+
+/// Incidents on the whole page.
+const SHOWN_MAX: usize = 100;
+
+const ADVICE_MAX: usize = 20;
+
+/// All incidents, including harmless ones: those with unrecovered pairs first, then by longest outage.
+pub(super) fn by_severity(incidents: &[Incident]) -> Vec<&Incident> {
+    let mut order: Vec<&Incident> = incidents.iter().collect();
+    order.sort_by_key(|incident| Reverse((incident.never_recovered > 0, incident.longest_outage_ms, incident.cause != Cause::None)));
+    order
+}
+
+/// The incidents at these ranks of severity, in time order.
+fn ranked(incidents: &[Incident], ranks: Range<usize>) -> Vec<&Incident> {
+    let mut chosen: Vec<&Incident> = by_severity(incidents).into_iter().take(ranks.end).skip(ranks.start).collect();
+    chosen.sort_by_key(|incident| incident.incident);
+    chosen
+}
+
+/// The bars of the most severe incidents.
+pub(super) fn overview(incidents: &[Incident]) -> Markup {
+    html! {
+        @if incidents.is_empty() { p class="note" { "No incidents were recorded." } } @else { (bars(&ranked(incidents, 0..FIRST_MAX))) }
+        @if incidents.len() > FIRST_MAX {
+            p class="note" {
+                "These are the " (FIRST_MAX) " most severe of " (grouped(incidents.len() as u64)) " incidents. "
+                a href="#other-incidents" { "Show the others" }
+            }
+        }
+    }
+}
+
+/// The explanations of the incidents in [`overview`].
+pub(super) fn causes(incidents: &[Incident]) -> Markup {
+    html! {
+        @if !incidents.is_empty() { (explanations(&ranked(incidents, 0..FIRST_MAX))) }
+    }
+}
+
+/// Bars and explanations of the incidents that [`overview`] omits.
+pub(super) fn others(incidents: &[Incident]) -> Markup {
+    let others = ranked(incidents, FIRST_MAX..SHOWN_MAX);
+    html! {
+        @if !others.is_empty() {
+            (bars(&others))
+            (explanations(&others))
+            (more(incidents.len().saturating_sub(SHOWN_MAX), "incidents"))
+        }
+    }
+}
+
+/// Each distinct piece of advice once, starting with that of the most severe incident.
+pub(super) fn advice(incidents: &[Incident]) -> Markup {
+    let mut seen = BTreeSet::new();
+    let mut distinct: Vec<_> = by_severity(incidents).into_iter().flat_map(|incident| &incident.advice).collect();
+    distinct.retain(|&advice| seen.insert((&advice.setting, &advice.value, &advice.change, &advice.command)));
+    html! {
+        @for advice in distinct.iter().take(ADVICE_MAX) {
+            article class="advice" {
+                h3 {
+                    (advice.setting)
+                    @if let Some(value) = &advice.value { " " span class="note" { "in this run: " (shortened(value)) } }
+                }
+                p { (words(&advice.change)) }
+                p { strong { "Trade-off: " } (words(&advice.trade_off)) }
+                @if let Some(command) = &advice.command { pre { code { (command) } } }
+            }
+        }
+        (more(distinct.len().saturating_sub(ADVICE_MAX), "recommendations"))
+    }
+}
+
+/// A table whose bars share one scale, and its legend.
+fn bars(incidents: &[&Incident]) -> Markup {
+    let scale_ms = incidents.iter().map(|incident| incident.longest_outage_ms).max().unwrap_or(0);
+    let causes: BTreeSet<Cause> = incidents.iter().flat_map(|incident| &incident.breakdown).map(|segment| segment.cause).collect();
+    html! {
+        table class="figures incidents" aria-label="Incidents" {
+            thead { tr {
+                th scope="col" { "Incident" }
+                @for name in ["Start", "Stalled pairs", "Longest"] { th scope="col" class="number" { (name) } }
+                th scope="col" class="breakdown" { "Longest outage by cause" }
+            } }
+            tbody { @for incident in incidents { (row(incident, scale_ms)) } }
+        }
+        ul class="key" {
+            @for cause in causes {
+                li { span class={ "cause cause-" (cause.code()) } {} (cause.label()) }
+            }
+            @if incidents.iter().any(|incident| incident.overlap.is_some()) { li { "* an outage spans several incidents" } }
+            @if incidents.iter().any(|incident| incident.never_recovered > 0) { li { "≥ some pairs never recovered" } }
+        }
+    }
+}
+
+fn row(incident: &Incident, scale_ms: i64) -> Markup {
+    let is_open = incident.never_recovered > 0;
+    html! {
+        tr {
+            th scope="row" { a href={ "#incident-" (incident.incident) } { (shortened(&incident.name)) } }
+            td class="number" { (moment_ms(incident.start_ms)) }
+            td class="number" { (grouped(incident.stalled_pairs)) "/" (grouped(incident.total_pairs)) }
+            td class=(if is_open { "number bad" } else { "number" }) {
+                @if incident.overlap.is_some() { "* " }
+                @if is_open { "≥ " }
+                (span_ms(incident.longest_outage_ms))
+            }
+            td class="breakdown" {
+                @if incident.longest_outage_ms > 0 { (stack(incident, scale_ms)) }
+                @else if incident.cause == Cause::None { "no outage" }
+                @else { "no outage; " (incident.cause.label()) }
+            }
+        }
+    }
+}
+
+/// SVG positions the parts, because the page's Content-Security-Policy forbids `style` attributes.
+fn stack(incident: &Incident, scale_ms: i64) -> Markup {
+    let percent = |ms: i64| {
+        let hundredths = i128::from(ms) * 10_000 / i128::from(scale_ms);
+        format!("{}.{:02}%", hundredths / 100, hundredths % 100)
+    };
+    let parts = incident.by_cause();
+    html! {
+        svg class="stack" {
+            @for (at, &(cause, ms)) in parts.iter().enumerate() {
+                @let before_ms: i64 = parts[..at].iter().map(|(_, ms)| ms).sum();
+                foreignObject x=(percent(before_ms)) width=(percent(ms)) height="100%" {
+                    div class={ "cause cause-" (cause.code()) } title={ (cause.label()) " " (span_ms(ms)) } {
+                        b { (span_ms(ms)) } " " span { (cause.label()) }
+                    }
+                }
+            }
+        }
+    }
+}
+
+fn explanations(incidents: &[&Incident]) -> Markup {
+    html! {
+        dl class="explanations" {
+            @for incident in incidents {
+                div id={ "incident-" (incident.incident) } {
+                    dt {
+                        (shortened(&incident.name)) " "
+                        span class="note" { "incident " (incident.incident) ", at " (moment_ms(incident.start_ms)) }
+                    }
+                    dd {
+                        p { (words(&shortened(&incident.explanation))) }
+                        @if !incident.breakdown.is_empty() { p class="note" { (sum(incident)) } }
+                        @if let Some(overlap) = &incident.overlap {
+                            @let numbers = overlap.incidents.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
+                            p class="note" {
+                                "An outage of " (span_ms(overlap.outage_ms)) " is split between incidents " (shortened(&numbers)) "."
+                            }
+                        }
+                    }
+                }
+            }
+        }
+    }
+}
+
+/// The breakdown as text, since a narrow part of a bar has no room for its label.
+fn sum(incident: &Incident) -> String {
+    let parts = incident.by_cause().into_iter().map(|(cause, ms)| format!("{} {}", cause.label(), span_ms(ms)));
+    parts.collect::<Vec<_>>().join(" + ")
+}

@@ -1,0 +1,75 @@
+//! The first screen of a run's page: key numbers, the timeline and the most severe incidents. Its height does not grow with the run.
+
+use maud::{Markup, html};
+
+use super::figure::figure;
+use super::summary::list;
+use super::table::shortened;
+use super::words::words;
+use super::{Content, incidents};
+use crate::analyze::incident::model::Incident;
+use crate::report::headline::{Headline, Row};
+
+/// Lines for the verdict's reasons, or for the sentences that replace the key numbers on a page without a diagnosis.
+const LINES_MAX: usize = 2;
+
+pub(super) fn section(content: Content<'_>, headline: Option<&Headline>, incidents: Option<&[Incident]>) -> Markup {
+    let findings = content.findings;
+    html! {
+        (reasons(&findings.reasons))
+        @if let Some(headline) = headline {
+            dl class="key-numbers" { @for row in &headline.rows { (key_number(row)) } }
+        } @else {
+            (list("lines", &findings.summary[..findings.summary.len().min(LINES_MAX)], "observations"))
+        }
+        @if has_load(content) { (figure("records", "Timeline", "seconds.csv")) }
+        @if let Some(incidents) = incidents { (incidents::overview(incidents)) }
+        @if shows_latency(incidents) { (latency(content)) }
+    }
+}
+
+pub(super) fn has_load(content: Content<'_>) -> bool {
+    !content.series.timeline.time_ms.is_empty() && !content.series.timeline.groups.is_empty()
+}
+
+/// Without incidents, the latency chart takes their place.
+pub(super) fn shows_latency(incidents: Option<&[Incident]>) -> bool {
+    incidents.unwrap_or_default().is_empty()
+}
+
+pub(super) fn latency(content: Content<'_>) -> Markup {
+    html! {
+        @if !content.series.percentiles.is_empty() { (figure("latency", "Latency over time", "seconds.csv")) }
+    }
+}
+
+fn reasons(reasons: &[String]) -> Markup {
+    let shown = if reasons.len() > LINES_MAX { &reasons[..LINES_MAX - 1] } else { reasons };
+    html! {
+        @if !reasons.is_empty() {
+            ul class="reasons" {
+                @for reason in shown { li title=(shortened(reason)) { (words(&shortened(reason))) } }
+                @if shown.len() < reasons.len() { li { a href="#expectations" { (reasons.len() - shown.len()) " more reasons" } } }
+            }
+        }
+    }
+}
+
+/// A leading number is set in large type. Each clause is one box, so that lines break between clauses and a number stays with its unit.
+fn key_number(row: &Row) -> Markup {
+    let text = shortened(&row.text);
+    let leading = text.split_once(' ').filter(|(first, _)| first.starts_with(|character: char| character.is_ascii_digit()));
+    let rest = leading.map_or(text.as_str(), |(_, rest)| rest);
+    let mut clauses = rest.split_inclusive(", ").flat_map(|part| part.split_inclusive("; "));
+    let first = clauses.next().unwrap_or_default();
+    html! {
+        div class=[row.is_alarming.then_some("alarming")] {
+            dt { (row.label) }
+            dd {
+                @if let Some((number, _)) = leading { strong { (number) } " " }
+                (words(first))
+                @for clause in clauses { span { (words(clause.trim_end())) } " " }
+            }
+        }
+    }
+}

@@ -1,0 +1,85 @@
+//! Incident bars, bands and advice.
+
+use serde_json::json;
+
+use super::{analysis, data, links_lead_somewhere, markup, page_with};
+use crate::analyze::incident::model::{Advice, Cause, Incident, Segment};
+use crate::record::sample::scenes::killed;
+use crate::report::html::{Content, page};
+
+/// Numbered copies, each with a longer outage than the one before.
+pub(super) fn copies(incident: &Incident, count: u32) -> Vec<Incident> {
+    let copy = |number| Incident { incident: number, longest_outage_ms: 20_000 * i64::from(number), ..incident.clone() };
+    (1..=count).map(copy).collect()
+}
+
+fn page_of_copies(count: u32, change: impl FnOnce(&mut [Incident])) -> String {
+    markup(&page_with(&killed().end(40_000), |diagnosis| {
+        diagnosis.incidents = copies(&diagnosis.incidents[0], count);
+        change(&mut diagnosis.incidents);
+    }))
+}
+
+fn between<'a>(page: &'a str, before: &str, after: &str) -> Vec<&'a str> {
+    page.split(before).skip(1).map(|rest| rest.split_once(after).unwrap().0).collect()
+}
+
+#[test]
+fn bars_have_one_part_per_cause_and_share_a_scale() {
+    let page = page_of_copies(2, |incidents| {
+        let template = incidents[0].breakdown[0].clone();
+        let segment = |(cause, duration_ms)| Segment { cause, duration_ms, ..template.clone() };
+        incidents[0].breakdown = [(Cause::Unknown, 1_000), (Cause::SessionTimeout, 15_000), (Cause::Unknown, 4_000)].map(segment).into();
+        incidents[1].breakdown = vec![segment((Cause::NoQuorum, 40_000))];
+    });
+    let parts = [r#"x="0.00%" width="12.50%""#, r#"x="12.50%" width="37.50%""#, r#"x="0.00%" width="100.00%""#];
+    assert_eq!(between(&page, "<foreignObject ", " height"), parts);
+    assert_eq!(between(&page, "<div class=\"cause cause-", "\""), ["unknown", "session_timeout", "no_quorum"]);
+}
+
+#[test]
+fn the_most_severe_incidents_come_first_and_the_omitted_ones_are_counted() {
+    let page = page_of_copies(600, |incidents| incidents[2].never_recovered = 1);
+    let overview = between(&page, "<section id=\"overview\"", "</section>")[0];
+    assert_eq!(between(overview, "href=\"#incident-", "\""), ["3", "596", "597", "598", "599", "600"]);
+    assert!(overview.contains("≥ 60.0 s") && overview.contains("6 most severe of 600 incidents"), "{overview}");
+    assert_eq!(page.matches("<svg class=\"stack\">").count(), 100);
+    assert!(page.contains("500 more incidents are not shown"));
+    assert_eq!(data(&page)["bands_left_out"], 100);
+    links_lead_somewhere(&page);
+}
+
+#[test]
+fn an_unrepaired_fault_has_an_open_band_and_other_stalls_have_none() {
+    let page = page_of_copies(3, |incidents| {
+        incidents[1].steps.clear();
+        incidents[2].is_partial = true;
+    });
+    assert_eq!(data(&page)["bands"], json!([{"label": "kill broker 2", "from_ms": 10_000, "to_ms": null}]));
+}
+
+#[test]
+fn repeated_advice_appears_once_and_stays_text() {
+    let text = || "<img>".to_owned();
+    let page = page_of_copies(3, |incidents| {
+        for incident in incidents {
+            (incident.name, incident.explanation) = (text(), text());
+            incident.advice =
+                vec![Advice { setting: text(), value: Some(text()), change: text(), trade_off: text(), command: Some(text()) }];
+        }
+    });
+    let advice = between(&page, "<article class=\"advice\">", "</article>");
+    assert_eq!((advice.len(), advice[0].matches("&lt;img&gt;").count()), (1, 5));
+    assert!(!page.contains("<img"));
+}
+
+#[test]
+fn a_page_without_a_diagnosis_marks_steps_and_makes_no_claim_about_incidents() {
+    let analysis = analysis(&killed().step(2, "wait", "isr-full", 14_000).end(40_000));
+    let (findings, series) = (analysis.finish(), analysis.series());
+    let content = Content { run: analysis.run().unwrap(), findings: &findings, series: &series, errors: analysis.errors() };
+    let page = markup(&page(content).unwrap());
+    assert_eq!(data(&page)["bands"], json!([{"label": "kill node 2", "from_ms": 10_000, "to_ms": 10_000}]));
+    assert!(page.contains("id=\"fig-records\"") && !page.contains("No incidents"), "{page}");
+    links_lead_somewhere(&page);
+}
