@@ -80,7 +80,7 @@ fn mask_toml(text: &str, with_values: bool) -> Option<String> {
 fn collect_scalars(path: &str, value: &Spanned<DeValue<'_>>, scalars: &mut Vec<(Range<usize>, bool)>) {
     match value.get_ref() {
         DeValue::Table(table) => {
-            table.iter().for_each(|(key, value)| collect_scalars(&format!("{path}.{}", key.get_ref()), value, scalars))
+            table.iter().for_each(|(key, value)| collect_scalars(&format!("{path}.{}", key.get_ref()), value, scalars));
         }
         DeValue::Array(items) => items.iter().for_each(|item| collect_scalars(path, item, scalars)),
         _ => scalars.push((value.span(), is_secret(path))),
