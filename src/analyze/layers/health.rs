@@ -49,11 +49,9 @@ impl Health {
         }
         match shows {
             BrokerShows::Brokers { brokers } => node.lists.clone_from(brokers),
-            BrokerShows::Partition { topic, partition, offline, .. } => {
-                // The replicas of a fenced broker are offline too, but such a broker is not listed.
-                if offline.contains(&id) && node.lists.contains(&id) {
-                    self.offline.entry(index.part(topic, *partition)).or_default().entry(id).or_insert(time_us);
-                }
+            // The replicas of a fenced broker are offline too, but such a broker is not listed.
+            BrokerShows::Partition { topic, partition, offline, .. } if offline.contains(&id) && node.lists.contains(&id) => {
+                self.offline.entry(index.part(topic, *partition)).or_default().entry(id).or_insert(time_us);
             }
             _ => {}
         }

@@ -124,7 +124,8 @@ impl Layers {
     /// that was away in between never shows anything.
     pub(crate) fn shows(&self, broker: BrokerId, change: &log::Change) -> Option<order::Sight> {
         let later = || self.log.changes_of(change.part).filter(|later| later.offset > change.offset);
-        self.caches.shows(broker, change).or_else(|| later().find_map(|later| self.caches.shows(broker, later)))
+        let of_later = later().find_map(|later| self.caches.shows(broker, later));
+        self.caches.shows(broker, change).into_iter().chain(of_later).min_by_key(|sight| sight.time_us)
     }
 
     /// Whether the metadata log lists other brokers but not this node.
