@@ -93,8 +93,12 @@ compat: c-toolchain ## check that the public Rust API of the release still works
 	cargo semver-checks --baseline-rev $(RELEASED) --release-type minor --all-features
 
 .PHONY: blind
-blind: live-setup ## rounds that stick one layer unseen: 20 with and 10 without, on real brokers (22 minutes)
-	CHAOS_BLIND_ROUNDS=20 CHAOS_BLIND_ROUNDS_OF_NOTHING=10 $(LIVE) full::blind
+blind: live-setup ## diagnose 40 faults whose kind is hidden from the analysis (15 minutes)
+	$(LIVE) full::blind::causes
+
+.PHONY: advice
+advice: live-setup ## run the comparison that each piece of advice suggests (25 minutes)
+	$(LIVE) full::blind::advice
 
 .PHONY: torture
 torture: setup ## kill, interrupt, suspend and starve chaos during runs; rewrites results/torture (25 minutes)

@@ -1,23 +1,25 @@
-//! Recorded rounds of the blind test (`tests/live/full/blind`): the analysis names the blocked layer without seeing the step that blocked it.
+//! Recorded rounds of the blind test (`tests/live/full/blind`).
 
-mod answer;
+mod layers;
+mod scenario;
 
-use std::fs::File;
-
-use self::answer::Stuck;
+use self::scenario::{Grade, grade, list, name, recorded, scenarios, suggested};
 
 #[test]
-fn the_blocked_layer_of_each_recorded_round_is_named() {
-    for (name, stuck) in [
-        ("quorum", Stuck::Quorum),
-        ("broker-link", Stuck::BrokerLink(2)),
-        ("client-cache", Stuck::ClientCache),
-        ("client-link", Stuck::ClientLink(3)),
-        ("nothing", Stuck::Nothing),
-    ] {
-        let folder = tempfile::tempdir().unwrap();
-        let recorded = File::open(format!("{}/tests/data/blind/{name}.jsonl.gz", env!("CARGO_MANIFEST_DIR"))).unwrap();
-        std::io::copy(&mut flate2::read::GzDecoder::new(recorded), &mut File::create(folder.path().join("facts.jsonl")).unwrap()).unwrap();
-        answer::assert_right(folder.path(), stuck);
+fn the_cause_of_each_recorded_round_is_named_without_the_kind_of_its_steps() {
+    for scenario in scenarios(1).iter().filter(|scenario| scenario.contains_key("answer")) {
+        let (grade, found) = grade(scenario, &recorded(scenario));
+        assert_eq!(grade, Grade::Right, "{}: {found:?}", name(scenario));
+    }
+}
+
+#[test]
+fn every_suggested_comparison_is_accepted_as_printed() {
+    for scenario in scenarios(1) {
+        for setting in list(&scenario, "advice") {
+            let folder = tempfile::tempdir().unwrap();
+            let output = suggested(&scenario, setting, folder.path(), "--dry-run").output().unwrap();
+            assert!(output.status.success(), "{}, {setting}: {}", name(&scenario), String::from_utf8_lossy(&output.stderr));
+        }
     }
 }

@@ -1,6 +1,7 @@
 //! What the analysis says of a run when it is not told what was stuck.
 
 use std::collections::BTreeSet;
+use std::fs::File;
 use std::path::Path;
 
 use kafka_chaos::analyze::Analysis;
@@ -12,7 +13,7 @@ use kafka_chaos::record::read::FactReader;
 
 /// What a round sticks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Stuck {
+enum Stuck {
     /// Two of three controllers freeze.
     Quorum,
     /// A broker's packets to the controller are dropped.
@@ -64,7 +65,7 @@ fn blinded(mut stamped: Stamped, hidden: &BTreeSet<StepNumber>) -> Option<Stampe
 }
 
 /// The analysis must name the layer and node that the round blocked, and no other delay, however short.
-pub(super) fn assert_right(folder: &Path, stuck: Stuck) {
+fn assert_right(folder: &Path, stuck: Stuck) {
     let held = read(folder);
     let expected = match stuck {
         Stuck::Quorum => vec![(Layer::Committed, None)],
@@ -74,4 +75,20 @@ pub(super) fn assert_right(folder: &Path, stuck: Stuck) {
         Stuck::Nothing => vec![],
     };
     assert_eq!(held.iter().map(|held| (held.layer, held.node)).collect::<Vec<_>>(), expected, "{stuck:?}: {held:#?}");
+}
+
+#[test]
+fn the_blocked_layer_of_each_recorded_round_is_named() {
+    for (name, stuck) in [
+        ("quorum", Stuck::Quorum),
+        ("broker-link", Stuck::BrokerLink(2)),
+        ("client-cache", Stuck::ClientCache),
+        ("client-link", Stuck::ClientLink(3)),
+        ("nothing", Stuck::Nothing),
+    ] {
+        let folder = tempfile::tempdir().unwrap();
+        let recorded = File::open(format!("{}/tests/data/blind/{name}.jsonl.gz", env!("CARGO_MANIFEST_DIR"))).unwrap();
+        std::io::copy(&mut flate2::read::GzDecoder::new(recorded), &mut File::create(folder.path().join("facts.jsonl")).unwrap()).unwrap();
+        assert_right(folder.path(), stuck);
+    }
 }

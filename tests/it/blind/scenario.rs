@@ -1,0 +1,86 @@
+//! Faults with a known cause, and what the analysis makes of a run without knowing what its steps did.
+
+use std::path::{Path, PathBuf};
+
+use kafka_chaos::report::replay::Replay;
+use serde_json::Value;
+use toml::Table;
+
+/// The scenarios, with `leader` as the broker that leads every partition.
+pub(crate) fn scenarios(leader: i32) -> Vec<Table> {
+    let text = include_str!("../../data/blind/scenarios.toml");
+    let nodes = [("$L", leader), ("$F", 3 - leader), ("$T", 3), ("$C", 3)];
+    let text = nodes.iter().fold(text.to_owned(), |text, (name, node)| text.replace(name, &node.to_string()));
+    text.parse::<Table>().unwrap().remove("scenario").unwrap().try_into().unwrap()
+}
+
+pub(crate) fn name(scenario: &Table) -> &str {
+    scenario["name"].as_str().unwrap()
+}
+
+pub(crate) fn list<'a>(table: &'a Table, key: &str) -> Vec<&'a str> {
+    table.get(key).into_iter().flat_map(|list| list.as_array().unwrap()).map(|item| item.as_str().unwrap()).collect()
+}
+
+/// The file with the facts of one run of the scenario, with broker 1 as the leader.
+pub(crate) fn recording(scenario: &Table) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("tests/data/blind/causes/{}.jsonl.gz", name(scenario)))
+}
+
+pub(crate) fn recorded(scenario: &Table) -> String {
+    std::io::read_to_string(flate2::read::GzDecoder::new(std::fs::File::open(recording(scenario)).unwrap())).unwrap()
+}
+
+/// `run.json` for these facts.
+fn analysed(facts: &str) -> Value {
+    let folder = tempfile::tempdir().unwrap();
+    std::fs::write(folder.path().join("facts.jsonl"), facts).unwrap();
+    serde_json::from_str(&Replay::read(folder.path()).unwrap().json().unwrap()).unwrap()
+}
+
+/// Writes the recorded run's plan into a folder, and returns the command that its advice on a setting suggests, to be run there.
+pub(crate) fn suggested(scenario: &Table, setting: &str, folder: &Path, more: &str) -> std::process::Command {
+    let run = analysed(&recorded(scenario));
+    std::fs::write(folder.join("plan.toml"), run["plan_text"].as_str().unwrap()).unwrap();
+    let mut advice = run["incidents"].as_array().unwrap().iter().flat_map(|incident| incident["advice"].as_array().unwrap());
+    let advice = advice.find(|advice| advice["setting"] == setting).unwrap_or_else(|| panic!("no {setting} in {:#}", run["incidents"]));
+    let arguments = advice["command"].as_str().unwrap().strip_prefix("chaos ").unwrap();
+    let mut shell = std::process::Command::new("sh");
+    shell.current_dir(folder).args(["-c", &format!("exec \"$0\" {arguments} {more}"), env!("CARGO_BIN_EXE_chaos")]);
+    shell
+}
+
+/// Removes the steps from the plan, and gives every fault, change and repair the same kind. Their times and nodes remain.
+fn blinded(line: &str) -> String {
+    let mut fact: Value = serde_json::from_str(line).unwrap();
+    if let Some(text) = fact["plan_text"].as_str() {
+        let mut plan: Table = text.parse().unwrap();
+        plan.remove("step");
+        fact["plan_text"] = plan.to_string().into();
+    }
+    if let Some(action) = fact["action"].as_str().filter(|action| *action != "wait") {
+        let is_repair = ["start", "unpause", "connect"].contains(&action) || fact["target"].as_str().unwrap().contains(" none");
+        (fact["action"], fact["target"]) = ("limit".into(), if is_repair { "(cpus none)" } else { "(cpus 1)" }.into());
+    }
+    format!("{fact}\n")
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Grade {
+    Right,
+    Unknown,
+    Wrong,
+}
+
+/// Grades the blinded analysis, which must report exactly the scenario's incidents. Also returns what it reported.
+pub(crate) fn grade(scenario: &Table, facts: &str) -> (Grade, Vec<String>) {
+    let run = analysed(&facts.lines().map(blinded).collect::<String>());
+    let answer = |incident: &Value| format!("{} {}", incident["cause"].as_str().unwrap(), incident["node"]);
+    let (found, right): (Vec<String>, _) = (run["incidents"].as_array().unwrap().iter().map(answer).collect(), list(scenario, "answer"));
+    let of_one = |at: usize| match (found.get(at), right.get(at)) {
+        (Some(found), Some(right)) if found.starts_with(right) => Grade::Right,
+        (Some(found), _) if found.starts_with("unknown") => Grade::Unknown,
+        _ => Grade::Wrong,
+    };
+    ((0..found.len().max(right.len())).map(of_one).max().unwrap(), found)
+}
