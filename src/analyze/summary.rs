@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::analyze::audit;
+use crate::analyze::audit::findings::AuditFinding;
 use crate::analyze::findings::{Findings, GrowthFinding};
 use crate::analyze::growth::accidents;
 use crate::analyze::incident::model::{Diagnosis, Incident, Overlap};
@@ -73,9 +74,10 @@ pub(crate) fn records(findings: &Findings) -> String {
             counts.map(count).concat()
         }
     };
+    text.extend(audit.filter(|audit| audit.corrupt > 0).map(|audit| format!(", {} corrupt", grouped(audit.corrupt))));
     if totals.indeterminate > 0 {
         text += &format!("; {} indeterminate", grouped(totals.indeterminate));
-        text.extend(audit.and_then(|audit| audit.indeterminate_absent()).map(|absent| format!(" ({} not in the log)", grouped(absent))));
+        text.extend(audit.and_then(AuditFinding::indeterminate_absent).map(|absent| format!(" ({} not in the log)", grouped(absent))));
     }
     let open = totals.due.saturating_sub(totals.ok + totals.failed + totals.indeterminate);
     text.extend((open > 0).then(|| format!("; {} due without an outcome", grouped(open))));

@@ -2,6 +2,7 @@
 
 use crate::analyze::findings::Findings;
 use crate::analyze::incident::model::{Advice, Cause, Diagnosis, Incident};
+use crate::analyze::storm;
 use crate::analyze::summary::{notes, overlaps};
 use crate::digits::grouped;
 use crate::record::fact::RunStarted;
@@ -10,11 +11,12 @@ use crate::report::html::REPORT;
 use crate::report::markdown::{self, escape};
 use crate::report::text::format::{moment_ms, wrapped};
 use crate::report::text::style::Style;
-use crate::report::text::table::Table;
+use crate::report::text::table::{Table, fitted};
 use crate::report::text::{self, Place};
 
 const WIDTH: usize = 100;
 const LABEL_WIDTH: usize = 12;
+const NAME_WIDTH: usize = 42;
 
 /// What fits one screen. `--details` has no limits.
 const INCIDENTS_MAX: usize = 6;
@@ -59,6 +61,15 @@ impl Summary<'_> {
         items
     }
 
+    /// The Metadata load is the subject of a plan with requesters, and a detail otherwise.
+    fn notes(self) -> Vec<String> {
+        let mut notes = notes(self.findings);
+        if self.view == View::Details || !self.findings.requesters.is_empty() {
+            notes.extend(storm::words::sentences(self.findings));
+        }
+        self.limited(notes)
+    }
+
     /// The worst incidents in order of time, and the remarks below them.
     fn listed(&self) -> (Vec<&Incident>, Vec<String>) {
         let mut listed = self.diagnosis.by_severity();
@@ -87,7 +98,7 @@ impl Summary<'_> {
         );
         let prose = |sentences: Vec<String>| sentences.iter().flat_map(|sentence| wrapped(sentence, WIDTH)).collect::<Vec<_>>();
         let (listed, remarks) = self.listed();
-        let mut paragraphs = vec![top, prose(self.limited(notes(findings))), [table(&listed, style), prose(remarks)].concat()];
+        let mut paragraphs = vec![top, prose(self.notes()), [table(&listed, style), prose(remarks)].concat()];
         let explained = self.explained();
         for incident in &explained {
             let mut lines: Vec<String> = labelled(&format!("Incident {}", incident.incident), &incident.explanation).collect();
@@ -117,7 +128,7 @@ impl Summary<'_> {
         let items = |label: &str, texts: Vec<String>| texts.iter().map(|text| item(label, text)).collect::<Vec<_>>();
         let mut top: Vec<String> = headline.rows.iter().map(|row| item(row.label, &row.text)).collect();
         top.extend(items("Reason", findings.reasons.clone()));
-        top.extend(items("Note", self.limited(notes(findings))));
+        top.extend(items("Note", self.notes()));
         top.extend(items("Warning", text::head::all_warnings(findings)));
         let mut paragraphs = vec![vec![format!("## {}: {} ({})", escape(self.name()), findings.verdict.word(), headline.qualifier)], top];
         let (listed, remarks) = self.listed();
@@ -186,7 +197,7 @@ fn cells(incident: &Incident, room: usize) -> [String; 4] {
         ms => format!("{}{}", if incident.never_recovered > 0 { "> " } else { "" }, moment_ms(ms)),
     };
     let stalled = format!("{}/{}", grouped(incident.stalled_pairs), grouped(incident.total_pairs));
-    [format!("{} {}", incident.incident, incident.name), stalled, longest, causes(incident, room)]
+    [format!("{} {}", incident.incident, fitted(&incident.name, NAME_WIDTH)), stalled, longest, causes(incident, room)]
 }
 
 /// `controller election 3.8 s + session timeout 9.1 s + other 1.4 s`. Minor causes are named only while there is room.

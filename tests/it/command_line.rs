@@ -11,7 +11,7 @@ fn a_junit_file_in_the_folder_of_the_results_is_refused_before_anything_is_writt
         let arguments = ["run", "plans/refresh-rate.toml", "--out", path.to_str().unwrap(), "--junit", file.to_str().unwrap()];
         let output = chaos(&arguments).output().unwrap();
         assert_eq!(output.status.code(), Some(2), "{}", text(&output));
-        assert!(text(&output).contains("name a file beside it"), "{}", text(&output));
+        assert!(text(&output).contains("choose a path outside it"), "{}", text(&output));
         assert!(!out.exists());
     }
 }

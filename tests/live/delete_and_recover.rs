@@ -44,7 +44,7 @@ async fn deleted_records_are_not_lost_and_stalled_clients_have_not_recovered() {
     let deleted = 10 + rows[5]["detail"].split(' ').find_map(|word| word.parse::<u64>().ok()).unwrap();
     let audit = |name: &str| results.run["audit"]["totals"][name].as_u64().unwrap();
     assert_eq!((audit("lost"), audit("acknowledged") + audit("indeterminate_found")), (0, audit("found") + deleted));
-    assert!(results.stdout.contains("acknowledged records were deleted by the plan"), "{}", results.stdout);
+    assert!(results.text("report.html").contains("acknowledged records were deleted by the plan"));
     let reader = &results.run["consumers"][0];
     assert_eq!(reader["errors"]["1"], 1, "one OFFSET_OUT_OF_RANGE: {reader}");
     assert_eq!(left_of(&results.run), [""; 0]);

@@ -85,7 +85,7 @@ impl Attribution {
             shares.push(Share { stretch, episode, from_us, until_us });
             if segment.reason.cause == Cause::Unknown {
                 // Without evidence, each further fault takes over from its start.
-                let is_within = |episode: &Episode| episode.is_fault() && (from_us + 1..until_us).contains(&episode.start_us());
+                let is_within = |episode: &Episode| (from_us + 1..until_us).contains(&episode.start_us()) && episode.is_fault();
                 for (at, fault) in self.episodes.iter().enumerate().filter(|(_, episode)| is_within(episode)) {
                     let before = shares.len() - 1;
                     shares[before].until_us = fault.start_us();

@@ -61,7 +61,7 @@ pub(super) fn records(page: &mut Page, live: &[LiveGroup]) {
 
 /// What the clients of each group do and wait for.
 pub(super) fn clients(page: &mut Page, meters: &Meters, live: &[LiveGroup]) {
-    let stalled = "Producer-partition pairs that are currently stalled.";
+    let stalled = "Producer-partition pairs that have been stalled for more than 500 ms.";
     page.family("chaos_stalled_pairs", GAUGE, stalled, by_group(live, |group| Some(group.stalled_pairs? as f64)));
     let longest = "Duration of the longest current stall, from the scheduled send time of its oldest record.";
     page.family("chaos_stalled_max_seconds", GAUGE, longest, by_group(live, |group| Some(group.stalled_max_ms? as f64 / 1e3)));

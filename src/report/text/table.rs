@@ -130,7 +130,7 @@ fn length(text: &str) -> usize {
     text.chars().count()
 }
 
-fn fitted(cell: &str, width: usize) -> String {
+pub(crate) fn fitted(cell: &str, width: usize) -> String {
     if length(cell) <= width {
         return cell.to_owned();
     }

@@ -142,7 +142,7 @@ async fn as_root_an_engine_that_restarts_under_a_run_is_survived_with_and_withou
     engine.down();
     assert!(engine.up(Fate::End));
     let ended = restarted_under_a_run(&mut engine, Fate::End, &folder.path().join("ended")).await;
-    assert_unknown(&ended, "the container of node 1 ended (seen at");
+    assert_unknown(&ended, "the container of node 1 exited (observed at");
     assert_eq!(host_bridge(), before, "the host's docker0 is untouched");
 }
 

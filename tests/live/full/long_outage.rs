@@ -49,6 +49,7 @@ async fn ninety_seconds_of_outage_read_as_ninety_seconds() {
     assert_eq!((&totals["ok"], &totals["failed"], &totals["indeterminate"]), (&totals["due"], &0.into(), &0.into()));
     let audited = &results.run["audit"]["totals"];
     assert_eq!((&audited["lost"], &audited["duplicated"]), (&0.into(), &0.into()), "{audited}");
-    assert!(results.stdout.contains("The pause of node 1 stalled every partition for"), "{}", results.stdout);
+    let incident = results.rows_with("incidents.csv", "name", "pause broker 1").remove(0);
+    assert_eq!((incident["cause"].as_str(), &incident["stalled_pairs"]), ("no_live_replica", &incident["total_pairs"]));
     assert_eq!(left_of(&results.run), [""; 0]);
 }

@@ -40,5 +40,5 @@ async fn a_clock_that_is_set_in_mid_run_changes_no_figure() {
     let response = &results.group("lone")["latency"]["baseline"]["response"];
     assert!(response["max_us"].as_u64() < Some(5_000_000), "{response}");
     let warnings = results.run["warnings"].to_string();
-    assert!(warnings.contains("this machine's clock was set"), "{warnings}");
+    assert!(warnings.contains("the system clock jumped"), "{warnings}");
 }

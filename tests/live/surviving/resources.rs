@@ -60,7 +60,7 @@ async fn as_root_a_full_disk_ends_the_run_at_once_and_what_was_recorded_stays() 
     assert!(told_again["totals"]["ok"].as_u64() > Some(0), "{}", told_again["totals"]);
     let shown = report(&out, &[]);
     let complaint = String::from_utf8_lossy(&shown.stderr).into_owned();
-    assert!(shown.status.code() == Some(130) && complaint.contains("there is no new report.html"), "{complaint}");
+    assert!(shown.status.code() == Some(130) && complaint.contains("cannot update report.html"), "{complaint}");
 }
 
 #[tokio::test]
@@ -74,10 +74,7 @@ async fn too_few_open_files_are_not_blamed_on_the_brokers() {
     limited.arg("--nofile=48:48").arg(program.get_program()).args(program.get_args()).env("NO_COLOR", "1");
     let mut running = Running::of(&mut limited);
     let results = running.results(&out);
-    assert_unknown(
-        &results,
-        "connections to brokers could not be made: this process may open no more files (`chaos doctor` shows the limit)",
-    );
+    assert_unknown(&results, "connections to brokers failed: too many open files (`chaos doctor` shows the limit)");
     assert_eq!(left_of(&results.run), [""; 0]);
 }
 
@@ -98,7 +95,7 @@ async fn a_container_that_somebody_freezes_is_told() {
     support::until("the pause is recorded", || has_written(&out, "brokers.csv", ",paused")).await;
     to_its_node(&out, &["unpause"]);
     let results = running.results(&out);
-    assert_unknown(&results, "the container of node 1 was paused (seen at");
+    assert_unknown(&results, "the container of node 1 was paused (observed at");
     assert_eq!(results.run["totals"]["ok"], results.run["totals"]["due"], "{}", results.stdout);
 }
 
@@ -111,8 +108,12 @@ async fn a_container_that_somebody_removes_is_told_and_the_run_goes_to_its_end()
     running.wait_for("steady");
     to_its_node(&out, &["rm", "-f"]);
     let results = running.results(&out);
-    assert_unknown(&results, "the container of node 1 was removed (seen at");
-    assert!(results.stdout.contains("never recovered"), "{}", results.stdout);
+    assert_unknown(&results, "the container of node 1 was removed (observed at");
+    assert!(
+        results.rows("incidents.csv").iter().any(|row| row["cause"] == "no_live_replica" && row["never_recovered"] != "0"),
+        "{}",
+        results.stdout
+    );
     assert!(running.said.contains("a node's log could not be saved: "), "{}", running.said);
     assert_eq!(results.run["unplanned"][0]["state"], "absent");
     assert_eq!(left_of(&results.run), [""; 0]);
