@@ -141,7 +141,7 @@ mod tests {
             (StepOutcome::Done, None),
             (StepOutcome::NoOp, Some("changed nothing")),
             (StepOutcome::Failed, Some("failed")),
-            (StepOutcome::NotObserved, Some("was not seen from outside in time")),
+            (StepOutcome::NotObserved, Some("was not confirmed in time")),
         ] {
             let stream =
                 Sample::new(&[("steady", 1)]).load("steady", -2, 20).child(1, None, None, "kill", "2", 10_000).done(1, 10_100, outcome);
