@@ -26,7 +26,7 @@ async fn the_demo_passes_and_every_kill_stalls_all_pairs_until_the_broker_is_fen
     // A busy machine can add a stall that no step explains.
     let incidents: Vec<_> = results.rows("incidents.csv").into_iter().filter(|row| !row["steps"].is_empty()).collect();
     let found: Vec<_> =
-        incidents.iter().map(|row| ["name", "cause", "stalled_pairs"].map(|column| row[column].as_str()).join(", ")).collect();
+        incidents.iter().map(|row| ["name", "cause", "total_pairs"].map(|column| row[column].as_str()).join(", ")).collect();
     assert_eq!(found, [1, 2, 3].map(|node| format!("kill broker {node}, session_timeout, 300")));
     assert_eq!(left_of(&results.run), [""; 0]);
 }
