@@ -84,6 +84,13 @@ pub(crate) fn assert_refreshes(results: &Results, max_age_ms: f64) {
             // A run that passes never paused for a second.
             let expired = max_age_ms - 1.0..max_age_ms + 1e3;
             for pair in requests.windows(2).filter(|pair| pair[1]["outcome"] != "unanswered") {
+                // A refresh can reveal a new partition before its leader is ready. The rejected batch then causes another request.
+                if pair[1]["reason"] == "produce_error" {
+                    let errors = of_producer(results, "batch_error", group, producer);
+                    let is_cause = |error: &Value| error["partition"].as_u64() >= Some(3) && time_ms(error) <= time_ms(&pair[1]);
+                    assert!(errors.iter().any(is_cause), "{pair:?}");
+                    continue;
+                }
                 assert!(pair[1]["reason"] == "age" && expired.contains(&(sent_ms(&pair[1]) - time_ms(&pair[0]))), "{pair:?}");
             }
             assert!(results.phase_ms("drain") - time_ms(requests.last().unwrap()) < expired.end, "refreshes stopped: {requests:?}");
