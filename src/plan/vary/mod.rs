@@ -141,6 +141,15 @@ struct Axis(Vec<Varied>);
 /// # Errors
 /// What is wrong with the arguments, or with the plans that they make; of the latter everything.
 pub fn cells(plan_path: &str, text: &str, changes: &[Change]) -> Result<Vec<Cell>, VaryError> {
+    if let Some(change) = changes.iter().find(|(Change::Vary(text) | Change::Along(text))| masked(text).is_some()) {
+        let why = "a secret cannot be varied, because values appear in variant names, directory names and reports".to_owned();
+        return Err(VaryError::Unfit { change: change.to_string(), why });
+    }
+    stored_cells(plan_path, text, changes)
+}
+
+/// The cells of a stored comparison. Format 1 allowed secrets to vary, and such a comparison must still resume.
+pub(crate) fn stored_cells(plan_path: &str, text: &str, changes: &[Change]) -> Result<Vec<Cell>, VaryError> {
     let axes = axes(changes)?;
     let count = axes.iter().fold(1_usize, |count, axis| count.saturating_mul(axis.0[0].values.len()));
     if count > CELLS_MAX {
@@ -172,9 +181,6 @@ fn axes(changes: &[Change]) -> Result<Vec<Axis>, VaryError> {
         let (Change::Vary(text) | Change::Along(text)) = change;
         let unreadable = |why: &str| VaryError::Unreadable { change: change.to_string(), why: why.to_owned() };
         let unfit = |why: String| VaryError::Unfit { change: change.to_string(), why };
-        if masked(text).is_some() {
-            return Err(unfit("a secret cannot be varied, because values appear in variant names, directory names and reports".to_owned()));
-        }
         let (path, values) = split(text).ok_or_else(|| unreadable("missing `=` after the path"))?;
         let varied = Varied {
             path: path::read(path).map_err(unreadable)?,

@@ -164,7 +164,7 @@ impl Manifest {
     /// # Errors
     /// Its plan is not the one that it was made of, or cannot be varied so any more: it was with another version of `chaos`.
     pub fn cells_of(&self, folder: &Path) -> Result<Vec<Cell>, CompareError> {
-        let cells = vary::cells(&self.plan_path, &self.plan_text, &self.changes)?;
+        let cells = vary::stored_cells(&self.plan_path, &self.plan_text, &self.changes)?;
         let base = plan::parse(&self.plan_path, &self.plan_text).map_err(VaryError::from)?.plan;
         if base.source.sha256 != self.plan_sha256 {
             if self.plan_text.contains("***") {

@@ -40,6 +40,15 @@ fn the_file_reads_back() {
 }
 
 #[test]
+fn a_stored_comparison_that_varied_a_secret_still_resumes() {
+    let (text, changes) = (plan_text(""), [Change::Vary("cluster.config.plugin.token=one,two".to_owned())]);
+    assert!(vary::cells("p.toml", &text, &changes).is_err());
+    let (plan, cells) = (plan::parse("p.toml", &text).unwrap().plan, vary::stored_cells("p.toml", &text, &changes).unwrap());
+    let stored = Manifest::new(Design { plan: &plan, changes: &changes, repeats: 1, seed: None }, &cells);
+    assert_eq!(stored.cells_of(Path::new("stored")).unwrap().len(), 2);
+}
+
+#[test]
 fn a_damaged_manifest_is_told_as_such() {
     let folder = tempfile::tempdir().unwrap();
     let whole = manifest(&["topic.a.partitions=1,2"], 2, "");
