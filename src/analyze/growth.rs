@@ -146,7 +146,12 @@ impl View {
 
 /// Reasons other than age by which producers learned of growth, with how many did: nobody may read them as the effect of a setting.
 pub(crate) fn accidents(finding: &GrowthFinding) -> BTreeSet<(String, u64)> {
-    finding.by_reason.iter().filter(|(reason, _)| *reason != "age").map(|(reason, count)| (reason.clone(), *count)).collect()
+    finding
+        .by_reason
+        .iter()
+        .filter(|(reason, _)| *reason != "age" && *reason != crate::record::fact::UNKNOWN_REASON)
+        .map(|(reason, count)| (reason.clone(), *count))
+        .collect()
 }
 
 #[cfg(test)]
