@@ -24,6 +24,8 @@ final class Client {
     final MetadataLog metadata;
     private final Group group;
     private volatile KafkaProducer<byte[], byte[]> producer;
+    /** {@code null} without transactions. Set before {@code producer}. */
+    private TransactionGate gate;
     /** When it was first tried to make it. Set before anything of the client can happen. */
     private volatile long madeAt = NOT_BEGUN;
     /** Why it could not be made, and when to try again. */
@@ -57,7 +59,15 @@ final class Client {
         if (made == null) {
             made = makeOnce();
         }
-        made.send(record, delivery);
+        if (gate == null) {
+            made.send(record, delivery);
+        } else {
+            gate.send(record, delivery);
+        }
+    }
+
+    boolean waitedForTransaction() {
+        return gate != null && gate.takeWasBusy();
     }
 
     /** Makes it, unless it is there. One that cannot be made (no address resolves) refuses its records, and is tried again after a while. */
@@ -71,7 +81,14 @@ final class Client {
                 madeAt = now;
             }
             try {
-                KafkaProducer<byte[], byte[]> made = make(group.settings, group.clientId(index), new Properties());
+                Transactions transactions = group.settings.transactions;
+                Properties more = new Properties();
+                if (transactions != null) {
+                    more.setProperty("transactional.id", group.clientId(index));
+                    more.setProperty("transaction.timeout.ms", transactions.timeoutMillis());
+                }
+                KafkaProducer<byte[], byte[]> made = make(group.settings, group.clientId(index), more);
+                gate = transactions == null ? null : new TransactionGate(transactions, made, index);
                 metadataWait = metric(made, METADATA_WAIT);
                 memoryWait = metric(made, MEMORY_WAIT);
                 metadataAge = metric(made, "metadata-age");
@@ -158,7 +175,7 @@ final class Client {
     void close(Duration timeout) {
         KafkaProducer<byte[], byte[]> made = producer;
         if (made != null) {
-            made.close(timeout);
+            made.close(gate == null ? timeout : gate.close(timeout));
         }
     }
 }

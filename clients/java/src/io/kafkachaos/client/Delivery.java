@@ -8,7 +8,7 @@ import org.apache.kafka.clients.producer.RecordMetadata;
 final class Delivery implements Callback {
     private final Sender sender;
     private final int topic;
-    private final long sequence;
+    final long sequence;
     private final long due;
     private final long sent;
     private boolean isKnown;

@@ -1,6 +1,6 @@
 package io.kafkachaos.client;
 
-/** One line of JSON in the making: an object whose values are numbers, texts, or arrays of those. */
+/** One line of JSON in the making: an object whose values are numbers, texts, booleans, arrays or objects. */
 final class Json {
     /** So long a line is enough: whoever reads it has other things to do between two. */
     private static final int FULL_CHARS = 64 << 10;
@@ -51,6 +51,24 @@ final class Json {
 
     Json close() {
         text.append(']');
+        needsComma = true;
+        return this;
+    }
+
+    Json object() {
+        comma().append('{');
+        needsComma = false;
+        return this;
+    }
+
+    Json endObject() {
+        text.append('}');
+        needsComma = true;
+        return this;
+    }
+
+    Json truth(boolean value) {
+        comma().append(value);
         needsComma = true;
         return this;
     }

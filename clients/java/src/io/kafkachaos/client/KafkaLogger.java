@@ -6,23 +6,25 @@ import org.slf4j.helpers.MarkerIgnoringBase;
 import org.slf4j.helpers.MessageFormatter;
 
 /**
- * Where Kafka's log goes, instead of log4j: errors to standard error, what two classes say of metadata to {@link MetadataLog}, nothing
- * else anywhere. Lines are not put together for that, so listening costs next to nothing.
+ * Where Kafka's log goes, instead of log4j: errors to standard error, what two classes say of metadata to {@link MetadataLog}, and
+ * what the consumer says of its group to {@link MemberEvents}. Debug lines are not formatted, so listening costs next to nothing.
  */
 public final class KafkaLogger extends MarkerIgnoringBase {
     private static final long serialVersionUID = 1L;
     private static final Set<String> TALKERS = Set.of("org.apache.kafka.clients.NetworkClient", "org.apache.kafka.clients.Metadata");
 
     private final boolean isTalker;
+    private final boolean isOfGroup;
 
     public KafkaLogger(String name) {
         this.name = name;
-        this.isTalker = TALKERS.contains(name);
+        this.isTalker = TALKERS.contains(name) && System.getenv("CHAOS_MEMBER") == null;
+        this.isOfGroup = name.matches(".*(ConsumerCoordinator|AbstractCoordinator|HeartbeatRequestManager|CommitRequestManager).*");
     }
 
     @Override
     public boolean isDebugEnabled() {
-        return isTalker;
+        return isTalker || isOfGroup;
     }
 
     @Override
@@ -44,6 +46,8 @@ public final class KafkaLogger extends MarkerIgnoringBase {
     public void debug(String format, Object... arguments) {
         if (isTalker) {
             MetadataLog.line(format, arguments);
+        } else if (isOfGroup && AutoCommits.isFailure(format)) {
+            AutoCommits.failed();
         }
     }
 
@@ -83,7 +87,75 @@ public final class KafkaLogger extends MarkerIgnoringBase {
         System.err.println(error == null ? text : text + ": " + error);
     }
 
-    // The levels that nobody listens to.
+    @Override
+    public boolean isInfoEnabled() {
+        return isOfGroup;
+    }
+
+    @Override
+    public void info(String text) {
+        ofGroup(text);
+    }
+
+    @Override
+    public void info(String format, Object argument) {
+        ofGroup(format, argument);
+    }
+
+    @Override
+    public void info(String format, Object first, Object second) {
+        ofGroup(format, first, second);
+    }
+
+    @Override
+    public void info(String format, Object... arguments) {
+        ofGroup(format, arguments);
+    }
+
+    @Override
+    public void info(String text, Throwable error) {
+        ofGroup(text);
+    }
+
+    @Override
+    public boolean isWarnEnabled() {
+        return isOfGroup;
+    }
+
+    @Override
+    public void warn(String text) {
+        ofGroup(text);
+    }
+
+    @Override
+    public void warn(String format, Object argument) {
+        ofGroup(format, argument);
+    }
+
+    @Override
+    public void warn(String format, Object first, Object second) {
+        ofGroup(format, first, second);
+    }
+
+    @Override
+    public void warn(String format, Object... arguments) {
+        ofGroup(format, arguments);
+    }
+
+    @Override
+    public void warn(String text, Throwable error) {
+        ofGroup(text);
+    }
+
+    private void ofGroup(String format, Object... arguments) {
+        if (isOfGroup && AutoCommits.isFailure(format)) {
+            AutoCommits.failed();
+        } else if (isOfGroup) {
+            MemberEvents.logged(MessageFormatter.arrayFormat(format, arguments).getMessage());
+        }
+    }
+
+    // The level that nobody listens to.
 
     @Override
     public boolean isTraceEnabled() {
@@ -108,55 +180,5 @@ public final class KafkaLogger extends MarkerIgnoringBase {
 
     @Override
     public void trace(String text, Throwable error) {
-    }
-
-    @Override
-    public boolean isInfoEnabled() {
-        return false;
-    }
-
-    @Override
-    public void info(String text) {
-    }
-
-    @Override
-    public void info(String format, Object argument) {
-    }
-
-    @Override
-    public void info(String format, Object first, Object second) {
-    }
-
-    @Override
-    public void info(String format, Object... arguments) {
-    }
-
-    @Override
-    public void info(String text, Throwable error) {
-    }
-
-    @Override
-    public boolean isWarnEnabled() {
-        return false;
-    }
-
-    @Override
-    public void warn(String text) {
-    }
-
-    @Override
-    public void warn(String format, Object argument) {
-    }
-
-    @Override
-    public void warn(String format, Object first, Object second) {
-    }
-
-    @Override
-    public void warn(String format, Object... arguments) {
-    }
-
-    @Override
-    public void warn(String text, Throwable error) {
     }
 }

@@ -139,8 +139,9 @@ final class Sender implements Runnable {
             delivery.thrown(refused);
         }
         inSendDue = IDLE;
+        boolean wasGated = client.waitedForTransaction();
         long returned = group.time.nowMicros();
-        if (returned - now >= BLOCKED_MICROS && (hasWaited(returned, returned - now) || !wasMade)) {
+        if (returned - now >= BLOCKED_MICROS && (hasWaited(returned, returned - now) || !wasMade || wasGated)) {
             isBehind = true;
         }
         return delivery;

@@ -29,6 +29,8 @@ final class Settings {
     final long rampMicros;
     final int valueBytes;
     final int keys;
+    /** {@code null} without transactions. */
+    final Transactions transactions;
     /** The clients' properties. */
     final Properties config = new Properties();
 
@@ -45,6 +47,7 @@ final class Settings {
         rampMicros = Long.parseLong(text(lines, "ramp"));
         valueBytes = Integer.parseInt(text(lines, "size"));
         keys = Integer.parseInt(text(lines, "keys"));
+        transactions = Transactions.of(lines);
         for (int topic = 0; lines.containsKey("topic." + topic); topic++) {
             topics.add(text(lines, "topic." + topic));
         }
