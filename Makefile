@@ -21,8 +21,9 @@ BENCH_MANY_FLAGS ?=
 TORTURE_FLAGS ?=
 # Shorter than criterion's own: medians of these benchmarks change little after a second.
 CRITERION_FLAGS ?= --warm-up-time 1 --measurement-time 3 --sample-size 50 --noplot
-# What "make quick" tests; CARGO_FEATURES= leaves the C client and zstd out, and with them the need for a C++ compiler and make.
+# For "make quick" and "make build". CARGO_FEATURES= leaves out librdkafka and zstd, and with them the need for a C++ compiler and OpenSSL.
 CARGO_FEATURES ?= --all-features
+FEATURES := $(or $(CARGO_FEATURES),--no-default-features)
 FUZZ_SECONDS ?= 60
 
 # A fresh shell may not have the toolchain on its path yet.
@@ -97,8 +98,8 @@ blind: live-setup ## diagnose 40 faults whose kind is hidden from the analysis (
 	$(LIVE) full::blind::causes
 
 .PHONY: advice
-advice: live-setup ## run the comparison that each piece of advice suggests (25 minutes)
-	$(LIVE) full::blind::advice
+advice: live-setup ## run the comparison that each piece of advice suggests (30 minutes)
+	$(LIVE) full::blind::advice full::groups::advice
 
 .PHONY: torture
 torture: setup ## kill, interrupt, suspend and starve chaos during runs; rewrites results/torture (25 minutes)
@@ -107,11 +108,11 @@ torture: setup ## kill, interrupt, suspend and starve chaos during runs; rewrite
 
 .PHONY: quick
 quick: c-toolchain ## run the tests that do not need Docker
-	cargo test $(LOCKED) $(CARGO_FEATURES) $(CARGO_TEST_FLAGS)
+	cargo test $(LOCKED) $(FEATURES) $(CARGO_TEST_FLAGS)
 
 .PHONY: build
-build: ## build the release binary
-	cargo build --release $(LOCKED)
+build: c-toolchain ## build the release binary
+	cargo build --release $(LOCKED) $(FEATURES)
 
 .PHONY: bench
 bench: setup c-toolchain java ## run all benchmarks, including Java and librdkafka; rewrites results/bench (25 minutes)
@@ -129,6 +130,10 @@ bench: setup c-toolchain java ## run all benchmarks, including Java and librdkaf
 .PHONY: bench-observers
 bench-observers: setup c-toolchain browser ## benchmark the probes, the metadata log reader, "chaos trace" and report.html
 	CHAOS_TEST_BROWSER='$(CHAOS_TEST_BROWSER)' cargo bench $(LOCKED) --all-features --bench observers
+
+.PHONY: bench-members
+bench-members: setup ## benchmark the throughput and memory of consumer group members
+	cargo bench $(LOCKED) --all-features --bench members
 
 .PHONY: conformance
 conformance: c-toolchain ## compare the native producer's behaviour with Java and librdkafka (2 hours)
@@ -170,7 +175,7 @@ fuzz: c-toolchain ## fuzz the protocol decoders for FUZZ_SECONDS
 lint: c-toolchain ## run rustfmt, clippy, rustdoc and shellcheck
 	cargo fmt --check
 	cargo clippy $(LOCKED) --all-features --all-targets -- -D warnings
-	cargo clippy $(LOCKED) --all-features --test live --bench observers -- -D warnings
+	cargo clippy $(LOCKED) --all-features --test live --bench observers --bench members -- -D warnings
 	cargo clippy $(LOCKED) --no-default-features --examples -- -D warnings
 	RUSTDOCFLAGS='-D warnings' cargo doc $(LOCKED) --all-features --no-deps --quiet
 	@for script in $(BASH_SCRIPTS); do bash -n $$script || exit 1; done
@@ -179,7 +184,7 @@ lint: c-toolchain ## run rustfmt, clippy, rustdoc and shellcheck
 	  else echo 'lint: shellcheck is not installed; checked script syntax only'; fi
 
 .PHONY: librdkafka
-librdkafka: c-toolchain ## build the release binary with the librdkafka engine
+librdkafka: c-toolchain
 	cargo build --release $(LOCKED) --features librdkafka
 
 .PHONY: browser
@@ -192,7 +197,7 @@ c-toolchain:
 	@$(if $(or $(CARGO_FEATURES),$(filter librdkafka bench conformance fuzz,$(MAKECMDGOALS))),scripts/setup librdkafka)
 
 .PHONY: setup
-setup: ## check Rust, set up Docker, and pull or build the image for KAFKA
+setup: c-toolchain ## check Rust and the C toolchain, set up Docker, and pull or build the image for KAFKA
 	@scripts/setup all $(KAFKA)
 
 .PHONY: image

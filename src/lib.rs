@@ -34,6 +34,7 @@ pub mod fault;
 pub mod ids;
 pub mod kafka;
 pub mod load;
+mod member;
 pub mod plan;
 pub mod probe;
 pub mod record;

@@ -2,7 +2,7 @@
 
 use crate::analyze::figures::{FigureKey, Measured, Unknown};
 use crate::analyze::findings::ExpectationFinding;
-use crate::plan::model::{Comparison, Expectation, ExpectationText, Fate, Metric, Window, plain};
+use crate::plan::model::{Comparison, Expectation, ExpectationText, Fate, GroupMetric, Metric, Window, plain};
 use crate::record::fact::Fact;
 
 /// An expectation as a fact: whoever runs a plan tells these right after [`Fact::RunStarted`], so that the verdict follows from facts.
@@ -69,7 +69,8 @@ impl Expected {
 
     /// Whether it says how many pairs of this group by name may never come back.
     pub(crate) fn speaks_of_hangs(&self, group: &str) -> bool {
-        self.metric == Some(Metric::OutageHang) && self.group.as_deref() == Some(group) && self.is_of_the_run()
+        let is_of_hangs = |metric| metric == Metric::OutageHang || GroupMetric::of(metric) == Some(GroupMetric::PausedAtEnd);
+        self.metric.is_some_and(is_of_hangs) && self.group.as_deref() == Some(group) && self.is_of_the_run()
     }
 
     /// Whether it is over the whole run: what a plan says of one window leaves the others to us.

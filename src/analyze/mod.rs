@@ -19,6 +19,7 @@ pub mod figures;
 pub mod findings;
 mod first_ack;
 mod generator;
+pub(crate) mod groups;
 mod growth;
 mod histograms;
 pub(crate) mod incident;
@@ -81,6 +82,7 @@ pub struct Analysis {
     requests: requests::Requests,
     requesters: requesters::Requesters,
     consumers: consumers::Consumers,
+    groups: groups::Groups,
     storm: storm::Storm,
     growth: growth::Growth,
     first_acks: first_ack::FirstAcks,
@@ -101,6 +103,7 @@ pub struct Analysis {
     ended: Option<(i64, Option<String>)>,
     /// Computed on first use, and dropped with the next fact.
     attribution: OnceLock<Attribution>,
+    group_results: OnceLock<Vec<groups::model::ConsumerGroup>>,
     conclusions: OnceLock<Box<(Findings, Diagnosis)>>,
 }
 
@@ -115,6 +118,7 @@ impl Analysis {
     pub fn fold(&mut self, stamped: &Stamped) {
         self.attribution.take();
         self.conclusions.take();
+        self.group_results.take();
         let histograms = histograms::Histograms::of(&stamped.fact);
         self.series.fold(stamped, &histograms);
         self.generator.fold(stamped, &histograms);
@@ -126,6 +130,7 @@ impl Analysis {
         self.requests.fold(stamped);
         self.requesters.fold(stamped);
         self.consumers.fold(stamped);
+        self.groups.fold(stamped);
         self.storm.fold(stamped, &self.parts);
         self.growth.fold(stamped);
         self.first_acks.fold(stamped);
@@ -215,7 +220,7 @@ impl Analysis {
             probes: self.layers.probes(),
             audit: self.audit.finding(&self.steps),
             generator: self.generator.finding(),
-            stretches_not_kept: self.stretches.not_kept,
+            stretches_not_kept: self.stretches.not_kept + self.groups.not_kept(),
             unplanned: self.unplanned.findings(),
             facts_lost: self.facts_lost,
             relay_refused: self.relay_refused,
@@ -231,6 +236,8 @@ impl Analysis {
             incidents: incident::incidents(self, &explainer, &findings.layers),
             traffic: self.loads.traffic(&self.settings),
             consumer_errors: self.consumers.errors(),
+            consumer_groups: self.consumer_groups().to_vec(),
+            transactions: self.groups.transactions.clone(),
         };
         findings.summary = summary::sentences(&findings, &diagnosis);
         (findings, diagnosis)
@@ -262,6 +269,7 @@ impl Analysis {
             let never = number.and_then(|number| outages.never.get(&number)).map_or(0, BTreeSet::len);
             reasons.recovery(group, never, &self.expected);
         }
+        self.consumer_groups().iter().for_each(|group| reasons.consumer_group(group, &self.expected));
         reasons.steps(&self.steps);
         findings.expectations.iter().for_each(|expectation| reasons.expectation(expectation));
         reasons

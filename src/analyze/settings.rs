@@ -1,6 +1,9 @@
 //! The configuration of a run, read from the plan text in its first fact.
 
-use crate::plan::model::{EngineKind, Plan, ProducerGroup, TopicSpec};
+use std::collections::BTreeMap;
+
+use crate::plan::Scenario;
+use crate::plan::model::{EngineKind, GroupSpec, Plan, ProducerGroup, TopicSpec, TransactionSpec};
 use crate::record::fact::RunStarted;
 
 /// A numeric Kafka property and its default.
@@ -10,7 +13,7 @@ pub(crate) struct Property {
     pub(crate) default: i64,
 }
 
-const fn property(name: &'static str, default: i64) -> Property {
+pub(crate) const fn property(name: &'static str, default: i64) -> Property {
     Property { name, default }
 }
 
@@ -30,12 +33,20 @@ pub(crate) struct Settings {
     pub(crate) plan: Option<Box<Plan>>,
     /// The plan as it was written, for what [`Plan`] does not hold.
     pub(crate) written: toml::Table,
+    pub(crate) consumer_groups: Vec<GroupSpec>,
+    /// By producer group.
+    pub(crate) transactions: BTreeMap<String, TransactionSpec>,
 }
 
 impl Settings {
     pub(crate) fn of(run: &RunStarted) -> Self {
         let plan = crate::plan::parse(&run.plan_path, &run.plan_text).ok().map(|checked| Box::new(checked.plan));
-        Self { plan, written: run.plan_text.parse().unwrap_or_default() }
+        let Scenario { groups: consumer_groups, transactions, .. } = plan.as_deref().map(Scenario::of).unwrap_or_default();
+        Self { plan, written: run.plan_text.parse().unwrap_or_default(), consumer_groups, transactions }
+    }
+
+    pub(crate) fn consumer_group(&self, name: &str) -> Option<&GroupSpec> {
+        self.consumer_groups.iter().find(|group| group.name == name)
     }
 
     pub(crate) fn outage_threshold_us(&self) -> Option<i64> {

@@ -24,7 +24,7 @@ pub(crate) fn sentences(findings: &Findings, diagnosis: &Diagnosis) -> Vec<Strin
         sentences.push("No step stalled any partition for longer than the outage threshold.".to_owned());
     }
     sentences.extend(overlaps(diagnosis).into_iter().take(INCIDENTS_MAX));
-    let never = incidents.iter().map(|incident| incident.never_recovered).sum();
+    let never = incidents.iter().filter(|incident| !incident.is_of_group()).map(|incident| incident.never_recovered).sum();
     sentences.extend((never > 0).then(|| format!("{} never recovered.", pairs(never))));
     sentences.extend(notes(findings));
     sentences.extend(storm::words::sentences(findings));
@@ -39,7 +39,10 @@ pub(crate) fn notes(findings: &Findings) -> Vec<String> {
 
 fn incident(incident: &Incident) -> String {
     let Incident { incident: number, name, stalled_pairs, explanation, .. } = incident;
-    let (all, longest) = (pairs(incident.total_pairs), seconds(incident.longest_outage_ms * 1_000));
+    let (all, longest) = (
+        if incident.is_of_group() { format!("{} partitions", incident.total_pairs) } else { pairs(incident.total_pairs) },
+        seconds(incident.longest_outage_ms * 1_000),
+    );
     let stalled = if *stalled_pairs == 0 { String::new() } else { format!(", stalled {stalled_pairs} of {all} for up to {longest} s") };
     format!("Incident {number}, {name}{stalled}. {explanation}")
 }

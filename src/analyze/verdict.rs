@@ -5,10 +5,12 @@
 
 use crate::analyze::expect::Expected;
 use crate::analyze::findings::{Check, CheckFinding, ExpectationFinding, Findings, GeneratorFinding, GroupFinding, Verdict};
+use crate::analyze::groups::model::{ConsumerGroup, Failure};
 use crate::analyze::outage::ABOVE_BASELINE_US;
 use crate::analyze::summary::pairs;
 use crate::record::fact::StepOutcome;
 use crate::record::files::millis;
+use crate::record::groups::FailureKind;
 use crate::record::step::{StepLedger, StepRecord};
 
 /// Lateness that voids a run: p99 in the baseline.
@@ -132,6 +134,25 @@ impl Reasons {
         }
         if never == 0 && got_nothing {
             self.add(Weight::Hang, "nothing_acknowledged", format!("no record of group `{}` was acknowledged", group.name));
+        }
+    }
+
+    /// A member that fails by itself spoils the experiment. A group that is merely behind, or has no members, does not hang.
+    pub(crate) fn consumer_group(&mut self, group: &ConsumerGroup, expected: &[Expected]) {
+        self.begin(Check::Trust, format!("no member of `{}` failed", group.name));
+        for Failure { at_ms, failure } in &group.failures {
+            let code = match failure.kind {
+                FailureKind::Crashed => "member_crashed",
+                FailureKind::Unresponsive => "member_unresponsive",
+                FailureKind::InvalidOutput => "member_invalid_output",
+            };
+            self.add(Weight::Distrust, code, format!("at {:.1} s, {}", *at_ms as f64 / 1e3, failure.describe(&group.name)));
+        }
+        self.begin(Check::Recovery, format!("consumer group `{}` resumed", group.name));
+        let stuck = group.history.pauses.iter().filter(|(_, pause)| pause.is_hang()).count();
+        if stuck > 0 && !expected.iter().any(|expected| expected.speaks_of_hangs(&group.name)) {
+            let text = format!("consumer group `{}` had not resumed {stuck} of its partitions by the end", group.name);
+            self.add(Weight::Hang, "group_not_resumed", text);
         }
     }
 

@@ -5,6 +5,7 @@
 
 use rustc_hash::FxHashMap;
 
+use super::consumed::shape::LogShape;
 use super::ledger::{Index, Outcomes};
 use super::lost::{self, Edge, Segments};
 use super::sequences::Sequences;
@@ -25,6 +26,8 @@ pub struct PartitionCheck {
     summary: AuditPartition,
     /// By the producer's place in the index.
     found: FxHashMap<usize, Found>,
+    /// Only if the run has consumer groups or transactions.
+    shape: Option<LogShape>,
 }
 
 /// What there is of one producer.
@@ -55,12 +58,17 @@ impl PartitionCheck {
     #[must_use]
     pub fn new(partition: TopicPartition, log_start_offset: i64) -> Self {
         let summary = AuditPartition::empty(partition.clone(), log_start_offset);
-        Self { partition, topic_id: None, next_offset: log_start_offset, summary, found: FxHashMap::default() }
+        Self { partition, topic_id: None, next_offset: log_start_offset, summary, found: FxHashMap::default(), shape: None }
     }
 
     /// Identifies the topic, so that records which the plan deleted from it do not count as lost.
     pub(super) fn with_topic_id(self, id: TopicId) -> Self {
         Self { topic_id: Some(id), ..self }
+    }
+
+    /// Also collects what the audit of consumer groups and transactions needs.
+    pub(super) fn with_shape(self, index: &Index) -> Self {
+        Self { shape: index.claims.probes(&self.partition).map(LogShape::new), ..self }
     }
 
     /// First offset that has not been seen: what comes before it is passed over.
@@ -85,7 +93,12 @@ impl PartitionCheck {
                     self.missing(record.offset);
                     self.next_offset = record.offset + 1;
                     seen += 1;
-                    if !batch.is_control {
+                    match &mut self.shape {
+                        Some(shape) if batch.is_control => shape.marker(&record, batch.transaction_of),
+                        Some(shape) => shape.record(&record, batch.transaction_of),
+                        None => {}
+                    }
+                    if !batch.is_control && record.key.and_then(payload::source_of_copy).is_none() {
                         self.record(record.value, record.offset, epoch, index);
                     }
                 }
@@ -145,6 +158,11 @@ impl PartitionCheck {
     pub fn finish(mut self, end_offset: i64, index: &Index, lost_max: usize) -> PartitionFindings {
         self.missing(end_offset);
         self.summary.end_offset = self.next_offset;
+        if let Some(shape) = self.shape.take() {
+            let offsets = self.summary.log_start_offset.unsigned_abs()..self.next_offset.unsigned_abs();
+            let epochs = self.summary.epochs.iter().map(|epoch| epoch.start_offset.unsigned_abs()).collect();
+            index.shapes().insert(self.partition.clone(), shape.finish(offsets, epochs));
+        }
         let (mut pairs, mut lost, mut lost_untold) = (Vec::new(), Vec::new(), 0);
         // Each offset that the plan deleted accounts for at most one record, from before its producer's first remaining one.
         let deleted_before = self.topic_id.and_then(|id| index.deleted.get(&(id, self.partition.partition)));

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use super::consumed::Logs;
 use super::ledger::{Index, NO_PARTITION};
 use super::reader::Reading;
 use crate::record::audit::{AuditCounts, AuditEnded, AuditPair, AuditPartition};
@@ -20,7 +21,7 @@ pub struct Circumstances {
 
 /// All of it: partitions with their producers and lost records, then what belongs to none, then the sums.
 pub fn of(reading: Reading, index: &Index, circumstances: Circumstances) -> Vec<Fact> {
-    let mut facts = Vec::new();
+    let mut facts = index.claims.facts(&Logs { shapes: &index.shapes(), unread: &reading.unread });
     let mut ended = AuditEnded {
         took_us: u64::try_from(circumstances.took.as_micros()).unwrap_or(u64::MAX),
         bytes: reading.bytes,

@@ -6,8 +6,10 @@
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use super::consumed::Claims;
+use super::consumed::shape::LogShape;
 use super::sequences::Sequences;
 use super::service::Service;
 use crate::ids::{PartitionIndex, ProducerIndex, TopicId, TopicName, TopicPartition};
@@ -106,14 +108,15 @@ pub struct Ledger {
     deleted: Mutex<BTreeMap<(TopicId, PartitionIndex), i64>>,
     /// Kept even when the audit is off.
     pub(crate) service: Service,
+    claims: Mutex<Claims>,
 }
 
 impl Ledger {
     /// An empty one that keeps so many records' outcomes at most; 0: it keeps none, and refuses none, for nobody will ask.
     #[must_use]
     pub fn new(records_max: u64) -> Self {
-        let (admitted, refused, producers, deleted, service) = Default::default();
-        Self { records_max, admitted, refused, producers, deleted, service }
+        let (admitted, refused, producers, deleted, service, claims) = Default::default();
+        Self { records_max, admitted, refused, producers, deleted, service, claims }
     }
 
     /// Whether anybody will ask.
@@ -158,7 +161,12 @@ impl Ledger {
     pub fn take(&self) -> Index {
         let producers = std::mem::take(&mut *self.producers.lock().unwrap_or_else(PoisonError::into_inner));
         let deleted = self.deleted.lock().unwrap_or_else(PoisonError::into_inner).clone();
-        Index { deleted, ..Index::new(producers.into_values()) }
+        Index { deleted, claims: std::mem::take(&mut self.claims()), ..Index::new(producers.into_values()) }
+    }
+
+    /// What consumer groups and transactional producers have entered.
+    pub(crate) fn claims(&self) -> MutexGuard<'_, Claims> {
+        self.claims.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// The plan deletes the records before this offset, so the audit does not count them as lost.
@@ -179,9 +187,16 @@ pub struct Index {
     by_partition: BTreeMap<TopicPartition, Vec<(usize, usize)>>,
     /// The offset before which the plan deleted each partition's records. By topic id, because a recreated topic reuses offsets.
     pub(super) deleted: BTreeMap<(TopicId, PartitionIndex), i64>,
+    pub(super) claims: Claims,
+    /// Of the partitions read so far. They are collected here because the public `PartitionFindings` cannot gain fields.
+    shapes: Mutex<BTreeMap<TopicPartition, LogShape>>,
 }
 
 impl Index {
+    pub(super) fn shapes(&self) -> MutexGuard<'_, BTreeMap<TopicPartition, LogShape>> {
+        self.shapes.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     fn new(entries: impl Iterator<Item = ProducerEntry>) -> Self {
         let mut index = Self::default();
         for entry in entries {

@@ -95,7 +95,7 @@ impl LogReader {
             return Ok(None);
         }
         let start = self.end(End::Start, place).await?;
-        let mut check = PartitionCheck::new(place.partition.clone(), start).with_topic_id(place.topic);
+        let mut check = PartitionCheck::new(place.partition.clone(), start).with_topic_id(place.topic).with_shape(&against.index);
         loop {
             let offset = check.next_offset();
             if self.clock.now() >= self.deadline {

@@ -14,6 +14,7 @@
 //! the ledger, and by `run`.
 
 pub mod check;
+pub(crate) mod consumed;
 pub mod facts;
 pub mod ledger;
 mod log;

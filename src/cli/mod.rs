@@ -41,6 +41,15 @@ use output::Output;
 /// Runs the program with the process's own arguments.
 #[must_use]
 pub fn main() -> ExitCode {
+    // Not a clap command: it is internal, and must stay out of help, completions and suggestions.
+    #[cfg(feature = "librdkafka")]
+    if std::env::args_os().skip(1).take(2).eq(["member", "--"]) {
+        let failed = crate::member::program::run().map_err(|error| writeln!(std::io::stderr(), "error: {error}"));
+        return if failed.is_ok() { ExitCode::SUCCESS } else { ExitCode::FAILURE };
+    }
+    if let Ok(program) = std::env::current_exe() {
+        crate::member::launch::OWN_PROGRAM.get_or_init(|| program);
+    }
     // clap prints its own errors, with exit code 2, and help, with 0.
     let arguments = Arguments::parse();
     let globals = arguments.globals;

@@ -15,12 +15,14 @@ macro_rules! sources {
 }
 
 /// All that goes into the image, and the values that it must make as this program does, in the order in which the digest is made.
-const SOURCES: [(&str, &str); 26] = sources![
+const SOURCES: [(&str, &str); 32] = sources![
     "Dockerfile",
     "build",
     "run",
+    "src/io/kafkachaos/client/AutoCommits.java",
     "src/io/kafkachaos/client/ChaCha12.java",
     "src/io/kafkachaos/client/Client.java",
+    "src/io/kafkachaos/client/Copier.java",
     "src/io/kafkachaos/client/Delivery.java",
     "src/io/kafkachaos/client/DueTimes.java",
     "src/io/kafkachaos/client/Errors.java",
@@ -29,6 +31,8 @@ const SOURCES: [(&str, &str); 26] = sources![
     "src/io/kafkachaos/client/KafkaLogger.java",
     "src/io/kafkachaos/client/Lateness.java",
     "src/io/kafkachaos/client/Main.java",
+    "src/io/kafkachaos/client/Member.java",
+    "src/io/kafkachaos/client/MemberEvents.java",
     "src/io/kafkachaos/client/MetadataLog.java",
     "src/io/kafkachaos/client/Outcomes.java",
     "src/io/kafkachaos/client/Output.java",
@@ -38,6 +42,8 @@ const SOURCES: [(&str, &str); 26] = sources![
     "src/io/kafkachaos/client/Sender.java",
     "src/io/kafkachaos/client/Settings.java",
     "src/io/kafkachaos/client/Time.java",
+    "src/io/kafkachaos/client/TransactionGate.java",
+    "src/io/kafkachaos/client/Transactions.java",
     "src/io/kafkachaos/client/WaitClock.java",
     "src/io/kafkachaos/client/Waits.java",
     "src/org/slf4j/impl/StaticLoggerBinder.java",

@@ -10,7 +10,7 @@ use sha2::{Digest, Sha256};
 
 use super::{ClusterError, Node, RunId};
 use crate::ids::{BrokerId, HostPort};
-use crate::plan::model::{ClusterSpec, NetworkMode, RESERVED_PROPERTIES, SecuritySpec};
+use crate::plan::model::{ClusterSpec, NetworkMode, RACKS, RESERVED_PROPERTIES, SecuritySpec};
 
 /// Port of the listener between brokers, inside the cluster's own network.
 pub(crate) const INTERNAL_PORT: u16 = 9092;
@@ -119,6 +119,11 @@ pub(crate) fn environment(
             return Err(ClusterError::ReservedProperty { name: name.clone() });
         }
         properties.insert(name.clone(), value.clone());
+    }
+    if let Some(racks) = properties.remove(RACKS) {
+        let mut brokers = all.iter().filter(|other| other.client.is_some()).zip(racks.split(',').cycle());
+        properties.extend(brokers.find(|(broker, _)| broker.id == node.id).map(|(_, rack)| ("broker.rack".into(), rack.into())));
+        properties.entry("replica.selector.class".into()).or_insert("org.apache.kafka.common.replica.RackAwareReplicaSelector".into());
     }
     let mut environment: BTreeMap<String, String> = properties.into_iter().map(|(name, value)| (variable_of(&name), value)).collect();
     let heap_mib = spec.heap_bytes >> 20;
@@ -271,6 +276,17 @@ mod tests {
             let expected = format!("INTERNAL:PLAINTEXT,CONTROLLER:{protocol},CLIENT:{protocol}");
             assert_eq!(environment["KAFKA_LISTENER_SECURITY_PROTOCOL_MAP"], expected);
             assert!(environment.keys().all(|name| !name.contains("SSL") && !name.contains("SASL")), "{environment:?}");
+        }
+    }
+
+    #[test]
+    fn racks_are_assigned_in_turn_and_enable_follower_fetching() {
+        let spec =
+            ClusterSpec { config: [(RACKS.into(), "a,b".into())].into(), ..spec(Layout::Combined { nodes: 3 }, NetworkMode::Bridge) };
+        for (node, rack) in [(1, "a"), (2, "b"), (3, "a")] {
+            let environment = environment_of(&spec, node);
+            assert_eq!((environment["KAFKA_BROKER_RACK"].as_str(), environment.get("KAFKA_RACKS")), (rack, None));
+            assert!(environment["KAFKA_REPLICA_SELECTOR_CLASS"].ends_with("RackAwareReplicaSelector"));
         }
     }
 

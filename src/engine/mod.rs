@@ -12,6 +12,7 @@ mod group;
 pub mod java;
 #[cfg(feature = "librdkafka")]
 pub mod librdkafka;
+mod members;
 pub mod native;
 mod producers;
 pub mod recorder;
@@ -159,7 +160,7 @@ pub enum EngineError {
         hint: &'static str,
     },
     /// The image of the clients' program is not here, or from other sources. The environment's fault (exit code 3).
-    #[error("producers `{group}`: the Java driver image {image} {state}; build it with: {mend}")]
+    #[error("group `{group}`: the Java driver image {image} {state}; build it with: {mend}")]
     ImageMissing {
         /// The group's name.
         group: String,
@@ -186,12 +187,23 @@ pub enum EngineError {
         /// How.
         source: Box<dyn std::error::Error + Send + Sync>,
     },
+    /// A consumer group was rejected or did not form.
+    #[error("consumer group `{group}`: {reason}")]
+    #[non_exhaustive]
+    ConsumerGroup {
+        /// Its name.
+        group: String,
+        /// What happened.
+        reason: String,
+        /// Whether the plan must change.
+        is_plan_fault: bool,
+    },
 }
 
 impl EngineError {
     /// Whether the plan is at fault, as opposed to the environment (exit codes 2 and 3).
     #[must_use]
     pub fn is_plan_fault(&self) -> bool {
-        matches!(self, Self::Config { .. })
+        matches!(self, Self::Config { .. } | Self::ConsumerGroup { is_plan_fault: true, .. })
     }
 }

@@ -10,6 +10,7 @@ use crate::clock::Clock;
 use crate::cluster::load_bootstrap;
 use crate::cluster::runtime::{Capability, Deployment};
 use crate::ids::{BrokerId, HostPort};
+use crate::plan::Scenario;
 use crate::plan::model::{EngineKind, Plan, ProducerGroup};
 use crate::record::fact::{GroupInfo, RunStarted};
 
@@ -21,7 +22,9 @@ struct Producers<'a> {
 }
 
 pub(super) fn workloads(plan: &Plan) -> Workloads<'_> {
-    plan.producers.iter().map(|group| Ok(Box::new(Producers { plan, group, engine: registry::engine(group.engine)? }) as _)).collect()
+    let transactions = Scenario::of(plan).transactions;
+    let engine = |group: &ProducerGroup| registry::with_transactions(group.engine, transactions.get(&group.name).copied());
+    plan.producers.iter().map(|group| Ok(Box::new(Producers { plan, group, engine: engine(group)? }) as _)).collect()
 }
 
 impl Workload for Producers<'_> {
@@ -34,7 +37,7 @@ impl Workload for Producers<'_> {
     }
 
     fn prepare<'a>(&'a self, cluster: &'a dyn Deployment, clock: &'a Clock) -> BoxFuture<'a, Result<(), EngineError>> {
-        // Only engines in containers have anything to prepare, and `needs` has rejected those if there is no host for them.
+        // The public `Stage` requires a host for containers; `needs` has rejected the Java engine if there is none.
         let Some(guests) = cluster.guests() else { return Box::pin(async { Ok(()) }) };
         let (bootstrap, kafka) = (load_bootstrap(cluster.nodes()), self.plan.cluster.kafka.clone());
         let stage = Stage { clock: clock.clone(), bootstrap, access: cluster.access(), seed: self.plan.seed, kafka, guests };

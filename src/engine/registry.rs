@@ -5,23 +5,28 @@ use std::sync::Arc;
 use crate::engine::java::JavaEngine;
 use crate::engine::native::NativeEngine;
 use crate::engine::{Engine, EngineError};
-use crate::plan::model::EngineKind;
+use crate::plan::model::{EngineKind, TransactionSpec};
 
 /// The engine of a kind.
 ///
 /// # Errors
 /// [`EngineError::NotAvailable`] if this build does not have it; it says how to get one that does.
 pub fn engine(kind: EngineKind) -> Result<Arc<dyn Engine>, EngineError> {
+    with_transactions(kind, None)
+}
+
+/// The plan's checks reject transactions on the native engine.
+pub(super) fn with_transactions(kind: EngineKind, transaction: Option<TransactionSpec>) -> Result<Arc<dyn Engine>, EngineError> {
     match kind {
         EngineKind::Native => Ok(Arc::new(NativeEngine)),
         #[cfg(feature = "librdkafka")]
-        EngineKind::Librdkafka => Ok(Arc::new(crate::engine::librdkafka::LibrdkafkaEngine)),
+        EngineKind::Librdkafka => Ok(Arc::new(crate::engine::librdkafka::Configured::new(transaction))),
         #[cfg(not(feature = "librdkafka"))]
         EngineKind::Librdkafka => Err(EngineError::NotAvailable {
             engine: kind.name(),
             hint: "this chaos was built without librdkafka: cargo build --release --features librdkafka",
         }),
-        EngineKind::Java => Ok(Arc::new(JavaEngine::default())),
+        EngineKind::Java => Ok(Arc::new(JavaEngine::new(transaction))),
     }
 }
 

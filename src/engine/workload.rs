@@ -6,15 +6,16 @@ use std::fmt::Debug;
 
 use futures_util::future::BoxFuture;
 
-use super::{EngineContext, EngineError, GroupHandle, consumers, producers, requesters};
+use super::{EngineContext, EngineError, GroupHandle, consumers, members, producers, requesters};
 use crate::clock::Clock;
 use crate::cluster::runtime::{Capability, Deployment};
 use crate::ids::{BrokerId, HostPort};
+use crate::member::control::Control;
 use crate::plan::model::Plan;
 use crate::record::fact::RunStarted;
 
 /// Every kind, in start order. Readers come first, so that they see the first record arrive.
-const KINDS: &[fn(&Plan) -> Workloads<'_>] = &[consumers::workloads, producers::workloads, requesters::workloads];
+const KINDS: &[fn(&Plan) -> Workloads<'_>] = &[consumers::workloads, members::workloads, producers::workloads, requesters::workloads];
 
 /// Workloads of a plan, with an error in place of each one that this build cannot run.
 pub(crate) type Workloads<'a> = Vec<Result<Box<dyn Workload + 'a>, EngineError>>;
@@ -41,6 +42,9 @@ pub(crate) trait Workload: Debug + Send + Sync {
 
     /// Adds itself to the run's first event. An interrupted run calls this without [`Self::prepare`].
     fn describe(&self, run: &mut RunStarted);
+
+    /// Makes its processes available to steps. Called after `prepare`.
+    fn register(&self, _control: &mut Control) {}
 
     /// Starts the clients. `brokers` are the listeners that they use.
     fn start<'a>(&'a self, brokers: &'a [(BrokerId, HostPort)], context: &'a EngineContext) -> Starting<'a>;

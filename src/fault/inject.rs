@@ -14,6 +14,7 @@ use crate::clock::Clock;
 use crate::cluster::{Cluster, ClusterError};
 use crate::ids::{BrokerId, HostPort, TopicId, TopicName};
 use crate::kafka::admin::{Admin, AdminError, ClusterView, TopicView};
+use crate::member::control::Control;
 
 /// Longest wait for the engine, on top of a stop's grace.
 const ENGINE_TIMEOUT: Duration = Duration::from_secs(60);
@@ -29,6 +30,7 @@ pub(crate) struct Hands {
     pub(crate) admin: Arc<Admin>,
     pub(crate) guards: Arc<Guards>,
     pub(crate) clock: Clock,
+    pub(crate) members: Control,
     /// What the run's producers report.
     pub(crate) ledger: Arc<Ledger>,
     /// Ids of topics that recreating has deleted, by their name.

@@ -7,11 +7,13 @@ use std::time::Duration;
 
 use tokio::time::timeout_at;
 
-use super::target::Sight;
-use super::watch::Watch;
+use super::target::{Sight, TargetError};
+use super::watch::{Look, Watch, first_answer};
 use crate::cluster::{Node, NodeState};
 use crate::ids::BrokerId;
-use crate::plan::model::Target;
+use crate::kafka::admin::KeyType;
+use crate::member::control::Control;
+use crate::plan::model::{Coordinator, Target};
 
 /// Longest wait for an answer that only tells what a node was.
 const NICE_TO_KNOW_WITHIN: Duration = Duration::from_millis(500);
@@ -19,6 +21,22 @@ const NICE_TO_KNOW_WITHIN: Duration = Duration::from_millis(500);
 const NEEDED_WITHIN: Duration = Duration::from_secs(5);
 
 impl Watch {
+    /// Replaces a coordinator role by the broker that has it. Other targets are returned unchanged.
+    pub(super) async fn find_coordinator(&self, target: Target, members: &Control) -> Result<Target, TargetError> {
+        let (key_type, key) = match Coordinator::of(&target) {
+            None => return Ok(target),
+            Some(Coordinator::Group(group)) => (KeyType::Group, members.0.get(group).map_or(group, |group| group.id()).to_owned()),
+            Some(Coordinator::Transaction(group, index)) => (KeyType::Transaction, format!("{group}-{index}")),
+        };
+        let find = || async {
+            let brokers = self.running_brokers().await.unwrap_or_default();
+            let requests = brokers.iter().map(|(_, listener)| Box::pin(self.probe.coordinator_of(listener, key_type, &key)) as _);
+            first_answer(requests.collect::<Vec<_>>().into_iter()).await.map_or(Look::NotYet(String::new()), Look::Seen)
+        };
+        let found = self.until(Duration::from_millis(100), NEEDED_WITHIN, find).await;
+        found.map(|(_, node)| Target::Node(node)).map_err(|_| TargetError::NoCoordinator(key.clone()))
+    }
+
     /// What is known now: as much as `target` needs, and of a node that is about to be hurt also what it was, if somebody says so soon.
     pub(super) async fn sight(&self, target: &Target, is_fault: bool) -> Sight {
         let states = self.states().await.unwrap_or_default();

@@ -23,6 +23,7 @@ use crate::clock::{Clock, Moment};
 use crate::cluster::{Cluster, Node};
 use crate::ids::{HostPort, StepNumber};
 use crate::kafka::admin::{Admin, AdminError, ErrorCode};
+use crate::member::control::Control;
 use crate::plan::model::Step;
 use crate::step::{self, Call, Timed};
 
@@ -105,7 +106,15 @@ impl StepRunner {
             .with_patience(Duration::ZERO);
         let watch = Watch { cluster: Arc::clone(&cluster), probe: Arc::new(probe), clock: clock.clone() };
         let ledger = Arc::new(Ledger::new(0));
-        let hands = Hands { cluster, admin: Arc::new(admin), guards, clock: clock.clone(), ledger, gone: Arc::default() };
+        let hands = Hands {
+            cluster,
+            admin: Arc::new(admin),
+            guards,
+            clock: clock.clone(),
+            members: Control::default(),
+            ledger,
+            gone: Arc::default(),
+        };
         Self { seed, crew: Crew { hands, watch, clock, sink, observe_within: OBSERVE_WITHIN } }
     }
 
@@ -119,6 +128,12 @@ impl StepRunner {
     /// Connects the steps to the run's producers.
     pub(crate) fn with_ledger(mut self, ledger: Arc<Ledger>) -> Self {
         self.crew.hands.ledger = ledger;
+        self
+    }
+
+    /// Lets steps act on consumer group members.
+    pub(crate) fn with_members(mut self, members: Control) -> Self {
+        self.crew.hands.members = members;
         self
     }
 
@@ -170,7 +185,8 @@ impl Shift {
         match next {
             Next::Resolve { target, is_fault } => {
                 let sight = self.crew.watch.sight(&target, is_fault).await;
-                self.schedule.resolved(target::resolve(&target, &sight, &mut self.rng));
+                let target = self.crew.watch.find_coordinator(target, &self.crew.hands.members).await;
+                self.schedule.resolved(target.and_then(|target| target::resolve(&target, &sight, &mut self.rng)));
             }
             Next::Begin { step, nodes } => self.crew.requested(step, nodes),
             Next::Unresolved { step, error } => {

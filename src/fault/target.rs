@@ -66,6 +66,9 @@ pub enum TargetError {
     /// Every broker that was made for it has joined.
     #[error("no spare broker is left to add to the cluster")]
     NobodyJoins,
+    /// FindCoordinator fails for this group ID or transactional ID.
+    #[error("no running broker reports a coordinator for `{0}`")]
+    NoCoordinator(String),
 }
 
 /// The nodes that `target` stands for; at least one.

@@ -146,7 +146,7 @@ pub(crate) async fn running_brokers(cluster: &dyn Cluster) -> Result<Vec<(Broker
     Ok(running.into_iter().filter_map(|node| Some((node.id, node.client_listener.as_ref()?))).collect())
 }
 
-async fn first_answer<'a, T>(questions: impl Iterator<Item = BoxFuture<'a, Result<T, AdminError>>>) -> Option<T> {
+pub(super) async fn first_answer<'a, T>(questions: impl Iterator<Item = BoxFuture<'a, Result<T, AdminError>>>) -> Option<T> {
     let questions: Vec<_> = questions.collect();
     if questions.is_empty() {
         return None;

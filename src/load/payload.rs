@@ -127,6 +127,26 @@ pub fn parse(value: &[u8]) -> Option<Identity> {
     })
 }
 
+/// Only the scheduled send time, which saves the checksum.
+#[cfg(feature = "librdkafka")]
+pub(crate) fn due_us(value: &[u8]) -> Option<i64> {
+    Some(i64::from_le_bytes(value.get(GROUP_END..DUE_END).filter(|_| value.starts_with(&MAGIC))?.try_into().ok()?))
+}
+
+/// Distinguishes records that had the same offset at different times.
+pub(crate) fn fingerprint(value: &[u8]) -> u32 {
+    crc32c::crc32c(&value[..value.len().min(DUE_END)])
+}
+
+/// A consumer group's copy of a record keeps the value. Its key is this, then `GROUP/TOPIC/PARTITION/OFFSET`.
+pub(crate) const COPY_KEY_PREFIX: &str = "chaos-copy/";
+
+/// `GROUP/TOPIC/PARTITION` and the offset, if the key is that of a copy.
+pub(crate) fn source_of_copy(key: &[u8]) -> Option<(&str, u64)> {
+    let (source, offset) = str::from_utf8(key.strip_prefix(COPY_KEY_PREFIX.as_bytes())?).ok()?.rsplit_once('/')?;
+    Some((source, offset.parse().ok()?))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

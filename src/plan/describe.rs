@@ -3,13 +3,16 @@
 use std::fmt;
 
 use super::model::{
-    Ceiling, ClientFault, Condition, Down, Layout, LimitChange, PropertyChange, Reassignment, Replication, Reshape, Target,
+    Ceiling, ClientFault, Condition, Coordinator, Down, Layout, LimitChange, PropertyChange, Reassignment, Replication, Reshape, Target,
 };
 use super::secret::mask_properties;
 use super::units::{show_duration, show_size};
 
 impl fmt::Display for Target {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if let Some(role) = Coordinator::of(self) {
+            return role.fmt(f);
+        }
         match self {
             Self::Node(id) => write!(f, "node {id}"),
             Self::LeaderOf(partition) => write!(f, "leader-of({partition})"),

@@ -6,6 +6,7 @@
 use std::num::NonZeroU32;
 use std::time::Duration;
 
+use super::Scenario;
 use super::model::{Active, EngineKind, Load, Plan, ProducerGroup, RequesterGroup};
 use super::timeline::Timeline;
 
@@ -73,13 +74,16 @@ impl Forecast {
         let end = Timeline::of(plan).end_at.expected;
         let nodes = plan.cluster.layout.nodes().len() + usize::from(plan.cluster.joining);
         let brokers = (plan.cluster.layout.brokers().len() + usize::from(plan.cluster.joining)) as u64;
+        // A member with `output` has a second client.
+        let members: u64 =
+            Scenario::of(plan).groups.iter().map(|group| u64::from(group.count) * (1 + u64::from(group.output.is_some()))).sum();
         Self {
             nodes,
             memory_bytes: plan.cluster.memory_bytes.saturating_mul(nodes as u64),
             groups: plan.producers.iter().map(|group| producers(group, brokers, end)).collect(),
             requesters: plan.requesters.iter().map(|group| requesters(group, end)).collect(),
-            consumers: plan.consumers.len() as u64,
-            consumer_connections_max: plan.consumers.len() as u64 * brokers * 2,
+            consumers: plan.consumers.len() as u64 + members,
+            consumer_connections_max: plan.consumers.len() as u64 * brokers * 2 + members * (brokers + 2),
         }
     }
 

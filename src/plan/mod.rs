@@ -8,6 +8,7 @@
 //! Not here: running anything. Called by `cli` and `run`; `step` reads the arguments of steps; everything else reads only [`model`].
 
 pub(crate) mod check;
+pub(crate) mod consumer_config;
 pub(crate) mod describe;
 mod diagnostic;
 pub mod forecast;
@@ -21,6 +22,7 @@ mod scenario;
 pub mod schema;
 pub(crate) mod secret;
 pub mod show;
+pub(crate) mod show_groups;
 mod syntax;
 pub mod template;
 pub mod timeline;

@@ -31,8 +31,8 @@ const VALUES: &str = "\
 | rate | `\"20/s\"`, `\"0.5/s\"`, `\"30/min\"`, `\"100/h\"`; producers also accept `\"max\"` |
 | size | `\"100 B\"`, `\"16 KiB\"`, `\"384 MiB\"`, `\"1 MB\"`; kB, MB and GB are decimal |
 | name | Up to 200 letters, digits, `.`, `_` and `-` |
-| role | `\"leader-of(orders/0)\"`, `\"follower-of(orders/0)\"`, `\"controller\"`, `\"random\"`, `\"all\"`; resolved when the step runs |
-| condition | `\"isr-full\"`, `\"caught-up\"`, `\"clients-recovered\"`, `\"leader-of(orders/0)\"`, or a duration |
+| role | `\"leader-of(orders/0)\"`, `\"follower-of(orders/0)\"`, `\"coordinator-of(GROUP)\"`, `\"transaction-coordinator-of(GROUP/0)\"`, `\"controller\"`, `\"random\"`, `\"all\"`; resolved when the step runs |
+| condition | `\"isr-full\"`, `\"caught-up\"`, `\"clients-recovered\"`, `\"groups-stable\"`, `\"leader-of(orders/0)\"`, or a duration |
 | properties | `{ \"min.insync.replicas\" = 2 }`; quote names that contain dots. Values are strings, numbers or booleans. |
 ";
 
@@ -50,7 +50,7 @@ const PROPERTIES: &str = "
 
 Plans use the property names of the Java producer 4.3, and validation rejects the values that Java rejects. Unless noted, the native
 producer implements a property as Java does. Other engines follow their own clients. `compression.type = \"zstd\"` requires a build
-with the `zstd` Cargo feature, because that codec is written in C; the other codecs are always available.
+with the default `zstd` Cargo feature, because that codec is written in C; the other codecs are always available.
 
 | Property | Values | Notes |
 |---|---|---|
@@ -217,6 +217,7 @@ fn takes(kind: &Kind) -> String {
         Kind::Duration => "duration".to_owned(),
         Kind::Size { min, max } => format!("`\"{}\"` to `\"{}\"`", show_size(*min), show_size(*max)),
         Kind::SizeOrNone { min, max } => format!("`\"{}\"` to `\"{}\"`, or `\"none\"`", show_size(*min), show_size(*max)),
+        Kind::Ratio => "0 to 1".to_owned(),
         Kind::CpusOrNone => {
             let cores = |thousandths: &u64| *thousandths as f64 / 1000.0;
             format!("{} to {} cores, or `\"none\"`", cores(CPU_THOUSANDTHS.start()), cores(CPU_THOUSANDTHS.end()))

@@ -77,6 +77,7 @@ fn value(kind: &Kind, definitions: &mut Map<String, Value>) -> Value {
         Kind::Duration => json!({ "type": "string", "pattern": DURATION_PATTERN }),
         Kind::Size { .. } => json!({ "type": "string", "pattern": SIZE_PATTERN }),
         Kind::SizeOrNone { .. } => json!({ "anyOf": [{ "const": "none" }, { "type": "string", "pattern": SIZE_PATTERN }] }),
+        Kind::Ratio => json!({ "type": "number", "minimum": 0, "maximum": 1 }),
         Kind::CpusOrNone => {
             let cores = |thousandths: &u64| *thousandths as f64 / 1000.0;
             let (least, most) = (cores(CPU_THOUSANDTHS.start()), cores(CPU_THOUSANDTHS.end()));

@@ -14,6 +14,7 @@ use super::model::{
 use super::secret::mask_properties;
 use super::timeline::{Estimate, Timeline};
 use super::units::{show_duration, show_size};
+use super::{Scenario, show_groups};
 use crate::ids::TopicName;
 
 /// The plan as text, with a line end.
@@ -26,9 +27,12 @@ pub fn text(plan: &Plan) -> String {
     lines.push(String::new());
     section(&mut lines, "cluster", cluster(plan));
     section(&mut lines, "topics", topics(&plan.topics));
-    section(&mut lines, "producers", plan.producers.iter().flat_map(group).collect());
+    let Scenario { groups, transactions, .. } = Scenario::of(plan);
+    let producers = |spec: &ProducerGroup| group(spec).into_iter().chain(transactions.get(&spec.name).map(show_groups::transaction));
+    section(&mut lines, "producers", plan.producers.iter().flat_map(producers).collect());
     section(&mut lines, "requesters", plan.requesters.iter().flat_map(requesters).collect());
     section(&mut lines, "consumers", plan.consumers.iter().map(consumer).collect());
+    section(&mut lines, "groups", groups.iter().flat_map(show_groups::text).collect());
     section(&mut lines, "audit", audit(plan));
     section(&mut lines, "time", time(plan));
     section(&mut lines, "expect", plan.expectations.iter().map(ToString::to_string).collect());
@@ -83,7 +87,7 @@ fn network(mode: NetworkMode) -> &'static str {
     }
 }
 
-fn properties(config: &BTreeMap<String, String>) -> Option<String> {
+pub(super) fn properties(config: &BTreeMap<String, String>) -> Option<String> {
     let each: Vec<String> = mask_properties(config).iter().map(|(key, value)| format!("{key} = {value}")).collect();
     (!each.is_empty()).then(|| each.join(", "))
 }
@@ -212,7 +216,10 @@ fn rounds(step: &Step, depth: usize) -> Vec<String> {
 /// The plan as JSON: the same facts, for scripts. Times are milliseconds from the start of the load, sizes are bytes.
 #[must_use]
 pub fn json(plan: &Plan) -> Value {
-    let timeline = Timeline::of(plan);
+    let scenario = Scenario::of(plan);
+    let timeline = Timeline::with(plan, &scenario);
+    let transactions: BTreeMap<_, _> =
+        scenario.transactions.iter().map(|(name, spec)| (name, show_groups::transaction_json(spec))).collect();
     let cluster = &plan.cluster;
     let nodes = |ids: Vec<crate::ids::BrokerId>| ids.into_iter().map(|id| id.0).collect::<Vec<_>>();
     json!({
@@ -236,6 +243,8 @@ pub fn json(plan: &Plan) -> Value {
         "producers": plan.producers.iter().map(group_json).collect::<Vec<_>>(),
         "requesters": plan.requesters.iter().map(requesters_json).collect::<Vec<_>>(),
         "consumers": plan.consumers.iter().map(|group| json!({ "name": group.name, "topics": group.topics })).collect::<Vec<_>>(),
+        "consumer_groups": scenario.groups.iter().map(show_groups::json).collect::<Vec<_>>(),
+        "transactions": transactions,
         "audit": { "read": if plan.audit.is_on { "all" } else { "none" }, "within_ms": ms(plan.audit.within) },
         "phases": { "steady_at_ms": ms(timeline.steady_at), "steps_at_ms": ms(timeline.steps_at) },
         "steps": timeline.steps.iter().map(|(at, step)| step_json(step, Some(*at))).collect::<Vec<_>>(),
@@ -311,6 +320,6 @@ fn estimate_json(estimate: Estimate) -> Value {
     json!({ "least": ms(estimate.least), "expected": ms(estimate.expected), "most": ms(estimate.most) })
 }
 
-fn ms(time: Duration) -> u64 {
+pub(super) fn ms(time: Duration) -> u64 {
     u64::try_from(time.as_millis()).unwrap_or(u64::MAX)
 }

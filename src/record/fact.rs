@@ -11,6 +11,7 @@ use crate::ids::{BrokerId, LeaderEpoch, PartitionIndex, ProducerIndex, StepNumbe
 pub use crate::record::audit::{AuditCounts, AuditEnded, AuditPair, AuditPartition, EpochStart, LostPlace, LostRecords};
 use crate::record::broker::BrokerSecond;
 pub use crate::record::consumers::{ConsumerInfo, ConsumerSecond};
+pub use crate::record::groups::GroupFact;
 use crate::record::layer::{BrokerShows, ControllerImage, ControllerRecord, ProbeSecond};
 pub use crate::record::process::{ClientProcess, GeneratorSecond};
 pub use crate::record::requesters::{RequesterInfo, RequesterSecond};
@@ -346,6 +347,8 @@ pub enum Fact {
     RequesterSecond(Box<RequesterSecond>),
     /// A consumer's figures of one second.
     ConsumerSecond(Box<ConsumerSecond>),
+    /// An observation of a consumer group or of transactions.
+    ConsumerGroup(Box<GroupFact>),
     /// A producer's counts over its whole life, told when it ends.
     ProducerTotals {
         /// The group.

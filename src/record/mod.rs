@@ -16,6 +16,7 @@ pub mod fact;
 pub mod files;
 pub mod folder;
 pub(crate) mod format;
+pub(crate) mod groups;
 pub mod histogram;
 pub mod last;
 pub mod layer;

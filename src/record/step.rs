@@ -138,6 +138,25 @@ impl StepRecord {
         sender.strip_prefix("clients").map(|rest| rest.strip_prefix(" of "))
     }
 
+    /// The topic whose partitions or records the step changes.
+    pub(crate) fn topic(&self) -> Option<&str> {
+        use StepKind::*;
+        let has_topic =
+            matches!(self.kind()?, AddPartitions | CreateTopic | DeleteTopic | RecreateTopic | ElectLeaders | Reassign | DeleteRecords);
+        self.target.split([' ', '/']).next().filter(|_| has_topic)
+    }
+
+    /// For a step on consumer group members: the group, and the member if it names one.
+    pub(crate) fn members(&self) -> Option<(&str, Option<&str>)> {
+        use StepKind::*;
+        let mut words = self.target.split(' ');
+        match (self.kind()?, words.next()?, words.next()?) {
+            (Kill | Stop | Start | Restart | Pause | Unpause, "member", name) => name.split_once('/').map(|(group, at)| (group, Some(at))),
+            (Rolling | Scale, "group", name) => Some((name, None)),
+            _ => None,
+        }
+    }
+
     fn add_detail(&mut self, detail: &str) {
         if detail.is_empty() || self.detail == detail {
             return;

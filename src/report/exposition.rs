@@ -4,6 +4,7 @@
 //! Names, labels and units are an interface; `docs/reference/output.md` lists them, and a test holds it to that.
 
 mod families;
+pub(crate) mod groups;
 #[cfg(test)]
 mod tests;
 

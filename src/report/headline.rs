@@ -1,9 +1,11 @@
 //! The key numbers of a run, worded once for the terminal, Markdown and HTML.
 
 use crate::analyze::findings::{Findings, GroupFinding};
+use crate::analyze::groups::model::ConsumerGroup;
 use crate::analyze::incident::model::Diagnosis;
 use crate::analyze::summary;
 use crate::digits::{bytes, grouped};
+use crate::record::groups::TransactionCounts;
 use crate::report::text::format::{span_ms, span_us};
 
 /// A record is worth a line if it waited twice as long as any outage, and this much more.
@@ -34,10 +36,12 @@ impl Headline {
         let is_alarming = findings.totals.ok < findings.totals.due || findings.audit.as_ref().is_some_and(|audit| is_damaged(audit.totals));
         let rows = [
             Some(Row { label: "Records", text: summary::records(findings), is_alarming }),
+            groups(&diagnosis.consumer_groups),
+            transactions(diagnosis),
             stuck(diagnosis).or_else(|| slowest(findings, diagnosis)),
             throughput(findings, diagnosis),
             Some(metadata(findings, diagnosis)),
-            consumers(findings),
+            consumers(findings, diagnosis),
         ];
         Self { qualifier, rows: rows.into_iter().flatten().collect() }
     }
@@ -58,7 +62,14 @@ fn slowest(findings: &Findings, diagnosis: &Diagnosis) -> Option<Row> {
     };
     let (waited_us, group) = findings.groups.iter().filter_map(|group| Some((longest_us(group)?, &group.name))).max()?;
     let whole = diagnosis.incidents.iter().filter_map(|incident| incident.overlap.as_ref()).map(|overlap| overlap.outage_ms);
-    let outage_ms = diagnosis.incidents.iter().map(|incident| incident.longest_outage_ms).chain(whole).max().unwrap_or(0);
+    let outage_ms = diagnosis
+        .incidents
+        .iter()
+        .filter(|incident| !incident.is_of_group())
+        .map(|incident| incident.longest_outage_ms)
+        .chain(whole)
+        .max()
+        .unwrap_or(0);
     let text = format!("a record of `{group}` waited {} while others were acknowledged", span_us(waited_us));
     (waited_us / 1_000 > (2 * outage_ms + SLOWEST_MARGIN_MS).unsigned_abs()).then_some(Row { label: "Slowest", text, is_alarming: true })
 }
@@ -94,12 +105,50 @@ fn metadata(findings: &Findings, diagnosis: &Diagnosis) -> Row {
     Row { label: "Metadata", text, is_alarming: false }
 }
 
-fn consumers(findings: &Findings) -> Option<Row> {
-    let all = Some(&findings.consumers).filter(|all| !all.is_empty())?;
+fn consumers(findings: &Findings, diagnosis: &Diagnosis) -> Option<Row> {
+    let readers = findings.consumers.iter().filter(|reader| diagnosis.consumer_groups.iter().all(|group| group.name != reader.name));
+    let all = Some(readers.collect::<Vec<_>>()).filter(|all| !all.is_empty())?;
     let mut text = format!("{} records read", grouped(all.iter().map(|consumer| consumer.records).sum()));
     let worst_us = all.iter().filter_map(|consumer| consumer.after.or(consumer.baseline)).map(|times| times.p99_us).max();
     text.extend(worst_us.map(|p99_us| format!(", end-to-end p99 {}", span_us(p99_us))));
     let truncations: u64 = all.iter().filter_map(|consumer| consumer.errors.get("LOG_TRUNCATION")).sum();
     text.extend((truncations > 0).then(|| format!("; log truncations after reading: {}", grouped(truncations))));
     Some(Row { label: "Consumers", text, is_alarming: truncations > 0 })
+}
+
+/// Skipped and reprocessed records always appear; the rarer findings only when there are some.
+fn groups(all: &[ConsumerGroup]) -> Option<Row> {
+    let sum = |of: fn(&ConsumerGroup) -> Option<u64>| all.iter().filter_map(of).reduce(|sum, count| sum + count);
+    let mut text = format!("{} processed", grouped(sum(|group| Some(group.totals.processed))?));
+    let findings = [
+        (sum(|group| group.totals.skipped), "skipped", true),
+        (sum(|group| group.totals.reprocessed), "reprocessed", true),
+        (sum(|group| group.output_lost), "lost in output", true),
+        (sum(|group| group.output_duplicated), "duplicated in output", true),
+        (sum(|group| group.totals.out_of_order), "out of order", false),
+        (sum(|group| group.totals.truncated), "read and later truncated", false),
+        (sum(|group| Some(group.totals.two_owners)), "processed by a former owner", false),
+        (sum(|group| group.totals.aborted_seen), "read from aborted transactions", false),
+        (sum(|group| Some(group.totals.uncertain_reports)), "batches uncertain after a kill", false),
+    ];
+    for (count, name, is_always_shown) in findings {
+        text.extend(count.filter(|count| is_always_shown || *count > 0).map(|count| format!(", {} {name}", grouped(count))));
+    }
+    let unaudited: Vec<&str> = all.iter().filter(|group| group.not_audited.is_some()).map(|group| group.name.as_str()).collect();
+    text.extend((!unaudited.is_empty()).then(|| format!("; skipped and reprocessed unknown for {} (not audited)", unaudited.join(", "))));
+    Some(Row { label: "Groups", text, is_alarming: findings.iter().any(|(count, name, _)| *count > Some(0) && *name != "reprocessed") })
+}
+
+fn transactions(diagnosis: &Diagnosis) -> Option<Row> {
+    let sum = |of: fn(&TransactionCounts) -> Option<u64>| diagnosis.transactions.values().filter_map(of).reduce(|sum, count| sum + count);
+    let (committed, aborted) = (sum(|counts| Some(counts.committed))?, sum(|counts| Some(counts.aborted))?);
+    let mut text = format!("{} transactions committed, {} aborted", grouped(committed), grouped(aborted));
+    text.extend(
+        sum(|counts| Some(counts.indeterminate)).filter(|count| *count > 0).map(|count| format!(", {} indeterminate", grouped(count))),
+    );
+    let not_atomic = sum(|counts| counts.not_atomic);
+    text.extend(not_atomic.map(|count| format!(", {} not atomic", grouped(count))));
+    let blocked_ms = diagnosis.consumer_groups.iter().map(|group| group.totals.longest_blocked_ms).max().filter(|ms| *ms > 0);
+    text.extend(blocked_ms.map(|ms| format!("; readers blocked for up to {}", span_ms(ms))));
+    Some(Row { label: "Atomicity", text, is_alarming: not_atomic > Some(0) })
 }

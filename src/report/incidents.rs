@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use crate::analyze::incident::model::Incident;
+use crate::analyze::incident::model::{Diagnosis, Incident};
 use crate::record::error::Result;
 use crate::record::files::{cell, replace_table};
 
@@ -11,8 +11,13 @@ pub(super) const INCIDENTS: &str = "incidents.csv";
 const COLUMNS: &str = "incident,name,steps,start_ms,end_ms,cause,layer,node,group,partition,stalled_pairs,total_pairs,never_recovered,\
                        longest_outage_ms,is_partial,overlap_incidents,overlap_outage_ms,breakdown,advice";
 
-pub(super) fn write(folder: &Path, incidents: &[Incident]) -> Result<()> {
-    replace_table(&folder.join(INCIDENTS), COLUMNS, incidents.iter().map(cells))
+pub(super) fn write(folder: &Path, diagnosis: &Diagnosis) -> Result<()> {
+    if !diagnosis.consumer_groups.is_empty() {
+        super::group_files::write(folder, &diagnosis.consumer_groups)?;
+        let rows = diagnosis.incidents.iter().flat_map(Incident::rows).filter(Incident::is_of_group);
+        replace_table(&folder.join("group-incidents.csv"), COLUMNS, rows.map(|row| cells(&row)))?;
+    }
+    replace_table(&folder.join(INCIDENTS), COLUMNS, diagnosis.incidents.iter().map(cells))
 }
 
 fn joined(items: impl IntoIterator<Item = impl ToString>, separator: &str) -> String {

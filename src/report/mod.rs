@@ -6,6 +6,7 @@
 
 pub mod compare;
 pub mod exposition;
+mod group_files;
 pub(crate) mod headline;
 pub mod html;
 mod incidents;

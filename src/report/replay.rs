@@ -127,7 +127,7 @@ impl Replay {
         let content = page_of(&self.analysis, &self.findings)?.ok_or_else(|| ReplayError::NoRun { folder: self.folder.clone() })?;
         let path = self.folder.join(REPORT);
         replace(&path, content.as_bytes())?;
-        incidents::write(&self.folder, &self.analysis.diagnosis().incidents)?;
+        incidents::write(&self.folder, self.analysis.diagnosis())?;
         Ok(path)
     }
 

@@ -91,6 +91,10 @@ impl Results {
         &self.folder
     }
 
+    pub(crate) fn analysis(&self) -> &Analysis {
+        &self.analysis
+    }
+
     fn write_page(&self, findings: &Findings) -> Result<()> {
         let path = self.folder.file(REPORT);
         let content = page_of(&self.analysis, findings).map_err(|source| RecordError::Json { path: path.clone(), source })?;
@@ -98,7 +102,7 @@ impl Results {
     }
 
     fn write_run(&self, findings: &Findings) -> Result<()> {
-        incidents::write(self.folder.path(), &self.analysis.diagnosis().incidents)?;
+        incidents::write(self.folder.path(), self.analysis.diagnosis())?;
         let path = self.folder.file(RUN);
         let Some(run) = self.analysis.run() else { return Ok(()) };
         let left_out =

@@ -9,6 +9,7 @@ use crate::record::fact::RunStarted;
 use crate::report::headline::Headline;
 use crate::report::html::REPORT;
 use crate::report::markdown::{self, escape};
+use crate::report::text::consumer_groups::{OVERVIEW, overview};
 use crate::report::text::format::{moment_ms, wrapped};
 use crate::report::text::style::Style;
 use crate::report::text::table::{Table, fitted};
@@ -42,7 +43,9 @@ pub(crate) struct Summary<'a> {
 
 impl Summary<'_> {
     pub(crate) fn render(self, colour: bool) -> String {
-        let paragraphs = if self.view == View::Markdown { self.markdown() } else { self.text(Style { colour }) };
+        let diagnosis = &self.diagnosis.in_rows();
+        let this = Summary { diagnosis, ..self };
+        let paragraphs = if self.view == View::Markdown { this.markdown() } else { this.text(Style { colour }) };
         let paragraphs: Vec<String> = paragraphs.iter().filter(|lines| !lines.is_empty()).map(|lines| lines.join("\n")).collect();
         paragraphs.join("\n\n") + "\n"
     }
@@ -75,7 +78,7 @@ impl Summary<'_> {
         let mut listed = self.diagnosis.by_severity();
         listed.extend(self.diagnosis.incidents.iter().filter(|incident| incident.cause == Cause::None));
         let rest = listed.split_off(self.limit(INCIDENTS_MAX).min(listed.len()));
-        listed.sort_by_key(|incident| incident.incident);
+        listed.sort_by_key(|incident| (incident.incident, incident.is_of_group()));
         let stalling = rest.iter().filter(|incident| incident.stalled_pairs > 0).count();
         let more = (!rest.is_empty()).then(|| format!("{} more with --details, {stalling} of them with an outage.", rest.len()));
         (listed, more.into_iter().chain(self.limited(overlaps(self.diagnosis))).collect())
@@ -84,7 +87,10 @@ impl Summary<'_> {
     /// The worst incident of each cause.
     fn explained(&self) -> Vec<&Incident> {
         let mut causes = std::collections::BTreeSet::new();
-        self.diagnosis.by_severity().into_iter().filter(|incident| causes.insert(incident.cause)).take(self.limit(CAUSES_MAX)).collect()
+        let mut incidents = self.diagnosis.by_severity();
+        // This cause only repeats that of the writers.
+        incidents.sort_by_key(|incident| incident.cause == Cause::NoReadableRecords && !incident.has_skips());
+        incidents.into_iter().filter(|incident| causes.insert(incident.cause)).take(self.limit(CAUSES_MAX)).collect()
     }
 
     fn text(self, style: Style) -> Vec<Vec<String>> {
@@ -96,9 +102,16 @@ impl Summary<'_> {
         top.extend(
             self.limited(findings.reasons.clone()).iter().flat_map(|reason| labelled("Reason", reason)).map(|line| style.bad(&line)),
         );
+        let mut groups = Table::new(&OVERVIEW).within(WIDTH + 2);
+        self.diagnosis.consumer_groups.iter().for_each(|group| groups.row(overview(group)));
         let prose = |sentences: Vec<String>| sentences.iter().flat_map(|sentence| wrapped(sentence, WIDTH)).collect::<Vec<_>>();
         let (listed, remarks) = self.listed();
-        let mut paragraphs = vec![top, prose(self.notes()), [table(&listed, style), prose(remarks)].concat()];
+        let mut paragraphs = vec![
+            top,
+            prose(self.notes()),
+            groups.lines(style).iter().map(|line| line.replacen("  ", "", 1)).collect(),
+            [table(&listed, style), prose(remarks)].concat(),
+        ];
         let explained = self.explained();
         for incident in &explained {
             let mut lines: Vec<String> = labelled(&format!("Incident {}", incident.incident), &incident.explanation).collect();
@@ -132,6 +145,11 @@ impl Summary<'_> {
         top.extend(items("Warning", text::head::all_warnings(findings)));
         let mut paragraphs = vec![vec![format!("## {}: {} ({})", escape(self.name()), findings.verdict.word(), headline.qualifier)], top];
         let (listed, remarks) = self.listed();
+        let groups: Vec<Vec<String>> = self.diagnosis.consumer_groups.iter().map(overview).collect();
+        if !groups.is_empty() {
+            paragraphs
+                .push(markdown::table(&OVERVIEW.map(|title| title.trim_start_matches('<')), &groups).lines().map(str::to_owned).collect());
+        }
         if !listed.is_empty() {
             let rows: Vec<Vec<String>> = listed.iter().map(|incident| cells(incident, usize::MAX).into()).collect();
             paragraphs.push(markdown::table(&["Incident", "Stalled", "Longest", "Cause"], &rows).lines().map(str::to_owned).collect());

@@ -13,9 +13,10 @@ use crate::clock::Clock;
 use crate::cluster::Cluster;
 use crate::digits::grouped;
 use crate::load::payload;
-use crate::plan::model::Plan;
+use crate::plan::{Scenario, model::Plan};
 use crate::record::last;
 use crate::record::sink::FactSink;
+use crate::step::{StepKind, flatten};
 use crate::ui::Screen;
 
 /// How often the screen says how far reading is.
@@ -23,6 +24,10 @@ const TELL_EVERY: Duration = Duration::from_secs(1);
 
 /// Reads everything and tells what is there. May be dropped half-way: then nothing is told.
 pub(super) async fn audit(plan: &Plan, cluster: &dyn Cluster, ledger: &Ledger, clock: &Clock, screen: &Screen, told: &FactSink) {
+    let steps = Scenario::of(plan).steps;
+    let deletions =
+        flatten(&steps).into_iter().filter(|step| matches!(step.operation.kind, StepKind::DeleteTopic | StepKind::RecreateTopic));
+    ledger.claims().deleted = deletions.map(|step| step.operation.target.as_str().into()).collect();
     let index = Arc::new(ledger.take());
     let job = reader::Job {
         clock: clock.clone(),

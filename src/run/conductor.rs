@@ -39,6 +39,7 @@ use crate::engine::generator::Generator;
 use crate::engine::workload::Workload;
 use crate::fault::{Guards, StepRunner};
 use crate::kafka::admin::Admin;
+use crate::member::control::Control;
 use crate::plan::Scenario;
 use crate::plan::model::Plan;
 use crate::probe::BrokerProbe;
@@ -286,7 +287,7 @@ impl Run<'_> {
             topics::delete_left_over(&admin, cluster.nodes(), plan).await?;
         }
         topics::create(&admin, cluster.nodes(), &plan.topics).await?;
-        self.screen.stage("preparing producers");
+        self.screen.stage("preparing clients");
         if let Some(relay) = cluster.relay() {
             relay.set_consumers(plan.consumers.iter().map(|consumer| consumer.name.clone()));
         }
@@ -329,6 +330,9 @@ impl Run<'_> {
             Arc::clone(&guards),
             Arc::new(NudgingSteps::new(Arc::clone(&step_facts), &prober)),
         );
+        let mut members = Control::default();
+        self.workloads.iter().for_each(|workload| workload.register(&mut members));
+        let runner = runner.with_members(members);
         let steps = async {
             // What failed is in the facts, and with them in the verdict.
             let _summary = runner.with_ledger(Arc::clone(ledger)).run_timed(&Scenario::of(plan).steps, steps_at).await;
@@ -361,6 +365,8 @@ impl Run<'_> {
     /// Reads the topics back, unless the run is to end.
     async fn audit(&self, cluster: &dyn Deployment, ledger: &Ledger, facts: &FactSink) {
         let plan = &self.request.plan;
+        // A complete audit repeats these totals with its findings.
+        ledger.claims().transactions.facts(None).into_iter().for_each(|fact| facts.emit(self.clock.now(), fact));
         let why = if plan.audit.is_on {
             self.screen.stage("auditing topics");
             let audit = audit::audit(plan, cluster, ledger, self.clock, self.screen, facts);

@@ -23,7 +23,7 @@ use crate::record::fact::Stamped;
 use crate::record::files::RUN;
 use crate::record::folder::RunFolder;
 use crate::record::sink::FactSource;
-use crate::report::exposition;
+use crate::report::exposition::{self, groups::GroupPage};
 use crate::report::junit::Suite;
 use crate::report::results::Results;
 use crate::report::summary::{Summary, View};
@@ -96,7 +96,7 @@ impl Intake {
         let results = Results::create(folder)?;
         let ended = CancellationToken::new();
         let (tx, outcome) = oneshot::channel();
-        let metrics = page.map(|page| (page, Meters::default()));
+        let metrics = page.map(|page| (page, Meters::default(), GroupPage::default()));
         let reader = Reader { results, source, screen, stop, narrator: Narrator::default(), live: Live::default(), metrics, failure: None };
         // Timers and the stream are all that this runtime has to serve.
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().map_err(RunError::Thread)?;
@@ -132,7 +132,7 @@ struct Reader {
     narrator: Narrator,
     live: Live,
     /// Where figures for Prometheus go; `None`: nobody wants them.
-    metrics: Option<(Page, Meters)>,
+    metrics: Option<(Page, Meters, GroupPage)>,
     /// The first file error. Facts are still read then, so that nobody's stream fills up, but nothing is written.
     failure: Option<RecordError>,
 }
@@ -175,7 +175,7 @@ impl Reader {
         tracing::trace!(?fact);
         self.attempt(|results| results.write(fact));
         let recovered = self.live.fold(fact);
-        if let Some((_, meters)) = &mut self.metrics {
+        if let Some((_, meters, _)) = &mut self.metrics {
             meters.fold(fact);
         }
         let line = self.narrator.line(fact);
@@ -185,9 +185,9 @@ impl Reader {
         }
     }
 
-    fn set_page(&self) {
-        if let Some((page, meters)) = &self.metrics {
-            page.set(exposition::text(meters, self.live.groups()));
+    fn set_page(&mut self) {
+        if let Some((page, meters, groups)) = &mut self.metrics {
+            page.set(exposition::text(meters, self.live.groups()) + groups.update(self.results.analysis()));
         }
     }
 

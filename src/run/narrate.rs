@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use crate::analyze::live::Recovered;
 use crate::ids::{BrokerId, StepNumber};
 use crate::record::fact::{Fact, Stamped, StepOutcome};
+use crate::record::groups::GroupEvent;
 use crate::ui::colour::Tone;
 
 /// A group that has recovered from a step may stall again and again as the cluster settles; only such stalls are told then.
@@ -60,6 +61,13 @@ impl Narrator {
             Fact::GroupStarted { group, warnings } if !warnings.is_empty() => {
                 Some((Tone::Warning, format!("{group}: {}", warnings.join("; "))))
             }
+            Fact::ConsumerGroup(fact) => match &fact.event {
+                GroupEvent::Failed(failure) => Some((Tone::Bad, at(time_us, &failure.describe(&fact.group)))),
+                GroupEvent::Coordinator { view: Some(view), .. } if time_us >= 0 && view.state == "Stable" => {
+                    Some((Tone::Faint, at(time_us, &format!("{}: stable, members: {}", fact.group, view.processes.len()))))
+                }
+                _ => None,
+            },
             Fact::FactsLost { count } => {
                 Some((Tone::Bad, at(time_us, &format!("{count} events were dropped because the event queue was full"))))
             }

@@ -13,6 +13,7 @@ mod elect_leaders;
 mod kind;
 mod limit;
 pub(crate) mod link;
+mod member;
 mod network;
 mod node;
 mod operation;
@@ -25,6 +26,7 @@ mod recreate_topic;
 mod repeat;
 mod restart;
 mod rolling;
+mod scale;
 mod text;
 mod wait;
 
@@ -62,4 +64,5 @@ kind::table! {
         Repeat = repeat::KIND,
     }
     DeleteRecords = delete_records::KIND,
+    Scale = scale::KIND,
 }

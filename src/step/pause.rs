@@ -1,21 +1,30 @@
 //! `pause` and its repair `unpause`.
 
-use super::node::{self, BROKER, NODE, ONE_TARGET};
+use super::member::{self, MEMBER, NODE_OR_MEMBER};
+use super::node::{self, BROKER, NODE};
 use super::prelude::*;
+use crate::member::control::Act;
 
-static PAUSE_KEYS: Table = arguments("`pause`", "pause", "Freezes a node's processes.", &[BROKER, NODE], ONE_TARGET);
-static UNPAUSE_KEYS: Table = arguments("`unpause`", "unpause", "Resumes a paused node.", &[BROKER, NODE], ONE_TARGET);
+static PAUSE_KEYS: Table = arguments("`pause`", "pause", "Freezes a node or member.", &[BROKER, NODE, MEMBER], NODE_OR_MEMBER);
+static UNPAUSE_KEYS: Table = arguments("`unpause`", "unpause", "Resumes a paused node or member.", &[BROKER, NODE, MEMBER], NODE_OR_MEMBER);
 
 pub(super) static PAUSE: Definition = define(&PAUSE_KEYS, Effect::Fault(NodeEffect::Paused), read_pause, "pause = { broker = 2 }")
-    .about("Freezes a node without closing its connections.");
+    .about("Freezes a node or member without closing its connections.");
 pub(super) static UNPAUSE: Definition =
-    define(&UNPAUSE_KEYS, Effect::Repair(NodeEffect::Running), read_unpause, "unpause = { broker = 2 }").about("Resumes a paused node.");
+    define(&UNPAUSE_KEYS, Effect::Repair(NodeEffect::Running), read_unpause, "unpause = { broker = 2 }")
+        .about("Resumes a paused node or member.");
 
 fn read_pause(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
+    if arguments.has("member") {
+        return member::read(arguments, Act::Pause, scene);
+    }
     node::read(arguments, Change::Pause, scene).map(pause)
 }
 
 fn read_unpause(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
+    if arguments.has("member") {
+        return member::read(arguments, Act::Unpause, scene);
+    }
     node::read(arguments, Change::Unpause, scene).map(unpause)
 }
 

@@ -1,15 +1,17 @@
 //! `kill` and `stop`, and their repair `start`.
 
-use super::node::{self, BROKER, NODE, ONE_TARGET};
+use super::member::{self, MEMBER, NODE_OR_MEMBER};
+use super::node::{self, BROKER, NODE};
 use super::prelude::*;
+use crate::member::control::Act;
 
 /// Time for a controlled shutdown.
 pub(super) const GRACE: Key =
     key("grace", Kind::Duration, Default("30s"), "grace = \"30s\"", "Time allowed for a controlled shutdown before SIGKILL.");
-static KILL_KEYS: Table = arguments("`kill`", "kill", "Sends SIGKILL to a node.", &[BROKER, NODE], ONE_TARGET);
+static KILL_KEYS: Table = arguments("`kill`", "kill", "Sends SIGKILL to a node or member.", &[BROKER, NODE, MEMBER], NODE_OR_MEMBER);
 static STOP_KEYS: Table =
-    arguments("`stop`", "stop", "Sends SIGTERM, then SIGKILL after the grace period.", &[BROKER, NODE, GRACE], ONE_TARGET);
-static START_KEYS: Table = arguments("`start`", "start", "Starts a node that is down.", &[BROKER, NODE], ONE_TARGET);
+    arguments("`stop`", "stop", "Sends SIGTERM, then SIGKILL after the grace period.", &[BROKER, NODE, MEMBER, GRACE], NODE_OR_MEMBER);
+static START_KEYS: Table = arguments("`start`", "start", "Starts a node or member that is down.", &[BROKER, NODE, MEMBER], NODE_OR_MEMBER);
 
 pub(super) static KILL: Definition = define(&KILL_KEYS, Effect::Fault(NodeEffect::Exited), read_kill, "kill = { broker = 2 }");
 pub(super) static STOP: Definition =
@@ -20,15 +22,24 @@ pub(super) static START: Definition = define(&START_KEYS, Effect::Repair(NodeEff
 const SHUTDOWN: Duration = Duration::from_secs(2);
 
 fn read_kill(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
+    if arguments.has("member") {
+        return member::read(arguments, Act::Kill, scene);
+    }
     Some(take_down(node::read(arguments, Change::TakeDown, scene)?, Down::Kill))
 }
 
 fn read_stop(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     let grace = arguments.duration("grace");
+    if arguments.has("member") {
+        return member::read(arguments, Act::Stop(grace?), scene);
+    }
     Some(take_down(node::read(arguments, Change::TakeDown, scene)?, Down::Stop { grace: grace? }))
 }
 
 fn read_start(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
+    if arguments.has("member") {
+        return member::read(arguments, Act::Start, scene);
+    }
     node::read(arguments, Change::Start, scene).map(start)
 }
 

@@ -1,25 +1,29 @@
 //! `restart`: a `kill` or `stop`, a delay, and a `start`.
 
-use super::node::{self, BROKER, NODE, ONE_TARGET};
+use super::member::{self, MEMBER, NODE_OR_MEMBER};
+use super::node::{self, BROKER, NODE};
 use super::prelude::*;
 use super::process::{GRACE, start, take_down};
 
 /// Time between down and up.
-pub(super) const DOWN: Key = key("down", Kind::Duration, Default("4s"), "down = \"4s\"", "How long a node stays down.");
+pub(super) const DOWN: Key = key("down", Kind::Duration, Default("4s"), "down = \"4s\"", "How long it stays down.");
 /// Kill or stop.
 pub(super) const HOW: Kind = Kind::Choice { words: &["kill", "stop"], later: &[] };
 static KEYS: Table = arguments(
     "`restart`",
     "restart",
-    "Kills or stops a node, waits, and starts it again.",
-    &[BROKER, NODE, key("how", HOW, Default("kill"), "how = \"stop\"", "Shutdown method."), GRACE, DOWN],
-    ONE_TARGET,
+    "Kills or stops a node or member, waits, and starts it again.",
+    &[BROKER, NODE, MEMBER, key("how", HOW, Default("kill"), "how = \"stop\"", "Shutdown method."), GRACE, DOWN],
+    NODE_OR_MEMBER,
 );
 
 pub(super) static KIND: Definition = define(&KEYS, Effect::Group, read, "restart = { broker = 2, down = \"4s\" }");
 
 fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     let (how, down) = (down_by("how", arguments, scene), arguments.duration("down"));
+    if arguments.has("member") {
+        return member::read_restart(arguments, how?, down?, scene);
+    }
     let target = node::read(arguments, Change::Restart, scene)?;
     if target == Target::All {
         warn_if_all_restart(arguments.span_of("broker"), scene);

@@ -9,16 +9,17 @@ use super::wait::{self, CONDITION, Until, WITHIN};
 static KEYS: Table = arguments(
     "`rolling`",
     "rolling",
-    "Restarts brokers one at a time.",
+    "Restarts brokers or group members one at a time.",
     &[
         key("restart", HOW, Default("kill"), "restart = \"stop\"", "Shutdown method."),
         key("brokers", Kind::Brokers, Default("all"), "brokers = [1, 2, 3]", "Brokers in restart order. \"all\" uses ID order."),
+        key("group", NAME, Optional, "group = \"billing\"", "Consumer group whose members restart, instead of brokers."),
         GRACE,
         DOWN,
         key("then", CONDITION, Optional, "then = \"isr-full\"", "Condition to wait for after each restart. Default: no wait."),
         WITHIN,
     ],
-    &[],
+    &[OneOf { keys: &["brokers", "group"], required: false }],
 );
 
 pub(super) static KIND: Definition = define(&KEYS, Effect::Group, read, "rolling = { restart = \"kill\", then = \"isr-full\" }");
@@ -36,6 +37,9 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     if arguments.has("within") && (!arguments.has("then") || then.as_ref().and_then(Until::time).is_some()) {
         let problem = Problem::error(arguments.key_span("within"), "`within` requires a condition in `then`");
         scene.report(problem.hint("add `then = \"isr-full\"`, or remove `within`"));
+    }
+    if arguments.has("group") {
+        return super::member::read_rolling(&arguments.text("group")?, (how?, down?), then.as_ref().zip(within), scene);
     }
     let each = match &brokers {
         Some(brokers) => brokers.clone(),
@@ -64,7 +68,7 @@ fn roll(brokers: &[BrokerId], place: Range<usize>, scene: &mut Scene<'_>) {
 /// Empty `brokers` means all.
 pub(super) fn operation(brokers: Vec<BrokerId>, how: Down, down: Duration, then: Option<Until>, within: Duration) -> Operation {
     // Clients recover before the restarted broker is back, and taking the next one down then would leave two down.
-    let rejoined = matches!(then, Some(Until::ClientsRecovered)).then_some(Until::Public(Condition::IsrFull));
+    let rejoined = matches!(then, Some(Until::ClientsRecovered | Until::GroupsStable)).then_some(Until::Public(Condition::IsrFull));
     let waits: Vec<Operation> = rejoined.iter().chain(&then).map(|until| wait::operation(until, within)).collect();
     let (listed, longest_wait) = (brokers.clone(), if rejoined.is_some() { 2 * within } else { within });
     let parts = Arc::new(move |all: Vec<BrokerId>| {

@@ -20,7 +20,7 @@ static KEYS: Table = arguments(
             CONDITION,
             Required,
             "for = \"isr-full\"",
-            "isr-full, caught-up, clients-recovered, leader-of(TOPIC/PARTITION), or a duration.",
+            "isr-full, caught-up, clients-recovered, groups-stable, leader-of(TOPIC/PARTITION), or a duration.",
         ),
         key("is", NODE_ID, Optional, "is = 2", "Required leader for `leader-of`. Default: any broker."),
         WITHIN,
@@ -32,7 +32,8 @@ pub(super) static KIND: Definition = define(&KEYS, Effect::Wait, read, "wait = {
 
 const CLIENTS_RECOVERED: &str = "clients-recovered";
 /// Conditions as "did you mean" knows them.
-const CONDITIONS: [&str; 4] = ["isr-full", "caught-up", CLIENTS_RECOVERED, "leader-of(TOPIC/PARTITION)"];
+const GROUPS_STABLE: &str = "groups-stable";
+const CONDITIONS: [&str; 5] = ["isr-full", "caught-up", CLIENTS_RECOVERED, GROUPS_STABLE, "leader-of(TOPIC/PARTITION)"];
 
 /// A condition that a step waits for with nothing known about why.
 const EXPECTED: Duration = Duration::from_secs(5);
@@ -45,6 +46,8 @@ const LOOK_EVERY: Duration = Duration::from_millis(100);
 pub(super) enum Until {
     Public(Condition),
     ClientsRecovered,
+    /// Every consumer group is stable, and running members own all its partitions.
+    GroupsStable,
 }
 
 impl Until {
@@ -61,6 +64,7 @@ impl Until {
         match self {
             Self::Public(condition) => condition.to_string(),
             Self::ClientsRecovered => CLIENTS_RECOVERED.to_owned(),
+            Self::GroupsStable => GROUPS_STABLE.to_owned(),
         }
     }
 }
@@ -89,6 +93,13 @@ pub(super) fn condition(key: &str, fields: &Fields<'_>, scene: &Scene<'_>) -> Op
     match text.value {
         "isr-full" => return Some(Until::Public(Condition::IsrFull)),
         "caught-up" => return Some(Until::Public(Condition::CaughtUp)),
+        GROUPS_STABLE => {
+            if scene.members.groups.is_empty() {
+                let problem = Problem::error(text.span, "`groups-stable` requires a consumer group, but the plan has none");
+                scene.report(problem.hint("add `[[consumer-groups]]`, or wait for \"clients-recovered\""));
+            }
+            return Some(Until::GroupsStable);
+        }
         CLIENTS_RECOVERED => {
             if !scene.has_producers {
                 let problem = Problem::error(text.span, "`clients-recovered` requires producers, but the plan has none");
@@ -132,9 +143,13 @@ async fn perform(step: Attempt, (until, within): (Until, Duration)) -> Confirmed
     step.request();
     let held = match until {
         Until::Public(condition) => step.watch.condition(&condition, within).await,
-        Until::ClientsRecovered => {
+        Until::ClientsRecovered | Until::GroupsStable => {
             let (service, since) = (&step.hands.ledger.service, step.hands.clock.now());
-            step.watch.until(LOOK_EVERY, within, || async { service.served_since(since).map_or_else(Look::NotYet, Look::Seen) }).await
+            let check = || {
+                step.hands.members.stable_since(since)?;
+                if matches!(until, Until::GroupsStable) { Ok("all groups are stable".to_owned()) } else { service.served_since(since) }
+            };
+            step.watch.until(LOOK_EVERY, within, || async { check().map_or_else(Look::NotYet, Look::Seen) }).await
         }
     };
     let (at, detail) = held.map_err(|why| Outcome::Failed(format!("the condition was not met within {within:?}: {why}")))?;
@@ -196,7 +211,7 @@ fn isr_full(running: &[BrokerId], view: &ClusterView) -> Result<(), String> {
     if let Some(missing) = running.iter().find(|id| !view.lists(**id)) {
         return Err(format!("does not list broker {missing}"));
     }
-    for topic in view.topics.iter().filter(|topic| !topic.is_internal) {
+    for topic in &view.topics {
         if let Some(error) = topic.error {
             return Err(format!("topic {}: {error}", topic.name));
         }
@@ -255,7 +270,8 @@ mod tests {
         let rows = [
             (&[1, 2][..], view(&[1, 2], &[2, 1], false), ""),
             (&[1, 2], view(&[1, 2], &[1], false), "orders/0 has ISR [1] of [1, 2]"),
-            (&[1, 2], view(&[1, 2], &[1], true), ""),
+            // Offset commits and transactions depend on internal topics.
+            (&[1, 2], view(&[1, 2], &[1], true), "orders/0 has ISR [1] of [1, 2]"),
             (&[1, 2], view(&[1], &[1, 2], false), "does not list broker 2"),
             // Just killed: the controller has not noticed, and every view still says "full".
             (&[1], view(&[1, 2], &[1, 2], false), "orders/0 has a replica on broker 2, which is not running"),

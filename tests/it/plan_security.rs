@@ -36,7 +36,7 @@ fn what_cannot_be_had_with_security_is_an_error() {
     let tls = secured("protocol = \"SSL\"");
     assert!(problems(&tls).is_empty(), "{}", problems(&tls));
     let by = |engine: &str| problems(&tls.replacen("rate =", &format!("engine = \"{engine}\"\nrate ="), 1)).to_string();
-    assert!(by("librdkafka").contains("the librdkafka engine does not support SSL"), "{}", by("librdkafka"));
+    assert_eq!(by("librdkafka"), "");
     assert_eq!(by("java"), "");
     let hurt = |text: &str| text.replacen(KILL, "link = { from = \"clients\", to = 2, fault = \"reset\", for = \"2s\" }", 1);
     let said = problems(&hurt(&tls)).to_string();

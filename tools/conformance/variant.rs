@@ -198,15 +198,10 @@ mod tests {
         for text in plans {
             let variant = derive(&text, &CLIENTS, &|_| None).unwrap();
             let (original, derived) = (plan::parse("original", &text).unwrap().plan, plan::parse("derived", &variant.text).unwrap().plan);
-            // The C client is built without TLS and SASL.
             let (left_out, clients) =
-                if original.cluster.security.is_some() { (original.producers.len(), CLIENTS.len() - 1) } else { (0, CLIENTS.len()) };
+                if original.name == "exactly-once" { (original.producers.len(), CLIENTS.len() - 1) } else { (0, CLIENTS.len()) };
             assert_eq!(variant.left_out.len(), left_out, "{}: {:?}", variant.plan, variant.left_out);
-            assert!(
-                variant.left_out.iter().all(|why| why.ends_with("the librdkafka engine does not support SASL_SSL")),
-                "{:?}",
-                variant.left_out
-            );
+            assert!(variant.left_out.iter().all(|why| why.ends_with("the native engine has no transactions")), "{:?}", variant.left_out);
             assert_eq!(derived.producers.len(), original.producers.len() * clients);
             assert_eq!((&derived.cluster, &derived.topics, derived.phases), (&original.cluster, &original.topics, original.phases));
             assert_eq!(tables(&variant.text.parse().unwrap(), "step"), tables(&text.parse().unwrap(), "step"));

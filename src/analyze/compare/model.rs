@@ -79,7 +79,7 @@ impl fmt::Display for FigureName {
 
 /// Figures that are asked about first, by the windows in which they are: what a change costs in outages and records, what it costs in
 /// latency, and what being told of it costs in requests and CPU.
-const MAIN: [(&str, &[&str]); 15] = [
+const MAIN: [(&str, &[&str]); 21] = [
     ("outage.max", &["steps"]),
     ("outage.median", &["steps"]),
     ("records.failed", &["run"]),
@@ -95,6 +95,12 @@ const MAIN: [(&str, &[&str]); 15] = [
     ("broker.cpu-percent", &["baseline", "run"]),
     ("first-ack.median", &["run"]),
     ("first-ack.max", &["run"]),
+    ("group.pause.max", &["run"]),
+    ("group.skipped", &["run"]),
+    ("group.reprocessed", &["run"]),
+    ("group.rebalances", &["run"]),
+    ("group.revoked", &["run"]),
+    ("group.output.duplicated", &["run"]),
 ];
 
 impl FigureName {

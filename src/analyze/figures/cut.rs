@@ -7,11 +7,12 @@ use super::outages::Outages;
 use super::{FigureKey, Selection, Unknown};
 use crate::analyze::Analysis;
 use crate::analyze::findings::{Findings, GroupFinding};
+use crate::analyze::groups::model::Totals;
 use crate::analyze::outage::Hit;
 use crate::analyze::storm::clients::Covered;
 use crate::analyze::storm::over::Over;
 use crate::analyze::window::StepWindow;
-use crate::plan::model::{Asker, Metric, Window};
+use crate::plan::model::{Asker, GroupMetric, Metric, Window};
 
 /// All that figures are taken from.
 #[derive(Debug)]
@@ -59,6 +60,7 @@ pub(super) struct Cut<'a> {
     pub(super) group: Option<&'a str>,
     pub(super) latencies: OnceCell<Latencies>,
     pub(super) outages: OnceCell<Outages>,
+    pub(super) group_totals: OnceCell<Vec<Totals>>,
     /// Of producers, and of requesters.
     pub(super) asked: [OnceCell<Result<Vec<Over>, Unknown>>; 2],
 }
@@ -70,8 +72,8 @@ impl<'a> Cut<'a> {
         selection: &'a Result<Selection, Unknown>,
         group: Option<&'a str>,
     ) -> Self {
-        let (latencies, outages, asked) = Default::default();
-        Self { measured, window, selection, group, latencies, outages, asked }
+        let (latencies, outages, group_totals, asked) = Default::default();
+        Self { measured, window, selection, group, latencies, outages, group_totals, asked }
     }
 
     /// The metric's value, or why there is none.
@@ -95,7 +97,9 @@ impl<'a> Cut<'a> {
             Metric::ConsumersRecords => self.consumed(),
             Metric::RequestersOk => self.of_requesters(|finding| finding.ok),
             Metric::RequestersFailed => self.of_requesters(|finding| finding.failed),
-            Metric::Layer(layer, point) => self.layer(layer, point),
+            Metric::Layer(layer, point) => {
+                GroupMetric::of(metric).map_or_else(|| self.layer(layer, point), |metric| self.of_groups(metric))
+            }
             Metric::GrowthCached(point) => self.growth(point, |growth| growth.cached_ms),
             Metric::GrowthFirstUse(point) => self.growth(point, |growth| growth.first_use_ms),
             Metric::GrowthNever => self.growth_never(),

@@ -7,6 +7,7 @@
 mod audited;
 mod consumed;
 mod cut;
+mod groups;
 mod load;
 mod outages;
 mod requests;
@@ -25,7 +26,7 @@ use self::selection::Selection;
 use crate::analyze::Analysis;
 use crate::analyze::findings::Findings;
 use crate::analyze::parts::STEPS_MAX;
-use crate::plan::model::{Groups, Metric, Unit, Window};
+use crate::plan::model::{GroupMetric, Groups, Metric, Unit, Window};
 use crate::step::Effect;
 
 /// Which figure.
@@ -85,6 +86,9 @@ pub enum Unknown {
     /// No probe read the controller's log.
     #[error("the metadata log was not read")]
     NotLooked,
+    /// The event that ends the measured time did not happen.
+    #[error("{0}")]
+    Never(&'static str),
 }
 
 impl Figure {
@@ -130,6 +134,7 @@ impl Analysis {
     #[must_use]
     pub fn figures(&self, findings: &Findings) -> Vec<Figure> {
         let measured = Measured::of(self, findings);
+        let has_groups = !self.settings.consumer_groups.is_empty() || !self.settings.transactions.is_empty();
         let mut figures = Vec::new();
         for window in self.windows() {
             let selection = self.select(&window, &[]);
@@ -137,6 +142,7 @@ impl Analysis {
                 for group in self.group_choices(findings, groups) {
                     let cut = Cut::new(&measured, &window, &selection, group);
                     let metrics = Metric::all().iter().filter(|info| info.groups == groups && info.windows.know(&window));
+                    let metrics = metrics.filter(|info| has_groups || GroupMetric::of(info.metric).is_none());
                     figures.extend(metrics.map(|info| Figure {
                         key: FigureKey { metric: info.metric, group: group.map(str::to_owned), window: window.clone() },
                         value: cut.value(info.metric),

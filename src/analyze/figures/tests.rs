@@ -375,7 +375,7 @@ fn all_figures_are_listed_once_and_are_what_they_are_alone() {
     let keys: BTreeSet<&FigureKey> = figures.iter().map(|figure| &figure.key).collect();
     assert_eq!(keys.len(), figures.len());
     for info in Metric::all().iter().filter(|info| !matches!(info.groups, Groups::Requesters | Groups::Consumers)) {
-        assert!(keys.contains(&FigureKey::of(info.metric)), "{}", info.name);
+        assert_eq!(keys.contains(&FigureKey::of(info.metric)), !info.name.starts_with("transactions."), "{}", info.name);
     }
     let has = |window: &str| keys.iter().any(|key| key.window == Window::read(window));
     let listed = ["step 1", "step 2", "kill", "start", "restart", "step 3", "wait"].map(has);

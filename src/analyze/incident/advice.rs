@@ -21,18 +21,29 @@ pub(super) struct Subject<'a> {
 }
 
 /// A setting, its value in this run, and the arguments of `--vary` and `--along` that change it.
-struct Trial {
-    setting: &'static str,
-    value: Option<String>,
-    changes: Vec<String>,
+pub(super) struct Trial {
+    pub(super) setting: &'static str,
+    pub(super) value: Option<String>,
+    pub(super) changes: Vec<String>,
 }
 
-fn change(path: &str, from: impl Display, to: impl Display) -> String {
+impl Trial {
+    pub(super) fn advice(self, settings: &Settings, change: &str, trade_off: &str) -> Advice {
+        let Self { setting, value, changes } = self;
+        let command = settings.plan.as_ref().filter(|_| !changes.is_empty()).map(|plan| {
+            let changes: Vec<String> = changes.iter().map(|change| quoted(change)).collect();
+            format!("chaos compare {} --vary {}", quoted(&plan.source.path), changes.join(" --along "))
+        });
+        Advice { setting: setting.to_owned(), value, change: change.to_owned(), trade_off: trade_off.to_owned(), command }
+    }
+}
+
+pub(super) fn change(path: &str, from: impl Display, to: impl Display) -> String {
     format!("{path}={from},{to}")
 }
 
 /// A property with a lower value, if `lower` gives one.
-fn lowered(owner: &str, property: Property, value: Option<i64>, lower: impl Fn(i64) -> i64) -> Trial {
+pub(super) fn lowered(owner: &str, property: Property, value: Option<i64>, lower: impl Fn(i64) -> i64) -> Trial {
     let path = format!("{owner}.config.\"{}\"", property.name);
     let changes = value.filter(|value| lower(*value) < *value).map(|value| change(&path, value, lower(value)));
     Trial { setting: property.name, value: value.map(|value| value.to_string()), changes: changes.into_iter().collect() }
@@ -108,16 +119,14 @@ pub(super) fn of(subject: &Subject<'_>) -> Vec<Advice> {
             "Set it to 1 so that no batch can overtake a rejected one.",
             "The producer sends only one request per round trip to each broker.",
         ),
+        // The causes of consumer groups: see `group_advice`.
+        _ => Vec::new(),
     }
 }
 
 impl Subject<'_> {
-    fn advice(&self, Trial { setting, value, changes }: Trial, change: &str, trade_off: &str) -> Advice {
-        let command = self.settings.plan.as_ref().filter(|_| !changes.is_empty()).map(|plan| {
-            let changes: Vec<String> = changes.iter().map(|change| quoted(change)).collect();
-            format!("chaos compare {} --vary {}", quoted(&plan.source.path), changes.join(" --along "))
-        });
-        Advice { setting: setting.to_owned(), value, change: change.to_owned(), trade_off: trade_off.to_owned(), command }
+    fn advice(&self, trial: Trial, change: &str, trade_off: &str) -> Advice {
+        trial.advice(self.settings, change, trade_off)
     }
 
     fn group(&self) -> &str {
@@ -231,7 +240,7 @@ impl Subject<'_> {
 }
 
 /// The path of a named entry of a list in the plan.
-fn entry(list: &str, name: &str) -> String {
+pub(super) fn entry(list: &str, name: &str) -> String {
     if name.contains('.') { format!("{list}.\"{name}\"") } else { format!("{list}.{name}") }
 }
 

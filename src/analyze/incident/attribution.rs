@@ -110,7 +110,8 @@ impl Attribution {
     }
 
     fn can_cause(&self, episode: usize, origin: Origin) -> bool {
-        !origin.is_local || origin.node.is_some_and(|node| self.episodes[episode].nodes.contains(&node))
+        let Episode { first, nodes, .. } = &self.episodes[episode];
+        first.members().is_none() && (!origin.is_local || origin.node.is_some_and(|node| nodes.contains(&node)))
     }
 
     /// Of the episodes that could still have effects, the one with the most recent step.

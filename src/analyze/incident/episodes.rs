@@ -25,8 +25,9 @@ impl Episode {
         self.first.requested_us
     }
 
+    /// Whether it is a fault of the cluster or of a link.
     pub(super) fn is_fault(&self) -> bool {
-        matches!(self.first.effect(), Effect::Fault(_))
+        matches!(self.first.effect(), Effect::Fault(_)) && self.first.members().is_none()
     }
 
     /// A degraded link or node can stall clients at any time. The cluster settles without a node that is down.
@@ -50,7 +51,7 @@ impl Episode {
         let parent = step.parent.filter(|_| step.parent == self.first.parent).and_then(|parent| steps.get(parent));
         let is_simultaneous = |fault: &StepRecord| fault.action == step.action && step.requested_us - fault.requested_us <= TOGETHER_US;
         parent.is_some_and(|parent| parent.effect() != Effect::Group)
-            || (!self.is_degradation() && self.unrepaired.first().is_some_and(is_simultaneous))
+            || (!self.is_degradation() && step.members() == self.first.members() && self.unrepaired.first().is_some_and(is_simultaneous))
     }
 
     fn add(&mut self, window: usize, step: &StepRecord) {
@@ -95,5 +96,5 @@ fn repairs(step: &StepRecord, fault: &StepRecord) -> bool {
         }
         _ => false,
     };
-    fits && (covers(step, fault) || covers(fault, step))
+    fits && step.members() == fault.members() && (covers(step, fault) || covers(fault, step))
 }

@@ -10,13 +10,15 @@
 mod advice;
 pub(super) mod attribution;
 mod episodes;
+mod group_advice;
+mod groups;
 pub(crate) mod model;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use self::advice::Subject;
 use self::attribution::{Attribution, BACKLOG_US, Share};
-use self::model::{Cause, Incident, Overlap, Segment};
+use self::model::{Cause, GroupImpact, Incident, Overlap, Segment};
 use crate::analyze::Analysis;
 use crate::analyze::layers::findings::LayerFinding;
 use crate::analyze::layers::path::{self, Explainer, Origin, Reason, Why};
@@ -47,12 +49,16 @@ pub(super) fn incidents(analysis: &Analysis, explainer: &Explainer<'_>, layers: 
     let mut all: Vec<(Incident, Vec<Share>)> = Vec::new();
     for (at, episode) in attribution.episodes.iter().enumerate() {
         let shares = by_episode.remove(&Some(at)).unwrap_or_default();
-        if !shares.is_empty() || !matches!(episode.first.effect(), Effect::Repair(_)) {
-            all.push((builder.of_episode(at, &shares), shares));
+        let impacts = groups::impacts(analysis, Some(at));
+        if !shares.is_empty() || !impacts.is_empty() || !matches!(episode.first.effect(), Effect::Repair(_)) {
+            all.push((with_groups(builder.of_episode(at, &shares), impacts), shares));
         }
     }
     all.extend(unexplained(by_episode.remove(&None).unwrap_or_default()).into_iter().map(|shares| (builder.without_step(&shares), shares)));
     all.extend(builder.stuck().into_iter().map(|incident| (incident, Vec::new())));
+    for impact in groups::impacts(analysis, None) {
+        all.push((with_groups(stepless(impact.during.start, impact.during.end), vec![impact]), Vec::new()));
+    }
     all.sort_by_key(|(incident, _)| incident.start_ms);
     numbered(all)
 }
@@ -89,6 +95,19 @@ fn numbered(all: Vec<(Incident, Vec<Share>)>) -> Vec<Incident> {
     (1..).zip(all).map(marked).collect()
 }
 
+fn with_groups(incident: Incident, consumer_groups: Vec<GroupImpact>) -> Incident {
+    let incident = Incident { consumer_groups, ..incident };
+    let worst = incident
+        .consumer_groups
+        .first()
+        .filter(|impact| incident.cause == Cause::None || incident.stalled_pairs == 0 && impact.totals.paused_partitions > 0);
+    worst.map(|impact| incident.seen_by(impact)).unwrap_or(incident)
+}
+
+fn stepless(from_us: i64, until_us: i64) -> Incident {
+    harmless(format!("no step (at {} s)", seconds(from_us)), Vec::new(), from_us, Some(until_us))
+}
+
 fn harmless(name: String, steps: Vec<u32>, start_us: i64, end_us: Option<i64>) -> Incident {
     Incident {
         incident: 0,
@@ -110,6 +129,7 @@ fn harmless(name: String, steps: Vec<u32>, start_us: i64, end_us: Option<i64>) -
         breakdown: Vec::new(),
         explanation: "No producer stalled for longer than the outage threshold.".to_owned(),
         advice: Vec::new(),
+        consumer_groups: Vec::new(),
     }
 }
 
@@ -143,7 +163,7 @@ impl Builder<'_> {
     fn without_step(&self, shares: &[Share]) -> Incident {
         let (from_us, until_us) =
             shares.iter().fold((i64::MAX, i64::MIN), |(from, until), share| (share.from_us.min(from), share.until_us.max(until)));
-        let mut incident = harmless(format!("no step (at {} s)", seconds(from_us)), Vec::new(), from_us, Some(until_us));
+        let mut incident = stepless(from_us, until_us);
         self.measure(&mut incident, shares, from_us, until_us);
         incident
     }

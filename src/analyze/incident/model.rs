@@ -2,12 +2,17 @@
 //!
 //! Times are in milliseconds since the start of `steady`.
 
+use std::collections::BTreeMap;
+use std::ops::Range;
+
 use serde::{Serialize, Serializer};
 
 use crate::analyze::consumers::ConsumerError;
+use crate::analyze::groups::model::{ConsumerGroup, Totals};
 use crate::analyze::load::Traffic;
+use crate::record::groups::TransactionCounts;
 
-/// Why records were not acknowledged.
+/// Why records were not acknowledged, or not processed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Cause {
     SessionTimeout,
@@ -23,6 +28,18 @@ pub(crate) enum Cause {
     SlowBroker,
     StorageError,
     SequenceStuck,
+    MemberSessionTimeout,
+    MemberDown,
+    Rebalance,
+    StateLoad,
+    MaxPollInterval,
+    SlowProcessing,
+    CoordinatorUnavailable,
+    NoReadableRecords,
+    OpenTransaction,
+    FetchStalled,
+    CommittedBeforeProcessing,
+    OffsetReset,
     None,
     Unknown,
 }
@@ -43,6 +60,18 @@ impl Cause {
             Self::SlowBroker => "slow broker",
             Self::StorageError => "storage error",
             Self::SequenceStuck => "sequence stuck",
+            Self::MemberSessionTimeout => "member session timeout",
+            Self::MemberDown => "member down",
+            Self::Rebalance => "rebalance",
+            Self::StateLoad => "state load",
+            Self::MaxPollInterval => "max poll interval",
+            Self::SlowProcessing => "slow processing",
+            Self::CoordinatorUnavailable => "coordinator unavailable",
+            Self::NoReadableRecords => "no readable records",
+            Self::OpenTransaction => "open transaction",
+            Self::FetchStalled => "fetch stalled",
+            Self::CommittedBeforeProcessing => "committed before processing",
+            Self::OffsetReset => "offset reset",
             Self::None => "none",
             Self::Unknown => "unknown",
         }
@@ -68,13 +97,21 @@ pub(crate) struct Diagnosis {
     pub(crate) incidents: Vec<Incident>,
     pub(crate) traffic: Traffic,
     pub(crate) consumer_errors: Vec<ConsumerError>,
+    pub(crate) consumer_groups: Vec<ConsumerGroup>,
+    /// By producer group or consumer group.
+    pub(crate) transactions: BTreeMap<String, TransactionCounts>,
 }
 
 impl Diagnosis {
+    /// With [`Incident::rows`] in place of each incident.
+    pub(crate) fn in_rows(&self) -> Self {
+        Self { incidents: self.incidents.iter().flat_map(Incident::rows).collect(), ..self.clone() }
+    }
+
     /// The incidents that affected clients, the worst first.
     pub(crate) fn by_severity(&self) -> Vec<&Incident> {
         let mut incidents: Vec<&Incident> = self.incidents.iter().filter(|incident| incident.cause != Cause::None).collect();
-        incidents.sort_by_key(|incident| (incident.never_recovered == 0, -incident.longest_outage_ms));
+        incidents.sort_by_key(|incident| (!incident.has_skips(), incident.never_recovered == 0, -incident.longest_outage_ms));
         incidents
     }
 }
@@ -108,9 +145,69 @@ pub(crate) struct Incident {
     pub(crate) breakdown: Vec<Segment>,
     pub(crate) explanation: String,
     pub(crate) advice: Vec<Advice>,
+    /// The longest pause first. If no producer was affected, the fields above describe the first, and `layer` is [`GROUP_LAYER`].
+    pub(crate) consumer_groups: Vec<GroupImpact>,
+}
+
+pub(crate) const GROUP_LAYER: &str = "consumer_group";
+
+/// What an incident cost one consumer group.
+#[derive(Clone, Debug, Serialize)]
+pub(crate) struct GroupImpact {
+    pub(crate) name: String,
+    pub(crate) cause: Cause,
+    pub(crate) partition: Option<String>,
+    pub(crate) total_partitions: u64,
+    #[serde(flatten)]
+    pub(crate) totals: Totals,
+    /// Of the longest pause.
+    pub(crate) breakdown: Vec<Segment>,
+    pub(crate) explanation: String,
+    pub(crate) advice: Vec<Advice>,
+    #[serde(skip)]
+    pub(crate) during: Range<i64>,
 }
 
 impl Incident {
+    pub(crate) fn is_of_group(&self) -> bool {
+        self.layer.as_deref() == Some(GROUP_LAYER)
+    }
+
+    /// Lost records outweigh any delay.
+    pub(crate) fn has_skips(&self) -> bool {
+        self.consumer_groups.iter().any(|impact| self.group.as_ref() == Some(&impact.name) && impact.totals.skipped > Some(0))
+    }
+
+    /// The incident as one group saw it: pairs are its partitions, and outages its pauses.
+    pub(super) fn seen_by(&self, impact: &GroupImpact) -> Self {
+        let GroupImpact { name, cause, partition, total_partitions, totals, breakdown, explanation, advice, .. } = impact.clone();
+        Self {
+            cause,
+            layer: Some(GROUP_LAYER.to_owned()),
+            node: None,
+            group: Some(name),
+            partition,
+            stalled_pairs: totals.paused_partitions,
+            total_pairs: total_partitions,
+            never_recovered: totals.paused_at_end,
+            longest_outage_ms: totals.longest_pause_ms,
+            overlap: None,
+            breakdown,
+            explanation,
+            advice,
+            ..self.clone()
+        }
+    }
+
+    /// Rows for a report: the incident, then each affected group that it does not already describe.
+    pub(crate) fn rows(&self) -> impl Iterator<Item = Self> {
+        let groups = self.consumer_groups.iter().map(|impact| {
+            let is_named = self.name.split([' ', '/']).skip(2).any(|word| word == impact.name);
+            Self { name: if is_named { self.name.clone() } else { format!("{}: {}", impact.name, self.name) }, ..self.seen_by(impact) }
+        });
+        (!self.is_of_group()).then(|| self.clone()).into_iter().chain(groups)
+    }
+
     /// The breakdown summed by cause, in order of first appearance.
     pub(crate) fn by_cause(&self) -> Vec<(Cause, i64)> {
         let mut sums: Vec<(Cause, i64)> = Vec::new();

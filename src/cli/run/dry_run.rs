@@ -13,7 +13,7 @@ use crate::digits::{bytes, grouped};
 use crate::plan::forecast::{Forecast, GroupForecast, RequesterForecast};
 use crate::plan::model::{Action, EngineKind, NetworkMode, Plan, Step};
 use crate::plan::timeline::{Estimate, Timeline};
-use crate::plan::{show, units};
+use crate::plan::{Scenario, show, show_groups, units};
 use crate::report::text::format::wrapped;
 use crate::report::text::style::Style;
 use crate::report::text::table::{Table, WIDTH};
@@ -42,6 +42,8 @@ fn text(plan: &Plan, warnings: &[String], style: Style) -> String {
     lines.extend(wrapped(&needs(plan, &forecast), WIDTH));
     part(&mut lines, "Timeline from the start of the load", time_line(plan).lines(style), style);
     part(&mut lines, "Load", load(&forecast).lines(style), style);
+    let groups = Scenario::of(plan).groups.iter().flat_map(show_groups::text).map(|line| format!("  {line}")).collect();
+    part(&mut lines, "Consumer groups", groups, style);
     part(&mut lines, "Requesters", requesters(&forecast).lines(style), style);
     let expected = plan.expectations.iter().map(|expectation| format!("  {expectation}")).collect();
     part(&mut lines, "Expectations", expected, style);
@@ -75,8 +77,10 @@ fn needs(plan: &Plan, forecast: &Forecast) -> String {
         grouped(forecast.clients()),
         grouped(forecast.connections_max()),
     );
-    let foreign: Vec<&str> =
-        plan.producers.iter().filter(|group| group.engine == EngineKind::Java).map(|group| group.name.as_str()).collect();
+    let groups = Scenario::of(plan).groups;
+    let engines =
+        plan.producers.iter().map(|group| (&group.name, group.engine)).chain(groups.iter().map(|group| (&group.name, group.engine)));
+    let foreign: Vec<&str> = engines.filter(|(_, engine)| *engine == EngineKind::Java).map(|(name, _)| name.as_str()).collect();
     if !foreign.is_empty() {
         text.push_str(&format!(" The clients of {} run in separate JVMs, which need additional memory.", foreign.join(", ")));
     }

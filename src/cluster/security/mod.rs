@@ -44,6 +44,21 @@ pub struct AccessParts {
 }
 
 impl AccessParts {
+    /// The same access in librdkafka's property names.
+    pub(crate) fn librdkafka_properties(&self) -> Vec<(&'static str, Secret)> {
+        let mut properties =
+            vec![("security.protocol", Secret::new(security::protocol(self.authority.is_some(), self.credentials.is_some())))];
+        properties.extend(self.authority.as_deref().map(|authority| ("ssl.ca.pem", Secret::new(authority))));
+        if let Some(ClientCertificate { chain, key }) = self.certificate.clone() {
+            properties.extend([("ssl.certificate.pem", Secret::new(chain)), ("ssl.key.pem", key)]);
+        }
+        if let Some(Credentials { mechanism, user, password }) = self.credentials.clone() {
+            properties.extend([("sasl.mechanism", Secret::new(mechanism.name())), ("sasl.username", Secret::new(user))]);
+            properties.push(("sasl.password", password));
+        }
+        properties
+    }
+
     /// What a client of Kafka's own is told, beside where to go: properties, some of which are secret.
     #[must_use]
     pub fn java_properties(&self) -> Vec<(&'static str, Secret)> {

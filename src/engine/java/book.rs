@@ -96,6 +96,9 @@ impl Book {
         for wait in line.waits {
             self.waited(&wait)?;
         }
+        if let Some((producer, transaction)) = line.transaction {
+            self.recorder.ledger.claims().transactions.enter(&self.recorder.name, ProducerIndex(producer), transaction);
+        }
         self.late(&line.late);
         self.records(&line.records)?;
         let lost = line.untold + line.metadata_lost;

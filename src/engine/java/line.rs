@@ -4,6 +4,8 @@
 
 use serde::Deserialize;
 
+use crate::audit::consumed::transactions::Transaction;
+
 /// Longest line that is taken: far above what the program writes at once.
 pub(super) const LINE_BYTES_MAX: usize = 16 << 20;
 
@@ -36,6 +38,8 @@ pub(super) struct Line {
     pub(super) records: Vec<RecordLine>,
     /// So many outcomes did not fit into the program's bound.
     pub(super) untold: u64,
+    /// A producer and one of its transactions.
+    pub(super) transaction: Option<(u32, Transaction)>,
     /// Records that are stuck in `send`: producer, position of the topic, due time. `None`: nothing is said of that.
     pub(super) blocked: Option<Vec<(u32, usize, i64)>>,
     /// Clients: age of the metadata in milliseconds, free bytes of `buffer.memory`.

@@ -18,7 +18,7 @@ use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, ready};
 
 use crate::clock::Moment;
-use crate::cluster::guest::GuestRequest;
+use crate::cluster::guest::{GuestHost, GuestRequest};
 use crate::cluster::java_image::JavaImage;
 use crate::engine::java::book::{Book, Schedule};
 use crate::engine::java::handle::{JavaHandle, Start};
@@ -28,7 +28,7 @@ use crate::engine::recorder::tells::Tells;
 use crate::engine::recorder::{GroupRecorder, lock};
 use crate::engine::workload::Starting;
 use crate::engine::{Engine, EngineContext, EngineError, GroupHandle, Stage, schedule};
-use crate::plan::model::ProducerGroup;
+use crate::plan::model::{ProducerGroup, TransactionSpec};
 use crate::record::fact::Fact;
 
 /// Most producers of a group: each has a thread of its own in the JVM, because `send` may block, and most have a client with another one.
@@ -47,6 +47,23 @@ const HEAP_BYTES_MAX: u64 = 8 << 30;
 pub struct JavaEngine {
     prepared: Mutex<Option<Program>>,
     version: OnceLock<String>,
+    transaction: Option<TransactionSpec>,
+}
+
+impl JavaEngine {
+    pub(super) fn new(transaction: Option<TransactionSpec>) -> Self {
+        Self { transaction, ..Self::default() }
+    }
+}
+
+/// The driver's image, if it was built from this version's sources.
+pub(super) async fn image(group: &str, host: &GuestHost, kafka: &str) -> Result<String, EngineError> {
+    let missing = |image, state| EngineError::ImageMissing { group: group.to_owned(), image, state, mend: JavaImage::mend(kafka) };
+    match JavaImage::find(host.daemon(), kafka).await.map_err(|source| EngineError::Container { group: group.to_owned(), source })? {
+        JavaImage::Ready(image) => Ok(image),
+        JavaImage::Stale(image) => Err(missing(image, "was built for a different version of chaos")),
+        JavaImage::Missing(image) => Err(missing(image, "was not found")),
+    }
 }
 
 /// A group that is too large for one JVM.
@@ -73,7 +90,7 @@ impl Engine for JavaEngine {
 
     fn prepare<'a>(&'a self, group: &'a ProducerGroup, stage: &'a Stage) -> BoxFuture<'a, Result<(), EngineError>> {
         async move {
-            let program = prepare(group, stage).await?;
+            let program = prepare(group, self.transaction, stage).await?;
             // The same client, whoever set it first.
             let _ = self.version.set(program.version.clone());
             *lock(&self.prepared) = Some(program);
@@ -91,26 +108,21 @@ impl Engine for JavaEngine {
     }
 }
 
-async fn prepare(group: &ProducerGroup, stage: &Stage) -> Result<Program, EngineError> {
+async fn prepare(group: &ProducerGroup, transaction: Option<TransactionSpec>, stage: &Stage) -> Result<Program, EngineError> {
     let of_engine = |source| EngineError::Container { group: group.name.clone(), source };
-    let daemon = stage.guests.daemon();
-    let missing = |image, state| {
-        let mend = JavaImage::mend(&stage.kafka);
-        EngineError::ImageMissing { group: group.name.clone(), image, state, mend }
-    };
-    let image = match JavaImage::find(daemon, &stage.kafka).await.map_err(of_engine)? {
-        JavaImage::Ready(image) => image,
-        JavaImage::Stale(image) => return Err(missing(image, "was built for a different version of chaos")),
-        JavaImage::Missing(image) => return Err(missing(image, "was not found")),
-    };
+    let image = image(&group.name, &stage.guests, &stage.kafka).await?;
     let heap = heap_bytes(group);
     let environment = vec![format!("CHAOS_JAVA_OPTIONS=-Xmx{}m", heap >> 20)];
     let request = GuestRequest { group: group.name.clone(), image, environment };
     let guest = stage.guests.start(&request).await.map_err(of_engine)?;
     let remover = guest.end.remover();
     let bootstrap = group.bootstrap.as_ref().unwrap_or(&stage.bootstrap);
-    let greeted =
-        Program::greet(guest, settings::text(group, bootstrap, stage.access.parts.as_ref(), stage.seed).expose(), &stage.clock).await;
+    let greeted = Program::greet(
+        guest,
+        settings::text(group, transaction, bootstrap, stage.access.parts.as_ref(), stage.seed).expose(),
+        &stage.clock,
+    )
+    .await;
     match greeted {
         Ok(program) => Ok(program),
         Err(error) => {

@@ -4,10 +4,17 @@ use crate::cluster::AccessParts;
 use crate::engine::schedule;
 use crate::ids::HostPort;
 use crate::kafka::net::security::{Secret, property_line};
-use crate::plan::model::{Arrivals, Load, ProducerGroup};
+use crate::member::protocol::java_transaction;
+use crate::plan::model::{Arrivals, Load, ProducerGroup, TransactionSpec};
 
 /// The settings of a group. They may hold what it takes to get into a secured cluster.
-pub(super) fn text(group: &ProducerGroup, bootstrap: &[HostPort], access: Option<&AccessParts>, seed: u64) -> Secret {
+pub(super) fn text(
+    group: &ProducerGroup,
+    transaction: Option<TransactionSpec>,
+    bootstrap: &[HostPort],
+    access: Option<&AccessParts>,
+    seed: u64,
+) -> Secret {
     let mut lines = String::new();
     let mut set = |name: &str, value: &str| lines.push_str(&property_line(name, value));
     set("group", &group.name);
@@ -28,6 +35,7 @@ pub(super) fn text(group: &ProducerGroup, bootstrap: &[HostPort], access: Option
     set("ramp", &group.ramp.as_micros().to_string());
     set("size", &group.record.size_bytes.to_string());
     set("keys", &group.record.keys.map_or(0, std::num::NonZeroU32::get).to_string());
+    transaction.iter().flat_map(java_transaction).for_each(|(name, value)| set(name, &value));
     for (place, topic) in group.topics.iter().enumerate() {
         set(&format!("topic.{place}"), topic.as_str());
     }
@@ -55,7 +63,7 @@ mod tests {
         group.ramp = std::time::Duration::from_millis(2_500);
         group.config.insert("metric.reporters".into(), "a=\"ü\" \n;".into());
         let bootstrap = [HostPort::new("127.0.0.1", 20_001), HostPort::new("127.0.0.1", 20_003)];
-        let text = text(&group, &bootstrap, None, u64::MAX);
+        let text = text(&group, None, &bootstrap, None, u64::MAX);
         let expected = "group=steady\nseed=18446744073709551615\nproducers=2\nshare=1\nload=OPEN\npoisson=true\nrate=0.30000000000000004\n\
                         wait=0\nevery=0\nramp=2500000\nsize=100\nkeys=0\ntopic.0=orders\n\
                         config.metric.reporters=a=\"\\u00fc\" \\n;\n\
@@ -67,7 +75,7 @@ mod tests {
     fn what_it_takes_to_get_in_is_among_them_and_not_shown() {
         let credentials = Credentials { mechanism: Mechanism::ScramSha512, user: "ann".into(), password: Secret::new("pen\"cil") };
         let access = AccessParts { authority: Some("authority".into()), certificate: None, credentials: Some(credentials) };
-        let text = text(&group(Load::Max), &[], Some(&access), 1);
+        let text = text(&group(Load::Max), None, &[], Some(&access), 1);
         let lines: Vec<&str> = text.expose().lines().filter(|line| line.starts_with("config.s")).collect();
         assert_eq!(
             lines[..3],

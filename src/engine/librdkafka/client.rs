@@ -16,11 +16,12 @@ use crate::engine::group::client::{Client, MakeClient, View};
 use crate::engine::librdkafka::context::Context;
 use crate::engine::librdkafka::outcome;
 use crate::engine::librdkafka::poller::Pollers;
+use crate::engine::librdkafka::transactions::{self, Transactions};
 use crate::engine::recorder::client::ClientRecorder;
 use crate::engine::recorder::tells::Tells;
 use crate::kafka::event::{BlockedOn, ClientEvent, ClientObserver, Failure, RecordTag};
 use crate::kafka::net::producer::{Record, TrySendError};
-use crate::plan::model::ProducerGroup;
+use crate::plan::model::{ProducerGroup, TransactionSpec};
 
 /// Java's default of `max.block.ms`. librdkafka itself never blocks: it says that its queue is full, and the engine tries again.
 const BLOCK_MAX_MS: u64 = 60_000;
@@ -49,6 +50,7 @@ pub(super) struct MakeLibrdkafka {
     pub(super) clock: Clock,
     pub(super) block_max: Duration,
     pub(super) pollers: Pollers,
+    pub(super) transaction: Option<TransactionSpec>,
 }
 
 impl std::fmt::Debug for MakeLibrdkafka {
@@ -76,6 +78,7 @@ pub(super) struct Shared {
     made: Notify,
     /// No record is taken any more: room that giving records up makes is not for new ones.
     is_closing: AtomicBool,
+    transactions: Option<Transactions>,
 }
 
 impl std::fmt::Debug for Shared {
@@ -91,7 +94,11 @@ impl MakeClient for MakeLibrdkafka {
     fn make(&self, client_id: &str, _seed: u64, recorder: Arc<ClientRecorder>) -> LibrdkafkaClient {
         let mut settings = self.settings.clone();
         settings.set("client.id", client_id);
+        if self.transaction.is_some() {
+            settings.set("transactional.id", client_id);
+        }
         let shared = Arc::new(Shared {
+            transactions: self.transaction.map(Transactions::new),
             clock: self.clock.clone(),
             recorder,
             block_max: self.block_max,
@@ -112,8 +119,9 @@ impl Client for LibrdkafkaClient {
 
     async fn send(&self, record: &Record<'_>) -> Result<(), Failure> {
         let called = self.shared.clock.now();
-        if !self.shared.is_made() {
+        if !self.shared.is_made() || self.shared.transactions.is_some() {
             self.shared.wait_until_made(called).await?;
+            self.shared.wait_while(called + self.shared.block_max, Transactions::is_busy).await;
             match self.shared.try_send(called, record) {
                 Ok(()) => return Ok(()),
                 Err(TrySendError::Failed(failure)) => return Err(failure),
@@ -139,7 +147,7 @@ impl Client for LibrdkafkaClient {
 
 impl Shared {
     /// Makes the client, which starts threads and waits for the first of them: only on the polling thread.
-    pub(super) fn make(&self) {
+    pub(super) fn make(self: &Arc<Self>) {
         let made = if self.is_closing.load(Ordering::Acquire) {
             Err(closed())
         } else {
@@ -149,6 +157,30 @@ impl Shared {
         // The polling thread alone sets it, once.
         let _ = self.producer.set(made);
         self.made.notify_waiters();
+        if let Some(transactions) = &self.transactions {
+            let shared = Arc::clone(self);
+            if let Err(error) = std::thread::Builder::new().name("transactions".to_owned()).spawn(move || shared.run_transactions()) {
+                transactions.fail(not_made(format!("cannot start a thread: {error}")));
+            }
+        }
+    }
+
+    fn run_transactions(self: Arc<Self>) {
+        let Some((transactions, made)) = self.transactions.as_ref().zip(self.producer.get()) else { return };
+        // Only this thread and the polling thread hold the client.
+        let is_abandoned = &|| Arc::strong_count(&self) <= 2;
+        let is_closing = &|| self.is_closing.load(Ordering::Acquire) || is_abandoned();
+        let (recorder, clock) = (&*self.recorder, &self.clock);
+        match made {
+            Ok(producer) => transactions.run(&transactions::Client { producer, recorder, clock, is_closing, is_abandoned }),
+            Err(failure) => transactions.fail(failure.clone()),
+        }
+    }
+
+    async fn wait_while(&self, until: Moment, condition: fn(&Transactions) -> bool) {
+        while self.transactions.as_ref().is_some_and(condition) && self.clock.now() < until {
+            tokio::time::sleep(Duration::from_millis(1)).await;
+        }
     }
 
     /// Whether it has been made, or has been tried to.
@@ -179,6 +211,13 @@ impl Shared {
     }
 
     fn try_send(&self, now: Moment, record: &Record<'_>) -> Result<(), TrySendError> {
+        match &self.transactions {
+            Some(transactions) => transactions.send(self.clock.now(), record.number, || self.produce(now, record)),
+            None => self.produce(now, record),
+        }
+    }
+
+    fn produce(&self, now: Moment, record: &Record<'_>) -> Result<(), TrySendError> {
         // That is no wait for memory, and waits for metadata are told of no client of this kind.
         let Some(made) = self.producer.get() else { return Err(TrySendError::WouldBlock(BlockedOn::Metadata)) };
         let producer = made.as_ref().map_err(|failure| TrySendError::Failed(failure.clone()))?;
@@ -227,7 +266,8 @@ impl Shared {
         let Some(Ok(producer)) = self.producer.get() else { return };
         let context = producer.context();
         let queued = PurgeConfig::default().queue().non_blocking();
-        self.all_known(context, timeout).await;
+        let last_transaction = self.wait_while(self.clock.now() + timeout, |transactions| !transactions.has_ended());
+        tokio::join!(self.all_known(context, timeout), last_transaction);
         if context.outstanding.load(Ordering::Acquire) > 0 {
             producer.purge(queued);
             self.all_known(context, IN_FLIGHT_MAX).await;
@@ -255,7 +295,7 @@ fn not_made(text: String) -> Failure {
     Failure { kind: "ClientCreation".to_owned(), code: None, text }
 }
 
-fn closed() -> Failure {
+pub(super) fn closed() -> Failure {
     let text = "the client was closed while the record waited for buffer space".to_owned();
     Failure { kind: "Closed".to_owned(), code: None, text }
 }

@@ -9,29 +9,79 @@ mod outcome;
 mod poller;
 mod requests;
 mod statistics;
+mod transactions;
+
+use std::sync::OnceLock;
 
 use futures_util::FutureExt;
-use futures_util::future::ready;
+use futures_util::future::{BoxFuture, ready};
 use rdkafka::config::{ClientConfig, RDKafkaLogLevel};
 use rdkafka::producer::BaseProducer;
 
+use crate::cluster::AccessParts;
 use crate::engine::group::start_group;
 use crate::engine::librdkafka::client::MakeLibrdkafka;
 use crate::engine::librdkafka::poller::Pollers;
 use crate::engine::workload::Starting;
-use crate::engine::{Engine, EngineContext, EngineError, GroupHandle, schedule};
+use crate::engine::{Engine, EngineContext, EngineError, GroupHandle, Stage, schedule};
 use crate::ids::HostPort;
-use crate::plan::model::ProducerGroup;
+use crate::plan::model::{ProducerGroup, TransactionSpec};
 use crate::plan::producer_config::librdkafka::{ALWAYS, translate};
 
 /// The engine of librdkafka.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct LibrdkafkaEngine;
 
+/// The engine with a group's transactions and its cluster's credentials, for which the public unit struct has no room.
+#[derive(Debug)]
+pub(super) struct Configured {
+    transaction: Option<TransactionSpec>,
+    access: OnceLock<Option<AccessParts>>,
+}
+
+static PLAIN: Configured = Configured::new(None);
+
+impl Configured {
+    pub(super) const fn new(transaction: Option<TransactionSpec>) -> Self {
+        Self { transaction, access: OnceLock::new() }
+    }
+
+    fn settings(&self, group: &ProducerGroup, bootstrap: &[HostPort]) -> ClientConfig {
+        let mut config = settings(group, bootstrap);
+        for (key, value) in self.access.get().into_iter().flatten().flat_map(AccessParts::librdkafka_properties) {
+            config.set(key, value.expose());
+        }
+        if let Some(spec) = self.transaction {
+            // Each client replaces the ID by its own.
+            config.set("transactional.id", &group.name).set("transaction.timeout.ms", spec.timeout.as_millis().to_string());
+        }
+        config
+    }
+}
+
 impl Engine for LibrdkafkaEngine {
+    fn check(&self, group: &ProducerGroup) -> Result<Vec<String>, EngineError> {
+        PLAIN.check(group)
+    }
+
+    fn version(&self) -> Option<String> {
+        PLAIN.version()
+    }
+
+    fn start<'a>(&'a self, group: &'a ProducerGroup, context: &'a EngineContext) -> Starting<'a> {
+        PLAIN.start(group, context)
+    }
+}
+
+impl Engine for Configured {
+    fn prepare<'a>(&'a self, _: &'a ProducerGroup, stage: &'a Stage) -> BoxFuture<'a, Result<(), EngineError>> {
+        self.access.get_or_init(|| stage.access.parts.clone());
+        ready(Ok(())).boxed()
+    }
+
     /// Makes a client that connects nowhere: only librdkafka itself knows which of its settings go together.
     fn check(&self, group: &ProducerGroup) -> Result<Vec<String>, EngineError> {
-        let made: Result<BaseProducer, _> = settings(group, &[]).create();
+        let made: Result<BaseProducer, _> = self.settings(group, &[]).create();
         made.map(|_| Vec::new()).map_err(|source| EngineError::Config { group: group.name.clone(), source: Box::new(source) })
     }
 
@@ -43,7 +93,8 @@ impl Engine for LibrdkafkaEngine {
         let bootstrap = group.bootstrap.as_deref().unwrap_or(&context.bootstrap);
         let started = Pollers::start(&group.name, schedule::clients(group) as usize, &context.clock).map(|pollers| {
             let make = MakeLibrdkafka {
-                settings: settings(group, bootstrap),
+                settings: self.settings(group, bootstrap),
+                transaction: self.transaction,
                 clock: context.clock.clone(),
                 block_max: client::block_max(group),
                 pollers,

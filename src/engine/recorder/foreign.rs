@@ -44,6 +44,12 @@ impl ForeignRequest {
 }
 
 impl ClientRecorder {
+    /// Enters a transaction of this client for the audit.
+    #[cfg(feature = "librdkafka")]
+    pub(crate) fn transaction(&self, transaction: crate::audit::consumed::transactions::Transaction) {
+        self.group.ledger.claims().transactions.enter(&self.group.name, self.first, transaction);
+    }
+
     /// The client has sent a Metadata request. One that was under way before has ended without a word of it.
     pub(crate) fn foreign_request_sent(&self, at: Moment, node: BrokerId) {
         let mut state = lock(&self.state);

@@ -15,6 +15,7 @@ mod error;
 #[cfg(test)]
 pub(crate) mod fake;
 mod fetch;
+mod groups;
 mod offsets;
 mod partitions;
 mod requester;
@@ -36,6 +37,7 @@ pub use configs::{ConfigChange, ConfigResource, ConfigValue};
 pub use error::{AdminError, PartitionFailure, TopicFailure};
 pub(crate) use fetch::{Divergence, FetchPosition};
 pub use fetch::{FetchBounds, FetchFrom, Fetched};
+pub(crate) use groups::{GroupView, KeyType};
 pub use offsets::{End, InEpoch};
 pub use partitions::{Election, Replicas};
 pub use requester::{AnswerCounts, MetadataQuestion, MetadataRequester};

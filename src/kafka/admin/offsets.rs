@@ -37,6 +37,16 @@ pub enum End {
 pub type InEpoch = (TopicPartition, Option<LeaderEpoch>);
 
 impl Admin {
+    /// The last stable offsets: where `read_committed` consumers must stop. Partitions with an error are left out.
+    pub(crate) async fn stable_ends_of(
+        &self,
+        broker: &HostPort,
+        partitions: &[InEpoch],
+    ) -> Result<BTreeMap<TopicPartition, i64>, AdminError> {
+        let ends = read_ends(self.ask(broker, &ends_request(End::HighWatermark, partitions).with_isolation_level(1)).await?);
+        Ok(ends.into_iter().filter_map(|(partition, end)| Some((partition, end.ok()?))).collect())
+    }
+
     /// Where these partitions end by that very broker's own word, asked once. Those that it gives no offset of are missing.
     ///
     /// # Errors

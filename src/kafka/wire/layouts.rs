@@ -4,6 +4,7 @@
 
 use kafka_protocol::messages::ApiKey;
 
+use crate::kafka::wire::group_layouts::{CONSUMER_GROUP_DESCRIBE, DESCRIBE_GROUPS, FIND_COORDINATOR, OFFSET_COMMIT, OFFSET_FETCH};
 use crate::kafka::wire::shape::Kind::{Array, Bytes, Fixed, Optional, Struct, Text};
 use crate::kafka::wire::shape::{Field, Layout, since, tagged, within};
 
@@ -32,6 +33,11 @@ pub(super) fn layout_of(api: ApiKey) -> Option<Layout> {
         ApiKey::AlterUserScramCredentials => (0, ALTER_USER_SCRAM_CREDENTIALS),
         ApiKey::SaslHandshake => (i16::MAX, SASL_HANDSHAKE),
         ApiKey::SaslAuthenticate => (2, SASL_AUTHENTICATE),
+        ApiKey::FindCoordinator => (3, FIND_COORDINATOR),
+        ApiKey::DescribeGroups => (5, DESCRIBE_GROUPS),
+        ApiKey::ConsumerGroupDescribe => (0, CONSUMER_GROUP_DESCRIBE),
+        ApiKey::OffsetFetch => (6, OFFSET_FETCH),
+        ApiKey::OffsetCommit => (8, OFFSET_COMMIT),
         _ => return None,
     };
     Some(Layout { flexible_since, fields })

@@ -21,6 +21,7 @@ const CODEC_BITS: i16 = 0b111;
 /// The timestamps are those of the append, not of the records.
 const LOG_APPEND_TIME_BIT: i16 = 1 << 3;
 /// The batch holds control records.
+const TRANSACTIONAL_BIT: i16 = 1 << 4;
 const CONTROL_BIT: i16 = 1 << 5;
 
 /// What is wrong with a log's bytes.
@@ -98,6 +99,8 @@ pub struct LogBatch {
     pub leader_epoch: i32,
     /// Whether it holds control records.
     pub is_control: bool,
+    /// The producer ID, if the batch is part of a transaction or ends one.
+    pub(crate) transaction_of: Option<i64>,
     /// `Some`: the append's time, which stands for that of each record.
     append_time_ms: Option<i64>,
     base_timestamp_ms: i64,
@@ -170,6 +173,7 @@ fn next_packed(log: &mut Bytes) -> Result<Option<(LogBatch, i16)>, LogError> {
         next_offset,
         leader_epoch: i32_at(&header, PREFIX_BYTES),
         is_control: attributes & CONTROL_BIT != 0,
+        transaction_of: (attributes & TRANSACTIONAL_BIT != 0).then(|| i64_at(&header, at::PRODUCER_ID)),
         append_time_ms: (attributes & LOG_APPEND_TIME_BIT != 0).then(|| i64_at(&header, at::MAX_TIMESTAMP)),
         base_timestamp_ms: i64_at(&header, at::BASE_TIMESTAMP),
         record_count: records,

@@ -6,6 +6,7 @@ pub mod batch;
 pub mod compression;
 pub mod error;
 pub mod frame;
+mod group_layouts;
 mod layouts;
 pub mod log;
 pub mod messages;

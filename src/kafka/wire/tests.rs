@@ -2,10 +2,11 @@
 
 use bytes::{BufMut, Bytes, BytesMut};
 use kafka_protocol::messages::{
-    AlterPartitionReassignmentsRequest, AlterUserScramCredentialsRequest, ApiKey, ApiVersionsRequest, CreatePartitionsRequest,
-    CreateTopicsRequest, DeleteRecordsRequest, DeleteTopicsRequest, DescribeClusterRequest, DescribeConfigsRequest, DescribeQuorumRequest,
-    DescribeTopicPartitionsRequest, ElectLeadersRequest, FetchRequest, FetchSnapshotRequest, IncrementalAlterConfigsRequest,
-    InitProducerIdRequest, ListOffsetsRequest, ListPartitionReassignmentsRequest, MetadataRequest, ProduceRequest, ResponseHeader,
+    AlterPartitionReassignmentsRequest, AlterUserScramCredentialsRequest, ApiKey, ApiVersionsRequest, ConsumerGroupDescribeRequest,
+    CreatePartitionsRequest, CreateTopicsRequest, DeleteRecordsRequest, DeleteTopicsRequest, DescribeClusterRequest,
+    DescribeConfigsRequest, DescribeGroupsRequest, DescribeQuorumRequest, DescribeTopicPartitionsRequest, ElectLeadersRequest,
+    FetchRequest, FetchSnapshotRequest, FindCoordinatorRequest, IncrementalAlterConfigsRequest, InitProducerIdRequest, ListOffsetsRequest,
+    ListPartitionReassignmentsRequest, MetadataRequest, OffsetCommitRequest, OffsetFetchRequest, ProduceRequest, ResponseHeader,
     SaslAuthenticateRequest, SaslHandshakeRequest,
 };
 use kafka_protocol::protocol::{Decodable, HeaderVersion, Message, Request};
@@ -139,6 +140,11 @@ proptest! {
         reads_alike::<InitProducerIdRequest>(seed);
         reads_alike::<CreateTopicsRequest>(seed);
         reads_alike::<DeleteRecordsRequest>(seed);
+        reads_alike::<FindCoordinatorRequest>(seed);
+        reads_alike::<DescribeGroupsRequest>(seed);
+        reads_alike::<ConsumerGroupDescribeRequest>(seed);
+        reads_alike::<OffsetFetchRequest>(seed);
+        reads_alike::<OffsetCommitRequest>(seed);
         reads_alike::<DeleteTopicsRequest>(seed);
         reads_alike::<CreatePartitionsRequest>(seed);
         reads_alike::<DescribeClusterRequest>(seed);

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use crate::plan::model::{ClusterSpec, Layout, LinkNeeds, NetworkMode, RESERVED_PROPERTIES, SmallDisk};
+use crate::plan::model::{ClusterSpec, Layout, LinkNeeds, NetworkMode, RACKS, RESERVED_PROPERTIES, SmallDisk};
 use crate::plan::problem::Problem;
 use crate::plan::raw::Fields;
 use crate::plan::units::show_size;
 
-use super::security;
+use super::{security, words};
 
 /// Nodes of a cluster that does not say.
 const NODES_DEFAULT: u16 = 3;
@@ -27,7 +27,15 @@ pub(super) struct Cluster {
 
 pub(super) fn read(fields: &Fields<'_>) -> Cluster {
     let layout = layout(fields);
-    let config = config(fields);
+    let mut config = config(fields);
+    if let Some(racks) = fields.texts("racks").filter(|racks| !racks.is_empty()) {
+        if config.contains_key("broker.rack") {
+            let problem = Problem::error(fields.key_span("racks"), "`racks` and `broker.rack` are mutually exclusive");
+            fields.problems.push(problem.hint("remove `broker.rack` from `config`"));
+        }
+        let names: Vec<&str> = racks.iter().filter_map(|rack| words::name(rack, "racks", fields.problems)).collect();
+        config.insert(RACKS.to_owned(), names.join(","));
+    }
     let min_in_sync_replicas = config.get("min.insync.replicas").and_then(|value| value.trim().parse().ok());
     let (memory_bytes, heap_bytes) = memory(fields);
     let network = match fields.choice("network") {

@@ -14,7 +14,7 @@ pub(super) fn read(sections: &[Fields<'_>], names: &mut GroupNames, scene: &Scen
     sections.iter().map(group).collect()
 }
 
-fn topics(fields: &Fields<'_>, scene: &Scene<'_>) -> Vec<TopicName> {
+pub(super) fn topics(fields: &Fields<'_>, scene: &Scene<'_>) -> Vec<TopicName> {
     let names = fields.texts("topics").unwrap_or_default();
     if names.is_empty() && fields.is_list("topics") {
         let problem = Problem::error(fields.span_of("topics"), "`topics` must not be empty");

@@ -1,6 +1,8 @@
 //! `[[expect]]`.
 
-use crate::plan::model::{AuditSpec, Expectation, Groups, Metric, Unit};
+use std::collections::BTreeMap;
+
+use crate::plan::model::{AuditSpec, Expectation, GroupMetric, GroupSpec, Groups, Metric, TransactionSpec, Unit};
 use crate::plan::problem::Problem;
 use crate::plan::raw::{At, Fields};
 use crate::plan::units;
@@ -15,6 +17,8 @@ use super::words;
 pub(super) struct GroupLists<'a> {
     pub(super) producers: Option<&'a [String]>,
     pub(super) consumers: &'a [String],
+    pub(super) groups: &'a [GroupSpec],
+    pub(super) transactions: &'a BTreeMap<String, TransactionSpec>,
     /// Those of producers, of requesters and of consumers.
     pub(super) all: Option<&'a [String]>,
 }
@@ -32,7 +36,9 @@ pub(super) fn read(
     for fields in sections {
         let metric = metric(fields, audit, scene);
         let group = fields.text("group");
-        if let Some(group) = &group {
+        if let Some(metric) = metric.filter(|metric| GroupMetric::of(*metric).is_some()) {
+            check_subject(fields, metric, groups, scene);
+        } else if let Some(group) = &group {
             check_group(group, metric, groups, scene);
         }
         let window = windows.read(fields, metric, scene);
@@ -53,7 +59,8 @@ fn metric(fields: &Fields<'_>, audit: AuditSpec, scene: &Scene<'_>) -> Option<Me
         let problem = Problem::error(text.span.clone(), format!("unknown metric `{}`", text.value));
         scene.report(problem.did_you_mean(text.value, Metric::all().iter().map(|info| info.name)));
     }
-    if matches!(found, Some(Metric::Audited(_))) && !audit.is_on {
+    if (matches!(found, Some(Metric::Audited(_))) || found.and_then(GroupMetric::of).is_some_and(GroupMetric::needs_audit)) && !audit.is_on
+    {
         let problem = Problem::error(text.span, format!("`{}` requires the audit, which is disabled", text.value));
         scene.report(problem.hint("remove `read = \"none\"` from [audit]"));
     }
@@ -104,4 +111,21 @@ fn comparison(text: &At<&str>, metric: Option<Metric>, scene: &Scene<'_>) -> Opt
         }));
     }
     Some((comparison, value?))
+}
+
+/// A metric of consumer groups or transactions needs a group that can have it.
+fn check_subject(fields: &Fields<'_>, metric: Metric, lists: GroupLists<'_>, scene: &Scene<'_>) {
+    let needs_output = matches!(GroupMetric::of(metric), Some(GroupMetric::OutputDuplicated | GroupMetric::OutputLost));
+    let (noun, known): (_, Vec<&str>) = if metric.info().groups == Groups::Producers {
+        ("producer group with `transaction`", lists.transactions.keys().map(String::as_str).collect())
+    } else {
+        let groups = lists.groups.iter().filter(|group| !needs_output || group.output.is_some());
+        (if needs_output { "consumer group with `output`" } else { "consumer group" }, groups.map(|group| group.name.as_str()).collect())
+    };
+    if known.is_empty() {
+        let problem = Problem::error(fields.span_of("metric"), format!("`{}` requires a {noun}", metric.name()));
+        scene.report(problem.hint("add one, or remove the expectation"));
+    } else if let Some(group) = fields.text("group").filter(|group| !known.contains(&group.value)) {
+        scene.report(Problem::error(group.span, format!("`{}` is not a {noun}", group.value)).did_you_mean(group.value, known));
+    }
 }

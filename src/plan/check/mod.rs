@@ -9,6 +9,8 @@ mod expect;
 mod expect_windows;
 mod extent;
 mod group_names;
+mod groups;
+mod members;
 pub(crate) mod nodes;
 mod producers;
 mod ramps;
@@ -55,6 +57,8 @@ pub(super) fn check(root: &Fields<'_>, source: PlanSource) -> (Plan, Scenario) {
     let mut scene = Scene::new(root.problems, &source.text, layout, &cluster, !producer_fields.is_empty());
     let topics = topics::read(&root.tables("topic"), &mut scene);
     scene.topics.complete &= root.has("topic") == root.is_list("topic");
+    let group_fields = root.tables("consumer-groups");
+    scene.members = members::Members::of(&group_fields, &producer_fields);
     let step_fields = root.tables("step");
     let steps = steps::read(&step_fields, &mut scene);
     for step in step::flatten(&steps) {
@@ -67,11 +71,20 @@ pub(super) fn check(root: &Fields<'_>, source: PlanSource) -> (Plan, Scenario) {
     let mut all_names = group_names.clone();
     let requesters = requesters::read(&root.tables("requesters"), &mut all_names, &scene);
     let consumers = consumers::read(&root.tables("consumers"), &mut all_names, &scene);
+    let groups: Vec<_> = group_fields.iter().map(|fields| groups::read(fields, &mut all_names, &cluster.spec, &scene)).collect();
+    let transactions = groups::of_producers(&producers, &producer_fields, &cluster.spec);
     step::link::clients::check_groups(&mut scene, all_names.all());
-    let consumer_names: Vec<String> = consumers.iter().map(|consumer| consumer.name.clone()).collect();
-    let groups = expect::GroupLists { producers: group_names.all(), consumers: &consumer_names, all: all_names.all() };
+    let consumer_names: Vec<String> =
+        consumers.iter().map(|consumer| &consumer.name).chain(groups.iter().map(|group| &group.name)).cloned().collect();
+    let lists = expect::GroupLists {
+        groups: &groups,
+        transactions: &transactions,
+        producers: group_names.all(),
+        consumers: &consumer_names,
+        all: all_names.all(),
+    };
     let all_read = steps.len() == step_fields.len() && root.has("step") == root.is_list("step");
-    let expectations = expect::read(&root.tables("expect"), groups, all_read.then_some(&steps), audit, &scene);
+    let expectations = expect::read(&root.tables("expect"), lists, all_read.then_some(&steps), audit, &scene);
     let plan = Plan {
         name: root.text("name").and_then(|name| words::name(&name, "name", root.problems)).unwrap_or_default().to_owned(),
         about: root.text("about").map(|text| mask_text(text.value)).unwrap_or_default(),
@@ -87,8 +100,8 @@ pub(super) fn check(root: &Fields<'_>, source: PlanSource) -> (Plan, Scenario) {
         audit,
         source,
     };
-    security::check(&plan, &cluster_fields, &producer_fields);
-    let scenario = Scenario { steps };
+    security::check(&plan, &cluster_fields);
+    let scenario = Scenario { steps, groups, transactions, outage_threshold: root.duration("outage-threshold") };
     ramps::check(&plan, &scenario, &producer_fields, root.problems);
     (plan, scenario)
 }

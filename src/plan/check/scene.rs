@@ -13,6 +13,7 @@ use crate::plan::raw::At;
 use crate::step::link::{clients::Clients, nodes::Links};
 
 use super::cluster::Cluster;
+use super::members::Members;
 use super::nodes::Nodes;
 
 /// The state of things at a point of the plan.
@@ -30,6 +31,7 @@ pub(crate) struct Scene<'p> {
     pub(crate) min_in_sync_replicas: Option<u64>,
     pub(crate) topics: Topics,
     pub(crate) nodes: Nodes,
+    pub(crate) members: Members,
     pub(crate) links: Links,
     pub(crate) client_links: Clients,
     /// How many lists of steps enclose this point.
@@ -76,6 +78,7 @@ impl<'p> Scene<'p> {
             min_in_sync_replicas,
             topics,
             nodes,
+            members: Members::default(),
             links,
             client_links,
             depth: 0,

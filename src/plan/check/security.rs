@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use crate::plan::model::{EngineKind, Login, NODE_USER, PasswordSource, Plan, SecuritySpec};
+use crate::plan::model::{Login, NODE_USER, PasswordSource, Plan, SecuritySpec};
 use crate::plan::problem::Problem;
 use crate::plan::raw::Fields;
 
@@ -63,13 +63,8 @@ fn login(fields: &Fields<'_>) -> Option<Login> {
 }
 
 /// What a secured cluster cannot be used with.
-pub(super) fn check(plan: &Plan, cluster: &Fields<'_>, producers: &[Fields<'_>]) {
+pub(super) fn check(plan: &Plan, cluster: &Fields<'_>) {
     let Some(security) = &plan.cluster.security else { return };
-    for (group, fields) in plan.producers.iter().zip(producers).filter(|(group, _)| group.engine == EngineKind::Librdkafka) {
-        let message = format!("the {} engine does not support {}", group.engine.name(), security.protocol());
-        let hint = "use `engine = \"native\"` or `\"java\"` with `[cluster.security]`";
-        fields.problems.push(Problem::error(fields.span_of("engine"), message).hint(hint));
-    }
     if security.login.is_some() && plan.cluster.config.keys().any(|name| name.ends_with(SESSION_LENGTH)) {
         let message = format!("with `{SESSION_LENGTH}`, brokers close producer connections when the SASL session expires");
         let problem = Problem::warning(cluster.span_of("config"), message);

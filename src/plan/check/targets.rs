@@ -1,7 +1,7 @@
 //! Targets: the nodes and partitions that a step names.
 
 use crate::ids::{PartitionIndex, TopicName, TopicPartition};
-use crate::plan::model::Target;
+use crate::plan::model::{Coordinator, Target};
 use crate::plan::problem::Problem;
 use crate::plan::raw::{At, Fields, IdOrText};
 
@@ -12,7 +12,15 @@ use super::words;
 const PLAIN_ROLES: [(&str, Target); 3] = [("controller", Target::Controller), ("random", Target::Random), ("all", Target::All)];
 
 /// Roles as "did you mean" knows them.
-const ROLES: [&str; 5] = ["controller", "random", "all", "leader-of(TOPIC/PARTITION)", "follower-of(TOPIC/PARTITION)"];
+const ROLES: [&str; 7] = [
+    "controller",
+    "random",
+    "all",
+    "leader-of(TOPIC/PARTITION)",
+    "follower-of(TOPIC/PARTITION)",
+    "coordinator-of(GROUP)",
+    "transaction-coordinator-of(GROUP/NUMBER)",
+];
 
 /// A node or a role under `key`; nodes that are controllers only count too.
 pub(crate) fn node_or_role(key: &str, fields: &Fields<'_>, scene: &Scene<'_>) -> Option<Target> {
@@ -58,6 +66,9 @@ fn broker(id: &At<u64>, scene: &Scene<'_>) -> Option<Target> {
 fn role(text: &At<&str>, scene: &Scene<'_>) -> Option<Target> {
     if let Some((_, target)) = PLAIN_ROLES.iter().find(|(name, _)| *name == text.value) {
         return Some(target.clone());
+    }
+    if let Some(role) = Coordinator::parse(text.value) {
+        return scene.has_coordinator(role, text).then(|| role.target());
     }
     match words::call(text.value) {
         Some(("leader-of", topic, partition)) => existing_partition(topic, partition, text, scene).map(Target::LeaderOf),

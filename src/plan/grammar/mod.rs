@@ -4,10 +4,12 @@
 //! sections (`check`).
 
 mod consumers;
+mod groups;
 mod requesters;
 mod sections;
 mod security;
 
+pub(super) use groups::TRANSACTION;
 pub(super) use sections::{AUDIT, CLUSTER, PHASES, PLAN};
 
 /// A table of a plan and the keys that it may hold.
@@ -97,6 +99,8 @@ pub(crate) enum Kind {
     },
     /// A number of cores, or `"none"`: no limit of a step's.
     CpusOrNone,
+    /// A number from 0 to 1.
+    Ratio,
     /// One of these words.
     Choice {
         /// The words.
@@ -143,6 +147,7 @@ impl Kind {
             Self::Size { .. } => "a size in quotes",
             Self::SizeOrNone { .. } => "a size or \"none\", in quotes",
             Self::CpusOrNone => "a number of cores, or \"none\" in quotes",
+            Self::Ratio => "a number from 0 to 1",
             Self::Choice { .. } => "a keyword in quotes",
             Self::Metric => "a metric name in quotes",
             Self::Window => "a window in quotes",
@@ -199,11 +204,14 @@ macro_rules! partition_pattern {
     };
 }
 /// A role that stands for a node.
-pub(crate) const ROLE_PATTERN: &str = concat!("^(controller|random|all|(leader|follower)-of", partition_pattern!(), ")$");
+pub(crate) const ROLE_PATTERN: &str =
+    concat!("^(controller|random|all|(leader|follower)-of", partition_pattern!(), r"|(transaction-)?coordinator-of\(.+\))$");
 /// The same, or all clients.
-pub(crate) const SENDER_PATTERN: &str = concat!("^(clients|controller|random|(leader|follower)-of", partition_pattern!(), ")$");
+pub(crate) const SENDER_PATTERN: &str =
+    concat!("^(clients|controller|random|(leader|follower)-of", partition_pattern!(), r"|(transaction-)?coordinator-of\(.+\))$");
 /// What `wait` and `then` wait for.
-pub(crate) const CONDITION_PATTERN: &str = concat!("^(isr-full|caught-up|clients-recovered|leader-of", partition_pattern!(), "|[0-9].*)$");
+pub(crate) const CONDITION_PATTERN: &str =
+    concat!("^(isr-full|caught-up|clients-recovered|groups-stable|leader-of", partition_pattern!(), "|[0-9].*)$");
 /// A duration.
 pub(crate) const DURATION_PATTERN: &str = r"^[0-9][0-9.,: a-zµ]*$";
 /// Bytes per second.

@@ -2,6 +2,7 @@
 
 use super::Need::{Default, Optional, Required};
 use super::consumers::CONSUMERS;
+use super::groups::{GROUPS, TRANSACTION_KEY};
 use super::requesters::REQUESTERS;
 use super::security::SECURITY;
 use super::{ASSIGNMENT, Key, Kind, NAME, OneOf, PARTITIONS, REPLICATION, TOPIC_NAME, Table, key};
@@ -35,6 +36,7 @@ pub(in super::super) static PLAN: Table = Table {
         key("producers", Kind::Tables(&PRODUCERS), Required, "[[producers]]", "Producer groups."),
         key("requesters", Kind::Tables(&REQUESTERS), Optional, "[[requesters]]", "Groups of clients that send only Metadata requests."),
         key("consumers", Kind::Tables(&CONSUMERS), Optional, "[[consumers]]", "Consumers that measure end-to-end latency."),
+        key("consumer-groups", Kind::Tables(&GROUPS), Optional, "[[consumer-groups]]", "Consumer groups of real clients."),
         key("phases", Kind::Table(&PHASES), Optional, "[phases]", "Durations of the phases before and after the steps."),
         key("audit", Kind::Table(&AUDIT), Optional, "[audit]", "Whether the topics are read back after the load."),
         key("step", Kind::Tables(&STEP), Optional, "[[step]]", "Timed actions, in order of `at`."),
@@ -99,6 +101,13 @@ pub(in super::super) static CLUSTER: Table = Table {
             Default("bridge"),
             "network = \"bridge\"",
             "`bridge` creates a network for the run and publishes listeners on 127.0.0.1. `host` uses the host network (Linux only).",
+        ),
+        key(
+            "racks",
+            Kind::List(&NAME),
+            Optional,
+            "racks = [\"a\", \"b\", \"c\"]",
+            "Racks, assigned to brokers in turn. Enables fetching from followers.",
         ),
         key(
             "disk",
@@ -236,6 +245,7 @@ const PRODUCER_KEYS: &[Key] = &[
         "bootstrap = [\"127.0.0.1:9\"]",
         "Overrides the bootstrap servers, for example to test a wrong address.",
     ),
+    TRANSACTION_KEY,
 ];
 
 /// `closed`.

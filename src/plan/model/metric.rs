@@ -2,7 +2,12 @@
 //!
 //! Only their names and what they are; `analyze::figures` measures them. Names are an interface: plans, facts and result files hold them.
 
+mod groups;
 mod table;
+
+pub(crate) use groups::GroupMetric;
+
+use std::sync::LazyLock;
 
 use serde::{Deserialize, Serialize};
 
@@ -263,7 +268,8 @@ impl Metric {
     /// All metrics, in the order of the documentation.
     #[must_use]
     pub fn all() -> &'static [MetricInfo] {
-        &table::METRICS
+        static ALL: LazyLock<Vec<MetricInfo>> = LazyLock::new(|| [&table::METRICS, groups::METRICS].concat());
+        &ALL
     }
 
     /// The metric of a name.

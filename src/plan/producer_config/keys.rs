@@ -139,6 +139,6 @@ pub(super) const SETTINGS: &[Setting] = &[
     setting("ssl.truststore.type", Text, NotYet { like: None }),
     setting("transaction.timeout.ms", Whole { min: INT_MIN, max: INT_MAX }, NotYet { like: None }),
     setting("transaction.two.phase.commit.enable", Truth, NotYet { like: Some("false") }),
-    setting("transactional.id", Text, Refused("transactions are not supported; idempotence requires only `enable.idempotence`")),
+    setting("transactional.id", Text, Refused("use `transaction = {}` with the librdkafka or java engine")),
     setting("value.serializer", Text, Refused("chaos generates the records; configure them with `record`")),
 ];

@@ -64,7 +64,7 @@ const ROWS: &[Row] = &[
         remark: "converted to KiB; the limit of 100,000 records is disabled to match Java",
     },
     row("client.dns.lookup", &["client.dns.lookup"], Carry::Words(&["use_all_dns_ips"]), ""),
-    row("compression.type", &["compression.type"], Carry::Words(&["none", "gzip", "snappy", "lz4"]), "zstd is not built in"),
+    row("compression.type", &["compression.type"], Carry::Words(&["none", "gzip", "snappy", "lz4", "zstd"]), ""),
     row("connections.max.idle.ms", &["connections.max.idle.ms"], Carry::Whole(1, INT_MAX), "0 would disable the timeout in librdkafka"),
     row("delivery.timeout.ms", &["message.timeout.ms"], Carry::Whole(1, INT_MAX), "measured from the `produce` call, including retries"),
     row("enable.idempotence", &["enable.idempotence"], Carry::Words(&["true", "false"]), "disabled by default in librdkafka"),
@@ -106,7 +106,7 @@ const ROWS: &[Row] = &[
     row("retries", &["retries"], Carry::Whole(0, INT_MAX), ""),
     row("retry.backoff.max.ms", &["retry.backoff.max.ms"], Carry::Whole(1, 300_000), ""),
     row("retry.backoff.ms", &["retry.backoff.ms"], Carry::Whole(1, 300_000), ""),
-    row("security.protocol", &["security.protocol"], Carry::Words(&["plaintext"]), "TLS and SASL are not built in"),
+    row("security.protocol", &["security.protocol"], Carry::Words(&["plaintext"]), "`[cluster.security]` sets TLS and SASL"),
     row("send.buffer.bytes", &["socket.send.buffer.bytes"], Carry::MinusOneIsZero(100_000_000), "-1 is converted to 0, the system default"),
     row(
         "socket.connection.setup.timeout.ms",
@@ -234,6 +234,6 @@ mod tests {
         let out_of_bounds = said("socket.connection.setup.timeout.ms", "500").unwrap();
         assert!(out_of_bounds.0 && out_of_bounds.1.contains("it accepts 1000 to 2147483647"), "{}", out_of_bounds.1);
         assert!(said("partitioner.ignore.keys", "true").unwrap().1.contains("it accepts false only"));
-        assert!(said("compression.type", "zstd").unwrap().1.contains("zstd is not built in"));
+        assert!(said("compression.type", "zstd").is_none());
     }
 }

@@ -349,7 +349,7 @@ mod tests {
         Error: idempotence (enabled by default) allows at most 5 in-flight requests, not 6 | use 5 or fewer, or set `enable.idempotence` = false
         "#);
         insta::assert_snapshot!(said(&[("transactional.id", "t-1")]).join("\n"), @r#"
-        Error: `transactional.id` cannot be set here | transactions are not supported; idempotence requires only `enable.idempotence`
+        Error: `transactional.id` cannot be set here | use `transaction = {}` with the librdkafka or java engine
         "#);
     }
 

@@ -197,6 +197,17 @@ impl<'p> Fields<'p> {
         }
     }
 
+    /// A number from 0 to 1.
+    pub(crate) fn ratio(&self, key: &str) -> Option<f64> {
+        let value = self.lookup(key)?.1?;
+        let number = value.get_ref().as_float().map(ToString::to_string).or_else(|| value.get_ref().as_integer().map(ToString::to_string));
+        let ratio = number.and_then(|number| number.parse().ok()).filter(|ratio| (0.0..=1.0).contains(ratio));
+        if ratio.is_none() {
+            self.problems.push(Problem::error(value.span(), format!("`{key}` must be a number from 0 to 1")).hint(self.instance(key)));
+        }
+        ratio
+    }
+
     fn table_of(&self, rule: &Key, grammar: &'static Table, value: &'p Value<'p>) -> Option<Self> {
         match value.get_ref() {
             DeValue::Table(entries) => Some(Self::new(grammar, entries, value.span(), self.problems)),

@@ -200,6 +200,19 @@ fn the_page_is_bounded_whatever_there_is() {
 }
 
 #[test]
+fn consumer_groups_have_metrics_and_unknown_values_are_absent() {
+    let recorded = flate2::read::GzDecoder::new(&include_bytes!("../../../tests/data/groups/causes.jsonl.gz")[..]);
+    let mut analysis = crate::analyze::Analysis::new();
+    std::io::read_to_string(recorded).unwrap().lines().for_each(|line| analysis.fold(&serde_json::from_str(line).unwrap()));
+    let samples = read(groups::GroupPage::default().update(&analysis)).unwrap();
+    let value = |name| samples.get(&format!("chaos_group_{name}{{group=\"crashed\"}}")).copied();
+    assert_eq!(
+        ["processed_total", "rebalances_total", "pause_max_seconds", "new_partition_max_seconds"].map(value),
+        [Some(1804.0), Some(1.0), Some(17.975), None]
+    );
+}
+
+#[test]
 fn the_reader_sees_what_is_wrong() {
     let rows = [
         ("# HELP a_total x\n# TYPE a_total gauge\na_total 1\n", "the other kind's name"),

@@ -23,14 +23,16 @@ const ADVICE_MAX: usize = 20;
 /// All incidents, including harmless ones: those with unrecovered pairs first, then by longest outage.
 pub(super) fn by_severity(incidents: &[Incident]) -> Vec<&Incident> {
     let mut order: Vec<&Incident> = incidents.iter().collect();
-    order.sort_by_key(|incident| Reverse((incident.never_recovered > 0, incident.longest_outage_ms, incident.cause != Cause::None)));
+    order.sort_by_key(|incident| {
+        Reverse((incident.has_skips(), incident.never_recovered > 0, incident.longest_outage_ms, incident.cause != Cause::None))
+    });
     order
 }
 
 /// The incidents at these ranks of severity, in time order.
 fn ranked(incidents: &[Incident], ranks: Range<usize>) -> Vec<&Incident> {
     let mut chosen: Vec<&Incident> = by_severity(incidents).into_iter().take(ranks.end).skip(ranks.start).collect();
-    chosen.sort_by_key(|incident| incident.incident);
+    chosen.sort_by_key(|incident| (incident.incident, incident.is_of_group()));
     chosen
 }
 
@@ -114,7 +116,7 @@ fn row(incident: &Incident, scale_ms: i64) -> Markup {
     let is_open = incident.never_recovered > 0;
     html! {
         tr {
-            th scope="row" { a href={ "#incident-" (incident.incident) } { (shortened(&incident.name)) } }
+            th scope="row" { a href={ "#" (anchor(incident)) } { (shortened(&incident.name)) } }
             td class="number" { (moment_ms(incident.start_ms)) }
             td class="number" { (grouped(incident.stalled_pairs)) "/" (grouped(incident.total_pairs)) }
             td class=(if is_open { "number bad" } else { "number" }) {
@@ -156,7 +158,7 @@ fn explanations(incidents: &[&Incident]) -> Markup {
     html! {
         dl class="explanations" {
             @for incident in incidents {
-                div id={ "incident-" (incident.incident) } {
+                div id=(anchor(incident)) {
                     dt {
                         (shortened(&incident.name)) " "
                         span class="note" { "incident " (incident.incident) ", at " (moment_ms(incident.start_ms)) }
@@ -181,4 +183,10 @@ fn explanations(incidents: &[&Incident]) -> Markup {
 fn sum(incident: &Incident) -> String {
     let parts = incident.by_cause().into_iter().map(|(cause, ms)| format!("{} {}", cause.label(), span_ms(ms)));
     parts.collect::<Vec<_>>().join(" + ")
+}
+
+/// An incident has a row for each consumer group that it affected.
+fn anchor(incident: &Incident) -> String {
+    let group = incident.group.as_ref().filter(|_| incident.is_of_group()).map_or_else(String::new, |group| format!("-{group}"));
+    format!("incident-{}{group}", incident.incident)
 }

@@ -13,6 +13,7 @@
 
 mod about;
 pub(crate) mod assets;
+mod consumer_groups;
 mod data;
 pub(crate) mod figure;
 pub(crate) mod frame;
@@ -71,12 +72,13 @@ fn render(content: Content<'_>, diagnosis: Option<&Diagnosis>) -> Result<String,
     let Content { run, findings, .. } = content;
     let headline = diagnosis.map(|diagnosis| Headline::of(findings, diagnosis));
     let incidents = diagnosis.map(|diagnosis| diagnosis.incidents.as_slice());
+    let rows = diagnosis.map(Diagnosis::in_rows);
     let page = Page {
         title: format!("{}: {}", run.plan, findings.verdict.word()),
         version: head::version(run, "chaos"),
         masthead: head::masthead(content, headline.as_ref()),
-        sections: sections::open(content, headline.as_ref(), incidents),
-        folded: sections::folded(content, incidents),
+        sections: sections::open(content, headline.as_ref(), rows.as_ref()),
+        folded: sections::folded(content, rows.as_ref()),
         colophon: head::colophon(run),
         data: &data::json(content, incidents)?,
         scripts: RUN_SCRIPTS,

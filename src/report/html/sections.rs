@@ -8,9 +8,9 @@ use super::figure::figure;
 use super::frame::Section;
 use super::table::{Look, more, shortened, table};
 use super::words::words;
-use super::{Content, about, incidents, layers, overview, steps, summary};
+use super::{Content, about, consumer_groups, incidents, layers, overview, steps, summary};
 use crate::analyze::findings::Findings;
-use crate::analyze::incident::model::Incident;
+use crate::analyze::incident::model::{Diagnosis, Incident};
 use crate::digits::grouped;
 use crate::record::files::millis;
 use crate::report::headline::Headline;
@@ -24,17 +24,20 @@ fn section(id: &'static str, title: &'static str, body: Markup) -> Section {
 }
 
 /// The sections that are always visible. `incidents` is `None` for a page without a diagnosis.
-pub(super) fn open(content: Content<'_>, headline: Option<&Headline>, incidents: Option<&[Incident]>) -> Vec<Section> {
+pub(super) fn open(content: Content<'_>, headline: Option<&Headline>, diagnosis: Option<&Diagnosis>) -> Vec<Section> {
+    let incidents = diagnosis.map(|diagnosis| diagnosis.incidents.as_slice());
     vec![
         section("overview", "Overview", overview::section(content, headline, incidents)),
         section("causes", "Causes", incidents::causes(incidents.unwrap_or_default())),
         section("advice", "What to change", incidents::advice(incidents.unwrap_or_default())),
+        section("consumer-groups", "Groups and transactions", diagnosis.map(consumer_groups::section).unwrap_or_default()),
         section("warnings", "Warnings", summary::list("warnings", &all_warnings(content.findings), "warnings")),
     ]
 }
 
 /// The sections that start collapsed.
-pub(super) fn folded(content: Content<'_>, incidents: Option<&[Incident]>) -> Vec<Section> {
+pub(super) fn folded(content: Content<'_>, diagnosis: Option<&Diagnosis>) -> Vec<Section> {
+    let incidents = diagnosis.map(|diagnosis| diagnosis.incidents.as_slice());
     let findings = content.findings;
     vec![
         section("other-incidents", "Other incidents", incidents::others(incidents.unwrap_or_default())),
@@ -47,7 +50,7 @@ pub(super) fn folded(content: Content<'_>, incidents: Option<&[Incident]>) -> Ve
         section("latency", "Latency", latency(content, incidents)),
         section("cluster", "Partitions and brokers", cluster(content)),
         section("clients", "Client metadata", clients(content)),
-        section("errors", "Errors", errors(content)),
+        section("errors", "Errors", errors(content, diagnosis)),
         section("generator", "Load generator and probes", generator(content)),
         section("about", "Plan and environment", about::section(content)),
     ]
@@ -120,7 +123,7 @@ fn clients(content: Content<'_>) -> Markup {
 /// Kinds of errors that are shown, those with most records.
 const ERRORS_MAX: usize = 300;
 
-fn errors(content: Content<'_>) -> Markup {
+fn errors(content: Content<'_>, diagnosis: Option<&Diagnosis>) -> Markup {
     let mut rows = Table::new(&["<group", "<kind", "code", "count", "first", "last", "<first message"]);
     let mut sums: Vec<_> = content.errors.sums().collect();
     let left_out = sums.len().saturating_sub(ERRORS_MAX);
@@ -141,6 +144,7 @@ fn errors(content: Content<'_>) -> Markup {
     html! {
         (table(&Titled::new("Record and batch errors", rows), Look::plain("table-errors")))
         (more(left_out, "errors with lower counts"))
+        @if let Some(diagnosis) = diagnosis { (table(&consumers::errors(&diagnosis.consumer_errors), Look::plain("table-consumer-errors"))) }
     }
 }
 

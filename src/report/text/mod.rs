@@ -5,6 +5,7 @@
 //! are those of `report::html`.
 
 pub(crate) mod audit;
+pub(crate) mod consumer_groups;
 pub(crate) mod consumers;
 pub(crate) mod format;
 pub(crate) mod groups;
@@ -18,7 +19,6 @@ pub(crate) mod table;
 
 use std::path::Path;
 
-use crate::analyze::consumers::ConsumerError;
 use crate::analyze::findings::Findings;
 use crate::analyze::incident::model::Diagnosis;
 use crate::record::fact::RunStarted;
@@ -39,7 +39,7 @@ pub struct Place<'a> {
 pub fn render(run: Option<&RunStarted>, findings: &Findings, place: Option<Place<'_>>, colour: bool) -> String {
     let mut page = Page { style: Style { colour }, lines: Vec::new() };
     head::head(&mut page, run, findings);
-    tables(&mut page, run, findings, &[]);
+    tables(&mut page, run, findings, &Diagnosis::default());
     head::warnings(&mut page, findings);
     head::files(&mut page, place);
     page.lines.join("\n") + "\n"
@@ -48,11 +48,11 @@ pub fn render(run: Option<&RunStarted>, findings: &Findings, place: Option<Place
 /// The tables alone.
 pub(crate) fn details(run: Option<&RunStarted>, findings: &Findings, diagnosis: &Diagnosis, style: Style) -> Vec<String> {
     let mut page = Page { style, lines: Vec::new() };
-    tables(&mut page, run, findings, &diagnosis.consumer_errors);
+    tables(&mut page, run, findings, diagnosis);
     page.lines
 }
 
-fn tables(page: &mut Page, run: Option<&RunStarted>, findings: &Findings, consumer_errors: &[ConsumerError]) {
+fn tables(page: &mut Page, run: Option<&RunStarted>, findings: &Findings, diagnosis: &Diagnosis) {
     head::identity(page, run);
     head::expectations(page, findings);
     page.table(&steps::steps(findings, |_| true));
@@ -63,7 +63,8 @@ fn tables(page: &mut Page, run: Option<&RunStarted>, findings: &Findings, consum
     page.table(&audit::lost(findings));
     page.table(&groups::latency(findings));
     page.table(&consumers::consumers(findings));
-    page.table(&consumers::errors(consumer_errors));
+    page.table(&consumers::errors(&diagnosis.consumer_errors));
+    consumer_groups::tables(diagnosis).iter().for_each(|(_, table)| page.table(table));
     page.table(&groups::requests(findings));
     page.table(&requesters::requesters(findings));
     storm::storm(findings).iter().for_each(|table| page.table(table));

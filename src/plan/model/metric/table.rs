@@ -442,7 +442,7 @@ mod tests {
 
     #[test]
     fn every_name_leads_to_one_metric_and_back() {
-        for info in &METRICS {
+        for info in Metric::all() {
             assert_eq!(Metric::find(info.name), Some(info.metric), "{}", info.name);
             assert_eq!(info.metric.name(), info.name);
             assert!(info.windows.know(&info.window), "{}", info.name);

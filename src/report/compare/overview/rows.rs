@@ -14,10 +14,20 @@ const THROUGHPUT: &str = "records.ok-per-second";
 pub(super) const REQUESTS: &str = "metadata-requests.total";
 
 /// Metric, windows in order of preference, label, and whether it is a key metric. The most important come first.
-const LABELLED: [(&str, &[&str], &str, bool); 19] = [
+const LABELLED: [(&str, &[&str], &str, bool); 29] = [
     ("records.lost", &["run"], "lost records", false),
     ("records.duplicated", &["run"], "duplicated records", false),
     ("records.out-of-order", &["run"], "reordered records", false),
+    ("group.skipped", &["run"], "skipped records", false),
+    ("group.output.lost", &["run"], "lost output records", false),
+    ("group.output.duplicated", &["run"], "duplicated output records", false),
+    ("group.pause.max", &["run"], "longest consumer pause", true),
+    ("group.reprocessed", &["run"], "reprocessed records", true),
+    ("group.rebalances", &["run"], "rebalances", false),
+    ("group.revoked", &["run"], "revoked partitions", false),
+    ("group.paused", &["run"], "paused partitions", false),
+    ("group.blocked.max", &["run"], "wait behind an open transaction", false),
+    ("group.catch-up.max", &["run"], "time to catch up", false),
     ("outage.max", &["steps", "run"], "longest outage", true),
     ("outage.hang", &["run"], "pairs that never recovered", false),
     ("records.failed", &["run"], "failed records", true),
@@ -54,6 +64,8 @@ impl Row<'_> {
             Some(("records", "due" | "sent" | "ok" | "found")) => THROUGHPUT,
             Some(("records", "failed-percent" | "failed-found")) => "records.failed",
             Some(("records", "indeterminate-found")) => "records.indeterminate",
+            Some(("group", "skipped" | "reprocessed" | "rebalances" | "output.lost" | "output.duplicated")) => self.metric,
+            Some(("group", "processed" | "follower-partitions") | ("transactions", "committed")) => "consumers",
             Some(("records", _)) | None => self.metric,
             Some((family, _)) => family,
         }

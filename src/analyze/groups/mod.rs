@@ -1,0 +1,220 @@
+//! Consumer groups: rebalances, pauses with their causes, lag and audit findings, each traced back to a step.
+//!
+//! Not here: incidents and advice (`incident::groups`), and end-to-end latency (`consumers`).
+
+pub(crate) mod model;
+mod pauses;
+mod rebalances;
+mod timeline;
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+use self::model::{ConsumerGroup, Failure, History, PartitionPause, Source, length_ms};
+use self::pauses::Explainer;
+use self::timeline::{Tenure, Timeline};
+use super::incident::model::{Cause, Segment};
+use super::window::{SECOND_US, StepWindow, step_windows};
+use super::{ABOVE_BASELINE_US, Analysis};
+use crate::plan::model::{GroupSpec, Window};
+use crate::record::fact::{Fact, Stamped};
+use crate::record::files::millis;
+use crate::record::groups::{Anomaly, GroupEvent, Pause, ProcessState, TransactionCounts};
+use crate::record::step::StepRecord;
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Groups {
+    timelines: BTreeMap<String, Timeline>,
+    /// Of consumer groups and producer groups.
+    pub(super) transactions: BTreeMap<String, TransactionCounts>,
+}
+
+/// When the evidence for a cause began, and the member that it names.
+#[derive(Clone, Copy, Debug)]
+struct Origin {
+    at_us: i64,
+    member: Option<u32>,
+}
+
+impl Origin {
+    fn at(at_us: i64) -> Self {
+        Self { at_us, member: None }
+    }
+}
+
+impl Groups {
+    pub(super) fn fold(&mut self, stamped: &Stamped) {
+        let Fact::ConsumerGroup(fact) = &stamped.fact else { return };
+        match fact.event.clone() {
+            GroupEvent::Transactions(counts) => _ = self.transactions.insert(fact.group.clone(), counts),
+            event => self.timelines.entry(fact.group.clone()).or_default().fold(stamped.time_us, event),
+        }
+    }
+
+    pub(super) fn not_kept(&self) -> u64 {
+        self.timelines.values().map(|timeline| timeline.not_kept).sum()
+    }
+}
+
+impl Analysis {
+    /// The groups that have formed, in the plan's order.
+    pub(crate) fn consumer_groups(&self) -> &[ConsumerGroup] {
+        let of_spec = |spec: &GroupSpec| {
+            let timeline = self.groups.timelines.get(&spec.name)?;
+            let windows = step_windows(&self.steps);
+            let steps = windows.iter().filter_map(|window| self.steps.get(window.step));
+            Some(
+                Builder {
+                    analysis: self,
+                    spec,
+                    timeline,
+                    windows: &windows,
+                    steps: steps.filter(|step| self.concerns(step, spec)).collect(),
+                }
+                .group(),
+            )
+        };
+        self.group_results.get_or_init(|| self.settings.consumer_groups.iter().filter_map(of_spec).collect())
+    }
+
+    /// A step on a topic concerns the groups that use it, and a step on other clients the groups whose input they write.
+    fn concerns(&self, step: &StepRecord, spec: &GroupSpec) -> bool {
+        if let Some(name) = step.topic() {
+            return spec.topics.iter().chain(&spec.output).any(|topic| topic.as_str() == name);
+        }
+        let Some(name) = step.members().map(|(name, _)| name).or(step.linked_clients().flatten()) else { return true };
+        let copied = self.settings.consumer_group(name).and_then(|other| other.output.as_ref());
+        let mut written = self.settings.group(name).into_iter().flat_map(|producers| &producers.topics).chain(copied);
+        name == spec.name || written.any(|topic| spec.topics.contains(topic))
+    }
+
+    /// A quantile of a consumer's end-to-end latency.
+    pub(crate) fn end_to_end_us(&self, name: &str, quantile: f64) -> Option<u64> {
+        let times: Vec<_> = self.consumers.named(Some(name)).flat_map(|consumer| consumer.times(&Window::Run)).cloned().map(Some).collect();
+        super::load::merged(times.iter())?.quantile_us(quantile)
+    }
+}
+
+struct Builder<'a> {
+    analysis: &'a Analysis,
+    spec: &'a GroupSpec,
+    timeline: &'a Timeline,
+    windows: &'a [StepWindow],
+    /// Those that concern the group, in order.
+    steps: Vec<&'a StepRecord>,
+}
+
+impl Builder<'_> {
+    fn group(&self) -> ConsumerGroup {
+        let Self { analysis, spec, timeline, .. } = *self;
+        let not_audited = match &timeline.audit {
+            Some(audit) => audit.incomplete.clone(),
+            None => Some(analysis.audit.skipped().unwrap_or("the run ended before the audit").to_owned()),
+        };
+        let audit = timeline.audit.as_ref().filter(|_| not_audited.is_none());
+        let ((initial_generation, history), last) = (self.history(audit.is_some()), timeline.samples.last().map(|(_, sample)| sample));
+        ConsumerGroup {
+            name: spec.name.clone(),
+            group_id: timeline.formed.as_ref().map_or(&spec.name, |(_, id)| id).clone(),
+            engine: spec.engine.name(),
+            commit: spec.commit.name(),
+            reads_committed: spec.reads_committed(),
+            initial_generation,
+            pause_threshold_ms: millis(self.threshold_us()),
+            totals: history.totals(&|_| true),
+            final_lag: last.and_then(|sample| sample.lag),
+            final_committed_lag: last.and_then(|sample| sample.committed_lag),
+            unread: audit.map(|audit| audit.unread),
+            output_duplicated: audit.and_then(|audit| audit.output_duplicated),
+            output_lost: audit.and_then(|audit| audit.output_lost),
+            not_audited,
+            transactions: analysis.groups.transactions.get(&spec.name).copied(),
+            failures: timeline
+                .failures
+                .iter()
+                .map(|(at_us, failure)| Failure { at_ms: millis(*at_us), failure: failure.clone() })
+                .collect(),
+            partitions: timeline.offsets.clone(),
+            history,
+        }
+    }
+
+    /// Like the producers' threshold, but a group that is already behind in the baseline must not hide its own pauses.
+    fn threshold_us(&self) -> i64 {
+        let baseline = self.analysis.consumers.named(Some(&self.spec.name)).flat_map(|consumer| consumer.times(&Window::Baseline));
+        let p99_us = baseline.filter_map(|times| times.quantile_us(0.99)).max().unwrap_or(0).cast_signed();
+        self.analysis.settings.outage_threshold_us().unwrap_or(p99_us.min(2 * SECOND_US) + ABOVE_BASELINE_US)
+    }
+
+    fn history(&self, is_audited: bool) -> (Option<i32>, History) {
+        let (timeline, is_static, threshold_us) = (self.timeline, self.spec.property("group.instance.id").is_some(), self.threshold_us());
+        let (initial, rebalances) = rebalances::of(timeline, is_static);
+        let explainer = Explainer::new(timeline, &rebalances, is_static);
+        // Cold brokers delay the first records of the warm-up.
+        let long = timeline.pauses.iter().filter(|(until_us, pause)| pause.for_us > threshold_us && *until_us > 0);
+        let pauses: Vec<_> = long.filter_map(|(until_us, pause)| self.pause(&explainer, *until_us, pause)).collect();
+        let ends: BTreeMap<_, _> = pauses.iter().map(|(source, pause)| ((&pause.partition, pause.during.end), *source)).collect();
+        let at = |at_us| self.source(Origin::at(at_us));
+        let anomaly = |found: &Anomaly| {
+            let after_pause = ends.get(&(&found.partition, found.at_us - self.spec.process.as_micros() as i64));
+            (after_pause.copied().unwrap_or_else(|| at(found.at_us)), found.clone())
+        };
+        let mut history = History {
+            measured: timeline.measured(),
+            anomalies: is_audited.then(|| timeline.anomalies.iter().map(anomaly).collect()),
+            samples: timeline.samples.iter().map(|(at_us, sample)| (at(*at_us), *sample)).collect(),
+            owners: timeline.tenures.iter().map(|(partition, tenures)| (partition.clone(), self.owners(tenures))).collect(),
+            blocked_us: timeline.blocked.iter().map(|during| (at(during.start + SECOND_US), during.end - during.start)).collect(),
+            new_partitions_us: timeline
+                .added
+                .values()
+                .map(|(from_us, until_us)| (at(*from_us), until_us.map(|us| (us - from_us).max(0))))
+                .collect(),
+            caught_up_us: self.caught_up_us(),
+            rebalances: rebalances.iter().map(|(rebalance, origin)| (self.source(*origin), rebalance.clone())).collect(),
+            pauses,
+        };
+        timeline.offsets.iter().for_each(|offsets| _ = history.owners.entry(offsets.partition.clone()).or_default());
+        (initial, history)
+    }
+
+    fn source(&self, Origin { at_us, member }: Origin) -> Source {
+        let names = |step: &StepRecord, member: u32| {
+            step.members().is_some_and(|(group, named)| group == self.spec.name && named.is_none_or(|named| named.parse() == Ok(member)))
+        };
+        let earlier = &self.steps[..self.steps.partition_point(|step| step.requested_us <= at_us)];
+        let window = self.windows[..self.windows.partition_point(|window| window.requested_us <= at_us)].last().map(|window| window.step);
+        Source { window, step: earlier.iter().rfind(|step| member.is_none_or(|member| names(step, member))).map(|step| step.step), at_us }
+    }
+
+    fn pause(&self, explainer: &Explainer<'_>, until_us: i64, pause: &Pause) -> Option<(Source, PartitionPause)> {
+        let during = until_us - pause.for_us..until_us;
+        let parts = explainer.explain(pause, &during);
+        let total_us = |cause: Cause| parts.iter().filter(|(_, (of, _))| *of == cause).map(|(part, _)| part.end - part.start).sum::<i64>();
+        let &(_, (cause, origin)) = parts.iter().rev().max_by_key(|(_, (cause, _))| total_us(*cause))?;
+        let segment = |(part, (cause, _)): &(Range<i64>, (Cause, Origin))| {
+            let [from_ms, until_ms] = [part.start, part.end].map(|at_us| length_ms(&(during.start..at_us)));
+            Segment { cause: *cause, layer: None, node: None, start_ms: millis(during.start) + from_ms, duration_ms: until_ms - from_ms }
+        };
+        let breakdown = parts.iter().map(segment).filter(|segment| segment.duration_ms > 0).collect();
+        Some((self.source(origin), PartitionPause { partition: pause.partition.clone(), during, resumed: pause.resumed, cause, breakdown }))
+    }
+
+    fn owners(&self, tenures: &[Tenure]) -> Vec<(u32, Range<i64>)> {
+        let measured = self.timeline.measured();
+        let owner = |tenure: &Tenure| {
+            let process = &self.timeline.processes[&tenure.process];
+            let until_us = tenure.revoked_us.or(process.entered_us(ProcessState::Exited)).unwrap_or(i64::MAX);
+            (process.member, tenure.from_us.max(measured.start)..until_us.min(measured.end))
+        };
+        tenures.iter().map(owner).filter(|(_, during)| !during.is_empty()).collect()
+    }
+
+    /// The tolerance is what the group processes between two samples.
+    fn caught_up_us(&self) -> Vec<i64> {
+        let (samples, steady_us) = (&self.timeline.samples, self.analysis.parts.steady_us());
+        let baseline = samples.iter().filter(|(at_us, _)| (0..steady_us).contains(at_us));
+        let usual = baseline.filter_map(|(_, sample)| Some(sample.lag? + sample.processed)).max().unwrap_or(0);
+        samples.iter().filter(|(_, sample)| sample.lag.is_some_and(|lag| lag <= usual)).map(|(at_us, _)| *at_us).collect()
+    }
+}

@@ -1,0 +1,220 @@
+//! The results of a consumer group as plain values. Serialised names are an interface of `run.json`.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+
+use serde::Serialize;
+
+use crate::analyze::incident::model::{Cause, Segment};
+use crate::ids::{StepNumber, TopicPartition};
+use crate::record::files::millis;
+use crate::record::groups::{Anomaly, AnomalyKind, FinalOffsets, MemberFailure, Sample, TransactionCounts};
+
+#[derive(Clone, Debug, Serialize)]
+pub(crate) struct ConsumerGroup {
+    pub(crate) name: String,
+    pub(crate) group_id: String,
+    pub(crate) engine: &'static str,
+    pub(crate) commit: &'static str,
+    pub(crate) reads_committed: bool,
+    /// The generation or epoch at the start of the load.
+    pub(crate) initial_generation: Option<i32>,
+    pub(crate) pause_threshold_ms: i64,
+    #[serde(flatten)]
+    pub(crate) totals: Totals,
+    pub(crate) final_lag: Option<u64>,
+    pub(crate) final_committed_lag: Option<u64>,
+    pub(crate) unread: Option<u64>,
+    pub(crate) output_duplicated: Option<u64>,
+    pub(crate) output_lost: Option<u64>,
+    /// Why the audit's counts are unknown.
+    pub(crate) not_audited: Option<String>,
+    pub(crate) transactions: Option<TransactionCounts>,
+    pub(crate) failures: Vec<Failure>,
+    pub(crate) partitions: Vec<FinalOffsets>,
+    #[serde(skip)]
+    pub(crate) history: History,
+}
+
+#[derive(Clone, Debug, Serialize)]
+pub(crate) struct Failure {
+    pub(crate) at_ms: i64,
+    #[serde(flatten)]
+    pub(crate) failure: MemberFailure,
+}
+
+/// Sums and maxima over a run, a window or an incident. `None` is unknown.
+#[derive(Clone, Debug, Serialize)]
+pub(crate) struct Totals {
+    pub(crate) rebalances: u64,
+    pub(crate) longest_rebalance_ms: i64,
+    pub(crate) revoked: u64,
+    pub(crate) moved: u64,
+    pub(crate) paused_partitions: u64,
+    pub(crate) paused_at_end: u64,
+    pub(crate) longest_pause_ms: i64,
+    pub(crate) catch_up_ms: Option<i64>,
+    pub(crate) max_lag: Option<u64>,
+    pub(crate) max_committed_lag: Option<u64>,
+    pub(crate) new_partition_ms: Option<i64>,
+    pub(crate) longest_blocked_ms: i64,
+    pub(crate) follower_partitions: Option<u64>,
+    pub(crate) commits: u64,
+    pub(crate) commit_failures: u64,
+    pub(crate) processed: u64,
+    pub(crate) reprocessed: Option<u64>,
+    pub(crate) skipped: Option<u64>,
+    pub(crate) out_of_order: Option<u64>,
+    pub(crate) truncated: Option<u64>,
+    pub(crate) aborted_seen: Option<u64>,
+    pub(crate) two_owners: u64,
+    /// Reports that a process did not finish writing. Their records count as not processed.
+    pub(crate) uncertain_reports: u64,
+}
+
+/// What something goes back to: a time, and the last step before it that concerns the group.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Source {
+    pub(crate) step: Option<StepNumber>,
+    /// The last step of any kind.
+    pub(crate) window: Option<StepNumber>,
+    pub(crate) at_us: i64,
+}
+
+/// The rows behind the totals, for CSV files and charts.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct History {
+    pub(crate) measured: Range<i64>,
+    pub(crate) rebalances: Vec<(Source, Rebalance)>,
+    pub(crate) pauses: Vec<(Source, PartitionPause)>,
+    pub(crate) samples: Vec<(Source, Sample)>,
+    /// `None`: not audited.
+    pub(crate) anomalies: Option<Vec<(Source, Anomaly)>>,
+    /// The member that held each partition, and when.
+    pub(crate) owners: BTreeMap<TopicPartition, Vec<(u32, Range<i64>)>>,
+    pub(super) blocked_us: Vec<(Source, i64)>,
+    /// `None`: never consumed.
+    pub(super) new_partitions_us: Vec<(Source, Option<i64>)>,
+    /// The times of the samples with no more lag than in the baseline.
+    pub(super) caught_up_us: Vec<i64>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Trigger {
+    MemberJoined,
+    MemberLeft,
+    SessionTimeout,
+    PollTimeout,
+    PartitionsAdded,
+    /// The second round of a cooperative assignor.
+    FollowUp,
+    CoordinatorChanged,
+    Unknown,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct Rebalance {
+    pub(crate) generation: i32,
+    pub(crate) during: Range<i64>,
+    pub(crate) trigger: Trigger,
+    pub(crate) revoked: u64,
+    pub(crate) moved: u64,
+}
+
+impl Rebalance {
+    pub(super) fn new(generation: i32, at_us: i64) -> Self {
+        Self { generation, during: at_us..at_us, trigger: Trigger::Unknown, revoked: 0, moved: 0 }
+    }
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct PartitionPause {
+    pub(crate) partition: TopicPartition,
+    pub(crate) during: Range<i64>,
+    pub(crate) resumed: bool,
+    /// The largest part of the breakdown.
+    pub(crate) cause: Cause,
+    pub(crate) breakdown: Vec<Segment>,
+}
+
+impl PartitionPause {
+    /// Whether the partition was stuck at the end, rather than behind, without members or about to resume.
+    pub(crate) fn is_hang(&self) -> bool {
+        self.breakdown.last().filter(|_| !self.resumed).is_some_and(|last| match last.cause {
+            Cause::MemberSessionTimeout => true,
+            Cause::CoordinatorUnavailable | Cause::FetchStalled | Cause::Unknown => last.duration_ms >= 2_000,
+            Cause::Rebalance => last.duration_ms >= 30_000,
+            _ => false,
+        })
+    }
+}
+
+pub(crate) fn length_ms(during: &Range<i64>) -> i64 {
+    millis(during.end - during.start)
+}
+
+/// The name under which a code such as a trigger is serialised.
+pub(crate) fn code(value: impl Serialize) -> String {
+    serde_json::to_value(value).ok().and_then(|value| value.as_str().map(str::to_owned)).unwrap_or_default()
+}
+
+pub(crate) fn kept<'a, T>(rows: &'a [(Source, T)], keep: &dyn Fn(Source) -> bool) -> Vec<&'a T> {
+    rows.iter().filter(|(source, _)| keep(*source)).map(|(_, row)| row).collect()
+}
+
+impl History {
+    pub(crate) fn totals(&self, keep: &dyn Fn(Source) -> bool) -> Totals {
+        let (rebalances, pauses, samples) = (kept(&self.rebalances, keep), kept(&self.pauses, keep), kept(&self.samples, keep));
+        let sum = |of: fn(&Sample) -> u64| samples.iter().copied().map(of).sum();
+        let max = |of: fn(&Sample) -> Option<u64>| samples.iter().copied().filter_map(of).max();
+        let anomalies = self.anomalies.as_ref().map(|anomalies| kept(anomalies, keep));
+        let audited = |kind| anomalies.as_ref().map(|all| all.iter().filter(|found| found.kind == kind).map(|found| found.records).sum());
+        let new_partitions_us: Option<Vec<i64>> = kept(&self.new_partitions_us, keep).into_iter().copied().collect();
+        let blocked_us = kept(&self.blocked_us, keep).into_iter().chain(samples.iter().map(|sample| &sample.blocked_us));
+        Totals {
+            rebalances: rebalances.len() as u64,
+            longest_rebalance_ms: rebalances.iter().map(|rebalance| length_ms(&rebalance.during)).max().unwrap_or(0),
+            revoked: rebalances.iter().map(|rebalance| rebalance.revoked).sum(),
+            moved: rebalances.iter().map(|rebalance| rebalance.moved).sum(),
+            paused_partitions: pauses.iter().map(|pause| &pause.partition).collect::<BTreeSet<_>>().len() as u64,
+            paused_at_end: pauses.iter().filter(|pause| !pause.resumed).count() as u64,
+            longest_pause_ms: pauses.iter().map(|pause| length_ms(&pause.during)).max().unwrap_or(0),
+            catch_up_ms: self.catch_up_us(keep).map(millis),
+            max_lag: max(|sample| sample.lag),
+            max_committed_lag: max(|sample| sample.committed_lag),
+            new_partition_ms: new_partitions_us.and_then(|all| all.into_iter().max()).map(millis),
+            longest_blocked_ms: blocked_us.copied().max().map_or(0, millis),
+            follower_partitions: max(|sample| sample.from_followers),
+            commits: sum(|sample| sample.commits),
+            commit_failures: sum(|sample| sample.commit_failures),
+            processed: sum(|sample| sample.processed),
+            reprocessed: audited(AnomalyKind::Reprocessed),
+            skipped: audited(AnomalyKind::Skipped),
+            out_of_order: audited(AnomalyKind::OutOfOrder),
+            truncated: audited(AnomalyKind::Truncated),
+            aborted_seen: audited(AnomalyKind::AbortedSeen),
+            two_owners: sum(|sample| sample.two_owners),
+            uncertain_reports: sum(|sample| sample.cut_reports),
+        }
+    }
+
+    /// The longest time from the end of a step's pauses to baseline lag. Waiting behind a backlog is part of catching up.
+    fn catch_up_us(&self, keep: &dyn Fn(Source) -> bool) -> Option<i64> {
+        // An overloaded group falls behind without any pause.
+        let last_us = self.samples.iter().rfind(|(source, sample)| keep(*source) && sample.lag.is_some()).map(|(source, _)| source.at_us);
+        if self.caught_up_us.last() < last_us.as_ref() {
+            return None;
+        }
+        let mut resumed_us: BTreeMap<Option<StepNumber>, i64> = BTreeMap::new();
+        for (source, pause) in self.pauses.iter().filter(|(source, _)| keep(*source)) {
+            pause.resumed.then_some(())?;
+            if let Some(last) = pause.breakdown.iter().rfind(|part| part.cause != Cause::SlowProcessing) {
+                let end_us = (last.start_ms + last.duration_ms) * 1_000;
+                resumed_us.entry(source.step).and_modify(|known_us| *known_us = end_us.max(*known_us)).or_insert(end_us);
+            }
+        }
+        let took = |from_us| Some(self.caught_up_us.get(self.caught_up_us.partition_point(|at_us| *at_us < from_us))? - from_us);
+        resumed_us.into_values().try_fold(0, |longest_us, from_us| Some(took(from_us)?.max(longest_us)))
+    }
+}

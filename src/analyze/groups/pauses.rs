@@ -1,0 +1,139 @@
+//! Divides a partition's pause by cause, from the state of its owner, its coordinator and its leader at each moment.
+
+use std::ops::Range;
+
+use super::Origin;
+use super::model::{Rebalance, Trigger};
+use super::timeline::{Departure, Process, Tenure, Timeline};
+use crate::analyze::incident::model::Cause;
+use crate::record::groups::Pause;
+
+/// After an assignment, reading the committed offset and the first fetch belong to the rebalance for this long.
+const FIRST_FETCH_US: i64 = 2_000_000;
+
+/// Polls cannot place a boundary more exactly, so shorter parts without other evidence join their neighbour.
+const RESOLUTION_US: i64 = 400_000;
+
+/// The record or transaction that a fault delays can be this much older than the fault.
+const IN_FLIGHT_US: i64 = 500_000;
+
+pub(super) struct Explainer<'a> {
+    timeline: &'a Timeline,
+    rebalances: &'a [(Rebalance, Origin)],
+    is_static: bool,
+    /// Every time at which a process or the coordinator changed, sorted.
+    changes_us: Vec<i64>,
+}
+
+type Reason = (Cause, Origin);
+
+impl<'a> Explainer<'a> {
+    pub(super) fn new(timeline: &'a Timeline, rebalances: &'a [(Rebalance, Origin)], is_static: bool) -> Self {
+        let mut changes_us: Vec<i64> = timeline.sightings.iter().map(|seen| seen.within.end).collect();
+        changes_us.extend(rebalances.iter().map(|(rebalance, _)| rebalance.during.start));
+        for process in timeline.processes.values() {
+            changes_us.extend(process.states.iter().map(|(at_us, _)| at_us));
+            changes_us.extend(process.loads.iter().chain(&process.slow_commits).flat_map(|during| [during.start, during.end]));
+        }
+        changes_us.sort_unstable();
+        Self { timeline, rebalances, is_static, changes_us }
+    }
+
+    /// Consecutive parts that cover the pause.
+    pub(super) fn explain(&self, pause: &Pause, during: &Range<i64>) -> Vec<(Range<i64>, Reason)> {
+        let tenures = self.timeline.tenures.get(&pause.partition).map_or(&[][..], Vec::as_slice);
+        let before = |at_us| tenures.partition_point(|tenure| tenure.from_us <= at_us);
+        let tenures = tenures.get(before(during.start).saturating_sub(1)..before(during.end)).unwrap_or(tenures);
+        let later = &self.changes_us[self.changes_us.partition_point(|at_us| *at_us <= during.start)..];
+        let mut cuts: Vec<i64> = later.iter().copied().take_while(|at_us| *at_us < during.end).collect();
+        cuts.extend(tenures.iter().flat_map(|tenure| [tenure.from_us, self.fetched_by(tenure)].into_iter().chain(tenure.revoked_us)));
+        cuts.extend([0, pause.unavailable_us, pause.blocked_us, pause.for_us].map(|after_us| during.start + after_us));
+        cuts.retain(|at_us| (during.start..=during.end).contains(at_us));
+        cuts.sort_unstable();
+        cuts.dedup();
+        let part =
+            |cut: &[i64]| (cut[0]..cut[1], self.reason(pause, during, tenures.iter().rfind(|tenure| tenure.from_us <= cut[0]), cut[0]));
+        let mut parts = joined(cuts.windows(2).map(part).collect());
+        for at in (0..parts.len()).rev() {
+            let (during, (cause, _)) = &parts[at];
+            if during.end - during.start < RESOLUTION_US && matches!(cause, Cause::Unknown | Cause::FetchStalled | Cause::NoReadableRecords)
+            {
+                parts[at].1 = parts.get(at + 1).unwrap_or(&parts[at.saturating_sub(1)]).1;
+            }
+        }
+        joined(parts)
+    }
+
+    fn fetched_by(&self, tenure: &Tenure) -> i64 {
+        let load = self.timeline.processes[&tenure.process].loads.iter().find(|load| load.start == tenure.from_us);
+        load.map_or(tenure.from_us, |load| load.end) + FIRST_FETCH_US
+    }
+
+    fn reason(&self, pause: &Pause, during: &Range<i64>, tenure: Option<&Tenure>, at_us: i64) -> Reason {
+        let began = Origin::at(during.start + IN_FLIGHT_US);
+        let Some(tenure) = tenure else {
+            let added = self.timeline.added.get(&pause.partition).map(|(added_us, _)| Origin::at(*added_us));
+            let is_ignored = self.timeline.has_running_member(at_us) && !self.rebalances.iter().any(|(one, _)| one.during.contains(&at_us));
+            return added.filter(|_| is_ignored).map_or_else(|| self.unowned(at_us, began), |added| (Cause::StaleClientMetadata, added));
+        };
+        let owner = &self.timeline.processes[&tenure.process];
+        if let Some(since_us) = owner.down_since(at_us) {
+            let absent = self.absent(owner, at_us).filter(|_| self.timeline.has_running_member(at_us));
+            return absent.unwrap_or_else(|| self.unowned(at_us, Origin { at_us: since_us, member: Some(owner.member) }));
+        }
+        let is_in = |periods: &[Range<i64>]| periods.iter().any(|period| period.contains(&at_us));
+        let expelled = owner.listing(at_us).filter(|listed| listed.end <= during.end && listed.end > tenure.from_us);
+        let expelled = expelled.filter(|listed| owner.down_since(listed.end).is_none());
+        let cause = match expelled.map(|listed| self.timeline.departure(owner, listed, self.is_static)) {
+            Some(Departure::PollTimeout) => Cause::MaxPollInterval,
+            _ if tenure.revoked_us.is_some_and(|revoked_us| revoked_us <= at_us) => return self.unowned(at_us, began),
+            _ if is_in(&owner.loads) => return (Cause::StateLoad, self.rebalance_origin(at_us).unwrap_or(Origin::at(at_us))),
+            _ if is_in(&owner.slow_commits) => Cause::CoordinatorUnavailable,
+            _ if at_us < during.start + pause.unavailable_us => Cause::NoReadableRecords,
+            _ if at_us < during.start + pause.blocked_us => Cause::OpenTransaction,
+            Some(Departure::SessionTimeout) => Cause::MemberSessionTimeout,
+            _ if 2 * pause.busy_us >= during.end - during.start.max(tenure.from_us) => Cause::SlowProcessing,
+            _ if at_us < self.fetched_by(tenure) => return (Cause::Rebalance, self.rebalance_origin(tenure.from_us).unwrap_or(began)),
+            _ if tenure.from_us > during.start && self.timeline.view(at_us).is_none() => Cause::CoordinatorUnavailable,
+            _ if pause.was_polling => Cause::FetchStalled,
+            _ => Cause::Unknown,
+        };
+        (cause, began)
+    }
+
+    /// Why the coordinator still lists a process that is down.
+    fn absent(&self, process: &Process, at_us: i64) -> Option<Reason> {
+        let origin = Origin { at_us: process.down_since(at_us)?, member: Some(process.member) };
+        let listed = process.listing(at_us).filter(|listed| listed.contains(&at_us))?;
+        let has_resumed = process.down_since(listed.end) != Some(origin.at_us);
+        match self.timeline.departure(process, listed, self.is_static) {
+            _ if has_resumed => Some((Cause::MemberDown, origin)),
+            Departure::Replaced => Some((Cause::MemberDown, origin)),
+            Departure::Left => None,
+            Departure::PollTimeout | Departure::SessionTimeout => Some((Cause::MemberSessionTimeout, origin)),
+        }
+    }
+
+    fn unowned(&self, at_us: i64, origin: Origin) -> Reason {
+        let rebalance = self.rebalances.iter().find(|(rebalance, _)| at_us < rebalance.during.end);
+        match self.timeline.view(at_us) {
+            _ if !self.timeline.has_running_member(at_us) => (Cause::MemberDown, origin),
+            None => (Cause::CoordinatorUnavailable, Origin::at(at_us)),
+            // A classic rebalance waits for every listed member, even a dead one.
+            Some(view) => match (self.timeline.processes.values().find_map(|process| self.absent(process, at_us)), rebalance) {
+                (Some(reason), _) if view.is_rebalancing() && view.epoch.is_none() => reason,
+                (_, Some((rebalance, origin))) if rebalance.trigger == Trigger::PollTimeout => (Cause::MaxPollInterval, *origin),
+                _ => (Cause::Rebalance, self.rebalance_origin(at_us).filter(|_| origin.member.is_none()).unwrap_or(origin)),
+            },
+        }
+    }
+
+    fn rebalance_origin(&self, at_us: i64) -> Option<Origin> {
+        self.rebalances.iter().rfind(|(one, _)| (one.during.start..=one.during.end).contains(&at_us)).map(|(_, origin)| *origin)
+    }
+}
+
+fn joined(mut parts: Vec<(Range<i64>, Reason)>) -> Vec<(Range<i64>, Reason)> {
+    parts.dedup_by(|(next, (next_cause, _)), (part, (cause, _))| (next_cause == cause).then(|| part.end = next.end).is_some());
+    parts
+}

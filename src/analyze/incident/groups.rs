@@ -1,0 +1,94 @@
+//! What each episode cost each consumer group.
+
+use super::attribution::Attribution;
+use super::group_advice::Subject;
+use super::model::{Cause, GroupImpact};
+use crate::analyze::Analysis;
+use crate::analyze::groups::model::{ConsumerGroup, PartitionPause, Source, Totals, kept, length_ms};
+use crate::analyze::layers::words::seconds;
+use crate::analyze::window::SECOND_US;
+use crate::digits::grouped;
+use crate::plan::model::Commit;
+
+/// Longer than the default session timeout of a member.
+const SETTLES_US: i64 = 60 * SECOND_US;
+
+/// The affected groups, the longest pause first. Without an episode: what no step explains.
+pub(super) fn impacts(analysis: &Analysis, episode: Option<usize>) -> Vec<GroupImpact> {
+    let Attribution { episodes, windows, .. } = analysis.attribution();
+    let is_of = |at: usize, source: Source| {
+        let is_recent = episodes[at].end_us.is_none_or(|end_us| source.at_us <= end_us + SETTLES_US);
+        is_recent && episodes[at].windows.iter().any(|window| Some(windows[*window].step) == source.step)
+    };
+    let keep = |source| episode.map_or_else(|| !(0..episodes.len()).any(|at| is_of(at, source)), |at| is_of(at, source));
+    let target = episode.and_then(|at| episodes[at].first.members()).map(|(group, _)| group);
+    let of_group = |group: &ConsumerGroup| {
+        let impact = impact(analysis, group, &keep)?;
+        (impact.cause != Cause::None || target == Some(&group.name)).then_some(impact)
+    };
+    let mut impacts: Vec<GroupImpact> = analysis.consumer_groups().iter().filter_map(of_group).collect();
+    impacts.sort_by_key(|impact| -impact.totals.longest_pause_ms);
+    impacts
+}
+
+fn impact(analysis: &Analysis, group: &ConsumerGroup, keep: &dyn Fn(Source) -> bool) -> Option<GroupImpact> {
+    let (history, spec) = (&group.history, analysis.settings.consumer_group(&group.name)?);
+    let (totals, pauses, rebalances) = (history.totals(keep), kept(&history.pauses, keep), kept(&history.rebalances, keep));
+    let longest = pauses.iter().copied().max_by_key(|pause| length_ms(&pause.during));
+    let cause = match longest {
+        Some(pause) => pause.cause,
+        None if totals.skipped > Some(0) && spec.commit == Commit::BeforeProcessing => Cause::CommittedBeforeProcessing,
+        None if totals.skipped > Some(0) => Cause::OffsetReset,
+        None if rebalances.is_empty() => Cause::None,
+        None => Cause::Rebalance,
+    };
+    let periods = || pauses.iter().map(|pause| &pause.during).chain(rebalances.iter().map(|rebalance| &rebalance.during));
+    let triggers: Vec<_> = rebalances.iter().map(|rebalance| rebalance.trigger).collect();
+    Some(GroupImpact {
+        name: group.name.clone(),
+        cause,
+        partition: longest.map(|pause| pause.partition.to_string()),
+        total_partitions: (history.owners.len() as u64).max(totals.paused_partitions),
+        breakdown: longest.map_or_else(Vec::new, |pause| pause.breakdown.clone()),
+        explanation: explanation(&group.name, longest, &totals),
+        advice: Subject { settings: &analysis.settings, spec, totals: &totals, triggers: &triggers }
+            .advice(longest.map(|pause| pause.cause)),
+        during: periods().map(|during| during.start).min().unwrap_or(0)..periods().map(|during| during.end).max().unwrap_or(0),
+        totals,
+    })
+}
+
+fn explanation(group: &str, longest: Option<&PartitionPause>, totals: &Totals) -> String {
+    let mut text = longest.map_or(format!("No partition of `{group}` paused for longer than the threshold."), |pause| {
+        let cause_ms: i64 = pause.breakdown.iter().filter(|part| part.cause == pause.cause).map(|part| part.duration_ms).sum();
+        format!("`{group}` did not process {} for {} s {}.", pause.partition, seconds(cause_ms * 1_000), because(pause.cause))
+    });
+    if totals.rebalances > 0 {
+        text += &format!(" Rebalances: {} (partitions revoked: {}, moved: {}).", totals.rebalances, totals.revoked, totals.moved);
+    }
+    for (name, count) in [("Skipped", totals.skipped), ("Reprocessed", totals.reprocessed)] {
+        text.extend(count.filter(|count| *count > 0).map(|count| format!(" {name} records: {}.", grouped(count))));
+    }
+    match totals.catch_up_ms {
+        None => text + " The group never caught up.",
+        Some(ms @ 1_000..) => format!("{text} Catching up took {} s.", seconds(ms * 1_000)),
+        Some(_) => text,
+    }
+}
+
+fn because(cause: Cause) -> &'static str {
+    match cause {
+        Cause::MemberSessionTimeout => "because the coordinator waited for a silent member's session to expire",
+        Cause::MemberDown => "because its member was down and no other member took over",
+        Cause::Rebalance => "because it was being reassigned",
+        Cause::StateLoad => "because its owner was loading state",
+        Cause::MaxPollInterval => "because a member exceeded max.poll.interval.ms and lost its partitions",
+        Cause::SlowProcessing => "because its owner was busy with other partitions",
+        Cause::CoordinatorUnavailable => "because a commit or rebalance waited for the coordinator",
+        Cause::NoReadableRecords => "because nothing new was readable: its leader was down, or writes were delayed",
+        Cause::OpenTransaction => "because an open transaction held back the last stable offset",
+        Cause::StaleClientMetadata => "because the group had not discovered the new partition",
+        Cause::FetchStalled => "because its owner was polling but did not receive the records that the leader had",
+        _ => "although its owner, leader and coordinator were running",
+    }
+}

@@ -1,0 +1,124 @@
+//! Audits what consumer groups processed and what transactions wrote, against the logs as they are at the end. Pure.
+//!
+//! `shape` learns each log while the audit reads it, `offsets` compares a group's ranges with it, and `transactions` checks atomicity.
+
+mod offsets;
+pub(super) mod shape;
+#[cfg(test)]
+mod tests;
+pub(crate) mod transactions;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+
+use self::shape::{Copies, LogShape};
+use self::transactions::Transactions;
+use crate::ids::{TopicName, TopicPartition};
+use crate::record::fact::Fact;
+use crate::record::groups::{GroupAudit, GroupEvent};
+
+/// Consecutive offsets that one process read without a pause.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Segment {
+    pub(crate) offsets: Range<u64>,
+    /// Of its first and last record.
+    pub(crate) fingerprints: Option<[u32; 2]>,
+    pub(crate) times_us: [i64; 2],
+}
+
+/// What a group did with one partition.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct History {
+    /// In order of time.
+    pub(crate) segments: Vec<Segment>,
+    pub(crate) committed: Option<u64>,
+    /// The last position that a member reported. It reveals an offset reset on a partition that was never processed.
+    pub(crate) position: u64,
+    /// When the partition was last processed or assigned.
+    pub(crate) last_us: i64,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct GroupHistory {
+    pub(crate) name: String,
+    pub(crate) reads_committed: bool,
+    /// Whether its input can contain markers and aborted records.
+    pub(crate) has_transactions: bool,
+    pub(crate) output: Option<TopicName>,
+    pub(crate) partitions: BTreeMap<TopicPartition, History>,
+    /// Why the history cannot be audited.
+    pub(crate) incomplete: Option<String>,
+}
+
+/// What consumer groups and transactional producers leave for the audit.
+#[derive(Debug, Default)]
+pub(crate) struct Claims {
+    pub(crate) groups: Vec<GroupHistory>,
+    pub(crate) transactions: Transactions,
+    /// Topics that the plan deletes or recreates.
+    pub(crate) deleted: BTreeSet<TopicName>,
+}
+
+/// The logs that were read, and why the others were not.
+pub(super) struct Logs<'a> {
+    pub(super) shapes: &'a BTreeMap<TopicPartition, LogShape>,
+    pub(super) unread: &'a BTreeMap<TopicPartition, String>,
+}
+
+impl Claims {
+    /// The offsets whose fingerprints the audit needs; `None` if it needs no shapes at all.
+    pub(super) fn probes(&self, partition: &TopicPartition) -> Option<BTreeSet<u64>> {
+        let segments = self.groups.iter().filter_map(|group| group.partitions.get(partition)).flat_map(|history| &history.segments);
+        let is_needed = !self.groups.is_empty() || !self.transactions.is_empty();
+        is_needed.then(|| segments.flat_map(|segment| [segment.offsets.start, segment.offsets.end - 1]).collect())
+    }
+
+    pub(super) fn facts(&self, logs: &Logs<'_>) -> Vec<Fact> {
+        let of_groups =
+            self.groups.iter().flat_map(|group| group.audit(logs, &self.deleted).into_iter().map(|event| event.of(&group.name)));
+        of_groups.chain(self.transactions.facts(logs.unread.is_empty().then_some((logs.shapes, self.deleted.is_empty())))).collect()
+    }
+}
+
+impl GroupHistory {
+    /// Why the logs do not show what the group was owed.
+    fn obstacle(&self, logs: &Logs<'_>, deleted: &BTreeSet<TopicName>) -> Option<String> {
+        let topics: BTreeSet<&TopicName> = self.partitions.keys().map(|partition| &partition.topic).chain(&self.output).collect();
+        let unread = logs.unread.iter().find(|(partition, _)| topics.contains(&partition.topic));
+        let is_cut = |partition: &&TopicPartition| logs.shapes.get(partition).is_some_and(|log| log.offsets.start > 0);
+        let cut = self.partitions.keys().find(is_cut).filter(|_| self.has_transactions);
+        (unread.map(|(partition, why)| format!("{partition} was not read: {why}")))
+            .or(deleted.iter().find(|topic| topics.contains(topic)).map(|topic| format!("the plan deletes topic `{topic}`")))
+            .or(cut.map(|partition| format!("the deleted offsets of {partition} may have been markers or aborted records")))
+    }
+
+    fn audit(&self, logs: &Logs<'_>, deleted: &BTreeSet<TopicName>) -> Vec<GroupEvent> {
+        let incomplete = self.incomplete.clone().or_else(|| self.obstacle(logs, deleted));
+        if incomplete.is_some() {
+            return vec![GroupEvent::Audited(GroupAudit { incomplete, ..GroupAudit::default() })];
+        }
+        let (mut events, mut unread, mut duplicated, mut lost) = (Vec::new(), 0, 0, 0);
+        for (partition, history) in &self.partitions {
+            // A partition that disappeared without a step has an empty log.
+            let gone = LogShape::default();
+            let log = logs.shapes.get(partition).unwrap_or(&gone);
+            let checked = offsets::check(partition, history, log, self.reads_committed);
+            events.extend(checked.anomalies.into_iter().map(GroupEvent::Anomaly));
+            unread += checked.unread;
+            if self.output.is_some() {
+                let source = format!("{}/{partition}", self.name);
+                let mut copies = Copies::default();
+                logs.shapes.values().filter_map(|shape| shape.copies.get(&source)).for_each(|more| copies.merge(more));
+                let mut owed = log.visible(self.reads_committed);
+                owed.remove_range(history.committed.unwrap_or(0)..);
+                duplicated += copies.count - copies.committed.len();
+                lost += (owed - copies.committed - copies.open).len();
+            }
+        }
+        // Copies that were deleted from the output cannot be told from lost ones.
+        let is_whole = |topic: &TopicName| logs.shapes.iter().all(|(partition, log)| partition.topic != *topic || log.offsets.start == 0);
+        let known = |count| self.output.as_ref().is_some_and(is_whole).then_some(count);
+        events.push(GroupEvent::Audited(GroupAudit { incomplete, unread, output_duplicated: known(duplicated), output_lost: known(lost) }));
+        events
+    }
+}

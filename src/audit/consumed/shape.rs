@@ -1,0 +1,120 @@
+//! What one partition's log holds, as sets of offsets: data, aborted and undecided records, and the contents of transactions.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::ops::Range;
+
+use roaring::{RoaringBitmap, RoaringTreemap};
+
+use crate::audit::ledger::Author;
+use crate::kafka::wire::log::LogRecord;
+use crate::load::payload;
+
+/// The type in the key of a control record, after the version.
+const ABORT_MARKER: [u8; 2] = [0, 0];
+const COMMIT_MARKER: [u8; 2] = [0, 1];
+
+#[derive(Debug, Default)]
+pub(crate) struct LogShape {
+    pub(super) offsets: Range<u64>,
+    /// The first offset of each leader epoch.
+    pub(super) epochs: Vec<u64>,
+    pub(super) fingerprints: BTreeMap<u64, u32>,
+    /// Every record but the markers.
+    pub(super) data: RoaringTreemap,
+    pub(super) aborted: RoaringTreemap,
+    /// By `GROUP/TOPIC/PARTITION` of the source.
+    pub(super) copies: HashMap<String, Copies>,
+    pub(super) numbers: HashMap<Author, Numbers>,
+    probes: BTreeSet<u64>,
+    /// By producer ID.
+    pending: HashMap<i64, Pending>,
+}
+
+/// The source offsets of the copies in an output topic.
+#[derive(Debug, Default)]
+pub(super) struct Copies {
+    pub(super) committed: RoaringTreemap,
+    /// Committed copies, including repeats.
+    pub(super) count: u64,
+    /// In a transaction whose marker has not been written.
+    pub(super) open: RoaringTreemap,
+}
+
+/// The numbers of one producer's transactional records, by their marker.
+#[derive(Debug, Default)]
+pub(super) struct Numbers {
+    pub(super) committed: RoaringBitmap,
+    pub(super) aborted: RoaringBitmap,
+    pub(super) open: RoaringBitmap,
+}
+
+#[derive(Debug, Default)]
+struct Pending {
+    offsets: RoaringTreemap,
+    numbers: HashMap<Author, RoaringBitmap>,
+    copies: HashMap<String, Copies>,
+}
+
+impl Copies {
+    pub(super) fn merge(&mut self, other: &Self) {
+        self.committed |= &other.committed;
+        self.open |= &other.open;
+        self.count += other.count;
+    }
+}
+
+impl LogShape {
+    pub(in crate::audit) fn new(probes: BTreeSet<u64>) -> Self {
+        Self { probes, ..Self::default() }
+    }
+
+    pub(in crate::audit) fn record(&mut self, record: &LogRecord<'_>, transaction_of: Option<i64>) {
+        let (offset, value) = (record.offset.unsigned_abs(), record.value.unwrap_or_default());
+        self.data.insert(offset);
+        if self.probes.contains(&offset) {
+            self.fingerprints.insert(offset, payload::fingerprint(value));
+        }
+        let mut pending = transaction_of.map(|producer| self.pending.entry(producer).or_default());
+        if let Some(pending) = &mut pending {
+            pending.offsets.insert(offset);
+        }
+        if let Some((source, offset)) = record.key.and_then(payload::source_of_copy) {
+            let copies = pending.map_or(&mut self.copies, |pending| &mut pending.copies).entry(source.to_owned()).or_default();
+            copies.committed.insert(offset);
+            copies.count += 1;
+        } else if let Some(pending) = pending
+            && let Some(payload::Identity { producer, sequence: Some(number), group_hash: Some(group), .. }) = payload::parse(value)
+        {
+            pending.numbers.entry((group, producer)).or_default().extend(u32::try_from(number));
+        }
+    }
+
+    pub(in crate::audit) fn marker(&mut self, record: &LogRecord<'_>, transaction_of: Option<i64>) {
+        let Some(kind @ (ABORT_MARKER | COMMIT_MARKER)) = record.key.and_then(|key| key.get(2..4)?.try_into().ok()) else { return };
+        let Some(pending) = transaction_of.and_then(|producer| self.pending.remove(&producer)) else { return };
+        for (author, numbers) in pending.numbers {
+            let known = self.numbers.entry(author).or_default();
+            *if kind == COMMIT_MARKER { &mut known.committed } else { &mut known.aborted } |= numbers;
+        }
+        if kind == COMMIT_MARKER {
+            pending.copies.into_iter().for_each(|(source, copies)| self.copies.entry(source).or_default().merge(&copies));
+        } else {
+            self.aborted |= pending.offsets;
+        }
+    }
+
+    pub(in crate::audit) fn finish(mut self, offsets: Range<u64>, epochs: Vec<u64>) -> Self {
+        for pending in std::mem::take(&mut self.pending).into_values() {
+            pending.numbers.into_iter().for_each(|(author, numbers)| self.numbers.entry(author).or_default().open |= numbers);
+            pending.copies.into_iter().for_each(|(source, copies)| self.copies.entry(source).or_default().open |= copies.committed);
+        }
+        Self { offsets, epochs, probes: BTreeSet::new(), ..self }
+    }
+
+    /// The records that a consumer is owed. Offsets below the log's start are assumed to have been records.
+    pub(super) fn visible(&self, reads_committed: bool) -> RoaringTreemap {
+        let mut visible = if reads_committed { &self.data - &self.aborted } else { self.data.clone() };
+        visible.insert_range(..self.offsets.start);
+        visible
+    }
+}

@@ -1,0 +1,75 @@
+//! The transactions that producers report, and whether the log holds each one entirely or not at all.
+
+use std::collections::BTreeMap;
+
+use serde::Deserialize;
+
+use super::shape::{LogShape, Numbers};
+use crate::ids::{ProducerIndex, TopicPartition};
+use crate::load::seed::group_hash;
+use crate::record::fact::Fact;
+use crate::record::groups::{GroupEvent, TransactionCounts, TransactionOutcome};
+
+/// The Java driver sends the fields as an array, in this order.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+pub(crate) struct Transaction {
+    /// The numbers of its first and last record.
+    pub(crate) first: u32,
+    pub(crate) last: u32,
+    /// How many of them the client accepted.
+    pub(crate) records: u32,
+    pub(crate) outcome: TransactionOutcome,
+    pub(crate) duration_us: u64,
+}
+
+type Logs<'a> = (&'a BTreeMap<TopicPartition, LogShape>, bool);
+
+#[derive(Debug, Default)]
+pub(crate) struct Transactions(BTreeMap<String, BTreeMap<ProducerIndex, Vec<Transaction>>>);
+
+impl Transactions {
+    /// A transaction is entered as indeterminate before it ends, and again with its outcome.
+    pub(crate) fn enter(&mut self, group: &str, producer: ProducerIndex, transaction: Transaction) {
+        let known = self.0.entry(group.to_owned()).or_default().entry(producer).or_default();
+        known.pop_if(|last| last.first == transaction.first);
+        known.push(transaction);
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// `logs` come with whether no topic was deleted. Without them, atomicity is unknown.
+    pub(crate) fn facts(&self, logs: Option<Logs<'_>>) -> Vec<Fact> {
+        let of_group = |(group, producers): (&String, &BTreeMap<ProducerIndex, Vec<Transaction>>)| {
+            let not_atomic = logs.and_then(|logs| producers.iter().map(|(producer, all)| not_atomic(group, *producer, all, logs)).sum());
+            let mut counts = TransactionCounts { not_atomic, ..TransactionCounts::default() };
+            producers.values().flatten().for_each(|transaction| counts.add(transaction.outcome, transaction.duration_us));
+            GroupEvent::Transactions(counts).of(group)
+        };
+        self.0.iter().map(of_group).collect()
+    }
+}
+
+fn not_atomic(group: &str, producer: ProducerIndex, all: &[Transaction], (logs, has_all_topics): Logs<'_>) -> Option<u64> {
+    let mut found = Numbers::default();
+    for numbers in logs.values().filter_map(|log| log.numbers.get(&(group_hash(group), producer))) {
+        found.committed |= &numbers.committed;
+        found.aborted |= &numbers.aborted;
+        found.open |= &numbers.open;
+    }
+    // A missing record proves nothing if it may have been deleted.
+    let is_whole = has_all_topics && logs.values().all(|log| log.offsets.start == 0);
+    let is_broken = |transaction: &Transaction| {
+        let [committed, aborted, open] =
+            [&found.committed, &found.aborted, &found.open].map(|numbers| numbers.range_cardinality(transaction.first..=transaction.last));
+        match transaction.outcome {
+            TransactionOutcome::Aborted => Some(committed > 0),
+            TransactionOutcome::Indeterminate if committed == 0 => Some(false),
+            _ if aborted > 0 => Some(true),
+            _ if committed + open < transaction.records.into() => is_whole.then_some(true),
+            _ => Some(false),
+        }
+    };
+    all.iter().map(|transaction| is_broken(transaction).map(u64::from)).sum()
+}

@@ -1,0 +1,101 @@
+//! Divides one producer's records into transactions. A thread ends each one, and the sender waits meanwhile, as an application would.
+
+use std::sync::Mutex;
+use std::time::Duration;
+
+use rdkafka::error::KafkaResult;
+use rdkafka::producer::{BaseProducer, Producer};
+
+use super::context::Context;
+use super::outcome;
+use crate::audit::consumed::transactions::Transaction;
+use crate::clock::{Clock, Moment};
+use crate::engine::recorder::client::ClientRecorder;
+use crate::engine::recorder::lock;
+use crate::kafka::event::{BlockedOn, Failure};
+use crate::kafka::net::producer::TrySendError;
+use crate::member::transaction::{ATTEMPT, end, retry};
+use crate::plan::model::TransactionSpec;
+use crate::record::groups::TransactionOutcome;
+
+const CHECK_EVERY: Duration = Duration::from_millis(5);
+
+#[derive(Debug)]
+pub(super) struct Transactions {
+    spec: TransactionSpec,
+    state: Mutex<State>,
+}
+
+#[derive(Debug)]
+enum State {
+    /// Initialising, committing or aborting.
+    Busy,
+    /// With the time of its first record, once it has one.
+    Open(Option<(Moment, Transaction)>),
+    /// Closed, or after a fatal error such as fencing.
+    Ended(Failure),
+}
+
+/// What the thread needs of its client.
+pub(super) struct Client<'a> {
+    pub(super) producer: &'a BaseProducer<Context>,
+    pub(super) recorder: &'a ClientRecorder,
+    pub(super) clock: &'a Clock,
+    pub(super) is_closing: &'a dyn Fn() -> bool,
+    pub(super) is_abandoned: &'a dyn Fn() -> bool,
+}
+
+impl Transactions {
+    pub(super) fn new(spec: TransactionSpec) -> Self {
+        Self { spec, state: Mutex::new(State::Busy) }
+    }
+
+    /// Sends a record within the open transaction.
+    pub(super) fn send(&self, now: Moment, number: u64, send: impl FnOnce() -> Result<(), TrySendError>) -> Result<(), TrySendError> {
+        match &mut *lock(&self.state) {
+            State::Busy => Err(TrySendError::WouldBlock(BlockedOn::Metadata)),
+            State::Ended(failure) => Err(TrySendError::Failed(failure.clone())),
+            State::Open(open) => send().map(|()| {
+                let (number, outcome) = (u32::try_from(number).unwrap_or(u32::MAX), TransactionOutcome::Indeterminate);
+                let (_, open) = open.get_or_insert((now, Transaction { first: number, last: number, records: 0, outcome, duration_us: 0 }));
+                (open.last, open.records) = (number, open.records + 1);
+            }),
+        }
+    }
+
+    pub(super) fn is_busy(&self) -> bool {
+        matches!(*lock(&self.state), State::Busy)
+    }
+
+    pub(super) fn has_ended(&self) -> bool {
+        matches!(*lock(&self.state), State::Ended(_))
+    }
+
+    pub(super) fn fail(&self, failure: Failure) {
+        *lock(&self.state) = State::Ended(failure);
+    }
+
+    pub(super) fn run(&self, client: &Client<'_>) {
+        let code = self.cycle(client).err().and_then(|error| error.rdkafka_error_code());
+        self.fail(code.map_or_else(super::client::closed, outcome::failure));
+    }
+
+    fn cycle(&self, client: &Client<'_>) -> KafkaResult<()> {
+        let Client { producer, recorder, clock, is_closing, is_abandoned } = *client;
+        retry(is_closing, || producer.init_transactions(ATTEMPT))?;
+        for number in 0.. {
+            // The broker learns of a transaction only with its first record.
+            producer.begin_transaction()?;
+            *lock(&self.state) = State::Open(None);
+            let is_due = || matches!(*lock(&self.state), State::Open(Some((began, _))) if clock.now() >= began + self.spec.duration);
+            while !is_due() && !is_closing() {
+                std::thread::sleep(CHECK_EVERY);
+            }
+            let State::Open(Some((began, open))) = std::mem::replace(&mut *lock(&self.state), State::Busy) else { break };
+            let enter = |outcome| recorder.transaction(Transaction { outcome, duration_us: clock.now().0 - began.0, ..open });
+            enter(TransactionOutcome::Indeterminate);
+            enter(end(producer, !self.spec.aborts(number), is_abandoned)?);
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,116 @@
+//! A running consumer group: the settings of its members, and the acts that steps apply to them.
+
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard};
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use tokio::runtime::Handle;
+use tokio::sync::{mpsc, oneshot};
+
+use super::supervisor::{Reply, Supervisor};
+use super::tracker::Tracker;
+use crate::clock::{Clock, Moment};
+use crate::engine::recorder::lock;
+use crate::kafka::net::security::Secret;
+use crate::member::control::{Act, ActError, Confirmation, Members};
+use crate::member::launch::Launcher;
+use crate::member::protocol::Settings;
+use crate::plan::consumer_config;
+use crate::plan::model::GroupSpec;
+use crate::record::groups::ProcessState;
+
+/// Acts that wait for one process.
+const ACTS_MAX: usize = 16;
+
+#[derive(Debug)]
+pub(super) struct Group {
+    pub(super) spec: GroupSpec,
+    pub(super) id: String,
+    /// Whether a transactional client writes to its topics.
+    pub(super) has_transactions: bool,
+    pub(super) launcher: Launcher,
+    /// Bootstrap servers and security, in the engine's names.
+    pub(super) connection: Vec<(&'static str, Secret)>,
+    pub(super) clock: Clock,
+    pub(super) runtime: Handle,
+    pub(super) tracker: Mutex<Tracker>,
+    /// By member.
+    pub(super) supervisors: Mutex<BTreeMap<u32, mpsc::Sender<(Act, Reply)>>>,
+    pub(super) size: AtomicU32,
+}
+
+impl Group {
+    pub(super) fn tracker(&self) -> MutexGuard<'_, Tracker> {
+        lock(&self.tracker)
+    }
+
+    pub(super) fn settings(&self, member: u32) -> Settings {
+        let GroupSpec { name, topics, process, on_assign, commit, output, transaction, .. } = self.spec.clone();
+        // The proxy finds a connection's group in its client ID.
+        let client = format!("{name}-{member}");
+        let with_connection = |own: Vec<(&str, String)>| {
+            let shared =
+                self.connection.iter().map(|(key, value)| (*key, value.expose().to_owned())).chain([("client.id", client.clone())]);
+            shared.chain(own).map(|(key, value)| (key.to_owned(), value)).collect::<BTreeMap<_, _>>()
+        };
+        let mut consumer = with_connection(vec![("group.id", self.id.clone())]);
+        consumer.extend(consumer_config::of_member(&self.spec, member));
+        let mut producer = vec![("enable.idempotence", "true".to_owned())];
+        if let Some(spec) = transaction {
+            producer.extend([("transactional.id", client.clone()), ("transaction.timeout.ms", spec.timeout.as_millis().to_string())]);
+        }
+        Settings { group: name, topics, process, on_assign, commit, output, transaction, consumer, producer: with_connection(producer) }
+    }
+
+    fn up(&self) -> Vec<u32> {
+        self.tracker().processes.iter().filter(|process| process.state != ProcessState::Exited).map(|process| process.member).collect()
+    }
+
+    /// Paused members are killed.
+    pub(super) async fn stop_all(self: &Arc<Self>, grace: Duration) {
+        let stop = |member| Arc::clone(self).act(member, Act::Stop(grace)).or_else(|_| Arc::clone(self).act(member, Act::Kill)).ok();
+        join_all(self.up().into_iter().filter_map(stop)).await;
+    }
+}
+
+impl Members for Group {
+    fn id(&self) -> &str {
+        &self.id
+    }
+
+    fn act(self: Arc<Self>, member: u32, act: Act) -> Result<Confirmation, ActError> {
+        use ProcessState::*;
+        let ((reply, replied), mut tracker) = (oneshot::channel(), self.tracker());
+        let current = tracker.process_of(member).map(|process| (process, tracker.processes[process].state));
+        let no_op = |state: &str| ActError::NoOp(format!("member `{}/{member}` is {state}", self.spec.name));
+        if let Some((process, state)) = current.filter(|(_, state)| *state != Exited) {
+            let next = match (act, state) {
+                (Act::Kill, _) => Killed,
+                (Act::Stop(_), Starting | Running) => Stopping,
+                (Act::Pause, Starting | Running) => Paused,
+                (Act::Unpause, Paused) => Running,
+                _ => return Err(no_op(&format!("{state:?}").to_lowercase())),
+            };
+            let sent = lock(&self.supervisors)[&member].try_send((act, reply));
+            sent.map_err(|_| ActError::Failed("the member is exiting or has not reacted to earlier steps".to_owned()))?;
+            tracker.set_state(self.clock.now(), process, next);
+        } else if act == Act::Start {
+            let ((tx, acts), process) = (mpsc::channel(ACTS_MAX), tracker.add_process(self.clock.now(), member));
+            lock(&self.supervisors).insert(member, tx);
+            self.runtime.spawn(Supervisor::new(Arc::clone(&self), member, process, reply).run(acts));
+        } else {
+            return Err(no_op("not running"));
+        }
+        Ok(Box::pin(async { replied.await.unwrap_or_else(|_| Err("the member exited first".to_owned())).map_err(ActError::Failed) }))
+    }
+
+    fn resize(&self, size: u32) -> (u32, Vec<u32>) {
+        (self.size.swap(size, Ordering::Relaxed), self.up())
+    }
+
+    fn stable_since(&self, since: Moment) -> Result<(), String> {
+        self.tracker().stable_since(since)
+    }
+}

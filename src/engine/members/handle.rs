@@ -1,0 +1,127 @@
+//! The thread that serves all members, and the groups during the load: reporting, draining and stopping.
+
+use std::io;
+use std::sync::Arc;
+use std::thread::JoinHandle;
+use std::time::Duration;
+
+use futures_util::future::{BoxFuture, join_all};
+use tokio::runtime::Handle;
+use tokio::time::{sleep, timeout};
+use tokio_util::sync::CancellationToken;
+
+use super::POLL_EVERY;
+use super::group::Group;
+use crate::audit::consumed::GroupHistory;
+use crate::clock::Moment;
+use crate::engine::{EngineContext, GroupHandle};
+use crate::record::fact::Fact;
+use crate::record::second::each_second;
+
+/// Producers have finished when no high watermark moves for this long.
+const QUIET: Duration = Duration::from_secs(1);
+
+/// Time for members to commit and leave at the end.
+const GRACE: Duration = Duration::from_secs(5);
+
+/// Time for the exit of a killed member to be seen.
+const KILL_WITHIN: Duration = Duration::from_secs(2);
+
+/// Dropping it drops every task, which kills the members that remain.
+#[derive(Debug)]
+pub(super) struct Thread {
+    pub(super) runtime: Handle,
+    stop: CancellationToken,
+    thread: Option<JoinHandle<()>>,
+}
+
+impl Thread {
+    pub(super) fn start() -> io::Result<Self> {
+        let (own, stop) = (tokio::runtime::Builder::new_current_thread().enable_all().build()?, CancellationToken::new());
+        let (runtime, stopped) = (own.handle().clone(), stop.clone().cancelled_owned());
+        let thread = std::thread::Builder::new().name("chaos-members".to_owned()).spawn(move || own.block_on(stopped))?;
+        Ok(Self { runtime, stop, thread: Some(thread) })
+    }
+}
+
+impl Drop for Thread {
+    fn drop(&mut self) {
+        self.stop.cancel();
+        // The panic hook has reported any panic.
+        let _ = self.thread.take().map(JoinHandle::join);
+    }
+}
+
+#[derive(Debug)]
+pub(super) struct Running {
+    groups: Vec<Arc<Group>>,
+    context: EngineContext,
+    closed: CancellationToken,
+    reporting: tokio::task::JoinHandle<()>,
+    _thread: Thread,
+}
+
+impl Running {
+    pub(super) fn start(thread: Thread, groups: Vec<Arc<Group>>, context: &EngineContext) -> Self {
+        groups.iter().for_each(|group| group.tracker().begin(context.clock.now(), context.steady, &group.id));
+        let closed = CancellationToken::new();
+        let reporting = thread.runtime.spawn(report(groups.clone(), context.clone(), closed.clone()));
+        Self { groups, context: context.clone(), closed, reporting, _thread: thread }
+    }
+
+    async fn drained(&self) {
+        let began = self.context.clock.now();
+        let is_drained = |group: &Arc<Group>| {
+            let tracker = group.tracker();
+            tracker.is_drained() && self.context.clock.now() >= tracker.written_at.max(began) + QUIET
+        };
+        while !self.groups.iter().all(is_drained) {
+            sleep(POLL_EVERY / 4).await;
+        }
+    }
+}
+
+async fn report(
+    groups: Vec<Arc<Group>>,
+    EngineContext { clock, facts, load_start, steady, ledger, .. }: EngineContext,
+    closed: CancellationToken,
+) {
+    let flush = |group: &Group| group.tracker().events.drain(..).for_each(|(at, event)| facts.emit(at, event.of(&group.spec.name)));
+    let samples = closed.run_until_cancelled(async {
+        loop {
+            sleep(POLL_EVERY).await;
+            for group in &groups {
+                group.tracker().take_sample(clock.now());
+                flush(group);
+            }
+        }
+    });
+    let seconds = each_second(&clock, clock.now().max(load_start), steady, &closed, |second, at, _| {
+        groups.iter().for_each(|group| facts.emit(at, Fact::ConsumerSecond(Box::new(group.tracker().take_second(second, at)))));
+    });
+    tokio::join!(samples, seconds);
+    for group in &groups {
+        let history = GroupHistory { has_transactions: group.has_transactions, ..group.tracker().finish(clock.now()) };
+        ledger.claims().groups.push(history);
+        flush(group);
+    }
+}
+
+impl GroupHandle for Running {
+    /// Members keep reading: records sent before the end must still arrive.
+    fn stop_sending(&self, _: Moment) {}
+
+    fn finish(mut self: Box<Self>, drain: Duration) -> BoxFuture<'static, ()> {
+        Box::pin(async move {
+            // What is unread after the drain is lag.
+            let _ = timeout(drain / 2, self.drained()).await;
+            self.groups.iter().for_each(|group| group.tracker().close(self.context.clock.now()));
+            let grace = GRACE.min(drain / 2);
+            let _ = timeout(grace + KILL_WITHIN, join_all(self.groups.iter().map(|group| group.stop_all(grace)))).await;
+            // The witness reads the last commits.
+            sleep(drain.min(2 * POLL_EVERY)).await;
+            self.closed.cancel();
+            let _ = (&mut self.reporting).await;
+        })
+    }
+}

@@ -1,0 +1,184 @@
+//! `[[consumer-groups]]` as a workload. The groups form during `prepare`, so the load starts on stable groups.
+//!
+//! ```text
+//! member process -> supervisor -> output \
+//! coordinator, leaders -> witness         > tracker -> events, and ranges for the audit
+//! steps -> group -> supervisor           /
+//! ```
+
+mod group;
+mod handle;
+mod output;
+mod partition;
+mod supervisor;
+#[cfg(test)]
+mod tests;
+mod tracker;
+mod witness;
+
+use std::sync::{Arc, Mutex, OnceLock};
+use std::time::Duration;
+
+use futures_util::future::{BoxFuture, try_join_all};
+
+use self::group::Group;
+use self::handle::{Running, Thread};
+use self::tracker::Tracker;
+use self::witness::Witness;
+use super::recorder::lock;
+use super::workload::{Starting, Workload, Workloads};
+use super::{EngineContext, EngineError, java, registry};
+use crate::clock::Clock;
+use crate::cluster::runtime::{Capability, Deployment};
+use crate::cluster::{AccessParts, load_bootstrap};
+use crate::ids::{BrokerId, HostPort, PartitionIndex, TopicName, TopicPartition};
+use crate::kafka::net::security::Secret;
+use crate::member::control::{Act, Control, Members};
+use crate::member::launch::Launcher;
+use crate::plan::model::{EngineKind, GroupSpec, Plan};
+use crate::plan::{Scenario, consumer_config};
+use crate::record::fact::{ConsumerInfo, RunStarted};
+
+const POLL_EVERY: Duration = Duration::from_millis(250);
+
+/// Shorter pauses are recorded only if the plan's outage threshold is lower.
+const PAUSE_MIN: Duration = Duration::from_millis(500);
+
+/// The time for a group to form is this, plus a share for each member and for loading state.
+const FORM_WITHIN: Duration = Duration::from_secs(70);
+
+#[derive(Debug)]
+struct Groups<'a> {
+    plan: &'a Plan,
+    specs: Vec<GroupSpec>,
+    /// Topics that transactional clients write to.
+    transactional: Vec<TopicName>,
+    pause_min: Duration,
+    formed: OnceLock<Vec<Arc<Group>>>,
+    thread: Mutex<Option<Thread>>,
+}
+
+pub(super) fn workloads(plan: &Plan) -> Workloads<'_> {
+    let Scenario { groups: specs, transactions, outage_threshold, .. } = Scenario::of(plan);
+    if specs.is_empty() {
+        return Vec::new();
+    }
+    let produced = plan.producers.iter().filter(|group| transactions.contains_key(&group.name)).flat_map(|group| &group.topics);
+    let transactional = specs.iter().filter_map(|spec| spec.transaction.and(spec.output.as_ref())).chain(produced).cloned().collect();
+    let pause_min = outage_threshold.map_or(PAUSE_MIN, |threshold| threshold.min(PAUSE_MIN));
+    vec![Ok(Box::new(Groups { plan, specs, transactional, pause_min, formed: OnceLock::new(), thread: Mutex::default() }))]
+}
+
+fn failed(spec: &GroupSpec, reason: String) -> EngineError {
+    EngineError::ConsumerGroup { group: spec.name.clone(), reason, is_plan_fault: false }
+}
+
+impl Workload for Groups<'_> {
+    fn check(&self) -> Result<Vec<String>, EngineError> {
+        for spec in &self.specs {
+            registry::engine(spec.engine)?;
+            let rejected = |reason| EngineError::ConsumerGroup { group: spec.name.clone(), reason, is_plan_fault: true };
+            // `--kafka` can have changed the version since the plan was checked.
+            if let Some(rejection) = consumer_config::examine(spec, &self.plan.cluster.kafka, &self.plan.cluster.config).pop() {
+                return Err(rejected(rejection.to_string()));
+            }
+            #[cfg(feature = "librdkafka")]
+            if spec.engine == EngineKind::Librdkafka {
+                let config = crate::member::program::consumer_config(&consumer_config::of_member(spec, 0));
+                config.create::<rdkafka::consumer::BaseConsumer>().map_err(|error| rejected(error.to_string()))?;
+            }
+        }
+        Ok(Vec::new())
+    }
+
+    fn needs(&self) -> &[Capability] {
+        if self.specs.iter().any(|spec| spec.engine == EngineKind::Java) { &[Capability::ClientContainers] } else { &[] }
+    }
+
+    fn prepare<'a>(&'a self, cluster: &'a dyn Deployment, clock: &'a Clock) -> BoxFuture<'a, Result<(), EngineError>> {
+        Box::pin(async move {
+            let thread = Thread::start().map_err(|error| failed(&self.specs[0], format!("cannot start a thread: {error}")))?;
+            let groups = try_join_all(self.specs.iter().map(|spec| self.form(spec, cluster, clock, &thread))).await?;
+            for broker in cluster.nodes().iter().filter(|node| node.client_listener.is_some()) {
+                thread.runtime.spawn(Witness::new(cluster, clock).follow_leader(broker.id, groups.clone()));
+            }
+            self.formed.get_or_init(|| groups);
+            *lock(&self.thread) = Some(thread);
+            Ok(())
+        })
+    }
+
+    /// Groups are also listed as consumers, which gives them end-to-end latency and `consumers.csv`.
+    fn describe(&self, run: &mut RunStarted) {
+        let info =
+            |spec: &GroupSpec| ConsumerInfo { name: spec.name.clone(), topics: spec.topics.iter().map(ToString::to_string).collect() };
+        run.consumers.extend(self.specs.iter().map(info));
+        run.versions
+            .extend(self.formed().iter().filter_map(|group| Some((group.spec.engine.name().to_owned(), group.tracker().version.clone()?))));
+    }
+
+    fn register(&self, control: &mut Control) {
+        control.0.extend(self.formed().iter().map(|group| (group.spec.name.clone(), Arc::clone(group) as _)));
+    }
+
+    fn start<'a>(&'a self, _: &'a [(BrokerId, HostPort)], context: &'a EngineContext) -> Starting<'a> {
+        let thread = lock(&self.thread).take().ok_or_else(|| failed(&self.specs[0], "it was started before it was prepared".to_owned()));
+        Box::pin(async { Ok(Box::new(Running::start(thread?, self.formed().to_vec(), context)) as _) })
+    }
+}
+
+impl Groups<'_> {
+    fn formed(&self) -> &[Arc<Group>] {
+        self.formed.get().map_or(&[], Vec::as_slice)
+    }
+
+    async fn form(&self, spec: &GroupSpec, cluster: &dyn Deployment, clock: &Clock, thread: &Thread) -> Result<Arc<Group>, EngineError> {
+        let (launcher, security): (_, fn(&AccessParts) -> _) = if spec.engine == EngineKind::Java {
+            let host = cluster.guests().ok_or_else(|| failed(spec, "this cluster cannot run client containers".to_owned()))?;
+            let image = java::image(&spec.name, &host, &self.plan.cluster.kafka).await?;
+            (Launcher::Container { host: Box::new(host), image }, AccessParts::java_properties)
+        } else {
+            (Launcher::local(), AccessParts::librdkafka_properties)
+        };
+        let mut connection = cluster.access().parts.as_ref().map_or_else(Vec::new, security);
+        let bootstrap: Vec<String> = load_bootstrap(cluster.nodes()).iter().map(ToString::to_string).collect();
+        connection.push(("bootstrap.servers", Secret::new(bootstrap.join(","))));
+        let mut partitions = Vec::new();
+        for topic in self.plan.topics.iter().filter(|topic| spec.topics.contains(&topic.name)) {
+            let indexes = (0..topic.partitions.cast_signed()).map(PartitionIndex);
+            partitions.extend(indexes.map(|partition| TopicPartition { topic: topic.name.clone(), partition }));
+        }
+        let id = Witness::new(cluster, clock).establish(spec, &partitions).await;
+        let group = Arc::new(Group {
+            id: id.map_err(|error| failed(spec, format!("cannot commit its initial offsets: {error}")))?,
+            spec: spec.clone(),
+            has_transactions: spec.topics.iter().any(|topic| self.transactional.contains(topic)),
+            launcher,
+            connection,
+            clock: clock.clone(),
+            runtime: thread.runtime.clone(),
+            tracker: Mutex::new(Tracker::new(spec.clone(), &partitions, self.pause_min)),
+            supervisors: Mutex::default(),
+            size: spec.count.into(),
+        });
+        thread.runtime.spawn(Witness::new(cluster, clock).follow_coordinator(Arc::clone(&group)));
+        // A member that cannot start is reported as a failure.
+        (0..spec.count).for_each(|member| drop(Arc::clone(&group).act(member, Act::Start)));
+        stable(&group).await.map_err(|reason| failed(spec, reason))?;
+        Ok(group)
+    }
+}
+
+async fn stable(group: &Group) -> Result<(), String> {
+    let (began, within) = (group.clock.now(), FORM_WITHIN + Duration::from_secs(2) * group.spec.count + group.spec.on_assign * 4);
+    while let Err(why) = group.stable_since(began) {
+        if let Some(failure) = &group.tracker().failure {
+            return Err(failure.describe(&group.spec.name));
+        }
+        if group.clock.now() >= began + within {
+            return Err(format!("not stable after {} s: {why}; check that `on-assign` is below `max.poll.interval.ms`", within.as_secs()));
+        }
+        tokio::time::sleep(POLL_EVERY / 4).await;
+    }
+    Ok(())
+}

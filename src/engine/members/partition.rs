@@ -1,0 +1,98 @@
+//! One partition as a consumer group sees it: its offsets, its owner, what was processed, and when it paused. Pure.
+
+use std::time::Duration;
+
+use super::POLL_EVERY;
+use crate::audit::consumed::Segment;
+use crate::clock::Moment;
+use crate::ids::TopicPartition;
+use crate::record::groups::Pause;
+
+/// An offset that has not been confirmed for this long is unknown.
+pub(super) const STALE_AFTER: Duration = Duration::from_secs(1);
+
+/// What a leader reports.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Ends {
+    pub(super) high_watermark: i64,
+    pub(super) last_stable: i64,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Partition {
+    /// The process that it was last assigned to, and when.
+    pub(super) assigned: Option<(usize, Moment)>,
+    /// Whether that process still holds it.
+    pub(super) is_owned: bool,
+    pub(super) is_new: bool,
+    /// Its topic was deleted.
+    pub(super) is_gone: bool,
+    pub(super) position: i64,
+    /// Whether the owner has reported a position. Until then, the position is the committed offset.
+    pub(super) is_positioned: bool,
+    pub(super) furthest: i64,
+    pub(super) committed: Option<i64>,
+    /// By which process and when.
+    pub(super) processed: Option<(usize, Moment)>,
+    /// The owner's busy time when it last processed or received this partition.
+    pub(super) owner_busy_us: i64,
+    pub(super) segments: Vec<Segment>,
+    ends: Option<(Ends, Moment)>,
+    backlog_since: Option<Moment>,
+    unavailable_until: Moment,
+    blocked_until: Moment,
+    /// Since when the last stable offset has stood still below the high watermark.
+    pub(super) blocked_since: Option<Moment>,
+}
+
+impl Partition {
+    pub(super) fn ends(&self, now: Moment) -> Option<Ends> {
+        self.ends.filter(|(_, at)| now.since(*at) <= STALE_AFTER).map(|(ends, _)| ends)
+    }
+
+    /// Returns the start of a wait behind an open transaction that has just ended.
+    pub(super) fn observe(&mut self, at: Moment, ends: Ends) -> Option<Moment> {
+        // What a poll shows may hold until the next one.
+        if ends.high_watermark <= self.position {
+            (self.unavailable_until, self.backlog_since) = (at + POLL_EVERY, None);
+        } else {
+            self.backlog_since.get_or_insert(at);
+            let stays_blocked = self.blocked_since.is_some() && ends.last_stable <= self.position;
+            if self.ends.is_some() && self.ends(at).is_none() && !stays_blocked {
+                self.unavailable_until = at;
+            } else if ends.last_stable <= self.position {
+                self.blocked_until = at + POLL_EVERY;
+            }
+        }
+        let has_moved = self.ends.replace((ends, at)).is_some_and(|(before, _)| before.last_stable != ends.last_stable);
+        let is_blocked = ends.last_stable < ends.high_watermark;
+        let ended = self.blocked_since.take_if(|_| has_moved || !is_blocked);
+        if is_blocked {
+            self.blocked_since.get_or_insert(at);
+        }
+        ended
+    }
+
+    /// Whether unread records were there when the leader last responded.
+    pub(super) fn has_backlog(&self) -> bool {
+        !self.is_gone && self.ends.is_some_and(|(ends, _)| ends.high_watermark > self.position)
+    }
+
+    /// The wait that ends at `until`, for a record that was due at `due`. Without that time, it begins when a poll first saw a backlog.
+    pub(super) fn pause(&self, partition: &TopicPartition, due: Option<Moment>, until: Moment) -> Option<Pause> {
+        let from = match self.processed {
+            Some((_, last)) => due.or(self.backlog_since)?.max(last),
+            // The first records of a new partition may have been skipped.
+            None => due.into_iter().chain(self.backlog_since).min()?,
+        };
+        let part = |end: Moment| end.min(until).micros_from(from).max(0);
+        let unavailable_us = part(if self.ends(until).is_some() { self.unavailable_until } else { until });
+        let (partition, blocked_us) = (partition.clone(), part(self.blocked_until));
+        Some(Pause { partition, for_us: part(until), unavailable_us, blocked_us, busy_us: 0, was_polling: false, resumed: true })
+    }
+
+    pub(super) fn advance(&mut self, process: usize, at: Moment, position: i64) {
+        (self.processed, self.position, self.backlog_since) = (Some((process, at)), position, None);
+        self.is_positioned = true;
+    }
+}

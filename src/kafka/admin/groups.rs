@@ -1,0 +1,104 @@
+//! Requests to group coordinators: where they are, what they know of a group, and its committed offsets. No request is retried here.
+
+use std::collections::BTreeMap;
+
+use kafka_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
+use kafka_protocol::messages::offset_fetch_request::OffsetFetchRequestGroup;
+use kafka_protocol::messages::{
+    ConsumerGroupDescribeRequest, DescribeGroupsRequest, FindCoordinatorRequest, GroupId, OffsetCommitRequest, OffsetFetchRequest,
+};
+use kafka_protocol::protocol::StrBytes;
+
+use super::describe::wire_name;
+use super::{Admin, AdminError, ErrorCode, Failure};
+use crate::ids::{BrokerId, HostPort, PartitionIndex, TopicPartition};
+
+const GROUP_ID_NOT_FOUND: i16 = 69;
+
+/// Stands for a response that lacks the requested entry.
+const UNKNOWN_SERVER_ERROR: i16 = -1;
+
+/// The values are those of the protocol.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum KeyType {
+    Group = 0,
+    Transaction = 1,
+}
+
+/// A group as its coordinator describes it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct GroupView {
+    pub(crate) state: String,
+    /// Only the consumer protocol reports one.
+    pub(crate) epoch: Option<i32>,
+    /// Client IDs by member ID.
+    pub(crate) members: BTreeMap<String, String>,
+}
+
+fn id(group: &str) -> GroupId {
+    StrBytes::from(group.to_owned()).into()
+}
+
+fn check(request: &'static str, code: i16) -> Result<(), AdminError> {
+    ErrorCode::from_wire(code).map_or(Ok(()), |code| Err(Failure::refused(request, code, None).into_error()))
+}
+
+fn only<T>(request: &'static str, mut entries: Vec<T>) -> Result<T, AdminError> {
+    entries.pop().ok_or_else(|| Failure::refused(request, ErrorCode(UNKNOWN_SERVER_ERROR), None).into_error())
+}
+
+impl Admin {
+    /// The first request for a key type makes the cluster create its internal topic.
+    pub(crate) async fn coordinator_of(&self, broker: &HostPort, key_type: KeyType, key: &str) -> Result<BrokerId, AdminError> {
+        let request = FindCoordinatorRequest::default().with_key_type(key_type as i8).with_coordinator_keys(vec![key.to_owned().into()]);
+        let found = only("FindCoordinator", self.ask(broker, &request).await?.coordinators)?;
+        check("FindCoordinator", found.error_code).map(|()| BrokerId(found.node_id.0))
+    }
+
+    /// A group that has only committed offsets is a classic group, whichever protocol its members will use.
+    pub(crate) async fn describe_group(&self, coordinator: &HostPort, group: &str, is_kip_848: bool) -> Result<GroupView, AdminError> {
+        if is_kip_848 {
+            let request = ConsumerGroupDescribeRequest::default().with_group_ids(vec![id(group)]);
+            let found = only("ConsumerGroupDescribe", self.ask(coordinator, &request).await?.groups)?;
+            if found.error_code != GROUP_ID_NOT_FOUND {
+                check("ConsumerGroupDescribe", found.error_code)?;
+                let members = found.members.iter().map(|member| (member.member_id.to_string(), member.client_id.to_string())).collect();
+                return Ok(GroupView { state: found.group_state.to_string(), epoch: Some(found.group_epoch), members });
+            }
+        }
+        let request = DescribeGroupsRequest::default().with_groups(vec![id(group)]);
+        let found = only("DescribeGroups", self.ask(coordinator, &request).await?.groups)?;
+        if found.error_code != GROUP_ID_NOT_FOUND {
+            check("DescribeGroups", found.error_code)?;
+        }
+        let members = found.members.iter().map(|member| (member.member_id.to_string(), member.client_id.to_string())).collect();
+        Ok(GroupView { state: found.group_state.to_string(), epoch: None, members })
+    }
+
+    /// Partitions without a committed offset are left out.
+    pub(crate) async fn committed(&self, coordinator: &HostPort, group: &str) -> Result<BTreeMap<TopicPartition, i64>, AdminError> {
+        let all_topics = OffsetFetchRequestGroup::default().with_group_id(id(group)).with_topics(None);
+        let found = only("OffsetFetch", self.ask(coordinator, &OffsetFetchRequest::default().with_groups(vec![all_topics])).await?.groups)?;
+        check("OffsetFetch", found.error_code)?;
+        let mut offsets = BTreeMap::new();
+        for (topic, entry) in found.topics.iter().flat_map(|topic| topic.partitions.iter().map(move |entry| (topic, entry))) {
+            check("OffsetFetch", entry.error_code)?;
+            let partition = TopicPartition { topic: topic.name.as_str().into(), partition: PartitionIndex(entry.partition_index) };
+            offsets.extend((entry.committed_offset >= 0).then_some((partition, entry.committed_offset)));
+        }
+        Ok(offsets)
+    }
+
+    /// Commits offset 0 for a group without members. The partitions are sorted.
+    pub(crate) async fn commit_start(&self, coordinator: &HostPort, group: &str, partitions: &[TopicPartition]) -> Result<(), AdminError> {
+        let topics = partitions.chunk_by(|one, next| one.topic == next.topic).map(|of_topic| {
+            let entry = |partition: &TopicPartition| OffsetCommitRequestPartition::default().with_partition_index(partition.partition.0);
+            OffsetCommitRequestTopic::default()
+                .with_name(wire_name(&of_topic[0].topic))
+                .with_partitions(of_topic.iter().map(entry).collect())
+        });
+        let response =
+            self.ask(coordinator, &OffsetCommitRequest::default().with_group_id(id(group)).with_topics(topics.collect())).await?;
+        response.topics.iter().flat_map(|topic| &topic.partitions).try_for_each(|entry| check("OffsetCommit", entry.error_code))
+    }
+}

@@ -1,0 +1,53 @@
+//! What steps can do to the members of a run's consumer groups.
+
+use std::collections::BTreeMap;
+use std::fmt::Debug;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::BoxFuture;
+
+use crate::clock::Moment;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Act {
+    Kill,
+    /// SIGTERM, then SIGKILL after this time.
+    Stop(Duration),
+    Start,
+    Pause,
+    Unpause,
+}
+
+#[derive(Debug)]
+pub(crate) enum ActError {
+    NoOp(String),
+    Failed(String),
+}
+
+/// Resolves to the evidence that an act took effect.
+pub(crate) type Confirmation = BoxFuture<'static, Result<String, ActError>>;
+
+/// One group of processes.
+pub(crate) trait Members: Debug + Send + Sync {
+    /// Its `group.id`.
+    fn id(&self) -> &str;
+
+    fn act(self: Arc<Self>, member: u32, act: Act) -> Result<Confirmation, ActError>;
+
+    /// Records a new size without starting or stopping anything. Returns the old size and the members that are up.
+    fn resize(&self, size: u32) -> (u32, Vec<u32>);
+
+    /// Whether the group was seen stable after this moment and still is; if not, why.
+    fn stable_since(&self, since: Moment) -> Result<(), String>;
+}
+
+/// All groups by name.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Control(pub(crate) BTreeMap<String, Arc<dyn Members>>);
+
+impl Control {
+    pub(crate) fn stable_since(&self, since: Moment) -> Result<(), String> {
+        self.0.iter().try_for_each(|(name, group)| group.stable_since(since).map_err(|why| format!("group `{name}`: {why}")))
+    }
+}

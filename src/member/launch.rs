@@ -1,0 +1,123 @@
+//! Starts and signals a member: a child process for librdkafka, or a container for Java.
+//!
+//! Neither outlives chaos, even while paused. The child asks the kernel for SIGKILL when its parent thread ends. In the container, a shell
+//! (`clients/java/run`) forwards signals and kills the JVM when its input closes.
+
+use std::io;
+use std::os::unix::process::ExitStatusExt;
+use std::path::PathBuf;
+use std::pin::Pin;
+use std::process::Stdio;
+use std::sync::OnceLock;
+
+use futures_util::stream::{BoxStream, select};
+use futures_util::{StreamExt, TryStreamExt};
+use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process, waitid};
+use tokio::io::{AsyncWrite, AsyncWriteExt};
+use tokio::process::{Child, Command};
+use tokio_util::io::ReaderStream;
+
+use super::protocol::Settings;
+use crate::cluster::GuestHost;
+use crate::cluster::guest::{Guest, GuestEnd, GuestOutput, GuestRequest};
+
+/// The running executable, if it is `chaos`. A program that uses the library has no `member` command.
+pub(crate) static OWN_PROGRAM: OnceLock<PathBuf> = OnceLock::new();
+
+/// The shell in a container writes this to standard error once /proc shows that SIGSTOP or SIGCONT took effect.
+pub(crate) const SIGNAL_CONFIRMED: &[u8] = b"chaos: signal confirmed";
+
+/// Many JVMs start at once, and none of them needs peak speed.
+const JAVA_OPTIONS: &str = "CHAOS_JAVA_OPTIONS=-Xmx384m -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -XX:-UsePerfData";
+
+const READ_BYTES: usize = 32 << 10;
+
+#[derive(Clone, Debug)]
+pub(crate) enum Launcher {
+    Local(PathBuf),
+    Container { host: Box<GuestHost>, image: String },
+}
+
+pub(crate) struct Process {
+    pub(crate) output: BoxStream<'static, io::Result<GuestOutput>>,
+    input: Pin<Box<dyn AsyncWrite + Send>>,
+    handle: Handle,
+}
+
+enum Handle {
+    Local(Child),
+    Container(GuestEnd),
+}
+
+impl Launcher {
+    pub(crate) fn local() -> Self {
+        let named = std::env::var_os("CHAOS_MEMBER_PROGRAM").map(PathBuf::from);
+        Self::Local(named.or_else(|| OWN_PROGRAM.get().cloned()).unwrap_or_else(|| "chaos".into()))
+    }
+
+    /// `process` is unique in the group, so that a new container need not wait for the removal of its predecessor.
+    pub(crate) async fn launch(&self, settings: &Settings, member: u32, process: usize) -> io::Result<Process> {
+        let (mut launched, line) = match self {
+            Self::Local(program) => {
+                let mut command = Command::new(program);
+                // Its own process group keeps the terminal's Ctrl-C from it.
+                command.args(["member", "--", &format!("{}/{member}", settings.group)]).process_group(0).kill_on_drop(true);
+                let spawned = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn();
+                let mut child = spawned.map_err(|error| io::Error::other(format!("{}: {error}", program.display())))?;
+                let ((input, out), err) =
+                    child.stdin.take().zip(child.stdout.take()).zip(child.stderr.take()).ok_or(io::ErrorKind::BrokenPipe)?;
+                let out = ReaderStream::with_capacity(out, READ_BYTES).map_ok(GuestOutput::Out);
+                let output = select(out, ReaderStream::new(err).map_ok(GuestOutput::Err)).boxed();
+                (Process { output, input: Box::pin(input), handle: Handle::Local(child) }, serde_json::to_string(settings)?)
+            }
+            Self::Container { host, image } => {
+                let environment = vec![JAVA_OPTIONS.to_owned(), "CHAOS_MEMBER=1".to_owned()];
+                let request = GuestRequest { group: format!("{}-{member}.{process}", settings.group), image: image.clone(), environment };
+                let Guest { input, output, end } = host.start(&request).await.map_err(io::Error::other)?;
+                (Process { output: output.map_err(io::Error::other).boxed(), input, handle: Handle::Container(end) }, settings.for_java())
+            }
+        };
+        // If it has already exited, its exit status and output explain more than the broken pipe.
+        let _ = launched.write(&line).await;
+        Ok(launched)
+    }
+}
+
+fn pid_of(child: &Child) -> Option<Pid> {
+    Pid::from_raw(child.id()?.try_into().ok()?)
+}
+
+impl Process {
+    async fn write(&mut self, line: &str) -> io::Result<()> {
+        self.input.write_all(format!("{line}\n").as_bytes()).await?;
+        self.input.flush().await
+    }
+
+    /// Signalling fails only if the process has exited, which its output shows.
+    pub(crate) async fn signal(&mut self, signal: Signal) {
+        match &self.handle {
+            Handle::Local(child) => _ = pid_of(child).map(|pid| kill_process(pid, signal)),
+            Handle::Container(_) => {
+                let names = [(Signal::TERM, "TERM"), (Signal::STOP, "STOP"), (Signal::CONT, "CONT")];
+                let _ = self.write(names.iter().find(|(known, _)| *known == signal).map_or("KILL", |(_, name)| name)).await;
+            }
+        }
+    }
+
+    /// Whether the kernel reports that a child has stopped or continued since the last call. Containers use [`SIGNAL_CONFIRMED`].
+    pub(crate) fn has_changed_state(&self) -> bool {
+        let Handle::Local(child) = &self.handle else { return false };
+        let options = WaitIdOptions::STOPPED | WaitIdOptions::CONTINUED | WaitIdOptions::NOHANG;
+        pid_of(child).is_some_and(|pid| matches!(waitid(WaitId::Pid(pid), options), Ok(Some(_))))
+    }
+
+    /// Waits for the exit code, which is 128 plus the signal for a process that one has ended.
+    pub(crate) async fn exit_code(&mut self) -> Option<i64> {
+        match &mut self.handle {
+            Handle::Local(child) => {
+                child.wait().await.ok().and_then(|status| status.code().or(status.signal().map(|n| 128 + n))).map(i64::from)
+            }
+            Handle::Container(end) => end.exit_code().await,
+        }
+    }
+}

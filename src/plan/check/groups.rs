@@ -1,0 +1,121 @@
+//! `[[consumer-groups]]`, and the `transaction` tables of groups and producers.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use toml::de::DeTable;
+
+use super::group_names::GroupNames;
+use super::scene::Scene;
+use crate::ids::TopicName;
+use crate::plan::consumer_config;
+use crate::plan::grammar::TRANSACTION;
+use crate::plan::model::{ClusterSpec, Commit, EngineKind, GroupSpec, ProducerGroup, RACKS, TransactionSpec};
+use crate::plan::problem::Problem;
+use crate::plan::raw::Fields;
+
+/// Each transactional producer has a thread that ends its transactions.
+const TRANSACTIONAL_PRODUCERS_MAX: u32 = 200;
+
+/// The header that identifies a record to the audit.
+const IDENTITY_BYTES: usize = 20;
+
+pub(super) fn read(fields: &Fields<'_>, names: &mut GroupNames, cluster: &ClusterSpec, scene: &Scene<'_>) -> GroupSpec {
+    let implied = if fields.has("transaction") { Commit::Transaction } else { Commit::Auto };
+    let commit = fields.choice("commit").and_then(Commit::named).unwrap_or(implied);
+    let (properties, mut topics) = (fields.config("config"), super::consumers::topics(fields, scene));
+    topics.sort();
+    topics.dedup();
+    let group = GroupSpec {
+        name: names.read(fields, scene),
+        count: fields.integer("count").map_or(1, |count| count as u32),
+        engine: fields.choice("engine").and_then(EngineKind::of_name).unwrap_or(EngineKind::Librdkafka),
+        config: properties.iter().map(|property| (property.key.to_owned(), property.value.clone())).collect(),
+        process: fields.duration("process").unwrap_or_default(),
+        on_assign: fields.duration("on-assign").unwrap_or_default(),
+        output: output(fields, &topics, scene),
+        transaction: (commit == Commit::Transaction).then(|| transaction(fields, cluster)),
+        topics,
+        commit,
+    };
+    let place = |key: &str| {
+        properties.iter().find(|property| property.key == key).map_or(fields.key_span("config"), |property| property.key_span.clone())
+    };
+    for rejection in consumer_config::examine(&group, &cluster.kafka, &cluster.config) {
+        scene.report(Problem::error(place(&rejection.key), rejection.message).hint(rejection.hint));
+    }
+    let racks = cluster.config.get(RACKS).or(cluster.config.get("broker.rack"));
+    if let Some(rack) = group.property("client.rack").filter(|rack| racks.is_none_or(|racks| !racks.split(',').any(|one| one == *rack))) {
+        let problem = Problem::warning(place("client.rack"), format!("no broker is in rack `{rack}`, so the group fetches from leaders"));
+        scene.report(problem.hint("list it in [cluster] `racks`"));
+    }
+    if group.uses_consumer_protocol() && group.property("group.instance.id").is_some() && scene.members.killed.contains(&group.name) {
+        let message = "with the consumer protocol, a killed static member crashes if it returns before its session expires";
+        scene
+            .report(Problem::warning(place("group.instance.id"), message).hint("use `stop`, or wait for \"groups-stable\" before `start`"));
+    }
+    if commit == Commit::Transaction && !fields.has("output") {
+        let problem = Problem::error(fields.span_of("commit"), "a transactional group requires `output`");
+        scene.report(problem.hint("name the topic that it writes to, such as `output = \"invoices\"`"));
+    }
+    if commit != Commit::Transaction && fields.has("transaction") {
+        let problem = Problem::warning(fields.key_span("transaction"), format!("`commit = \"{}\"` uses no transactions", commit.name()));
+        scene.report(problem.hint("remove `transaction` or `commit`"));
+    }
+    group
+}
+
+fn output(fields: &Fields<'_>, inputs: &[TopicName], scene: &Scene<'_>) -> Option<TopicName> {
+    let name = fields.text("output")?;
+    if scene.topics_named(&name).iter().any(|topic| topic != name.value) || inputs.contains(&name.value.into()) {
+        let problem = Problem::error(name.span, "`output` must be a single topic that the group does not read");
+        scene.report(problem.hint("add a `[[topic]]` for the output"));
+    }
+    Some(name.value.into())
+}
+
+fn transaction(owner: &Fields<'_>, cluster: &ClusterSpec) -> TransactionSpec {
+    let (empty, table) = (DeTable::new(), owner.table("transaction"));
+    let fields = table.unwrap_or_else(|| Fields::new(&TRANSACTION, &empty, owner.span.clone(), owner.problems));
+    let timeout = fields.duration("timeout");
+    let max_ms = cluster.config.get("transaction.max.timeout.ms").and_then(|ms| ms.trim().parse().ok()).unwrap_or(900_000);
+    if timeout.is_some_and(|timeout| !(Duration::from_secs(2)..=Duration::from_millis(max_ms)).contains(&timeout)) {
+        let problem = Problem::error(fields.span_of("timeout"), format!("`timeout` must be between 2s and {max_ms}ms"));
+        fields.problems.push(problem.hint("the upper limit is the brokers' `transaction.max.timeout.ms`"));
+    }
+    if fields.duration("duration").zip(timeout).is_some_and(|(duration, timeout)| duration >= timeout) {
+        let problem = Problem::warning(fields.span_of("duration"), "these transactions time out before they are committed");
+        fields.problems.push(problem.hint("keep `duration` below `timeout`"));
+    }
+    TransactionSpec {
+        duration: fields.duration("duration").unwrap_or_default(),
+        abort_ratio: fields.ratio("abort-ratio").unwrap_or(0.0),
+        timeout: timeout.unwrap_or_default(),
+    }
+}
+
+/// The transactional producer groups, by name.
+pub(super) fn of_producers(groups: &[ProducerGroup], sections: &[Fields<'_>], cluster: &ClusterSpec) -> BTreeMap<String, TransactionSpec> {
+    let read = |(group, fields): (&ProducerGroup, &Fields<'_>)| {
+        let has = |key, values: &[&str]| group.config.get(key).is_some_and(|value| values.contains(&value.trim().to_lowercase().as_str()));
+        let is_not_idempotent = has("acks", &["0", "1"]) || has("enable.idempotence", &["false"]) || has("retries", &["0"]);
+        let limit = format!("a transactional group has at most {TRANSACTIONAL_PRODUCERS_MAX} producers");
+        let rules = [
+            (group.engine == EngineKind::Native, "the native engine has no transactions", "set `engine` to \"librdkafka\" or \"java\""),
+            (group.share.is_some_and(|share| share.get() > 1), "transactional producers cannot share a client", "remove `share`"),
+            (group.count > TRANSACTIONAL_PRODUCERS_MAX, &limit, "lower `count`"),
+            (group.record.size_bytes < IDENTITY_BYTES, "transactions are audited by record identity", "use records of at least 20 B"),
+            (is_not_idempotent, "transactions require idempotence", "remove `acks`, `retries` and `enable.idempotence` from `config`"),
+            (
+                group.config.contains_key("transaction.timeout.ms"),
+                "`transaction.timeout.ms` cannot be set in `config`",
+                "use `timeout` here",
+            ),
+        ];
+        for (_, message, hint) in rules.into_iter().filter(|(is_broken, ..)| *is_broken) {
+            fields.problems.push(Problem::error(fields.key_span("transaction"), message).hint(hint));
+        }
+        (group.name.clone(), transaction(fields, cluster))
+    };
+    groups.iter().zip(sections).filter(|(_, fields)| fields.has("transaction")).map(read).collect()
+}

@@ -1,0 +1,46 @@
+//! Consumer groups and transactions in `chaos plan show`.
+
+use serde_json::{Value, json};
+
+use super::describe::join;
+use super::model::{GroupSpec, TransactionSpec};
+use super::secret::mask_properties;
+use super::show::{ms, properties};
+use super::units::show_duration;
+
+pub(crate) fn text(group: &GroupSpec) -> Vec<String> {
+    let GroupSpec { name, count, engine, commit, .. } = group;
+    let topics = if group.topics.len() > 4 { format!("{} topics", group.topics.len()) } else { join(&group.topics) };
+    let output = group.output.as_ref().map_or_else(String::new, |topic| format!(", writes to {topic}"));
+    let (process, on_assign) = (show_duration(group.process), show_duration(group.on_assign));
+    let mut lines = vec![
+        format!("{name}: {count} {} member{}, reads {topics}{output}", engine.name(), if *count == 1 { "" } else { "s" }),
+        format!("  {process} per record, {on_assign} per assignment, commit {}", commit.name()),
+    ];
+    lines.extend(group.transaction.as_ref().map(transaction));
+    lines.extend(properties(&group.config).map(|config| format!("  {config}")));
+    lines
+}
+
+pub(super) fn transaction(spec: &TransactionSpec) -> String {
+    format!("  transactions of {}, abort ratio {}, timeout {}", show_duration(spec.duration), spec.abort_ratio, show_duration(spec.timeout))
+}
+
+pub(super) fn json(group: &GroupSpec) -> Value {
+    json!({
+        "name": group.name,
+        "count": group.count,
+        "topics": group.topics,
+        "engine": group.engine.name(),
+        "config": mask_properties(&group.config),
+        "process_us": group.process.as_micros() as u64,
+        "on_assign_ms": ms(group.on_assign),
+        "commit": group.commit,
+        "output": group.output,
+        "transaction": group.transaction.as_ref().map(transaction_json),
+    })
+}
+
+pub(super) fn transaction_json(spec: &TransactionSpec) -> Value {
+    json!({ "duration_ms": ms(spec.duration), "abort_ratio": spec.abort_ratio, "timeout_ms": ms(spec.timeout) })
+}

@@ -1,0 +1,248 @@
+//! The events of consumer groups and transactions.
+//!
+//! A *member* is a position in a group, and a *process* is one life of a member, numbered from 0 in the order of their starts.
+
+use serde::{Deserialize, Serialize};
+
+use super::fact::Fact;
+use crate::ids::{BrokerId, TopicPartition};
+
+/// An observation of a consumer group or of transactional producers. Read it through its serialised form.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct GroupFact {
+    pub(crate) group: String,
+    #[serde(flatten)]
+    pub(crate) event: GroupEvent,
+}
+
+/// A field named `for_us` is the length of a period that ends at the event's time.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(tag = "event", rename_all = "snake_case")]
+pub(crate) enum GroupEvent {
+    /// The group is stable for the first time. Rebalances are measured from here until `Closing`.
+    Formed {
+        group_id: String,
+    },
+    Closing,
+    Process {
+        process: usize,
+        member: u32,
+        state: ProcessState,
+    },
+    Failed(MemberFailure),
+    Joined {
+        process: usize,
+        generation: i32,
+    },
+    Assigned {
+        process: usize,
+        partitions: Vec<TopicPartition>,
+    },
+    Revoked {
+        process: usize,
+        partitions: Vec<TopicPartition>,
+    },
+    StateLoaded {
+        process: usize,
+        for_us: i64,
+    },
+    /// The process exceeded `max.poll.interval.ms`.
+    PollTimeout {
+        process: usize,
+    },
+    SlowCommit {
+        process: usize,
+        for_us: i64,
+    },
+    /// The coordinator's view changed within the period. `None`: it does not respond.
+    Coordinator {
+        for_us: i64,
+        view: Option<CoordinatorView>,
+    },
+    Sample(Sample),
+    Pause(Pause),
+    /// The last stable offset stayed below the high watermark without moving.
+    Blocked {
+        partition: TopicPartition,
+        for_us: i64,
+    },
+    PartitionAdded {
+        partition: TopicPartition,
+    },
+    /// Of a partition that was added during the run.
+    FirstConsumed {
+        partition: TopicPartition,
+    },
+    FinalOffsets {
+        partitions: Vec<FinalOffsets>,
+    },
+    Anomaly(Anomaly),
+    Audited(GroupAudit),
+    /// The totals of a consumer group or a producer group.
+    Transactions(TransactionCounts),
+}
+
+impl GroupEvent {
+    pub(crate) fn of(self, group: &str) -> Fact {
+        Fact::ConsumerGroup(Box::new(GroupFact { group: group.to_owned(), event: self }))
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum ProcessState {
+    Starting,
+    Running,
+    Paused,
+    /// SIGTERM was sent.
+    Stopping,
+    /// SIGKILL was sent.
+    Killed,
+    Exited,
+}
+
+/// Something that a member did and the plan did not ask for.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct MemberFailure {
+    pub(crate) member: u32,
+    pub(crate) kind: FailureKind,
+    pub(crate) detail: String,
+    pub(crate) last_output: Vec<String>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum FailureKind {
+    Crashed,
+    Unresponsive,
+    InvalidOutput,
+}
+
+impl MemberFailure {
+    pub(crate) fn describe(&self, group: &str) -> String {
+        let output = match &self.last_output[self.last_output.len().saturating_sub(3)..] {
+            [] => "it wrote nothing".to_owned(),
+            lines => format!("last output: {}", lines.join(" | ")),
+        };
+        format!("member `{group}/{}` {}; {output}", self.member, self.detail)
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct CoordinatorView {
+    pub(crate) node: BrokerId,
+    pub(crate) state: String,
+    pub(crate) epoch: Option<i32>,
+    /// Sorted.
+    pub(crate) processes: Vec<usize>,
+}
+
+impl CoordinatorView {
+    pub(crate) fn is_rebalancing(&self) -> bool {
+        !matches!(self.state.as_str(), "Stable" | "Empty" | "Dead")
+    }
+}
+
+/// Current lags, and counts since the previous sample.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Sample {
+    pub(crate) lag: Option<u64>,
+    pub(crate) committed_lag: Option<u64>,
+    pub(crate) from_followers: Option<u64>,
+    pub(crate) processed: u64,
+    /// Records below the highest offset processed before them.
+    pub(crate) reread: u64,
+    pub(crate) two_owners: u64,
+    pub(crate) commits: u64,
+    pub(crate) commit_failures: u64,
+    /// Lines cut short by the end of their process.
+    pub(crate) cut_reports: u64,
+    /// The longest wait behind an open transaction that was too short for `Blocked`.
+    pub(crate) blocked_us: i64,
+}
+
+/// A period in which a partition had a record due and none was processed.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Pause {
+    pub(crate) partition: TopicPartition,
+    pub(crate) for_us: i64,
+    /// From its start: until the leader last was unreachable or had nothing to read.
+    pub(crate) unavailable_us: i64,
+    /// From its start: until an open transaction last hid all unread records.
+    pub(crate) blocked_us: i64,
+    /// The time that its last owner spent on other partitions.
+    pub(crate) busy_us: i64,
+    /// Whether its last owner's poll loop was running at the end.
+    pub(crate) was_polling: bool,
+    pub(crate) resumed: bool,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct FinalOffsets {
+    #[serde(flatten)]
+    pub(crate) partition: TopicPartition,
+    pub(crate) high_watermark: Option<i64>,
+    pub(crate) position: i64,
+    pub(crate) committed: Option<i64>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum AnomalyKind {
+    Skipped,
+    Reprocessed,
+    OutOfOrder,
+    Truncated,
+    AbortedSeen,
+}
+
+/// Records that the audit objects to. Offsets between the first and the last may be transaction markers.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Anomaly {
+    pub(crate) kind: AnomalyKind,
+    pub(crate) partition: TopicPartition,
+    pub(crate) first_offset: u64,
+    pub(crate) last_offset: u64,
+    pub(crate) records: u64,
+    /// When the group read them, or moved past them.
+    pub(crate) at_us: i64,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct GroupAudit {
+    /// Why the counts are unknown.
+    pub(crate) incomplete: Option<String>,
+    pub(crate) unread: u64,
+    pub(crate) output_duplicated: Option<u64>,
+    pub(crate) output_lost: Option<u64>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum TransactionOutcome {
+    Committed,
+    Aborted,
+    Indeterminate,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct TransactionCounts {
+    pub(crate) committed: u64,
+    pub(crate) aborted: u64,
+    pub(crate) indeterminate: u64,
+    pub(crate) longest_ms: u64,
+    /// Only of producers, and only after a complete audit.
+    pub(crate) not_atomic: Option<u64>,
+}
+
+impl TransactionCounts {
+    pub(crate) fn add(&mut self, outcome: TransactionOutcome, duration_us: u64) {
+        *match outcome {
+            TransactionOutcome::Committed => &mut self.committed,
+            TransactionOutcome::Aborted => &mut self.aborted,
+            TransactionOutcome::Indeterminate => &mut self.indeterminate,
+        } += 1;
+        self.longest_ms = self.longest_ms.max(duration_us / 1_000);
+    }
+}

@@ -1,0 +1,77 @@
+//! The tables of consumer groups and transactions.
+
+use super::format::{moment_ms, span_ms};
+use super::head::or_dash;
+use super::table::{Table, Titled};
+use crate::analyze::groups::model::{ConsumerGroup, code, length_ms};
+use crate::analyze::incident::model::Diagnosis;
+use crate::digits::grouped;
+use crate::record::files::{cell, millis};
+
+/// `group-rebalances.csv` has them all.
+const REBALANCES_MAX: usize = 40;
+
+fn known(count: Option<u64>) -> String {
+    count.map_or("unknown".to_owned(), grouped)
+}
+
+/// The table of the one-screen summary.
+pub(crate) const OVERVIEW: [&str; 8] = ["<Group", "Processed", "Reprocessed", "Skipped", "Unread", "Rebalances", "Revoked", "Pause"];
+
+pub(crate) fn overview(ConsumerGroup { name, totals, unread, .. }: &ConsumerGroup) -> Vec<String> {
+    let counts = [Some(totals.processed), totals.reprocessed, totals.skipped, *unread, Some(totals.rebalances), Some(totals.revoked)];
+    let pause = or_dash((totals.longest_pause_ms > 0).then(|| moment_ms(totals.longest_pause_ms)));
+    [name.clone()].into_iter().chain(counts.map(known)).chain([pause]).collect()
+}
+
+/// Each with its HTML ID.
+pub(crate) fn tables(diagnosis: &Diagnosis) -> [(&'static str, Titled); 4] {
+    let mut lag =
+        Table::new(&["<group", "max lag", "final", "max committed lag", "final", "catch-up", "new partition", "blocked", "failed commits"]);
+    let mut audit = Table::new(&["<group", "reprocessed", "skipped", "out of order", "truncated", "two owners", "aborted seen", "unread"]);
+    let mut rebalances = Table::new(&["<group", "step", "generation", "start", "duration", "<trigger", "revoked", "moved"]);
+    for group @ ConsumerGroup { name, totals, history, .. } in &diagnosis.consumer_groups {
+        let lags = [totals.max_lag, group.final_lag, totals.max_committed_lag, group.final_committed_lag].map(known);
+        let times = [totals.catch_up_ms.map_or("never".to_owned(), span_ms), or_dash(totals.new_partition_ms.map(span_ms))];
+        lag.row(
+            [name.clone()]
+                .into_iter()
+                .chain(lags)
+                .chain(times)
+                .chain([span_ms(totals.longest_blocked_ms), grouped(totals.commit_failures)]),
+        );
+        let counts =
+            [totals.reprocessed, totals.skipped, totals.out_of_order, totals.truncated, Some(totals.two_owners), totals.aborted_seen];
+        audit.row([name.clone()].into_iter().chain(counts.map(known)).chain([known(group.unread)]));
+        for (source, one) in history.rebalances.iter().take(REBALANCES_MAX) {
+            let (start, duration, generation) =
+                (moment_ms(millis(one.during.start)), span_ms(length_ms(&one.during)), one.generation.to_string());
+            let trigger = code(one.trigger).replace('_', " ");
+            rebalances.row([
+                name.clone(),
+                cell(source.step),
+                generation,
+                start,
+                duration,
+                trigger,
+                grouped(one.revoked),
+                grouped(one.moved),
+            ]);
+        }
+        if history.rebalances.len() > REBALANCES_MAX {
+            rebalances.row([format!("{} more in group-rebalances.csv", history.rebalances.len() - REBALANCES_MAX)]);
+        }
+    }
+    let mut transactions = Table::new(&["<group", "committed", "aborted", "indeterminate", "longest", "not atomic"]);
+    for (name, counts) in &diagnosis.transactions {
+        let rest = [span_ms(counts.longest_ms.cast_signed()), or_dash(counts.not_atomic.map(grouped))];
+        transactions
+            .row([name.clone()].into_iter().chain([counts.committed, counts.aborted, counts.indeterminate].map(grouped)).chain(rest));
+    }
+    [
+        ("table-group-lag", Titled::new("Consumer group lag", lag)),
+        ("table-group-audit", Titled::new("Consumer group audit", audit)),
+        ("table-rebalances", Titled::new("Rebalances", rebalances)),
+        ("table-transactions", Titled::new("Transactions", transactions)),
+    ]
+}

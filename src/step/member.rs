@@ -1,0 +1,140 @@
+//! The forms of `kill`, `stop`, `start`, `pause`, `unpause`, `restart` and `rolling` that act on consumer group members.
+//!
+//! They need no undo, because every member ends with the load.
+
+use super::prelude::*;
+use super::restart::restarting;
+use super::wait::{self, Until};
+use crate::member::control::{Act, ActError, Members};
+
+const NAME_OF_MEMBER: Kind = Kind::Text { what: "GROUP/NUMBER in quotes", pattern: "^[A-Za-z0-9._-]+/[0-9]+$" };
+pub(super) const MEMBER: Key = key("member", NAME_OF_MEMBER, Optional, "member = \"billing/0\"", "Consumer group member.");
+pub(super) const NODE_OR_MEMBER: &[OneOf] = &[OneOf { keys: &["broker", "node", "member"], required: true }];
+
+/// The usual time for a group to become stable after a restart.
+const REBALANCE: Duration = Duration::from_secs(4);
+
+#[derive(Clone)]
+pub(super) struct Member {
+    pub(super) group: String,
+    pub(super) index: u32,
+}
+
+pub(super) fn take_down(how: Down) -> Act {
+    if let Down::Stop { grace } = how { Act::Stop(grace) } else { Act::Kill }
+}
+
+fn kind_of(act: Act) -> StepKind {
+    match act {
+        Act::Kill => StepKind::Kill,
+        Act::Stop(_) => StepKind::Stop,
+        Act::Start => StepKind::Start,
+        Act::Pause => StepKind::Pause,
+        Act::Unpause => StepKind::Unpause,
+    }
+}
+
+pub(super) fn read(arguments: &Fields<'_>, act: Act, scene: &mut Scene<'_>) -> Option<Operation> {
+    Some(operation(&named(arguments, &[act], scene)?, act))
+}
+
+/// Reads `member` and applies the acts to the scene.
+fn named(arguments: &Fields<'_>, acts: &[Act], scene: &mut Scene<'_>) -> Option<Member> {
+    let At { value, span } = arguments.text("member")?;
+    let Some((group, index)) = value.split_once('/').and_then(|(group, index)| Some((group, index.parse().ok()?))) else {
+        scene.report(Problem::error(span, format!("\"{value}\" is not a member")).hint("write GROUP/NUMBER, such as \"billing/0\""));
+        return None;
+    };
+    let count = scene.group(&At { value: group, span: span.clone() })?.len();
+    if index as usize >= count {
+        let hint = format!("the group's size is {count}, and members are numbered from 0; `scale` adds members");
+        scene.report(Problem::error(span, format!("member `{value}` does not exist at this step")).hint(hint));
+        return None;
+    }
+    let member = Member { group: group.to_owned(), index };
+    acts.iter().for_each(|act| apply(&member, *act, &span, scene));
+    Some(member)
+}
+
+pub(super) fn apply(Member { group, index }: &Member, act: Act, place: &Range<usize>, scene: &mut Scene<'_>) {
+    scene.members.killed.extend((act == Act::Kill).then(|| group.clone()));
+    let Some(state) = scene.members.groups.get_mut(group).and_then(|states| states.get_mut(*index as usize)) else { return };
+    let (found, hint) = match (act, std::mem::replace(state, kind_of(act).effect().on_nodes())) {
+        (Act::Start, NodeEffect::Exited) | (Act::Unpause | Act::Kill, NodeEffect::Paused) => return,
+        (Act::Kill | Act::Stop(_) | Act::Pause, NodeEffect::Running) => return,
+        (_, NodeEffect::Exited) => ("down", "start it in an earlier step"),
+        (_, NodeEffect::Paused) => ("paused", "unpause it in an earlier step"),
+        _ => ("already running", "remove the step; a step that has no effect fails the run"),
+    };
+    scene.report(Problem::error(place.clone(), format!("member `{group}/{index}` is {found} at this step")).hint(hint));
+}
+
+fn operation(member: &Member, act: Act) -> Operation {
+    let target = format!("member {}/{}", member.group, member.index);
+    let work = Work::Call(Call::new(perform, (member.group.clone(), vec![member.index], act)));
+    let grace = if let Act::Stop(grace) = act { grace } else { Duration::ZERO };
+    let arguments = if grace.is_zero() { target.clone() } else { format!("{target}, grace {}", show_duration(grace)) };
+    Operation::new(kind_of(act), arguments, work).on(target).takes(Length::background(Duration::from_secs(1), grace))
+}
+
+pub(super) fn read_restart(arguments: &Fields<'_>, how: Down, down: Duration, scene: &mut Scene<'_>) -> Option<Operation> {
+    let member = named(arguments, &[take_down(how), Act::Start], scene)?;
+    let fault = operation(&member, take_down(how));
+    let target = fault.target.clone();
+    let work = Work::temporary(fault, down, operation(&member, Act::Start));
+    let restart = restarting(Operation::new(StepKind::Restart, format!("{target}: {how}, {} down", show_duration(down)), work), how, down);
+    Some(Operation { needs: None, ..restart }.on(target).takes(Length::both(Estimate::exactly(down))))
+}
+
+pub(super) fn read_rolling(
+    name: &At<&str>,
+    (how, down): (Down, Duration),
+    then: Option<(&Until, Duration)>,
+    scene: &mut Scene<'_>,
+) -> Option<Operation> {
+    let count = scene.group(name)?.len() as u32;
+    if count == 0 {
+        scene.report(Problem::error(name.span.clone(), "the group has no members at this step").hint("add members with `scale`"));
+    }
+    let mut parts = Vec::new();
+    for member in (0..count).map(|index| Member { group: name.value.to_owned(), index }) {
+        let round = Some(member.index + 1);
+        for (after, act) in [(None, take_down(how)), (Some(down), Act::Start)] {
+            apply(&member, act, &name.span, scene);
+            parts.push(Part { after, round, operation: operation(&member, act) });
+        }
+        parts.extend(then.map(|(until, within)| Part { after: None, round, operation: wait::operation(until, within) }));
+    }
+    let after = then.map_or_else(String::new, |(until, within)| format!(", then {}", wait::describe(until, within)));
+    let waited = then.map_or_else(Estimate::default, |(until, within)| wait::estimate(until, REBALANCE, within));
+    let summary = format!("group {}: {how}, {} down{after}", name.value, show_duration(down));
+    let rolling = restarting(Operation::new(StepKind::Rolling, summary, Work::Parts(Arc::new(move |_| parts.clone()))), how, down);
+    let length = Length::both((Estimate::exactly(down) + waited).times(count));
+    Some(Operation { needs: None, ..rolling }.on(format!("group {}", name.value)).takes(length))
+}
+
+pub(super) fn group_of(step: &Attempt, name: &str) -> Result<Arc<dyn Members>, Outcome> {
+    step.hands.members.0.get(name).cloned().ok_or_else(|| Outcome::Failed(format!("consumer group `{name}` is not running")))
+}
+
+/// The operating system confirms a signal, and a member's first event its start. Only a start lets the next step begin before that.
+pub(super) async fn perform(step: Attempt, (group, members, act): (String, Vec<u32>, Act)) -> Confirmed {
+    let outcome = |error| match error {
+        ActError::NoOp(why) => Outcome::NoOp(why),
+        ActError::Failed(why) => Outcome::Failed(why),
+    };
+    let group = group_of(&step, &group)?;
+    step.request();
+    let sent: Vec<_> = members.iter().map(|member| Arc::clone(&group).act(*member, act)).collect::<Result<_, _>>().map_err(outcome)?;
+    let within = step.confirm_within + if let Act::Stop(grace) = act { grace } else { Duration::ZERO };
+    let late = |_| Outcome::NotObserved(format!("the member's state did not change within {within:?}"));
+    let confirmed = tokio::time::timeout(within, join_all(sent)).map_err(late);
+    let details = if act == Act::Start {
+        step.acknowledge(step.hands.clock.now()).await;
+        confirmed.await?
+    } else {
+        step.inject(confirmed).await?
+    };
+    let details: BTreeSet<String> = details.into_iter().collect::<Result<_, _>>().map_err(outcome)?;
+    Ok((step.hands.clock.now(), Vec::from_iter(details).join(", ")))
+}

@@ -1,0 +1,40 @@
+//! `scale`: adds members to a consumer group, or stops those with the highest numbers.
+
+use super::member::{self, Member};
+use super::prelude::*;
+use super::process::GRACE;
+use crate::member::control::Act;
+
+const GROUP: Key = key("group", NAME, Required, "group = \"billing\"", "Consumer group.");
+const TO: Key = key("to", Kind::Integer { min: 0, max: MEMBERS_MAX }, Required, "to = 3", "New number of members.");
+static KEYS: Table =
+    arguments("`scale`", "scale", "Adds group members, or stops those with the highest numbers.", &[GROUP, TO, GRACE], &[]);
+pub(super) static KIND: Definition = define(&KEYS, Effect::AdminChange, read, "scale = { group = \"billing\", to = 3 }");
+
+fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
+    let (to, grace, name) = (arguments.integer("to"), arguments.duration("grace"), arguments.text("group")?);
+    let (states, to, grace, group) = (scene.group(&name)?, to? as u32, grace?, name.value.to_owned());
+    let stopped: Vec<u32> = (to..states.len() as u32).filter(|index| states[*index as usize] != NodeEffect::Exited).collect();
+    if stopped.is_empty() && to as usize <= states.len() {
+        let problem = Problem::error(arguments.span_of("to"), format!("scaling `{group}` to {to} starts or stops no member at this step"));
+        scene.report(problem.hint("choose another size; `start` brings back a member that is down"));
+    }
+    stopped.into_iter().for_each(|index| member::apply(&Member { group: group.clone(), index }, Act::Stop(grace), &name.span, scene));
+    scene.members.groups.get_mut(&group)?.resize(to as usize, NodeEffect::Running);
+    let (target, size) = (format!("group {group} to {to}"), format!(", grace {}", show_duration(grace)));
+    Some(Operation::admin(StepKind::Scale, target, if arguments.has("grace") { &size } else { "" }, Call::new(perform, (group, to, grace))))
+}
+
+/// The current size is read when the step runs, because it can differ between the iterations of a `repeat`.
+async fn perform(step: Attempt, (group, to, grace): (String, u32, Duration)) -> Confirmed {
+    let (from, running) = member::group_of(&step, &group)?.resize(to);
+    let (members, act): (Vec<u32>, _) = if to > from {
+        ((from..to).collect(), Act::Start)
+    } else {
+        (running.into_iter().filter(|index| *index >= to).collect(), Act::Stop(grace))
+    };
+    if members.is_empty() {
+        return Err(Outcome::NoOp("no member had to be started or stopped".to_owned()));
+    }
+    member::perform(step, (group, members, act)).await
+}

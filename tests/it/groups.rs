@@ -1,0 +1,85 @@
+//! The reports of a recorded run of `tests/data/groups/causes.toml`, which has one consumer group for each cause.
+
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::process::Command;
+
+use serde_json::Value;
+use tempfile::TempDir;
+
+use crate::program::{chaos, text};
+
+/// The directory after `chaos report`, and its `run.json`.
+fn reported() -> (TempDir, Value) {
+    let folder = tempfile::tempdir().unwrap();
+    let mut recorded = flate2::read::GzDecoder::new(&include_bytes!("../data/groups/causes.jsonl.gz")[..]);
+    std::io::copy(&mut recorded, &mut File::create(folder.path().join("facts.jsonl")).unwrap()).unwrap();
+    let summary = chaos(&["report"]).arg(folder.path()).output().unwrap();
+    assert!(text(&summary).contains("18,888 processed, 123 skipped, 1,025 reprocessed"), "{}", text(&summary));
+    let json = chaos(&["report", "--json"]).arg(folder.path()).output().unwrap();
+    (folder, serde_json::from_slice(&json.stdout).unwrap())
+}
+
+fn list<'a>(value: &'a Value, key: &str) -> impl Iterator<Item = &'a Value> + use<'a> {
+    value[key].as_array().unwrap().iter()
+}
+
+#[test]
+fn each_cause_is_named_under_its_step_with_a_command_that_runs() {
+    let (folder, run) = reported();
+    std::fs::write(folder.path().join("plan.toml"), run["plan_text"].as_str().unwrap()).unwrap();
+    for (incident, name, cause, setting) in [
+        ("kill member crashed/0", "crashed", "member_session_timeout", "session.timeout.ms"),
+        ("kill member kip848/0", "kip848", "member_session_timeout", "group.consumer.session.timeout.ms"),
+        ("kill member repeating/0", "repeating", "member_session_timeout", "commit"),
+        ("kill member skipping/0", "skipping", "committed_before_processing", "commit"),
+        ("stop member static/0", "static", "member_down", "group.instance.id"),
+        ("scale group cooperative", "cooperative", "rebalance", "heartbeat.interval.ms"),
+        ("scale group stateful", "stateful", "state_load", "partition.assignment.strategy"),
+        ("no step", "expelled", "max_poll_interval", "max.poll.records"),
+        ("no step", "slow", "slow_processing", "count"),
+        ("add-partitions growing", "late", "stale_client_metadata", "metadata.max.age.ms"),
+        ("add-partitions quiet", "latest", "offset_reset", "auto.offset.reset"),
+        ("kill member copier/0", "abandoned", "open_transaction", "transaction.timeout"),
+        ("no step", "blocked", "open_transaction", "transaction.duration"),
+    ] {
+        let incidents = list(&run, "incidents").filter(|found| found["name"].as_str().unwrap().starts_with(incident));
+        let impact = incidents.flat_map(|found| list(found, "consumer_groups")).find(|impact| impact["name"] == name).expect(name);
+        assert_eq!(impact["cause"], cause, "{impact}");
+        let command = &list(impact, "advice").find(|advice| advice["setting"] == setting).expect(setting)["command"];
+        let line = format!("exec \"$0\" {} --dry-run", command.as_str().unwrap().strip_prefix("chaos ").unwrap());
+        let output = Command::new("sh").current_dir(folder.path()).args(["-c", &line, env!("CARGO_BIN_EXE_chaos")]).output().unwrap();
+        assert!(output.status.success(), "{command}: {}", text(&output));
+    }
+}
+
+#[test]
+fn totals_equal_the_csv_rows_and_the_incidents() {
+    let (folder, run) = reported();
+    let rows = |file: &str| -> Vec<BTreeMap<String, String>> {
+        csv::Reader::from_path(folder.path().join(format!("group-{file}.csv"))).unwrap().deserialize().map(Result::unwrap).collect()
+    };
+    let [lag, rebalances, pauses, audit] = ["lag", "rebalances", "pauses", "audit"].map(rows);
+    assert_eq!(list(&run, "consumer_groups").count(), 14);
+    for group in list(&run, "consumer_groups") {
+        let column = |rows: &[BTreeMap<String, String>], name: &str| -> Vec<u64> {
+            rows.iter().filter(|row| group["name"] == row["group"]).map(|row| row[name].parse().unwrap()).collect()
+        };
+        assert_eq!(group["processed"], column(&lag, "processed").iter().sum::<u64>(), "{group}");
+        assert_eq!(group["rebalances"], column(&rebalances, "generation").len(), "{group}");
+        assert_eq!(group["revoked"], column(&rebalances, "revoked").iter().sum::<u64>(), "{group}");
+        assert_eq!(group["longest_pause_ms"], column(&pauses, "duration_ms").into_iter().max().unwrap_or(0), "{group}");
+        for finding in ["skipped", "reprocessed"] {
+            let found: Vec<_> = audit.iter().filter(|row| row["finding"] == finding).cloned().collect();
+            assert_eq!(group[finding], column(&found, "records").iter().sum::<u64>(), "{group}");
+            let impacts = list(&run, "incidents").flat_map(|incident| list(incident, "consumer_groups"));
+            let shares = impacts.filter(|impact| impact["name"] == group["name"]).map(|impact| impact[finding].as_u64().unwrap());
+            assert_eq!(group[finding], shares.sum::<u64>(), "{group}");
+        }
+    }
+    let triggers = |name: &str| -> Vec<&str> { rebalances.iter().filter(|row| row["group"] == name).map(|row| &*row["trigger"]).collect() };
+    assert_eq!(
+        ["crashed", "kip848", "cooperative", "expelled", "late", "static"].map(triggers),
+        [&["session_timeout"][..], &["session_timeout"], &["member_joined", "follow_up"], &["poll_timeout"; 3], &["partitions_added"], &[]]
+    );
+}
