@@ -10,7 +10,7 @@ use kafka_chaos::cluster::janitor::{self, Fate};
 use kafka_chaos::cluster::{image, inventory};
 
 use crate::cluster::assert_nothing_left;
-use crate::plans::one_node;
+use crate::plans::{one_node, steps};
 use crate::program::{Running, chaos, left_of, run_command, text};
 use crate::results::{facts, run_json};
 use crate::support::{self, KAFKA};
@@ -45,9 +45,13 @@ async fn what_a_killed_chaos_leaves_is_valid_and_only_that_is_cleaned() {
     let first = abandon_a_start().await;
 
     let folder = tempfile::tempdir().unwrap();
-    let (mut command, out) = run_command(folder.path(), &one_node("120s", ""));
+    let groups =
+        ["librdkafka", "java"].map(|name| format!("[[consumer-groups]]\nname = '{name}'\nengine = '{name}'\ntopics = ['orders']\n"));
+    let actions = steps(["pause = { member = 'java/0' }", "pause = { member = 'librdkafka/0' }", "wait = { for = '120s' }"]);
+    let (mut command, out) = run_command(folder.path(), &one_node("0s", &(groups.concat() + &actions)));
     let mut running = Running::of(&mut command);
-    running.wait_for("steady");
+    running.wait_for("step 3");
+    let member = crate::groups::members(&running, "librdkafka/0").remove(0);
     assert_nothing_left(&first).await;
     let run = run_json(&out);
     let (living, objects) = (run["run_id"].as_str().unwrap(), left_of(&run));
@@ -64,7 +68,11 @@ async fn what_a_killed_chaos_leaves_is_valid_and_only_that_is_cleaned() {
     running.signal("KILL");
     let results = running.results(&out);
     assert_eq!(results.run["verdict"], "INTERRUPTED");
-    assert_eq!(left_of(&run), objects, "a killed process cannot clean up");
+    // Paused members end too. Until it is reaped, a dead process has an empty command line.
+    support::until("the librdkafka member ends", || std::fs::read(format!("/proc/{member}/cmdline")).unwrap_or_default().is_empty()).await;
+    let (java, cluster): (Vec<_>, Vec<_>) = objects.into_iter().partition(|name| name.contains("-clients-java"));
+    support::until("the Java member ends", || !left_of(&run).contains(&java[0])).await;
+    assert_eq!(left_of(&run), cluster, "a killed process cannot remove its cluster");
     assert_eq!(results.facts(&["run_started", "run_ended"]).len(), 1, "every complete line is valid, and the end is missing");
     assert_eq!(chaos(&["report", out.to_str().unwrap()]).output().unwrap().status.code(), Some(130));
     assert!(results.text("report.html").contains("verdict-interrupted\">INTERRUPTED</p>"));

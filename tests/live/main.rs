@@ -18,6 +18,7 @@ mod every_step;
 #[path = "../it/documents/examples.rs"]
 mod examples;
 mod full;
+mod groups;
 mod java;
 mod kill;
 mod layers;

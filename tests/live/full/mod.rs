@@ -2,6 +2,7 @@
 
 mod blind;
 mod engine;
+mod groups;
 mod idempotence;
 mod layouts;
 mod long_outage;

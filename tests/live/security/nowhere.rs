@@ -33,9 +33,10 @@ async fn a_secret_is_nowhere_to_be_found_after_a_run() {
     let security = "protocol = \"SASL_SSL\"\nmechanism = \"SCRAM-SHA-512\"\npassword = { env = \"CHAOS_TEST_SECRET\" }";
     // Kafka's own client must be told how to get in, too.
     let java = "[[producers]]\nname = \"java\"\nengine = \"java\"\ntopics = [\"orders\"]\nrate = \"10/s\"\n";
+    let librdkafka = java.replace("java", "librdkafka") + "[[consumer-groups]]\nname = \"readers\"\ntopics = [\"orders\"]\n";
     // Tracing slows the generator down. Without a step the run needs no baseline, so its verdict does not depend on that.
     let text = plan_text(security, "", "0s").replace("warmup = \"2s\"\nsteady = \"2s\"", "warmup = \"8s\"\nsteady = \"0s\"");
-    std::fs::write(&plan, [text.split_once("[[step]]").unwrap().0, java].concat()).unwrap();
+    std::fs::write(&plan, [text.split_once("[[step]]").unwrap().0, java, &librdkafka].concat()).unwrap();
     // All that can be said is said, and the nodes' logs are saved, too.
     let arguments = ["run", plan.to_str().unwrap(), "--out", out.to_str().unwrap(), "-vvv", "--request-log"];
     let mut child = chaos(&arguments).env("CHAOS_TEST_SECRET", PASSWORD).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
@@ -55,6 +56,7 @@ async fn a_secret_is_nowhere_to_be_found_after_a_run() {
         let totals = &group["totals"];
         assert!(totals["ok"].as_u64() > Some(0) && totals["failed"] == 0, "{}: {totals:#}", group["name"]);
     }
+    assert_eq!(run["consumer_groups"][0]["processed"], run["totals"]["ok"]);
     let files = files_below(&out);
     assert!(
         files.iter().any(|file| file.ends_with("run.json")) && files.iter().any(|file| file.starts_with(out.join("logs"))),

@@ -1,0 +1,67 @@
+//! Java members under every protocol, and the advice for consumer groups. The advice test prints the table in `docs/consumer-groups.md`.
+
+use serde_json::Value;
+
+use crate::groups::{PROTOCOLS, check_protocols, group};
+use crate::program::{chaos, run_plan, text};
+use crate::results::run_json;
+use crate::{plans, support};
+
+#[tokio::test]
+async fn java_members_agree_with_kafka() {
+    let _turn = support::alone().await;
+    check_protocols(&PROTOCOLS.replace("[[consumer-groups]]", "[[consumer-groups]]\nengine = \"java\""));
+}
+
+/// A group of `causes.toml`, the setting that its advice must name, and the result that the change must reduce.
+const ADVICE: [(&str, &str, &str); 13] = [
+    ("crashed", "session.timeout.ms", "longest_pause_ms"),
+    ("kip848", "group.consumer.session.timeout.ms", "longest_pause_ms"),
+    ("repeating", "commit", "reprocessed"),
+    ("skipping", "commit", "skipped"),
+    ("static", "group.instance.id", "longest_pause_ms"),
+    ("cooperative", "heartbeat.interval.ms", "longest_pause_ms"),
+    ("stateful", "partition.assignment.strategy", "paused_partitions"),
+    ("expelled", "max.poll.records", "rebalances"),
+    ("slow", "count", "longest_pause_ms"),
+    ("late", "metadata.max.age.ms", "new_partition_ms"),
+    ("latest", "auto.offset.reset", "skipped"),
+    ("abandoned", "transaction.timeout", "longest_blocked_ms"),
+    ("blocked", "transaction.duration", "longest_blocked_ms"),
+];
+
+/// The `PATH=VALUES` arguments of a suggested command.
+fn suggested<'a>(run: &'a Value, name: &str, setting: &str) -> Vec<&'a str> {
+    let impacts = run["incidents"].as_array().unwrap().iter().flat_map(|incident| incident["consumer_groups"].as_array().unwrap());
+    let mut advice = impacts.filter(|impact| impact["name"] == name).flat_map(|impact| impact["advice"].as_array().unwrap());
+    let found = advice.find(|advice| advice["setting"] == setting).unwrap_or_else(|| panic!("{name} has no advice on {setting}"));
+    found["command"].as_str().unwrap().split(' ').filter(|word| word.contains('=')).map(|word| word.trim_matches('\'')).collect()
+}
+
+/// The groups are independent, so one comparison makes all the changes.
+#[tokio::test]
+async fn advice_for_groups_helps() {
+    let _turn = support::alone().await;
+    let folder = tempfile::tempdir().unwrap();
+    let (plan, out) = (plans::write(folder.path(), include_str!("../../data/groups/causes.toml")), folder.path().join("out"));
+    let first = run_plan(&plan, &[]);
+    let mut compare = chaos(&["compare", plan.to_str().unwrap(), "--repeat", "1", "--out", out.to_str().unwrap()]);
+    for (at, change) in ADVICE.iter().flat_map(|(name, setting, _)| suggested(&first.run, name, setting)).enumerate() {
+        compare.args([if at == 0 { "--vary" } else { "--along" }, change]);
+    }
+    let output = compare.output().unwrap();
+    assert!(output.status.success(), "{}", text(&output));
+    let manifest: Value = serde_json::from_slice(&std::fs::read(out.join("comparison.json")).unwrap()).unwrap();
+    let runs = [0, 1].map(|cell| {
+        let entries = manifest["runs"].as_array().unwrap().iter().filter(|run| run["cell"] == cell);
+        entries.map(|run| run_json(&out.join("runs").join(run["folder"].as_str().unwrap()))).collect::<Vec<_>>()
+    });
+    let is_useless = |(name, setting, field): &&(&str, &str, &str)| {
+        let [before, after] =
+            runs.each_ref().map(|runs| runs.iter().map(|run| group(run, name)[field].as_u64().unwrap()).collect::<Vec<_>>());
+        support::progress(&format!("advice: {name}, {setting}, {field}: {before:?} -> {after:?}"));
+        after.iter().max() >= before.iter().min()
+    };
+    let useless: Vec<_> = ADVICE.iter().filter(is_useless).collect();
+    assert!(useless.is_empty(), "{useless:?}");
+}
