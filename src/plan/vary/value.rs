@@ -9,7 +9,7 @@ use crate::plan::units;
 /// A value of a key.
 #[derive(Clone, Debug)]
 pub(super) struct KeyValue {
-    /// As it was written, without quotes around it.
+    /// As it was written, without quotes around it unless they are all there is.
     pub(super) text: String,
     value: Value,
     /// Whether it was no TOML.
@@ -20,7 +20,7 @@ impl KeyValue {
     fn read(text: &str) -> Self {
         match text.parse::<Value>() {
             Ok(value) => {
-                let text = value.as_str().map_or_else(|| text.to_owned(), str::to_owned);
+                let text = value.as_str().filter(|inner| !inner.is_empty()).unwrap_or(text).to_owned();
                 Self { text, value, is_bare: false }
             }
             Err(_) => Self { text: text.to_owned(), value: Value::from(text), is_bare: true },
@@ -77,7 +77,8 @@ mod tests {
 
     #[test]
     fn a_list_is_split_outside_quotes_and_brackets() {
-        let rows: [(&str, &[&str]); 5] = [
+        let rows: [(&str, &[&str]); 6] = [
+            ("a,\"\"", &["a", "\"\""]),
             ("2s,10s", &["2s", "10s"]),
             ("1 , all", &["1", "all"]),
             (r#""a,b",c"#, &["a,b", "c"]),
