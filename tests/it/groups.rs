@@ -15,7 +15,7 @@ fn reported() -> (TempDir, Value) {
     let mut recorded = flate2::read::GzDecoder::new(&include_bytes!("../data/groups/causes.jsonl.gz")[..]);
     std::io::copy(&mut recorded, &mut File::create(folder.path().join("facts.jsonl")).unwrap()).unwrap();
     let summary = chaos(&["report"]).arg(folder.path()).output().unwrap();
-    assert!(text(&summary).contains("18,888 processed, 123 skipped, 1,025 reprocessed"), "{}", text(&summary));
+    assert!(text(&summary).contains("18,875 processed, 122 skipped, 1,029 reprocessed"), "{}", text(&summary));
     let json = chaos(&["report", "--json"]).arg(folder.path()).output().unwrap();
     (folder, serde_json::from_slice(&json.stdout).unwrap())
 }

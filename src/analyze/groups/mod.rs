@@ -21,6 +21,7 @@ use crate::record::fact::{Fact, Stamped};
 use crate::record::files::millis;
 use crate::record::groups::{Anomaly, GroupEvent, Pause, ProcessState, TransactionCounts};
 use crate::record::step::StepRecord;
+use crate::step::Effect;
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Groups {
@@ -155,6 +156,7 @@ impl Builder<'_> {
         let pauses: Vec<_> = long.filter_map(|(until_us, pause)| self.pause(&explainer, *until_us, pause)).collect();
         let ends: BTreeMap<_, _> = pauses.iter().map(|(source, pause)| ((&pause.partition, pause.during.end), *source)).collect();
         let at = |at_us| self.source(Origin::at(at_us));
+        let blocker = |during: &Range<i64>| self.source(self.abandonment(during).unwrap_or(Origin::at(during.start + SECOND_US)));
         let anomaly = |found: &Anomaly| {
             let after_pause = ends.get(&(&found.partition, found.at_us - self.spec.process.as_micros() as i64));
             (after_pause.copied().unwrap_or_else(|| at(found.at_us)), found.clone())
@@ -164,7 +166,7 @@ impl Builder<'_> {
             anomalies: is_audited.then(|| timeline.anomalies.iter().map(anomaly).collect()),
             samples: timeline.samples.iter().map(|(at_us, sample)| (at(*at_us), *sample)).collect(),
             owners: timeline.tenures.iter().map(|(partition, tenures)| (partition.clone(), self.owners(tenures))).collect(),
-            blocked_us: timeline.blocked.iter().map(|during| (at(during.start + SECOND_US), during.end - during.start)).collect(),
+            blocked_us: timeline.blocked.iter().map(|during| (blocker(during), during.end - during.start)).collect(),
             new_partitions_us: timeline
                 .added
                 .values()
@@ -187,11 +189,22 @@ impl Builder<'_> {
         Source { window, step: earlier.iter().rfind(|step| member.is_none_or(|member| names(step, member))).map(|step| step.step), at_us }
     }
 
+    /// A transaction that outlasts its planned duration was abandoned by the writer that was killed or paused while it was open.
+    fn abandonment(&self, during: &Range<i64>) -> Option<Origin> {
+        let interrupts = |step: &StepRecord| {
+            let (writer, _) = step.members().filter(|(name, _)| *name != self.spec.name && matches!(step.effect(), Effect::Fault(_)))?;
+            let due_us = during.start + self.analysis.settings.consumer_group(writer)?.transaction?.duration.as_micros() as i64 + SECOND_US;
+            ((during.start..due_us).contains(&step.requested_us) && due_us < during.end).then(|| Origin::at(step.requested_us))
+        };
+        self.steps.iter().copied().find_map(interrupts)
+    }
+
     fn pause(&self, explainer: &Explainer<'_>, until_us: i64, pause: &Pause) -> Option<(Source, PartitionPause)> {
         let during = until_us - pause.for_us..until_us;
         let parts = explainer.explain(pause, &during);
         let total_us = |cause: Cause| parts.iter().filter(|(_, (of, _))| *of == cause).map(|(part, _)| part.end - part.start).sum::<i64>();
         let &(_, (cause, origin)) = parts.iter().rev().max_by_key(|(_, (cause, _))| total_us(*cause))?;
+        let origin = (cause == Cause::OpenTransaction).then(|| self.abandonment(&during)).flatten().unwrap_or(origin);
         let segment = |(part, (cause, _)): &(Range<i64>, (Cause, Origin))| {
             let [from_ms, until_ms] = [part.start, part.end].map(|at_us| length_ms(&(during.start..at_us)));
             Segment { cause: *cause, layer: None, node: None, start_ms: millis(during.start) + from_ms, duration_ms: until_ms - from_ms }

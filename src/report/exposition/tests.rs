@@ -208,7 +208,7 @@ fn consumer_groups_have_metrics_and_unknown_values_are_absent() {
     let value = |name| samples.get(&format!("chaos_group_{name}{{group=\"crashed\"}}")).copied();
     assert_eq!(
         ["processed_total", "rebalances_total", "pause_max_seconds", "new_partition_max_seconds"].map(value),
-        [Some(1804.0), Some(1.0), Some(17.975), None]
+        [Some(1802.0), Some(1.0), Some(18.266), None]
     );
 }
 
