@@ -27,6 +27,10 @@ impl Service {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).insert(group.to_owned(), report);
     }
 
+    pub(crate) fn has_overdue_records(&self) -> bool {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).values().any(|group| group.overdue > 0)
+    }
+
     /// The groups that are served, if every active one is, judged by records sent after `since`. Otherwise which groups are not, and why.
     pub(crate) fn served_since(&self, since: Moment) -> Result<String, String> {
         let (mut served, mut unserved) = (Vec::new(), Vec::new());

@@ -18,7 +18,7 @@ use crate::engine::{EngineContext, GroupHandle};
 use crate::record::fact::Fact;
 use crate::record::second::each_second;
 
-/// Producers have finished when no high watermark moves for this long.
+/// Producers have finished when no record is overdue and no high watermark moves for this long.
 const QUIET: Duration = Duration::from_secs(1);
 
 /// Time for members to commit and leave at the end.
@@ -70,12 +70,15 @@ impl Running {
     }
 
     async fn drained(&self) {
-        let began = self.context.clock.now();
-        let is_drained = |group: &Arc<Group>| {
+        let mut sending_at = self.context.clock.now();
+        let is_drained = |group: &Arc<Group>, sending_at| {
             let tracker = group.tracker();
-            tracker.is_drained() && self.context.clock.now() >= tracker.written_at.max(began) + QUIET
+            tracker.is_drained() && self.context.clock.now() >= tracker.written_at.max(sending_at) + QUIET
         };
-        while !self.groups.iter().all(is_drained) {
+        while !self.groups.iter().all(|group| is_drained(group, sending_at)) {
+            if self.context.ledger.service.has_overdue_records() {
+                sending_at = self.context.clock.now();
+            }
             sleep(POLL_EVERY / 4).await;
         }
     }

@@ -56,7 +56,8 @@ async fn a_secret_is_nowhere_to_be_found_after_a_run() {
         let totals = &group["totals"];
         assert!(totals["ok"].as_u64() > Some(0) && totals["failed"] == 0, "{}: {totals:#}", group["name"]);
     }
-    assert_eq!(run["consumer_groups"][0]["processed"], run["totals"]["ok"]);
+    let [processed, unread] = ["processed", "unread"].map(|field| run["consumer_groups"][0][field].as_u64().unwrap());
+    assert!(processed > 0 && run["totals"]["ok"] == processed + unread, "{} {}", run["totals"], run["consumer_groups"]);
     let files = files_below(&out);
     assert!(
         files.iter().any(|file| file.ends_with("run.json")) && files.iter().any(|file| file.starts_with(out.join("logs"))),
