@@ -69,7 +69,6 @@ test: ## test every feature and the demo, including on real brokers (11 minutes 
 
 .PHONY: test-live
 test-live: live-setup ## run the part of "make test" that starts brokers
-	$(if $(SKIP_ROOT),@echo 'not root: leaving out the tests named as_root_*')
 	$(LIVE) --skip full:: $(ONLY)
 
 .PHONY: test-full
@@ -79,6 +78,8 @@ test-full: test ## run "make test", then "make test-long"
 .PHONY: test-long
 test-long: live-setup ## test every shipped plan and older Kafka versions; run the torture and blind tests (over an hour)
 	scripts/setup image 3.9.2 4.0.2
+	scripts/setup clock
+	$(if $(SKIP_ROOT),@echo 'not root: leaving out the tests named as_root_*')
 	$(LIVE) full::$(ONLY)
 
 .PHONY: live-setup
@@ -86,7 +87,6 @@ live-setup:
 	scripts/setup librdkafka
 	scripts/setup all 4.3.0
 	scripts/setup java 4.3.0
-	scripts/setup clock
 
 .PHONY: compat
 compat: c-toolchain ## check that the public Rust API of the release still works

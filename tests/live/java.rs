@@ -62,38 +62,6 @@ pub(crate) fn assert_counted(results: &Results) {
 }
 
 #[tokio::test]
-async fn no_container_of_it_outlives_an_interruption_or_its_own_death() {
-    let _turn = support::turn(2).await;
-    let closed = "count = 2\nclosed = { wait = \"2s\", every = \"50ms\" }\n";
-    // Hardly a moment without a record that is due.
-    let open = "count = 2\nrate = \"10000/s\"\n";
-    for (ends, load, code) in [("interrupted", open, 130), ("killed JVM", closed, 3)] {
-        let folder = tempfile::tempdir().unwrap();
-        let (mut command, out) = run_command(folder.path(), &plan(load));
-        let mut running = Running::of(&mut command);
-        running.wait_for("steady: ");
-        let run = run_json(&out);
-        let clients = format!("chaos-{}-clients-java", run["run_id"].as_str().unwrap());
-        assert!(left_of(&run).contains(&clients), "{:?}", left_of(&run));
-        if code == 3 {
-            assert!(Command::new("docker").args(["kill", &clients]).status().unwrap().success());
-        } else {
-            support::until("a producer has metadata", || has_written(&out, "facts.jsonl", "partition_count")).await;
-            running.signal("INT");
-        }
-        let (status, _) = running.end();
-        assert_eq!(status.code(), Some(code), "{ends}: {}", running.said);
-        assert_eq!(running.said.contains("the Java driver exited with code 137"), code == 3, "{}", running.said);
-        assert_eq!(left_of(&run), [""; 0], "{ends}");
-        if code == 130 {
-            let run = run_json(&out);
-            let count = |name: &str| run["totals"][name].as_u64().unwrap();
-            assert!(count("sent") > 0 && count("sent") <= count("due"), "{}", run["totals"]);
-        }
-    }
-}
-
-#[tokio::test]
 async fn a_chaos_that_is_killed_takes_its_jvm_along_also_beside_a_kept_cluster() {
     let _turn = support::turn(2).await;
     let folder = tempfile::tempdir().unwrap();
@@ -108,4 +76,40 @@ async fn a_chaos_that_is_killed_takes_its_jvm_along_also_beside_a_kept_cluster()
     running.end();
     support::until("the clients' container is gone", || !left_of(&run).contains(&clients)).await;
     assert!(!left_of(&run).is_empty(), "the cluster is kept");
+}
+
+mod full {
+    use super::*;
+
+    #[tokio::test]
+    async fn no_container_of_it_outlives_an_interruption_or_its_own_death() {
+        let _turn = support::turn(2).await;
+        let closed = "count = 2\nclosed = { wait = \"2s\", every = \"50ms\" }\n";
+        // Hardly a moment without a record that is due.
+        let open = "count = 2\nrate = \"10000/s\"\n";
+        for (ends, load, code) in [("interrupted", open, 130), ("killed JVM", closed, 3)] {
+            let folder = tempfile::tempdir().unwrap();
+            let (mut command, out) = run_command(folder.path(), &plan(load));
+            let mut running = Running::of(&mut command);
+            running.wait_for("steady: ");
+            let run = run_json(&out);
+            let clients = format!("chaos-{}-clients-java", run["run_id"].as_str().unwrap());
+            assert!(left_of(&run).contains(&clients), "{:?}", left_of(&run));
+            if code == 3 {
+                assert!(Command::new("docker").args(["kill", &clients]).status().unwrap().success());
+            } else {
+                support::until("a producer has metadata", || has_written(&out, "facts.jsonl", "partition_count")).await;
+                running.signal("INT");
+            }
+            let (status, _) = running.end();
+            assert_eq!(status.code(), Some(code), "{ends}: {}", running.said);
+            assert_eq!(running.said.contains("the Java driver exited with code 137"), code == 3, "{}", running.said);
+            assert_eq!(left_of(&run), [""; 0], "{ends}");
+            if code == 130 {
+                let run = run_json(&out);
+                let count = |name: &str| run["totals"][name].as_u64().unwrap();
+                assert!(count("sent") > 0 && count("sent") <= count("due"), "{}", run["totals"]);
+            }
+        }
+    }
 }

@@ -112,18 +112,6 @@ producers = [{ name = "steady", topics = ["orders"], rate = "20/s", record = { s
 phases = { warmup = "1s", steady = "2s", recovery = "0s" }
 "#;
 
-/// Each log directory has one partition, and neither accepts writes until broker 2 has caught up.
-#[tokio::test]
-async fn a_broker_rejoins_with_an_empty_disk() {
-    let _turn = support::turn(2).await;
-    let steps =
-        steps(["kill = { broker = 2 }", "start = { broker = 2 }", "wait = { for = 'isr-full' }", "wait = { for = 'clients-recovered' }"]);
-    let results = run_text(&format!("{DISK_RESTART}{steps}"), &[]);
-    results.assert_passed();
-    results.assert_all_acknowledged("steady");
-    audit::nothing_is_lost(&results);
-}
-
 /// What a group has lost; `lost.csv` must list as many records.
 fn lost(results: &Results, group: &str) -> f64 {
     audit::everything_was_read(results);
@@ -183,4 +171,24 @@ pub(crate) fn assert_stalled_by_a_full_disk(results: &Results, lag_max_ms: f64, 
     assert!(records.iter().any(|fact| fact["isr"].as_array().is_some_and(|isr| !isr.contains(&2.into()))), "no ISR shrinks");
     let longest = results.run["outside_steps"][0]["outage_ms"]["max"].as_f64().unwrap();
     assert!((lag_max_ms - 1e3..lag_max_ms + request_timeout_ms + 1e3).contains(&longest), "{longest} ms");
+}
+
+mod full {
+    use super::*;
+
+    /// Each log directory has one partition, and neither accepts writes until broker 2 has caught up.
+    #[tokio::test]
+    async fn a_broker_rejoins_with_an_empty_disk() {
+        let _turn = support::turn(2).await;
+        let steps = steps([
+            "kill = { broker = 2 }",
+            "start = { broker = 2 }",
+            "wait = { for = 'isr-full' }",
+            "wait = { for = 'clients-recovered' }",
+        ]);
+        let results = run_text(&format!("{DISK_RESTART}{steps}"), &[]);
+        results.assert_passed();
+        results.assert_all_acknowledged("steady");
+        audit::nothing_is_lost(&results);
+    }
 }

@@ -1,4 +1,4 @@
-//! Tests on real brokers. `cargo test` leaves this binary out; `make test` runs all of it but `full`, and `make test-full` adds that.
+//! Tests on real brokers. `cargo test` leaves this binary out; `make test` skips modules named `full`, and `make test-full` adds them.
 //!
 //! Tests run in parallel (see [`support::turn`]). They assert counts, order and cause, and wait on conditions. None of them skips itself.
 
@@ -32,6 +32,5 @@ mod results;
 mod runs;
 mod security;
 mod support;
-mod surviving;
 mod tail;
 mod trace;

@@ -92,12 +92,6 @@ pub(crate) async fn assert_as_dumped(bootstrap: HostPort, controller: HostPort, 
     seen.assert_sound();
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn the_tail_tells_what_kafkas_own_tool_prints_whoever_leads() {
-    let _turn = support::turn(3).await;
-    follow_a_failover(KAFKA).await;
-}
-
 /// Compares the log with `kafka-dump-log.sh` across a controller failover and a controlled shutdown.
 pub(crate) async fn follow_a_failover(kafka: &str) {
     let cluster = DockerCluster::up(&spec(kafka, Layout::Combined { nodes: 3 }, &[]), &run_id("tail"), &up_options()).await.unwrap();
@@ -196,4 +190,14 @@ pub(crate) async fn read_a_snapshot(kafka: &str) {
         seen.assert_sound();
     }
     cluster.down().await.unwrap();
+}
+
+mod full {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn the_tail_tells_what_kafkas_own_tool_prints_whoever_leads() {
+        let _turn = support::turn(3).await;
+        follow_a_failover(KAFKA).await;
+    }
 }

@@ -29,19 +29,6 @@ fn thief(stolen: &Arc<Mutex<Option<TcpListener>>>) -> UpOptions {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_port_that_is_taken_in_the_last_moment_is_replaced() {
-    let _turn = support::turn(1).await;
-    for network in [NetworkMode::Bridge, NetworkMode::Host] {
-        let stolen = Arc::new(Mutex::new(None));
-        let spec = ClusterSpec { network, ..cluster_spec(KAFKA, ONE_NODE) };
-        let cluster = DockerCluster::up(&spec, &run_id("port"), &thief(&stolen)).await.unwrap();
-        let taken = stolen.lock().unwrap().as_ref().unwrap().local_addr().unwrap().port();
-        assert_ne!(cluster.bootstrap()[0].port, taken, "{network:?}");
-        down(&cluster).await;
-    }
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn a_start_that_is_broken_off_leaves_nothing() {
     let _turn = support::turn(1).await;
     let (spec, run) = (cluster_spec(KAFKA, THREE_NODES), run_id("cancelled"));
@@ -116,4 +103,21 @@ pub(crate) async fn run_owned_by(pid: u32) -> String {
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
     panic!("process {pid} has made no container within 60 s");
+}
+
+mod full {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_port_that_is_taken_in_the_last_moment_is_replaced() {
+        let _turn = support::turn(1).await;
+        for network in [NetworkMode::Bridge, NetworkMode::Host] {
+            let stolen = Arc::new(Mutex::new(None));
+            let spec = ClusterSpec { network, ..cluster_spec(KAFKA, ONE_NODE) };
+            let cluster = DockerCluster::up(&spec, &run_id("port"), &thief(&stolen)).await.unwrap();
+            let taken = stolen.lock().unwrap().as_ref().unwrap().local_addr().unwrap().port();
+            assert_ne!(cluster.bootstrap()[0].port, taken, "{network:?}");
+            down(&cluster).await;
+        }
+    }
 }

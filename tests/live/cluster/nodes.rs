@@ -57,40 +57,6 @@ async fn a_node_goes_through_its_states_and_a_panic_removes_it() {
     assert_nothing_left(run.as_str()).await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn nodes_of_a_kept_cluster_keep_their_addresses_and_are_repaired_on_attach() {
-    let _turn = support::turn(3).await;
-    let spec = cluster_spec(KAFKA, THREE_NODES);
-    // Made by another process: one's own cluster counts as in use.
-    let settings = spec.config.iter().map(|(name, value)| format!("--set={name}={value}"));
-    let output = chaos(&["cluster", "up", "--kafka", KAFKA, "--nodes", "3"]).args(settings).output().unwrap();
-    assert!(output.status.success(), "{output:?}");
-    let cluster = DockerCluster::attach(&spec, &up_options()).await.unwrap().expect("the kept cluster fits");
-    let (run, listeners) = (cluster.run_id().to_string(), cluster.bootstrap());
-    let kept = Kept(run.clone());
-    assert!(cluster.is_kept() && listeners.len() == 3);
-    assert!(cluster.nodes().iter().all(|node| node.is_broker && node.is_controller));
-
-    // Nodes 1 and 2 are down together and start in the other order. Addresses that followed that order would break the quorum.
-    cluster.kill(BrokerId(1)).await.unwrap();
-    assert_eq!(ended(&cluster, BrokerId(1)).await, 137);
-    restart_node_2_off_its_network(&cluster).await;
-    cluster.pause(BrokerId(3)).await.unwrap();
-    drop(cluster);
-
-    let other = ClusterSpec { heap_bytes: spec.heap_bytes + (1 << 20), ..spec.clone() };
-    assert!(DockerCluster::attach(&other, &up_options()).await.unwrap().is_none(), "another spec does not fit");
-    let again = DockerCluster::attach(&spec, &up_options()).await.unwrap().expect("it was left as it was");
-    assert_eq!((again.run_id().as_str(), again.bootstrap()), (run.as_str(), listeners));
-    again.down().await.unwrap();
-    for node in again.nodes() {
-        assert_eq!(again.state(node.id).await.unwrap(), NodeState::Running, "a kept cluster is left");
-    }
-    assert_logs_span_a_restart(&again).await;
-    drop(kept);
-    assert_nothing_left(&run).await;
-}
-
 async fn restart_node_2_off_its_network(cluster: &DockerCluster) {
     let (node, clock) = (BrokerId(2), Clock::real());
     let listener = cluster.bootstrap()[1].clone();
@@ -123,4 +89,42 @@ async fn assert_logs_span_a_restart(cluster: &DockerCluster) {
     assert_eq!(names, ["broker-1.log", "broker-2.log", "broker-3.log"]);
     let text = std::fs::read_to_string(&saved[0].path).unwrap();
     assert!(text.matches("Kafka Server started").count() >= 2, "the log spans both lives of the node");
+}
+
+mod full {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn nodes_of_a_kept_cluster_keep_their_addresses_and_are_repaired_on_attach() {
+        let _turn = support::turn(3).await;
+        let spec = cluster_spec(KAFKA, THREE_NODES);
+        // Made by another process: one's own cluster counts as in use.
+        let settings = spec.config.iter().map(|(name, value)| format!("--set={name}={value}"));
+        let output = chaos(&["cluster", "up", "--kafka", KAFKA, "--nodes", "3"]).args(settings).output().unwrap();
+        assert!(output.status.success(), "{output:?}");
+        let cluster = DockerCluster::attach(&spec, &up_options()).await.unwrap().expect("the kept cluster fits");
+        let (run, listeners) = (cluster.run_id().to_string(), cluster.bootstrap());
+        let kept = Kept(run.clone());
+        assert!(cluster.is_kept() && listeners.len() == 3);
+        assert!(cluster.nodes().iter().all(|node| node.is_broker && node.is_controller));
+
+        // Nodes 1 and 2 are down together and start in the other order. Addresses that followed that order would break the quorum.
+        cluster.kill(BrokerId(1)).await.unwrap();
+        assert_eq!(ended(&cluster, BrokerId(1)).await, 137);
+        restart_node_2_off_its_network(&cluster).await;
+        cluster.pause(BrokerId(3)).await.unwrap();
+        drop(cluster);
+
+        let other = ClusterSpec { heap_bytes: spec.heap_bytes + (1 << 20), ..spec.clone() };
+        assert!(DockerCluster::attach(&other, &up_options()).await.unwrap().is_none(), "another spec does not fit");
+        let again = DockerCluster::attach(&spec, &up_options()).await.unwrap().expect("it was left as it was");
+        assert_eq!((again.run_id().as_str(), again.bootstrap()), (run.as_str(), listeners));
+        again.down().await.unwrap();
+        for node in again.nodes() {
+            assert_eq!(again.state(node.id).await.unwrap(), NodeState::Running, "a kept cluster is left");
+        }
+        assert_logs_span_a_restart(&again).await;
+        drop(kept);
+        assert_nothing_left(&run).await;
+    }
 }

@@ -13,11 +13,11 @@ use std::time::Duration;
 use kafka_chaos::cluster::daemon::Daemon;
 use kafka_chaos::cluster::image;
 
+use super::surviving::assert_unknown;
 use crate::plans::one_node;
 use crate::program::{Running, left_of_at, run_command, signal};
 use crate::results::{Results, facts};
 use crate::support::{self, KAFKA};
-use crate::surviving::assert_unknown;
 
 /// Polls for up to a minute; whether the condition came to hold.
 fn comes_to(mut holds: impl FnMut() -> bool) -> bool {

@@ -10,7 +10,9 @@ use crate::{plans, support};
 #[tokio::test]
 async fn java_members_agree_with_kafka() {
     let _turn = support::alone().await;
-    check_protocols(&PROTOCOLS.replace("[[consumer-groups]]", "[[consumer-groups]]\nengine = \"java\""));
+    // A static member's JVM must restart within its session.
+    let plan = PROTOCOLS.replace("6000, \"heartbeat.interval.ms\" = 500, \"group", "40000, \"heartbeat.interval.ms\" = 500, \"group");
+    check_protocols(&plan.replace("[[consumer-groups]]", "[[consumer-groups]]\nengine = \"java\""));
 }
 
 /// A group of `causes.toml`, the setting that its advice must name, and the result that the change must reduce.

@@ -8,6 +8,7 @@ mod layouts;
 mod long_outage;
 mod security;
 mod shipped;
+mod surviving;
 mod torture;
 mod versions;
 

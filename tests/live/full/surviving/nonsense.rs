@@ -1,6 +1,6 @@
 //! Clients that cannot reach a real broker.
 
-#[path = "../../it/trace/misbehaving.rs"]
+#[path = "../../../it/trace/misbehaving.rs"]
 mod misbehaving;
 
 use self::misbehaving::{MANNERS, start};
