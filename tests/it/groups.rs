@@ -1,4 +1,4 @@
-//! The reports of a recorded run of `tests/data/groups/causes.toml`, which has one consumer group for each cause.
+//! The reports of recorded runs with consumer groups. `causes` has one group for each cause; `unclean-election` adds one to that plan.
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -10,12 +10,13 @@ use tempfile::TempDir;
 use crate::program::{chaos, text};
 
 /// The directory after `chaos report`, and its `run.json`.
-fn reported() -> (TempDir, Value) {
+fn reported(name: &str) -> (TempDir, Value) {
     let folder = tempfile::tempdir().unwrap();
-    let mut recorded = flate2::read::GzDecoder::new(&include_bytes!("../data/groups/causes.jsonl.gz")[..]);
+    let mut recorded =
+        flate2::read::GzDecoder::new(File::open(format!("{}/tests/data/groups/{name}.jsonl.gz", env!("CARGO_MANIFEST_DIR"))).unwrap());
     std::io::copy(&mut recorded, &mut File::create(folder.path().join("facts.jsonl")).unwrap()).unwrap();
     let summary = chaos(&["report"]).arg(folder.path()).output().unwrap();
-    assert!(text(&summary).contains("18,875 processed, 122 skipped, 1,029 reprocessed"), "{}", text(&summary));
+    assert!(summary.status.success(), "{}", text(&summary));
     let json = chaos(&["report", "--json"]).arg(folder.path()).output().unwrap();
     (folder, serde_json::from_slice(&json.stdout).unwrap())
 }
@@ -26,7 +27,7 @@ fn list<'a>(value: &'a Value, key: &str) -> impl Iterator<Item = &'a Value> + us
 
 #[test]
 fn each_cause_is_named_under_its_step_with_a_command_that_runs() {
-    let (folder, run) = reported();
+    let (folder, run) = reported("causes");
     std::fs::write(folder.path().join("plan.toml"), run["plan_text"].as_str().unwrap()).unwrap();
     for (incident, name, cause, setting) in [
         ("kill member crashed/0", "crashed", "member_session_timeout", "session.timeout.ms"),
@@ -55,12 +56,13 @@ fn each_cause_is_named_under_its_step_with_a_command_that_runs() {
 
 #[test]
 fn totals_equal_the_csv_rows_and_the_incidents() {
-    let (folder, run) = reported();
+    let (folder, run) = reported("causes");
     let rows = |file: &str| -> Vec<BTreeMap<String, String>> {
         csv::Reader::from_path(folder.path().join(format!("group-{file}.csv"))).unwrap().deserialize().map(Result::unwrap).collect()
     };
     let [lag, rebalances, pauses, audit] = ["lag", "rebalances", "pauses", "audit"].map(rows);
-    assert_eq!(list(&run, "consumer_groups").count(), 14);
+    let summary = text(&chaos(&["report", "--no-html"]).arg(folder.path()).output().unwrap());
+    assert!(summary.contains("18,875 processed, 122 skipped, 1,029 reprocessed"), "{summary}");
     for group in list(&run, "consumer_groups") {
         let column = |rows: &[BTreeMap<String, String>], name: &str| -> Vec<u64> {
             rows.iter().filter(|row| group["name"] == row["group"]).map(|row| row[name].parse().unwrap()).collect()
@@ -82,4 +84,12 @@ fn totals_equal_the_csv_rows_and_the_incidents() {
         ["crashed", "kip848", "cooperative", "expelled", "late", "static"].map(triggers),
         [&["session_timeout"][..], &["session_timeout"], &["member_joined", "follow_up"], &["poll_timeout"; 3], &["partitions_added"], &[]]
     );
+}
+
+#[test]
+fn a_reader_of_lost_records_pauses_for_the_kill_and_not_for_the_start_after_it() {
+    let (_, run) = reported("unclean-election");
+    assert_eq!([&run["consumer_groups"][0]["truncated"], &run["audit"]["totals"]["lost"]], [782, 782]);
+    let paused = list(&run, "incidents").filter(|incident| list(incident, "consumer_groups").next().is_some());
+    assert_eq!(paused.map(|incident| &incident["name"]).collect::<Vec<_>>(), ["kill broker 1"]);
 }

@@ -186,7 +186,11 @@ impl Builder<'_> {
         };
         let earlier = &self.steps[..self.steps.partition_point(|step| step.requested_us <= at_us)];
         let window = self.windows[..self.windows.partition_point(|window| window.requested_us <= at_us)].last().map(|window| window.step);
-        Source { window, step: earlier.iter().rfind(|step| member.is_none_or(|member| names(step, member))).map(|step| step.step), at_us }
+        let mut latest = earlier.iter().rev().filter(|step| member.is_none_or(|member| names(step, member)));
+        // Polls cannot separate a fault from a repair that follows at once, and the fault is the likelier cause.
+        let mut recent = latest.clone().take_while(|step| at_us - step.requested_us < SECOND_US);
+        let fault = recent.find(|step| !matches!(step.effect(), Effect::Repair(_)));
+        Source { window, step: fault.or(latest.next()).map(|step| step.step), at_us }
     }
 
     /// A transaction that outlasts its planned duration was abandoned by the writer that was killed or paused while it was open.
