@@ -59,6 +59,8 @@ pub(super) struct Timeline {
     pub(super) generations: BTreeMap<i32, i64>,
     pub(super) samples: Vec<(i64, Sample)>,
     pub(super) pauses: Vec<(i64, Pause)>,
+    /// Indexes into `pauses`.
+    last_pauses: BTreeMap<TopicPartition, usize>,
     pub(super) blocked: Vec<Range<i64>>,
     /// When each new partition appeared and was first consumed.
     pub(super) added: BTreeMap<TopicPartition, (i64, Option<i64>)>,
@@ -133,7 +135,14 @@ impl Timeline {
             GroupEvent::Coordinator { for_us, view } => self.sight(Sighting { within: at_us - for_us..at_us, view }),
             GroupEvent::Sample(sample) => self.samples.push((at_us, sample)),
             GroupEvent::Pause(_) | GroupEvent::Blocked { .. } if self.pauses.len() + self.blocked.len() >= PAUSES_MAX => self.not_kept += 1,
-            GroupEvent::Pause(pause) => self.pauses.push((at_us, pause)),
+            // A pause is recorded again when a reordered record shows that it began earlier.
+            GroupEvent::Pause(pause) => match self.last_pauses.get(&pause.partition).filter(|index| self.pauses[**index].0 == at_us) {
+                Some(index) => self.pauses[*index].1 = pause,
+                None => {
+                    self.last_pauses.insert(pause.partition.clone(), self.pauses.len());
+                    self.pauses.push((at_us, pause));
+                }
+            },
             GroupEvent::Blocked { for_us, .. } => self.blocked.push(at_us - for_us..at_us),
             GroupEvent::PartitionAdded { partition } => _ = self.added.insert(partition, (at_us, None)),
             GroupEvent::FirstConsumed { partition } => self.added.entry(partition).or_insert((at_us, None)).1 = Some(at_us),

@@ -18,6 +18,27 @@ pub(super) struct Ends {
     pub(super) last_stable: i64,
 }
 
+/// A period without processing. Retries can reorder records, so the one that waited longest may not be the one that ended it.
+#[derive(Debug)]
+pub(super) struct Silence {
+    pub(super) until: Moment,
+    /// The pause if a record was due throughout.
+    pub(super) whole: Pause,
+    /// The part that is recorded as a pause.
+    pub(super) recorded_us: i64,
+}
+
+impl Silence {
+    /// The longer pause that a record with this due time proves.
+    pub(super) fn extend(&mut self, due: Moment, min_us: i64) -> Option<(Moment, Pause)> {
+        let for_us = Some(self.until.micros_from(due).min(self.whole.for_us)).filter(|us| *us >= self.recorded_us + min_us)?;
+        let [unavailable_us, blocked_us] =
+            [self.whole.unavailable_us, self.whole.blocked_us].map(|us| (us + for_us - self.whole.for_us).max(0));
+        self.recorded_us = for_us;
+        Some((self.until, Pause { for_us, unavailable_us, blocked_us, ..self.whole.clone() }))
+    }
+}
+
 #[derive(Debug, Default)]
 pub(super) struct Partition {
     /// The process that it was last assigned to, and when.
@@ -37,6 +58,8 @@ pub(super) struct Partition {
     /// The owner's busy time when it last processed or received this partition.
     pub(super) owner_busy_us: i64,
     pub(super) segments: Vec<Segment>,
+    /// The latest one.
+    pub(super) silence: Option<Silence>,
     ends: Option<(Ends, Moment)>,
     backlog_since: Option<Moment>,
     unavailable_until: Moment,

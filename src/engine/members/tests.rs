@@ -79,6 +79,15 @@ fn an_idle_partition_has_no_pause_and_one_range() {
 }
 
 #[test]
+fn a_pause_starts_with_its_oldest_record_even_if_newer_ones_overtook_it() {
+    let mut tracker = tracker();
+    for (ms, offset, due_ms) in [(20, 0, 0), (9_000, 1, 8_990), (9_100, 2, 9_090), (9_200, 3, 1_000), (9_210, 4, 2_000), (9_300, 0, 0)] {
+        tracker.consume(ms, 0, (offset, offset), due_ms);
+    }
+    assert_eq!(tracker.pauses().iter().map(|pause| pause.for_us).collect::<Vec<_>>(), [8_000_000]);
+}
+
+#[test]
 fn a_former_owner_that_keeps_processing_is_a_second_owner() {
     let mut tracker = tracker();
     tracker.consume(100, 0, (0, 9), 90);

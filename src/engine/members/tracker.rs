@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::PAUSE_MIN;
-use super::partition::{Ends, Partition, STALE_AFTER};
+use super::partition::{Ends, Partition, STALE_AFTER, Silence};
 use crate::audit::consumed::{GroupHistory, History, Segment};
 use crate::clock::Moment;
 use crate::ids::{BrokerId, TopicPartition};
@@ -220,7 +220,10 @@ impl Tracker {
         let count = end.abs_diff(range.min_offset);
         self.measure(at_us, count, range);
         let is_foreign = self.partition(at, &name).assigned.is_some_and(|(owner, since)| owner != process && at > since + CLOCK_TOLERANCE);
-        let due = range.due_us.first().map(|(us, _)| Moment(steady.0.saturating_add_signed(*us)));
+        let due = range.due_us.iter().min().map(|(us, _)| Moment(steady.0.saturating_add_signed(*us)));
+        let unseen = self.partitions.get_mut(&name).filter(|partition| range.min_offset >= partition.furthest);
+        let longer = unseen.and_then(|partition| partition.silence.as_mut()?.extend(due?, self.pause_min_us));
+        self.events.extend(longer.map(|(until, pause)| (until, GroupEvent::Pause(pause))));
         let has_paused = !is_foreign && self.pause(&name, due, at - self.spec.process, true);
         let gap_us = at.micros_from(std::mem::replace(&mut self.processes[process].consumed_at, at));
         let is_behind = gap_us < self.pause_min_us && due.is_some_and(|due| at.micros_from(due) >= self.pause_min_us);
@@ -260,12 +263,18 @@ impl Tracker {
 
     /// Records the wait of a partition that ends at `until`, if it is long enough.
     fn pause(&mut self, name: &TopicPartition, due: Option<Moment>, until: Moment, resumed: bool) -> bool {
-        let partition = &self.partitions[name];
-        let pause = partition.pause(name, due, until).filter(|pause| pause.for_us >= self.pause_min_us && !self.is_closing);
-        let Some(pause) = pause else { return false };
+        let Some(partition) = self.partitions.get_mut(name).filter(|_| !self.is_closing) else { return false };
         let busy_us = partition.assigned.map_or(0, |(owner, _)| self.processes[owner].busy_us - partition.owner_busy_us);
         let was_polling = partition.assigned.is_some_and(|(owner, _)| until.since(self.processes[owner].polled_at) < PAUSE_MIN);
-        self.events.push((until, GroupEvent::Pause(Pause { busy_us, was_polling, resumed, ..pause })));
+        let [pause, whole] = [due, partition.processed.map(|(_, last)| last)].map(|due| {
+            let long = partition.pause(name, due, until).filter(|pause| pause.for_us >= self.pause_min_us);
+            long.map(|pause| Pause { busy_us, was_polling, resumed, ..pause })
+        });
+        if let Some(whole) = whole {
+            partition.silence = Some(Silence { until, whole, recorded_us: pause.as_ref().map_or(0, |pause| pause.for_us) });
+        }
+        let Some(pause) = pause else { return false };
+        self.events.push((until, GroupEvent::Pause(pause)));
         true
     }
 

@@ -23,6 +23,9 @@ pub(crate) const GAP_MIN: Duration = Duration::from_micros(GAP_MIN_US.unsigned_a
 /// which the response times show; the oldest is then told as far as it is known.
 const MAX_OPEN: usize = 256;
 
+/// Without idempotence, new records can overtake a batch that waits for its retry. This exceeds the default `retry.backoff.max.ms`.
+const RETRIED_WITHIN: Duration = Duration::from_secs(2);
+
 /// What a pair has to tell.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum PairFact {
@@ -80,6 +83,11 @@ struct Open {
 impl Open {
     fn last_ok(&self) -> Option<Moment> {
         (self.before.records > 0).then_some(self.before.last_ok)
+    }
+
+    /// Whether the batch that had the first error may still arrive, given that a record with this due time has.
+    fn awaits_retry(&self, due: Moment) -> bool {
+        due < self.first_ok + RETRIED_WITHIN && self.first_error.is_some_and(|error| self.first_due.is_none_or(|first| first > error))
     }
 
     /// Takes due times in; whether one of them lies after the stretch.
@@ -150,7 +158,7 @@ impl Pair {
             (Some(first_due), _) => at.since(first_due) >= GAP_MIN,
             (None, Some(last_ok)) => at.since(last_ok) >= GAP_MIN,
             (None, None) => false,
-        };
+        } || first_error.is_some_and(|error| at.since(error) >= GAP_MIN);
         if is_stretch {
             self.open_stretch(Open { before: self.run, first_due, first_error, first_ok: at }, facts);
         }
@@ -202,7 +210,8 @@ impl Pair {
     fn see(&mut self, dues: &(impl Iterator<Item = Moment> + Clone), facts: &mut Vec<PairFact>) {
         let Some(open) = &mut self.open else { return };
         // A due time after one stretch is after all stretches before it.
-        let known = open.iter_mut().map(|stretch| stretch.see(dues.clone())).take_while(|is_past| *is_past).count();
+        let past = open.iter_mut().map(|stretch| stretch.see(dues.clone())).take_while(|is_past| *is_past).count();
+        let known = open.iter().take(past).take_while(|stretch| !dues.clone().all(|due| stretch.awaits_retry(due))).count();
         for _ in 0..known {
             self.settle_oldest(facts);
         }
@@ -286,7 +295,7 @@ mod tests {
 
     #[test]
     fn stretches_without_service() {
-        let table: [(&str, &[Told], u64, Vec<PairFact>); 12] = [
+        let table: [(&str, &[Told], u64, Vec<PairFact>); 13] = [
             ("nothing sent", &[], 1_000, vec![]),
             ("steady", &[Ok(5, &[0]), Ok(55, &[50]), Ok(105, &[100])], 200, vec![run(5, 105, 3)]),
             ("sparse records make gaps by themselves", &[Ok(5, &[0]), Ok(5_005, &[5_000])], 6_000, vec![run(5, 5_005, 2)]),
@@ -325,6 +334,12 @@ mod tests {
                 // Each ok comes 300 ms after its record was due: only the very first stretch had no service at all.
                 vec![gap(None, 0, None, Some(300)), run(300, 750, 4)]
             }),
+            (
+                "new records overtake the batch that waited",
+                &[Ok(5, &[0]), Error(60), Ok(8_000, &[7_990]), Ok(8_100, &[8_090]), Ok(8_900, &[50])],
+                9_000,
+                vec![run(5, 5, 1), gap(Some(5), 50, Some(60), Some(8_000)), run(8_000, 8_900, 3)],
+            ),
             ("never served", &[Bad(&[100]), Bad(&[50])], 5_000, vec![gap(None, 50, None, None)]),
             ("lost at the end", &[Ok(5, &[0]), Error(60), Bad(&[50, 100])], 5_000, vec![run(5, 5, 1), gap(Some(5), 50, Some(60), None)]),
         ];
