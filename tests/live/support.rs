@@ -85,6 +85,19 @@ pub(crate) async fn until(what: &str, mut holds: impl FnMut() -> bool) {
     tokio::time::timeout(TIMEOUT, polls).await.unwrap_or_else(|_| panic!("timed out waiting until {what}"));
 }
 
+/// Reads a value until it is complete, and returns the last one read, also after a timeout: the caller asserts on it.
+pub(crate) async fn eventually<T>(mut read: impl AsyncFnMut() -> T, is_complete: impl Fn(&T) -> bool) -> T {
+    let clock = Clock::real();
+    let deadline = clock.now() + TIMEOUT;
+    loop {
+        let value = read().await;
+        if is_complete(&value) || clock.now() >= deadline {
+            return value;
+        }
+        tokio::time::sleep(Duration::from_millis(250)).await;
+    }
+}
+
 /// Kafka's version for tests that need only one.
 pub(crate) const KAFKA: &str = "4.3.0";
 

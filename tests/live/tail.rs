@@ -174,8 +174,13 @@ pub(crate) async fn read_a_snapshot(kafka: &str) {
     let (whole, first_tail) = Seen::start(controllers_of(&cluster), &clock, &Traffic::default(), true);
     assert_each_is_reported(&whole, &admin, &clock).await;
     let made = whole.image().topics().len();
-    let (late, late_tail) = Seen::start(controllers_of(&cluster), &clock, &Traffic::default(), false);
-    late.until("all topics", |image| image.topics().len() == made).await;
+    let follow = async || {
+        let (seen, tail) = Seen::start(controllers_of(&cluster), &clock, &Traffic::default(), false);
+        seen.until("all topics", |image| image.topics().len() == made).await;
+        (seen, tail)
+    };
+    // The controller writes snapshots in the background.
+    let (late, late_tail) = support::eventually(follow, |(seen, _)| seen.images()[0].0 == ImageReason::Snapshot).await;
     eprintln!("from the beginning: {:?}; later: {:?}", whole.images(), late.images());
     assert_eq!(late.images()[0].0, ImageReason::Snapshot);
     make_topic(&admin, "one-more", 1, 1, &[]).await;

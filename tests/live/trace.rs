@@ -155,7 +155,11 @@ async fn a_broker_hangs(cluster: &DockerCluster, bootstrap: &str, paused: i32, t
 
 async fn healthy(bootstrap: &str, controllers: &str, topics: usize) {
     let all = ["--bootstrap", bootstrap, "--controller", controllers];
-    settled(&all).await;
+    // Brokers apply the new topics after the controller has acknowledged them.
+    let is_applied = |answer: &Answer| {
+        answer.code == Some(0) && answer.picture["partitions_seen"] == topics && answer.picture["partitions_notable"] == 0
+    };
+    support::eventually(async || trace(&all), is_applied).await;
     let answer = trace(&all);
     let count = kafka_chaos::digits::grouped(topics as u64);
     answer.expect("healthy", 0, "", &format!("{count} partitions in {count} topics"));
