@@ -424,9 +424,19 @@ impl Run<'_> {
             // Without a stop before, the first request already means that nobody waits for logs.
             if self.stop.cause().is_some() { self.stop.hurried().await } else { self.stop.requested().await }
         };
+        let collect = async {
+            if !self.request.request_log {
+                return cluster.collect_logs(&folder).await;
+            }
+            let (saved, is_complete) = requests::collect(cluster, &self.request.plan.cluster, &folder, self.clock).await?;
+            if !is_complete {
+                self.screen.note(Tone::Warning, &format!("a broker's log is behind; {REQUESTS} may lack the last requests"));
+            }
+            Ok(saved)
+        };
         tokio::select! {
             () = enough => {}
-            saved = cluster.collect_logs(&folder) => match saved {
+            saved = collect => match saved {
                 Ok(SavedLogs { logs, failed }) => {
                     failed.iter().for_each(|error| self.screen.note(Tone::Warning, &format!("a node's log could not be saved: {error}")));
                     if !logs.is_empty() {

@@ -3,8 +3,16 @@
 //! Not a fact: nobody saw it happen, it is read out of the brokers' logs when the load is over. Called by the conductor.
 
 use std::path::Path;
+use std::time::Duration;
 
-use crate::cluster::SavedLog;
+use futures_util::future::join_all;
+
+use crate::clock::Clock;
+use crate::cluster::runtime::Deployment;
+use crate::cluster::{ClusterError, SavedLog, SavedLogs};
+use crate::ids::BrokerId;
+use crate::kafka::admin::Admin;
+use crate::plan::model::ClusterSpec;
 use crate::record::error::RecordError;
 use crate::record::files::replace;
 
@@ -12,6 +20,48 @@ use crate::record::files::replace;
 pub(super) const REQUESTS: &str = "requests.csv";
 
 const COLUMNS: [&str; 4] = ["node", "client", "request", "count"];
+
+/// Client id prefix of the requests that mark the end of a run in the logs.
+const MARKER: &str = "chaos log marker ";
+/// Kafka's default `num.network.threads`.
+const NETWORK_THREADS: u16 = 3;
+const MARKER_TIMEOUT: Duration = Duration::from_secs(2);
+const LOG_TIMEOUT: Duration = Duration::from_secs(15);
+
+/// Saves the logs once they contain every completed request, and returns whether that happened in time.
+///
+/// A network thread logs a request after it has responded, but before it handles the next one. Connections are assigned to the threads
+/// in turn, so one marker request per thread, each on a new connection, is logged after everything that the run sent.
+pub(super) async fn collect(
+    cluster: &dyn Deployment,
+    spec: &ClusterSpec,
+    folder: &Path,
+    clock: &Clock,
+) -> Result<(SavedLogs, bool), ClusterError> {
+    let threads = spec.config.get("num.network.threads").and_then(|count| count.parse().ok()).unwrap_or(NETWORK_THREADS);
+    let targets = cluster.nodes().iter().flat_map(|node| (0..threads).map(move |thread| (node, format!("{MARKER}{thread}"))));
+    let requests = targets.map(async |(node, client)| {
+        let admin = Admin::new(Vec::new(), cluster.access().clients.named(&client), clock.clone()).with_call_timeout(MARKER_TIMEOUT);
+        // A broker that is down has nothing more to log.
+        admin.metadata_of(node.client_listener.as_ref()?, Some(&[])).await.ok().map(|_| (node.id, client))
+    });
+    let markers: Vec<_> = join_all(requests).await.into_iter().flatten().collect();
+    let deadline = clock.now() + LOG_TIMEOUT;
+    loop {
+        let saved = cluster.collect_logs(folder).await?;
+        let is_complete = !saved.logs.iter().any(|log| lacks_marker(log, &markers));
+        if is_complete || clock.now() >= deadline {
+            return Ok((saved, is_complete));
+        }
+        tokio::time::sleep(Duration::from_millis(200)).await;
+    }
+}
+
+/// A log without request counts will never show a marker, and is not waited for.
+fn lacks_marker(log: &SavedLog, markers: &[(BrokerId, String)]) -> bool {
+    let Some(counts) = log.requests.as_ref().filter(|counts| !counts.is_empty()) else { return false };
+    markers.iter().any(|(node, client)| *node == log.node && !counts.contains_key(&(client.clone(), "METADATA".to_owned())))
+}
 
 /// Writes the table. `Ok(false)`: there is none, because a node's requests cannot be counted, and those of the others would be too few.
 ///
@@ -25,7 +75,7 @@ pub(super) fn write(path: &Path, logs: &[SavedLog]) -> Result<bool, RecordError>
     let mut table = csv::Writer::from_writer(Vec::new());
     table.write_record(COLUMNS).map_err(csv_error)?;
     for (node, requests) in counts {
-        for ((client, request), count) in requests {
+        for ((client, request), count) in requests.iter().filter(|((client, _), _)| !client.starts_with(MARKER)) {
             table.write_record([&node.to_string(), client, request, &count.to_string()]).map_err(csv_error)?;
         }
     }
@@ -38,17 +88,27 @@ pub(super) fn write(path: &Path, logs: &[SavedLog]) -> Result<bool, RecordError>
 mod tests {
     use super::*;
     use crate::cluster::RequestCounts;
-    use crate::ids::BrokerId;
 
     fn log(node: i32, requests: Option<RequestCounts>) -> SavedLog {
         SavedLog { node: BrokerId(node), path: format!("broker-{node}.log").into(), bytes_cut: 0, requests }
+    }
+
+    fn metadata(client: &str) -> ((String, String), u64) {
+        ((client.to_owned(), "METADATA".to_owned()), 3)
+    }
+
+    #[test]
+    fn a_log_is_incomplete_until_it_has_every_marker_of_its_broker() {
+        let markers = [(1, "m0"), (1, "m1"), (2, "m2")].map(|(node, client)| (BrokerId(node), client.to_owned()));
+        let lacks = |clients: &[&str]| lacks_marker(&log(1, Some(clients.iter().copied().map(metadata).collect())), &markers);
+        assert_eq!([lacks(&["a-0"]), lacks(&["m1"]), lacks(&["m0", "m1"]), lacks(&[])], [true, true, false, false]);
     }
 
     #[test]
     fn every_count_has_a_row_and_one_lost_count_leaves_no_table() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join(REQUESTS);
-        let counts = || Some(RequestCounts::from([(("a-0".to_owned(), "METADATA".to_owned()), 3)]));
+        let counts = || Some(RequestCounts::from([metadata("a-0"), metadata(MARKER)]));
         assert!(!write(&path, &[log(1, counts()), log(2, None)]).unwrap());
         assert!(!path.exists());
         assert!(write(&path, &[log(1, counts()), log(2, Some(RequestCounts::new()))]).unwrap());
