@@ -36,10 +36,10 @@ export PROPTEST_RNG_SEED ?= 1
 endif
 # Tests named as_root_* need mounts and namespaces. CI always runs them; elsewhere only root does.
 SKIP_ROOT := $(if $(or $(CI),$(filter 0,$(shell id -u))),,--skip as_root_)
-# Unoptimised, the load generator takes the CPU time that the brokers need. Unit tests would only build longer.
-OPTIMISED := --config profile.dev.package.kafka-chaos.opt-level=1
+# "make test" compiles the library once, optimised, for all integration tests.
+OPTIMISED := RUSTC_WORKSPACE_WRAPPER='$(CURDIR)/scripts/optimise-library'
 # A thread for each test: live tests queue for the machine themselves.
-LIVE := cargo test $(LOCKED) $(OPTIMISED) --all-features --test live -- --test-threads 64 $(SKIP_ROOT)
+LIVE := $(OPTIMISED) cargo test $(LOCKED) --all-features --test live -- --test-threads 64 $(SKIP_ROOT)
 TARGET := $(or $(CARGO_TARGET_DIR),target)
 CHAOS := $(TARGET)/release/chaos
 BENCH := $(TARGET)/release/examples/bench
@@ -47,7 +47,7 @@ BENCH := $(TARGET)/release/examples/bench
 RESULTS_REPEAT ?= 6
 RESULTS_WORK ?= $(TARGET)/results
 
-BASH_SCRIPTS := .ci/run scripts/setup images/kafka/build clients/java/build
+BASH_SCRIPTS := scripts/optimise-library .ci/run scripts/setup images/kafka/build clients/java/build
 SH_SCRIPTS := clients/java/run $(addprefix images/kafka/root/, etc/kafka/docker/run \
   $(addprefix opt/kafka/bin/, kafka-run-class.sh log-options make-class-archive tool))
 
@@ -64,7 +64,7 @@ demo: setup build ## set up, build, and run a plan on a real cluster
 test: ## test every feature and the demo, including on real brokers (11 minutes after the build)
 	scripts/setup test-tools
 	$(if $(filter-out 0,$(CHAOS_TEST_BROWSER)),CHAOS_TEST_BROWSER='$(CHAOS_TEST_BROWSER)' scripts/setup browser)
-	CHAOS_TEST_BROWSER='$(CHAOS_TEST_BROWSER)' $(MAKE) --no-print-directory quick
+	CHAOS_TEST_BROWSER='$(CHAOS_TEST_BROWSER)' $(OPTIMISED) $(MAKE) --no-print-directory quick
 	$(MAKE) --no-print-directory test-live
 
 .PHONY: test-live
@@ -81,6 +81,10 @@ test-long: live-setup ## test every shipped plan and older Kafka versions; run t
 	scripts/setup clock
 	$(if $(SKIP_ROOT),@echo 'not root: leaving out the tests named as_root_*')
 	$(LIVE) full::$(ONLY)
+
+.PHONY: test-build
+test-build: c-toolchain
+	$(OPTIMISED) cargo test $(LOCKED) --all-features --no-run
 
 .PHONY: live-setup
 live-setup:
@@ -177,7 +181,7 @@ lint: c-toolchain ## run rustfmt, clippy, rustdoc and shellcheck
 	cargo clippy $(LOCKED) --all-features --all-targets -- -D warnings
 	cargo clippy $(LOCKED) --all-features --test live --bench observers --bench members -- -D warnings
 	cargo clippy $(LOCKED) --no-default-features --examples -- -D warnings
-	RUSTDOCFLAGS='-D warnings' cargo doc $(LOCKED) --all-features --no-deps --quiet
+	RUSTDOCFLAGS='-D warnings' cargo doc $(LOCKED) --all-features --lib --no-deps --quiet
 	@for script in $(BASH_SCRIPTS); do bash -n $$script || exit 1; done
 	@for script in $(SH_SCRIPTS); do sh -n $$script || exit 1; done
 	@if command -v shellcheck >/dev/null; then shellcheck $(BASH_SCRIPTS) $(SH_SCRIPTS); \
