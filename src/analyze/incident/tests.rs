@@ -2,6 +2,7 @@
 
 use super::model::{Cause, Incident};
 use crate::analyze::Analysis;
+use crate::record::fact::AuditCounts;
 use crate::record::sample::layers::{Part, fenced, stopping};
 use crate::record::sample::scenes::{STEADY, cluster, killed};
 use crate::record::sample::{Pair, Sample};
@@ -100,6 +101,19 @@ fn sequence_errors_are_a_stuck_batch_only_if_they_persist_at_one_broker() {
     assert_eq!(stuck(&[(2, 5_000), (2, 6_000), (2, 7_500), (2, 9_000)]), [(vec![], Cause::SequenceStuck, 4_000)]);
     assert_eq!(stuck(&[(2, 5_000), (2, 5_100), (2, 5_300), (2, 5_700)]), []);
     assert_eq!(stuck(&[(2, 5_000), (2, 6_000), (3, 7_500), (3, 9_000)]), []);
+}
+
+#[test]
+fn sequence_errors_are_no_stuck_batch_if_every_record_was_acknowledged_in_order() {
+    let stuck = |counts: AuditCounts| {
+        let errors = [5_000, 6_000, 7_500, 9_000].into_iter().fold(cluster(), |stream, ms| stream.refused(STEADY, 2, 45, ms));
+        outline(errors.audited(80_000, STEADY.2, "steady", AuditCounts { acknowledged: 9, found: 9, ..counts })).len()
+    };
+    let clean = AuditCounts::default();
+    assert_eq!(stuck(clean), 0);
+    let left_behind =
+        [AuditCounts { failed: 1, ..clean }, AuditCounts { indeterminate: 1, ..clean }, AuditCounts { out_of_order: 1, ..clean }];
+    assert_eq!(left_behind.map(stuck), [1; 3]);
 }
 
 #[test]

@@ -7,7 +7,7 @@ use std::ops::RangeInclusive;
 use super::index::{Index, Part, Room, Who};
 use super::log::{Change, Kind};
 use crate::ids::{BrokerId, LeaderEpoch};
-use crate::record::fact::{Fact, Stamped};
+use crate::record::fact::{AuditPair, Fact, Stamped};
 
 /// Sightings of each kind that are kept; what comes on top is counted.
 const KEPT_MAX: usize = 1_000_000;
@@ -121,6 +121,8 @@ struct OfPart {
     delivered: Vec<At>,
     /// In order of time.
     errors: BTreeMap<Who, Vec<BatchError>>,
+    /// For audited producers with errors: whether every record was acknowledged and is in order.
+    is_in_order: BTreeMap<Who, bool>,
 }
 
 /// All that producers told.
@@ -179,7 +181,18 @@ impl Clients {
                     self.disconnected.entry(who).or_default().push(Ended { time_us, node: *node, is_timeout, has_in_flight });
                 }
             }
+            Fact::AuditPair(pair) => self.fold_audit(pair, index),
             _ => self.fold_of_part(stamped, index),
+        }
+    }
+
+    /// The errors of a shared client carry the number of its first producer.
+    fn fold_audit(&mut self, AuditPair { group, producer, topic, partition, counts }: &AuditPair, index: &mut Index) {
+        let who = index.who(group, *producer);
+        let senders = [Some(who), self.client_of(who)];
+        let Some(of_part) = index.find_part(topic, *partition).and_then(|part| self.parts.get_mut(&part)) else { return };
+        for who in senders.into_iter().flatten().filter(|who| of_part.errors.contains_key(who)) {
+            *of_part.is_in_order.entry(who).or_insert(true) &= counts.failed + counts.indeterminate + counts.out_of_order == 0;
         }
     }
 
@@ -322,6 +335,11 @@ impl Clients {
         };
         let errors = self.parts.get(&part).and_then(|part| part.errors.get(&who)).into_iter().flatten();
         errors.filter(|error| during.contains(&error.time_us) && !is_own_timeout(error)).copied().collect()
+    }
+
+    /// Whether the audit shows that no batch of a pair with errors was left behind.
+    pub(super) fn is_in_order(&self, part: Part, who: Who) -> bool {
+        self.parts.get(&part).and_then(|part| part.is_in_order.get(&who)) == Some(&true)
     }
 
     pub(crate) fn pairs_with_errors(&self) -> impl Iterator<Item = (Part, Who)> {

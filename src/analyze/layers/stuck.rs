@@ -43,6 +43,10 @@ pub(crate) struct StuckBatch {
 }
 
 pub(super) fn retry_loops(clients: &Clients, part: Part, who: Who) -> Vec<RetryLoop> {
+    // With slow responses, each new batch can arrive before the retry of the previous one. The errors look the same, but none is stuck.
+    if clients.is_in_order(part, who) {
+        return Vec::new();
+    }
     let errors = clients.errors(part, who, i64::MIN..=i64::MAX);
     let series = errors.chunk_by(|error, next| {
         (error.code, error.node) == (next.code, next.node) && next.time_us - error.time_us <= RETRY_INTERVAL_MAX_US
