@@ -1,10 +1,11 @@
 //! The reports of recorded runs with consumer groups. `causes` has one group for each cause; `unclean-election` adds one to that plan.
+//! `slow-baseline` ran on an overloaded machine.
 
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::process::Command;
 
-use serde_json::Value;
+use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use crate::program::{chaos, text};
@@ -92,4 +93,15 @@ fn a_reader_of_lost_records_pauses_for_the_kill_and_not_for_the_start_after_it()
     assert_eq!([&run["consumer_groups"][0]["truncated"], &run["audit"]["totals"]["lost"]], [782, 782]);
     let paused = list(&run, "incidents").filter(|incident| list(incident, "consumer_groups").next().is_some());
     assert_eq!(paused.map(|incident| &incident["name"]).collect::<Vec<_>>(), ["kill broker 1"]);
+}
+
+/// Two of the records that the link fault delays were due over 0.5 s before it. The topic grows from 6 to 8 partitions afterwards.
+#[test]
+fn a_fault_owns_the_pauses_of_records_that_were_already_waiting() {
+    let (_, run) = reported("slow-baseline");
+    let impacts = list(&run, "incidents").flat_map(|incident| list(incident, "consumer_groups").map(move |impact| (incident, impact)));
+    let of_billing = impacts.filter(|(_, impact)| impact["name"] == "billing");
+    let found: Vec<_> =
+        of_billing.map(|(incident, impact)| json!([incident["steps"], impact["paused_partitions"], impact["total_partitions"]])).collect();
+    assert_eq!(found, [json!([[1, 3], 6, 6]), json!([[5], 2, 8])]);
 }

@@ -23,6 +23,9 @@ use crate::record::groups::{Anomaly, GroupEvent, Pause, ProcessState, Transactio
 use crate::record::step::StepRecord;
 use crate::step::Effect;
 
+/// With a fast baseline, the record or transaction that a fault delays can be this much older than the fault.
+const IN_FLIGHT_US: i64 = 500_000;
+
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Groups {
     timelines: BTreeMap<String, Timeline>,
@@ -64,18 +67,16 @@ impl Analysis {
             let timeline = self.groups.timelines.get(&spec.name)?;
             let windows = step_windows(&self.steps);
             let steps = windows.iter().filter_map(|window| self.steps.get(window.step));
-            Some(
-                Builder {
-                    analysis: self,
-                    spec,
-                    timeline,
-                    windows: &windows,
-                    steps: steps.filter(|step| self.concerns(step, spec)).collect(),
-                }
-                .group(),
-            )
+            let steps = steps.filter(|step| self.concerns(step, spec)).collect();
+            Some(Builder { analysis: self, spec, timeline, windows: &windows, steps, baseline_us: self.baseline_us(spec) }.group())
         };
         self.group_results.get_or_init(|| self.settings.consumer_groups.iter().filter_map(of_spec).collect())
+    }
+
+    /// The p99 end-to-end latency before faults. It is capped, so that a group that is already behind does not hide its own pauses.
+    fn baseline_us(&self, spec: &GroupSpec) -> i64 {
+        let baseline = self.consumers.named(Some(&spec.name)).flat_map(|consumer| consumer.times(&Window::Baseline));
+        baseline.filter_map(|times| times.quantile_us(0.99)).max().unwrap_or(0).cast_signed().min(2 * SECOND_US)
     }
 
     /// A step on a topic concerns the groups that use it, and a step on other clients the groups whose input they write.
@@ -103,6 +104,7 @@ struct Builder<'a> {
     windows: &'a [StepWindow],
     /// Those that concern the group, in order.
     steps: Vec<&'a StepRecord>,
+    baseline_us: i64,
 }
 
 impl Builder<'_> {
@@ -140,11 +142,16 @@ impl Builder<'_> {
         }
     }
 
-    /// Like the producers' threshold, but a group that is already behind in the baseline must not hide its own pauses.
     fn threshold_us(&self) -> i64 {
-        let baseline = self.analysis.consumers.named(Some(&self.spec.name)).flat_map(|consumer| consumer.times(&Window::Baseline));
-        let p99_us = baseline.filter_map(|times| times.quantile_us(0.99)).max().unwrap_or(0).cast_signed();
-        self.analysis.settings.outage_threshold_us().unwrap_or(p99_us.min(2 * SECOND_US) + ABOVE_BASELINE_US)
+        self.analysis.settings.outage_threshold_us().unwrap_or(self.baseline_us + ABOVE_BASELINE_US)
+    }
+
+    /// When the cause of a pause arose. A record can have waited for its usual latency before a fault delays it further.
+    fn onset(&self, during: &Range<i64>) -> Origin {
+        let prompt_us = during.start + IN_FLIGHT_US;
+        let possible = during.start - IN_FLIGHT_US..(prompt_us + self.baseline_us).min(during.end);
+        let fault = self.steps.iter().find(|step| possible.contains(&step.requested_us) && matches!(step.effect(), Effect::Fault(_)));
+        Origin::at(fault.map_or(prompt_us, |fault| fault.requested_us.max(prompt_us)))
     }
 
     fn history(&self, is_audited: bool) -> (Option<i32>, History) {
@@ -205,7 +212,7 @@ impl Builder<'_> {
 
     fn pause(&self, explainer: &Explainer<'_>, until_us: i64, pause: &Pause) -> Option<(Source, PartitionPause)> {
         let during = until_us - pause.for_us..until_us;
-        let parts = explainer.explain(pause, &during);
+        let parts = explainer.explain(pause, &during, self.onset(&during));
         let total_us = |cause: Cause| parts.iter().filter(|(_, (of, _))| *of == cause).map(|(part, _)| part.end - part.start).sum::<i64>();
         let &(_, (cause, origin)) = parts.iter().rev().max_by_key(|(_, (cause, _))| total_us(*cause))?;
         let origin = (cause == Cause::OpenTransaction).then(|| self.abandonment(&during)).flatten().unwrap_or(origin);

@@ -164,6 +164,10 @@ pub(crate) fn kept<'a, T>(rows: &'a [(Source, T)], keep: &dyn Fn(Source) -> bool
 }
 
 impl History {
+    pub(crate) fn partitions_at(&self, at_us: i64) -> u64 {
+        self.owners.len().saturating_sub(self.new_partitions_us.iter().filter(|(added, _)| added.at_us > at_us).count()) as u64
+    }
+
     pub(crate) fn totals(&self, keep: &dyn Fn(Source) -> bool) -> Totals {
         let (rebalances, pauses, samples) = (kept(&self.rebalances, keep), kept(&self.pauses, keep), kept(&self.samples, keep));
         let sum = |of: fn(&Sample) -> u64| samples.iter().copied().map(of).sum();

@@ -14,9 +14,6 @@ const FIRST_FETCH_US: i64 = 2_000_000;
 /// Polls cannot place a boundary more exactly, so shorter parts without other evidence join their neighbour.
 const RESOLUTION_US: i64 = 400_000;
 
-/// The record or transaction that a fault delays can be this much older than the fault.
-const IN_FLIGHT_US: i64 = 500_000;
-
 pub(super) struct Explainer<'a> {
     timeline: &'a Timeline,
     rebalances: &'a [(Rebalance, Origin)],
@@ -39,8 +36,8 @@ impl<'a> Explainer<'a> {
         Self { timeline, rebalances, is_static, changes_us }
     }
 
-    /// Consecutive parts that cover the pause.
-    pub(super) fn explain(&self, pause: &Pause, during: &Range<i64>) -> Vec<(Range<i64>, Reason)> {
+    /// Consecutive parts that cover the pause. `began` is the origin of those whose evidence has no time of its own.
+    pub(super) fn explain(&self, pause: &Pause, during: &Range<i64>, began: Origin) -> Vec<(Range<i64>, Reason)> {
         let tenures = self.timeline.tenures.get(&pause.partition).map_or(&[][..], Vec::as_slice);
         let before = |at_us| tenures.partition_point(|tenure| tenure.from_us <= at_us);
         let tenures = tenures.get(before(during.start).saturating_sub(1)..before(during.end)).unwrap_or(tenures);
@@ -51,8 +48,8 @@ impl<'a> Explainer<'a> {
         cuts.retain(|at_us| (during.start..=during.end).contains(at_us));
         cuts.sort_unstable();
         cuts.dedup();
-        let part =
-            |cut: &[i64]| (cut[0]..cut[1], self.reason(pause, during, tenures.iter().rfind(|tenure| tenure.from_us <= cut[0]), cut[0]));
+        let tenure_at = |at_us| tenures.iter().rfind(|tenure| tenure.from_us <= at_us);
+        let part = |cut: &[i64]| (cut[0]..cut[1], self.reason(pause, during, began, tenure_at(cut[0]), cut[0]));
         let mut parts = joined(cuts.windows(2).map(part).collect());
         for at in (0..parts.len()).rev() {
             let (during, (cause, _)) = &parts[at];
@@ -69,8 +66,7 @@ impl<'a> Explainer<'a> {
         load.map_or(tenure.from_us, |load| load.end) + FIRST_FETCH_US
     }
 
-    fn reason(&self, pause: &Pause, during: &Range<i64>, tenure: Option<&Tenure>, at_us: i64) -> Reason {
-        let began = Origin::at(during.start + IN_FLIGHT_US);
+    fn reason(&self, pause: &Pause, during: &Range<i64>, began: Origin, tenure: Option<&Tenure>, at_us: i64) -> Reason {
         let Some(tenure) = tenure else {
             let added = self.timeline.added.get(&pause.partition).map(|(added_us, _)| Origin::at(*added_us));
             let is_ignored = self.timeline.has_running_member(at_us) && !self.rebalances.iter().any(|(one, _)| one.during.contains(&at_us));

@@ -23,6 +23,8 @@ pub(super) struct Subject<'a> {
     pub(super) spec: &'a GroupSpec,
     pub(super) totals: &'a Totals,
     pub(super) triggers: &'a [Trigger],
+    /// The time that the longest pause spent in its main cause.
+    pub(super) cause_ms: i64,
 }
 
 /// A trial, what to change, and the trade-off.
@@ -116,7 +118,8 @@ impl Subject<'_> {
                 .then(|| change(&format!("{owner}.{setting}"), format!("{}ms", now.as_millis()), format!("{}ms", then.as_millis())));
             Trial { setting, value: Some(show_duration(now)), changes: changes.into_iter().collect() }
         };
-        Some(if 2 * spec.duration.as_millis() as i64 >= self.totals.longest_blocked_ms {
+        // A pause can reach into the next incident, which then owns the blocked time.
+        Some(if 2 * spec.duration.as_millis() as i64 >= self.totals.longest_blocked_ms.max(self.cause_ms) {
             (
                 trial("transaction.duration", spec.duration, spec.duration / 4),
                 "Commit the writer's transactions sooner.",
@@ -168,5 +171,33 @@ impl Subject<'_> {
 
     fn commit(&self, to: &str) -> Trial {
         self.switch("commit", "commit", self.spec.commit.name(), to)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::analyze::groups::model::History;
+    use crate::plan::Scenario;
+
+    const PLAN: &str = r#"
+name = "sample"
+topic = [{ name = "orders", partitions = 1, replication = 1 }]
+producers = [{ name = "writer", engine = "java", topics = ["orders"], rate = "1/s", transaction = { duration = "1s" } }]
+consumer-groups = [{ name = "reader", topics = ["orders"] }]
+cluster = { nodes = 1 }
+"#;
+
+    #[test]
+    fn shorter_transactions_are_advised_only_if_their_duration_explains_the_pause() {
+        let plan = crate::plan::parse("plan.toml", PLAN).unwrap().plan;
+        let Scenario { groups, transactions, .. } = Scenario::of(&plan);
+        let settings = Settings { plan: Some(Box::new(plan)), transactions, ..Settings::default() };
+        let totals = History::default().totals(&|_| true);
+        let advised = |cause_ms| {
+            let subject = Subject { settings: &settings, spec: &groups[0], totals: &totals, triggers: &[], cause_ms };
+            subject.advice(Some(Cause::OpenTransaction)).remove(0).setting
+        };
+        assert_eq!([1_100, 9_200].map(advised), ["transaction.duration", "transaction.timeout"]);
     }
 }

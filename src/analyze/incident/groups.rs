@@ -44,24 +44,29 @@ fn impact(analysis: &Analysis, group: &ConsumerGroup, keep: &dyn Fn(Source) -> b
     };
     let periods = || pauses.iter().map(|pause| &pause.during).chain(rebalances.iter().map(|rebalance| &rebalance.during));
     let triggers: Vec<_> = rebalances.iter().map(|rebalance| rebalance.trigger).collect();
+    let end_us = periods().map(|during| during.end).max();
     Some(GroupImpact {
         name: group.name.clone(),
         cause,
         partition: longest.map(|pause| pause.partition.to_string()),
-        total_partitions: (history.owners.len() as u64).max(totals.paused_partitions),
+        total_partitions: history.partitions_at(end_us.unwrap_or(i64::MAX)).max(totals.paused_partitions),
         breakdown: longest.map_or_else(Vec::new, |pause| pause.breakdown.clone()),
         explanation: explanation(&group.name, longest, &totals),
-        advice: Subject { settings: &analysis.settings, spec, totals: &totals, triggers: &triggers }
+        advice: Subject { settings: &analysis.settings, spec, totals: &totals, triggers: &triggers, cause_ms: longest.map_or(0, cause_ms) }
             .advice(longest.map(|pause| pause.cause)),
-        during: periods().map(|during| during.start).min().unwrap_or(0)..periods().map(|during| during.end).max().unwrap_or(0),
+        during: periods().map(|during| during.start).min().unwrap_or(0)..end_us.unwrap_or(0),
         totals,
     })
 }
 
+/// The time that a pause spent in its main cause.
+fn cause_ms(pause: &PartitionPause) -> i64 {
+    pause.breakdown.iter().filter(|part| part.cause == pause.cause).map(|part| part.duration_ms).sum()
+}
+
 fn explanation(group: &str, longest: Option<&PartitionPause>, totals: &Totals) -> String {
     let mut text = longest.map_or(format!("No partition of `{group}` paused for longer than the threshold."), |pause| {
-        let cause_ms: i64 = pause.breakdown.iter().filter(|part| part.cause == pause.cause).map(|part| part.duration_ms).sum();
-        format!("`{group}` did not process {} for {} s {}.", pause.partition, seconds(cause_ms * 1_000), because(pause.cause))
+        format!("`{group}` did not process {} for {} s {}.", pause.partition, seconds(cause_ms(pause) * 1_000), because(pause.cause))
     });
     if totals.rebalances > 0 {
         text += &format!(" Rebalances: {} (partitions revoked: {}, moved: {}).", totals.rebalances, totals.revoked, totals.moved);

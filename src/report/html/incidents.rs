@@ -97,7 +97,7 @@ fn bars(incidents: &[&Incident]) -> Markup {
         table class="figures incidents" aria-label="Incidents" {
             thead { tr {
                 th scope="col" { "Incident" }
-                @for name in ["Start", "Stalled pairs", "Longest"] { th scope="col" class="number" { (name) } }
+                @for name in ["Start", "Stalled", "Longest"] { th scope="col" class="number" { (name) } }
                 th scope="col" class="breakdown" { "Longest outage by cause" }
             } }
             tbody { @for incident in incidents { (row(incident, scale_ms)) } }
