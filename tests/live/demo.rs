@@ -20,13 +20,13 @@ async fn the_demo_passes_and_every_kill_stalls_all_pairs_until_the_broker_is_fen
     assert_eq!(kills.iter().map(|kill| &kill["resolved_node"]).collect::<Vec<_>>(), ["1", "2", "3"]);
     assert!(kills.iter().any(|kill| kill["was_controller"] == "true"), "{kills:?}");
     for kill in &kills {
-        kill::assert_stalled_until_fenced(&results, kill, "steady", 50 * 6);
+        kill::assert_stalled_until_fenced(&results, kill, "steady", 20 * 6);
     }
     kill::assert_longest_outage_is_within_latency(&results, "steady");
     // A busy machine can add a stall that no step explains.
     let incidents: Vec<_> = results.rows("incidents.csv").into_iter().filter(|row| !row["steps"].is_empty()).collect();
     let found: Vec<_> =
         incidents.iter().map(|row| ["name", "cause", "total_pairs"].map(|column| row[column].as_str()).join(", ")).collect();
-    assert_eq!(found, [1, 2, 3].map(|node| format!("kill broker {node}, session_timeout, 300")));
+    assert_eq!(found, [1, 2, 3].map(|node| format!("kill broker {node}, session_timeout, 120")));
     assert_eq!(left_of(&results.run), [""; 0]);
 }
