@@ -60,35 +60,29 @@ impl Drop for Run {
 }
 
 #[cfg(test)]
-mod tests {
+pub(crate) mod tests {
+    use std::io::Read as _;
+    use std::process::Stdio;
+
     use super::*;
 
-    fn shell(script: &str) -> Command {
-        let mut command = Command::new("sh");
-        command.args(["-c", script]);
-        command
-    }
-
-    /// A run that takes its time over its end, once it has said that it is ready.
-    fn slow_to_end(folder: &std::path::Path) -> Run {
-        let (ready, done) = (folder.join("ready"), folder.join("done"));
-        let script =
-            format!("trap 'sleep 0.3; touch {}; exit 130' INT; touch {}; while :; do sleep 0.1; done", done.display(), ready.display());
-        let run = Run::start(&mut shell(&script)).unwrap();
-        while !ready.exists() {
-            std::thread::sleep(Duration::from_millis(10));
-        }
+    /// A shell that has installed `on_interrupt` and runs `script`.
+    pub(crate) fn shell(on_interrupt: &str, script: &str) -> Run {
+        let script = format!("trap '{on_interrupt}' INT; echo; {script}");
+        // A script's background jobs inherit an ignored SIGINT, which a shell cannot trap.
+        let mut run = Run::start(Command::new("env").args(["--default-signal=INT", "sh", "-c", &script]).stdout(Stdio::piped())).unwrap();
+        run.0.stdout.as_mut().unwrap().read_exact(&mut [0]).unwrap();
         run
     }
 
     #[test]
     fn a_run_that_is_told_to_end_or_dropped_may_end_in_order() {
         let folder = tempfile::tempdir().unwrap();
-        let ended = slow_to_end(folder.path()).end().unwrap();
-        assert_eq!(ended.code(), Some(130));
-        std::fs::remove_file(folder.path().join("ready")).unwrap();
-        std::fs::remove_file(folder.path().join("done")).unwrap();
-        drop(slow_to_end(folder.path()));
-        assert!(folder.path().join("done").exists());
+        let done = folder.path().join("done");
+        let slow_to_end = || shell(&format!("sleep 0.3; touch {}; exit 130", done.display()), "while :; do sleep 0.1; done");
+        assert_eq!(slow_to_end().end().unwrap().code(), Some(130));
+        std::fs::remove_file(&done).unwrap();
+        drop(slow_to_end());
+        assert!(done.exists());
     }
 }

@@ -129,10 +129,7 @@ fn last_lines(path: &Path) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    fn run(script: &str) -> Run {
-        Run::start(Command::new("sh").args(["-c", script])).unwrap()
-    }
+    use crate::run::tests::shell;
 
     fn bench<'a>(clock: &'a Clock, stop: &Stop) -> Bench<'a> {
         Bench { program: Path::new("true"), work: Path::new("."), clock, stop: stop.clone() }
@@ -142,7 +139,7 @@ mod tests {
     fn a_run_that_is_not_wanted_any_more_is_ended() {
         let (clock, stop) = (Clock::real(), Stop::default());
         stop.ask();
-        let mut endless = run("while :; do sleep 0.1; done");
+        let mut endless = shell("-", "while :; do sleep 0.1; done");
         let error = bench(&clock, &stop).wait(&mut endless, Duration::from_secs(60)).unwrap_err().to_string();
         assert!(error.starts_with("stopped"), "{error}");
         assert!(endless.status().unwrap().is_some());
@@ -152,9 +149,8 @@ mod tests {
     fn a_run_that_ends_by_itself_is_not_touched_and_one_that_takes_too_long_is_interrupted() {
         let (clock, stop) = (Clock::real(), Stop::default());
         let bench = bench(&clock, &stop);
-        assert_eq!(bench.wait(&mut run("exit 4"), Duration::from_secs(60)).unwrap().code(), Some(4));
-        let mut slow = run("trap 'exit 7' INT; while :; do sleep 0.1; done");
-        std::thread::sleep(Duration::from_millis(300));
+        assert_eq!(bench.wait(&mut shell("-", "exit 4"), Duration::from_secs(60)).unwrap().code(), Some(4));
+        let mut slow = shell("exit 7", "while :; do sleep 0.1; done");
         assert_eq!(bench.wait(&mut slow, Duration::from_millis(1)).unwrap().code(), Some(7));
     }
 }
