@@ -297,8 +297,9 @@ impl Analysis {
     fn basis(&self, group: &str) -> GroupBasis {
         let load = self.loads.get(group);
         let p99_us = load.and_then(load::GroupLoad::baseline_p99_us).unwrap_or(0);
-        let threshold_us = self.settings.outage_threshold_us().unwrap_or(p99_us + ABOVE_BASELINE_US);
-        GroupBasis { p99_us, threshold_us, due_until_us: load.map_or(i64::MIN, |load| load.due_until_us) }
+        let planned_us = self.settings.outage_threshold_us();
+        let (threshold_us, ordinary_us) = (planned_us.unwrap_or(p99_us + ABOVE_BASELINE_US), layers::ordinary_us(p99_us, planned_us));
+        GroupBasis { ordinary_us, threshold_us, due_until_us: load.map_or(i64::MIN, |load| load.due_until_us) }
     }
 
     fn too_many_zero_rows(&self, windows: &[StepWindow]) -> bool {

@@ -12,6 +12,8 @@ use crate::{audit, java, layers, librdkafka, support};
 const SHORT_KILL: &str = r#"
 name = "short-kill"
 about = "A short kill for tests."
+# The default threshold depends on the machine's speed.
+outage-threshold = "2s"
 
 [cluster]
 kafka = "4.3.0"
@@ -93,7 +95,7 @@ async fn a_kill_is_measured_and_every_count_agrees() {
     let _turn = support::turn(6).await;
     let folder = tempfile::tempdir().unwrap();
     let junit = folder.path().join("junit.xml");
-    // A light load: logging requests is expensive, and a slow baseline would raise the outage threshold.
+    // A light load: logging requests is expensive.
     let plan = [SHORT_KILL, java::GROUP, &librdkafka::GROUP.replace("10/s", "5/s")].concat();
     let results = run_text(&plan, &["--request-log", "--junit", junit.to_str().unwrap()]);
 

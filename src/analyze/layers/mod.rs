@@ -49,6 +49,11 @@ const ORDINARY_BASELINES: i64 = 3;
 /// The same where no record waited: nobody was hurt, clients may take their time to ask, and a machine may be busy.
 const QUIET_ORDINARY_US: i64 = 5_000_000;
 
+/// The time above which a layer is a bottleneck. A plan's outage threshold replaces the baseline, as it does for outages.
+pub(super) fn ordinary_us(baseline_p99_us: i64, planned_us: Option<i64>) -> i64 {
+    planned_us.map_or(ORDINARY_US + ORDINARY_BASELINES * baseline_p99_us, |threshold_us| threshold_us.max(ORDINARY_US))
+}
+
 /// All that was seen of the layers.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Layers {

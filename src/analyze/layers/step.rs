@@ -7,7 +7,7 @@ use super::index::Part;
 use super::log::{Change, Event, Kind, Noticed};
 use super::order::Sight;
 use super::path::{Segment, Wait};
-use super::{Layers, ORDINARY_BASELINES, ORDINARY_US, Scene};
+use super::{Layers, ORDINARY_US, Scene};
 use crate::analyze::outage::GroupBasis;
 use crate::analyze::window::StepWindow;
 use crate::record::step::StepRecord;
@@ -149,8 +149,7 @@ impl<'a> Step<'a> {
 
     /// How long a record of the producer that waited may wait without anything being told as having held it up.
     pub(crate) fn ordinary_us(&self, layers: &Layers, wait: Wait) -> i64 {
-        let baseline_p99_us = self.basis(layers.index.group_name(wait.who.group)).map_or(0, |basis| basis.p99_us);
-        ORDINARY_US + ORDINARY_BASELINES * baseline_p99_us
+        self.basis(layers.index.group_name(wait.who.group)).map_or(ORDINARY_US, |basis| basis.ordinary_us)
     }
 
     fn basis(&self, group: &str) -> Option<&GroupBasis> {

@@ -49,8 +49,8 @@ impl Pair {
 /// What the outages of a group are measured against.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct GroupBasis {
-    /// p99 of the response time in the baseline; 0 without a baseline.
-    pub(crate) p99_us: i64,
+    /// A layer is an outage's bottleneck only if it took longer than this.
+    pub(crate) ordinary_us: i64,
     /// An outage is longer than this.
     pub(crate) threshold_us: i64,
     /// End of the last second in which a record was due.

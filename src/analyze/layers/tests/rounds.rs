@@ -280,6 +280,8 @@ fn what_is_ordinary_follows_the_baseline() {
         figures.histogram_max_us.insert("response_ok".to_owned(), 300_000);
     };
     assert_eq!(finding(&moved().second("steady", 5, slow), 1).held, None);
+    let planned = moved().second("steady", 5, slow).started(|run| "outage-threshold = '1s'".clone_into(&mut run.plan_text));
+    assert_eq!(answer(&held(&planned, 1)), answer(&quick));
 }
 
 /// What is sent to a new leader waits for what the old one holds: one that is cut off and believes to lead, or one that is frozen.
