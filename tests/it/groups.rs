@@ -105,3 +105,11 @@ fn a_fault_owns_the_pauses_of_records_that_were_already_waiting() {
         of_billing.map(|(incident, impact)| json!([incident["steps"], impact["paused_partitions"], impact["total_partitions"]])).collect();
     assert_eq!(found, [json!([[1, 3], 6, 6]), json!([[5], 2, 8])]);
 }
+
+/// `search/0` receives its assignment of generation 3 again, 16 s after that rebalance.
+#[test]
+fn a_repeated_assignment_does_not_lengthen_its_rebalance() {
+    let (_, run) = reported("slow-baseline");
+    let search = list(&run, "consumer_groups").find(|group| group["name"] == "search").unwrap();
+    assert_eq!([&search["rebalances"], &search["longest_rebalance_ms"]], [3, 6_725]);
+}

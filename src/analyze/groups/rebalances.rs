@@ -91,6 +91,8 @@ impl Builder<'_> {
             // A static member that returns gets its partitions without a rebalance.
             let slack_us = if self.is_classic { 0 } else { 10 * SKEW_US };
             let at = self.latest(tenure.from_us + SKEW_US).filter(|at| process.started_us() <= self.marks_us[*at] + slack_us);
+            // So does a follower that rejoins with an unchanged subscription: the coordinator repeats its assignment.
+            let at = at.filter(|at| before.is_none_or(|before| before.process != tenure.process || before.from_us < self.marks_us[*at]));
             if let Some(at) = at.filter(|_| tenure.from_us < self.timeline.measured().end) {
                 let loaded_us = process.loads.iter().find(|load| load.start == tenure.from_us).map_or(tenure.from_us, |load| load.end);
                 self.extend(at, loaded_us).moved +=
