@@ -22,13 +22,38 @@ static CAPACITY: LazyLock<u32> = LazyLock::new(|| match std::env::var("CHAOS_TES
     Ok(text) => text.parse::<std::num::NonZeroU32>().expect("CHAOS_TEST_NODES must be a positive number").get(),
     Err(_) => 7,
 });
-static QUEUE: Mutex<Queue> = Mutex::new(Queue { running: 0, waiting: BTreeSet::new() });
+/// A test joins running ones only after this many cores were idle for [`IDLE_WINDOW`]. Starting JVMs would otherwise starve each other.
+const IDLE_CORES: f64 = 0.2;
+const IDLE_WINDOW: Duration = Duration::from_millis(750);
+static QUEUE: Mutex<Queue> = Mutex::new(Queue { running: 0, waiting: BTreeSet::new(), idle: None });
+static CLOCK: LazyLock<Clock> = LazyLock::new(Clock::real);
 
 struct Queue {
     /// JVMs of the tests that run.
     running: u32,
     /// JVMs and name of each waiting test, largest first, so that small tests fill the gaps.
     waiting: BTreeSet<(Reverse<u32>, String)>,
+    /// The start of the current measurement of idle CPU time, and the machine's total at that moment.
+    idle: Option<(Moment, Duration)>,
+}
+
+impl Queue {
+    /// Whether a measurement has just ended with CPU time to spare. The next one starts at once, so each admits at most one test.
+    fn has_idle_cpu(&mut self) -> bool {
+        let (now, total) = (CLOCK.now(), idle_time());
+        let (began, before) = *self.idle.get_or_insert((now, total));
+        if now.since(began) < IDLE_WINDOW {
+            return false;
+        }
+        self.idle = Some((now, total));
+        now.since(began) < 2 * IDLE_WINDOW && total.saturating_sub(before).div_duration_f64(now.since(began)) >= IDLE_CORES
+    }
+}
+
+/// The time that all cores together have been idle.
+fn idle_time() -> Duration {
+    let uptime = std::fs::read_to_string("/proc/uptime").unwrap();
+    Duration::from_secs_f64(uptime.split_whitespace().nth(1).unwrap().parse().unwrap())
 }
 
 /// A test's share of the machine. Prints the test's duration when it is dropped.
@@ -36,14 +61,13 @@ struct Queue {
 pub(crate) struct Turn {
     nodes: u32,
     name: String,
-    clock: Clock,
     began: Moment,
 }
 
 impl Drop for Turn {
     fn drop(&mut self) {
         QUEUE.lock().unwrap().running -= self.nodes;
-        progress(&format!("{:>5} s x {}  {}", self.clock.now().since(self.began).as_secs(), self.nodes, self.name));
+        progress(&format!("{:>5} s x {}  {}", CLOCK.now().since(self.began).as_secs(), self.nodes, self.name));
     }
 }
 
@@ -52,7 +76,7 @@ pub(crate) fn progress(line: &str) {
     let _ = std::io::stderr().write_all(format!("{line}\n").as_bytes());
 }
 
-/// Waits until the machine has room for this many more JVMs.
+/// Waits until the machine has memory for this many more JVMs, and idle CPU time.
 pub(crate) async fn turn(nodes: u32) -> Turn {
     let (nodes, name) = (nodes.min(*CAPACITY), std::thread::current().name().unwrap_or_default().to_owned());
     let entry = (Reverse(nodes), name.clone());
@@ -60,11 +84,11 @@ pub(crate) async fn turn(nodes: u32) -> Turn {
     loop {
         tokio::time::sleep(Duration::from_millis(250)).await;
         let mut queue = QUEUE.lock().unwrap();
-        if queue.waiting.iter().find(|(Reverse(nodes), _)| queue.running + nodes <= *CAPACITY) == Some(&entry) {
+        let is_next = queue.waiting.iter().find(|(Reverse(nodes), _)| queue.running + nodes <= *CAPACITY) == Some(&entry);
+        if is_next && (queue.running == 0 || queue.has_idle_cpu()) {
             queue.waiting.remove(&entry);
             queue.running += nodes;
-            let clock = Clock::real();
-            return Turn { nodes, name, began: clock.now(), clock };
+            return Turn { nodes, name, began: CLOCK.now() };
         }
     }
 }
