@@ -114,16 +114,23 @@ fn limited(from: impl Read, bytes_max: usize) -> io::Result<Vec<u8>> {
 
 fn unsnappy(compressed: &[u8], bytes_max: usize) -> io::Result<Vec<u8>> {
     let cut_short = || io::Error::new(io::ErrorKind::UnexpectedEof, "a snappy block is truncated");
-    let mut rest = compressed.strip_prefix(SNAPPY_HEADER).ok_or_else(cut_short)?;
     let mut plain = Vec::new();
-    while !rest.is_empty() {
-        let (length, behind) = rest.split_first_chunk::<4>().ok_or_else(cut_short)?;
-        let length = u32::from_be_bytes(*length) as usize;
-        let block = behind.get(..length).ok_or_else(cut_short)?;
+    let mut unpack = |block: &[u8]| {
         if plain.len() + snap::raw::decompress_len(block)? > bytes_max {
             return Err(too_long(bytes_max));
         }
         plain.extend(snap::raw::Decoder::new().decompress_vec(block)?);
+        Ok(())
+    };
+    // librdkafka and franz-go write one block without Java's frame. Of the frame's header, only the magic number is fixed.
+    if !compressed.starts_with(&SNAPPY_HEADER[..8]) {
+        return unpack(compressed).map(|()| plain);
+    }
+    let mut rest = compressed.get(SNAPPY_HEADER.len()..).ok_or_else(cut_short)?;
+    while !rest.is_empty() {
+        let (length, behind) = rest.split_first_chunk::<4>().ok_or_else(cut_short)?;
+        let length = u32::from_be_bytes(*length) as usize;
+        unpack(behind.get(..length).ok_or_else(cut_short)?)?;
         rest = &behind[length..];
     }
     Ok(plain)
@@ -187,6 +194,12 @@ mod tests {
         let first = u32::from_be_bytes(compressed[16..20].try_into().unwrap()) as usize;
         assert_eq!(snap::raw::decompress_len(&compressed[20..20 + first]).unwrap(), 32 * 1024);
         assert_eq!(snap::raw::decompress_len(&compressed[24 + first..]).unwrap(), 40_000 - 32 * 1024);
+    }
+
+    #[test]
+    fn snappy_is_also_read_without_that_frame() {
+        let block = snap::raw::Encoder::new().compress_vec(&[7; 100]).unwrap();
+        assert_eq!((decompress(2, &block, 100).unwrap(), decompress(2, &block, 99).is_err()), (vec![7; 100], true));
     }
 
     #[test]

@@ -6,7 +6,7 @@ use bytes::{Buf, BufMut, Bytes, BytesMut};
 use kafka_protocol::messages::{ApiKey, RequestHeader, ResponseHeader};
 use kafka_protocol::protocol::{Decodable, Encodable, HeaderVersion, Request, StrBytes};
 
-use crate::kafka::wire::shape::check;
+use crate::kafka::wire::shape::{check, check_request};
 
 /// Longest response that is read; a broker that announces more is not believed.
 pub const FRAME_BYTES_MAX: usize = 128 * 1024 * 1024;
@@ -78,6 +78,23 @@ pub fn decode_response<R: Request>(mut frame: Bytes, version: i16) -> Result<R::
     let failed = |error: anyhow::Error| WireError::Decode { api, version, reason: format!("{error:#}") };
     ResponseHeader::decode(&mut frame, header_version).map_err(failed)?;
     R::Response::decode(&mut frame, version).map_err(failed)
+}
+
+/// The body of a request frame (without its length prefix), once its counts and lengths are known to be true.
+pub(crate) fn request_body(frame: &Bytes, api: ApiKey, version: i16) -> Result<Bytes, String> {
+    check_request(frame, api, version).map(|header_bytes| frame.slice(header_bytes..))
+}
+
+/// Encodes a response: 4 bytes of length, header, body.
+pub(crate) fn encode_response<R: Encodable + HeaderVersion>(correlation_id: i32, version: i16, response: &R) -> Result<Bytes, String> {
+    let failed = |error: anyhow::Error| format!("cannot encode a response of version {version}: {error:#}");
+    let mut frame = BytesMut::with_capacity(16 + response.compute_size(version).map_err(failed)?);
+    frame.put_i32(0);
+    ResponseHeader::default().with_correlation_id(correlation_id).encode(&mut frame, R::header_version(version)).map_err(failed)?;
+    response.encode(&mut frame, version).map_err(failed)?;
+    let length = i32::try_from(frame.len() - 4).map_err(|error| error.to_string())?;
+    frame[..4].copy_from_slice(&length.to_be_bytes());
+    Ok(frame.freeze())
 }
 
 /// Cuts a byte stream into response frames.

@@ -101,6 +101,8 @@ pub struct LogBatch {
     pub is_control: bool,
     /// The producer ID, if the batch is part of a transaction or ends one.
     pub(crate) transaction_of: Option<i64>,
+    /// See [`BatchHeader`](super::header::BatchHeader).
+    pub(crate) fingerprint: u64,
     /// `Some`: the append's time, which stands for that of each record.
     append_time_ms: Option<i64>,
     base_timestamp_ms: i64,
@@ -174,6 +176,7 @@ fn next_packed(log: &mut Bytes) -> Result<Option<(LogBatch, i16)>, LogError> {
         leader_epoch: i32_at(&header, PREFIX_BYTES),
         is_control: attributes & CONTROL_BIT != 0,
         transaction_of: (attributes & TRANSACTIONAL_BIT != 0).then(|| i64_at(&header, at::PRODUCER_ID)),
+        fingerprint: super::header::fingerprint(&header),
         append_time_ms: (attributes & LOG_APPEND_TIME_BIT != 0).then(|| i64_at(&header, at::MAX_TIMESTAMP)),
         base_timestamp_ms: i64_at(&header, at::BASE_TIMESTAMP),
         record_count: records,

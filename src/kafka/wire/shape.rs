@@ -1,4 +1,4 @@
-//! Whether a response has the shape of its kind, looked at before it is decoded.
+//! Whether a request or response has the shape of its kind, looked at before it is decoded.
 //!
 //! The codec crate makes room for as many array elements as a count announces: thirty bytes that claim two thousand million partitions would end
 //! the process. So every frame is walked first: each count and length must be borne out by bytes that are there. A frame that passes makes the
@@ -7,6 +7,10 @@
 use kafka_protocol::messages::ApiKey;
 
 use crate::kafka::wire::layouts::layout_of;
+use crate::kafka::wire::proxy_layouts::request_layout_of;
+
+/// A decoded element can be a hundred times larger than its bytes. No client names this many topics and partitions in one request.
+const REQUEST_ELEMENTS_MAX: usize = 500_000;
 
 /// The fields of a response, and from which version on it is "flexible" (KIP-482: compact lengths and tagged fields).
 #[derive(Debug)]
@@ -63,16 +67,29 @@ pub(super) const fn tagged(tag: u32, since: i16, kind: Kind) -> Field {
 /// What is wrong with it, in words.
 pub(super) fn check(frame: &[u8], api: ApiKey, version: i16, header_version: i16) -> Result<(), String> {
     let layout = layout_of(api).ok_or("this client has no schema for the response")?;
-    let mut walker = Walker { rest: frame, version, is_flexible: header_version > 0 };
+    let mut walker = Walker { rest: frame, version, is_flexible: header_version > 0, elements_left: usize::MAX };
     walker.fields(&[since(0, Kind::Fixed(4))])?;
     walker.is_flexible = version >= layout.flexible_since;
     walker.fields(layout.fields)
+}
+
+/// The same for a request frame. Returns the length of its header.
+pub(super) fn check_request(frame: &[u8], api: ApiKey, version: i16) -> Result<usize, String> {
+    let layout = request_layout_of(api).ok_or("the proxy has no schema for the request")?;
+    // The client ID is never a compact string.
+    let mut walker = Walker { rest: frame, version, is_flexible: false, elements_left: REQUEST_ELEMENTS_MAX };
+    walker.fields(&[since(0, Kind::Fixed(8)), since(0, Kind::Text)])?;
+    walker.is_flexible = version >= layout.flexible_since;
+    walker.fields(&[])?;
+    let header_bytes = frame.len() - walker.rest.len();
+    walker.fields(layout.fields).map(|()| header_bytes)
 }
 
 struct Walker<'a> {
     rest: &'a [u8],
     version: i16,
     is_flexible: bool,
+    elements_left: usize,
 }
 
 impl Walker<'_> {
@@ -90,6 +107,7 @@ impl Walker<'_> {
 
     fn tagged_fields(&mut self, fields: &[Field]) -> Result<(), String> {
         let count = self.varint()?;
+        self.spend(count as usize)?;
         for _ in 0..count {
             let (tag, bytes) = (self.varint()?, self.varint()? as usize);
             let known = fields.iter().find(|field| field.tag == Some(tag) && (field.since..=field.until).contains(&self.version));
@@ -133,7 +151,14 @@ impl Walker<'_> {
         if count > self.rest.len() {
             return Err(format!("an array declares {count} elements, but only {} bytes remain", self.rest.len()));
         }
+        self.spend(count)?;
         (0..count).try_for_each(|_| self.value(element))
+    }
+
+    fn spend(&mut self, elements: usize) -> Result<(), String> {
+        let too_many = || format!("the request has more than {REQUEST_ELEMENTS_MAX} elements");
+        self.elements_left = self.elements_left.checked_sub(elements).ok_or_else(too_many)?;
+        Ok(())
     }
 
     /// Length of a string; `None`: null.

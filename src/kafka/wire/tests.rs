@@ -130,6 +130,46 @@ fn reads_alike<R: Request>(seed: u64) {
     }
 }
 
+/// The same for a request.
+fn reads_request_alike<R: Request>(seed: u64) {
+    let api = ApiKey::try_from(R::KEY).unwrap();
+    let layout = super::proxy_layouts::request_layout_of(api).unwrap();
+    for version in <R as Message>::VERSIONS.min..=<R as Message>::VERSIONS.max {
+        let mut grower = Grower { bytes: BytesMut::new(), random: ChaCha8Rng::seed_from_u64(seed), version, is_flexible: false };
+        grower.fields(&[super::shape::since(0, Kind::Fixed(8)), super::shape::since(0, Kind::Text)]);
+        grower.is_flexible = R::header_version(version) > 1;
+        grower.fields(&[]);
+        grower.fields(layout.fields);
+        let frame = grower.bytes.freeze();
+        let mut body = super::frame::request_body(&frame, api, version).unwrap();
+        R::decode(&mut body, version).unwrap_or_else(|error| panic!("{api:?} {version}: {error}"));
+        assert!(body.is_empty(), "{api:?} {version}: the codec leaves {} bytes", body.len());
+        for cut in 0..frame.len() {
+            assert!(super::frame::request_body(&frame.slice(..cut), api, version).is_err(), "{api:?} {version}: cut at {cut}");
+        }
+    }
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(24))]
+    #[test]
+    fn the_proxys_layouts_are_the_codecs(seed in any::<u64>()) {
+        use kafka_protocol::messages::*;
+        reads_request_alike::<ApiVersionsRequest>(seed);
+        reads_request_alike::<MetadataRequest>(seed);
+        reads_request_alike::<ProduceRequest>(seed);
+        reads_request_alike::<FetchRequest>(seed);
+        reads_request_alike::<OffsetCommitRequest>(seed);
+        reads_alike::<JoinGroupRequest>(seed);
+        reads_alike::<SyncGroupRequest>(seed);
+        reads_alike::<HeartbeatRequest>(seed);
+        reads_alike::<ConsumerGroupHeartbeatRequest>(seed);
+        reads_alike::<EndTxnRequest>(seed);
+        reads_alike::<ShareFetchRequest>(seed);
+        reads_alike::<ShareAcknowledgeRequest>(seed);
+    }
+}
+
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(24))]
     #[test]

@@ -95,6 +95,13 @@ impl Security {
         })
     }
 
+    /// The two layers apart: TLS, and SASL. The proxy speaks the first and its clients the second.
+    pub(crate) fn split(&self) -> (Self, Self) {
+        let Some(Settings { tls, credentials, .. }) = self.0.as_deref() else { return (Self(None), Self(None)) };
+        let of = |tls, credentials| Arc::new(Settings { tls, credentials, salted: Salted::default() });
+        (Self(tls.is_some().then(|| of(tls.clone(), None))), Self(credentials.is_some().then(|| of(None, credentials.clone()))))
+    }
+
     /// Kafka's name of the protocol (`security.protocol`).
     #[must_use]
     pub fn protocol(&self) -> &'static str {

@@ -1,0 +1,45 @@
+//! The protocol side of the proxy: decodes what passes between a client and a broker, rewrites broker addresses and injects faults. Pure.
+//!
+//! ```text
+//! client -> framer -> tap (request) ------------> broker
+//! client <- tap (response: rewrite, fault) <- framer <- broker
+//! ```
+//!
+//! Frames are forwarded as the buffers that they were read into, unless a response has to change. `cluster::relay` has the sockets, and
+//! `engine::wire` turns the observations into events.
+
+mod fault;
+mod framer;
+mod model;
+mod request;
+mod response;
+mod tap;
+#[cfg(test)]
+pub(crate) mod tests;
+
+use bytes::Bytes;
+use rand_chacha::ChaCha12Rng;
+use rand_chacha::rand_core::SeedableRng;
+
+pub(crate) use self::fault::{ERROR_APIS, Fault, Injection, api_key, api_name, api_names, error_named, error_names};
+pub(crate) use self::framer::Framer;
+pub(crate) use self::model::*;
+pub(crate) use self::tap::{Close, Context, Tap};
+use crate::clock::Moment;
+
+/// Passes arbitrary bytes through a proxied connection, as requests and then as responses, and returns how many frames came out. The
+/// first byte selects a fault. This is the entry point of the fuzzer.
+#[doc(hidden)]
+#[must_use]
+pub fn fuzz(data: &[u8]) -> usize {
+    let [choice, stream @ ..] = data else { return 0 };
+    let (mut view, mut rng, mut tap) = (View::default(), ChaCha12Rng::seed_from_u64(0), Tap::default());
+    let injection = fault::samples().nth(usize::from(*choice % 32)).map(|fault| Injection { fault, share: 1.0 });
+    let (mut listener, mut observe) = (|_, _| Ok(1), |_: Observation<'_>| {});
+    let mut context = Context { now: Moment(1), view: &mut view, injection, rng: &mut rng, listener: &mut listener, observe: &mut observe };
+    let (mut framer, mut frames) = (Framer::new(data.len()), Vec::new());
+    let _ = stream.chunks(97).try_for_each(|piece| framer.push(Bytes::copy_from_slice(piece), &mut frames));
+    let mut responses = frames.split_off(frames.len().div_ceil(2)).into_iter();
+    let forwarded = frames.into_iter().map_while(|frame| tap.request(frame, &mut context).ok()).flatten().count();
+    forwarded + std::iter::from_fn(|| tap.next_response(|| responses.next(), &mut context).ok()?).count()
+}

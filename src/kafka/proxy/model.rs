@@ -1,0 +1,148 @@
+//! What the proxy observes of a connection. It holds no record contents.
+
+use std::collections::{BTreeMap, HashMap};
+use std::time::Duration;
+
+use kafka_protocol::messages::metadata_response::MetadataResponseBroker;
+use uuid::Uuid;
+
+use crate::clock::Moment;
+use crate::ids::{BrokerId, LeaderEpoch, PartitionIndex, TopicId, TopicName, TopicPartition};
+use crate::kafka::wire::error::ErrorCode;
+pub(crate) use crate::kafka::wire::header::BatchHeader;
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Observation<'a> {
+    Opened,
+    Request(&'a Call),
+    /// Passed on to the client.
+    Response {
+        call: &'a Call,
+        reply: &'a Reply,
+        bytes: usize,
+    },
+    /// A protocol fault was applied. The client feels it for at least this long.
+    Injected(Duration),
+    /// Follows each request that is still in flight when its connection ends.
+    Unanswered(&'a Call),
+    Closed {
+        by_client: bool,
+    },
+    /// Why the proxy closes the connection.
+    Violation(&'a str),
+}
+
+/// A request.
+#[derive(Clone, Debug)]
+pub(crate) struct Call {
+    pub(crate) api: i16,
+    pub(crate) version: i16,
+    pub(crate) correlation_id: i32,
+    /// Only on the first request of a connection.
+    pub(crate) client_id: Option<String>,
+    pub(crate) bytes: usize,
+    pub(crate) sent_at: Moment,
+    pub(crate) body: Body,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) enum Body {
+    /// An API or version that the proxy does not decode.
+    Other,
+    /// With the client's software name and version.
+    ApiVersions(Option<(String, String)>),
+    /// How many topics it names; `None`: all.
+    Metadata(Option<usize>),
+    Produce {
+        acks: i16,
+        batches: Vec<(TopicPartition, BatchHeader)>,
+    },
+    Fetch(Fetch),
+    Commit(Vec<(TopicPartition, i64)>),
+    JoinGroup,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct Fetch {
+    pub(crate) max_wait: Duration,
+    /// It changes the partitions of a fetch session instead of replacing them.
+    pub(crate) is_incremental: bool,
+    pub(crate) offsets: Vec<(TopicPartition, i64)>,
+    pub(crate) forgotten: Vec<TopicPartition>,
+}
+
+/// A response, as the client receives it.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Reply {
+    /// Of the whole request.
+    pub(crate) error: Option<ErrorCode>,
+    pub(crate) content: Content,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(crate) enum Content {
+    #[default]
+    Other,
+    /// The APIs whose versions were capped: key, the broker's highest version, the proxy's.
+    Capped(Vec<(i16, i16, i16)>),
+    Metadata(Vec<Topic>),
+    /// Of Produce, Fetch, OffsetCommit or OffsetFetch.
+    Partitions(Vec<PartitionReply>),
+    /// The member has received its assignment.
+    Assigned,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct Topic {
+    pub(crate) name: TopicName,
+    pub(crate) id: Option<TopicId>,
+    pub(crate) error: Option<ErrorCode>,
+    pub(crate) leaders: Vec<(PartitionIndex, Leader)>,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Leader {
+    pub(crate) node: Option<BrokerId>,
+    pub(crate) epoch: Option<LeaderEpoch>,
+}
+
+impl Leader {
+    pub(super) fn from_wire(node: i32, epoch: i32) -> Self {
+        Self { node: (node >= 0).then_some(BrokerId(node)), epoch: (epoch >= 0).then_some(LeaderEpoch(epoch)) }
+    }
+
+    pub(super) fn to_wire(self) -> (i32, i32) {
+        (self.node.map_or(-1, |node| node.0), self.epoch.map_or(-1, |epoch| epoch.0))
+    }
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct PartitionReply {
+    pub(crate) partition: TopicPartition,
+    pub(crate) error: Option<ErrorCode>,
+    /// The base offset of a produced batch, the offset after the fetched batches, or the committed offset.
+    pub(crate) offset: Option<i64>,
+    /// Fetched records.
+    pub(crate) records: u64,
+    pub(crate) hint: Option<Leader>,
+}
+
+/// What the proxy has passed on to the clients of one application.
+#[derive(Debug, Default)]
+pub(crate) struct View {
+    pub(super) names: HashMap<Uuid, TopicName>,
+    pub(super) leaders: HashMap<TopicName, BTreeMap<PartitionIndex, Leader>>,
+    /// As the brokers advertise themselves.
+    pub(super) brokers: BTreeMap<i32, MetadataResponseBroker>,
+}
+
+impl View {
+    /// Newer versions name a topic by its ID.
+    pub(super) fn topic(&self, name: &str, id: Uuid) -> TopicName {
+        if name.is_empty() { self.names.get(&id).cloned().unwrap_or_else(|| id.to_string().as_str().into()) } else { name.into() }
+    }
+}
+
+pub(super) fn partition(topic: &TopicName, index: i32) -> TopicPartition {
+    TopicPartition { topic: topic.clone(), partition: PartitionIndex(index) }
+}

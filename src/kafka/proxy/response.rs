@@ -1,0 +1,317 @@
+//! Decodes a response, replaces broker addresses with the proxy's listeners, and applies the faults that change it.
+
+use bytes::{Bytes, BytesMut};
+use kafka_protocol::messages::{self, *};
+use kafka_protocol::protocol::{Message, Request, StrBytes};
+
+use super::fault::Fault;
+use super::model::{Call, Content, Leader, PartitionReply, Reply, Topic, partition};
+use super::request::has_version;
+use super::tap::Context;
+use crate::ids::{self, HostPort, PartitionIndex, TopicId, TopicPartition};
+use crate::kafka::wire::error::ErrorCode;
+use crate::kafka::wire::frame::{decode_response, encode_response};
+use crate::kafka::wire::header::headers;
+
+/// The APIs whose responses hold broker addresses, and the highest versions that the proxy can rewrite.
+pub(super) const REWRITTEN: [(ApiKey, i16); 7] = [
+    (ApiKey::Produce, ProduceResponse::VERSIONS.max),
+    (ApiKey::Fetch, FetchResponse::VERSIONS.max),
+    (ApiKey::Metadata, MetadataResponse::VERSIONS.max),
+    (ApiKey::FindCoordinator, FindCoordinatorResponse::VERSIONS.max),
+    (ApiKey::DescribeCluster, DescribeClusterResponse::VERSIONS.max),
+    (ApiKey::ShareFetch, ShareFetchResponse::VERSIONS.max),
+    (ApiKey::ShareAcknowledge, ShareAcknowledgeResponse::VERSIONS.max),
+];
+
+/// DescribeCluster lists brokers, not controllers.
+const BROKER_ENDPOINTS: i8 = 1;
+
+/// From this version on, FindCoordinator has a list of coordinators.
+const COORDINATORS_SINCE: i16 = 4;
+
+/// FETCH_SESSION_ID_NOT_FOUND, INVALID_FETCH_SESSION_EPOCH and FETCH_SESSION_TOPIC_ID_ERROR fail a whole Fetch, never a partition.
+const SESSION_ERRORS: [i16; 3] = [70, 71, 106];
+const SESSIONS_SINCE: i16 = 7;
+
+/// From this version on, REBOOTSTRAP_REQUIRED fails a whole Metadata request (KIP-1102). It never fails a topic.
+const REBOOTSTRAP_SINCE: i16 = 13;
+
+/// The work on one response.
+pub(super) struct Rewrite<'a, 'b> {
+    pub(super) call: &'a Call,
+    pub(super) context: &'a mut Context<'b>,
+    /// The fault that hit the request, unless it has been applied.
+    pub(super) fault: Option<Fault>,
+    pub(super) is_changed: bool,
+    pub(super) is_injected: bool,
+}
+
+type Outcome = Result<Reply, String>;
+
+fn reply(error_code: i16, content: Content) -> Outcome {
+    Ok(Reply { error: ErrorCode::from_wire(error_code), content })
+}
+
+fn of_partition(partition: TopicPartition, error_code: i16, offset: i64) -> PartitionReply {
+    PartitionReply { partition, error: ErrorCode::from_wire(error_code), offset: (offset >= 0).then_some(offset), records: 0, hint: None }
+}
+
+/// Rewrites a list of structs that have `host`, `port` and this field for the node.
+macro_rules! addresses {
+    ($self:ident, $list:expr, $node:ident) => {
+        $list.iter_mut().try_for_each(|one| $self.address(one.$node, &mut one.host, &mut one.port))
+    };
+}
+
+impl Rewrite<'_, '_> {
+    /// Returns the frame for the client, and what it says.
+    pub(super) fn response(&mut self, frame: Bytes) -> Result<(Bytes, Reply), String> {
+        match ApiKey::try_from(self.call.api) {
+            // An error response has version 0, whatever was requested.
+            Ok(ApiKey::ApiVersions) if frame.get(8..10) != Some(&[0, 0]) => Ok((frame, Reply::default())),
+            Ok(ApiKey::ApiVersions) => self.edit::<ApiVersionsRequest>(frame, Self::versions),
+            Ok(ApiKey::Metadata) => self.edit::<MetadataRequest>(frame, Self::metadata),
+            Ok(ApiKey::Produce) => self.edit::<ProduceRequest>(frame, Self::produce),
+            Ok(ApiKey::Fetch) => self.edit::<FetchRequest>(frame, Self::fetch),
+            Ok(ApiKey::FindCoordinator) => self.edit::<FindCoordinatorRequest>(frame, Self::coordinator),
+            Ok(ApiKey::OffsetCommit) => self.edit::<OffsetCommitRequest>(frame, Self::commit),
+            Ok(ApiKey::OffsetFetch) => self.edit::<OffsetFetchRequest>(frame, Self::offsets),
+            Ok(ApiKey::DescribeCluster) => self.edit::<DescribeClusterRequest>(frame, |this, response| {
+                if response.endpoint_type == BROKER_ENDPOINTS {
+                    addresses!(this, response.brokers, broker_id)?;
+                }
+                reply(response.error_code, Content::Other)
+            }),
+            Ok(ApiKey::ShareFetch) => self.edit::<ShareFetchRequest>(frame, |this, response| {
+                addresses!(this, response.node_endpoints, node_id).and_then(|()| reply(response.error_code, Content::Other))
+            }),
+            Ok(ApiKey::ShareAcknowledge) => self.edit::<ShareAcknowledgeRequest>(frame, |this, response| {
+                addresses!(this, response.node_endpoints, node_id).and_then(|()| reply(response.error_code, Content::Other))
+            }),
+            Ok(ApiKey::JoinGroup) => self.edit::<JoinGroupRequest>(frame, |_, response| reply(response.error_code, Content::Other)),
+            Ok(ApiKey::SyncGroup) => self.edit::<SyncGroupRequest>(frame, |_, response| reply(response.error_code, Content::Assigned)),
+            Ok(ApiKey::Heartbeat) => self.edit::<HeartbeatRequest>(frame, |_, response| reply(response.error_code, Content::Other)),
+            Ok(ApiKey::InitProducerId) => {
+                self.edit::<InitProducerIdRequest>(frame, |_, response| reply(response.error_code, Content::Other))
+            }
+            Ok(ApiKey::EndTxn) => self.edit::<EndTxnRequest>(frame, |_, response| reply(response.error_code, Content::Other)),
+            Ok(ApiKey::ConsumerGroupHeartbeat) => self.edit::<ConsumerGroupHeartbeatRequest>(frame, |_, response| {
+                reply(response.error_code, if response.assignment.is_some() { Content::Assigned } else { Content::Other })
+            }),
+            _ => Ok((frame, Reply::default())),
+        }
+    }
+
+    /// Versions that the codec lacks pass through. No stable version among them holds an address: see [`REWRITTEN`].
+    fn edit<R: Request>(&mut self, frame: Bytes, edit: fn(&mut Self, &mut R::Response) -> Outcome) -> Result<(Bytes, Reply), String> {
+        let Call { version, correlation_id, .. } = *self.call;
+        if !has_version::<R::Response>(version) {
+            return Ok((frame, Reply::default()));
+        }
+        let mut response = decode_response::<R>(frame.slice(4..), version).map_err(|error| error.to_string())?;
+        let reply = edit(self, &mut response)?;
+        Ok((if self.is_changed || self.is_injected { encode_response(correlation_id, version, &response)? } else { frame }, reply))
+    }
+
+    fn address(&mut self, node: messages::BrokerId, host: &mut StrBytes, port: &mut i32) -> Result<(), String> {
+        let Some(advertised) = u16::try_from(*port).ok().filter(|_| node.0 >= 0) else { return Ok(()) };
+        let listener = (self.context.listener)(ids::BrokerId(node.0), HostPort::new(host, advertised));
+        *port = listener.map_err(|error| format!("the proxy cannot listen for broker {}: {error}", node.0))?.into();
+        (*host, self.is_changed) = (StrBytes::from_static_str("127.0.0.1"), true);
+        Ok(())
+    }
+
+    /// Replaces an error code if the fault is an error.
+    fn fail(&mut self, error_code: &mut i16) -> bool {
+        let Some(Fault::Error { code, .. }) = self.fault else { return false };
+        (*error_code, self.is_injected) = (code.0, true);
+        true
+    }
+
+    /// The fault's code, if it is one of these errors of a whole request and the version has a field for it.
+    fn whole_error(&mut self, codes: &[i16], since: i16) -> Option<i16> {
+        let fault = self.fault.take_if(|fault| matches!(fault, Fault::Error { code, .. } if codes.contains(&code.0)));
+        let Some(Fault::Error { code, .. }) = fault.filter(|_| self.call.version >= since) else { return None };
+        self.is_injected = true;
+        Some(code.0)
+    }
+
+    fn throttle(&mut self, throttle_time_ms: &mut i32) {
+        if let Some(Fault::Throttle(time)) = self.fault {
+            let time_ms = i32::try_from(time.as_millis()).unwrap_or(i32::MAX);
+            (*throttle_time_ms, self.is_injected) = (time_ms.max(*throttle_time_ms), true);
+        }
+    }
+
+    /// The addresses that belong to leader hints are hidden with them.
+    fn hide_endpoints<Endpoint>(&mut self, endpoints: &mut Vec<Endpoint>) {
+        if self.fault == Some(Fault::StaleMetadata) && !endpoints.is_empty() {
+            endpoints.clear();
+            self.is_injected = true;
+        }
+    }
+
+    /// A leader hint as the client gets it: stale metadata hides it.
+    fn hint(&mut self, of: &TopicPartition, node: &mut messages::BrokerId, epoch: &mut i32) -> Option<Leader> {
+        let leader = Some(Leader::from_wire(node.0, *epoch)).filter(|leader| leader.node.is_some())?;
+        if self.fault == Some(Fault::StaleMetadata) {
+            (node.0, *epoch, self.is_injected) = (-1, -1, true);
+            return None;
+        }
+        let known = self.context.view.leaders.get_mut(&of.topic).and_then(|leaders| leaders.get_mut(&of.partition));
+        known.into_iter().filter(|known| known.epoch < leader.epoch).for_each(|known| *known = leader);
+        Some(leader)
+    }
+
+    fn versions(&mut self, response: &mut ApiVersionsResponse) -> Outcome {
+        let mut capped = Vec::new();
+        for api in &mut response.api_keys {
+            if let Some((_, max)) = REWRITTEN.iter().find(|(key, max)| *key as i16 == api.api_key && api.max_version > *max) {
+                capped.push((api.api_key, api.max_version, *max));
+                (api.max_version, self.is_changed) = (*max, true);
+            }
+        }
+        response.api_keys.retain(|api| api.min_version <= api.max_version);
+        reply(response.error_code, Content::Capped(capped))
+    }
+
+    fn metadata(&mut self, response: &mut MetadataResponse) -> Outcome {
+        if let Some(code) = self.whole_error(&[ErrorCode::REBOOTSTRAP_REQUIRED.0], REBOOTSTRAP_SINCE) {
+            *response = MetadataResponse::default().with_error_code(code);
+        }
+        let is_stale = self.fault == Some(Fault::StaleMetadata);
+        if is_stale {
+            self.make_stale(response);
+        } else if !response.brokers.is_empty() {
+            self.context.view.brokers = response.brokers.iter().map(|broker| (broker.node_id.0, broker.clone())).collect();
+        }
+        addresses!(self, response.brokers, node_id)?;
+        let mut topics = Vec::new();
+        for topic in &mut response.topics {
+            if self.fail(&mut topic.error_code) {
+                topic.partitions.clear();
+            }
+            let view = &mut *self.context.view;
+            let name = view.topic(topic.name.as_ref().map_or("", |name| name.as_str()), topic.topic_id);
+            let id = Some(topic.topic_id).filter(|id| !id.is_nil());
+            view.names.extend(id.map(|id| (id, name.clone())));
+            let leaders = topic
+                .partitions
+                .iter()
+                .map(|one| (PartitionIndex(one.partition_index), Leader::from_wire(one.leader_id.0, one.leader_epoch)));
+            let leaders: Vec<_> = leaders.collect();
+            if !is_stale && !leaders.is_empty() {
+                view.leaders.insert(name.clone(), leaders.iter().copied().collect());
+            }
+            topics.push(Topic { name, id: id.map(TopicId), error: ErrorCode::from_wire(topic.error_code), leaders });
+        }
+        reply(response.error_code, Content::Metadata(topics))
+    }
+
+    /// Restores the brokers, partitions and leaders that the client was given before the fault.
+    fn make_stale(&mut self, response: &mut MetadataResponse) {
+        let view = &*self.context.view;
+        if !view.brokers.is_empty() {
+            response.brokers = view.brokers.values().cloned().collect();
+        }
+        for topic in &mut response.topics {
+            let Some(leaders) = topic.name.as_ref().and_then(|name| view.leaders.get(&name.as_str().into())) else { continue };
+            topic.partitions.retain_mut(|one| {
+                let Some(leader) = leaders.get(&PartitionIndex(one.partition_index)) else { return false };
+                (one.leader_id.0, one.leader_epoch) = leader.to_wire();
+                one.error_code = if leader.node.is_some() { 0 } else { ErrorCode::LEADER_NOT_AVAILABLE.0 };
+                true
+            });
+        }
+        self.is_injected = true;
+    }
+
+    fn produce(&mut self, response: &mut ProduceResponse) -> Outcome {
+        self.throttle(&mut response.throttle_time_ms);
+        self.hide_endpoints(&mut response.node_endpoints);
+        addresses!(self, response.node_endpoints, node_id)?;
+        let mut partitions = Vec::new();
+        for topic in &mut response.responses {
+            let name = self.context.view.topic(&topic.name, topic.topic_id);
+            for one in &mut topic.partition_responses {
+                let result = of_partition(partition(&name, one.index), one.error_code, one.base_offset);
+                let hint = self.hint(&result.partition, &mut one.current_leader.leader_id, &mut one.current_leader.leader_epoch);
+                partitions.push(PartitionReply { hint, ..result });
+            }
+        }
+        reply(0, Content::Partitions(partitions))
+    }
+
+    fn fetch(&mut self, response: &mut FetchResponse) -> Outcome {
+        if let Some(code) = self.whole_error(&SESSION_ERRORS, SESSIONS_SINCE) {
+            *response = FetchResponse::default().with_error_code(code);
+        }
+        self.throttle(&mut response.throttle_time_ms);
+        self.hide_endpoints(&mut response.node_endpoints);
+        addresses!(self, response.node_endpoints, node_id)?;
+        let mut partitions = Vec::new();
+        for topic in &mut response.responses {
+            let name = self.context.view.topic(&topic.topic, topic.topic_id);
+            for one in &mut topic.partitions {
+                if self.fail(&mut one.error_code) {
+                    let failed = fetch_response::PartitionData::default().with_partition_index(one.partition_index).with_high_watermark(-1);
+                    *one = failed.with_error_code(one.error_code).with_records(Some(Bytes::new()));
+                }
+                let log = one.records.clone().unwrap_or_default();
+                if let Some(first) = headers(&log).next().filter(|_| self.fault == Some(Fault::CorruptFetch) && !self.is_injected) {
+                    // The last byte of a record is its header count, so the one before it is usually data.
+                    let mut corrupt = BytesMut::from(&log[..]);
+                    corrupt[first.bytes - 2] ^= 0xff;
+                    (one.records, self.is_injected) = (Some(corrupt.freeze()), true);
+                }
+                let (records, end) = headers(&log).fold((0, -1), |(sum, _), batch| (sum + u64::from(batch.records), batch.next_offset));
+                let result = of_partition(partition(&name, one.partition_index), one.error_code, end);
+                let hint = self.hint(&result.partition, &mut one.current_leader.leader_id, &mut one.current_leader.leader_epoch);
+                partitions.push(PartitionReply { records, hint, ..result });
+            }
+        }
+        reply(response.error_code, Content::Partitions(partitions))
+    }
+
+    fn coordinator(&mut self, response: &mut FindCoordinatorResponse) -> Outcome {
+        let version = self.call.version;
+        let mut locate = |error_code: &mut i16, node: &mut messages::BrokerId, host: &mut StrBytes, port: &mut i32| {
+            if self.fail(error_code) {
+                (node.0, *host, *port) = (-1, StrBytes::default(), -1);
+            }
+            if *error_code == 0 { self.address(*node, host, port) } else { Ok(()) }
+        };
+        if version < COORDINATORS_SINCE {
+            locate(&mut response.error_code, &mut response.node_id, &mut response.host, &mut response.port)?;
+        }
+        for one in &mut response.coordinators {
+            locate(&mut one.error_code, &mut one.node_id, &mut one.host, &mut one.port)?;
+        }
+        reply(response.coordinators.first().map_or(response.error_code, |one| one.error_code), Content::Other)
+    }
+
+    fn commit(&mut self, response: &mut OffsetCommitResponse) -> Outcome {
+        let mut partitions = Vec::new();
+        for topic in &response.topics {
+            let name = self.context.view.topic(&topic.name, topic.topic_id);
+            partitions.extend(topic.partitions.iter().map(|one| of_partition(partition(&name, one.partition_index), one.error_code, -1)));
+        }
+        reply(0, Content::Partitions(partitions))
+    }
+
+    fn offsets(&mut self, response: &mut OffsetFetchResponse) -> Outcome {
+        let mut partitions = Vec::new();
+        for topic in &response.topics {
+            let name = topic.name.as_str().into();
+            let all = topic.partitions.iter();
+            partitions.extend(all.map(|one| of_partition(partition(&name, one.partition_index), one.error_code, one.committed_offset)));
+        }
+        for topic in response.groups.iter().flat_map(|group| &group.topics) {
+            let name = self.context.view.topic(&topic.name, topic.topic_id);
+            let all = topic.partitions.iter();
+            partitions.extend(all.map(|one| of_partition(partition(&name, one.partition_index), one.error_code, one.committed_offset)));
+        }
+        reply(response.groups.first().map_or(response.error_code, |group| group.error_code), Content::Partitions(partitions))
+    }
+}

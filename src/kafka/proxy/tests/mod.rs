@@ -1,0 +1,127 @@
+//! A proxied connection without sockets. The codec crate encodes what goes in and decodes what comes out.
+
+mod faults;
+mod forwarding;
+mod malformed;
+mod samples;
+
+use std::fmt::Debug;
+use std::ops::RangeInclusive;
+use std::time::Duration;
+
+use bytes::Bytes;
+use kafka_protocol::messages::ResponseHeader;
+use kafka_protocol::protocol::{Decodable, HeaderVersion, Message, Request};
+use rand::SeedableRng;
+use rand_chacha::ChaCha12Rng;
+
+use self::samples::{HOST, PORT, Sample, request_frame, response_frame};
+use super::*;
+use crate::ids::{BrokerId, HostPort};
+
+/// Broker N has the listener `LISTENER + N`.
+const LISTENER: i32 = 20_000;
+
+fn versions<M: Message>() -> RangeInclusive<i16> {
+    M::VERSIONS.min..=M::VERSIONS.max
+}
+
+fn decoded<R: Request>(frame: &Bytes, version: i16) -> R::Response {
+    let mut rest = frame.slice(4..);
+    assert_eq!(frame[..4], u32::try_from(rest.len()).unwrap().to_be_bytes());
+    ResponseHeader::decode(&mut rest, R::Response::header_version(version)).unwrap();
+    let response = R::Response::decode(&mut rest, version).unwrap();
+    assert!(rest.is_empty());
+    response
+}
+
+fn contains(frame: &[u8], text: &str) -> bool {
+    frame.windows(text.len()).any(|window| window == text.as_bytes())
+}
+
+#[track_caller]
+fn assert_violation<T: Debug>(result: Result<T, Close>, words: &str) {
+    let close = result.unwrap_err();
+    assert!(matches!(&close, Close::Violation(why) if why.contains(words)), "{close:?} lacks {words:?}");
+}
+
+struct Connection {
+    tap: Tap,
+    view: View,
+    rng: ChaCha12Rng,
+    injection: Option<Injection>,
+    now: Moment,
+    can_listen: bool,
+    calls: Vec<Call>,
+    replies: Vec<Reply>,
+    injected: Vec<Duration>,
+    forwarded: usize,
+}
+
+impl Connection {
+    fn new() -> Self {
+        Self {
+            tap: Tap::default(),
+            view: View::default(),
+            rng: ChaCha12Rng::seed_from_u64(1),
+            injection: None,
+            now: Moment(1),
+            can_listen: true,
+            calls: Vec::new(),
+            replies: Vec::new(),
+            injected: Vec::new(),
+            forwarded: 0,
+        }
+    }
+
+    /// The client has had the sample metadata, and the fault hits every request from now on.
+    fn with(fault: impl Into<Option<Fault>>) -> Self {
+        let mut first = Self::new();
+        first.sample::<kafka_protocol::messages::MetadataRequest>(12);
+        Self { view: first.view, injection: fault.into().map(|fault| Injection { fault, share: 1.0 }), ..Self::new() }
+    }
+
+    fn in_context<T>(&mut self, work: impl FnOnce(&mut Tap, &mut Context<'_>) -> T) -> T {
+        let mut listener = |broker: BrokerId, advertised: HostPort| {
+            assert_eq!((&*advertised.host, i32::from(advertised.port)), (HOST, PORT + broker.0));
+            if self.can_listen { Ok(u16::try_from(LISTENER + broker.0).unwrap()) } else { Err(std::io::Error::other("no ports")) }
+        };
+        let mut observe = |observation: Observation<'_>| match observation {
+            Observation::Request(call) => self.calls.push(call.clone()),
+            Observation::Response { reply, .. } => self.replies.push(reply.clone()),
+            Observation::Injected(time) => self.injected.push(time),
+            other => panic!("{other:?} is for the owner of the sockets to report"),
+        };
+        let (now, view, injection, rng) = (self.now, &mut self.view, self.injection, &mut self.rng);
+        work(&mut self.tap, &mut Context { now, view, injection, rng, listener: &mut listener, observe: &mut observe })
+    }
+
+    fn send(&mut self, frame: &Bytes) -> Result<Option<Bytes>, Close> {
+        let sent = self.in_context(|tap, context| tap.request(frame.clone(), context))?;
+        self.forwarded += usize::from(sent.is_some());
+        Ok(sent)
+    }
+
+    /// The broker's frame must be taken if there is one.
+    fn receive(&mut self, mut arrived: Option<Bytes>) -> Result<Option<Bytes>, Close> {
+        let received = self.in_context(|tap, context| tap.next_response(|| arrived.take(), context));
+        assert_eq!(arrived, None);
+        received
+    }
+
+    /// The frame that the client gets. The broker responds only to a request that reaches it.
+    fn exchange<R: Request>(&mut self, version: i16, request: &R, response: &R::Response) -> Bytes {
+        let sent = self.send(&request_frame(7, version, request)).unwrap();
+        self.receive(sent.map(|_| response_frame(7, version, response))).unwrap().unwrap()
+    }
+
+    fn sample<R: Sample>(&mut self, version: i16) -> R::Response {
+        decoded::<R>(&self.exchange(version, &R::request(version), &R::response(version)), version)
+    }
+
+    /// Of the last response.
+    fn partitions(&self) -> &[PartitionReply] {
+        let Content::Partitions(partitions) = &self.replies.last().unwrap().content else { panic!("{:?}", self.replies) };
+        partitions
+    }
+}

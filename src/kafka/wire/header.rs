@@ -1,0 +1,53 @@
+//! The header of a record batch (format v2), read without touching its records.
+
+use std::hash::BuildHasher;
+
+use rustc_hash::FxBuildHasher;
+
+use super::batch::{HEADER_BYTES, at};
+
+/// The base offset and the length, which the length does not count.
+const PREFIX_BYTES: usize = 12;
+const MAGIC_AT: usize = 16;
+const CONTROL_BIT: i16 = 1 << 5;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct BatchHeader {
+    /// Of the whole batch.
+    pub(crate) bytes: usize,
+    pub(crate) next_offset: i64,
+    /// 0 for a control batch.
+    pub(crate) records: u32,
+    /// Of the first record.
+    pub(crate) timestamp_ms: i64,
+    pub(crate) fingerprint: u64,
+}
+
+fn field<const BYTES: usize>(header: &[u8], at: usize) -> [u8; BYTES] {
+    std::array::from_fn(|index| header[at + index])
+}
+
+/// Identifies a batch by fields that a broker never changes. The checksum is not among them: brokers correct the maximum timestamp.
+pub(super) fn fingerprint(header: &[u8]) -> u64 {
+    let is_idempotent = i64::from_be_bytes(field(header, at::PRODUCER_ID)) >= 0;
+    let identity = if is_idempotent { at::PRODUCER_ID..at::RECORD_COUNT } else { at::BASE_TIMESTAMP..at::MAX_TIMESTAMP };
+    FxBuildHasher.hash_one((&header[identity], &header[at::RECORD_COUNT..HEADER_BYTES]))
+}
+
+/// The complete batches at the start of `log`.
+pub(crate) fn headers(mut log: &[u8]) -> impl Iterator<Item = BatchHeader> {
+    std::iter::from_fn(move || {
+        let header = log.get(..HEADER_BYTES).filter(|header| header[MAGIC_AT] == 2)?;
+        let bytes = PREFIX_BYTES + usize::try_from(i32::from_be_bytes(field(header, at::LENGTH))).ok()?;
+        log = log.get(bytes..).filter(|_| bytes >= HEADER_BYTES)?;
+        let is_control = i16::from_be_bytes(field(header, at::ATTRIBUTES)) & CONTROL_BIT != 0;
+        let last_delta = i32::from_be_bytes(field(header, at::LAST_OFFSET_DELTA));
+        Some(BatchHeader {
+            bytes,
+            next_offset: i64::from_be_bytes(field(header, 0)).saturating_add(i64::from(last_delta) + 1),
+            records: if is_control { 0 } else { u32::try_from(i32::from_be_bytes(field(header, at::RECORD_COUNT))).ok()? },
+            timestamp_ms: i64::from_be_bytes(field(header, at::BASE_TIMESTAMP)),
+            fingerprint: fingerprint(header),
+        })
+    })
+}
