@@ -47,7 +47,7 @@ BENCH := $(TARGET)/release/examples/bench
 RESULTS_REPEAT ?= 6
 RESULTS_WORK ?= $(TARGET)/results
 
-BASH_SCRIPTS := scripts/optimise-library .ci/run scripts/setup images/kafka/build clients/java/build
+BASH_SCRIPTS := scripts/optimise-library .ci/run scripts/setup images/kafka/build clients/java/build examples/build
 SH_SCRIPTS := clients/java/run $(addprefix images/kafka/root/, etc/kafka/docker/run \
   $(addprefix opt/kafka/bin/, kafka-run-class.sh log-options make-class-archive tool))
 
@@ -139,6 +139,20 @@ bench-observers: setup c-toolchain browser ## benchmark the probes, the metadata
 bench-members: setup ## benchmark the throughput and memory of consumer group members
 	cargo bench $(LOCKED) --all-features --bench members
 
+.PHONY: bench-proxy
+bench-proxy: setup ## benchmark the protocol-aware proxy; CHAOS_BENCH_TOXIPROXY names toxiproxy-server for a comparison
+	cargo bench $(LOCKED) --all-features --bench proxy
+
+.PHONY: scorecard
+scorecard: setup build ## run "chaos suite" three times on the example clients; rewrites results/clients (25 minutes)
+	scripts/setup examples
+	examples/build
+	rm -rf $(TARGET)/scorecard
+# Exit code 1 is a result: a client has failed.
+	$(CHAOS) suite --apps examples/apps.toml --allow-exec --kafka $(KAFKA) --repeat 3 --out $(TARGET)/scorecard || [ $$? = 1 ]
+	cp $(TARGET)/scorecard/scorecard.md results/clients/README.md
+	cp $(TARGET)/scorecard/scorecard.json results/clients/
+
 .PHONY: conformance
 conformance: c-toolchain ## compare the native producer's behaviour with Java and librdkafka (2 hours)
 	scripts/setup all $(KAFKA_TEST_VERSIONS)
@@ -171,9 +185,12 @@ FUZZ_FLAGS := -Cpasses=sancov-module $(addprefix -Cllvm-args=-sanitizer-coverage
   -Cdebug-assertions -Coverflow-checks -Ccodegen-units=1
 
 .PHONY: fuzz
-fuzz: c-toolchain ## fuzz the protocol decoders for FUZZ_SECONDS
-	RUSTFLAGS='$(FUZZ_FLAGS)' cargo run --release $(LOCKED) --manifest-path fuzz/Cargo.toml --target-dir $(TARGET)/fuzz \
-	  --target $$(rustc -vV | sed -n 's/^host: //p') --bin wire -- -max_total_time=$(FUZZ_SECONDS) -rss_limit_mb=1024 -malloc_limit_mb=256
+fuzz: c-toolchain ## fuzz the response decoders and the proxy, each for FUZZ_SECONDS
+	for target in wire proxy; do \
+	  RUSTFLAGS='$(FUZZ_FLAGS)' cargo run --release $(LOCKED) --manifest-path fuzz/Cargo.toml --target-dir $(TARGET)/fuzz \
+	    --target $$(rustc -vV | sed -n 's/^host: //p') --bin $$target -- \
+	    -max_total_time=$(FUZZ_SECONDS) -rss_limit_mb=1024 -malloc_limit_mb=256 || exit; \
+	done
 
 .PHONY: lint
 lint: c-toolchain ## run rustfmt, clippy, rustdoc and shellcheck
@@ -186,6 +203,11 @@ lint: c-toolchain ## run rustfmt, clippy, rustdoc and shellcheck
 	@for script in $(SH_SCRIPTS); do sh -n $$script || exit 1; done
 	@if command -v shellcheck >/dev/null; then shellcheck $(BASH_SCRIPTS) $(SH_SCRIPTS); \
 	  else echo 'lint: shellcheck is not installed; checked script syntax only'; fi
+
+.PHONY: lint-examples
+lint-examples: ## run the linters and type checkers of the example applications
+	scripts/setup examples
+	examples/build lint
 
 .PHONY: librdkafka
 librdkafka: c-toolchain

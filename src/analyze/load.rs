@@ -184,9 +184,10 @@ impl GroupLoad {
         self.parts.get(&part).map(|load| load.counts).unwrap_or_default()
     }
 
-    /// p99 of the response time in the baseline.
+    /// p99 of the response time in the baseline. An application has only a service time.
     pub(crate) fn baseline_p99_us(&self) -> Option<i64> {
-        self.parts.get(&Part::Baseline)?.response_ok.as_ref()?.quantile_us(0.99).and_then(|us| i64::try_from(us).ok())
+        let baseline = self.parts.get(&Part::Baseline)?;
+        baseline.response_ok.as_ref().or(baseline.service_ok.as_ref())?.quantile_us(0.99).and_then(|us| i64::try_from(us).ok())
     }
 
     pub(crate) fn latency(&self) -> LatencyFinding {

@@ -11,6 +11,7 @@
 //!         -> ...       /
 //! ```
 
+pub(crate) mod apps;
 pub mod audit;
 pub mod compare;
 pub(crate) mod consumers;
@@ -61,6 +62,7 @@ use crate::analyze::outage::{GroupBasis, OutageReport, Stretches};
 use crate::analyze::parts::Part;
 use crate::analyze::verdict::Reasons;
 use crate::analyze::window::StepWindow;
+use crate::record::apps::{app_of_reader, owner_of};
 use crate::record::error_sums::ErrorLedger;
 use crate::record::fact::{Fact, GroupInfo, Phase, RunStarted, Stamped, Totals};
 use crate::record::files::{RecoveryRow, millis};
@@ -83,6 +85,7 @@ pub struct Analysis {
     requesters: requesters::Requesters,
     consumers: consumers::Consumers,
     groups: groups::Groups,
+    apps: apps::Apps,
     storm: storm::Storm,
     growth: growth::Growth,
     first_acks: first_ack::FirstAcks,
@@ -131,6 +134,7 @@ impl Analysis {
         self.requesters.fold(stamped);
         self.consumers.fold(stamped);
         self.groups.fold(stamped);
+        self.apps.fold(stamped);
         self.storm.fold(stamped, &self.parts);
         self.growth.fold(stamped);
         self.first_acks.fold(stamped);
@@ -220,7 +224,7 @@ impl Analysis {
             probes: self.layers.probes(),
             audit: self.audit.finding(&self.steps),
             generator: self.generator.finding(),
-            stretches_not_kept: self.stretches.not_kept + self.groups.not_kept(),
+            stretches_not_kept: self.stretches.not_kept + self.groups.not_kept() + self.apps.not_kept(),
             unplanned: self.unplanned.findings(),
             facts_lost: self.facts_lost,
             relay_refused: self.relay_refused,
@@ -231,9 +235,11 @@ impl Analysis {
         let measured = Measured::of(self, &findings);
         findings.expectations = self.expected.iter().map(|expected| expected.check(&measured)).collect();
         let reason_codes = self.reasons(&findings, &outages).decide(&mut findings);
+        let incidents = incident::incidents(self, &explainer, &findings.layers);
         let diagnosis = Diagnosis {
             reason_codes,
-            incidents: incident::incidents(self, &explainer, &findings.layers),
+            apps: self.apps(&explainer, &findings, &incidents),
+            incidents,
             traffic: self.loads.traffic(&self.settings),
             consumer_errors: self.consumers.errors(),
             consumer_groups: self.consumer_groups().to_vec(),
@@ -265,11 +271,12 @@ impl Analysis {
         let needs_baseline = !self.steps.is_empty() && self.loads.iter().any(|(_, load)| load.counts(Part::Baseline).due > 0);
         reasons.trust(findings, unreadable, needs_baseline);
         for group in &findings.groups {
-            let number = self.stretches.groups.iter().find(|(_, name)| *name == group.name).map(|(number, _)| number);
-            let never = number.and_then(|number| outages.never.get(&number)).map_or(0, BTreeSet::len);
+            let numbers = self.stretches.groups.iter().filter(|(_, name)| owner_of(name) == group.name);
+            let never = numbers.filter_map(|(number, _)| outages.never.get(&number)).map(BTreeSet::len).sum();
             reasons.recovery(group, never, &self.expected);
         }
         self.consumer_groups().iter().for_each(|group| reasons.consumer_group(group, &self.expected));
+        self.apps.iter().filter(|app| app.is_process()).for_each(|app| reasons.app(app));
         reasons.steps(&self.steps);
         findings.expectations.iter().for_each(|expectation| reasons.expectation(expectation));
         reasons
@@ -299,7 +306,8 @@ impl Analysis {
         let p99_us = load.and_then(load::GroupLoad::baseline_p99_us).unwrap_or(0);
         let planned_us = self.settings.outage_threshold_us();
         let (threshold_us, ordinary_us) = (planned_us.unwrap_or(p99_us + ABOVE_BASELINE_US), layers::ordinary_us(p99_us, planned_us));
-        GroupBasis { ordinary_us, threshold_us, due_until_us: load.map_or(i64::MIN, |load| load.due_until_us) }
+        let due_until_us = load.map_or(if app_of_reader(group).is_some() { self.end_us() } else { i64::MIN }, |load| load.due_until_us);
+        GroupBasis { ordinary_us, threshold_us, due_until_us }
     }
 
     fn too_many_zero_rows(&self, windows: &[StepWindow]) -> bool {

@@ -10,6 +10,8 @@ use crate::analyze::incident::model::{Diagnosis, Incident, Overlap};
 use crate::analyze::layers::words::seconds;
 use crate::analyze::storm;
 use crate::digits::grouped;
+use crate::record::apps::APP_ENGINE;
+use crate::record::fact::Totals;
 use crate::step::StepKind;
 
 /// Incidents that get a sentence.
@@ -17,7 +19,8 @@ const INCIDENTS_MAX: usize = 5;
 
 /// All sentences, the most important first.
 pub(crate) fn sentences(findings: &Findings, diagnosis: &Diagnosis) -> Vec<String> {
-    let mut sentences = vec![format!("Records: {}.", records(findings))];
+    let mut sentences = Vec::from_iter((!has_only_apps(findings)).then(|| format!("Records: {}.", records(findings))));
+    sentences.extend(diagnosis.apps.iter().flat_map(|app| &app.bugs).map(|bug| format!("Client bug: {}", bug.evidence)));
     let incidents = diagnosis.by_severity();
     sentences.extend(incidents.iter().copied().take(INCIDENTS_MAX).map(incident));
     if incidents.is_empty() && !diagnosis.incidents.is_empty() {
@@ -29,6 +32,10 @@ pub(crate) fn sentences(findings: &Findings, diagnosis: &Diagnosis) -> Vec<Strin
     sentences.extend(notes(findings));
     sentences.extend(storm::words::sentences(findings));
     sentences
+}
+
+pub(crate) fn has_only_apps(findings: &Findings) -> bool {
+    !findings.groups.is_empty() && findings.groups.iter().all(|group| group.engine == APP_ENGINE)
 }
 
 /// What no incident shows: where records were lost, deleted topics, and how soon new partitions were discovered.
@@ -63,7 +70,12 @@ pub(crate) fn overlaps(diagnosis: &Diagnosis) -> Vec<String> {
 
 /// `88,242 acknowledged, 0 failed, 0 lost, 0 duplicated, 0 reordered`.
 pub(crate) fn records(findings: &Findings) -> String {
-    let (totals, audit) = (&findings.totals, findings.audit.as_ref());
+    // Applications are reported apart, since the wire does not show their failures.
+    let (mut totals, audit) = (findings.totals, findings.audit.as_ref());
+    if findings.groups.iter().any(|group| group.engine == APP_ENGINE) {
+        totals = Totals::default();
+        findings.groups.iter().filter(|group| group.engine != APP_ENGINE).for_each(|group| totals.add(&group.totals));
+    }
     let mut text = format!("{} acknowledged, {} failed", grouped(totals.ok), grouped(totals.failed));
     text += &match audit {
         None => "; loss, duplicates and reordering unknown (no audit)".to_owned(),

@@ -3,11 +3,13 @@
 //! Distrust comes before accusation: figures of a run that lost facts or sent late prove nothing, so UNKNOWN outranks HANG and FAIL. An
 //! expectation that merely could not be measured ranks below FAIL: the rest of such a run is sound.
 
+use crate::analyze::apps::model::App;
 use crate::analyze::expect::Expected;
 use crate::analyze::findings::{Check, CheckFinding, ExpectationFinding, Findings, GeneratorFinding, GroupFinding, Verdict};
 use crate::analyze::groups::model::{ConsumerGroup, Failure};
 use crate::analyze::outage::ABOVE_BASELINE_US;
 use crate::analyze::summary::pairs;
+use crate::record::apps::APP_ENGINE;
 use crate::record::fact::StepOutcome;
 use crate::record::files::millis;
 use crate::record::groups::FailureKind;
@@ -92,7 +94,8 @@ impl Reasons {
         }
         self.standstill(&findings.generator);
         findings.unplanned.iter().for_each(|found| self.add(Weight::Distrust, "unplanned_fault", found.words()));
-        for group in findings.groups.iter().filter(|group| group.totals.due == 0 || group.totals.sent == 0) {
+        for group in findings.groups.iter().filter(|group| group.engine != APP_ENGINE && (group.totals.due == 0 || group.totals.sent == 0))
+        {
             self.add(Weight::Distrust, "nothing_sent", format!("group `{}` never sent", group.name));
         }
         // A bound that was reached is told of where figures depend on it.
@@ -100,7 +103,7 @@ impl Reasons {
             let (told, sent) = (audit.outcomes, audit.sent);
             self.add(Weight::Distrust, "outcomes_missing", format!("clients reported the outcome of {told} records, but {sent} were sent"));
         }
-        let has_baseline = findings.groups.iter().any(|group| group.latency.baseline.response.is_some());
+        let has_baseline = findings.groups.iter().any(|group| group.latency.baseline.response.or(group.latency.baseline.service).is_some());
         if needs_baseline && !has_baseline {
             let text = "no record was acknowledged in the baseline: outages cannot be distinguished from normal latency";
             self.add(Weight::Distrust, "no_baseline", text.to_owned());
@@ -153,6 +156,29 @@ impl Reasons {
         if stuck > 0 && !expected.iter().any(|expected| expected.speaks_of_hangs(&group.name)) {
             let text = format!("consumer group `{}` had not resumed {stuck} of its partitions by the end", group.name);
             self.add(Weight::Hang, "group_not_resumed", text);
+        }
+    }
+
+    /// A crash is a finding about the application. One that never got to work was not tested.
+    pub(crate) fn app(&mut self, app @ App { name, counts, .. }: &App) {
+        self.begin(Check::Trust, format!("`{name}` used the cluster"));
+        if counts.responses == 0 {
+            let text = match app.protocol_errors.first() {
+                Some(why) => format!("`{name}` connected, but the proxy closed the connection: {why}"),
+                None if counts.connections > 0 => format!("`{name}` connected, but no request of it got a response; see apps/{name}-0.log"),
+                None => format!(
+                    "`{name}` never connected; make it read KAFKA_BOOTSTRAP_SERVERS, or pass {{bootstrap}} in its arguments, and see apps/{name}-0.log"
+                ),
+            };
+            self.add(Weight::Distrust, "app_never_connected", text);
+        } else if let Some(topic) = app.unknown_topics.first().filter(|_| app.topics.is_empty()) {
+            let text =
+                format!("`{name}` asked for the topic {:?}, which does not exist; create it with --topic or [[topic]]", topic.as_str());
+            self.add(Weight::Distrust, "app_unknown_topic", text);
+        }
+        self.begin(Check::Recovery, format!("`{name}` did not crash"));
+        for crash in app.exits.iter().filter(|exit| exit.what.is_crash) {
+            self.add(Weight::Fail, "app_crashed", format!("at {:.1} s, {}", crash.at_ms as f64 / 1e3, crash.what.describe(name)));
         }
     }
 

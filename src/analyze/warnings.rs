@@ -29,6 +29,7 @@ pub(super) fn of(analysis: &Analysis) -> Vec<String> {
         }
         warnings.extend(baseline(analysis, name, load));
     }
+    warnings.extend(analysis.app_warnings());
     if layers.not_kept() > 0 {
         warnings.push(format!("{} observations exceeded the tracking limit: causes and waterfalls may be incomplete", layers.not_kept()));
     }

@@ -22,6 +22,7 @@ pub struct Circumstances {
 /// All of it: partitions with their producers and lost records, then what belongs to none, then the sums.
 pub fn of(reading: Reading, index: &Index, circumstances: Circumstances) -> Vec<Fact> {
     let mut facts = index.claims.facts(&Logs { shapes: &index.shapes(), unread: &reading.unread });
+    facts.extend(index.claims.apps.facts(&reading.unread));
     let mut ended = AuditEnded {
         took_us: u64::try_from(circumstances.took.as_micros()).unwrap_or(u64::MAX),
         bytes: reading.bytes,

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use super::apps::LogCheck;
 use super::check::{PartitionCheck, PartitionFindings};
 use super::ledger::Index;
 use super::reader::Progress;
@@ -96,6 +97,7 @@ impl LogReader {
         }
         let start = self.end(End::Start, place).await?;
         let mut check = PartitionCheck::new(place.partition.clone(), start).with_topic_id(place.topic).with_shape(&against.index);
+        let mut apps = against.index.claims.apps.check(&place.partition, start);
         loop {
             let offset = check.next_offset();
             if self.clock.now() >= self.deadline {
@@ -108,10 +110,11 @@ impl LogReader {
                 return Err(ReadError::Refused(code));
             }
             let committed = fetched.high_watermark;
-            take(fetched, &mut check, &against.index)?;
+            take(fetched, &mut check, &mut apps, &against.index)?;
             against.progress.records.fetch_add((check.next_offset() - offset).unsigned_abs(), Ordering::Relaxed);
             if check.next_offset() >= committed {
                 if self.is_whole(place, check.next_offset()).await? {
+                    apps.finish();
                     return Ok(Some(check.finish(committed, &against.index, against.lost_max)));
                 }
             } else if check.next_offset() == offset {
@@ -143,9 +146,12 @@ impl LogReader {
     }
 }
 
-fn take(fetched: Fetched, check: &mut PartitionCheck, index: &Index) -> Result<(), ReadError> {
+fn take(fetched: Fetched, check: &mut PartitionCheck, apps: &mut LogCheck<'_>, index: &Index) -> Result<(), ReadError> {
     let mut log = fetched.records;
     while let Some(batch) = next_unpacked(&mut log)? {
+        if batch.next_offset > check.next_offset() {
+            apps.batch(&batch);
+        }
         check.batch(&batch, index);
     }
     Ok(())

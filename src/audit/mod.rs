@@ -13,6 +13,7 @@
 //! Not here: what records hold (`load::payload`), what lost records mean and where they went (`analyze`). Called by `engine`, which fills
 //! the ledger, and by `run`.
 
+pub(crate) mod apps;
 pub mod check;
 pub(crate) mod consumed;
 pub mod facts;

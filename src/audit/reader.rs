@@ -96,6 +96,7 @@ impl Round<'_> {
     async fn until_read(&mut self, admin: &Admin) {
         let mut topics = self.job.topics.clone();
         topics.extend(self.index.partitions().map(|partition| partition.topic.clone()));
+        topics.extend(self.index.claims.apps.topics());
         let topics: Vec<TopicName> = topics.into_iter().collect();
         loop {
             let left = match admin.metadata(Some(&topics)).await {

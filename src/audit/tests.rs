@@ -3,12 +3,15 @@
 use bytes::{Bytes, BytesMut};
 use kafka_protocol::records::{Compression, Record, RecordBatchEncoder, RecordEncodeOptions, TimestampType};
 
+use super::apps::{AppClaims, Apps};
 use super::check::{EPOCHS_MAX, PartitionCheck, PartitionFindings};
 use super::ledger::{Index, Ledger, NO_PARTITION, Outcomes, PairOutcomes, ProducerEntry};
 use crate::ids::{LeaderEpoch, PartitionIndex, ProducerIndex, TopicId, TopicPartition};
 use crate::kafka::wire::log::next_unpacked;
 use crate::load::payload::Payload;
+use crate::record::apps::{AppAudit, AppEvent};
 use crate::record::audit::{AuditCounts, LostPlace};
+use crate::record::fact::Fact;
 
 const GROUP: &str = "steady";
 
@@ -307,4 +310,49 @@ fn a_deletion_before_the_topic_was_recreated_excuses_no_loss() {
     let mut index = index(&[(0, 0, acknowledged(0..10))]);
     index.deleted.insert((topic_id(1), PartitionIndex(0)), 4);
     assert_eq!(Log::new().gap(4).batch(0, 4..10).check_against(4, &index).pairs[0].counts.lost, 4);
+}
+
+/// Audits an application against a log of one-record batches. `claim` gets the offset and fingerprint of each.
+fn app_audit(values: &[&str], start: i64, claim: impl Fn(&mut AppClaims, &[(i64, u64)])) -> AppAudit {
+    let mut log = values.iter().fold(Log::new(), |log, value| log.values(vec![value.as_bytes().to_vec()], false)).bytes.freeze();
+    let batches: Vec<_> = std::iter::from_fn(|| next_unpacked(&mut log).unwrap()).collect();
+    let (mut apps, of) = (Apps::default(), partition());
+    claim(
+        apps.claims.entry("app".to_owned()).or_default(),
+        &batches.iter().map(|batch| (batch.base_offset, batch.fingerprint)).collect::<Vec<_>>(),
+    );
+    let mut check = apps.check(&of, start);
+    batches.iter().filter(|batch| batch.base_offset >= start).for_each(|batch| check.batch(batch));
+    check.finish();
+    let [Fact::App(fact)] = &apps.facts(&Default::default())[..] else { panic!("one fact for one application") };
+    let AppEvent::Audit(audit) = fact.event.clone() else { panic!("{fact:?}") };
+    audit
+}
+
+#[test]
+fn an_applications_batches_must_be_where_they_were_acknowledged() {
+    for start in [0, 1] {
+        let audit = app_audit(&["0", "1", "1", "9"], start, |claims, log| {
+            [log[0], log[2]].into_iter().for_each(|(offset, fingerprint)| claims.acknowledged(&partition(), offset, fingerprint, 1));
+            claims.doubtful(&partition(), log[1].1);
+            // Overwritten by another batch, and beyond the end.
+            claims.acknowledged(&partition(), 3, 7, 1);
+            claims.acknowledged(&partition(), 4, 8, 5);
+        });
+        assert_eq!([audit.found, audit.lost, audit.written_without_ack, audit.duplicated], [Some(2), Some(6), Some(1), None], "{start}");
+    }
+}
+
+#[test]
+fn reported_values_get_the_full_audit_unless_they_repeat() {
+    let report = |claims: &mut AppClaims| {
+        ["0", "1", "2", "4"].into_iter().for_each(|value| claims.reported(0, "orders".into(), value, true));
+        claims.reported(0, "orders".into(), "3", false);
+        [0..2, 1..2, 4..5].into_iter().for_each(|offsets| claims.consumed(partition(), offsets));
+    };
+    let audit = app_audit(&["0", "2", "1", "1", "3"], 0, |claims, _| report(claims));
+    assert_eq!([audit.lost, audit.duplicated, audit.out_of_order, audit.failed_found, audit.reprocessed], [Some(1); 5]);
+    assert_eq!(audit.skipped, Some(2));
+    let repeated = app_audit(&["0", "0"], 0, |claims, _| (0..2).for_each(|process| claims.reported(process, "orders".into(), "0", true)));
+    assert_eq!([repeated.duplicated, repeated.out_of_order], [Some(0), None]);
 }

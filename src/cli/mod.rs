@@ -3,6 +3,7 @@
 //! A command returns an [`Exit`], or an error that is printed here, once, with its causes. Not here: what a command does beyond reading
 //! its arguments and showing what came of them.
 
+mod apps;
 mod clean;
 mod cluster;
 mod command_config;
@@ -17,6 +18,7 @@ mod output;
 pub mod plan;
 mod report;
 mod run;
+mod suite;
 mod trace;
 mod view;
 
@@ -82,6 +84,7 @@ Examples:
   chaos doctor                                 check prerequisites and suggest fixes
   chaos plan check plans/rolling-restart.toml  validate a plan
   chaos run plans/rolling-restart.toml         start a cluster, generate load, inject faults and report the impact
+  chaos suite -- python my_service.py          test an application against eight standard faults
   chaos compare plans/broker-kill.toml --vary cluster.kafka=3.9.2,4.3.0
                                                compare two variants of a plan over repeated runs
   chaos trace --bootstrap 10.0.0.1:9092        diagnose a live cluster
@@ -110,6 +113,8 @@ enum ColorArgument {
 enum Command {
     /// Run a plan on a Kafka cluster and report the results
     Run(run::Arguments),
+    /// Test applications against eight standard faults and print a scorecard
+    Suite(suite::Arguments),
     /// Run and compare variants of a plan, or compare recorded runs
     Compare(compare::Arguments),
     /// Create, check, show and list plans
@@ -181,6 +186,7 @@ fn execute(command: Command, globals: Globals) -> anyhow::Result<Exit> {
     let exit = runtime.block_on(async {
         match command {
             Command::Run(arguments) => run::run(arguments, globals).await,
+            Command::Suite(arguments) => suite::run(arguments, globals).await,
             Command::Compare(arguments) => compare::run(arguments, globals).await,
             Command::Plan(arguments) => plan::run(arguments, &mut output, colours),
             Command::Report(arguments) => report::run(&arguments, &mut output, &mut std::io::stderr(), colours),

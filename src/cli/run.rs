@@ -6,10 +6,10 @@ use std::io::{IsTerminal, Write};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::{Component, Path, PathBuf};
 
+use super::apps::AppArgs;
 use super::view::ViewArgs;
 use super::{Exit, Globals, Output, UsageError, junit};
 use crate::clock::Clock;
-use crate::plan;
 use crate::report::junit::{document, unfinished};
 use crate::run::Stop;
 use crate::run::{Ended, Request};
@@ -21,6 +21,7 @@ use crate::ui::{Screen, Style};
 #[command(after_help = "\
 Examples:
   chaos run plans/rolling-restart.toml
+  chaos run plans/rolling-restart.toml -- python my_service.py
   chaos run plans/broker-kill.toml --kafka 3.9.2 --out /tmp/kill-on-3.9
   chaos run plans/refresh-rate.toml --quiet --json | jq .verdict
   chaos run --dry-run plans/metadata-storm.toml
@@ -66,6 +67,8 @@ pub(super) struct Arguments {
     /// Show no progress
     #[arg(long, short)]
     quiet: bool,
+    #[command(flatten)]
+    apps: AppArgs,
 }
 
 /// Does it.
@@ -78,7 +81,7 @@ pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Resul
     // Before anything can end the run: what an earlier one has left in the file must not stand for this one.
     let name = arguments.plan.display().to_string();
     file.map_or(Ok(()), |file| junit::begin(file, &name))?;
-    let mut checked = plan::load(&arguments.plan).inspect_err(|error| {
+    let mut checked = arguments.apps.load(&arguments.plan).inspect_err(|error| {
         // Should that fail too: the error itself says more.
         let _ = file.map(|file| junit::write(file, &unfinished(&name, &error.to_string())));
     })?;

@@ -13,8 +13,8 @@ use bollard::container::{AttachContainerResults, LogOutput};
 use bollard::errors::Error;
 use bollard::models::{ContainerCreateBody, HostConfig, HostConfigLogConfig};
 use bollard::query_parameters::{
-    AttachContainerOptionsBuilder, CreateContainerOptionsBuilder, InspectContainerOptions, StartContainerOptions,
-    WaitContainerOptionsBuilder,
+    AttachContainerOptionsBuilder, CreateContainerOptionsBuilder, InspectContainerOptions, KillContainerOptionsBuilder,
+    StartContainerOptions, WaitContainerOptionsBuilder,
 };
 use bytes::Bytes;
 use futures_util::stream::BoxStream;
@@ -89,11 +89,24 @@ impl GuestHost {
     /// # Errors
     /// The engine's, also if a guest of that name runs for another process.
     pub async fn start(&self, request: &GuestRequest) -> Result<Guest, ClusterError> {
+        self.create(request, self.body(request)).await
+    }
+
+    /// The same for an application. `command` replaces the image's entry point and arguments, unless it is empty. An init process forwards
+    /// signals, which a program with PID 1 would otherwise ignore by default.
+    pub(crate) async fn start_application(&self, request: &GuestRequest, command: &[String]) -> Result<Guest, ClusterError> {
+        let mut body = self.body(request);
+        body.entrypoint = Some(command.to_vec()).filter(|command| !command.is_empty());
+        body.host_config.get_or_insert_default().init = Some(true);
+        self.create(request, body).await
+    }
+
+    async fn create(&self, request: &GuestRequest, body: ContainerCreateBody) -> Result<Guest, ClusterError> {
         let name = self.run.clients_name(&request.group);
         self.remove_left_over(&name).await?;
         let client = self.daemon.client();
         let named = CreateContainerOptionsBuilder::new().name(&name).build();
-        let made = client.create_container(Some(named), self.body(request)).await;
+        let made = client.create_container(Some(named), body).await;
         made.map_err(could_not(format!("create the container {name}")))?;
         let remover = GuestRemover { host: self.clone(), name };
         match self.start_made(&remover).await {
@@ -216,6 +229,19 @@ impl GuestEnd {
 }
 
 impl GuestRemover {
+    /// Sends a signal, such as `SIGTERM`.
+    pub(crate) async fn signal(&self, signal: &str) -> Result<(), ClusterError> {
+        let options = KillContainerOptionsBuilder::new().signal(signal).build();
+        self.host.daemon.client().kill_container(&self.name, Some(options)).await.map_err(could_not(format!("signal {}", self.name)))
+    }
+
+    /// Freezes or thaws all its processes.
+    pub(crate) async fn set_paused(&self, is_paused: bool) -> Result<(), ClusterError> {
+        let (client, name) = (self.host.daemon.client(), &self.name);
+        let changed = if is_paused { client.pause_container(name).await } else { client.unpause_container(name).await };
+        changed.map_err(could_not(format!("pause or unpause {name}")))
+    }
+
     /// Removes it, in whatever state it is.
     ///
     /// # Errors

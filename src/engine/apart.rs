@@ -1,11 +1,12 @@
 //! Work beside the producers, on a thread with a runtime of its own: what it costs must not make their records late.
 //!
-//! Not here: what the work is (`requesters`, `consumers`, which are the callers).
+//! Not here: what the work is (`requesters`, `consumers`, `members` and `apps`, which are the callers).
 
 use std::thread::JoinHandle;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
+use tokio::runtime::Handle;
 use tokio::sync::{oneshot, watch};
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
@@ -106,5 +107,30 @@ impl Drop for Apart {
             // A panic there has been told by the panic hook.
             let _ = thread.join();
         }
+    }
+}
+
+/// A thread for the tasks that supervise processes. Dropping it drops every task, which kills the processes that remain.
+#[derive(Debug)]
+pub(super) struct Thread {
+    pub(super) runtime: Handle,
+    stop: CancellationToken,
+    thread: Option<JoinHandle<()>>,
+}
+
+impl Thread {
+    pub(super) fn start(name: &str) -> std::io::Result<Self> {
+        let (own, stop) = (tokio::runtime::Builder::new_current_thread().enable_all().build()?, CancellationToken::new());
+        let (runtime, stopped) = (own.handle().clone(), stop.clone().cancelled_owned());
+        let thread = std::thread::Builder::new().name(name.to_owned()).spawn(move || own.block_on(stopped))?;
+        Ok(Self { runtime, stop, thread: Some(thread) })
+    }
+}
+
+impl Drop for Thread {
+    fn drop(&mut self) {
+        self.stop.cancel();
+        // The panic hook has reported any panic.
+        let _ = self.thread.take().map(JoinHandle::join);
     }
 }

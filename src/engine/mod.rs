@@ -4,6 +4,7 @@
 //! [`FactSink`]. Not here: when records are due and what they hold (`load`), what facts mean (`analyze`). `run` calls it through `workload`.
 
 mod apart;
+mod apps;
 pub mod consumers;
 #[cfg(test)]
 pub(crate) mod fixtures;
@@ -19,6 +20,7 @@ pub mod recorder;
 pub mod registry;
 pub mod requesters;
 mod schedule;
+pub mod wire;
 pub(crate) mod workload;
 
 use std::fmt::Debug;
@@ -198,12 +200,23 @@ pub enum EngineError {
         /// Whether the plan must change.
         is_plan_fault: bool,
     },
+    /// An application, or the proxy of a group, cannot be started.
+    #[error("`{app}`: {reason}")]
+    #[non_exhaustive]
+    App {
+        /// Its name.
+        app: String,
+        /// What happened.
+        reason: String,
+        /// Whether the plan or the command line must change.
+        is_plan_fault: bool,
+    },
 }
 
 impl EngineError {
     /// Whether the plan is at fault, as opposed to the environment (exit codes 2 and 3).
     #[must_use]
     pub fn is_plan_fault(&self) -> bool {
-        matches!(self, Self::Config { .. } | Self::ConsumerGroup { is_plan_fault: true, .. })
+        matches!(self, Self::Config { .. } | Self::ConsumerGroup { is_plan_fault: true, .. } | Self::App { is_plan_fault: true, .. })
     }
 }

@@ -1,15 +1,16 @@
 //! `[[producers]]` as workloads: one per group, on the [`Engine`] that the group names.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use futures_util::future::BoxFuture;
 
-use super::workload::{Starting, Workload, Workloads};
+use super::wire::{self, Role, Wire};
+use super::workload::{Setting, Starting, Workload, Workloads};
 use super::{Engine, EngineContext, EngineError, Stage, registry};
-use crate::clock::Clock;
 use crate::cluster::load_bootstrap;
-use crate::cluster::runtime::{Capability, Deployment};
+use crate::cluster::runtime::Capability;
 use crate::ids::{BrokerId, HostPort};
+use crate::member::control::Control;
 use crate::plan::Scenario;
 use crate::plan::model::{EngineKind, Plan, ProducerGroup};
 use crate::record::fact::{GroupInfo, RunStarted};
@@ -19,12 +20,21 @@ struct Producers<'a> {
     plan: &'a Plan,
     group: &'a ProducerGroup,
     engine: Arc<dyn Engine>,
+    is_observed: bool,
+    wire: OnceLock<Wire>,
 }
 
-pub(super) fn workloads(plan: &Plan) -> Workloads<'_> {
-    let transactions = Scenario::of(plan).transactions;
+pub(super) fn workloads<'a>(plan: &'a Plan) -> Workloads<'a> {
+    let Scenario { transactions, observed, .. } = Scenario::of(plan);
     let engine = |group: &ProducerGroup| registry::with_transactions(group.engine, transactions.get(&group.name).copied());
-    plan.producers.iter().map(|group| Ok(Box::new(Producers { plan, group, engine: engine(group)? }) as _)).collect()
+    let workload = |group: &'a ProducerGroup, engine| Producers {
+        plan,
+        group,
+        engine,
+        is_observed: observed.contains(&group.name),
+        wire: OnceLock::new(),
+    };
+    plan.producers.iter().map(|group| Ok(Box::new(workload(group, engine(group)?)) as _)).collect()
 }
 
 impl Workload for Producers<'_> {
@@ -36,12 +46,19 @@ impl Workload for Producers<'_> {
         if self.group.engine == EngineKind::Java { &[Capability::ClientContainers] } else { &[] }
     }
 
-    fn prepare<'a>(&'a self, cluster: &'a dyn Deployment, clock: &'a Clock) -> BoxFuture<'a, Result<(), EngineError>> {
-        // The public `Stage` requires a host for containers; `needs` has rejected the Java engine if there is none.
-        let Some(guests) = cluster.guests() else { return Box::pin(async { Ok(()) }) };
-        let (bootstrap, kafka) = (load_bootstrap(cluster.nodes()), self.plan.cluster.kafka.clone());
-        let stage = Stage { clock: clock.clone(), bootstrap, access: cluster.access(), seed: self.plan.seed, kafka, guests };
-        Box::pin(async move { self.engine.prepare(self.group, &stage).await })
+    fn prepare<'a>(&'a self, Setting { cluster, clock, .. }: Setting<'a>) -> BoxFuture<'a, Result<(), EngineError>> {
+        Box::pin(async move {
+            let (mut bootstrap, mut access, seed) = (load_bootstrap(cluster.nodes()), cluster.access(), self.plan.seed);
+            if self.is_observed {
+                let role = if self.group.engine == EngineKind::Native { Role::Complete } else { Role::ForeignProducers };
+                let wire = Wire::start(cluster, &self.group.name, role, seed, clock)?;
+                (bootstrap, access) = (self.wire.get_or_init(|| wire).bootstrap(None)?, access.behind_proxy());
+            }
+            // The public `Stage` requires a host for containers; `needs` has rejected the Java engine if there is none.
+            let Some(guests) = cluster.guests() else { return Ok(()) };
+            let stage = Stage { clock: clock.clone(), bootstrap, access, seed, kafka: self.plan.cluster.kafka.clone(), guests };
+            self.engine.prepare(self.group, &stage).await
+        })
     }
 
     fn describe(&self, run: &mut RunStarted) {
@@ -50,7 +67,15 @@ impl Workload for Producers<'_> {
         run.groups.push(GroupInfo { name: self.group.name.clone(), engine, producers: self.group.count, share: self.group.share });
     }
 
+    fn register(&self, control: &mut Control) {
+        self.wire.get().into_iter().for_each(|wire| wire.register(control));
+    }
+
     fn start<'a>(&'a self, _: &'a [(BrokerId, HostPort)], context: &'a EngineContext) -> Starting<'a> {
-        self.engine.start(self.group, context)
+        let Some(wire) = self.wire.get() else { return self.engine.start(self.group, context) };
+        Box::pin(async move {
+            let context = EngineContext { bootstrap: wire.bootstrap(None)?, security: context.security.split().1, ..context.clone() };
+            Ok(wire::observed(self.engine.start(self.group, &context).await?, vec![wire.clone()], &context))
+        })
     }
 }

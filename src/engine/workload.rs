@@ -3,11 +3,13 @@
 //! `run` drives it without knowing the kinds. A kind is a module that implements [`Workload`], and one entry in [`KINDS`].
 
 use std::fmt::Debug;
+use std::path::Path;
 
 use futures_util::future::BoxFuture;
 
-use super::{EngineContext, EngineError, GroupHandle, consumers, members, producers, requesters};
+use super::{EngineContext, EngineError, GroupHandle, apps, consumers, members, producers, requesters};
 use crate::clock::Clock;
+use crate::cluster::RunId;
 use crate::cluster::runtime::{Capability, Deployment};
 use crate::ids::{BrokerId, HostPort};
 use crate::member::control::Control;
@@ -15,13 +17,24 @@ use crate::plan::model::Plan;
 use crate::record::fact::RunStarted;
 
 /// Every kind, in start order. Readers come first, so that they see the first record arrive.
-const KINDS: &[fn(&Plan) -> Workloads<'_>] = &[consumers::workloads, members::workloads, producers::workloads, requesters::workloads];
+const KINDS: &[fn(&Plan) -> Workloads<'_>] =
+    &[consumers::workloads, members::workloads, apps::workloads, producers::workloads, requesters::workloads];
 
 /// Workloads of a plan, with an error in place of each one that this build cannot run.
 pub(crate) type Workloads<'a> = Vec<Result<Box<dyn Workload + 'a>, EngineError>>;
 
 /// A workload that is starting.
 pub(crate) type Starting<'a> = BoxFuture<'a, Result<Box<dyn GroupHandle>, EngineError>>;
+
+/// What a workload may use before the start time of the load is fixed.
+#[derive(Clone, Copy)]
+pub(crate) struct Setting<'a> {
+    pub(crate) cluster: &'a dyn Deployment,
+    pub(crate) clock: &'a Clock,
+    pub(crate) run: &'a RunId,
+    /// The run's directory.
+    pub(crate) folder: &'a Path,
+}
 
 /// Clients that start and stop together.
 pub(crate) trait Workload: Debug + Send + Sync {
@@ -35,8 +48,8 @@ pub(crate) trait Workload: Debug + Send + Sync {
         &[]
     }
 
-    /// Does slow set-up before the start time of the load is fixed. Sends no load, and may be cancelled.
-    fn prepare<'a>(&'a self, _cluster: &'a dyn Deployment, _clock: &'a Clock) -> BoxFuture<'a, Result<(), EngineError>> {
+    /// Does slow set-up before the start time of the load is fixed. May be cancelled.
+    fn prepare<'a>(&'a self, _setting: Setting<'a>) -> BoxFuture<'a, Result<(), EngineError>> {
         Box::pin(async { Ok(()) })
     }
 

@@ -25,7 +25,7 @@ impl Watch {
     pub(super) async fn find_coordinator(&self, target: Target, members: &Control) -> Result<Target, TargetError> {
         let (key_type, key) = match Coordinator::of(&target) {
             None => return Ok(target),
-            Some(Coordinator::Group(group)) => (KeyType::Group, members.0.get(group).map_or(group, |group| group.id()).to_owned()),
+            Some(Coordinator::Group(group)) => (KeyType::Group, members.groups.get(group).map_or(group, |group| group.id()).to_owned()),
             Some(Coordinator::Transaction(group, index)) => (KeyType::Transaction, format!("{group}-{index}")),
         };
         let find = || async {

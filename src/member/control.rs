@@ -1,4 +1,4 @@
-//! What steps can do to the members of a run's consumer groups.
+//! What steps can do to a run's consumer group members, applications and proxies.
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;
@@ -8,6 +8,7 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 
 use crate::clock::Moment;
+use crate::cluster::relay::Proxy;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Act {
@@ -42,12 +43,15 @@ pub(crate) trait Members: Debug + Send + Sync {
     fn stable_since(&self, since: Moment) -> Result<(), String>;
 }
 
-/// All groups by name.
+/// By the name of the group or application.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Control(pub(crate) BTreeMap<String, Arc<dyn Members>>);
+pub(crate) struct Control {
+    pub(crate) groups: BTreeMap<String, Arc<dyn Members>>,
+    pub(crate) proxies: BTreeMap<String, Arc<Proxy>>,
+}
 
 impl Control {
     pub(crate) fn stable_since(&self, since: Moment) -> Result<(), String> {
-        self.0.iter().try_for_each(|(name, group)| group.stable_since(since).map_err(|why| format!("group `{name}`: {why}")))
+        self.groups.iter().try_for_each(|(name, group)| group.stable_since(since).map_err(|why| format!("group `{name}`: {why}")))
     }
 }

@@ -83,8 +83,14 @@ impl Launcher {
     }
 }
 
-fn pid_of(child: &Child) -> Option<Pid> {
+pub(crate) fn pid_of(child: &Child) -> Option<Pid> {
     Pid::from_raw(child.id()?.try_into().ok()?)
+}
+
+/// Whether the kernel reports that a child has stopped or continued since the last call.
+pub(crate) fn has_changed_state(child: &Child) -> bool {
+    let options = WaitIdOptions::STOPPED | WaitIdOptions::CONTINUED | WaitIdOptions::NOHANG;
+    pid_of(child).is_some_and(|pid| matches!(waitid(WaitId::Pid(pid), options), Ok(Some(_))))
 }
 
 impl Process {
@@ -104,11 +110,9 @@ impl Process {
         }
     }
 
-    /// Whether the kernel reports that a child has stopped or continued since the last call. Containers use [`SIGNAL_CONFIRMED`].
+    /// See [`has_changed_state`]. Containers use [`SIGNAL_CONFIRMED`].
     pub(crate) fn has_changed_state(&self) -> bool {
-        let Handle::Local(child) = &self.handle else { return false };
-        let options = WaitIdOptions::STOPPED | WaitIdOptions::CONTINUED | WaitIdOptions::NOHANG;
-        pid_of(child).is_some_and(|pid| matches!(waitid(WaitId::Pid(pid), options), Ok(Some(_))))
+        matches!(&self.handle, Handle::Local(child) if has_changed_state(child))
     }
 
     /// Waits for the exit code, which is 128 plus the signal for a process that one has ended.

@@ -8,6 +8,7 @@
 //! Not here: running anything. Called by `cli` and `run`; `step` reads the arguments of steps; everything else reads only [`model`].
 
 pub(crate) mod check;
+pub(crate) mod command;
 pub(crate) mod consumer_config;
 pub(crate) mod describe;
 mod diagnostic;
@@ -23,6 +24,7 @@ pub mod schema;
 pub(crate) mod secret;
 pub mod show;
 pub(crate) mod show_groups;
+pub(crate) mod suite;
 mod syntax;
 pub mod template;
 pub mod timeline;
@@ -37,6 +39,7 @@ use sha2::{Digest, Sha256};
 
 use crate::ids::HostPort;
 
+pub(crate) use command::command_app;
 pub use diagnostic::Problems;
 pub use problem::{Problem, Severity};
 pub(crate) use scenario::Scenario;
@@ -90,13 +93,17 @@ impl PlanError {
 /// # Errors
 /// If the file cannot be read, or has problems that are more than warnings.
 pub fn load(path: &Path) -> Result<Checked, PlanError> {
+    Ok(parse(&path.display().to_string(), &text_of(path)?)?)
+}
+
+/// The text of a plan file, without the secrets in its comments.
+pub(crate) fn text_of(path: &Path) -> Result<String, PlanError> {
     let unreadable = |source| PlanError::Unreadable { path: path.to_owned(), source };
     let bytes = std::fs::metadata(path).map_err(unreadable)?.len();
     if bytes > PLAN_BYTES_MAX {
         return Err(unreadable(io::Error::other(format!("the file has {bytes} bytes; the limit is {PLAN_BYTES_MAX}"))));
     }
-    let text = std::fs::read_to_string(path).map_err(unreadable)?;
-    Ok(parse(&path.display().to_string(), &secret::mask_comments(&text))?)
+    Ok(secret::mask_comments(&std::fs::read_to_string(path).map_err(unreadable)?))
 }
 
 /// Checks the text of a plan; `path` is what problems call it.

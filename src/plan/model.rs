@@ -2,6 +2,7 @@
 //!
 //! Made by `plan::check` alone; read by every later stage. Nothing here can be wrong in a way that `check` finds.
 
+mod apps;
 mod client_links;
 mod consumers;
 mod engine;
@@ -16,6 +17,7 @@ mod step;
 mod topic_change;
 mod window;
 
+pub(crate) use apps::AppSpec;
 pub use client_links::ClientLinks;
 pub use consumers::ConsumerGroup;
 pub use engine::EngineKind;

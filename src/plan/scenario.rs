@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::model::{Action, GroupSpec, Plan, TransactionSpec};
+use super::model::{Action, AppSpec, GroupSpec, Plan, TransactionSpec};
 use crate::step::{self, Timed};
 
 /// What a plan holds beyond the fields of [`Plan`].
@@ -12,6 +12,9 @@ pub(crate) struct Scenario {
     /// One for each of `Plan::steps`, in the same order.
     pub(crate) steps: Vec<Timed>,
     pub(crate) groups: Vec<GroupSpec>,
+    pub(crate) apps: Vec<AppSpec>,
+    /// The producer and consumer groups with `observe = "wire"`.
+    pub(crate) observed: Vec<String>,
     /// By the name of the producer group.
     pub(crate) transactions: BTreeMap<String, TransactionSpec>,
     pub(crate) outage_threshold: Option<Duration>,

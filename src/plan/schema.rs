@@ -150,6 +150,6 @@ mod tests {
         for id in ["cluster", "topic", "producers", "closed", "phases", "step", "kill", "rolling", "repeat", "wait", "expect"] {
             assert_eq!(definitions[id]["additionalProperties"], json!(false), "{id}");
         }
-        assert_eq!(schema["required"], json!(["name", "producers"]));
+        assert_eq!(schema["required"], json!(["name"]));
     }
 }

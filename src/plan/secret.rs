@@ -46,6 +46,31 @@ pub(super) fn is_secret(name: &str) -> bool {
     has_secret_ending(name) || holds_secret(name) && !name.ends_with("password.env") && !name.ends_with("password.file")
 }
 
+/// Whether the next argument of a command is a secret, as after `--password`.
+fn is_secret_option(word: &str) -> bool {
+    word.starts_with('-') && !word.contains('=') && is_secret(word)
+}
+
+/// A command as it may be printed.
+pub(super) fn mask_command(command: &[String]) -> Vec<String> {
+    let is_value = |at: usize| at > 0 && is_secret_option(&command[at - 1]);
+    command.iter().enumerate().map(|(at, word)| if is_value(at) { MASK.to_owned() } else { mask_text(word) }).collect()
+}
+
+/// The secrets in a command and its environment.
+pub(super) fn of_invocation(command: &[String], env: &BTreeMap<String, String>) -> Vec<String> {
+    let masked = mask_command(command).into_iter().chain(mask_properties(env).into_values());
+    let hidden = |(text, masked): (&String, String)| {
+        // Except for a whole value, masking preserves byte offsets.
+        let differs = |at: &usize| text.as_bytes()[*at] != masked.as_bytes()[*at];
+        if masked == MASK {
+            return Some(text.clone());
+        }
+        Some(text.get((0..text.len()).find(differs)?..=(0..text.len()).rfind(differs)?)?.to_owned())
+    };
+    command.iter().chain(env.values()).zip(masked).filter_map(hidden).collect()
+}
+
 /// Properties as they may be printed.
 pub(super) fn mask_properties(config: &BTreeMap<String, String>) -> BTreeMap<&str, String> {
     config.iter().map(|(name, value)| (name.as_str(), if is_secret(name) { MASK.to_owned() } else { mask_text(value) })).collect()
@@ -82,7 +107,12 @@ fn collect_scalars(path: &str, value: &Spanned<DeValue<'_>>, scalars: &mut Vec<(
         DeValue::Table(table) => {
             table.iter().for_each(|(key, value)| collect_scalars(&format!("{path}.{}", key.get_ref()), value, scalars));
         }
-        DeValue::Array(items) => items.iter().for_each(|item| collect_scalars(path, item, scalars)),
+        DeValue::Array(items) => {
+            let previous = std::iter::once(None).chain(items.iter().map(|item| item.get_ref().as_str()));
+            for (item, previous) in items.iter().zip(previous) {
+                collect_scalars(previous.filter(|word| is_secret_option(word)).unwrap_or(path), item, scalars);
+            }
+        }
         _ => scalars.push((value.span(), is_secret(path))),
     }
 }
@@ -201,6 +231,14 @@ mod tests {
         for setting in settings() {
             assert_eq!(is_secret(setting.name), holds_secret(setting.name), "{}", setting.name);
         }
+    }
+
+    #[test]
+    fn the_secrets_of_a_command_are_found() {
+        let command = ["run", "--sasl-password", "one", "--token=two", "https://me:three@host/x", "--topic", "t"].map(str::to_owned);
+        let env = BTreeMap::from([("DB_PASSWORD".to_owned(), "four".to_owned()), ("MODE".to_owned(), "fast".to_owned())]);
+        assert_eq!(of_invocation(&command, &env), ["one", "two", "three", "four"]);
+        assert_eq!(mask_plan("command = ['--sasl-password', 'one', 'two']"), "command = ['--sasl-password', '***', 'two']");
     }
 
     proptest! {

@@ -27,12 +27,13 @@ pub fn text(plan: &Plan) -> String {
     lines.push(String::new());
     section(&mut lines, "cluster", cluster(plan));
     section(&mut lines, "topics", topics(&plan.topics));
-    let Scenario { groups, transactions, .. } = Scenario::of(plan);
+    let Scenario { groups, transactions, apps, .. } = Scenario::of(plan);
     let producers = |spec: &ProducerGroup| group(spec).into_iter().chain(transactions.get(&spec.name).map(show_groups::transaction));
     section(&mut lines, "producers", plan.producers.iter().flat_map(producers).collect());
     section(&mut lines, "requesters", plan.requesters.iter().flat_map(requesters).collect());
     section(&mut lines, "consumers", plan.consumers.iter().map(consumer).collect());
     section(&mut lines, "groups", groups.iter().flat_map(show_groups::text).collect());
+    section(&mut lines, "apps", apps.iter().flat_map(show_groups::app_text).collect());
     section(&mut lines, "audit", audit(plan));
     section(&mut lines, "time", time(plan));
     section(&mut lines, "expect", plan.expectations.iter().map(ToString::to_string).collect());
@@ -245,6 +246,8 @@ pub fn json(plan: &Plan) -> Value {
         "consumers": plan.consumers.iter().map(|group| json!({ "name": group.name, "topics": group.topics })).collect::<Vec<_>>(),
         "consumer_groups": scenario.groups.iter().map(show_groups::json).collect::<Vec<_>>(),
         "transactions": transactions,
+        "apps": scenario.apps.iter().map(show_groups::app_json).collect::<Vec<_>>(),
+        "observed": scenario.observed,
         "audit": { "read": if plan.audit.is_on { "all" } else { "none" }, "within_ms": ms(plan.audit.within) },
         "phases": { "steady_at_ms": ms(timeline.steady_at), "steps_at_ms": ms(timeline.steps_at) },
         "steps": timeline.steps.iter().map(|(at, step)| step_json(step, Some(*at))).collect::<Vec<_>>(),

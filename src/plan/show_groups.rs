@@ -1,10 +1,10 @@
-//! Consumer groups and transactions in `chaos plan show`.
+//! Consumer groups, transactions and applications in `chaos plan show`.
 
 use serde_json::{Value, json};
 
 use super::describe::join;
-use super::model::{GroupSpec, TransactionSpec};
-use super::secret::mask_properties;
+use super::model::{AppSpec, GroupSpec, TransactionSpec};
+use super::secret::{mask_command, mask_properties};
 use super::show::{ms, properties};
 use super::units::show_duration;
 
@@ -43,4 +43,24 @@ pub(super) fn json(group: &GroupSpec) -> Value {
 
 pub(super) fn transaction_json(spec: &TransactionSpec) -> Value {
     json!({ "duration_ms": ms(spec.duration), "abort_ratio": spec.abort_ratio, "timeout_ms": ms(spec.timeout) })
+}
+
+/// Arguments are quoted and escaped, since this is what a user reviews before `--allow-exec`.
+pub(crate) fn app_text(app: &AppSpec) -> Vec<String> {
+    let mut lines = vec![format!("{}: {} instance{}", app.name, app.count, if app.count == 1 { "" } else { "s" })];
+    lines.extend(app.image.as_ref().map(|image| format!("  image {image}")));
+    lines.extend((!app.command.is_empty()).then(|| format!("  command {:?}", mask_command(&app.command))));
+    lines.extend((!app.env.is_empty()).then(|| format!("  env {:?}", mask_properties(&app.env))));
+    lines
+}
+
+pub(super) fn app_json(app: &AppSpec) -> Value {
+    json!({
+        "name": app.name,
+        "count": app.count,
+        "command": mask_command(&app.command),
+        "image": app.image,
+        "env": mask_properties(&app.env),
+        "start_within_ms": ms(app.start_within),
+    })
 }

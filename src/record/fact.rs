@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use crate::ids::{BrokerId, LeaderEpoch, PartitionIndex, ProducerIndex, StepNumber, TopicId, TopicName, UpdateVersion};
+pub use crate::record::apps::AppFact;
 pub use crate::record::audit::{AuditCounts, AuditEnded, AuditPair, AuditPartition, EpochStart, LostPlace, LostRecords};
 use crate::record::broker::BrokerSecond;
 pub use crate::record::consumers::{ConsumerInfo, ConsumerSecond};
@@ -349,6 +350,8 @@ pub enum Fact {
     ConsumerSecond(Box<ConsumerSecond>),
     /// An observation of a consumer group or of transactions.
     ConsumerGroup(Box<GroupFact>),
+    /// An observation of an application.
+    App(Box<AppFact>),
     /// A producer's counts over its whole life, told when it ends.
     ProducerTotals {
         /// The group.

@@ -7,6 +7,7 @@
 //!
 //! Not here: what the facts mean (`analyze`), and when the files that need that meaning are written (`report`).
 
+pub(crate) mod apps;
 pub mod audit;
 pub mod broker;
 pub mod consumers;

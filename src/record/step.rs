@@ -132,8 +132,12 @@ impl StepRecord {
         Effect::of(&self.action, &self.target)
     }
 
-    /// Of a step on client links, the one group that it is limited to, if any. `None`: another step.
+    /// Of a step on client links or the protocol, the one group that it is limited to, if any. `None`: another step.
     pub(crate) fn linked_clients(&self) -> Option<Option<&str>> {
+        if self.kind() == Some(StepKind::Protocol) {
+            // "all clients" is no valid name.
+            return self.target.split_once(':').map(|(group, _)| Some(group).filter(|group| !group.contains(' ')));
+        }
         let (sender, _) = self.target.split_once(" -> ").filter(|_| self.kind() == Some(StepKind::Link))?;
         sender.strip_prefix("clients").map(|rest| rest.strip_prefix(" of "))
     }

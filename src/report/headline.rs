@@ -1,11 +1,14 @@
 //! The key numbers of a run, worded once for the terminal, Markdown and HTML.
 
+use crate::analyze::apps::model::App;
 use crate::analyze::findings::{Findings, GroupFinding};
 use crate::analyze::groups::model::ConsumerGroup;
 use crate::analyze::incident::model::Diagnosis;
 use crate::analyze::summary;
 use crate::digits::{bytes, grouped};
+use crate::record::apps::APP_ENGINE;
 use crate::record::groups::TransactionCounts;
+use crate::report::text::apps;
 use crate::report::text::format::{span_ms, span_us};
 
 /// A record is worth a line if it waited twice as long as any outage, and this much more.
@@ -33,9 +36,10 @@ impl Headline {
             all => format!("{met} of {all} expectations"),
         };
         let is_damaged = |counts: crate::record::fact::AuditCounts| counts.lost + counts.duplicated + counts.out_of_order > 0;
-        let is_alarming = findings.totals.ok < findings.totals.due || findings.audit.as_ref().is_some_and(|audit| is_damaged(audit.totals));
+        let is_incomplete = findings.groups.iter().any(|group| group.engine != APP_ENGINE && group.totals.ok < group.totals.due);
+        let is_alarming = is_incomplete || findings.audit.as_ref().is_some_and(|audit| is_damaged(audit.totals));
+        let records = (!summary::has_only_apps(findings)).then(|| Row { label: "Records", text: summary::records(findings), is_alarming });
         let rows = [
-            Some(Row { label: "Records", text: summary::records(findings), is_alarming }),
             groups(&diagnosis.consumer_groups),
             transactions(diagnosis),
             stuck(diagnosis).or_else(|| slowest(findings, diagnosis)),
@@ -43,8 +47,16 @@ impl Headline {
             Some(metadata(findings, diagnosis)),
             consumers(findings, diagnosis),
         ];
-        Self { qualifier, rows: rows.into_iter().flatten().collect() }
+        Self { qualifier, rows: records.into_iter().chain(diagnosis.apps.iter().flat_map(app)).chain(rows.into_iter().flatten()).collect() }
     }
+}
+
+/// A group behind the proxy has its counts in the other rows.
+fn app(app: &App) -> Vec<Row> {
+    let (text, is_alarming) = apps::sentence(app);
+    let resumed = apps::resumed(app).map(|text| Row { label: "Offsets", text, is_alarming: false });
+    let own = [Row { label: "Application", text, is_alarming }].into_iter().chain(resumed).filter(|_| app.is_process());
+    own.chain(app.bugs.iter().map(|bug| Row { label: "Client bug", text: bug.evidence.clone(), is_alarming: true })).collect()
 }
 
 fn stuck(diagnosis: &Diagnosis) -> Option<Row> {

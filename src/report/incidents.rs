@@ -17,6 +17,9 @@ pub(super) fn write(folder: &Path, diagnosis: &Diagnosis) -> Result<()> {
         let rows = diagnosis.incidents.iter().flat_map(Incident::rows).filter(Incident::is_of_group);
         replace_table(&folder.join("group-incidents.csv"), COLUMNS, rows.map(|row| cells(&row)))?;
     }
+    if !diagnosis.apps.is_empty() {
+        super::app_files::write(folder, &diagnosis.apps)?;
+    }
     replace_table(&folder.join(INCIDENTS), COLUMNS, diagnosis.incidents.iter().map(cells))
 }
 

@@ -4,6 +4,7 @@
 //!
 //! Nothing is computed here that `analyze` could compute. Used by `run/` (live) and by `chaos report` (from the file).
 
+mod app_files;
 pub mod compare;
 pub mod exposition;
 mod group_files;
@@ -15,5 +16,6 @@ pub mod junit;
 pub(crate) mod markdown;
 pub mod replay;
 pub mod results;
+pub(crate) mod scorecard;
 pub(crate) mod summary;
 pub mod text;

@@ -27,7 +27,7 @@ use super::phases::Phases;
 use super::requests::REQUESTS;
 use super::steps::StepFacts;
 use super::stop::{Stop, StopCause};
-use super::{RunError, audit, brokers, capabilities, layers, requests, scope, started, topics};
+use super::{RunError, audit, brokers, capabilities, layers, permission, requests, scope, started, topics};
 use crate::analyze::expectation_fact;
 use crate::audit::Ledger;
 use crate::audit::ledger::RECORDS_MAX;
@@ -36,7 +36,7 @@ use crate::cluster::runtime::{self, Deployment, Runtime};
 use crate::cluster::{self, ClusterError, Progress, Relay, RunId, SavedLog, SavedLogs, UpOptions};
 use crate::engine::EngineContext;
 use crate::engine::generator::Generator;
-use crate::engine::workload::Workload;
+use crate::engine::workload::{Setting, Workload};
 use crate::fault::{Guards, StepRunner};
 use crate::kafka::admin::Admin;
 use crate::member::control::Control;
@@ -111,6 +111,7 @@ pub(super) enum Source<'a> {
 
 /// [`run`] on any runtime: `source` takes the place of [`Request::lent`].
 pub(super) async fn run_on(source: Source<'_>, request: &Request, screen: &Screen, clock: &Clock, stop: &Stop) -> Result<Ended, RunError> {
+    permission::check(&request.plan)?;
     let mut warnings = request.warnings.clone();
     let workloads = started::workloads(&request.plan, &mut warnings)?;
     capabilities::check(&request.plan, |capability| match &source {
@@ -291,7 +292,8 @@ impl Run<'_> {
         if let Some(relay) = cluster.relay() {
             relay.set_consumers(plan.consumers.iter().map(|consumer| consumer.name.clone()));
         }
-        try_join_all(self.workloads.iter().map(|workload| workload.prepare(cluster, self.clock))).await?;
+        let setting = Setting { cluster, clock: self.clock, run: &self.id, folder: self.folder.path() };
+        try_join_all(self.workloads.iter().map(|workload| workload.prepare(setting))).await?;
         Ok(())
     }
 

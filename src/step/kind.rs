@@ -28,7 +28,7 @@ impl Effect {
     /// The effect of a recorded step. A kind that this version does not know counts as an admin change.
     pub(crate) fn of(action: &str, target: &str) -> Self {
         match StepKind::named(action) {
-            Some(StepKind::Link) if target.ends_with(" none") => Self::Repair(NodeEffect::Unchanged),
+            Some(StepKind::Link | StepKind::Protocol) if target.ends_with(" none") => Self::Repair(NodeEffect::Unchanged),
             Some(StepKind::Limit) if target.trim_end_matches(')').split(", ").all(|limit| limit.ends_with(" none")) => {
                 Self::Repair(NodeEffect::Unchanged)
             }

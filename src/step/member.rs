@@ -1,4 +1,4 @@
-//! The forms of `kill`, `stop`, `start`, `pause`, `unpause`, `restart` and `rolling` that act on consumer group members.
+//! The forms of `kill`, `stop`, `start`, `pause`, `unpause`, `restart` and `rolling` that act on consumer group members and applications.
 //!
 //! They need no undo, because every member ends with the load.
 
@@ -8,7 +8,8 @@ use super::wait::{self, Until};
 use crate::member::control::{Act, ActError, Members};
 
 const NAME_OF_MEMBER: Kind = Kind::Text { what: "GROUP/NUMBER in quotes", pattern: "^[A-Za-z0-9._-]+/[0-9]+$" };
-pub(super) const MEMBER: Key = key("member", NAME_OF_MEMBER, Optional, "member = \"billing/0\"", "Consumer group member.");
+pub(super) const MEMBER: Key =
+    key("member", NAME_OF_MEMBER, Optional, "member = \"billing/0\"", "Consumer group member or application instance.");
 pub(super) const NODE_OR_MEMBER: &[OneOf] = &[OneOf { keys: &["broker", "node", "member"], required: true }];
 
 /// The usual time for a group to become stable after a restart.
@@ -114,7 +115,7 @@ pub(super) fn read_rolling(
 }
 
 pub(super) fn group_of(step: &Attempt, name: &str) -> Result<Arc<dyn Members>, Outcome> {
-    step.hands.members.0.get(name).cloned().ok_or_else(|| Outcome::Failed(format!("consumer group `{name}` is not running")))
+    step.hands.members.groups.get(name).cloned().ok_or_else(|| Outcome::Failed(format!("`{name}` is not running")))
 }
 
 /// The operating system confirms a signal, and a member's first event its start. Only a start lets the next step begin before that.

@@ -20,6 +20,7 @@ mod operation;
 mod pause;
 mod prelude;
 mod process;
+mod protocol;
 mod public;
 mod reassign;
 mod recreate_topic;
@@ -65,4 +66,5 @@ kind::table! {
     }
     DeleteRecords = delete_records::KIND,
     Scale = scale::KIND,
+    Protocol = protocol::KIND,
 }

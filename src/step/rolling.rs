@@ -13,7 +13,7 @@ static KEYS: Table = arguments(
     &[
         key("restart", HOW, Default("kill"), "restart = \"stop\"", "Shutdown method."),
         key("brokers", Kind::Brokers, Default("all"), "brokers = [1, 2, 3]", "Brokers in restart order. \"all\" uses ID order."),
-        key("group", NAME, Optional, "group = \"billing\"", "Consumer group whose members restart, instead of brokers."),
+        key("group", NAME, Optional, "group = \"billing\"", "Consumer group or application whose members restart, instead of brokers."),
         GRACE,
         DOWN,
         key("then", CONDITION, Optional, "then = \"isr-full\"", "Condition to wait for after each restart. Default: no wait."),

@@ -5,7 +5,7 @@ use super::prelude::*;
 use super::process::GRACE;
 use crate::member::control::Act;
 
-const GROUP: Key = key("group", NAME, Required, "group = \"billing\"", "Consumer group.");
+const GROUP: Key = key("group", NAME, Required, "group = \"billing\"", "Consumer group or application.");
 const TO: Key = key("to", Kind::Integer { min: 0, max: MEMBERS_MAX }, Required, "to = 3", "New number of members.");
 static KEYS: Table =
     arguments("`scale`", "scale", "Adds group members, or stops those with the highest numbers.", &[GROUP, TO, GRACE], &[]);

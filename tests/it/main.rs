@@ -12,6 +12,7 @@ mod documents;
 mod groups;
 mod licences;
 mod page;
+mod plan_apps;
 mod plan_check;
 mod plan_command;
 mod plan_docs;

@@ -20,7 +20,7 @@ const ALLOWED: [(&str, &[&str]); 22] = [
     ("digits", &[]),
     ("record", &["step::Effect", "step::StepKind"]),
     ("plan", &["step"]),
-    ("step", &["plan", "fault", "cluster", "kafka::admin", "member::control"]),
+    ("step", &["plan", "fault", "cluster", "kafka::admin", "kafka::proxy", "member::control"]),
     ("member", &["cluster", "load::payload", "plan::model", "record::groups"]),
     ("kafka", &[]),
     ("cluster", &["kafka", "plan::model"]),
@@ -48,6 +48,7 @@ const ALLOWED: [(&str, &[&str]); 22] = [
         &[
             "record",
             "plan::model",
+            "plan::command",
             "plan::parse",
             "plan::Scenario",
             "plan::units",
@@ -85,15 +86,16 @@ const ALLOWED: [(&str, &[&str]); 22] = [
 ];
 
 /// The same inside `kafka`: the wire knows nobody, the core no sockets.
-const ALLOWED_IN_KAFKA: [(&str, &[&str]); 8] = [
+const ALLOWED_IN_KAFKA: [(&str, &[&str]); 9] = [
     ("wire", &[]),
     ("event", &["wire"]),
     ("metadata", &["wire"]),
     ("core", &["wire", "event", "metadata"]),
     ("net", &["wire", "event", "metadata", "core"]),
     ("admin", &["wire", "metadata", "net"]),
+    ("proxy", &["wire"]),
     ("raft", &["wire", "net", "admin"]),
-    ("mod", &["wire", "event", "metadata", "core", "net", "admin", "raft"]),
+    ("mod", &["wire", "event", "metadata", "core", "net", "admin", "proxy", "raft"]),
 ];
 
 #[test]

@@ -6,6 +6,7 @@
 #![allow(clippy::print_stderr, reason = "a failed test shows what it waited for")]
 
 mod abandoned;
+mod apps;
 mod audit;
 mod cluster;
 mod codecs;

@@ -2,6 +2,7 @@
 
 use super::Unknown;
 use super::cut::{Cut, count};
+use crate::analyze::apps::model::App;
 use crate::analyze::audit::remarks;
 use crate::plan::model::Audited;
 
@@ -16,7 +17,7 @@ impl Cut<'_> {
             return Err(Unknown::NotWhole(remarks(audit).pop().unwrap_or_default()));
         }
         let counts = audit.counts(group);
-        Ok(count(match what {
+        let of_producers = match what {
             Audited::Found => counts.found,
             Audited::Lost => counts.lost,
             Audited::Duplicated => counts.duplicated,
@@ -24,7 +25,40 @@ impl Cut<'_> {
             Audited::FailedFound => counts.failed_found,
             Audited::IndeterminateFound => counts.indeterminate_found,
             Audited::Corrupt => audit.corrupt,
-            Audited::Foreign => audit.foreign,
-        }))
+            Audited::Foreign => {
+                let of_apps = self.measured.analysis.apps.iter().flat_map(|app| [app.audit.found, app.audit.written_without_ack]);
+                audit.foreign.saturating_sub(of_apps.flatten().sum())
+            }
+        };
+        Ok(count(of_producers + self.of_apps(what)?))
+    }
+
+    /// What the wire can never show of an application is left out, unless there is no other group.
+    fn of_apps(&self, what: Audited) -> Result<u64, Unknown> {
+        let (mut sum, mut is_counted) = (0, self.groups().next().is_none());
+        for group in self.groups() {
+            let Some(App { name, audit, .. }) = self.measured.analysis.apps.process(&group.name) else {
+                is_counted = true;
+                continue;
+            };
+            let why = || {
+                audit
+                    .not_audited
+                    .clone()
+                    .unwrap_or_else(|| format!("`{name}` may have sent written records again, and does not report its values"))
+            };
+            let required = |count: Option<u64>| count.map(Some).ok_or_else(|| Unknown::NotWhole(why()));
+            let count = match what {
+                Audited::Found => required(audit.found)?,
+                Audited::Lost => required(audit.lost)?,
+                Audited::Duplicated => required(audit.duplicated)?,
+                Audited::OutOfOrder => audit.out_of_order,
+                Audited::FailedFound => audit.failed_found,
+                Audited::IndeterminateFound => None,
+                Audited::Corrupt | Audited::Foreign => Some(0),
+            };
+            (sum, is_counted) = (sum + count.unwrap_or(0), is_counted || count.is_some());
+        }
+        if is_counted { Ok(sum) } else { Err(Unknown::NotTold) }
     }
 }

@@ -2,6 +2,8 @@
 
 use super::Unknown;
 use super::cut::{Cut, count, ms};
+use crate::analyze::apps::model::App;
+use crate::analyze::findings::GroupFinding;
 use crate::analyze::load::{GroupLoad, merged};
 use crate::plan::model::{Fate, Quantile, Since};
 use crate::record::fact::Totals;
@@ -16,7 +18,7 @@ pub(super) struct Latencies {
 
 impl Cut<'_> {
     pub(super) fn records(&self, fate: Fate) -> Result<f64, Unknown> {
-        let totals = self.totals()?;
+        let totals = self.totals(fate)?;
         Ok(count(match fate {
             Fate::Due => totals.due,
             Fate::Sent => totals.sent,
@@ -27,13 +29,13 @@ impl Cut<'_> {
     }
 
     pub(super) fn failed_percent(&self) -> Result<f64, Unknown> {
-        let totals = self.totals()?;
+        let totals = self.totals(Fate::Indeterminate)?;
         let known = totals.ok + totals.failed + totals.indeterminate;
         if known == 0 { Err(Unknown::NotSeen) } else { Ok(100.0 * count(totals.failed) / count(known)) }
     }
 
     pub(super) fn ok_per_second(&self) -> Result<f64, Unknown> {
-        Ok(count(self.totals_of_seconds()?.ok) / self.seconds_of_load()?)
+        Ok(count(self.totals_of_seconds(Fate::Ok)?.ok) / self.seconds_of_load()?)
     }
 
     pub(super) fn latency(&self, since: Since, quantile: Quantile) -> Result<f64, Unknown> {
@@ -45,18 +47,25 @@ impl Cut<'_> {
         latency.as_ref().and_then(|latency| of(latency, quantile)).ok_or(Unknown::NotSeen)
     }
 
-    fn totals(&self) -> Result<Totals, Unknown> {
-        if !self.is_whole()? {
-            return self.totals_of_seconds();
-        }
-        let mut sum = Totals::default();
-        self.groups().for_each(|group| sum.add(&group.totals));
-        self.groups().next().map(|_| sum).ok_or(Unknown::NotSeen)
+    /// The groups that count records of this fate. Of an application the wire shows only acknowledgements, and its own output failures.
+    fn counting(&self, fate: Fate) -> Result<Vec<&GroupFinding>, Unknown> {
+        let counts = |app: &App| fate == Fate::Ok || (fate == Fate::Failed && app.is_verifiable());
+        let groups: Vec<_> = self.groups().filter(|group| self.measured.analysis.apps.process(&group.name).is_none_or(counts)).collect();
+        if groups.is_empty() { Err(if self.groups().next().is_some() { Unknown::NotTold } else { Unknown::NotSeen }) } else { Ok(groups) }
     }
 
-    fn totals_of_seconds(&self) -> Result<Totals, Unknown> {
+    fn totals(&self, fate: Fate) -> Result<Totals, Unknown> {
+        if !self.is_whole()? {
+            return self.totals_of_seconds(fate);
+        }
+        let mut sum = Totals::default();
+        self.counting(fate)?.iter().for_each(|group| sum.add(&group.totals));
+        Ok(sum)
+    }
+
+    fn totals_of_seconds(&self, fate: Fate) -> Result<Totals, Unknown> {
         let is_in = self.selection()?.parts()?;
-        let loads = self.groups().filter_map(|group| self.measured.analysis.loads.get(&group.name));
+        let loads = self.counting(fate)?.into_iter().filter_map(|group| self.measured.analysis.loads.get(&group.name));
         let mut parts = loads.flat_map(GroupLoad::parts).filter(|(part, _)| is_in(*part)).peekable();
         parts.peek().ok_or(Unknown::NotSeen)?;
         let mut sum = Totals::default();

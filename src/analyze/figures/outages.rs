@@ -7,6 +7,7 @@ use super::{Selection, Unknown};
 use crate::analyze::outage::{Hit, Pair};
 use crate::analyze::spread::Spread;
 use crate::plan::model::Point;
+use crate::record::apps::owner_of;
 use crate::record::files::millis;
 
 /// The outages of a cut.
@@ -45,7 +46,8 @@ impl Cut<'_> {
             .filter(|hit| !hit.began_before && selection.leaves_out(step_of(hit), first_due_us(hit)))
             .map(|hit| hit.stretch)
             .collect();
-        let is_of_group = |hit: &Hit| self.group.is_none_or(|name| all.groups.name(all.stretches[hit.stretch].pair.group) == name);
+        let is_of_group =
+            |hit: &Hit| self.group.is_none_or(|name| owner_of(all.groups.name(all.stretches[hit.stretch].pair.group)) == name);
         let mut hits: Vec<&Hit> = (self.measured.hits.iter())
             .filter(|hit| selection.holds_outage(step_of(hit), first_due_us(hit)) && !left_out.contains(&hit.stretch) && is_of_group(hit))
             .collect();

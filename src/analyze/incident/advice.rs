@@ -9,6 +9,7 @@ use crate::analyze::settings::{
     SESSION_TIMEOUT, Settings,
 };
 use crate::ids::{BrokerId, StepNumber};
+use crate::plan::command::{COMMAND_MARK, TOPIC_MARK};
 use crate::plan::model::{Layout, Replication};
 use crate::record::step::StepLedger;
 
@@ -32,10 +33,28 @@ impl Trial {
         let Self { setting, value, changes } = self;
         let command = settings.plan.as_ref().filter(|_| !changes.is_empty()).map(|plan| {
             let changes: Vec<String> = changes.iter().map(|change| quoted(change)).collect();
-            format!("chaos compare {} --vary {}", quoted(&plan.source.path), changes.join(" --along "))
+            format!(
+                "chaos compare {} --vary {}{}",
+                quoted(&plan.source.path),
+                changes.join(" --along "),
+                additions(settings, &plan.source.text)
+            )
         });
         Advice { setting: setting.to_owned(), value, change: change.to_owned(), trade_off: trade_off.to_owned(), command }
     }
+}
+
+/// The options that repeat what the command line added to the plan. It appended their tables, so they come last.
+fn additions(settings: &Settings, text: &str) -> String {
+    let tables = |key| settings.written.get(key).and_then(toml::Value::as_array).map_or(&[][..], Vec::as_slice);
+    let added = |key, mark| tables(key).split_at(tables(key).len().saturating_sub(text.lines().filter(|line| *line == mark).count()));
+    let ((planned, typed), (_, topics)) = (added("apps", COMMAND_MARK), added("topic", TOPIC_MARK));
+    let mut words: Vec<&str> = topics.iter().filter_map(|topic| Some(["--topic", topic.get("name")?.as_str()?])).flatten().collect();
+    words.extend((!planned.is_empty()).then_some("--allow-exec"));
+    if let Some(command) = typed.last().and_then(|app| app.get("command")?.as_array()) {
+        words.extend(std::iter::once("--").chain(command.iter().filter_map(toml::Value::as_str)));
+    }
+    words.iter().map(|word| format!(" {}", quoted(word))).collect()
 }
 
 pub(super) fn change(path: &str, from: impl Display, to: impl Display) -> String {

@@ -8,7 +8,9 @@ use super::model::Cause;
 use crate::analyze::layers::path::{Explainer, Origin, Segment};
 use crate::analyze::outage::{GroupBasis, Hit, Stretch, Stretches};
 use crate::analyze::window::{SECOND_US, StepWindow};
+use crate::record::apps::owner_of;
 use crate::record::step::StepLedger;
+use crate::step::StepKind;
 
 /// A step, or a broker's return to the cluster, can cause stalls for this long.
 const SETTLES_US: i64 = 20 * SECOND_US;
@@ -78,8 +80,9 @@ impl Attribution {
         let mut shares: Vec<Share> = Vec::new();
         for segment in segments {
             let Segment { from_us, until_us, origin, .. } = segment;
-            let episode = self.fault_behind(&segment, group).or_else(|| {
-                let previous = shares.last().and_then(|share| share.episode).filter(|at| self.can_cause(*at, origin));
+            let episode = self.fault_behind(&segment, group).or_else(|| self.step_on_app(&segment, group)).or_else(|| {
+                let is_rebalance = segment.reason.cause == Cause::Rebalance;
+                let previous = shares.last().and_then(|share| share.episode).filter(|at| is_rebalance || self.can_cause(*at, origin));
                 previous.or_else(|| self.unsettled(origin))
             });
             shares.push(Share { stretch, episode, from_us, until_us });
@@ -102,11 +105,27 @@ impl Attribution {
         let can_be_link = matches!(cause, Cause::UnreachableLeader | Cause::SlowBroker | Cause::StaleClientMetadata | Cause::Unknown);
         let mut faults = self.episodes.iter().enumerate().filter(|(_, episode)| {
             let is_in_force = episode.start_us() < segment.until_us && episode.end_us.is_none_or(|end_us| end_us >= segment.origin.time_us);
-            let reaches = || episode.first.linked_clients().is_none_or(|only| can_be_link && only.is_none_or(|only| only == group));
+            let reaches =
+                || episode.first.linked_clients().is_none_or(|only| can_be_link && only.is_none_or(|only| only == owner_of(group)));
             is_in_force && episode.nodes.contains(&node) && episode.is_fault() && reaches()
         });
         let earlier = faults.clone().rfind(|(_, episode)| episode.start_us() <= segment.from_us + IN_FLIGHT_US);
         earlier.or_else(|| faults.next().filter(|_| cause != Cause::Unknown)).map(|(at, _)| at)
+    }
+
+    /// The latest step that acted on the application itself, if the segment is of the kind that such a step causes.
+    fn step_on_app(&self, segment: &Segment, group: &str) -> Option<usize> {
+        let app = owner_of(group);
+        let is_its = |Episode { first, .. }: &Episode| match segment.reason.cause {
+            Cause::ProtocolFault => {
+                first.kind() == Some(StepKind::Protocol) && first.linked_clients().flatten().is_none_or(|only| only == app)
+            }
+            Cause::Rebalance | Cause::MemberDown => first.members().is_some_and(|(name, _)| name == app),
+            _ => false,
+        };
+        let is_recent =
+            |at: usize| segment.from_us <= self.unsettled_until_us[at] && self.episodes[at].start_us() <= segment.from_us + IN_FLIGHT_US;
+        (0..self.episodes.len()).rfind(|at| is_recent(*at) && is_its(&self.episodes[*at]))
     }
 
     fn can_cause(&self, episode: usize, origin: Origin) -> bool {

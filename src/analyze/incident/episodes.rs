@@ -38,6 +38,9 @@ impl Episode {
     /// `kill broker 1`, `link 2 -> 1 black-hole`.
     pub(super) fn name(&self, layers: &Layers) -> String {
         let StepRecord { action, target, .. } = &self.first;
+        if self.first.kind() == Some(StepKind::Protocol) {
+            return format!("{action} {}", target.trim_start_matches("all clients: "));
+        }
         if self.nodes.is_empty() || self.first.kind() == Some(StepKind::Link) || self.first.effect() == Effect::AdminChange {
             return format!("{action} {target}").trim_end().to_owned();
         }

@@ -15,6 +15,7 @@ mod groups;
 pub(crate) mod model;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
 use self::advice::Subject;
 use self::attribution::{Attribution, BACKLOG_US, Share};
@@ -26,6 +27,7 @@ use crate::analyze::layers::stuck::StuckBatch;
 use crate::analyze::layers::words::{because, seconds};
 use crate::analyze::outage::Pair;
 use crate::analyze::summary::capital;
+use crate::record::apps::{app_of_reader, owner_of};
 use crate::record::files::millis;
 use crate::record::layer::Layer;
 use crate::step::Effect;
@@ -130,6 +132,8 @@ fn harmless(name: String, steps: Vec<u32>, start_us: i64, end_us: Option<i64>) -
         explanation: "No producer stalled for longer than the outage threshold.".to_owned(),
         advice: Vec::new(),
         consumer_groups: Vec::new(),
+        apps: BTreeMap::new(),
+        is_of_app: false,
     }
 }
 
@@ -168,13 +172,32 @@ impl Builder<'_> {
         incident
     }
 
-    /// Counts the pairs and explains the longest share.
+    /// Measures the incident for all clients, and for each application alone.
     fn measure(&self, incident: &mut Incident, shares: &[Share], from_us: i64, until_us: i64) {
+        let (all, unmeasured) = (&self.analysis.stretches, incident.clone());
+        for app in self.analysis.apps.iter() {
+            let is_own = |pair: Pair| owner_of(all.groups.name(pair.group)) == app.name;
+            let own: Vec<Share> = shares.iter().filter(|share| is_own(all.stretches[share.stretch].pair)).copied().collect();
+            if !own.is_empty() {
+                self.measure_pairs(
+                    incident.apps.entry(app.name.clone()).or_insert_with(|| Incident { is_of_app: app.is_process(), ..unmeasured.clone() }),
+                    &own,
+                    from_us..until_us,
+                    &is_own,
+                );
+            }
+        }
+        self.measure_pairs(incident, shares, from_us..until_us, &|_| true);
+    }
+
+    /// Counts the pairs and explains the longest share.
+    fn measure_pairs(&self, incident: &mut Incident, shares: &[Share], during: Range<i64>, counts: &dyn Fn(Pair) -> bool) {
         let all = &self.analysis.stretches;
         let pair = |share: &Share| all.stretches[share.stretch].pair;
         let is_open = |share: &&Share| all.stretches[share.stretch].first_ok_us.is_none() && share.until_us == self.analysis.end_us();
         let stalled: BTreeSet<Pair> = shares.iter().map(pair).collect();
-        let unaffected = all.in_use(from_us, until_us, &self.attribution.basis).filter(|pair| !stalled.contains(pair)).count();
+        let unaffected =
+            all.in_use(during.start, during.end, &self.attribution.basis).filter(|pair| counts(*pair) && !stalled.contains(pair)).count();
         (incident.stalled_pairs, incident.total_pairs) = (stalled.len() as u64, (stalled.len() + unaffected) as u64);
         incident.never_recovered = shares.iter().filter(is_open).map(pair).collect::<BTreeSet<_>>().len() as u64;
 
@@ -190,8 +213,13 @@ impl Builder<'_> {
         let Some(main) = segments.iter().filter(|segment| segment.reason.cause == cause).max_by_key(|segment| segment.for_us()) else {
             return;
         };
+        let subject = match (app_of_reader(group), self.analysis.apps.process(group)) {
+            (Some(app), _) => format!("Reads of `{app}` from"),
+            (_, Some(_)) => format!("Writes of `{group}` to"),
+            _ => "Writes to".to_owned(),
+        };
         incident.explanation =
-            format!("Writes to {partition} waited {} s because {}.", seconds(cause_ms * 1_000), because(main.reason, group));
+            format!("{subject} {partition} waited {} s because {}.", seconds(cause_ms * 1_000), because(main.reason, group));
         let could_be_age = |(part, sum_ms): &(Cause, i64)| {
             let depends_on_refresh = matches!(part, Cause::StaleClientMetadata | Cause::StaleBroker | Cause::SlowBroker | Cause::Unknown);
             depends_on_refresh && (*part == cause || *sum_ms > PROMPT_REFRESH_MS)

@@ -7,6 +7,7 @@ use std::ops::Range;
 
 use serde::{Serialize, Serializer};
 
+use crate::analyze::apps::model::App;
 use crate::analyze::consumers::ConsumerError;
 use crate::analyze::groups::model::{ConsumerGroup, Totals};
 use crate::analyze::load::Traffic;
@@ -40,6 +41,7 @@ pub(crate) enum Cause {
     FetchStalled,
     CommittedBeforeProcessing,
     OffsetReset,
+    ProtocolFault,
     None,
     Unknown,
 }
@@ -72,6 +74,7 @@ impl Cause {
             Self::FetchStalled => "fetch stalled",
             Self::CommittedBeforeProcessing => "committed before processing",
             Self::OffsetReset => "offset reset",
+            Self::ProtocolFault => "protocol fault",
             Self::None => "none",
             Self::Unknown => "unknown",
         }
@@ -98,6 +101,7 @@ pub(crate) struct Diagnosis {
     pub(crate) traffic: Traffic,
     pub(crate) consumer_errors: Vec<ConsumerError>,
     pub(crate) consumer_groups: Vec<ConsumerGroup>,
+    pub(crate) apps: Vec<App>,
     /// By producer group or consumer group.
     pub(crate) transactions: BTreeMap<String, TransactionCounts>,
 }
@@ -147,6 +151,12 @@ pub(crate) struct Incident {
     pub(crate) advice: Vec<Advice>,
     /// The longest pause first. If no producer was affected, the fields above describe the first, and `layer` is [`GROUP_LAYER`].
     pub(crate) consumer_groups: Vec<GroupImpact>,
+    /// The incident as each affected application, or group behind the proxy, saw it. `run.json` has this in `apps`.
+    #[serde(skip)]
+    pub(crate) apps: BTreeMap<String, Self>,
+    /// Of an entry in `apps`: it is an application, and gets a row of its own.
+    #[serde(skip)]
+    pub(crate) is_of_app: bool,
 }
 
 pub(crate) const GROUP_LAYER: &str = "consumer_group";
@@ -199,13 +209,15 @@ impl Incident {
         }
     }
 
-    /// Rows for a report: the incident, then each affected group that it does not already describe.
+    /// Rows for a report: the incident, then each affected application and group that it does not already describe.
     pub(crate) fn rows(&self) -> impl Iterator<Item = Self> {
         let groups = self.consumer_groups.iter().map(|impact| {
             let is_named = self.name.split([' ', '/']).skip(2).any(|word| word == impact.name);
             Self { name: if is_named { self.name.clone() } else { format!("{}: {}", impact.name, self.name) }, ..self.seen_by(impact) }
         });
-        (!self.is_of_group()).then(|| self.clone()).into_iter().chain(groups)
+        let apps = self.apps.iter().filter(|(_, own)| own.is_of_app && own.total_pairs < self.total_pairs);
+        let apps = apps.map(|(app, own)| Self { incident: self.incident, name: format!("{app}: {}", self.name), ..own.clone() });
+        (!self.is_of_group()).then(|| self.clone()).into_iter().chain(apps).chain(groups)
     }
 
     /// The breakdown summed by cause, in order of first appearance.

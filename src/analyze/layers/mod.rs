@@ -19,6 +19,7 @@ pub mod findings;
 mod health;
 mod held;
 mod index;
+mod interruptions;
 mod log;
 mod nodes;
 mod order;
@@ -33,7 +34,7 @@ pub(crate) mod words;
 
 use crate::analyze::outage::{GroupBasis, Hit, Stretches};
 use crate::analyze::window::StepWindow;
-use crate::ids::BrokerId;
+use crate::ids::{BrokerId, PartitionIndex, TopicName};
 use crate::record::fact::{Fact, Stamped};
 use crate::record::layer::ControllerChange;
 use crate::record::step::StepLedger;
@@ -66,6 +67,7 @@ pub(crate) struct Layers {
     health: health::Health,
     ends: ends::Ends,
     cost: cost::Cost,
+    interruptions: interruptions::Interruptions,
 }
 
 /// What else an analysis knows.
@@ -112,9 +114,16 @@ impl Layers {
                 self.clients.fold(stamped, &mut self.index);
             }
             Fact::RunStarted(run) => run.groups.iter().for_each(|group| _ = self.index.groups.number(&group.name)),
+            Fact::App(fact) => self.interruptions.fold(stamped.time_us, fact),
             Fact::ProbeSecond(second) => self.cost.fold(second),
             _ => self.clients.fold(stamped, &mut self.index),
         }
+    }
+
+    /// Whether the probes followed a topic.
+    pub(crate) fn has_observed(&self, topic: &TopicName) -> bool {
+        let first = self.index.find_part(topic, PartitionIndex(0));
+        first.is_some_and(|part| self.log.state_at(part, i64::MIN).is_some() || self.log.changes_of(part).next().is_some())
     }
 
     /// What the layers made of each step; nothing where nobody saw the controller's log.

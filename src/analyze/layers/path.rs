@@ -1,6 +1,6 @@
 //! Divides an outage into segments, each with the observed reason why records were not acknowledged.
 //!
-//! Three kinds of evidence are tried in order:
+//! Three kinds of evidence are tried in order, and after the first, what interrupted an application (`interruptions`):
 //!
 //! 1. `blocks`: the partition could not accept writes from any client.
 //! 2. `propagation`: its last change had not reached a broker or the client.
@@ -68,6 +68,11 @@ pub(crate) enum Why {
     Late,
     /// The client does not report which leader it uses.
     Unreported,
+    /// The proxy applied a protocol fault.
+    Injected,
+    Rebalancing,
+    /// The process that had been reading the partition exited or was paused.
+    ProcessDown,
     Unobserved,
 }
 
@@ -97,6 +102,15 @@ pub(crate) struct Reason {
 
 const fn reason(cause: Cause, layer: Layer, node: Option<BrokerId>, why: Why) -> Reason {
     Reason { cause, layer, node, why }
+}
+
+fn interrupted(why: Why) -> Reason {
+    let cause = match why {
+        Why::Rebalancing => Cause::Rebalance,
+        Why::ProcessDown => Cause::MemberDown,
+        _ => Cause::ProtocolFault,
+    };
+    reason(cause, Layer::Delivery, None, why)
 }
 
 const UNOBSERVED: Reason = reason(Cause::Unknown, Layer::Delivery, None, Why::Unobserved);
@@ -218,7 +232,9 @@ impl<'a> Explainer<'a> {
 
     fn walk(&self, wait: Wait, may_borrow: bool) -> Vec<Segment> {
         let end_us = wait.until_us.unwrap_or(self.end_us);
-        let needs_followers = self.settings.waits_for_followers(self.layers.index.group_name(wait.who.group));
+        let group = self.layers.index.group_name(wait.who.group);
+        let needs_followers = self.settings.waits_for_followers(group) && !self.layers.interruptions.needs_only_leader(group);
+        let interruptions = self.layers.interruptions.of(group, &(wait.from_us..end_us));
         let blocks = self.blocks(wait.part, needs_followers);
         let mut walk = Walk {
             explainer: self,
@@ -239,9 +255,21 @@ impl<'a> Explainer<'a> {
                 walk.advance(block.reason, block.origin, block.until_us);
                 continue;
             }
+            let later = interruptions.iter().map(|(during, _)| during.start).filter(|start_us| *start_us > walk.at_us);
+            walk.limit_us = coming.first().map(|block| block.from_us).into_iter().chain(later).fold(end_us, i64::min);
+            if let Some((during, why)) = interruptions.iter().find(|(during, _)| during.contains(&walk.at_us)) {
+                walk.advance(interrupted(*why), Origin::at(None, during.start.max(walk.at_us)), during.end);
+                continue;
+            }
             let changes = self.layers.log.changes_of(wait.part).filter(|change| change.kind != Kind::Other);
             let next_change_us = changes.map(|change| change.made.earliest_us()).find(|made_us| *made_us > walk.at_us);
-            walk.limit_us = coming.first().map(|block| block.from_us).into_iter().chain(next_change_us).fold(end_us, i64::min);
+            walk.limit_us = next_change_us.into_iter().fold(walk.limit_us, i64::min);
+            // A client can back off for long after a protocol fault. That lasts until the partition next changes.
+            let has_changed = self.layers.log.changes_of(wait.part).any(|change| change.made.earliest_us() == walk.at_us);
+            if let Some(last) = walk.segments.last().copied().filter(|last| last.reason.why == Why::Injected && !has_changed) {
+                walk.advance(last.reason, last.origin, end_us);
+                continue;
+            }
             let last = walk.propagate(past);
             walk.deliver(last);
         }

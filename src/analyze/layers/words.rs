@@ -102,6 +102,7 @@ pub(super) fn stuck_in(layers: &Layers, path: &Path, segment: &Segment) -> Strin
 
 /// The reason as the rest of a sentence, after "because".
 pub(crate) fn because(reason: Reason, group: &str) -> String {
+    let group = crate::record::apps::owner_of(group);
     let broker = reason.node.map_or_else(|| "a replica".to_owned(), |node| format!("broker {node}"));
     match reason.why {
         Why::Fenced => format!("{broker} stayed in the ISR until its session expired and the controller fenced it"),
@@ -129,6 +130,9 @@ pub(crate) fn because(reason: Reason, group: &str) -> String {
         Why::NotReached => format!("`{group}` could not reach the leader, {broker}"),
         Why::Late => format!("{broker}, or the network to it, was slow"),
         Why::Unreported => format!("of an unknown cause: the client of `{group}` does not report which leader it uses"),
+        Why::Injected => format!("the proxy injected a protocol fault, and `{group}` had to wait or retry"),
+        Why::Rebalancing => format!("the consumer group of `{group}` was rebalancing"),
+        Why::ProcessDown => format!("the instance of `{group}` that read it was down, and no other had taken over"),
         Why::Unobserved => "of an unknown cause: the probes and the client reported no failure".to_owned(),
     }
 }

@@ -50,9 +50,10 @@ pub(crate) struct GroupHistory {
     pub(crate) incomplete: Option<String>,
 }
 
-/// What consumer groups and transactional producers leave for the audit.
+/// What applications, consumer groups and transactional producers leave for the audit.
 #[derive(Debug, Default)]
 pub(crate) struct Claims {
+    pub(crate) apps: super::apps::Apps,
     pub(crate) groups: Vec<GroupHistory>,
     pub(crate) transactions: Transactions,
     /// Topics that the plan deletes or recreates.

@@ -15,10 +15,10 @@ use self::changes::Changes;
 pub(super) use self::error::ArgumentsError;
 use self::kafka::Kafka;
 use self::told::{Files, Format, Shown, tell};
+use super::apps::AppArgs;
 use super::{Exit, Globals, Output};
 use crate::analyze::compare::model::CellRuns;
 use crate::clock::Clock;
-use crate::plan;
 use crate::plan::vary::{self, Cell};
 use crate::run::Stop;
 use crate::run::compare::{self, CellOfFolders, CompareError, Design, Manifest, Opened, Series, State};
@@ -79,6 +79,8 @@ pub(super) struct Arguments {
     /// Do not show progress
     #[arg(long, short)]
     quiet: bool,
+    #[command(flatten)]
+    apps: AppArgs,
 }
 
 /// How often a cell is run if nobody says.
@@ -97,6 +99,10 @@ pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Resul
     {
         return Err(ArgumentsError::NeedsPlan { option: "--kafka", folder: folder.display().to_string() }.into());
     }
+    let stored = arguments.resume.as_ref().or_else(of_cells_there).or(arguments.targets.iter().find(|target| target.is_dir()));
+    if let Some((option, folder)) = arguments.apps.addition().zip(stored) {
+        return Err(ArgumentsError::NeedsPlan { option, folder: folder.display().to_string() }.into());
+    }
     if arguments.again && arguments.resume.is_none() {
         // Not clap's `requires`: what conflicts with `--resume` would lift it.
         return Err(ArgumentsError::NeedsResume { option: "--again" }.into());
@@ -113,7 +119,7 @@ pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Resul
 
 /// A plan with other values.
 async fn of_plan(path: &Path, arguments: &Arguments, globals: Globals) -> anyhow::Result<Exit> {
-    let base = plan::load(path)?.plan;
+    let base = arguments.apps.load(path)?.plan;
     let changes = arguments.kafka.with(&arguments.changes.0)?;
     let cells = vary::cells(&base.source.path, &base.source.text, &changes)?;
     let design = Design { plan: &base, changes: &changes, repeats: arguments.repeat.unwrap_or(REPEATS), seed: arguments.seed };
@@ -122,6 +128,7 @@ async fn of_plan(path: &Path, arguments: &Arguments, globals: Globals) -> anyhow
         let begun = arguments.out.as_deref().map(|out| compare::begun(out, &manifest)).transpose()?;
         return dry_run(&manifest, &cells, &begun.unwrap_or_default(), false);
     }
+    cells.iter().try_for_each(|cell| crate::run::check_permission(&cell.checked.plan))?;
     let clock = Clock::real();
     let opened = Opened::make(arguments.out.as_deref(), manifest, clock.wall_time_of(clock.now()))?;
     carry_out(opened, &cells, &clock, arguments, globals).await
@@ -136,6 +143,8 @@ async fn resume(folder: &Path, arguments: &Arguments, globals: Globals) -> anyho
     }
     let opened = Opened::resume(folder)?;
     let cells = opened.cells()?;
+    arguments.apps.permit();
+    cells.iter().try_for_each(|cell| crate::run::check_permission(&cell.checked.plan))?;
     carry_out(opened, &cells, &Clock::real(), arguments, globals).await
 }
 

@@ -44,6 +44,8 @@ fn text(plan: &Plan, warnings: &[String], style: Style) -> String {
     part(&mut lines, "Load", load(&forecast).lines(style), style);
     let groups = Scenario::of(plan).groups.iter().flat_map(show_groups::text).map(|line| format!("  {line}")).collect();
     part(&mut lines, "Consumer groups", groups, style);
+    let apps = Scenario::of(plan).apps.iter().flat_map(show_groups::app_text).map(|line| format!("  {line}")).collect();
+    part(&mut lines, "Applications", apps, style);
     part(&mut lines, "Requesters", requesters(&forecast).lines(style), style);
     let expected = plan.expectations.iter().map(|expectation| format!("  {expectation}")).collect();
     part(&mut lines, "Expectations", expected, style);

@@ -5,36 +5,45 @@
 
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
+use std::future::poll_fn;
 use std::io;
-use std::net::{Shutdown, SocketAddr};
+use std::pin::Pin;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::task::{Context, Poll};
 use std::time::Duration;
 
-use bytes::Bytes;
+use bytes::{BufMut, Bytes, BytesMut};
 use rand_chacha::ChaCha12Rng;
 use socket2::SockRef;
+use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio::sync::watch;
+use tokio_util::io::poll_read_buf;
 
+use super::decoder::Decoder;
 use super::flow::{Flow, Side, Turn};
 use super::greeting::{Greeting, Heard};
 use super::pace::Lane;
 use super::pipe::{Due, End};
 use crate::clock::{Clock, Moment};
-use crate::ids::BrokerId;
+use crate::ids::{BrokerId, HostPort};
+use crate::kafka::net::security::{Security, Stream};
 use crate::plan::model::{ClientFault, ClientLinks};
 
 /// Bytes read from a socket at a time.
 const READ_BYTES: usize = 64 * 1024;
+
+/// A shorter read is copied, so that a few waiting bytes do not keep a whole buffer alive.
+const COPIED_BYTES_MAX: usize = 4 * 1024;
 
 /// What all connections of the relay's thread share.
 #[derive(Debug)]
 pub(super) struct OfThread {
     pub(super) clock: Clock,
     consumers: watch::Receiver<BTreeSet<String>>,
-    scratch: RefCell<Vec<u8>>,
+    buffer: RefCell<BytesMut>,
     lanes: RefCell<BTreeMap<LinkKey, Rc<Lanes>>>,
     /// Connections that could not be taken or made, for lack of files.
     pub(super) refused: Arc<AtomicU64>,
@@ -52,7 +61,20 @@ struct Lanes {
 
 impl OfThread {
     pub(super) fn new(clock: Clock, refused: Arc<AtomicU64>, consumers: watch::Receiver<BTreeSet<String>>) -> Self {
-        Self { clock, consumers, scratch: RefCell::new(vec![0; READ_BYTES]), lanes: RefCell::default(), refused }
+        Self { clock, consumers, buffer: RefCell::default(), lanes: RefCell::default(), refused }
+    }
+
+    /// Reads at most `room` bytes. `None`: the end of the stream.
+    fn read(&self, context: &mut Context<'_>, stream: &mut (impl AsyncRead + Unpin), room: usize) -> Poll<io::Result<Option<Bytes>>> {
+        let mut buffer = self.buffer.borrow_mut();
+        buffer.clear();
+        buffer.reserve(READ_BYTES);
+        let read = poll_read_buf(Pin::new(stream), context, &mut (&mut *buffer).limit(room));
+        read.map_ok(|count| match count {
+            0 => None,
+            1..=COPIED_BYTES_MAX => Some(Bytes::copy_from_slice(&buffer)),
+            _ => Some(buffer.split().freeze()),
+        })
     }
 
     /// Notes an error that says that this process has no more files to open.
@@ -69,10 +91,12 @@ impl OfThread {
 pub(super) struct Connection {
     pub(super) broker: BrokerId,
     /// The broker's own listener.
-    pub(super) target: SocketAddr,
+    pub(super) target: HostPort,
     pub(super) links: watch::Receiver<Arc<ClientLinks>>,
     pub(super) thread: Rc<OfThread>,
     pub(super) rng: ChaCha12Rng,
+    /// `None`: bytes pass without being decoded, and the client ID names the group.
+    pub(super) decoder: Option<Decoder>,
 }
 
 /// A connection in progress.
@@ -96,28 +120,40 @@ impl Connection {
     }
 
     /// Serves a client until both sides have ended.
-    pub(super) async fn serve(mut self, client: TcpStream) {
-        let now = self.thread.clock.now();
-        let fault = self.fault_until_identified();
-        let (flow, turn) = Flow::begin(fault, now);
-        let mut session = Session { from: self, greeting: Greeting::default(), group: None, flow, turn, lanes: Rc::new(Lanes::default()) };
+    pub(super) async fn serve(mut self, mut client: TcpStream) {
+        let (group, mut greeting) = (self.decoder.as_ref().map(|decoder| decoder.group().to_owned()), Greeting::default());
+        let fault = if group.is_some() {
+            greeting.give_up();
+            self.links.borrow_and_update().fault(self.broker, group.as_deref())
+        } else {
+            self.fault_until_identified()
+        };
+        let (flow, turn) = Flow::begin(fault, self.thread.clock.now());
+        let mut session = Session { from: self, greeting, group, flow, turn, lanes: Rc::new(Lanes::default()) };
         session.choose_lanes();
         // Kafka's small requests must not wait for company.
         if client.set_nodelay(true).is_err() {
             return;
         }
-        let Some(broker) = session.reach_broker(&client).await else { return };
-        if session.pump(&client, &broker).await == Turn::LoseBroker {
+        let Some(mut broker) = session.reach_broker(&mut client).await else { return };
+        if session.pump(&mut client, &mut broker).await == Turn::LoseBroker {
             drop(broker);
-            session.pretend(&client).await;
+            session.pretend(&mut client).await;
         }
     }
 }
 
+async fn connect(target: HostPort, tls: Security) -> io::Result<Stream<TcpStream>> {
+    let stream = TcpStream::connect((&*target.host, target.port)).await?;
+    stream.set_nodelay(true)?;
+    Ok(tls.secure(stream, &target.host, &Default::default()).await.map_err(io::Error::other)?.stream)
+}
+
 impl Session {
     /// Connects to the broker, if and as soon as anything may pass. `None`: the client's connection has ended instead.
-    async fn reach_broker(&mut self, client: &TcpStream) -> Option<TcpStream> {
-        let mut connecting = Box::pin(TcpStream::connect(self.from.target));
+    async fn reach_broker(&mut self, client: &mut TcpStream) -> Option<Stream<TcpStream>> {
+        let tls = self.from.decoder.as_ref().map(Decoder::tls).unwrap_or_default();
+        let mut connecting = Box::pin(connect(self.from.target.clone(), tls));
         loop {
             self.look_up_if_changed();
             if self.turn != Turn::GoOn {
@@ -128,57 +164,56 @@ impl Session {
                 // It has given up before a broker knew of it.
                 return None;
             }
-            let (may_pass, takes) = (!self.flow.is_black_hole(), self.flow.takes(Side::Client) > 0);
+            let (may_pass, mut links) = (!self.flow.is_black_hole(), self.from.links.clone());
             tokio::select! {
                 connected = &mut connecting, if may_pass => {
-                    let nodelay = |stream: TcpStream| stream.set_nodelay(true).map(|()| stream);
-                    return connected.and_then(nodelay).inspect_err(|error| {
+                    return connected.inspect_err(|error| {
                         self.from.thread.note(error);
                         reset(client);
                     }).ok();
                 }
-                ready = client.readable(), if takes => self.read(client, Side::Client, ready),
-                open = self.from.links.changed() => if open.is_err() { return None } else { self.look_up() },
+                () = poll_fn(|context| progress(self.read(context, client, Side::Client))) => {}
+                open = links.changed() => open.ok()?,
             }
         }
     }
 
     /// Moves bytes until the connection is over (`GoOn`), reset, or half open.
-    async fn pump(&mut self, client: &TcpStream, broker: &TcpStream) -> Turn {
+    async fn pump(&mut self, client: &mut TcpStream, broker: &mut Stream<TcpStream>) -> Turn {
+        let clock = self.from.thread.clock.clone();
         loop {
             self.look_up_if_changed();
-            let now = self.now();
-            let (mut to_client, mut to_broker) = (Wrote::AllDue, Wrote::AllDue);
-            if self.turn == Turn::GoOn {
-                (to_client, to_broker) = (self.write(client, Side::Client, now), self.write(broker, Side::Broker, now));
-            }
             if self.turn == Turn::Reset {
                 reset(client);
-                reset(broker);
+                reset(broker.socket());
             }
             if self.turn != Turn::GoOn || self.flow.is_over() {
                 return self.turn;
             }
-            let (reads_client, reads_broker) = (self.flow.takes(Side::Client) > 0, self.flow.takes(Side::Broker) > 0);
-            let next_at = self.flow.next_at(now);
+            let (now, mut links) = (self.now(), self.from.links.clone());
+            let next_at =
+                self.flow.next_at(now).into_iter().chain(self.from.decoder.as_ref().and_then(|decoder| decoder.next_at(now))).min();
+            let transfer = poll_fn(|context| {
+                let requests = self.read(context, client, Side::Client) | self.write(context, broker, Side::Broker);
+                progress(requests | self.read(context, broker, Side::Broker) | self.write(context, client, Side::Client))
+            });
             tokio::select! {
-                ready = client.readable(), if reads_client => self.read(client, Side::Client, ready),
-                ready = broker.readable(), if reads_broker => self.read(broker, Side::Broker, ready),
-                _ = client.writable(), if to_client == Wrote::Blocked => {}
-                _ = broker.writable(), if to_broker == Wrote::Blocked => {}
-                () = sleep_until(&self.from.thread.clock, next_at), if next_at.is_some() => {}
-                open = self.from.links.changed() => if open.is_err() { return Turn::GoOn } else { self.look_up() },
+                biased;
+                () = transfer => {}
+                () = sleep_until(&clock, next_at) => {}
+                open = links.changed() => if open.is_err() { return Turn::GoOn },
             }
         }
     }
 
     /// The broker's side is gone, and the client is to believe that it is there: takes what it sends, and says nothing.
-    async fn pretend(&mut self, client: &TcpStream) {
+    async fn pretend(&mut self, client: &mut TcpStream) {
         self.turn = Turn::GoOn;
         while self.turn == Turn::GoOn && !self.flow.is_finished(Side::Client) {
+            let mut links = self.from.links.clone();
             tokio::select! {
-                ready = client.readable() => self.read(client, Side::Client, ready),
-                open = self.from.links.changed() => if open.is_err() { return } else { self.look_up() },
+                () = poll_fn(|context| progress(self.read(context, client, Side::Client))) => {}
+                open = links.changed() => if open.is_err() { return } else { self.look_up() },
             }
         }
         if self.turn == Turn::Reset {
@@ -186,36 +221,53 @@ impl Session {
         }
     }
 
-    /// Reads what a side has sent.
-    fn read(&mut self, stream: &TcpStream, side: Side, ready: io::Result<()>) {
-        self.look_up_if_changed();
-        let (now, thread) = (self.now(), Rc::clone(&self.from.thread));
-        let mut scratch = thread.scratch.borrow_mut();
+    /// Reads what a side has sent. Returns whether anything changed.
+    fn read(&mut self, context: &mut Context<'_>, stream: &mut (impl AsyncRead + Unpin), side: Side) -> bool {
+        if self.look_up_if_changed() {
+            return true;
+        }
         let room = self.flow.takes(side).min(READ_BYTES);
-        if room == 0 {
-            // What has changed is that nothing is taken any more; reading nothing would look like an end.
-            return;
+        if room == 0 || self.turn != Turn::GoOn || (side == Side::Client && self.from.decoder.as_ref().is_some_and(Decoder::is_full)) {
+            return false;
         }
-        match ready.and_then(|()| stream.try_read(&mut scratch[..room])) {
-            Ok(0) => {
-                if side == Side::Client {
-                    let kept_back = self.greeting.give_up();
-                    self.take(side, kept_back, now);
-                }
-                self.flow.finish(side, End::Closed, now);
-            }
-            Ok(count) => self.hear(side, &scratch[..count], now),
-            Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
-            Err(_) => self.flow.finish(side, End::Broken, now),
+        let read = match self.from.decoder.as_mut().and_then(|decoder| decoder.framer(side).rest()) {
+            Some(mut rest) => poll_read_buf(Pin::new(stream), context, &mut rest).map_ok(|count| (count > 0).then(Bytes::new)),
+            None => self.from.thread.read(context, stream, room),
+        };
+        let Poll::Ready(read) = read else { return false };
+        let now = self.now();
+        match read {
+            Ok(Some(bytes)) => self.hear(side, bytes, now),
+            Ok(None) => self.finish(side, End::Closed, now),
+            // A TLS peer that closes without saying so.
+            Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => self.finish(side, End::Closed, now),
+            Err(_) => self.finish(side, End::Broken, now),
         }
+        true
+    }
+
+    fn finish(&mut self, side: Side, end: End, now: Moment) {
+        if side == Side::Client {
+            let kept_back = self.greeting.give_up();
+            self.take(side, kept_back, now);
+            self.from.decoder.iter_mut().for_each(|decoder| decoder.closed(Side::Client));
+        }
+        self.flow.finish(side, end, now);
     }
 
     /// Bytes of a side; the client's first ones tell whose connection it is.
-    fn hear(&mut self, side: Side, bytes: &[u8], now: Moment) {
-        if side == Side::Broker || self.greeting.is_over() {
-            return self.take(side, Bytes::copy_from_slice(bytes), now);
+    fn hear(&mut self, side: Side, bytes: Bytes, now: Moment) {
+        if let Some(decoder) = &mut self.from.decoder {
+            match decoder.frames(side, bytes, now, &mut self.from.rng) {
+                Some(frames) => frames.into_iter().for_each(|frame| self.take(side, frame, now)),
+                None => self.turn = Turn::Reset,
+            }
+            return;
         }
-        let heard = self.greeting.hear(bytes, &self.from.thread.consumers.borrow());
+        if side == Side::Broker || self.greeting.is_over() {
+            return self.take(side, bytes, now);
+        }
+        let heard = self.greeting.hear(&bytes, &self.from.thread.consumers.borrow());
         if let Heard::Named(bytes, group) = heard {
             self.group = group;
             let fault = self.from.links.borrow().fault(self.from.broker, self.group.as_deref());
@@ -239,11 +291,13 @@ impl Session {
     }
 
     /// A fault holds from the moment at which it was set: to be called before anything is read or handed on.
-    fn look_up_if_changed(&mut self) {
+    fn look_up_if_changed(&mut self) -> bool {
         // Without the relay's handle there is nobody left to change it.
-        if self.from.links.has_changed().unwrap_or(false) {
+        let has_changed = self.from.links.has_changed().unwrap_or(false);
+        if has_changed {
             self.look_up();
         }
+        has_changed
     }
 
     /// Another fault is in force somewhere: perhaps it is about this connection.
@@ -267,31 +321,38 @@ impl Session {
         self.lanes = Rc::clone(self.from.thread.lanes.borrow_mut().entry(key).or_default());
     }
 
-    /// Hands a side what is due to it.
-    fn write(&mut self, stream: &TcpStream, to: Side, now: Moment) -> Wrote {
-        while let Some(due) = self.flow.due(to, now) {
-            match due {
-                Due::Bytes(bytes) => match stream.try_write(bytes) {
-                    Ok(written) => self.flow.advance(to, written),
-                    Err(error) if error.kind() == io::ErrorKind::WouldBlock => return Wrote::Blocked,
-                    // It is gone: the other side is to hear of it as it would from the kernel.
-                    Err(_) => {
-                        self.turn = Turn::Reset;
-                        return Wrote::AllDue;
-                    }
-                },
-                Due::End(End::Closed) => {
-                    // One that is gone already need not be told.
-                    let _ = SockRef::from(stream).shutdown(Shutdown::Write);
+    /// Hands a side what is due to it. Returns whether anything changed.
+    fn write(&mut self, context: &mut Context<'_>, stream: &mut (impl AsyncWrite + Unpin), to: Side) -> bool {
+        let (now, mut stream, mut has_changed) = (self.now(), Pin::new(stream), false);
+        while self.turn == Turn::GoOn {
+            let mut decoder = self.from.decoder.as_mut().filter(|_| to == Side::Client && !self.flow.is_black_hole());
+            let due = match &mut decoder {
+                Some(decoder) => decoder.due(&mut self.flow, now, &mut self.from.rng, &mut has_changed),
+                None => self.flow.due(to, now),
+            };
+            let written = match due {
+                None => break,
+                Some(Due::Bytes(bytes)) => stream.as_mut().poll_write(context, bytes).map_ok(Some),
+                // One that is gone already need not be told.
+                Some(Due::End(End::Closed)) => stream.as_mut().poll_shutdown(context).map(|_| Ok(None)),
+                Some(Due::End(End::Broken)) => Poll::Ready(Err(io::ErrorKind::ConnectionReset.into())),
+            };
+            match (written, decoder) {
+                (Poll::Pending, _) => return has_changed,
+                (Poll::Ready(Ok(Some(count))), Some(decoder)) => decoder.advance(count),
+                (Poll::Ready(Ok(Some(count))), None) => self.flow.advance(to, count),
+                (Poll::Ready(Ok(None)), decoder) => {
+                    decoder.into_iter().for_each(|decoder| decoder.closed(Side::Broker));
                     self.flow.ended(to);
                 }
-                Due::End(End::Broken) => {
-                    self.turn = Turn::Reset;
-                    return Wrote::AllDue;
-                }
+                // It is gone: the other side is to hear of it as it would from the kernel.
+                (Poll::Ready(Err(_)), _) => self.turn = Turn::Reset,
             }
+            has_changed = true;
         }
-        Wrote::AllDue
+        // TLS keeps what it could not write. A failure shows in the next read.
+        let _ = stream.poll_flush(context);
+        has_changed
     }
 
     fn now(&self) -> Moment {
@@ -299,12 +360,8 @@ impl Session {
     }
 }
 
-/// What became of a side's due bytes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Wrote {
-    AllDue,
-    /// The socket takes no more for now.
-    Blocked,
+fn progress(has_changed: bool) -> Poll<()> {
+    if has_changed { Poll::Ready(()) } else { Poll::Pending }
 }
 
 /// Makes the end of a socket a reset: RST instead of FIN, when it is dropped.

@@ -135,6 +135,11 @@ impl Flow {
         self.pipe(to.other()).due(now)
     }
 
+    /// Removes the next piece that is due to a side, as it was taken.
+    pub(super) fn pop(&mut self, to: Side, now: Moment) -> Option<Bytes> {
+        self.pipe_mut(to.other()).pop(now)
+    }
+
     /// So many bytes were handed to a side.
     pub(super) fn advance(&mut self, to: Side, written: usize) {
         self.pipe_mut(to.other()).advance(written);

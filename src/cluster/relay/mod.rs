@@ -9,12 +9,19 @@
 //! On a thread of its own: faults must not slow the load's workers down, nor the load the relay. Without a fault it hands everything on at
 //! once. Only where a plan has such a step ([`LinkNeeds::clients`](crate::plan::model::LinkNeeds::clients)); probes and admin requests go to the brokers
 //! directly. Not here: links between nodes (`docker::links`), or when a fault begins and ends (`fault`). Made by `docker`.
+//!
+//! A `Proxy` is the same for one application, and also speaks the protocol: it has its own `listeners`, and a `decoder` in each connection.
 
 mod connection;
+mod decoder;
 mod flow;
 mod greeting;
+mod listeners;
 mod pace;
 mod pipe;
+mod proxy;
+#[cfg(test)]
+mod proxy_tests;
 #[cfg(test)]
 mod tests;
 
@@ -36,6 +43,7 @@ use tokio::task::{LocalSet, spawn_local};
 use tokio_util::sync::CancellationToken;
 
 use connection::{Connection, OfThread};
+pub(crate) use proxy::{Observer, Proxy, ProxyConfig, Source};
 
 use super::Node;
 use crate::clock::Clock;
@@ -174,12 +182,18 @@ impl Drop for Relay {
 
 /// A listening socket on the loopback.
 fn listen(port: u16) -> io::Result<std::net::TcpListener> {
+    let socket = bind(port)?;
+    socket.listen(BACKLOG)?;
+    Ok(socket.into())
+}
+
+/// Holds a loopback port, which refuses connections until the socket listens.
+fn bind(port: u16) -> io::Result<Socket> {
     let socket = Socket::new(Domain::IPV4, Type::STREAM, None)?;
     socket.set_reuse_address(true)?;
     socket.bind(&SocketAddr::from((Ipv4Addr::LOCALHOST, port)).into())?;
-    socket.listen(BACKLOG)?;
     socket.set_nonblocking(true)?;
-    Ok(socket.into())
+    Ok(socket)
 }
 
 /// Takes connections for a broker.
@@ -193,8 +207,8 @@ async fn attend(leg: Leg, socket: std::net::TcpListener, links: watch::Receiver<
                 let mut rng = ChaCha12Rng::seed_from_u64(seed);
                 rng.set_stream(stream);
                 stream += 1;
-                let connection =
-                    Connection { broker: leg.broker, target: leg.target, links: links.clone(), thread: Rc::clone(&thread), rng };
+                let (target, links, thread) = (leg.target.into(), links.clone(), Rc::clone(&thread));
+                let connection = Connection { broker: leg.broker, target, links, thread, rng, decoder: None };
                 spawn_local(connection.serve(client));
             }
             Err(error) => {

@@ -49,7 +49,7 @@ impl Pipe {
         if self.end.is_some() { 0 } else { CAPACITY.saturating_sub(self.waiting) }
     }
 
-    /// Takes bytes that may go on at a moment, at most [`Pipe::room`].
+    /// Takes bytes that may go on at a moment, at most [`Pipe::room`] or one whole frame.
     pub(super) fn push(&mut self, at: Moment, bytes: Bytes) {
         self.last_at = self.last_at.max(at);
         self.waiting += bytes.len();
@@ -84,6 +84,13 @@ impl Pipe {
         if bytes.is_empty() {
             self.pieces.pop_front();
         }
+    }
+
+    /// Removes the first piece, if it is due.
+    pub(super) fn pop(&mut self, now: Moment) -> Option<Bytes> {
+        let (_, bytes) = matches!(self.due(now), Some(Due::Bytes(_))).then(|| self.pieces.pop_front())??;
+        self.waiting -= bytes.len();
+        Some(bytes)
     }
 
     /// The end has gone on.

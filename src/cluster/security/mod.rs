@@ -43,6 +43,14 @@ pub struct AccessParts {
     pub credentials: Option<Credentials>,
 }
 
+impl Access {
+    /// For clients of the proxy, which adds TLS itself.
+    pub(crate) fn behind_proxy(&self) -> Self {
+        let parts = self.parts.clone().map(|parts| AccessParts { authority: None, certificate: None, ..parts });
+        Self { clients: self.clients.split().1, controllers: self.controllers.clone(), parts }
+    }
+}
+
 impl AccessParts {
     /// The same access in librdkafka's property names.
     pub(crate) fn librdkafka_properties(&self) -> Vec<(&'static str, Secret)> {

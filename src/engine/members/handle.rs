@@ -1,12 +1,9 @@
-//! The thread that serves all members, and the groups during the load: reporting, draining and stopping.
+//! The groups during the load: reporting, draining and stopping.
 
-use std::io;
 use std::sync::Arc;
-use std::thread::JoinHandle;
 use std::time::Duration;
 
 use futures_util::future::{BoxFuture, join_all};
-use tokio::runtime::Handle;
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
@@ -14,6 +11,7 @@ use super::POLL_EVERY;
 use super::group::Group;
 use crate::audit::consumed::GroupHistory;
 use crate::clock::Moment;
+use crate::engine::apart::Thread;
 use crate::engine::{EngineContext, GroupHandle};
 use crate::record::fact::Fact;
 use crate::record::second::each_second;
@@ -26,31 +24,6 @@ const GRACE: Duration = Duration::from_secs(5);
 
 /// Time for the exit of a killed member to be seen.
 const KILL_WITHIN: Duration = Duration::from_secs(2);
-
-/// Dropping it drops every task, which kills the members that remain.
-#[derive(Debug)]
-pub(super) struct Thread {
-    pub(super) runtime: Handle,
-    stop: CancellationToken,
-    thread: Option<JoinHandle<()>>,
-}
-
-impl Thread {
-    pub(super) fn start() -> io::Result<Self> {
-        let (own, stop) = (tokio::runtime::Builder::new_current_thread().enable_all().build()?, CancellationToken::new());
-        let (runtime, stopped) = (own.handle().clone(), stop.clone().cancelled_owned());
-        let thread = std::thread::Builder::new().name("chaos-members".to_owned()).spawn(move || own.block_on(stopped))?;
-        Ok(Self { runtime, stop, thread: Some(thread) })
-    }
-}
-
-impl Drop for Thread {
-    fn drop(&mut self) {
-        self.stop.cancel();
-        // The panic hook has reported any panic.
-        let _ = self.thread.take().map(JoinHandle::join);
-    }
-}
 
 #[derive(Debug)]
 pub(super) struct Running {

@@ -22,11 +22,13 @@ use std::time::Duration;
 use futures_util::future::{BoxFuture, try_join_all};
 
 use self::group::Group;
-use self::handle::{Running, Thread};
+use self::handle::Running;
 use self::tracker::Tracker;
 use self::witness::Witness;
+use super::apart::Thread;
 use super::recorder::lock;
-use super::workload::{Starting, Workload, Workloads};
+use super::wire::{self, Role, Wire};
+use super::workload::{Setting, Starting, Workload, Workloads};
 use super::{EngineContext, EngineError, java, registry};
 use crate::clock::Clock;
 use crate::cluster::runtime::{Capability, Deployment};
@@ -54,19 +56,23 @@ struct Groups<'a> {
     /// Topics that transactional clients write to.
     transactional: Vec<TopicName>,
     pause_min: Duration,
+    /// The groups with `observe = "wire"`, and their proxies.
+    observed: Vec<String>,
+    wires: Mutex<Vec<Wire>>,
     formed: OnceLock<Vec<Arc<Group>>>,
     thread: Mutex<Option<Thread>>,
 }
 
 pub(super) fn workloads(plan: &Plan) -> Workloads<'_> {
-    let Scenario { groups: specs, transactions, outage_threshold, .. } = Scenario::of(plan);
+    let Scenario { groups: specs, transactions, outage_threshold, observed, .. } = Scenario::of(plan);
     if specs.is_empty() {
         return Vec::new();
     }
     let produced = plan.producers.iter().filter(|group| transactions.contains_key(&group.name)).flat_map(|group| &group.topics);
     let transactional = specs.iter().filter_map(|spec| spec.transaction.and(spec.output.as_ref())).chain(produced).cloned().collect();
     let pause_min = outage_threshold.map_or(PAUSE_MIN, |threshold| threshold.min(PAUSE_MIN));
-    vec![Ok(Box::new(Groups { plan, specs, transactional, pause_min, formed: OnceLock::new(), thread: Mutex::default() }))]
+    let (wires, formed, thread) = Default::default();
+    vec![Ok(Box::new(Groups { plan, specs, transactional, pause_min, observed, wires, formed, thread }))]
 }
 
 fn failed(spec: &GroupSpec, reason: String) -> EngineError {
@@ -95,9 +101,10 @@ impl Workload for Groups<'_> {
         if self.specs.iter().any(|spec| spec.engine == EngineKind::Java) { &[Capability::ClientContainers] } else { &[] }
     }
 
-    fn prepare<'a>(&'a self, cluster: &'a dyn Deployment, clock: &'a Clock) -> BoxFuture<'a, Result<(), EngineError>> {
+    fn prepare<'a>(&'a self, Setting { cluster, clock, .. }: Setting<'a>) -> BoxFuture<'a, Result<(), EngineError>> {
         Box::pin(async move {
-            let thread = Thread::start().map_err(|error| failed(&self.specs[0], format!("cannot start a thread: {error}")))?;
+            let thread =
+                Thread::start("chaos-members").map_err(|error| failed(&self.specs[0], format!("cannot start a thread: {error}")))?;
             let groups = try_join_all(self.specs.iter().map(|spec| self.form(spec, cluster, clock, &thread))).await?;
             for broker in cluster.nodes().iter().filter(|node| node.client_listener.is_some()) {
                 thread.runtime.spawn(Witness::new(cluster, clock).follow_leader(broker.id, groups.clone()));
@@ -118,12 +125,14 @@ impl Workload for Groups<'_> {
     }
 
     fn register(&self, control: &mut Control) {
-        control.0.extend(self.formed().iter().map(|group| (group.spec.name.clone(), Arc::clone(group) as _)));
+        control.groups.extend(self.formed().iter().map(|group| (group.spec.name.clone(), Arc::clone(group) as _)));
+        lock(&self.wires).iter().for_each(|wire| wire.register(control));
     }
 
     fn start<'a>(&'a self, _: &'a [(BrokerId, HostPort)], context: &'a EngineContext) -> Starting<'a> {
         let thread = lock(&self.thread).take().ok_or_else(|| failed(&self.specs[0], "it was started before it was prepared".to_owned()));
-        Box::pin(async { Ok(Box::new(Running::start(thread?, self.formed().to_vec(), context)) as _) })
+        let wires = lock(&self.wires).clone();
+        Box::pin(async { Ok(wire::observed(Box::new(Running::start(thread?, self.formed().to_vec(), context)), wires, context)) })
     }
 }
 
@@ -140,8 +149,14 @@ impl Groups<'_> {
         } else {
             (Launcher::local(), AccessParts::librdkafka_properties)
         };
-        let mut connection = cluster.access().parts.as_ref().map_or_else(Vec::new, security);
-        let bootstrap: Vec<String> = load_bootstrap(cluster.nodes()).iter().map(ToString::to_string).collect();
+        let (mut bootstrap, mut access) = (load_bootstrap(cluster.nodes()), cluster.access());
+        if self.observed.contains(&spec.name) {
+            let wire = Wire::start(cluster, &spec.name, Role::Complete, self.plan.seed, clock)?;
+            (bootstrap, access) = (wire.bootstrap(None)?, access.behind_proxy());
+            lock(&self.wires).push(wire);
+        }
+        let mut connection = access.parts.as_ref().map_or_else(Vec::new, security);
+        let bootstrap: Vec<String> = bootstrap.iter().map(ToString::to_string).collect();
         connection.push(("bootstrap.servers", Secret::new(bootstrap.join(","))));
         let mut partitions = Vec::new();
         for topic in self.plan.topics.iter().filter(|topic| spec.topics.contains(&topic.name)) {

@@ -19,13 +19,13 @@ pub(crate) struct Members {
 
 impl Members {
     /// Steps are checked before the groups, whose topics they may create.
-    pub(super) fn of(groups: &[Fields<'_>], producers: &[Fields<'_>]) -> Self {
+    pub(super) fn of(groups: &[Fields<'_>], producers: &[Fields<'_>], apps: &[Fields<'_>]) -> Self {
         let sized = |fields: &Fields<'_>| Some((fields.text("name")?.value.to_owned(), fields.integer("count").unwrap_or(1) as usize));
         let is_transactional =
             |fields: &&Fields<'_>| fields.choice("commit").map_or(fields.has("transaction"), |mode| mode == "transaction");
         let transactional = groups.iter().filter(is_transactional).chain(producers.iter().filter(|fields| fields.has("transaction")));
         Self {
-            groups: groups.iter().filter_map(sized).map(|(name, count)| (name, vec![NodeEffect::Running; count])).collect(),
+            groups: groups.iter().chain(apps).filter_map(sized).map(|(name, count)| (name, vec![NodeEffect::Running; count])).collect(),
             killed: BTreeSet::new(),
             transactional: transactional.filter_map(sized).collect(),
         }
@@ -40,7 +40,7 @@ impl Scene<'_> {
             let problem = Problem::error(name.span.clone(), format!("unknown consumer group `{}`", name.value));
             let known = groups.keys().map(String::as_str);
             self.report(if groups.is_empty() {
-                problem.hint("add `[[consumer-groups]]`")
+                problem.hint("add `[[consumer-groups]]` or `[[apps]]`")
             } else {
                 problem.did_you_mean(name.value, known)
             });

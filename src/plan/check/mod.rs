@@ -3,6 +3,7 @@
 //! Pure. Each part reads its section, adds to the same bag of problems and goes on; what a broken section would have told the others
 //! stays unknown to them, so that one mistake is reported once. Called by `plan::parse` alone.
 
+mod apps;
 mod cluster;
 mod consumers;
 mod expect;
@@ -53,12 +54,17 @@ pub(super) fn check(root: &Fields<'_>, source: PlanSource) -> (Plan, Scenario) {
     let audit = audit(&audit_fields);
     check_outage_threshold(root);
 
-    let producer_fields = root.tables("producers");
-    let mut scene = Scene::new(root.problems, &source.text, layout, &cluster, !producer_fields.is_empty());
+    let (producer_fields, app_fields) = (root.tables("producers"), root.tables("apps"));
+    if !root.has("apps") {
+        root.require("producers");
+    }
+    let mut scene = Scene::new(root.problems, &source.text, layout, &cluster, !producer_fields.is_empty() || !app_fields.is_empty());
     let topics = topics::read(&root.tables("topic"), &mut scene);
     scene.topics.complete &= root.has("topic") == root.is_list("topic");
     let group_fields = root.tables("consumer-groups");
-    scene.members = members::Members::of(&group_fields, &producer_fields);
+    scene.members = members::Members::of(&group_fields, &producer_fields, &app_fields);
+    let observed = apps::observed(&producer_fields, &group_fields);
+    scene.proxied = app_fields.iter().filter_map(|fields| Some(fields.text("name")?.value.to_owned())).chain(observed.clone()).collect();
     let step_fields = root.tables("step");
     let steps = steps::read(&step_fields, &mut scene);
     for step in step::flatten(&steps) {
@@ -67,7 +73,8 @@ pub(super) fn check(root: &Fields<'_>, source: PlanSource) -> (Plan, Scenario) {
     }
     // More than fit is a problem by now.
     cluster.spec.joining = u16::try_from(step::joining(&steps)).unwrap_or(u16::MAX);
-    let (producers, group_names) = producers::read(&producer_fields, &scene);
+    let (producers, mut group_names) = producers::read(&producer_fields, &scene);
+    let apps = app_fields.iter().map(|fields| apps::read(fields, &mut group_names, &scene)).collect();
     let mut all_names = group_names.clone();
     let requesters = requesters::read(&root.tables("requesters"), &mut all_names, &scene);
     let consumers = consumers::read(&root.tables("consumers"), &mut all_names, &scene);
@@ -101,7 +108,7 @@ pub(super) fn check(root: &Fields<'_>, source: PlanSource) -> (Plan, Scenario) {
         source,
     };
     security::check(&plan, &cluster_fields);
-    let scenario = Scenario { steps, groups, transactions, outage_threshold: root.duration("outage-threshold") };
+    let scenario = Scenario { steps, groups, apps, observed, transactions, outage_threshold: root.duration("outage-threshold") };
     ramps::check(&plan, &scenario, &producer_fields, root.problems);
     (plan, scenario)
 }

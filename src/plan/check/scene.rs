@@ -36,7 +36,10 @@ pub(crate) struct Scene<'p> {
     pub(crate) client_links: Clients,
     /// How many lists of steps enclose this point.
     pub(crate) depth: usize,
+    /// Or applications.
     pub(crate) has_producers: bool,
+    /// The applications and groups behind the protocol-aware proxy.
+    pub(crate) proxied: Vec<String>,
 }
 
 /// Topics that exist at a point of the plan.
@@ -83,6 +86,7 @@ impl<'p> Scene<'p> {
             client_links,
             depth: 0,
             has_producers,
+            proxied: Vec::new(),
         }
     }
 

@@ -25,6 +25,7 @@ pub(super) static GROUPS: Table = arguments(
         ),
         key("output", TOPIC_NAME, Optional, "output = \"invoices\"", "Topic to which each processed record is copied."),
         TRANSACTION_KEY,
+        super::apps::OBSERVE,
     ],
     &[],
 );

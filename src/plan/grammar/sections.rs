@@ -1,6 +1,7 @@
 //! The tables at the top of a plan.
 
 use super::Need::{Default, Optional, Required};
+use super::apps::{APPS, OBSERVE};
 use super::consumers::CONSUMERS;
 use super::groups::{GROUPS, TRANSACTION_KEY};
 use super::requesters::REQUESTERS;
@@ -33,7 +34,8 @@ pub(in super::super) static PLAN: Table = Table {
         ),
         key("cluster", Kind::Table(&CLUSTER), Optional, "[cluster]", "The cluster to start."),
         key("topic", Kind::Tables(&TOPIC), Optional, "[[topic]]", "Topics to create before the load starts."),
-        key("producers", Kind::Tables(&PRODUCERS), Required, "[[producers]]", "Producer groups."),
+        key("producers", Kind::Tables(&PRODUCERS), Optional, "[[producers]]", "Producer groups. Required unless there is an application."),
+        key("apps", Kind::Tables(&APPS), Optional, "[[apps]]", "Unmodified applications."),
         key("requesters", Kind::Tables(&REQUESTERS), Optional, "[[requesters]]", "Groups of clients that send only Metadata requests."),
         key("consumers", Kind::Tables(&CONSUMERS), Optional, "[[consumers]]", "Consumers that measure end-to-end latency."),
         key("consumer-groups", Kind::Tables(&GROUPS), Optional, "[[consumer-groups]]", "Consumer groups of real clients."),
@@ -246,6 +248,7 @@ const PRODUCER_KEYS: &[Key] = &[
         "Overrides the bootstrap servers, for example to test a wrong address.",
     ),
     TRANSACTION_KEY,
+    OBSERVE,
 ];
 
 /// `closed`.

@@ -83,11 +83,14 @@ impl<'p> Fields<'p> {
     }
 
     fn report_absent_keys(&self) {
-        for key in self.grammar.keys {
-            if matches!(key.need, Need::Required) && !self.has(key.name) && !self.meant.contains(&key.name) {
-                let message = format!("{} requires `{}`", self.grammar.name, key.name);
-                self.problems.push(Problem::error(self.span.clone(), message).hint(format!("for example `{}`", key.example)).absent());
-            }
+        self.grammar.keys.iter().filter(|key| matches!(key.need, Need::Required)).for_each(|key| self.require(key.name));
+    }
+
+    /// Reports the key if it is absent.
+    pub(crate) fn require(&self, key: &'static str) {
+        if !self.has(key) && !self.meant.contains(&key) {
+            let message = format!("{} requires `{key}`", self.grammar.name);
+            self.problems.push(Problem::error(self.span.clone(), message).hint(self.instance(key)).absent());
         }
     }
 

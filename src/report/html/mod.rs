@@ -12,6 +12,7 @@
 //! (`compare::html`) uses the same frame, tables and assets.
 
 mod about;
+mod apps;
 pub(crate) mod assets;
 mod consumer_groups;
 mod data;

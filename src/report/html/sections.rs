@@ -30,6 +30,7 @@ pub(super) fn open(content: Content<'_>, headline: Option<&Headline>, diagnosis:
         section("overview", "Overview", overview::section(content, headline, incidents)),
         section("causes", "Causes", incidents::causes(incidents.unwrap_or_default())),
         section("advice", "What to change", incidents::advice(incidents.unwrap_or_default())),
+        section("apps", "Applications", diagnosis.map(super::apps::section).unwrap_or_default()),
         section("consumer-groups", "Groups and transactions", diagnosis.map(consumer_groups::section).unwrap_or_default()),
         section("warnings", "Warnings", summary::list("warnings", &all_warnings(content.findings), "warnings")),
     ]

@@ -6,7 +6,7 @@ use quick_xml::events::BytesText;
 
 /// An element and what is in it.
 #[derive(Clone, Debug)]
-pub(super) struct Element {
+pub(crate) struct Element {
     name: &'static str,
     attributes: Vec<(&'static str, String)>,
     children: Vec<Self>,
@@ -14,21 +14,21 @@ pub(super) struct Element {
 }
 
 impl Element {
-    pub(super) fn new(name: &'static str) -> Self {
+    pub(crate) fn new(name: &'static str) -> Self {
         Self { name, attributes: Vec::new(), children: Vec::new(), text: String::new() }
     }
 
-    pub(super) fn attribute(mut self, name: &'static str, value: &str) -> Self {
+    pub(crate) fn attribute(mut self, name: &'static str, value: &str) -> Self {
         self.attributes.push((name, value.matches(is_allowed).collect()));
         self
     }
 
-    pub(super) fn child(mut self, child: Self) -> Self {
+    pub(crate) fn child(mut self, child: Self) -> Self {
         self.children.push(child);
         self
     }
 
-    pub(super) fn text(mut self, text: &str) -> Self {
+    pub(crate) fn text(mut self, text: &str) -> Self {
         self.text = text.matches(is_allowed).collect();
         self
     }
@@ -45,7 +45,7 @@ impl Element {
 }
 
 /// The whole document.
-pub(super) fn document(root: &Element) -> String {
+pub(crate) fn document(root: &Element) -> String {
     let mut writer = Writer::new_with_indent(Vec::new(), ' ', 2);
     root.write(&mut writer).expect("writing to memory cannot fail");
     format!("<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n{}\n", String::from_utf8_lossy(&writer.into_inner()))

@@ -4,6 +4,7 @@
 //! Tables, spans and emphasis look alike in other commands' output (`cli`), which uses `table`, `format` and `style` too; the tables themselves
 //! are those of `report::html`.
 
+pub(crate) mod apps;
 pub(crate) mod audit;
 pub(crate) mod consumer_groups;
 pub(crate) mod consumers;
@@ -65,6 +66,7 @@ fn tables(page: &mut Page, run: Option<&RunStarted>, findings: &Findings, diagno
     page.table(&consumers::consumers(findings));
     page.table(&consumers::errors(&diagnosis.consumer_errors));
     consumer_groups::tables(diagnosis).iter().for_each(|(_, table)| page.table(table));
+    apps::tables(diagnosis).iter().for_each(|(_, table)| page.table(table));
     page.table(&groups::requests(findings));
     page.table(&requesters::requesters(findings));
     storm::storm(findings).iter().for_each(|table| page.table(table));

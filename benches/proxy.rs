@@ -1,0 +1,386 @@
+//! The same Produce traffic sent directly, through the protocol-aware proxy and through Toxiproxy, in interleaved rounds.
+//!
+//! `cargo bench --bench proxy` starts a one-node cluster and writes about 3 GB to it. `cargo test` uses a fake broker and little traffic.
+//!
+//! - `CHAOS_BENCH_BOOTSTRAP=HOST:PORT`: use this one-node plaintext cluster instead.
+//! - `CHAOS_BENCH_TOXIPROXY=PATH`: the Toxiproxy server, from `go install github.com/Shopify/toxiproxy/v2/cmd/server@v2.11.0`.
+
+#![allow(clippy::unwrap_used, clippy::print_stdout, reason = "a benchmark may panic, and prints what it measured")]
+
+use std::io::{self, Read, Write};
+use std::net::{TcpListener, TcpStream};
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, Stdio};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Barrier};
+use std::time::Duration;
+use std::{env, fs, thread};
+
+use bytes::Bytes;
+use kafka_chaos::clock::Clock;
+use kafka_chaos::cluster::{DockerCluster, RunId, UpOptions};
+use kafka_chaos::engine::wire::BenchProxy;
+use kafka_chaos::ids::HostPort;
+use kafka_chaos::kafka::admin::{Admin, NewTopic, Placement};
+use kafka_chaos::kafka::wire::batch::BatchBuilder;
+use kafka_chaos::kafka::wire::frame::{decode_response, encode_request};
+use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
+use kafka_protocol::messages::produce_response::{PartitionProduceResponse, TopicProduceResponse};
+use kafka_protocol::messages::{ProduceRequest, ProduceResponse, RequestHeader, ResponseHeader, TopicName};
+use kafka_protocol::protocol::{Decodable, Encodable};
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+
+const TOPIC: &str = "bench-proxy";
+const VERSION: i16 = 9;
+/// Each writes to a partition of its own.
+const PRODUCERS: u16 = 4;
+const IN_FLIGHT: usize = 5;
+const BATCHES: [(&str, usize); 2] = [("16 KiB", 16 << 10), ("1 MB", 1_000_000)];
+const PATIENCE: Duration = Duration::from_secs(60);
+
+/// Positions in the list of routes.
+const DIRECT: usize = 0;
+const PROXY: usize = 1;
+const TOXIPROXY: usize = 2;
+
+const CLUSTER: &str = r#"
+name = "bench-proxy"
+cluster = { nodes = 1, memory = "2 GiB", network = "host" }
+topic = [{ name = "t", partitions = 1, replication = 1 }]
+producers = [{ name = "p", topics = ["t"], rate = "1/s" }]
+"#;
+
+#[derive(Clone, Copy)]
+struct Scale {
+    /// One more comes first, to warm up.
+    rounds: usize,
+    bytes_per_round: usize,
+    round_trips_per_round: usize,
+    connections: usize,
+}
+
+const FULL: Scale = Scale { rounds: 7, bytes_per_round: 64_000_000, round_trips_per_round: 5_000, connections: 2_000 };
+const SMOKE: Scale = Scale { rounds: 1, bytes_per_round: 200_000, round_trips_per_round: 10, connections: 20 };
+
+fn main() {
+    // `cargo test`, and `cargo bench -- --test`, want to know whether it runs at all.
+    let has = |flag| env::args().any(|argument| argument == flag);
+    if has("--bench") && !has("--test") {
+        raise_open_file_limit();
+        on_real_broker();
+    } else {
+        println!("Smoke test against a fake broker: the figures and verdicts are not measurements.");
+        compare(&fake_broker(), SMOKE);
+    }
+}
+
+/// A proxied connection takes three descriptors in this process.
+fn raise_open_file_limit() {
+    let (limit, needed) = (getrlimit(Resource::Nofile), 4 * FULL.connections as u64);
+    if limit.current.is_some_and(|current| current < needed) {
+        let raised = setrlimit(Resource::Nofile, Rlimit { current: Some(needed), ..limit });
+        raised.unwrap_or_else(|error| panic!("cannot raise the open-file limit to {needed}: {error}"));
+    }
+}
+
+#[tokio::main(flavor = "current_thread")]
+async fn on_real_broker() {
+    let clock = Clock::real();
+    let (broker, cluster) = if let Ok(address) = env::var("CHAOS_BENCH_BOOTSTRAP") {
+        let (host, port) = address.rsplit_once(':').expect("CHAOS_BENCH_BOOTSTRAP must be HOST:PORT");
+        (HostPort::new(host.trim_matches(['[', ']']), port.parse().expect("CHAOS_BENCH_BOOTSTRAP must be HOST:PORT")), None)
+    } else {
+        let spec = kafka_chaos::plan::parse("bench-proxy.toml", CLUSTER).unwrap().plan.cluster;
+        let cluster = DockerCluster::up(&spec, &RunId::fresh(&clock), &UpOptions::new(clock.clone(), Arc::new(|_| {}))).await.unwrap();
+        (cluster.bootstrap().remove(0), Some(cluster))
+    };
+    let admin = Admin::new(vec![broker.clone()], "bench", clock).with_call_timeout(PATIENCE);
+    let placement = Placement::Counted { partitions: PRODUCERS.into(), replication_factor: 1 };
+    let config = [("retention.ms", "60000"), ("segment.bytes", "134217728")].map(|(name, value)| (name.to_owned(), value.to_owned()));
+    admin.create_topics(&[NewTopic { name: TOPIC.into(), placement, config: config.into() }]).await.unwrap();
+    // The topic and the cluster are removed after a panic too.
+    let compared = tokio::task::spawn_blocking(move || compare(&broker, FULL)).await;
+    let deleted = admin.delete_topics(&[TOPIC.into()]).await;
+    if let Some(cluster) = cluster {
+        cluster.down().await.unwrap();
+    }
+    compared.unwrap();
+    deleted.unwrap();
+}
+
+fn compare(broker: &HostPort, scale: Scale) {
+    let proxy = BenchProxy::start(std::slice::from_ref(broker), &Clock::real()).unwrap();
+    let toxiproxy = env::var_os("CHAOS_BENCH_TOXIPROXY").map(|program| Toxiproxy::start(Path::new(&program), broker));
+    let mut routes = vec![Route::new(broker.clone(), Vec::new()), Route::new(proxy.bootstrap().remove(0), Vec::new())];
+    routes.extend(toxiproxy.iter().map(|server| Route::new(server.address.clone(), vec![format!("/proc/{}", server.child.id()).into()])));
+    for request in (0..PRODUCERS).map(|partition| Produce::new(partition, 0)) {
+        let mut stream = routes[DIRECT].connect();
+        until("the broker leads every partition", || stream.write_all(&request.frame).is_ok() && error_code(&mut stream) == 0);
+    }
+    // A thread has its name only once it runs.
+    round_trips_us(&routes[PROXY], 1);
+    routes[PROXY].tasks = threads_named("chaos-proxy");
+
+    println!("{:<38}{:>10}{:>10}{:>11}   target for the proxy", "", "direct", "proxy", "Toxiproxy");
+    for (name, batch_bytes) in BATCHES {
+        throughput(&routes, name, batch_bytes, scale);
+    }
+    latency(&routes, scale);
+    let served: Vec<_> = routes.iter().map(|route| Some(serve_at_once(route, scale.connections) as f64)).collect();
+    row("simultaneous connections served", &served, 0, Some(("2,000", served[PROXY].map(|served| served >= FULL.connections as f64))));
+    if toxiproxy.is_none() {
+        println!("Toxiproxy was not measured: CHAOS_BENCH_TOXIPROXY is not set");
+    }
+
+    let sent = routes[PROXY].records.load(Ordering::Relaxed);
+    until("the proxy has counted every record", || proxy.acknowledged() >= sent);
+    assert_eq!(proxy.acknowledged(), sent);
+    println!("records sent through the proxy, and counted by it as acknowledged: {sent}");
+}
+
+fn row(what: &str, values: &[Option<f64>], decimals: usize, target: Option<(&str, Option<bool>)>) {
+    let cell = |route: usize| values.get(route).copied().flatten().map_or_else(|| "-".to_owned(), |value| format!("{value:.decimals$}"));
+    let verdict = |is_met: Option<bool>| is_met.map_or("unknown", |is_met| if is_met { "met" } else { "MISSED" });
+    let target = target.map(|(target, is_met)| format!("   {target}: {}", verdict(is_met))).unwrap_or_default();
+    println!("{what:<38}{:>10}{:>10}{:>11}{target}", cell(DIRECT), cell(PROXY), cell(TOXIPROXY));
+}
+
+fn percentile(mut values: Vec<f64>, percent: usize) -> f64 {
+    values.sort_by(f64::total_cmp);
+    values[values.len() * percent / 100]
+}
+
+/// The results by route and round. Each round begins with another route, so that none always follows the same one.
+fn interleaved<T>(routes: &[Route], rounds: usize, measure: impl Fn(&Route) -> T) -> Vec<Vec<T>> {
+    let mut results: Vec<Vec<T>> = routes.iter().map(|_| Vec::new()).collect();
+    for route in (0..rounds).flat_map(|round| (0..routes.len()).map(move |turn| (round + turn) % routes.len())) {
+        results[route].push(measure(&routes[route]));
+    }
+    results
+}
+
+fn throughput(routes: &[Route], name: &str, batch_bytes: usize, scale: Scale) {
+    let requests: Vec<_> = (0..PRODUCERS).map(|partition| Produce::new(partition, batch_bytes)).collect();
+    let count = scale.bytes_per_round.div_ceil(requests.len() * batch_bytes);
+    let mb = (count * requests.iter().map(|request| request.frame.len()).sum::<usize>()) as f64 / 1e6;
+    let measure = |route: &Route| mb / stream_seconds(route, &requests, count);
+    interleaved(routes, 1, measure);
+    // CPU time has a coarse resolution, so it is read once for all rounds. A proxy is idle during the turns of the other routes.
+    let before: Vec<_> = routes.iter().map(Route::cpu_seconds).collect();
+    let rates = interleaved(routes, scale.rounds, measure);
+    let gb = mb * scale.rounds as f64 / 1e3;
+    let cpu: Vec<_> = routes.iter().zip(before).map(|(route, before)| Some((route.cpu_seconds()? - before?) / gb)).collect();
+
+    let of_direct = |own: &Vec<f64>| Some(percentile(own.iter().zip(&rates[DIRECT]).map(|(own, direct)| own / direct).collect(), 50));
+    let ratios: Vec<_> = rates.iter().map(of_direct).collect();
+    let medians: Vec<_> = rates.into_iter().map(|rates| Some(percentile(rates, 50))).collect();
+    let is_cheaper = cpu[PROXY].zip(cpu.get(TOXIPROXY).copied().flatten()).map(|(own, other)| own <= other);
+    row(&format!("{name} batches, MB/s"), &medians, 0, None);
+    row("  median ratio to direct", &ratios, 2, Some(("at least 0.85", ratios[PROXY].map(|ratio| ratio >= 0.85))));
+    row("  CPU seconds per GB", &cpu, 2, Some(("at most Toxiproxy's", is_cheaper)));
+}
+
+/// How long it takes to have each request acknowledged `count` times, on a connection of its own.
+fn stream_seconds(route: &Route, requests: &[Produce], count: usize) -> f64 {
+    let streams: Vec<_> = requests.iter().map(|_| route.connect_and_use()).collect();
+    let (clock, start) = (Clock::real(), &Barrier::new(requests.len() + 1));
+    let started_at = thread::scope(|scope| {
+        for (request, mut stream) in requests.iter().zip(streams) {
+            scope.spawn(move || {
+                start.wait();
+                for step in 0..count + IN_FLIGHT {
+                    if step >= IN_FLIGHT {
+                        route.await_ack(&mut stream, request);
+                    }
+                    if step < count {
+                        stream.write_all(&request.frame).unwrap();
+                    }
+                }
+            });
+        }
+        let now = clock.now();
+        start.wait();
+        now
+    });
+    clock.now().since(started_at).as_secs_f64()
+}
+
+fn latency(routes: &[Route], scale: Scale) {
+    let times = interleaved(routes, scale.rounds + 1, |route| round_trips_us(route, scale.round_trips_per_round));
+    for (name, percent) in [("median", 50), ("p99", 99)] {
+        let values: Vec<_> = times.iter().map(|rounds| Some(percentile(rounds[1..].concat(), percent) / 1e3)).collect();
+        let added: Vec<_> = values.iter().map(|value| Some((*value)? - values[DIRECT]?)).collect();
+        row(&format!("round trip of one record, {name} ms"), &values, 3, None);
+        row("  added ms", &added, 3, (percent == 50).then(|| ("at most 0.3", added[PROXY].map(|added| added <= 0.3))));
+    }
+}
+
+fn round_trips_us(route: &Route, count: usize) -> Vec<f64> {
+    let (mut stream, request, clock) = (route.connect_and_use(), Produce::new(0, 0), Clock::real());
+    let round_trip = |_| {
+        let sent_at = clock.now();
+        stream.write_all(&request.frame).unwrap();
+        route.await_ack(&mut stream, &request);
+        clock.now().micros_from(sent_at) as f64
+    };
+    (0..count).map(round_trip).collect()
+}
+
+/// Opens all connections, then has a request in flight on each at once. Returns how many were acknowledged.
+fn serve_at_once(route: &Route, connections: usize) -> usize {
+    let (mut streams, request) = ((0..connections).map(|_| route.connect_and_use()).collect::<Vec<_>>(), Produce::new(0, 0));
+    streams.iter_mut().for_each(|stream| stream.write_all(&request.frame).unwrap());
+    streams.iter_mut().for_each(|stream| route.await_ack(stream, &request));
+    streams.len()
+}
+
+fn until(what: &str, mut is_true: impl FnMut() -> bool) {
+    let clock = Clock::real();
+    let deadline = clock.now() + PATIENCE;
+    while !is_true() {
+        assert!(clock.now() < deadline, "timed out waiting until {what}");
+        thread::sleep(Duration::from_millis(20));
+    }
+}
+
+/// An encoded request. It is not idempotent, so it can be sent again and again.
+struct Produce {
+    frame: Bytes,
+    records: u64,
+}
+
+impl Produce {
+    /// One batch of at most `batch_bytes`, or one small record if that is 0.
+    fn new(partition: u16, batch_bytes: usize) -> Self {
+        let clock = Clock::real();
+        let timestamp_ms = i64::try_from(clock.unix_time_of(clock.now()).as_millis()).unwrap();
+        let value = vec![b'x'; if batch_bytes == 0 { 100 } else { 1_000 }];
+        let (mut builder, mut records) = (BatchBuilder::new(batch_bytes.max(200), batch_bytes), 0);
+        while builder.try_append(timestamp_ms, None, &value) {
+            records += 1;
+        }
+        let data = PartitionProduceData::default().with_index(partition.into()).with_records(Some(builder.finish(None)));
+        let topic = TopicProduceData::default().with_name(TopicName(TOPIC.into())).with_partition_data(vec![data]);
+        let request = ProduceRequest::default().with_acks(1).with_timeout_ms(30_000).with_topic_data(vec![topic]);
+        Self { frame: encode_request(1, &"bench".into(), VERSION, &request).unwrap().freeze(), records }
+    }
+}
+
+/// Without its length prefix.
+fn read_frame(stream: &mut TcpStream) -> io::Result<Bytes> {
+    let mut prefix = [0; 4];
+    stream.read_exact(&mut prefix)?;
+    let mut frame = vec![0; u32::from_be_bytes(prefix) as usize];
+    stream.read_exact(&mut frame).map(|()| frame.into())
+}
+
+fn error_code(stream: &mut TcpStream) -> i16 {
+    decode_response::<ProduceRequest>(read_frame(stream).unwrap(), VERSION).unwrap().responses[0].partition_responses[0].error_code
+}
+
+/// One way to the broker.
+struct Route {
+    address: HostPort,
+    /// The directories in `/proc` of the process or threads that forward the traffic.
+    tasks: Vec<PathBuf>,
+    /// Acknowledged so far.
+    records: AtomicU64,
+}
+
+impl Route {
+    fn new(address: HostPort, tasks: Vec<PathBuf>) -> Self {
+        Self { address, tasks, records: AtomicU64::new(0) }
+    }
+
+    fn connect(&self) -> TcpStream {
+        let stream = TcpStream::connect((&*self.address.host, self.address.port)).unwrap();
+        stream.set_nodelay(true).unwrap();
+        stream.set_read_timeout(Some(PATIENCE)).unwrap();
+        stream.set_write_timeout(Some(PATIENCE)).unwrap();
+        stream
+    }
+
+    /// After one round trip, a proxy has connected to the broker too.
+    fn connect_and_use(&self) -> TcpStream {
+        let (mut stream, request) = (self.connect(), Produce::new(0, 0));
+        stream.write_all(&request.frame).unwrap();
+        self.await_ack(&mut stream, &request);
+        stream
+    }
+
+    fn await_ack(&self, stream: &mut TcpStream, request: &Produce) {
+        assert_eq!(error_code(stream), 0, "the broker rejected a batch");
+        self.records.fetch_add(request.records, Ordering::Relaxed);
+    }
+
+    /// User and system time. `None` for the direct route, and without `/proc`.
+    fn cpu_seconds(&self) -> Option<f64> {
+        let ticks = |task: &PathBuf| {
+            let stat = fs::read_to_string(task.join("stat")).ok()?;
+            stat.rsplit_once(')')?.1.split_whitespace().skip(11).take(2).map(|ticks| ticks.parse::<f64>().ok()).sum::<Option<f64>>()
+        };
+        let ticks = self.tasks.iter().map(ticks).sum::<Option<f64>>().filter(|_| !self.tasks.is_empty())?;
+        Some(ticks / rustix::param::clock_ticks_per_second() as f64)
+    }
+}
+
+fn threads_named(name: &str) -> Vec<PathBuf> {
+    let tasks = fs::read_dir("/proc/self/task").into_iter().flatten().flatten().map(|entry| entry.path());
+    tasks.filter(|task| fs::read_to_string(task.join("comm")).is_ok_and(|own| own.starts_with(name))).collect()
+}
+
+/// A Toxiproxy server with one proxy and no toxics. It listens on loopback only.
+struct Toxiproxy {
+    child: Child,
+    address: HostPort,
+}
+
+impl Toxiproxy {
+    fn start(program: &Path, broker: &HostPort) -> Self {
+        let listen = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
+        let config = tempfile::NamedTempFile::new().unwrap();
+        let proxies = serde_json::json!([{ "name": "kafka", "listen": listen, "upstream": broker.to_string(), "enabled": true }]);
+        fs::write(&config, proxies.to_string()).unwrap();
+        let mut command = Command::new(program);
+        command.args(["-host", "127.0.0.1", "-port", "0", "-config"]).arg(config.path()).env("LOG_LEVEL", "fatal").stdout(Stdio::null());
+        let mut server = Self { child: command.spawn().expect("CHAOS_BENCH_TOXIPROXY must name a program"), address: listen.into() };
+        until("Toxiproxy listens", || {
+            assert_eq!(server.child.try_wait().unwrap(), None, "Toxiproxy has exited");
+            TcpStream::connect(listen).is_ok()
+        });
+        server
+    }
+}
+
+impl Drop for Toxiproxy {
+    fn drop(&mut self) {
+        let _ = self.child.kill().and_then(|()| self.child.wait());
+    }
+}
+
+/// Acknowledges every Produce request, and supports nothing else.
+fn fake_broker() -> HostPort {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = listener.local_addr().unwrap();
+    thread::spawn(move || {
+        for stream in listener.incoming() {
+            thread::spawn(move || acknowledge(&mut stream?));
+        }
+    });
+    address.into()
+}
+
+fn acknowledge(stream: &mut TcpStream) -> io::Result<()> {
+    stream.set_nodelay(true)?;
+    loop {
+        let mut frame = read_frame(stream)?;
+        let header = RequestHeader::decode(&mut frame, 2).unwrap();
+        let topic = ProduceRequest::decode(&mut frame, VERSION).unwrap().topic_data.remove(0);
+        let partition = PartitionProduceResponse::default().with_index(topic.partition_data[0].index);
+        let topic = TopicProduceResponse::default().with_name(topic.name).with_partition_responses(vec![partition]);
+        let mut body = Vec::new();
+        ResponseHeader::default().with_correlation_id(header.correlation_id).encode(&mut body, 1).unwrap();
+        ProduceResponse::default().with_responses(vec![topic]).encode(&mut body, VERSION).unwrap();
+        stream.write_all(&[&u32::try_from(body.len()).unwrap().to_be_bytes()[..], &body].concat())?;
+    }
+}

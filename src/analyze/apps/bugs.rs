@@ -1,0 +1,265 @@
+//! Recognises known client bugs from what one instance did on the wire. Each limit lies well outside what the Java client does by default.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+use super::model::{Bug, BugKind};
+use crate::analyze::incident::model::Cause;
+use crate::analyze::layers::path::{Segment, Why};
+use crate::analyze::window::SECOND_US;
+use crate::digits::grouped;
+use crate::ids::{BrokerId, TopicPartition};
+use crate::record::apps::AppSecond;
+
+/// Metadata requests, or failed connections to one broker, in one second. The Java client's backoffs allow 10 and 20.
+const FLOOD_PER_SECOND: u64 = 50;
+
+const WRONG_LEADER_REQUESTS: u64 = 3;
+const WRONG_LEADER_US: i64 = 3 * SECOND_US;
+const NO_REFRESH_SECONDS: usize = 10;
+const NO_REBOOTSTRAP_SECONDS: usize = 15;
+
+/// An endless refresh is judged by the last seconds of the load, after some more without trouble.
+const LAST_SECONDS: i64 = 10;
+const QUIET_SECONDS: i64 = 15;
+const ENDLESS_REQUESTS: u64 = 8;
+const ABOVE_BASELINE: u64 = 5;
+
+/// Requests for a partition to a broker that the instance knew not to be its leader.
+#[derive(Clone, Debug)]
+pub(super) struct Misrouted {
+    pub(super) instance: u32,
+    pub(super) partition: TopicPartition,
+    pub(super) node: BrokerId,
+    pub(super) leader: BrokerId,
+    pub(super) known_since_us: i64,
+    pub(super) during: Range<i64>,
+    pub(super) requests: u64,
+}
+
+/// A part of an outage.
+pub(super) struct Stall {
+    /// `None`: of reads, which belong to no single instance.
+    pub(super) instance: Option<u32>,
+    pub(super) partition: String,
+    /// Of the whole outage.
+    pub(super) began_us: i64,
+    pub(super) segment: Segment,
+}
+
+pub(super) struct Evidence<'a> {
+    pub(super) app: &'a str,
+    pub(super) seconds: &'a [AppSecond],
+    pub(super) misrouted: &'a [Misrouted],
+    pub(super) stalls: &'a [Stall],
+    /// The first step, and the end of the load.
+    pub(super) faults: Option<Range<i64>>,
+}
+
+/// The first finding of each kind.
+pub(super) fn of(evidence: &Evidence<'_>) -> Vec<Bug> {
+    let mut by_instance: BTreeMap<u32, Vec<&AppSecond>> = BTreeMap::new();
+    // The first second also holds the whole start-up.
+    let first = evidence.seconds.first().map(|one| one.second);
+    evidence.seconds.iter().filter(|one| Some(one.second) != first).for_each(|one| by_instance.entry(one.instance).or_default().push(one));
+    let all = by_instance.iter().map(|(index, seconds)| Instance {
+        evidence,
+        index: *index,
+        name: format!("`{}/{index}`", evidence.app),
+        seconds,
+    });
+    let all: Vec<Instance<'_>> = all.collect();
+    let checks =
+        [Instance::wrong_leader, Instance::no_refresh, Instance::storm, Instance::endless, Instance::no_backoff, Instance::no_rebootstrap];
+    checks.into_iter().filter_map(|check| all.iter().find_map(check)).collect()
+}
+
+struct Instance<'a> {
+    evidence: &'a Evidence<'a>,
+    index: u32,
+    name: String,
+    seconds: &'a [&'a AppSecond],
+}
+
+fn bug(bug: BugKind, second: i64, evidence: String) -> Option<Bug> {
+    Some(Bug { bug, at_ms: second * 1_000, evidence })
+}
+
+fn is_troubled(second: &AppSecond) -> bool {
+    !second.counts.errors.is_empty() || second.counts.lost_connections + second.counts.injected_faults > 0
+}
+
+impl<'a> Instance<'a> {
+    /// The whole seconds between two times.
+    fn within(&self, from_us: i64, until_us: i64) -> &'a [&'a AppSecond] {
+        let start = self.seconds.partition_point(|one| one.second * SECOND_US < from_us);
+        &self.seconds[start..self.seconds.partition_point(|one| (one.second + 1) * SECOND_US <= until_us).max(start)]
+    }
+
+    fn stalls(&self) -> impl Iterator<Item = &'a Stall> {
+        self.evidence.stalls.iter().filter(|stall| stall.instance.is_none_or(|instance| instance == self.index))
+    }
+
+    /// The longest run of seconds of a stall in which a condition holds.
+    fn longest(&self, stall: &Stall, holds: impl Fn(&AppSecond) -> bool) -> &'a [&'a AppSecond] {
+        self.within(stall.segment.from_us, stall.segment.until_us).split(|one| !holds(one)).max_by_key(|run| run.len()).unwrap_or_default()
+    }
+
+    fn wrong_leader(&self) -> Option<Bug> {
+        let is_lasting = |one: &&Misrouted| one.requests >= WRONG_LEADER_REQUESTS && one.during.end - one.during.start >= WRONG_LEADER_US;
+        let Misrouted { partition, node, leader, known_since_us, during, .. } =
+            self.evidence.misrouted.iter().filter(|one| one.instance == self.index).find(is_lasting)?;
+        let (since, lasted) = (known_since_us / SECOND_US, (during.end - known_since_us) / SECOND_US);
+        let text = format!(
+            "{} learned at {since} s that broker {leader} leads {partition}, but kept sending to broker {node} for {lasted} s.",
+            self.name
+        );
+        bug(BugKind::WrongLeader, since, text)
+    }
+
+    fn no_refresh(&self) -> Option<Bug> {
+        self.stalls().filter(|stall| stall.segment.reason.why == Why::NotRefreshed).find_map(|stall| {
+            let silent = self.longest(stall, |one| one.counts.metadata_requests == 0 && one.established > 0);
+            let second = silent.first().filter(|_| silent.len() >= NO_REFRESH_SECONDS)?.second;
+            // A client that saw no sign of trouble had no reason to ask.
+            self.within(stall.began_us - 2 * SECOND_US, (second + 1) * SECOND_US).iter().find(|one| is_troubled(one))?;
+            let text = format!(
+                "{} had errors or lost its connection and {} had a new leader, but it sent no Metadata request for {} s from {second} s on.",
+                self.name,
+                stall.partition,
+                silent.len()
+            );
+            bug(BugKind::NoRefresh, second, text)
+        })
+    }
+
+    fn storm(&self) -> Option<Bug> {
+        let peak = self
+            .seconds
+            .iter()
+            .max_by_key(|one| one.counts.metadata_requests)
+            .filter(|one| one.counts.metadata_requests >= FLOOD_PER_SECOND)?;
+        let text =
+            format!("{} sent {} Metadata requests in one second, at {} s.", self.name, grouped(peak.counts.metadata_requests), peak.second);
+        bug(BugKind::MetadataStorm, peak.second, text)
+    }
+
+    fn endless(&self) -> Option<Bug> {
+        let Range { start, end } = self.evidence.faults.clone()?;
+        let end = end.div_euclid(SECOND_US) * SECOND_US;
+        let (baseline, last) = (self.within(0, start), self.within(end - LAST_SECONDS * SECOND_US, end));
+        let requests = |seconds: &[&AppSecond]| seconds.iter().map(|one| one.counts.metadata_requests).sum::<u64>();
+        let quiet_from_us = end - QUIET_SECONDS * SECOND_US;
+        let is_quiet = !self.within(quiet_from_us, end).iter().any(|one| is_troubled(one) || one.counts.bootstrap_connections > 0)
+            && self.stalls().all(|stall| stall.segment.until_us < quiet_from_us);
+        let is_steady = 2 * last.iter().filter(|one| one.counts.metadata_requests > 0).count() as i64 > LAST_SECONDS;
+        let is_raised = requests(last) * baseline.len() as u64 > ABOVE_BASELINE * requests(baseline) * LAST_SECONDS.unsigned_abs();
+        (is_quiet && is_steady && is_raised && requests(last) >= ENDLESS_REQUESTS).then_some(())?;
+        let text = format!(
+            "{} sent {} Metadata requests in the last {LAST_SECONDS} s of the run, long after its last error, and {} in the {} s of the baseline.",
+            self.name,
+            requests(last),
+            requests(baseline),
+            baseline.len()
+        );
+        bug(BugKind::EndlessRefresh, last.first()?.second, text)
+    }
+
+    fn no_backoff(&self) -> Option<Bug> {
+        let peak = self
+            .seconds
+            .iter()
+            .max_by_key(|one| one.failed_connections_max)
+            .filter(|one| one.failed_connections_max >= FLOOD_PER_SECOND)?;
+        let text = format!(
+            "{} made {} failed connections to one broker in one second, at {} s.",
+            self.name,
+            grouped(peak.failed_connections_max),
+            peak.second
+        );
+        bug(BugKind::NoReconnectBackoff, peak.second, text)
+    }
+
+    fn no_rebootstrap(&self) -> Option<Bug> {
+        let is_clients = |stall: &&Stall| {
+            matches!(
+                stall.segment.reason.cause,
+                Cause::StaleClientMetadata | Cause::UnreachableLeader | Cause::ProtocolFault | Cause::Unknown
+            )
+        };
+        self.stalls().filter(is_clients).find_map(|stall| {
+            let cut_off = self.longest(stall, |one| one.established + one.counts.responses + one.counts.bootstrap_connections == 0);
+            let second = cut_off.first().filter(|_| cut_off.len() >= NO_REBOOTSTRAP_SECONDS)?.second;
+            let text = format!(
+                "{} had no connection to any broker for {} s from {second} s on, and did not try its bootstrap servers.",
+                self.name,
+                cut_off.len()
+            );
+            bug(BugKind::NoRebootstrap, second, text)
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::analyze::layers::path::{Origin, Reason};
+    use crate::ids::PartitionIndex;
+    use crate::record::layer::Layer;
+
+    /// A run of 60 s with its first step at 10 s, and optionally a stall from 20 s to 50 s.
+    fn found(change: impl Fn(&mut AppSecond), stall: Option<(Cause, Why)>, misrouted: &[Misrouted]) -> Vec<BugKind> {
+        let mut seconds: Vec<_> = (-5..60).map(|second| AppSecond { second, established: 3, ..AppSecond::default() }).collect();
+        seconds.iter_mut().for_each(change);
+        let stall = stall.map(|(cause, why)| {
+            let (reason, from_us) = (Reason { cause, layer: Layer::ClientCache, node: None, why }, 20 * SECOND_US);
+            let segment = Segment { reason, origin: Origin::at(None, from_us), from_us, until_us: 50 * SECOND_US };
+            Stall { instance: Some(0), partition: "t/0".to_owned(), began_us: from_us, segment }
+        });
+        let faults = Some(10 * SECOND_US..60 * SECOND_US);
+        of(&Evidence { app: "a", seconds: &seconds, misrouted, stalls: stall.as_slice(), faults }).iter().map(|bug| bug.bug).collect()
+    }
+
+    #[test]
+    fn each_bug_is_told_from_its_harmless_neighbour() {
+        use BugKind::*;
+        let (stale, unreachable) =
+            (Some((Cause::StaleClientMetadata, Why::NotRefreshed)), Some((Cause::UnreachableLeader, Why::NotReached)));
+        let is_cut_off = |one: &mut AppSecond| one.established = u64::from(one.second < 20);
+        type Row = (&'static str, Box<dyn Fn(&mut AppSecond)>, Option<(Cause, Why)>, &'static [BugKind]);
+        let rows: [Row; 13] = [
+            ("storm", Box::new(|one| one.counts.metadata_requests = 50 * u64::from(one.second == 20)), None, &[MetadataStorm]),
+            ("burst", Box::new(|one| one.counts.metadata_requests = 49 * u64::from(one.second == 20)), None, &[]),
+            ("start-up", Box::new(|one| one.counts.metadata_requests = 500 * u64::from(one.second == -5)), None, &[]),
+            ("endless", Box::new(|one| one.counts.metadata_requests = u64::from(one.second > 20)), None, &[EndlessRefresh]),
+            ("low max.age", Box::new(|one| one.counts.metadata_requests = 1), None, &[]),
+            (
+                "still failing",
+                Box::new(|one| (one.counts.metadata_requests, one.counts.lost_connections) = (u64::from(one.second > 20), 1)),
+                None,
+                &[],
+            ),
+            ("no backoff", Box::new(|one| one.failed_connections_max = 50), None, &[NoReconnectBackoff]),
+            ("backoff", Box::new(|one| one.failed_connections_max = 20), None, &[]),
+            ("no refresh", Box::new(|one| one.counts.lost_connections = u64::from(one.second == 20)), stale, &[NoRefresh]),
+            ("no sign of trouble", Box::new(|_| {}), stale, &[]),
+            ("no rebootstrap", Box::new(is_cut_off), unreachable, &[NoRebootstrap]),
+            ("no leader", Box::new(is_cut_off), Some((Cause::NoLiveReplica, Why::NoLeader)), &[]),
+            (
+                "tries",
+                Box::new(|one| (one.established, one.counts.bootstrap_connections) = (0, u64::from(one.second % 10 == 0))),
+                unreachable,
+                &[],
+            ),
+        ];
+        for (name, change, stall, expected) in rows {
+            assert_eq!(found(change, stall, &[]), expected, "{name}");
+        }
+        for (requests, lasts, expected) in [(3, 3, &[WrongLeader][..]), (2, 9, &[]), (9, 2, &[])] {
+            let (partition, during) = (TopicPartition { topic: "t".into(), partition: PartitionIndex(0) }, 0..lasts * SECOND_US);
+            let misrouted =
+                Misrouted { instance: 0, partition, node: BrokerId(1), leader: BrokerId(2), known_since_us: 0, during, requests };
+            assert_eq!(found(|_| {}, None, &[misrouted]), expected);
+        }
+    }
+}

@@ -1,0 +1,208 @@
+//! Applications, and groups behind the proxy: their totals, exits, bugs and share in each incident.
+//!
+//! Their outages are analysed with all others, since they write the events of producer groups.
+
+mod bugs;
+pub(crate) mod model;
+
+use std::collections::BTreeMap;
+
+use self::bugs::{Evidence, Misrouted, Stall};
+use self::model::{App, AppImpact, Dated, Ended, Offsets};
+use super::Analysis;
+use super::findings::Findings;
+use super::incident::model::{Cause, Incident};
+use super::layers::path::Explainer;
+use super::window::SECOND_US;
+use crate::digits::grouped;
+use crate::record::apps::{AppAudit, AppEvent, app_of_reader, owner_of};
+use crate::record::fact::{Fact, Phase, Stamped};
+use crate::record::files::millis;
+
+/// Seconds, offsets and other entries of all applications together: about 400 MB.
+const KEPT_MAX: u64 = 1_000_000;
+
+/// An application is active if it was served within this many seconds.
+const ACTIVE_WITHIN: i64 = 10;
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Apps {
+    all: BTreeMap<String, App>,
+    misrouted: BTreeMap<String, Vec<Misrouted>>,
+    /// The longest stall that the wire showed of each group.
+    observed_us: BTreeMap<String, i64>,
+    drain_us: Option<i64>,
+    entries: u64,
+}
+
+impl Apps {
+    pub(super) fn fold(&mut self, Stamped { time_us, fact, .. }: &Stamped) {
+        if matches!(fact, Fact::PhaseStarted { phase: Phase::Drain | Phase::End }) {
+            self.drain_us.get_or_insert(*time_us);
+        }
+        let Fact::App(fact) = fact else { return };
+        let (app, at_ms) = (self.all.entry(fact.app.clone()).or_default(), millis(*time_us));
+        self.entries += u64::from(!matches!(fact.event, AppEvent::Observed { .. }));
+        match fact.event.clone() {
+            AppEvent::Started { kind } => (app.name, app.kind) = (fact.app.clone(), kind),
+            AppEvent::Audit(audit) => app.audit = audit,
+            AppEvent::Observed { observed } => {
+                if let Fact::Gap { first_due_us: from_us @ 0.., first_ok_us, .. } = *observed {
+                    let longest_us = self.observed_us.entry(fact.app.clone()).or_default();
+                    *longest_us = (first_ok_us.unwrap_or(*time_us) - from_us).max(*longest_us);
+                }
+            }
+            _ if self.entries > KEPT_MAX => {}
+            AppEvent::Exit(exit) if !exit.is_planned || self.drain_us.is_none() => {
+                app.exits.push(Dated { at_ms, what: Ended { is_crash: !exit.is_planned && exit.code != Some(0), exit } });
+            }
+            AppEvent::Client(client) => _ = app.clients.insert(client),
+            AppEvent::Topic { topic } => _ = app.topics.insert(topic),
+            AppEvent::UnknownTopic { topic } => _ = app.unknown_topics.insert(topic),
+            AppEvent::Capped(capped) => _ = app.capped_versions.insert(capped),
+            AppEvent::Violation { detail, .. } => app.protocol_errors.push(detail),
+            AppEvent::Second(second) => {
+                app.counts.add(&second.counts);
+                app.seconds.push(*second);
+            }
+            AppEvent::Rebalance { took_us, .. } if *time_us >= 0 && self.drain_us.is_none() => {
+                (app.rebalances, app.longest_rebalance_ms) = (app.rebalances + 1, app.longest_rebalance_ms.max(millis(took_us)));
+            }
+            AppEvent::Offsets { partition, position, committed } => {
+                app.offsets.entry(partition).or_default().push(Offsets { at_ms, position, committed });
+            }
+            AppEvent::Resumed(what) => app.resumed.push(Dated { at_ms, what }),
+            AppEvent::Misrouted { instance, partition, node, leader, known_for_us } => {
+                let (all, known_since_us) = (self.misrouted.entry(fact.app.clone()).or_default(), time_us - known_for_us);
+                let is_same =
+                    |one: &&mut Misrouted| (one.instance, &one.partition, one.known_since_us) == (instance, &partition, known_since_us);
+                match all.iter_mut().rev().take(1_000).find(is_same) {
+                    Some(one) => (one.during.end, one.requests) = (*time_us, one.requests + 1),
+                    None => {
+                        all.push(Misrouted { instance, partition, node, leader, known_since_us, during: *time_us..*time_us, requests: 1 });
+                    }
+                }
+            }
+            _ => {}
+        }
+    }
+
+    pub(super) fn not_kept(&self) -> u64 {
+        self.entries.saturating_sub(KEPT_MAX)
+    }
+
+    /// Without what [`Analysis::apps`] adds.
+    pub(super) fn iter(&self) -> impl Iterator<Item = &App> {
+        self.all.values()
+    }
+
+    /// An application, as opposed to a group.
+    pub(super) fn process(&self, name: &str) -> Option<&App> {
+        self.all.get(name).filter(|app| app.is_process())
+    }
+}
+
+impl Analysis {
+    pub(super) fn apps(&self, explainer: &Explainer<'_>, findings: &Findings, incidents: &[Incident]) -> Vec<App> {
+        let complete = |known: &App| {
+            let mut app = known.clone();
+            let (stalls, longest_us) = self.stalls_of(&app.name, explainer);
+            let group = findings.groups.iter().find(|group| group.name == app.name);
+            if app.is_process() {
+                (app.longest_outage_ms, app.failed) = (millis(longest_us), app.is_verifiable().then_some(app.counts.reported_failed));
+                if app.audit == AppAudit::default() {
+                    app.audit.not_audited = Some(self.audit.skipped().unwrap_or("the run ended first").to_owned());
+                }
+            } else {
+                let wire_us = self.apps.observed_us.get(&app.name).filter(|us| **us > self.basis(&app.name).threshold_us);
+                (app.longest_outage_ms, app.failed) = (wire_us.copied().map_or(0, millis), group.map(|group| group.totals.failed));
+                let audit = findings.audit.as_ref().filter(|audit| group.is_some() && audit.is_complete(Some(&app.name)));
+                if let Some(counts) = audit.map(|audit| audit.counts(Some(&app.name))) {
+                    let [found, lost, duplicated, out_of_order] =
+                        [counts.found, counts.lost, counts.duplicated, counts.out_of_order].map(Some);
+                    app.audit = AppAudit { found, lost, duplicated, out_of_order, ..AppAudit::default() };
+                }
+            }
+            let faults = self.steps.steps().next().zip(self.apps.drain_us).map(|(first, drain_us)| first.requested_us..drain_us);
+            let misrouted = self.apps.misrouted.get(&app.name).map_or(&[][..], Vec::as_slice);
+            app.bugs = bugs::of(&Evidence { app: &app.name, seconds: &app.seconds, misrouted, stalls: &stalls, faults });
+            app.incidents = incidents.iter().enumerate().map(|(at, incident)| impact(&app, incident, incidents.get(at + 1))).collect();
+            app
+        };
+        self.apps.iter().map(complete).collect()
+    }
+
+    /// The explained parts of an application's outages, and the length of the longest outage.
+    fn stalls_of(&self, app: &str, explainer: &Explainer<'_>) -> (Vec<Stall>, i64) {
+        let (all, mut stalls, mut longest_us) = (&self.stretches, Vec::new(), 0);
+        for stretch in self.attribution().outages.iter().map(|at| &all.stretches[*at]) {
+            let (group, until_us) = (all.groups.name(stretch.pair.group), stretch.first_ok_us.unwrap_or(self.end_us()));
+            if owner_of(group) != app || until_us < 0 {
+                continue;
+            }
+            longest_us = longest_us.max(until_us - stretch.first_due_us);
+            let instance = app_of_reader(group).is_none().then_some(stretch.pair.producer);
+            let partition = format!("{}/{}", all.topics.name(stretch.pair.topic), stretch.pair.partition);
+            let stall = |segment| Stall { instance, partition: partition.clone(), began_us: stretch.first_due_us, segment };
+            stalls.extend(explainer.explain(stretch).into_iter().map(stall));
+        }
+        (stalls, longest_us)
+    }
+
+    /// What limits the conclusions about applications.
+    pub(super) fn app_warnings(&self) -> Vec<String> {
+        let (mut warnings, first_step) = (Vec::new(), self.steps.steps().next().map(|step| step.requested_us / SECOND_US));
+        for app @ App { name, counts, .. } in self.apps.iter() {
+            warnings.extend(app.protocol_errors.iter().map(|why| format!("the proxy closed a connection of `{name}`: {why}")));
+            let used = app.capped_versions.iter().filter(|capped| counts.requests.contains_key(&capped.api));
+            warnings.extend(used.map(|one| {
+                format!("the proxy offered `{name}` {} up to version {}, not {}", one.api, one.offered_version, one.broker_version)
+            }));
+            if !app.is_process() {
+                continue;
+            }
+            let missing = app.unknown_topics.difference(&app.topics).filter(|_| !app.topics.is_empty());
+            warnings.extend(missing.map(|topic| {
+                format!("`{name}` asked for the topic {topic:?}, which did not exist; create it with --topic", topic = topic.as_str())
+            }));
+            let unplanned = app.topics.iter().filter(|topic| !self.layers.has_observed(topic) && !topic.as_str().starts_with("__"));
+            warnings.extend(unplanned.take(3).map(|topic| {
+                format!("`{name}` uses the topic {:?}, which is not probed, so its causes are unknown; add it with --topic", topic.as_str())
+            }));
+            if counts.sent_without_acks > 0 {
+                warnings.push(format!(
+                    "`{name}` sent {} records with acks=0, for which the wire shows neither outages nor loss",
+                    grouped(counts.sent_without_acks)
+                ));
+            }
+            let done = app.exits.iter().filter(|one| !one.what.is_crash && !one.what.exit.is_planned);
+            warnings.extend(done.map(|one| {
+                format!("`{name}/{}` exited by itself at {:.1} s, with code 0", one.what.exit.instance, one.at_ms as f64 / 1e3)
+            }));
+            let is_used = |one: &crate::record::apps::AppSecond| {
+                Some(one.second) >= first_step && ["Produce", "Fetch"].iter().any(|api| one.counts.requests.contains_key(*api))
+            };
+            if first_step.is_some() && counts.connections > 0 && !app.seconds.iter().any(is_used) {
+                warnings
+                    .push(format!("`{name}` sent no Produce or Fetch request after the first step, so the faults may not have tested it"));
+            }
+            warnings.extend(app.audit.not_audited.iter().map(|why| format!("`{name}` was not audited: {why}")));
+        }
+        warnings
+    }
+}
+
+fn impact(app: &App, incident: &Incident, next: Option<&Incident>) -> AppImpact {
+    let (start, end) = (incident.start_ms.div_euclid(1_000), next.map_or(i64::MAX, |next| next.start_ms.div_euclid(1_000)));
+    let seconds = |range: std::ops::Range<i64>| app.seconds.iter().filter(move |one| range.contains(&one.second));
+    let own = incident.apps.get(&app.name);
+    AppImpact {
+        incident: incident.incident,
+        longest_outage_ms: own.map_or(0, |own| own.longest_outage_ms),
+        cause: own.map_or(Cause::None, |own| own.cause),
+        stalled_pairs: own.map_or(0, |own| own.stalled_pairs),
+        never_recovered: own.map_or(0, |own| own.never_recovered),
+        failed: app.is_verifiable().then(|| seconds(start..end).map(|one| one.counts.reported_failed).sum()),
+        is_active: seconds(start - ACTIVE_WITHIN..start).any(|one| one.counts.served > 0),
+    }
+}

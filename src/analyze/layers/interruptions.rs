@@ -1,0 +1,64 @@
+//! What kept an application from being served although the cluster was ready: protocol faults, rebalances and processes that were down.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+
+use super::index::Room;
+use super::path::Why;
+use crate::analyze::window::SECOND_US;
+use crate::record::apps::{AppEvent, AppFact, ProcessState, app_of_reader, owner_of};
+
+/// A client that was interrupted retries, or fetches its offsets, within this time.
+const RESUMES_WITHIN_US: i64 = 1_300_000;
+
+#[derive(Clone, Debug, Default)]
+struct OfApp {
+    injected: Vec<Range<i64>>,
+    rebalances: Vec<Range<i64>>,
+    went_down_us: Vec<i64>,
+    acks: BTreeSet<i16>,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Interruptions {
+    apps: BTreeMap<String, OfApp>,
+    room: Room<1_000_000>,
+}
+
+impl Interruptions {
+    pub(super) fn fold(&mut self, time_us: i64, AppFact { app, event }: &AppFact) {
+        let app = self.apps.entry(app.clone()).or_default();
+        match event {
+            AppEvent::Acks { acks } => _ = app.acks.insert(*acks),
+            AppEvent::Injected { for_us } if self.room.take() => {
+                let until_us = time_us + for_us + RESUMES_WITHIN_US;
+                match app.injected.last_mut().filter(|last| last.end >= time_us) {
+                    Some(last) => last.end = until_us.max(last.end),
+                    // The request that it hit was sent a moment earlier.
+                    None => app.injected.push(time_us - SECOND_US / 4..until_us),
+                }
+            }
+            AppEvent::Rebalance { took_us, .. } if self.room.take() => app.rebalances.push(time_us - took_us..time_us + RESUMES_WITHIN_US),
+            AppEvent::Exit(_) | AppEvent::Process { state: ProcessState::Paused, .. } if self.room.take() => app.went_down_us.push(time_us),
+            _ => {}
+        }
+    }
+
+    /// Whether the wire shows that a group does not wait for followers.
+    pub(super) fn needs_only_leader(&self, group: &str) -> bool {
+        app_of_reader(group).is_some() || self.apps.get(group).is_some_and(|app| !app.acks.is_empty() && !app.acks.contains(&-1))
+    }
+
+    /// The interruptions of an outage, the most specific first. They can overlap.
+    pub(super) fn of(&self, group: &str, outage: &Range<i64>) -> Vec<(Range<i64>, Why)> {
+        let Some(app) = self.apps.get(owner_of(group)) else { return Vec::new() };
+        let mut all: Vec<_> = app.injected.iter().map(|during| (during.clone(), Why::Injected)).collect();
+        if app_of_reader(group).is_some() {
+            all.extend(app.rebalances.iter().map(|during| (during.clone(), Why::Rebalancing)));
+            let began_with_it = app.went_down_us.iter().any(|down_us| (down_us - outage.start).abs() < SECOND_US);
+            all.extend(began_with_it.then(|| (outage.clone(), Why::ProcessDown)));
+        }
+        all.retain(|(during, _)| during.start < outage.end && outage.start < during.end);
+        all
+    }
+}

@@ -1,0 +1,58 @@
+//! The options of `run` and `compare` that add an application to a plan.
+
+use std::path::Path;
+
+use crate::plan::command::{command_app, command_topic};
+use crate::plan::{self, Checked, PlanError, Scenario};
+
+#[derive(Debug, clap::Args)]
+pub(super) struct AppArgs {
+    /// Also create this topic, with 6 partitions and up to 3 replicas; repeat for more
+    #[arg(long = "topic", value_name = "NAME")]
+    topics: Vec<String>,
+    /// Allow the plan's [[apps]] to run commands and images on this machine
+    #[arg(long)]
+    allow_exec: bool,
+    /// An application to test, named `app`; it gets KAFKA_BOOTSTRAP_SERVERS, and {bootstrap} in its arguments is replaced
+    #[arg(last = true, value_name = "COMMAND")]
+    command: Vec<String>,
+}
+
+impl AppArgs {
+    /// The plan with the additions. A command that the user has typed needs no permission, unlike one in a file.
+    pub(super) fn load(&self, path: &Path) -> Result<Checked, PlanError> {
+        let (name, mut text) = (path.display().to_string(), plan::text_of(path)?);
+        if !self.command.is_empty() {
+            text += &command_app(&self.command);
+        }
+        if !self.topics.is_empty() {
+            // The plan itself may name the topics, so its errors count only once they are there.
+            let written: toml::Table = text.parse().unwrap_or_default();
+            let size = |key| written.get("cluster")?.get(key)?.as_integer()?.try_into().ok();
+            let entries = written.get("topic").and_then(toml::Value::as_array).into_iter().flatten();
+            let known: Vec<&str> = entries.filter_map(|topic| topic.get("name")?.as_str()).collect();
+            let brokers = size("brokers").or_else(|| size("nodes")).unwrap_or(3);
+            text.extend(self.topics.iter().filter(|topic| !known.contains(&topic.as_str())).map(|topic| command_topic(topic, brokers)));
+        }
+        let checked = plan::parse(&name, &text)?;
+        if self.allow_exec || (!self.command.is_empty() && Scenario::of(&checked.plan).apps.len() == 1) {
+            crate::run::allow_exec();
+        }
+        Ok(checked)
+    }
+
+    /// For a stored comparison, whose plan is complete.
+    pub(super) fn permit(&self) {
+        if self.allow_exec {
+            crate::run::allow_exec();
+        }
+    }
+
+    /// The first option that needs a plan, if any is given.
+    pub(super) fn addition(&self) -> Option<&'static str> {
+        [("--topic", &self.topics), ("a command after --", &self.command)]
+            .into_iter()
+            .find(|(_, given)| !given.is_empty())
+            .map(|(name, _)| name)
+    }
+}

@@ -1,0 +1,265 @@
+//! `chaos suite`: runs applications through the standard faults and prints a scorecard.
+
+use std::fs;
+use std::io::{ErrorKind, IsTerminal, Read, Write};
+use std::path::{Path, PathBuf};
+
+use anyhow::Context;
+
+use super::{Exit, Globals, Output, UsageError, junit};
+use crate::clock::Clock;
+use crate::plan::secret::mask_plan;
+use crate::plan::suite::{APPS_BYTES_MAX, AppsFile, Options, build};
+use crate::plan::{Checked, PlanError};
+use crate::report::junit::unfinished;
+use crate::report::scorecard::{Run, Scorecard};
+use crate::run::{Request, Stop};
+use crate::ui::colour::Tone;
+use crate::ui::{Screen, Style};
+
+const NAME: &str = "suite";
+const PLAN: &str = "suite.toml";
+const RUNS_MAX: u32 = 100;
+
+/// Suites that can start in the same second without `--out`.
+const SAME_SECOND_MAX: u32 = 100;
+
+/// Arguments of `chaos suite`.
+#[derive(Debug, clap::Args)]
+#[command(after_help = "\
+Examples:
+  chaos suite -- python my_service.py
+  chaos suite --feed payments -- ./consumer --brokers {bootstrap}
+  chaos suite --apps apps.toml --allow-exec --repeat 3 --junit target/chaos.xml
+  chaos suite --report results/my-suite --markdown
+
+Applications get the address in KAFKA_BOOTSTRAP_SERVERS and through {bootstrap} in their arguments. A run takes about 7 minutes.
+Ctrl-C reports the finished runs and exits with code 130.")]
+pub(super) struct Arguments {
+    /// Create this topic; repeatable [default with a command: orders]
+    #[arg(long, value_name = "NAME")]
+    topic: Vec<String>,
+    /// Create this topic and write records to it, for applications that consume; repeatable
+    #[arg(long, value_name = "NAME")]
+    feed: Vec<String>,
+    /// Test the applications in this TOML file, which may also define topics
+    #[arg(long, value_name = "FILE")]
+    apps: Option<PathBuf>,
+    /// Allow the commands and images in the --apps file to run
+    #[arg(long)]
+    allow_exec: bool,
+    /// Number of runs
+    #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=i64::from(RUNS_MAX)))]
+    repeat: u32,
+    /// Kafka version
+    #[arg(long, value_name = "VERSION", env = "CHAOS_KAFKA", value_parser = super::kafka_version)]
+    kafka: Option<String>,
+    /// Random seed of the first run; each further run adds 1 [default: 1]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(..=i64::MAX.unsigned_abs()))]
+    seed: Option<u64>,
+    /// Directory for the results, new or empty [default: results/<UTC time>-suite]
+    #[arg(long, value_name = "DIR")]
+    out: Option<PathBuf>,
+    /// Rebuild the scorecard from the runs in this directory instead of running anything
+    #[arg(long, value_name = "DIR", conflicts_with_all = ["topic", "feed", "apps", "repeat", "seed", "out", "dry_run", "command"])]
+    report: Option<PathBuf>,
+    /// Write the scorecard as JUnit XML to this file
+    #[arg(long, value_name = "FILE")]
+    junit: Option<PathBuf>,
+    /// Print the scorecard as JSON
+    #[arg(long)]
+    json: bool,
+    /// Print the scorecard as Markdown
+    #[arg(long, conflicts_with = "json")]
+    markdown: bool,
+    /// Print the plan without starting anything
+    #[arg(long, conflicts_with_all = ["junit", "json", "markdown"])]
+    dry_run: bool,
+    /// Show no progress
+    #[arg(long, short)]
+    quiet: bool,
+    /// The application to test, with its arguments
+    #[arg(last = true, value_name = "COMMAND")]
+    command: Vec<String>,
+}
+
+/// Runs the command.
+///
+/// # Errors
+/// Invalid arguments, or an environment in which the suite cannot run.
+pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Result<Exit> {
+    let file = arguments.junit.as_deref();
+    // The result of an earlier suite must not remain in the file if this one is killed.
+    file.map_or(Ok(()), |file| junit::begin(file, NAME))?;
+    let outcome = match &arguments.report {
+        Some(folder) => recorded_runs(folder).and_then(|runs| publish(folder, &runs, &arguments, globals)),
+        None => measure(&arguments, globals).await,
+    };
+    if let (Err(error), Some(file)) = (&outcome, file) {
+        // The original error is more useful than a failure to record it.
+        let _ = junit::write(file, &unfinished(NAME, &error.to_string()));
+    }
+    outcome
+}
+
+async fn measure(arguments: &Arguments, globals: Globals) -> anyhow::Result<Exit> {
+    let apps = read_apps(arguments)?;
+    let options = Options {
+        topics: &arguments.topic,
+        feeds: &arguments.feed,
+        apps: apps.as_ref().map(|(path, text)| AppsFile { path, text }),
+        command: &arguments.command,
+        kafka: arguments.kafka.as_deref(),
+        seed: arguments.seed,
+    };
+    // Invalid options must not leave a directory behind.
+    let text = mask_plan(&build(PLAN, options).map_err(PlanError::from)?.plan.source.text);
+    if arguments.dry_run {
+        let mut out = Output::stdout();
+        write!(out, "{text}")?;
+        return Ok(Exit::Success);
+    }
+    let clock = Clock::real();
+    let folder = match &arguments.out {
+        Some(folder) => empty_folder(folder)?,
+        None => new_folder(&clock)?,
+    };
+    let path = folder.join(PLAN);
+    write_file(&path, &text)?;
+    let checked = build(&path.display().to_string(), options).map_err(PlanError::from)?;
+    let mut runs = Vec::new();
+    let outcome = run_all(&checked, &folder, &mut runs, arguments, globals, &clock).await;
+    if runs.is_empty() && outcome.is_err() {
+        // Nothing was measured, so the same --out should work on the next attempt. A directory with other files stays.
+        let _ = fs::remove_file(&path).and_then(|()| fs::remove_dir(&folder));
+        return outcome.map(|_| Exit::Environment);
+    }
+    let missing = (1..=arguments.repeat).skip(runs.len());
+    runs.extend(missing.map(Run::missing));
+    let exit = publish(&folder, &runs, arguments, globals)?;
+    Ok(if outcome? { Exit::Interrupted } else { exit })
+}
+
+/// Adds each run to `runs` as it ends. Returns whether a signal stopped the suite.
+async fn run_all(
+    checked: &Checked,
+    folder: &Path,
+    runs: &mut Vec<Run>,
+    arguments: &Arguments,
+    globals: Globals,
+    clock: &Clock,
+) -> anyhow::Result<bool> {
+    let stderr = std::io::stderr();
+    let stop = Stop::default();
+    stop.listen_to_signals()?;
+    crate::run::allow_exec();
+    for number in 1..=arguments.repeat {
+        if stop.cause().is_some() {
+            break;
+        }
+        let style = Style::suiting(arguments.quiet, stderr.is_terminal() && !globals.is_verbose());
+        let screen = Screen::new(style, globals.colours_on(&stderr), clock.clone());
+        screen.note(Tone::Plain, &format!("run {number} of {}: eight faults, about 7 minutes", arguments.repeat));
+        let mut plan = checked.plan.clone();
+        plan.seed += u64::from(number - 1);
+        let out = Some(folder.join(Run::folder(number)));
+        let warnings = checked.warnings.lines();
+        let request = Request { plan, warnings, out, keep: false, reuse: false, lent: None, request_log: false, metrics: None };
+        let ended = crate::run::run(&request, &screen, clock, &stop).await?;
+        runs.push(match ended.interrupted {
+            Some(_) => Run::missing(number),
+            None => Run::parse(number, &ended.taken.json()?)?,
+        });
+        if let Some(error) = ended.left_behind {
+            return Err(error.into());
+        }
+    }
+    Ok(stop.cause().is_some_and(|cause| cause.signal().is_some()))
+}
+
+/// The path and text of the `--apps` file, if there is one.
+fn read_apps(arguments: &Arguments) -> Result<Option<(String, String)>, UsageError> {
+    let Some(path) = &arguments.apps else {
+        if arguments.command.is_empty() {
+            return Err(UsageError("there is no application to test; use `chaos suite -- COMMAND` or --apps FILE".to_owned()));
+        }
+        return Ok(None);
+    };
+    let name = path.display().to_string();
+    if !arguments.allow_exec {
+        return Err(UsageError(format!("{name} runs commands or images on this machine; review the file, then add --allow-exec")));
+    }
+    let unreadable = |why: String| UsageError(format!("cannot read {name}: {why}"));
+    let mut bytes = Vec::new();
+    let read = fs::File::open(path).and_then(|file| file.take(APPS_BYTES_MAX + 1).read_to_end(&mut bytes));
+    if read.map_err(|error| unreadable(error.to_string()))? as u64 > APPS_BYTES_MAX {
+        return Err(unreadable(format!("the file is larger than the limit of {APPS_BYTES_MAX} bytes")));
+    }
+    let text = String::from_utf8(bytes).map_err(|_| unreadable("the file is not UTF-8".to_owned()))?;
+    Ok(Some((name, text)))
+}
+
+fn empty_folder(folder: &Path) -> anyhow::Result<PathBuf> {
+    let entries = fs::create_dir_all(folder).and_then(|()| fs::read_dir(folder));
+    if entries.with_context(|| format!("cannot create {}", folder.display()))?.next().is_some() {
+        let message = format!("{} is not empty; --out needs a new or empty directory, with any --junit file outside it", folder.display());
+        return Err(UsageError(message).into());
+    }
+    Ok(folder.to_owned())
+}
+
+fn new_folder(clock: &Clock) -> anyhow::Result<PathBuf> {
+    let root = Path::new("results");
+    fs::create_dir_all(root).context("cannot create the directory `results`; choose another with --out")?;
+    let name = format!("{}-{NAME}", jiff::Timestamp::try_from(clock.wall_time_of(clock.now()))?.strftime("%Y-%m-%dT%H-%M-%SZ"));
+    for attempt in 1..=SAME_SECOND_MAX {
+        let folder = root.join(if attempt == 1 { name.clone() } else { format!("{name}-{attempt}") });
+        match fs::create_dir(&folder) {
+            Ok(()) => return Ok(folder),
+            Err(error) if error.kind() == ErrorKind::AlreadyExists => {}
+            Err(error) => return Err(error).with_context(|| format!("cannot create {}", folder.display())),
+        }
+    }
+    anyhow::bail!("results/{name} already exists; choose another directory with --out")
+}
+
+fn recorded_runs(folder: &Path) -> anyhow::Result<Vec<Run>> {
+    let mut runs = Vec::new();
+    for number in (1..=RUNS_MAX).filter(|number| folder.join(Run::folder(*number)).is_dir()) {
+        let path = folder.join(Run::folder(number)).join("run.json");
+        runs.push(match fs::read_to_string(&path) {
+            Ok(json) => Run::parse(number, &json).map_err(|error| UsageError(format!("{} is invalid: {error}", path.display())))?,
+            Err(error) if error.kind() == ErrorKind::NotFound => Run::missing(number),
+            Err(error) => return Err(error).with_context(|| format!("cannot read {}", path.display())),
+        });
+    }
+    if runs.is_empty() {
+        return Err(UsageError(format!("{} has no run-1; --report needs a directory written by `chaos suite`", folder.display())).into());
+    }
+    Ok(runs)
+}
+
+/// Prints the scorecard and writes its files.
+fn publish(folder: &Path, runs: &[Run], arguments: &Arguments, globals: Globals) -> anyhow::Result<Exit> {
+    let scorecard = Scorecard::of(runs);
+    let (json, markdown, xml) = (scorecard.json()?, scorecard.markdown(), scorecard.junit());
+    let page = folder.join("scorecard.html");
+    write_file(&page, &scorecard.html())?;
+    for (name, text) in [("scorecard.json", &json), ("scorecard.md", &markdown), ("scorecard.xml", &xml)] {
+        write_file(&folder.join(name), text)?;
+    }
+    let mut out = Output::stdout();
+    if arguments.json {
+        write!(out, "{json}")?;
+    } else if arguments.markdown {
+        write!(out, "{markdown}")?;
+    } else {
+        writeln!(out, "{}\nReport: {}", scorecard.text(globals.colours_on(&std::io::stdout())), page.display())?;
+    }
+    arguments.junit.as_deref().map_or(Ok(()), |file| junit::write(file, &xml))?;
+    Ok(Exit::from(scorecard.verdict()))
+}
+
+fn write_file(path: &Path, text: &str) -> anyhow::Result<()> {
+    fs::write(path, text).with_context(|| format!("cannot write {}", path.display()))
+}

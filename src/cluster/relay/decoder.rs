@@ -1,0 +1,153 @@
+//! Joins a connection to the protocol logic (`kafka::proxy`), on the client's side of any link fault: a request is observed when the client
+//! sends it, and a response when the client gets it.
+
+use std::rc::Rc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use bytes::{Buf, Bytes};
+use rand_chacha::ChaCha12Rng;
+use tokio_util::sync::CancellationToken;
+
+use super::flow::{Flow, Side};
+use super::listeners::Listener;
+use super::pipe::{Due, End};
+use super::proxy::{Shared, Source};
+use crate::clock::Moment;
+use crate::kafka::net::security::Security;
+use crate::kafka::proxy::{Close, Context, Framer, Observation, Tap};
+use crate::kafka::wire::frame::FRAME_BYTES_MAX;
+
+/// The default of the brokers' `socket.request.max.bytes`.
+const REQUEST_BYTES_MAX: usize = 100 << 20;
+
+#[derive(Debug)]
+pub(super) struct Decoder {
+    listener: Rc<Listener>,
+    source: Source,
+    requests: Framer,
+    responses: Framer,
+    tap: Tap,
+    /// The rest of the response that is being written.
+    outgoing: Bytes,
+    is_closed: bool,
+    /// Cancelled by the fault `new-addresses`, which drops the connection.
+    retired: CancellationToken,
+}
+
+impl Decoder {
+    pub(super) fn new(listener: Rc<Listener>, source: Source, retired: CancellationToken) -> Self {
+        let (requests, responses) = (Framer::new(REQUEST_BYTES_MAX), Framer::new(FRAME_BYTES_MAX));
+        let this = Self { listener, source, requests, responses, tap: Tap::default(), outgoing: Bytes::new(), is_closed: false, retired };
+        this.observe(Observation::Opened);
+        this
+    }
+
+    fn shared(&self) -> &Shared {
+        &self.listener.owner.shared
+    }
+
+    pub(super) fn group(&self) -> &str {
+        &self.shared().config.group
+    }
+
+    pub(super) fn tls(&self) -> Security {
+        self.shared().config.tls.clone()
+    }
+
+    pub(super) fn is_full(&self) -> bool {
+        self.tap.is_full()
+    }
+
+    pub(super) fn next_at(&self, now: Moment) -> Option<Moment> {
+        self.tap.next_at(now)
+    }
+
+    pub(super) fn framer(&mut self, side: Side) -> &mut Framer {
+        if side == Side::Client { &mut self.requests } else { &mut self.responses }
+    }
+
+    /// The frames that these bytes complete and that are to be forwarded. `None`: the connection must be reset.
+    pub(super) fn frames(&mut self, side: Side, bytes: Bytes, now: Moment, rng: &mut ChaCha12Rng) -> Option<Vec<Bytes>> {
+        let mut frames = Vec::new();
+        let sender = if side == Side::Client { "client" } else { "broker" };
+        let framed = self.framer(side).push(bytes, &mut frames).map_err(|why| Close::Violation(format!("from the {sender}: {why}")));
+        self.with_tap(now, rng, |tap, context| {
+            framed?;
+            if side == Side::Broker {
+                Ok(frames)
+            } else {
+                frames.into_iter().filter_map(|frame| tap.request(frame, context).transpose()).collect()
+            }
+        })
+    }
+
+    /// What is due to the client. Sets `has_changed` if a frame has left the flow.
+    pub(super) fn due(&mut self, flow: &mut Flow, now: Moment, rng: &mut ChaCha12Rng, has_changed: &mut bool) -> Option<Due<'_>> {
+        if self.outgoing.is_empty() {
+            let arrived = || flow.pop(Side::Client, now).inspect(|_| *has_changed = true);
+            let Some(next) = self.with_tap(now, rng, |tap, context| tap.next_response(arrived, context)) else {
+                return Some(Due::End(End::Broken));
+            };
+            self.outgoing = next.unwrap_or_default();
+        }
+        match flow.due(Side::Client, now) {
+            _ if !self.outgoing.is_empty() => Some(Due::Bytes(&self.outgoing)),
+            Some(Due::End(end)) if self.tap.next_at(now).is_none() => Some(Due::End(end)),
+            _ => None,
+        }
+    }
+
+    pub(super) fn advance(&mut self, written: usize) {
+        self.outgoing.advance(written);
+    }
+
+    /// The connection is over for the client. Only the first call counts.
+    pub(super) fn closed(&mut self, by: Side) {
+        self.tap.in_flight().for_each(|call| self.observe(Observation::Unanswered(call)));
+        self.observe(Observation::Closed { by_client: by == Side::Client });
+        if !std::mem::replace(&mut self.is_closed, true) && by == Side::Broker {
+            self.listener.suspicion.notify_one();
+        }
+    }
+
+    fn observe(&self, observation: Observation<'_>) {
+        if !self.is_closed {
+            self.shared().observer.observe(self.shared().thread.clock.now(), self.source, observation);
+        }
+    }
+
+    fn with_tap<T>(
+        &mut self,
+        now: Moment,
+        rng: &mut ChaCha12Rng,
+        work: impl FnOnce(&mut Tap, &mut Context<'_>) -> Result<T, Close>,
+    ) -> Option<T> {
+        let (owner, source, is_closed) = (&self.listener.owner, self.source, self.is_closed);
+        let Shared { observer, faults, view, .. } = &*owner.shared;
+        let mut listener = |node, address| owner.port_of(node, address);
+        let mut observe = |observation: Observation<'_>| {
+            if matches!(observation, Observation::Injected(_)) {
+                faults.hits.fetch_add(1, Ordering::Relaxed);
+            }
+            if !is_closed {
+                observer.observe(now, source, observation);
+            }
+        };
+        let (injection, view) = (faults.injection(), &mut view.borrow_mut());
+        let outcome = work(&mut self.tap, &mut Context { now, view, injection, rng, listener: &mut listener, observe: &mut observe });
+        if let Err(Close::Violation(why)) = &outcome {
+            observe(Observation::Violation(why));
+        }
+        outcome.ok()
+    }
+}
+
+impl Drop for Decoder {
+    fn drop(&mut self) {
+        if self.retired.is_cancelled() {
+            self.observe(Observation::Injected(Duration::ZERO));
+        }
+        self.closed(Side::Broker);
+    }
+}

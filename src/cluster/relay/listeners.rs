@@ -1,0 +1,155 @@
+//! The loopback listeners of one instance: one for each bootstrap server, and one for each broker address that a response names.
+//!
+//! While a broker refuses connections, so does its listener.
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::io;
+use std::rc::Rc;
+use std::time::Duration;
+
+use rand_chacha::ChaCha12Rng;
+use rand_chacha::rand_core::SeedableRng;
+use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::Notify;
+use tokio::task::spawn_local;
+use tokio::time::{sleep, timeout};
+use tokio_util::sync::CancellationToken;
+
+use super::connection::Connection;
+use super::decoder::Decoder;
+use super::proxy::{Shared, Source};
+use super::{BACKLOG, REST, bind, listen};
+use crate::ids::{BrokerId, HostPort};
+
+/// A refusal takes one round trip.
+const REFUSED_WITHIN: Duration = Duration::from_millis(200);
+
+/// Bounds what a cluster that keeps naming new brokers can cost.
+const ADVERTISED_MAX: usize = 1_000;
+
+#[derive(Debug)]
+pub(super) struct Listeners {
+    pub(super) shared: Rc<Shared>,
+    instance: Option<u32>,
+    advertised: RefCell<BTreeMap<(BrokerId, HostPort), u16>>,
+    /// Ends the advertised listeners and all connections.
+    retired: RefCell<CancellationToken>,
+}
+
+#[derive(Debug)]
+pub(super) struct Listener {
+    pub(super) owner: Rc<Listeners>,
+    node: BrokerId,
+    target: HostPort,
+    port: u16,
+    is_bootstrap: bool,
+    /// The broker has ended or refused a connection, and may be down.
+    pub(super) suspicion: Notify,
+}
+
+impl Listeners {
+    pub(super) fn open(shared: Rc<Shared>, instance: Option<u32>, sockets: Vec<std::net::TcpListener>) -> Rc<Self> {
+        let this = Rc::new(Self { shared, instance, advertised: RefCell::default(), retired: RefCell::default() });
+        for ((node, target), socket) in this.shared.config.bootstrap.iter().zip(sockets) {
+            // The handle has read the same address.
+            let _ = this.serve(*node, target.clone(), socket, true);
+        }
+        this
+    }
+
+    /// The port that stands for a broker's address.
+    pub(super) fn port_of(self: &Rc<Self>, node: BrokerId, address: HostPort) -> io::Result<u16> {
+        let (mut advertised, key) = (self.advertised.borrow_mut(), (node, address));
+        if let Some(port) = advertised.get(&key) {
+            return Ok(*port);
+        }
+        if advertised.len() >= ADVERTISED_MAX {
+            return Err(io::Error::other(format!("the cluster has named more than {ADVERTISED_MAX} addresses")));
+        }
+        let socket = listen(0).inspect_err(|error| self.shared.thread.note(error))?;
+        let port = self.serve(node, self.shared.config.direct.get(&node).unwrap_or(&key.1).clone(), socket, false)?;
+        advertised.insert(key, port);
+        Ok(port)
+    }
+
+    /// Every broker gets a new address, as if all had been replaced. Only the bootstrap servers stay.
+    pub(super) fn retire(&self) {
+        self.advertised.take();
+        self.retired.take().cancel();
+    }
+
+    fn serve(self: &Rc<Self>, node: BrokerId, target: HostPort, socket: std::net::TcpListener, is_bootstrap: bool) -> io::Result<u16> {
+        let port = socket.local_addr()?.port();
+        let listener = Rc::new(Listener { owner: Rc::clone(self), node, target, port, is_bootstrap, suspicion: Notify::new() });
+        let retired = if is_bootstrap { CancellationToken::new() } else { self.retired.borrow().clone() };
+        spawn_local(async move {
+            retired.run_until_cancelled(listener.attend(socket)).await;
+            // Clients keep trying the old port, so nothing else may get it.
+            let _held = bind(port);
+            std::future::pending::<()>().await;
+        });
+        Ok(port)
+    }
+}
+
+impl Listener {
+    async fn attend(self: Rc<Self>, socket: std::net::TcpListener) {
+        let (mut listening, mut accepted) = (TcpListener::from_std(socket), 0);
+        loop {
+            match listening {
+                Ok(listener) => self.accept_until_refused(listener, &mut accepted).await,
+                Err(error) => self.owner.shared.thread.note(&error),
+            }
+            let held = bind(self.port);
+            sleep(REST).await;
+            while self.is_refused().await {
+                sleep(REST).await;
+            }
+            listening = held.and_then(|socket| socket.listen(BACKLOG).and_then(|()| TcpListener::from_std(socket.into())));
+        }
+    }
+
+    async fn accept_until_refused(self: &Rc<Self>, listener: TcpListener, accepted: &mut u64) {
+        let refused = async {
+            loop {
+                self.suspicion.notified().await;
+                if self.is_refused().await {
+                    return;
+                }
+                sleep(REST).await;
+            }
+        };
+        let accept = async {
+            loop {
+                match listener.accept().await {
+                    Ok((client, _)) => self.serve(client, std::mem::replace(accepted, *accepted + 1)),
+                    Err(error) => {
+                        self.owner.shared.thread.note(&error);
+                        sleep(REST).await;
+                    }
+                }
+            }
+        };
+        tokio::select! { () = refused => {}, () = accept => {} }
+    }
+
+    async fn is_refused(&self) -> bool {
+        let connected = timeout(REFUSED_WITHIN, TcpStream::connect((&*self.target.host, self.target.port))).await;
+        matches!(connected, Ok(Err(error)) if error.kind() == io::ErrorKind::ConnectionRefused)
+    }
+
+    fn serve(self: &Rc<Self>, client: TcpStream, number: u64) {
+        let (Listeners { shared, instance, retired, .. }, node) = (&*self.owner, self.node);
+        // Each connection draws its own numbers, whatever the others do.
+        let mut rng = ChaCha12Rng::seed_from_u64(shared.config.seed);
+        let listener = u64::from(instance.unwrap_or(0)) << 17 | u64::from(node.0 as u16) << 1 | u64::from(self.is_bootstrap);
+        rng.set_stream(listener << 32 | number);
+        let connection = shared.connections.replace(shared.connections.get() + 1);
+        let source = Source { instance: *instance, connection, node, is_bootstrap: self.is_bootstrap };
+        let decoder = Decoder::new(Rc::clone(self), source, retired.borrow().clone());
+        let (target, links, thread) = (self.target.clone(), shared.links.clone(), Rc::clone(&shared.thread));
+        let connection = Connection { broker: node, target, links, thread, rng, decoder: Some(decoder) };
+        spawn_local(retired.borrow().clone().run_until_cancelled_owned(connection.serve(client)));
+    }
+}

@@ -1,0 +1,183 @@
+//! The protocol-aware proxy of one application or group: its handle and its thread.
+
+use std::cell::{Cell, RefCell};
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Debug;
+use std::io;
+use std::rc::Rc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::thread::JoinHandle;
+
+use tokio::sync::{mpsc, watch};
+use tokio::task::LocalSet;
+use tokio_util::sync::CancellationToken;
+
+use super::connection::OfThread;
+use super::listeners::Listeners;
+use super::{Relay, listen};
+use crate::clock::{Clock, Moment};
+use crate::cluster::Cluster;
+use crate::ids::{BrokerId, HostPort};
+use crate::kafka::net::security::Security;
+use crate::kafka::proxy::{Fault, Injection, Observation, View};
+use crate::plan::model::ClientLinks;
+
+/// More than an application has instances.
+const COMMANDS_MAX: usize = 1_024;
+
+/// The connection that an observation is about.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Source {
+    /// `None`: the clients of a group share their listeners.
+    pub(crate) instance: Option<u32>,
+    pub(crate) connection: u64,
+    pub(crate) node: BrokerId,
+    pub(crate) is_bootstrap: bool,
+}
+
+/// Called on the proxy's thread, so it must not block.
+pub(crate) trait Observer: Debug + Send + Sync {
+    fn observe(&self, at: Moment, source: Source, observation: Observation<'_>);
+}
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct ProxyConfig {
+    /// The name under which link faults find it.
+    pub(crate) group: String,
+    pub(crate) bootstrap: Vec<(BrokerId, HostPort)>,
+    /// Brokers that are not reached at the address that they advertise.
+    pub(crate) direct: BTreeMap<BrokerId, HostPort>,
+    pub(crate) tls: Security,
+    pub(crate) links: Option<watch::Receiver<Arc<ClientLinks>>>,
+    pub(crate) seed: u64,
+}
+
+impl ProxyConfig {
+    pub(crate) fn of(cluster: &dyn Cluster, group: &str, seed: u64) -> Self {
+        let listeners = || cluster.nodes().iter().filter_map(|node| Some((node, node.client_listener.clone()?)));
+        Self {
+            group: group.to_owned(),
+            bootstrap: listeners().filter(|(node, _)| !node.joins_later).map(|(node, listener)| (node.id, listener)).collect(),
+            // These advertise the cluster's relay, whose faults the proxy applies itself.
+            direct: listeners().filter(|(node, _)| node.relay_listener.is_some()).map(|(node, listener)| (node.id, listener)).collect(),
+            tls: cluster.access().clients.split().0,
+            links: cluster.relay().map(|relay: &Relay| relay.links.subscribe()),
+            seed,
+        }
+    }
+}
+
+/// What the handle and the thread share.
+#[derive(Debug, Default)]
+pub(super) struct Faults {
+    injection: Mutex<Option<Injection>>,
+    pub(super) hits: AtomicU64,
+}
+
+impl Faults {
+    pub(super) fn injection(&self) -> Option<Injection> {
+        *self.injection.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// What all connections of the proxy share.
+#[derive(Debug)]
+pub(super) struct Shared {
+    pub(super) config: ProxyConfig,
+    pub(super) links: watch::Receiver<Arc<ClientLinks>>,
+    pub(super) observer: Arc<dyn Observer>,
+    pub(super) faults: Arc<Faults>,
+    pub(super) thread: Rc<OfThread>,
+    pub(super) view: RefCell<View>,
+    pub(super) connections: Cell<u64>,
+}
+
+#[derive(Debug)]
+enum Command {
+    /// One socket for each bootstrap server.
+    Open(Option<u32>, Vec<std::net::TcpListener>),
+    NewAddresses,
+}
+
+/// Dropping it ends all its connections.
+#[derive(Debug)]
+pub(crate) struct Proxy {
+    servers: usize,
+    bootstrap: Mutex<BTreeMap<Option<u32>, Vec<HostPort>>>,
+    commands: mpsc::Sender<Command>,
+    faults: Arc<Faults>,
+    refused: Arc<AtomicU64>,
+    end: CancellationToken,
+    thread: Option<JoinHandle<()>>,
+}
+
+impl Proxy {
+    pub(crate) fn start(config: ProxyConfig, observer: Arc<dyn Observer>, clock: &Clock) -> io::Result<Self> {
+        let (commands, received) = mpsc::channel(COMMANDS_MAX);
+        let (bootstrap, faults, refused, end) = Default::default();
+        let mut proxy = Self { servers: config.bootstrap.len(), bootstrap, commands, faults, refused, end, thread: None };
+        let (clock, faults, refused, end) = (clock.clone(), Arc::clone(&proxy.faults), Arc::clone(&proxy.refused), proxy.end.clone());
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+        let work = move || {
+            // Connections end when the sender of their link faults does.
+            let (_sender, whole) = watch::channel(Arc::default());
+            let links = config.links.clone().unwrap_or(whole);
+            let thread = Rc::new(OfThread::new(clock, refused, watch::channel(BTreeSet::new()).1));
+            let shared = Shared { config, links, observer, faults, thread, view: RefCell::default(), connections: Cell::new(0) };
+            LocalSet::new().block_on(&runtime, end.run_until_cancelled(obey(Rc::new(shared), received)));
+        };
+        proxy.thread = Some(std::thread::Builder::new().name("chaos-proxy".to_owned()).spawn(work)?);
+        Ok(proxy)
+    }
+
+    /// The bootstrap servers of an instance. They listen from the first call on, and are never advertised.
+    pub(crate) fn bootstrap(&self, instance: Option<u32>) -> io::Result<Vec<HostPort>> {
+        let mut known = self.bootstrap.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(servers) = known.get(&instance) {
+            return Ok(servers.clone());
+        }
+        let sockets: Vec<_> = (0..self.servers).map(|_| listen(0)).collect::<io::Result<_>>()?;
+        let servers: Vec<HostPort> = sockets.iter().map(|socket| socket.local_addr().map(HostPort::from)).collect::<io::Result<_>>()?;
+        self.send(Command::Open(instance, sockets))?;
+        known.insert(instance, servers.clone());
+        Ok(servers)
+    }
+
+    /// Replaces the fault in force. Returns the former one, and how often it was applied.
+    pub(crate) fn inject(&self, injection: Option<Injection>) -> io::Result<Option<(Injection, u64)>> {
+        if injection.is_some_and(|injection| injection.fault == Fault::NewAddresses) {
+            return self.send(Command::NewAddresses).map(|()| None);
+        }
+        let former = std::mem::replace(&mut *self.faults.injection.lock().unwrap_or_else(PoisonError::into_inner), injection);
+        let hits = self.faults.hits.swap(0, Ordering::Relaxed);
+        Ok(former.map(|former| (former, hits)))
+    }
+
+    /// See [`Relay::refused`].
+    pub(crate) fn refused(&self) -> u64 {
+        self.refused.load(Ordering::Relaxed)
+    }
+
+    fn send(&self, command: Command) -> io::Result<()> {
+        self.commands.try_send(command).map_err(|_| io::Error::other("the proxy's thread does not respond"))
+    }
+}
+
+impl Drop for Proxy {
+    fn drop(&mut self) {
+        self.end.cancel();
+        // The panic hook has reported any panic.
+        let _ = self.thread.take().map(JoinHandle::join);
+    }
+}
+
+async fn obey(shared: Rc<Shared>, mut commands: mpsc::Receiver<Command>) {
+    let mut all = Vec::new();
+    while let Some(command) = commands.recv().await {
+        match command {
+            Command::Open(instance, sockets) => all.push(Listeners::open(Rc::clone(&shared), instance, sockets)),
+            Command::NewAddresses => all.iter().for_each(|listeners| listeners.retire()),
+        }
+    }
+}

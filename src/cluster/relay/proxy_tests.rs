@@ -1,0 +1,138 @@
+//! The protocol-aware proxy between real sockets.
+
+use std::io::ErrorKind;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use bytes::Bytes;
+use kafka_protocol::messages::metadata_response::MetadataResponseBroker;
+use kafka_protocol::messages::{MetadataRequest, MetadataResponse};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::time::{sleep, timeout};
+
+use super::{BACKLOG, Observer, Proxy, ProxyConfig, Source, bind};
+use crate::clock::{Clock, Moment};
+use crate::ids::BrokerId;
+use crate::kafka::proxy::{Fault, Injection, Observation};
+use crate::kafka::wire::frame::{decode_response, encode_request, encode_response};
+
+/// Only turns a hang into a failure.
+const HANG: Duration = Duration::from_secs(60);
+
+#[derive(Debug, Default)]
+struct Violations(Mutex<Vec<String>>);
+
+impl Observer for Violations {
+    fn observe(&self, _: Moment, _: Source, observation: Observation<'_>) {
+        if let Observation::Violation(why) = observation {
+            self.0.lock().unwrap().push(why.to_owned());
+        }
+    }
+}
+
+/// A proxy whose bootstrap server says that broker 1 is at `advertised`, a port that refuses until it listens.
+struct Bench {
+    proxy: Proxy,
+    violations: Arc<Violations>,
+    server: TcpListener,
+    advertised: socket2::Socket,
+}
+
+async fn connect(port: u16) -> std::io::Result<TcpStream> {
+    TcpStream::connect(("127.0.0.1", port)).await
+}
+
+async fn frame(stream: &mut TcpStream) -> Bytes {
+    let mut frame = vec![0; timeout(HANG, stream.read_u32()).await.unwrap().unwrap() as usize];
+    stream.read_exact(&mut frame).await.unwrap();
+    frame.into()
+}
+
+async fn until_refused(port: u16, is_refused: bool) {
+    let attempts = async {
+        while connect(port).await.is_err_and(|error| error.kind() == ErrorKind::ConnectionRefused) != is_refused {
+            sleep(Duration::from_millis(10)).await;
+        }
+    };
+    timeout(HANG, attempts).await.unwrap_or_else(|_| panic!("refused: expected {is_refused}"));
+}
+
+impl Bench {
+    async fn new() -> Self {
+        let (server, violations) = (TcpListener::bind("127.0.0.1:0").await.unwrap(), Arc::new(Violations::default()));
+        let config = ProxyConfig { bootstrap: vec![(BrokerId(1), server.local_addr().unwrap().into())], ..ProxyConfig::default() };
+        Self {
+            proxy: Proxy::start(config, Arc::clone(&violations) as _, &Clock::real()).unwrap(),
+            violations,
+            server,
+            advertised: bind(0).unwrap(),
+        }
+    }
+
+    async fn client(&self) -> TcpStream {
+        connect(self.proxy.bootstrap(Some(0)).unwrap()[0].port).await.unwrap()
+    }
+
+    /// The next connection that carries a request. The proxy also connects just to see whether the server is up.
+    async fn requested(&self) -> TcpStream {
+        loop {
+            let (stream, _) = timeout(HANG, self.server.accept()).await.unwrap().unwrap();
+            if stream.peek(&mut [0]).await.is_ok_and(|count| count > 0) {
+                return stream;
+            }
+        }
+    }
+
+    /// The port at which a client is told to find the broker. The response spans many reads.
+    async fn told_port(&self) -> u16 {
+        let mut client = self.client().await;
+        client.write_all(&encode_request(7, &"any".into(), 12, &MetadataRequest::default()).unwrap()).await.unwrap();
+        let mut server = self.requested().await;
+        frame(&mut server).await;
+        let port = self.advertised.local_addr().unwrap().as_socket().unwrap().port().into();
+        let broker = MetadataResponseBroker::default().with_node_id(1.into()).with_host("127.0.0.1".into()).with_port(port);
+        let response = MetadataResponse::default().with_brokers(vec![broker]).with_cluster_id(Some("x".repeat(300_000).into()));
+        let response = encode_response(7, 12, &response).unwrap();
+        let (written, received) = tokio::join!(server.write_all(&response), frame(&mut client));
+        written.unwrap();
+        let received = decode_response::<MetadataRequest>(received, 12).unwrap();
+        assert_eq!(received.cluster_id.unwrap().len(), 300_000);
+        assert_ne!(received.brokers[0].port, port);
+        received.brokers[0].port.try_into().unwrap()
+    }
+}
+
+#[tokio::test]
+async fn a_listener_refuses_for_as_long_as_its_broker_does() {
+    let bench = Bench::new().await;
+    let port = bench.told_port().await;
+    until_refused(port, true).await;
+    bench.advertised.listen(BACKLOG).unwrap();
+    until_refused(port, false).await;
+    assert_eq!(bench.told_port().await, port);
+}
+
+#[tokio::test]
+async fn after_new_addresses_only_the_bootstrap_servers_remain() {
+    let bench = Bench::new().await;
+    bench.advertised.listen(BACKLOG).unwrap();
+    let old = bench.told_port().await;
+    bench.proxy.inject(Some(Injection { fault: Fault::NewAddresses, share: 1.0 })).unwrap();
+    until_refused(old, true).await;
+    let new = bench.told_port().await;
+    assert!(new != old && connect(new).await.is_ok());
+}
+
+#[tokio::test]
+async fn a_bad_frame_closes_only_its_connection() {
+    let bench = Bench::new().await;
+    let rows: [(&[u8], &str); 3] = [(b"GET / HTTP/1.1\r\n", "the limit is"), (&[0x16, 3, 1, 2, 0], "TLS"), (&[0, 0, 0, 2, 0, 3], "header")];
+    for (bytes, part) in rows {
+        let mut client = bench.client().await;
+        client.write_all(bytes).await.unwrap();
+        assert_eq!(timeout(HANG, client.read_u8()).await.unwrap().unwrap_err().kind(), ErrorKind::ConnectionReset);
+        assert!(bench.violations.0.lock().unwrap().pop().is_some_and(|why| why.contains(part)), "{part}");
+    }
+    bench.told_port().await;
+}

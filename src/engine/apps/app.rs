@@ -1,0 +1,181 @@
+//! A running application: follows each instance from its launch to its exit, and applies the acts of steps.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use futures_util::StreamExt;
+use futures_util::future::join_all;
+use tokio::runtime::Handle;
+use tokio::sync::{mpsc, oneshot};
+use tokio::time::{sleep, sleep_until, timeout};
+
+use super::output::Output;
+use super::process::{Place, Process};
+use super::verifiable;
+use crate::clock::{Clock, Moment};
+use crate::cluster::guest::GuestOutput;
+use crate::engine::recorder::lock;
+use crate::engine::wire::Wire;
+use crate::member::control::{Act, ActError, Confirmation, Members};
+use crate::plan::model::AppSpec;
+use crate::record::apps::{Exit, ProcessState};
+
+/// Acts that wait for one process.
+const ACTS_MAX: usize = 16;
+
+const POLL_EVERY: Duration = Duration::from_millis(50);
+
+/// A process that has left the group can keep the output open.
+const LAST_OUTPUT_WITHIN: Duration = Duration::from_secs(1);
+
+/// Receives the evidence that an act took effect, or why it did not.
+type Reply = oneshot::Sender<Result<String, String>>;
+
+#[derive(Debug)]
+pub(super) struct App {
+    pub(super) spec: AppSpec,
+    pub(super) wire: Wire,
+    place: Place,
+    output: PathBuf,
+    clock: Clock,
+    runtime: Handle,
+    supervisors: Mutex<BTreeMap<u32, mpsc::Sender<(Act, Reply)>>>,
+    size: AtomicU32,
+    launches: AtomicU32,
+}
+
+impl App {
+    pub(super) fn new(spec: AppSpec, wire: Wire, place: Place, output: &Path, clock: &Clock, runtime: &Handle) -> Self {
+        let (size, supervisors, launches) = (spec.count.into(), Mutex::default(), AtomicU32::new(0));
+        Self { spec, wire, place, output: output.to_owned(), clock: clock.clone(), runtime: runtime.clone(), supervisors, size, launches }
+    }
+
+    /// Returns when each instance has connected or exited. One that does neither is left to the verdict.
+    pub(super) async fn start_all(self: &Arc<Self>) {
+        (0..self.spec.count).for_each(|instance| drop(Arc::clone(self).act(instance, Act::Start)));
+        let is_starting = |instance| !self.wire.tracker().has_connected(instance);
+        let started = async {
+            while self.up().into_iter().any(is_starting) {
+                sleep(POLL_EVERY).await;
+            }
+        };
+        let _ = timeout(self.spec.start_within, started).await;
+    }
+
+    /// Paused instances are killed.
+    pub(super) async fn stop_all(self: &Arc<Self>, grace: Duration) {
+        let stop = |instance| Arc::clone(self).act(instance, Act::Stop(grace)).or_else(|_| Arc::clone(self).act(instance, Act::Kill)).ok();
+        join_all(self.up().into_iter().filter_map(stop)).await;
+    }
+
+    fn up(&self) -> Vec<u32> {
+        let instances: Vec<u32> = lock(&self.supervisors).keys().copied().collect();
+        instances.into_iter().filter(|instance| self.wire.tracker().state(*instance) != ProcessState::Exited).collect()
+    }
+
+    async fn supervise(self: Arc<Self>, instance: u32, started: Reply, acts: mpsc::Receiver<(Act, Reply)>) {
+        let secrets = self.spec.secrets.iter().cloned().chain(self.place.login.iter().map(|login| login.password.expose().to_owned()));
+        let mut output = Output::new(self.output.join(format!("{}-{instance}.log", self.spec.name)), secrets.collect());
+        let (mut on_exit, launch) = (Vec::new(), self.launches.fetch_add(1, Ordering::Relaxed));
+        let launched = match self.wire.bootstrap(Some(instance)) {
+            Ok(bootstrap) => {
+                Process::launch(&self.spec, &self.place, (instance, launch), &bootstrap).await.map_err(|error| error.to_string())
+            }
+            Err(error) => Err(error.to_string()),
+        };
+        // A step that was cancelled no longer listens.
+        let _ = started.send(launched.as_ref().map(|_| "the process has started".to_owned()).map_err(Clone::clone));
+        let code = match launched {
+            Ok(process) => self.follow(instance, process, acts, &mut output, &mut on_exit).await,
+            Err(why) => {
+                output.note(&format!("chaos: cannot start the application: {why}"));
+                None
+            }
+        };
+        let mut tracker = self.wire.tracker();
+        let is_planned = tracker.state(instance) == ProcessState::Stopping;
+        tracker.exited(self.clock.now(), Exit { instance, code, is_planned, last_output: output.finish() });
+        let ending = code.map_or_else(|| "the process has ended".to_owned(), |code| format!("exited with code {code}"));
+        on_exit.into_iter().for_each(|reply: Reply| _ = reply.send(Ok(ending.clone())));
+    }
+
+    /// Returns the exit code.
+    async fn follow(
+        &self,
+        instance: u32,
+        Process { output: mut pieces, mut handle }: Process,
+        mut acts: mpsc::Receiver<(Act, Reply)>,
+        output: &mut Output,
+        on_exit: &mut Vec<Reply>,
+    ) -> Option<i64> {
+        let mut read = |piece: GuestOutput| output.write(&piece, |line| verifiable::read(line, instance, &self.wire));
+        let mut kill_at = None;
+        let code = loop {
+            tokio::select! {
+                Some(piece) = pieces.next() => read(piece),
+                code = handle.exit_code() => break code,
+                Some((act, reply)) = acts.recv() => {
+                    let applied = handle.apply(act).await;
+                    if let Act::Stop(grace) = act {
+                        kill_at = Some(self.clock.instant_of(self.clock.now() + grace));
+                    }
+                    if matches!(act, Act::Kill | Act::Stop(_)) { on_exit.push(reply) } else { _ = reply.send(applied) }
+                }
+                () = async { sleep_until(kill_at.unwrap_or_else(|| self.clock.instant_of(self.clock.now()))).await }, if kill_at.is_some() => {
+                    kill_at = None;
+                    // It fails only if the process has just exited.
+                    let _ = handle.apply(Act::Kill).await;
+                }
+            }
+        };
+        drop(handle);
+        let _ = timeout(LAST_OUTPUT_WITHIN, pieces.map(read).count()).await;
+        code
+    }
+}
+
+impl Members for App {
+    /// The usual choice for a `group.id`.
+    fn id(&self) -> &str {
+        &self.spec.name
+    }
+
+    fn act(self: Arc<Self>, instance: u32, act: Act) -> Result<Confirmation, ActError> {
+        use ProcessState::*;
+        let ((reply, replied), mut supervisors) = (oneshot::channel(), lock(&self.supervisors));
+        let mut tracker = self.wire.tracker();
+        let next = match (act, tracker.state(instance)) {
+            (Act::Start, Exited) | (Act::Unpause, Paused) => Running,
+            (Act::Kill, Running | Paused | Stopping) | (Act::Stop(_), Running) => Stopping,
+            (Act::Pause, Running) => Paused,
+            (_, Exited) => return Err(ActError::NoOp(format!("`{}/{instance}` is not running", self.spec.name))),
+            (_, state) => {
+                return Err(ActError::NoOp(format!("`{}/{instance}` is {}", self.spec.name, format!("{state:?}").to_lowercase())));
+            }
+        };
+        if act == Act::Start {
+            let (tx, acts) = mpsc::channel(ACTS_MAX);
+            supervisors.insert(instance, tx);
+            self.runtime.spawn(Arc::clone(&self).supervise(instance, reply, acts));
+        } else {
+            let busy = |_| ActError::Failed("the process is exiting or has not reacted to earlier steps".to_owned());
+            supervisors[&instance].try_send((act, reply)).map_err(busy)?;
+        }
+        tracker.set_state(self.clock.now(), instance, next);
+        Ok(Box::pin(async { replied.await.unwrap_or_else(|_| Err("the process exited first".to_owned())).map_err(ActError::Failed) }))
+    }
+
+    fn resize(&self, size: u32) -> (u32, Vec<u32>) {
+        (self.size.swap(size, Ordering::Relaxed), self.up())
+    }
+
+    /// Its consumer groups are unknown, so only its processes count. An application that has never connected is left to the verdict.
+    fn stable_since(&self, _: Moment) -> Result<(), String> {
+        let (up, tracker) = (self.up(), self.wire.tracker());
+        let starting = up.into_iter().find(|instance| tracker.has_ever_connected() && !tracker.has_connected(*instance));
+        starting.map_or(Ok(()), |instance| Err(format!("instance {instance} has not connected")))
+    }
+}

@@ -1,0 +1,126 @@
+//! Saves what a process prints, with a size limit and without known secrets.
+
+use std::collections::VecDeque;
+use std::fs::{File, OpenOptions};
+use std::io::{self, Write};
+use std::path::PathBuf;
+
+use crate::cluster::guest::GuestOutput;
+
+/// A full file becomes `NAME.log.1` and replaces the one before, so the end of the output is always kept.
+const FILE_BYTES_MAX: u64 = 4 << 20;
+
+/// The rest of a longer line is dropped.
+const LINE_BYTES_MAX: usize = 64 << 10;
+
+const LAST_LINES: usize = 10;
+const LAST_LINE_CHARS: usize = 200;
+
+#[derive(Debug)]
+pub(super) struct Output {
+    path: PathBuf,
+    file: Option<File>,
+    /// Why the file is incomplete.
+    error: Option<io::Error>,
+    secrets: Vec<String>,
+    /// The incomplete lines of standard output and standard error.
+    partial: [Vec<u8>; 2],
+    last: VecDeque<String>,
+}
+
+impl Output {
+    pub(super) fn new(path: PathBuf, mut secrets: Vec<String>) -> Self {
+        secrets = secrets.iter().flat_map(|secret| secret.lines()).filter(|line| !line.trim().is_empty()).map(str::to_owned).collect();
+        let mut this = Self { path, file: None, error: None, secrets, partial: Default::default(), last: VecDeque::new() };
+        this.save("");
+        this
+    }
+
+    /// Calls `on_line` for each complete line of standard output.
+    pub(super) fn write(&mut self, piece: &GuestOutput, mut on_line: impl FnMut(&str)) {
+        let (stream, bytes) = match piece {
+            GuestOutput::Out(bytes) => (0, bytes),
+            GuestOutput::Err(bytes) => (1, bytes),
+        };
+        let mut text = String::new();
+        for part in bytes.split_inclusive(|byte| *byte == b'\n') {
+            let partial = &mut self.partial[stream];
+            partial.extend_from_slice(&part[..part.len().min(LINE_BYTES_MAX - partial.len())]);
+            if part.ends_with(b"\n") {
+                let line = String::from_utf8_lossy(&std::mem::take(partial)).into_owned();
+                if stream == 0 {
+                    on_line(&line);
+                }
+                text += &self.keep(&line);
+            }
+        }
+        self.save(&text);
+    }
+
+    /// Adds a line of chaos's own.
+    pub(super) fn note(&mut self, line: &str) {
+        let text = self.keep(line);
+        self.save(&text);
+    }
+
+    /// Returns the last lines.
+    pub(super) fn finish(mut self) -> Vec<String> {
+        for partial in std::mem::take(&mut self.partial).iter().filter(|partial| !partial.is_empty()) {
+            self.note(&String::from_utf8_lossy(partial));
+        }
+        self.last.extend(self.error.map(|error| format!("chaos: the saved output is incomplete: {error}")));
+        self.last.into()
+    }
+
+    /// The line as it is saved. The last lines reach the terminal, so they lose their control characters.
+    fn keep(&mut self, line: &str) -> String {
+        let line =
+            self.secrets.iter().fold(line.trim_end_matches(['\r', '\n']).to_owned(), |line, secret| line.replace(secret, "********"));
+        if !line.trim().is_empty() && !super::verifiable::is_event(&line) {
+            let plain = console::strip_ansi_codes(&line);
+            self.last.push_back(plain.chars().map(|one| if one.is_control() { ' ' } else { one }).take(LAST_LINE_CHARS).collect());
+            self.last.drain(..self.last.len().saturating_sub(LAST_LINES));
+        }
+        line + "\n"
+    }
+
+    fn save(&mut self, text: &str) {
+        if self.error.is_none() {
+            self.error = self.append(text).err();
+        }
+    }
+
+    fn append(&mut self, text: &str) -> io::Result<()> {
+        if self.file.as_ref().map(File::metadata).transpose()?.is_some_and(|file| file.len() + text.len() as u64 > FILE_BYTES_MAX) {
+            self.file = None;
+            std::fs::rename(&self.path, self.path.with_extension("log.1"))?;
+        }
+        let file = match &mut self.file {
+            Some(file) => file,
+            none => none.insert(OpenOptions::new().create(true).append(true).open(&self.path)?),
+        };
+        file.write_all(text.as_bytes())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn output_is_bounded_masked_and_keeps_its_end() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("app-0.log");
+        let (mut output, mut lines) = (Output::new(path.clone(), vec!["hunter2".to_owned()]), 0);
+        let noise = GuestOutput::Out(format!("{}\n", "x".repeat(100_000)).into());
+        (0..200).for_each(|_| output.write(&noise, |_| lines += 1));
+        for piece in ["\x1b[31mpassword hun", "ter2\x07\r\nno line end"] {
+            output.write(&GuestOutput::Err(piece.into()), |_| lines += 1);
+        }
+        let last = output.finish();
+        assert_eq!((lines, last.len(), &last[8..]), (200, 10, &["password ******** ".to_owned(), "no line end".to_owned()][..]));
+        assert!(std::fs::read_to_string(&path).unwrap().ends_with("password ********\x07\nno line end\n"));
+        let sizes: Vec<u64> = std::fs::read_dir(folder.path()).unwrap().map(|file| file.unwrap().metadata().unwrap().len()).collect();
+        assert!(sizes.len() == 2 && sizes.iter().all(|size| *size <= FILE_BYTES_MAX), "{sizes:?}");
+    }
+}

@@ -1,0 +1,197 @@
+//! Starts and signals one instance: a process group, or a container.
+//!
+//! A local instance does not outlive chaos, even if chaos is killed. The leader of its process group is a shell that waits for the end of a
+//! pipe from chaos and then kills the group. The application's own command never passes through that shell.
+
+use std::io;
+use std::os::unix::fs::PermissionsExt;
+use std::os::unix::process::ExitStatusExt;
+use std::path::Path;
+use std::pin::Pin;
+use std::process::Stdio;
+use std::time::Duration;
+
+use futures_util::StreamExt;
+use futures_util::stream::{BoxStream, select};
+use rustix::process::{Pid, Signal, kill_process, kill_process_group};
+use tokio::io::AsyncWrite;
+use tokio::process::{Child, Command};
+use tokio_util::io::ReaderStream;
+
+use crate::cluster::GuestHost;
+use crate::cluster::guest::{Guest, GuestEnd, GuestOutput, GuestRequest};
+use crate::ids::HostPort;
+use crate::kafka::net::security::{Credentials, protocol};
+use crate::member::control::Act;
+use crate::member::launch::{has_changed_state, pid_of};
+use crate::plan::model::AppSpec;
+
+/// It reports when it ignores the signals that are meant for the application.
+const WATCHDOG: &str = "trap '' TERM HUP INT; echo; read -r _; kill -KILL 0";
+
+const STATE_WITHIN: Duration = Duration::from_secs(5);
+
+/// What the instances of an application have in common.
+#[derive(Debug)]
+pub(super) struct Place {
+    pub(super) run: String,
+    /// For an application with an image.
+    pub(super) guests: Option<GuestHost>,
+    pub(super) login: Option<Credentials>,
+}
+
+pub(super) struct Process {
+    pub(super) output: BoxStream<'static, GuestOutput>,
+    pub(super) handle: Handle,
+}
+
+/// Dropping a local one kills what is left of its process group.
+pub(super) enum Handle {
+    Local { child: Child, group: Pid, _watchdog: Child },
+    Container { end: GuestEnd, _input: Pin<Box<dyn AsyncWrite + Send>> },
+}
+
+/// A mistyped program is best reported before a cluster has started.
+pub(super) fn check_program(spec: &AppSpec) -> Result<(), String> {
+    let Some(program) = spec.command.first().filter(|_| spec.image.is_none()) else { return Ok(()) };
+    let is_executable = |path: &Path| path.metadata().is_ok_and(|file| file.is_file() && file.permissions().mode() & 0o111 != 0);
+    let path = spec.env.get("PATH").map(Into::into).or_else(|| std::env::var_os("PATH")).unwrap_or_default();
+    let is_path = program.contains('/');
+    if if is_path {
+        is_executable(program.as_ref())
+    } else {
+        std::env::split_paths(&path).any(|directory| is_executable(&directory.join(program)))
+    } {
+        return Ok(());
+    }
+    let hint = match () {
+        () if program.contains(' ') => "give each argument separately, because no shell is involved",
+        () if is_path => "check the path, which is relative to the current directory, and its permissions",
+        () => "check PATH, or give a path such as ./my-service",
+    };
+    Err(format!("`{program}` is not an executable program; {hint}"))
+}
+
+/// The variables of an instance, and its command, with the placeholders filled in.
+fn invocation(spec: &AppSpec, place: &Place, instance: u32, bootstrap: &[HostPort]) -> (Vec<(String, String)>, Vec<String>) {
+    let (servers, instance) = (bootstrap.iter().map(ToString::to_string).collect::<Vec<_>>().join(","), instance.to_string());
+    let fill = |text: &String| text.replace("{bootstrap}", &servers).replace("{instance}", &instance);
+    let mut own = vec![("KAFKA_BOOTSTRAP_SERVERS", servers.as_str()), ("CHAOS_INSTANCE", &instance), ("CHAOS_RUN_ID", &place.run)];
+    if let Some(Credentials { mechanism, user, password }) = &place.login {
+        own.extend([("KAFKA_SECURITY_PROTOCOL", protocol(false, true)), ("KAFKA_SASL_MECHANISM", mechanism.name())]);
+        own.extend([("KAFKA_SASL_USERNAME", user.as_str()), ("KAFKA_SASL_PASSWORD", password.expose())]);
+    }
+    let own = own.into_iter().filter(|(name, _)| !spec.env.contains_key(*name)).map(|(name, value)| (name.to_owned(), value.to_owned()));
+    (own.chain(spec.env.iter().map(|(name, value)| (name.clone(), fill(value)))).collect(), spec.command.iter().map(fill).collect())
+}
+
+impl Process {
+    /// `launch` is unique in the application, so that a new container need not wait for the removal of its predecessor.
+    pub(super) async fn launch(spec: &AppSpec, place: &Place, (instance, launch): (u32, u32), bootstrap: &[HostPort]) -> io::Result<Self> {
+        let (environment, command) = invocation(spec, place, instance, bootstrap);
+        let Some((host, image)) = place.guests.as_ref().zip(spec.image.clone()) else { return Self::local(&command, environment).await };
+        let environment = environment.iter().map(|(name, value)| format!("{name}={value}")).collect();
+        let request = GuestRequest { group: format!("{}-{instance}.{launch}", spec.name), image, environment };
+        let Guest { input, output, end } = host.start_application(&request, &command).await.map_err(io::Error::other)?;
+        Ok(Self { output: until_error(output), handle: Handle::Container { end, _input: input } })
+    }
+
+    async fn local(command: &[String], environment: Vec<(String, String)>) -> io::Result<Self> {
+        let (program, arguments) = command.split_first().ok_or(io::ErrorKind::InvalidInput)?;
+        // Its own process group also keeps the terminal's Ctrl-C from the application.
+        let mut watchdog =
+            Command::new("/bin/sh").args(["-c", WATCHDOG]).process_group(0).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
+        let (group, ready) = pid_of(&watchdog).zip(watchdog.stdout.take()).ok_or(io::ErrorKind::BrokenPipe)?;
+        ReaderStream::new(ready).next().await;
+        let mut command = Command::new(program);
+        command.args(arguments).envs(environment).process_group(group.as_raw_nonzero().get());
+        let mut child = command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn()?;
+        let (out, err) = child.stdout.take().zip(child.stderr.take()).ok_or(io::ErrorKind::BrokenPipe)?;
+        let out = ReaderStream::with_capacity(out, 32 << 10).map(|piece| piece.map(GuestOutput::Out));
+        let output = until_error(select(out, ReaderStream::new(err).map(|piece| piece.map(GuestOutput::Err))));
+        Ok(Self { output, handle: Handle::Local { child, group, _watchdog: watchdog } })
+    }
+}
+
+fn until_error<E: Send + 'static>(
+    pieces: impl futures_util::Stream<Item = Result<GuestOutput, E>> + Send + 'static,
+) -> BoxStream<'static, GuestOutput> {
+    pieces.scan((), |(), piece| std::future::ready(piece.ok())).fuse().boxed()
+}
+
+impl Handle {
+    /// For a pause or its end, returns the evidence.
+    pub(super) async fn apply(&mut self, act: Act) -> Result<String, String> {
+        let state = if act == Act::Pause { "paused" } else { "running" };
+        match self {
+            Self::Container { end, .. } => {
+                let container = end.remover();
+                let applied = match act {
+                    Act::Pause | Act::Unpause | Act::Start => container.set_paused(act == Act::Pause).await,
+                    Act::Kill => container.signal("SIGKILL").await,
+                    Act::Stop(_) => container.signal("SIGTERM").await,
+                };
+                applied.map(|()| format!("the container engine reports that it is {state}")).map_err(|error| error.to_string())
+            }
+            Self::Local { child, group, .. } => {
+                let signal = match act {
+                    Act::Pause => Signal::STOP,
+                    Act::Unpause | Act::Start => Signal::CONT,
+                    Act::Kill => Signal::KILL,
+                    Act::Stop(_) => Signal::TERM,
+                };
+                kill_process_group(*group, signal).map_err(|error| error.to_string())?;
+                // The watchdog must stay awake. After SIGKILL it is gone, and so is the need for it.
+                let _ = kill_process(*group, Signal::CONT);
+                let changed = async move {
+                    while matches!(act, Act::Pause | Act::Unpause) && !has_changed_state(child) {
+                        tokio::time::sleep(Duration::from_millis(2)).await;
+                    }
+                };
+                let seen = tokio::time::timeout(STATE_WITHIN, changed).await;
+                seen.map(|()| format!("the kernel reports that the process is {state}")).map_err(|_| format!("the process is not {state}"))
+            }
+        }
+    }
+
+    /// Waits for the exit code, which is 128 plus the signal for a process that one has ended. May be cancelled.
+    pub(super) async fn exit_code(&mut self) -> Option<i64> {
+        match self {
+            Self::Local { child, .. } => {
+                child.wait().await.ok().and_then(|status| status.code().or(status.signal().map(|n| 128 + n))).map(i64::from)
+            }
+            Self::Container { end, .. } => end.exit_code().await,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn spec(command: &[&str]) -> AppSpec {
+        AppSpec { command: command.iter().map(|word| (*word).to_owned()).collect(), ..AppSpec::default() }
+    }
+
+    #[test]
+    fn a_missing_program_gets_a_hint() {
+        assert_eq!(check_program(&spec(&["sh", "-c", "x"])), Ok(()));
+        for (program, hint) in [("no-such-program", "check PATH"), ("./Cargo.toml", "permissions"), ("sh -c x", "separately")] {
+            assert!(check_program(&spec(&[program])).is_err_and(|error| error.contains(hint)), "{program}");
+        }
+    }
+
+    #[tokio::test]
+    async fn arguments_stay_text_and_children_end_with_the_handle() {
+        let script = "sleep 600 & echo \"$1 $KAFKA_BOOTSTRAP_SERVERS $SERVERS\"; wait";
+        let mut spec = spec(&["sh", "-c", script, "sh", "$(id);{instance}"]);
+        spec.env.insert("SERVERS".to_owned(), "kafka://{bootstrap}".to_owned());
+        let place = Place { run: "run".to_owned(), guests: None, login: None };
+        let Process { mut output, mut handle } = Process::launch(&spec, &place, (3, 0), &[HostPort::new("127.0.0.1", 1)]).await.unwrap();
+        assert_eq!(output.next().await, Some(GuestOutput::Out("$(id);3 127.0.0.1:1 kafka://127.0.0.1:1\n".into())));
+        assert_eq!(handle.apply(Act::Pause).await.unwrap(), "the kernel reports that the process is paused");
+        drop(handle);
+        // `sleep` holds the pipe for as long as it lives.
+        assert_eq!(tokio::time::timeout(Duration::from_secs(120), output.next()).await, Ok(None));
+    }
+}

@@ -1,0 +1,69 @@
+//! The JSON lines of Kafka's verifiable producer and consumer. Any other output is only saved.
+
+use serde::Deserialize;
+
+use crate::engine::wire::Wire;
+use crate::ids::{PartitionIndex, TopicName, TopicPartition};
+
+/// More records than one poll returns. A longer range is not believed, since it would cost memory.
+const RANGE_MAX: u64 = 10_000_000;
+
+#[derive(Debug, PartialEq, Deserialize)]
+#[serde(tag = "name", rename_all = "snake_case")]
+enum Event {
+    ProducerSendSuccess { topic: TopicName, value: Option<String> },
+    ProducerSendError { topic: TopicName, value: Option<String> },
+    RecordsConsumed { partitions: Vec<Consumed> },
+}
+
+#[derive(Debug, PartialEq, Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Consumed {
+    topic: TopicName,
+    partition: PartitionIndex,
+    min_offset: u64,
+    max_offset: u64,
+}
+
+fn parse(line: &str) -> Option<Event> {
+    serde_json::from_str(Some(line).filter(|line| line.starts_with('{'))?).ok()
+}
+
+/// Whether a line is routine, and so does not help to explain a crash.
+pub(super) fn is_event(line: &str) -> bool {
+    line.starts_with('{') && ["\"producer_send_success\"", "\"records_consumed\""].iter().any(|name| line.contains(name))
+}
+
+pub(super) fn read(line: &str, instance: u32, wire: &Wire) {
+    match parse(line) {
+        Some(Event::ProducerSendSuccess { topic, value }) => wire.tracker().reported(instance, topic, value.as_deref(), true),
+        Some(Event::ProducerSendError { topic, value }) => wire.tracker().reported(instance, topic, value.as_deref(), false),
+        Some(Event::RecordsConsumed { partitions }) => {
+            let is_plausible = |one: &Consumed| one.max_offset.checked_sub(one.min_offset).is_some_and(|span| span < RANGE_MAX);
+            for Consumed { topic, partition, min_offset, max_offset } in partitions.into_iter().filter(is_plausible) {
+                if let Some(claims) = &mut wire.tracker().claims {
+                    claims.consumed(TopicPartition { topic, partition }, min_offset..max_offset.saturating_add(1));
+                }
+            }
+        }
+        None => {}
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_events_of_the_verifiable_clients_are_read() {
+        let sent = r#"{"timestamp":1,"name":"producer_send_success","key":null,"value":"7","offset":3,"topic":"t","partition":0}"#;
+        assert_eq!(parse(sent), Some(Event::ProducerSendSuccess { topic: "t".into(), value: Some("7".to_owned()) }));
+        let read =
+            r#"{"name":"records_consumed","count":2,"partitions":[{"topic":"t","partition":1,"count":2,"minOffset":4,"maxOffset":5}]}"#;
+        let partitions = vec![Consumed { topic: "t".into(), partition: PartitionIndex(1), min_offset: 4, max_offset: 5 }];
+        assert_eq!(parse(read), Some(Event::RecordsConsumed { partitions }));
+        for line in ["", "started", "{", r#"{"name":"startup_complete"}"#, r#"{"level":"info"}"#] {
+            assert_eq!(parse(line), None, "{line}");
+        }
+    }
+}

@@ -1,0 +1,263 @@
+//! One process, or one client of a group: the leaders that it was given and the partitions that it writes to. Pure.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use super::outbox::{Outbox, Role, absolute_us};
+use super::writes::{Sent, Writes};
+use crate::clock::Moment;
+use crate::ids::{BrokerId, ProducerIndex, TopicId, TopicName, TopicPartition, UpdateVersion};
+use crate::kafka::proxy::{BatchHeader, Leader, Topic};
+use crate::kafka::wire::error::ErrorCode;
+use crate::record::apps::{AppEvent, ProcessState, WireCounts};
+use crate::record::fact::Fact;
+
+/// A client has this long to act on a new leader before a request to the old one is recorded.
+const ROUTE_WITHIN: Duration = Duration::from_secs(1);
+
+/// A client that retries without a pause would flood the event stream. Of each kind, one partition writes an event at most this often.
+const EVENTS_EVERY: Duration = Duration::from_millis(50);
+
+/// A stall that is shorter than this when the process ends is an ordinary request in flight.
+pub(super) const OPEN_STALL_MIN: Duration = Duration::from_secs(1);
+
+/// A leader, and how the instance learned of it.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Given {
+    pub(super) leader: Leader,
+    pub(super) at: Moment,
+    pub(super) by: BrokerId,
+    /// `None`: by a leader hint.
+    pub(super) version: Option<UpdateVersion>,
+}
+
+#[derive(Debug, Default)]
+struct Pair {
+    writes: Writes,
+    error_at: Moment,
+    misrouted_at: Moment,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Instance {
+    pub(super) index: u32,
+    /// Counts its processes.
+    pub(super) generation: u32,
+    /// `None`: a client of a group.
+    pub(super) state: Option<ProcessState>,
+    pub(super) stopping_at: Option<Moment>,
+    pub(super) has_connected: bool,
+    /// Of the current second.
+    pub(super) counts: WireCounts,
+    pub(super) failed_connections: BTreeMap<BrokerId, u64>,
+    pub(super) version: UpdateVersion,
+    pub(super) joining_since: Option<Moment>,
+    pub(super) leaders: BTreeMap<TopicPartition, Given>,
+    topics: BTreeMap<TopicName, (Option<TopicId>, u32)>,
+    pairs: BTreeMap<TopicPartition, Pair>,
+    troubled: Option<Moment>,
+}
+
+/// `has_requests`: whether the group's Metadata requests are recorded with the same update versions.
+pub(super) fn leader_seen(
+    who: (String, ProducerIndex),
+    of: &TopicPartition,
+    from: Option<BrokerId>,
+    given: Given,
+    has_requests: bool,
+) -> Fact {
+    let ((group, producer), Leader { node: to, epoch }) = (who, given.leader);
+    // A source without a matching request is read as a leader hint.
+    let node = (has_requests || given.version.is_none()).then_some(given.by);
+    let update_version = given.version.filter(|_| has_requests).unwrap_or(UpdateVersion(u64::MAX));
+    Fact::LeaderSeen {
+        group,
+        producer,
+        topic: of.topic.clone(),
+        partition: of.partition,
+        topic_id: None,
+        from,
+        to,
+        epoch,
+        node,
+        update_version,
+    }
+}
+
+impl Instance {
+    pub(super) fn new(index: u32) -> Self {
+        Self { index, ..Self::default() }
+    }
+
+    pub(super) fn who(&self, outbox: &Outbox) -> (String, ProducerIndex) {
+        (outbox.name.clone(), ProducerIndex(self.index))
+    }
+
+    pub(super) fn is_up(&self) -> bool {
+        self.stopping_at.is_none() && self.state != Some(ProcessState::Exited)
+    }
+
+    /// Records a changed partition count of a topic that the instance writes to.
+    pub(super) fn topic(&mut self, at: Moment, by: BrokerId, topic: &Topic, outbox: &mut Outbox) {
+        let now = (topic.id, topic.leaders.len() as u32);
+        let before = self.topics.insert(topic.name.clone(), now);
+        if before != Some(now) && self.writes_to(&topic.name) {
+            self.partition_count(at, &topic.name, before.map_or(0, |(_, count)| count), Some(by), outbox);
+        }
+    }
+
+    fn writes_to(&self, topic: &TopicName) -> bool {
+        let first = TopicPartition { topic: topic.clone(), partition: crate::ids::PartitionIndex(i32::MIN) };
+        self.pairs.range(first..).next().is_some_and(|(partition, _)| partition.topic == *topic)
+    }
+
+    fn partition_count(&self, at: Moment, topic: &TopicName, from: u32, node: Option<BrokerId>, outbox: &mut Outbox) {
+        let (Some((topic_id, to)), (group, producer)) = (self.topics.get(topic).copied(), self.who(outbox)) else { return };
+        let (topic, update_version) = (topic.clone(), Some(self.version));
+        outbox.fact(at, Fact::PartitionCount { group, producer, topic, topic_id, from, to, node, reason: None, update_version });
+    }
+
+    /// Returns the former leader if this is a change. Like a client, it ignores an older epoch and a hint that is not newer.
+    pub(super) fn give(
+        &mut self,
+        partition: &TopicPartition,
+        given: Given,
+        is_new_topic: bool,
+        outbox: &mut Outbox,
+    ) -> Option<Option<BrokerId>> {
+        let known = self.leaders.get(partition).map(|known| known.leader).filter(|_| !is_new_topic);
+        let is_outdated = |known: Leader| match (known.epoch, given.leader.epoch) {
+            (Some(known), Some(epoch)) => epoch < known || (epoch == known && given.version.is_none()),
+            _ => false,
+        };
+        if known.is_some_and(|known| known == given.leader || is_outdated(known)) {
+            return None;
+        }
+        self.leaders.insert(partition.clone(), given);
+        let (from, who) = (known.and_then(|known| known.node), self.who(outbox));
+        if let Some(pair) = self.pairs.get_mut(partition) {
+            pair.writes.is_changed = true;
+            if from != given.leader.node {
+                pair.writes.troubled(given.at);
+                self.troubled = Some(given.at);
+            }
+            outbox.fact(given.at, leader_seen(who, partition, from, given, outbox.role != Role::ForeignProducers));
+        }
+        Some(from)
+    }
+
+    pub(super) fn topic_id(&self, topic: &TopicName) -> Option<TopicId> {
+        self.topics.get(topic)?.0
+    }
+
+    pub(super) fn sent(
+        &mut self,
+        at: Moment,
+        node: BrokerId,
+        of: &TopicPartition,
+        (batch, age_us): (&BatchHeader, i64),
+        outbox: &mut Outbox,
+    ) -> Sent {
+        let given = self.leaders.get(of).copied();
+        if !self.pairs.contains_key(of) {
+            if !self.writes_to(&of.topic) {
+                self.partition_count(at, &of.topic, 0, None, outbox);
+            }
+            if let Some(given) = given {
+                outbox.fact(given.at, leader_seen(self.who(outbox), of, None, given, outbox.role != Role::ForeignProducers));
+            }
+        }
+        let (instance, pair) = (self.index, self.pairs.entry(of.clone()).or_default());
+        let from = pair.writes.route.replace(node);
+        if from != Some(node) {
+            pair.writes.is_changed = true;
+            let (group, producer, topic) = (outbox.name.clone(), ProducerIndex(instance), of.topic.clone());
+            outbox.fact(at, Fact::RouteChanged { group, producer, topic, partition: of.partition, from, to: node });
+        }
+        let known = given.and_then(|given| Some((given.leader.node?, at.since(given.at))));
+        if let Some((leader, known_for)) = known.filter(|(leader, known_for)| *leader != node && *known_for > ROUTE_WITHIN)
+            && at.since(pair.misrouted_at) >= EVENTS_EVERY
+        {
+            pair.misrouted_at = at;
+            outbox.event(
+                at,
+                AppEvent::Misrouted { instance, partition: of.clone(), node, leader, known_for_us: known_for.as_micros() as i64 },
+            );
+        }
+        pair.writes.sent(at, batch, age_us, self.troubled)
+    }
+
+    /// See [`Writes::is_new`].
+    pub(super) fn is_new(&mut self, of: &TopicPartition, offset: Option<i64>, batch: &BatchHeader) -> bool {
+        self.pairs.get_mut(of).zip(offset).is_none_or(|(pair, offset)| pair.writes.is_new(offset, batch))
+    }
+
+    pub(super) fn acknowledged(&mut self, at: Moment, sent_at: Moment, of: &TopicPartition, outbox: &mut Outbox) {
+        let (producer, partition, due_us) = (ProducerIndex(self.index), of.partition, absolute_us(sent_at));
+        let Some(Pair { writes, .. }) = self.pairs.get_mut(of) else { return };
+        let (is_first, is_changed) = (writes.last_ok.is_none(), std::mem::take(&mut writes.is_changed));
+        if is_first {
+            outbox.fact(at, Fact::PartitionFirstUsed { group: outbox.name.clone(), producer, topic: of.topic.clone(), partition, due_us });
+        } else if is_changed {
+            let (group, topic) = (outbox.name.clone(), of.topic.clone());
+            outbox.fact(at, Fact::DeliveredAfterChange { group, producer, topic, partition, node: writes.route, due_us });
+        }
+        if let Some(gap) = writes.acknowledged(at) {
+            outbox.gap(at, (outbox.name.clone(), producer), of, gap);
+            self.troubled = self.troubled.max((at.since(gap.from) >= OPEN_STALL_MIN).then_some(at));
+        }
+    }
+
+    pub(super) fn failed(
+        &mut self,
+        at: Moment,
+        node: BrokerId,
+        (of, batch): &(TopicPartition, BatchHeader),
+        code: ErrorCode,
+        outbox: &mut Outbox,
+    ) {
+        let Some(pair) = self.pairs.get_mut(of) else { return };
+        pair.writes.failed(at, batch, code.is_retriable());
+        self.troubled = Some(at);
+        if at.since(pair.error_at) >= EVENTS_EVERY {
+            pair.error_at = at;
+            let ((group, producer), topic, retried) = (self.who(outbox), of.topic.clone(), code.is_retriable());
+            outbox.fact(
+                at,
+                Fact::BatchError { group, producer, topic, partition: of.partition, node, code: code.0, retried, records: batch.records },
+            );
+        }
+    }
+
+    /// The route to a broker has been failing since `since`.
+    pub(super) fn trouble(&mut self, node: BrokerId, since: Moment, now: Moment) {
+        self.troubled = Some(now);
+        self.pairs.values_mut().filter(|pair| pair.writes.route == Some(node)).for_each(|pair| pair.writes.troubled(since));
+    }
+
+    /// A pause of the process says nothing about its pace.
+    pub(super) fn interrupt(&mut self, at: Moment) {
+        self.troubled = Some(at);
+    }
+
+    /// For how long each stalled partition has waited.
+    pub(super) fn stalls(&self, now: Moment) -> impl Iterator<Item = Duration> {
+        self.pairs
+            .values()
+            .filter_map(move |pair| pair.writes.stalled_since(self.stopping_at.unwrap_or(now)))
+            .map(move |from| now.since(from))
+    }
+
+    /// Ends the stalls of a process that is gone, and returns the records whose fate is unknown. A process that ends by itself with code 0
+    /// (`is_done`) may simply have had nothing more to send.
+    pub(super) fn end(&mut self, at: Moment, until: Option<Moment>, is_done: bool, outbox: &mut Outbox) -> u64 {
+        let (last, mut owed) = (self.stopping_at.unwrap_or(at), 0);
+        for (partition, Pair { writes, .. }) in std::mem::take(&mut self.pairs) {
+            let from = writes.stalled_since(last).filter(|from| at.since(*from) >= OPEN_STALL_MIN && (!is_done || writes.is_waiting()));
+            from.into_iter().for_each(|from| outbox.gap(at, self.who(outbox), &partition, writes.gap(from, until)));
+            owed += writes.owed;
+        }
+        (self.leaders, self.topics, self.joining_since) = Default::default();
+        owed
+    }
+}

@@ -1,0 +1,102 @@
+//! Measures clients from the wire: puts them behind a protocol-aware proxy, and turns its observations into events.
+//!
+//! ```text
+//! cluster::relay::Proxy -> tracker -> writes, reads (per partition) -> outbox -> events
+//! ```
+//!
+//! Applications are measured only like this. Producer and consumer groups opt in with `observe = "wire"`.
+
+mod handle;
+mod instance;
+mod outbox;
+mod reads;
+mod seconds;
+#[cfg(test)]
+mod tests;
+mod tracker;
+mod writes;
+
+use std::io;
+use std::sync::{Arc, Mutex, MutexGuard};
+
+pub(super) use self::handle::observed;
+pub(super) use self::outbox::Role;
+pub(super) use self::tracker::Tracker;
+use super::EngineError;
+use super::recorder::lock;
+use crate::clock::{Clock, Moment};
+use crate::cluster::Cluster;
+use crate::cluster::relay::{Observer, Proxy, ProxyConfig, Source};
+use crate::ids::{BrokerId, HostPort};
+use crate::kafka::proxy::Observation;
+use crate::member::control::Control;
+
+/// The proxy of one application or group, and what it has seen.
+#[derive(Clone, Debug)]
+pub(super) struct Wire {
+    name: String,
+    proxy: Arc<Proxy>,
+    tracker: Arc<Mutex<Tracker>>,
+}
+
+impl Observer for Mutex<Tracker> {
+    fn observe(&self, at: Moment, source: Source, observation: Observation<'_>) {
+        lock(self).observe(at, source, observation);
+    }
+}
+
+impl Wire {
+    pub(super) fn start(cluster: &dyn Cluster, name: &str, role: Role, seed: u64, clock: &Clock) -> Result<Self, EngineError> {
+        let seed = seed ^ u64::from(crate::load::seed::group_hash(name));
+        Self::with(ProxyConfig::of(cluster, name, seed), role, clock).map_err(|error| no_proxy(name, &error))
+    }
+
+    fn with(config: ProxyConfig, role: Role, clock: &Clock) -> io::Result<Self> {
+        let (name, now) = (config.group.clone(), clock.now());
+        let tracker = Arc::new(Mutex::new(Tracker::new(&name, role, now, clock.wall_time_of(now))));
+        Ok(Self { name, proxy: Arc::new(Proxy::start(config, Arc::clone(&tracker) as _, clock)?), tracker })
+    }
+
+    /// The bootstrap servers of one instance, or of all clients of a group.
+    pub(super) fn bootstrap(&self, instance: Option<u32>) -> Result<Vec<HostPort>, EngineError> {
+        self.proxy.bootstrap(instance).map_err(|error| no_proxy(&self.name, &error))
+    }
+
+    pub(super) fn tracker(&self) -> MutexGuard<'_, Tracker> {
+        lock(&self.tracker)
+    }
+
+    pub(super) fn register(&self, control: &mut Control) {
+        control.proxies.insert(self.name.clone(), Arc::clone(&self.proxy));
+    }
+}
+
+fn no_proxy(name: &str, error: &io::Error) -> EngineError {
+    EngineError::App { app: name.to_owned(), reason: format!("cannot start its proxy: {error}"), is_plan_fault: false }
+}
+
+/// The proxy of an application, outside a run. For `benches/proxy.rs`.
+#[doc(hidden)]
+#[derive(Debug)]
+pub struct BenchProxy {
+    wire: Wire,
+    bootstrap: Vec<HostPort>,
+}
+
+impl BenchProxy {
+    pub fn start(brokers: &[HostPort], clock: &Clock) -> io::Result<Self> {
+        let bootstrap = (1..).map(BrokerId).zip(brokers.iter().cloned()).collect();
+        let wire = Wire::with(ProxyConfig { group: "bench".to_owned(), bootstrap, ..ProxyConfig::default() }, Role::App, clock)?;
+        Ok(Self { bootstrap: wire.proxy.bootstrap(Some(0))?, wire })
+    }
+
+    #[must_use]
+    pub fn bootstrap(&self) -> Vec<HostPort> {
+        self.bootstrap.clone()
+    }
+
+    #[must_use]
+    pub fn acknowledged(&self) -> u64 {
+        self.wire.tracker().instance(0).counts.acknowledged
+    }
+}

@@ -1,0 +1,107 @@
+//! Events that wait to be passed on. Applications start before the run's time origin is fixed, so times are absolute until then.
+
+use crate::clock::Moment;
+use crate::ids::{ProducerIndex, TopicPartition};
+use crate::record::apps::{AppEvent, AppKind};
+use crate::record::fact::Fact;
+
+/// What a start-up of a minute can plausibly produce, and what the event stream takes at once.
+const WAITING_MAX: usize = 50_000;
+
+/// Who is behind the proxy.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::engine) enum Role {
+    /// The wire is all that is known of it.
+    App,
+    /// Java or librdkafka producers, which do not report their leaders and routes.
+    ForeignProducers,
+    /// Native producers or a consumer group, whose own events are complete.
+    Complete,
+}
+
+/// An interval without service on one partition.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Gap {
+    pub(super) last_ok: Option<Moment>,
+    pub(super) from: Moment,
+    pub(super) first_error: Option<Moment>,
+    /// `None`: service did not return.
+    pub(super) until: Option<Moment>,
+}
+
+#[derive(Debug)]
+pub(in crate::engine) struct Outbox {
+    pub(super) name: String,
+    pub(super) role: Role,
+    waiting: Vec<(Moment, Fact)>,
+    lost: u64,
+}
+
+pub(super) fn absolute_us(at: Moment) -> i64 {
+    at.micros_from(Moment(0))
+}
+
+impl Outbox {
+    pub(super) fn new(name: &str, role: Role, at: Moment) -> Self {
+        let mut this = Self { name: name.to_owned(), role, waiting: Vec::new(), lost: 0 };
+        this.event(at, AppEvent::Started { kind: if role == Role::App { AppKind::Process } else { AppKind::Group } });
+        this
+    }
+
+    pub(in crate::engine) fn event(&mut self, at: Moment, event: AppEvent) {
+        self.push(at, event.of(&self.name));
+    }
+
+    /// An event of the kind that producer groups write.
+    pub(super) fn fact(&mut self, at: Moment, fact: Fact) {
+        use Fact::*;
+        let is_missing =
+            matches!(fact, LeaderSeen { .. } | RouteChanged { .. } | DeliveredAfterChange { .. } | BatchError { .. } | Disconnected { .. });
+        if self.role == Role::App || (self.role == Role::ForeignProducers && is_missing) {
+            self.push(at, fact);
+        } else {
+            self.event(at, AppEvent::Observed { observed: Box::new(fact) });
+        }
+    }
+
+    pub(super) fn gap(&mut self, at: Moment, (group, producer): (String, ProducerIndex), of: &TopicPartition, gap: Gap) {
+        let [last_ok_us, first_error_us, first_ok_us] = [gap.last_ok, gap.first_error, gap.until].map(|at| at.map(absolute_us));
+        let (topic, partition, first_due_us) = (of.topic.clone(), of.partition, absolute_us(gap.from));
+        self.fact(at, Fact::Gap { group, producer, topic, partition, last_ok_us, first_due_us, first_error_us, first_ok_us });
+    }
+
+    fn push(&mut self, at: Moment, fact: Fact) {
+        if self.waiting.len() < WAITING_MAX {
+            self.waiting.push((at, fact));
+        } else {
+            self.lost += 1;
+        }
+    }
+
+    /// What happened before the load's start is dated to that start.
+    pub(super) fn take(&mut self, load_start: Moment, steady: Moment) -> Vec<(Moment, Fact)> {
+        let mut events = std::mem::take(&mut self.waiting);
+        for (at, fact) in &mut events {
+            *at = load_start.max(*at);
+            rebase(fact, &|time_us| *time_us = absolute_us(load_start).max(*time_us) - absolute_us(steady));
+        }
+        let (last, count) = (events.last().map_or(load_start, |(at, _)| *at), std::mem::take(&mut self.lost));
+        events.extend((count > 0).then_some((last, Fact::FactsLost { count })));
+        events
+    }
+}
+
+fn rebase(fact: &mut Fact, shift: &dyn Fn(&mut i64)) {
+    match fact {
+        Fact::Gap { last_ok_us, first_due_us, first_error_us, first_ok_us, .. } => {
+            [last_ok_us, first_error_us, first_ok_us].into_iter().flatten().chain([first_due_us]).for_each(shift);
+        }
+        Fact::PartitionFirstUsed { due_us, .. } | Fact::DeliveredAfterChange { due_us, .. } => shift(due_us),
+        Fact::App(app) => {
+            if let AppEvent::Observed { observed } = &mut app.event {
+                rebase(observed, shift);
+            }
+        }
+        _ => {}
+    }
+}

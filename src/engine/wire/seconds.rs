@@ -1,0 +1,213 @@
+//! The tracker's counts by the second, the events that it writes only once, and the life of its processes. Pure.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use super::tracker::{Tracker, instance_of};
+use crate::audit::service::GroupService;
+use crate::clock::Moment;
+use crate::ids::{PartitionIndex, TopicName};
+use crate::kafka::proxy::api_name;
+use crate::record::apps::{AppEvent, AppSecond, Exit, ProcessState};
+use crate::record::fact::{Fact, GroupSecond, Totals, UNKNOWN_REASON};
+use crate::record::histogram::LatencyHistogram;
+
+const STALLED_AFTER: Duration = Duration::from_millis(500);
+
+/// Injections that end within this time of a recorded one are not recorded again.
+const INJECTIONS_EVERY: Duration = Duration::from_millis(250);
+
+/// Of the events that are written once, so many distinct ones of each kind.
+const DISTINCT_MAX: usize = 20;
+
+#[derive(Debug, Default)]
+pub(super) struct Figures {
+    /// Of the current second, as the next four.
+    pub(super) totals: Totals,
+    round_trips: LatencyHistogram,
+    pub(super) metadata_round_trips: LatencyHistogram,
+    partitions_used: u32,
+    /// By instance and API key.
+    requests: BTreeMap<(u32, i16), u64>,
+    has_requests: bool,
+    in_flight: u64,
+    previous: Option<Moment>,
+    served_after: Option<Moment>,
+    injected_until: Moment,
+    written: Vec<AppEvent>,
+    topics: BTreeSet<TopicName>,
+}
+
+impl Figures {
+    pub(super) fn count_request(&mut self, instance: u32, api: i16) {
+        self.has_requests = true;
+        *self.requests.entry((instance, api)).or_default() += 1;
+    }
+
+    pub(super) fn acknowledged(&mut self, partition: PartitionIndex, records: u32, round_trip: Duration) {
+        self.totals.ok += u64::from(records);
+        self.round_trips.record_n(round_trip.as_micros() as u64, records);
+        self.partitions_used = self.partitions_used.max(partition.0.unsigned_abs().saturating_add(1));
+    }
+}
+
+impl Tracker {
+    pub(super) fn once(&mut self, at: Moment, event: AppEvent) {
+        let alike = self.figures.written.iter().filter(|known| std::mem::discriminant(*known) == std::mem::discriminant(&event));
+        if alike.count() < DISTINCT_MAX && !self.figures.written.contains(&event) {
+            self.figures.written.push(event.clone());
+            self.outbox.event(at, event);
+        }
+    }
+
+    pub(super) fn uses(&mut self, at: Moment, topic: &TopicName) {
+        if !self.figures.topics.contains(topic) {
+            self.figures.topics.insert(topic.clone());
+            self.outbox.event(at, AppEvent::Topic { topic: topic.clone() });
+        }
+    }
+
+    pub(super) fn injected(&mut self, at: Moment, index: u32, lasts: Duration) {
+        self.instance(index).counts.injected_faults += 1;
+        self.instance(index).interrupt(at);
+        if at + lasts > self.figures.injected_until + INJECTIONS_EVERY {
+            self.figures.injected_until = at + lasts;
+            self.outbox.event(at, AppEvent::Injected { for_us: lasts.as_micros() as i64 });
+        }
+    }
+
+    /// A verifiable-client line has reported the outcome of a record.
+    pub(in crate::engine) fn reported(&mut self, index: u32, topic: TopicName, value: Option<&str>, is_acknowledged: bool) {
+        let instance = instance_of(&mut self.instances, index);
+        *(if is_acknowledged { &mut instance.counts.reported_acknowledged } else { &mut instance.counts.reported_failed }) += 1;
+        self.figures.totals.failed += u64::from(!is_acknowledged);
+        self.figures.totals.sent += u64::from(!is_acknowledged);
+        if let Some((claims, value)) = self.claims.as_mut().zip(value) {
+            claims.reported(index << 16 | instance.generation & 0xffff, topic, value, is_acknowledged);
+        }
+    }
+
+    pub(in crate::engine) fn state(&self, index: u32) -> ProcessState {
+        self.instances.get(&index).and_then(|instance| instance.state).unwrap_or(ProcessState::Exited)
+    }
+
+    pub(in crate::engine) fn has_ever_connected(&self) -> bool {
+        self.figures.has_requests
+    }
+
+    /// Whether the instance's current process has connected.
+    pub(in crate::engine) fn has_connected(&self, index: u32) -> bool {
+        self.instances.get(&index).is_some_and(|instance| instance.has_connected)
+    }
+
+    pub(in crate::engine) fn set_state(&mut self, at: Moment, index: u32, state: ProcessState) {
+        let is_new = self.state(index) == ProcessState::Exited;
+        let instance = instance_of(&mut self.instances, index);
+        instance.state = Some(state);
+        instance.interrupt(at);
+        if is_new {
+            (instance.generation, instance.stopping_at, instance.has_connected) = (instance.generation + 1, None, false);
+        }
+        if state == ProcessState::Stopping {
+            instance.stopping_at.get_or_insert(at);
+        }
+        if state == ProcessState::Paused {
+            self.reads.trouble(index, None, at);
+        }
+        self.outbox.event(at, AppEvent::Process { instance: index, state });
+    }
+
+    /// A stall ends with a process that a step has stopped. After a crash or at the end of the run it stays open.
+    pub(in crate::engine) fn exited(&mut self, at: Moment, exit: Exit) {
+        let (index, is_done) = (exit.instance, !exit.is_planned && exit.code == Some(0));
+        let until = (exit.is_planned && self.closed_at.is_none()).then_some(at);
+        let instance = instance_of(&mut self.instances, index);
+        instance.state = Some(ProcessState::Exited);
+        self.figures.totals.indeterminate += instance.end(at, until, is_done, &mut self.outbox);
+        if self.closed_at.is_none() && !is_done {
+            self.reads.trouble(index, None, at);
+        }
+        self.outbox.event(at, AppEvent::Exit(exit));
+    }
+
+    /// The load ends: from now on silence and closed connections are expected.
+    pub(super) fn close(&mut self, at: Moment) {
+        self.closed_at.get_or_insert(at);
+        if !self.instances.values().any(|instance| instance.is_up() && instance.state != Some(ProcessState::Paused)) {
+            self.reads.finish(at, Some(at), &mut self.outbox);
+        }
+        self.instances.values_mut().for_each(|instance| _ = instance.stopping_at.get_or_insert(at));
+    }
+
+    pub(super) fn finish(&mut self, at: Moment) {
+        for instance in self.instances.values_mut() {
+            self.figures.totals.indeterminate += instance.end(at, None, false, &mut self.outbox);
+        }
+        self.reads.finish(self.closed_at.unwrap_or(at), None, &mut self.outbox);
+    }
+
+    pub(super) fn take_second(&mut self, second: i64, at: Moment) -> GroupService {
+        let (mut metadata, mut is_served) = ([0; 3], false);
+        for ((index, api), count) in std::mem::take(&mut self.figures.requests) {
+            self.instance(index).counts.requests.insert(api_name(api), count);
+        }
+        let mut established: BTreeMap<u32, u64> = BTreeMap::new();
+        let open = self.connections.values().filter(|connection| connection.is_established).filter_map(|connection| connection.instance);
+        open.for_each(|index| *established.entry(index).or_default() += 1);
+        for (&index, instance) in &mut self.instances {
+            let counts = std::mem::take(&mut instance.counts);
+            let failed_connections_max = std::mem::take(&mut instance.failed_connections).into_values().max().unwrap_or(0);
+            let more = [counts.metadata_requests, counts.metadata_request_bytes, counts.metadata_response_bytes];
+            metadata = std::array::from_fn(|at| metadata[at] + more[at]);
+            is_served |= counts.served > 0;
+            if instance.is_up() && instance.state != Some(ProcessState::Paused) || counts != Default::default() {
+                let established = established.get(&index).copied().unwrap_or(0);
+                self.outbox.event(
+                    at,
+                    AppEvent::Second(Box::new(AppSecond { instance: index, second, counts, established, failed_connections_max })),
+                );
+            }
+        }
+        self.reads.sample(at, &mut self.outbox);
+        let has_readers = self.instances.values().any(super::instance::Instance::is_up);
+        let stalls = self.instances.values().flat_map(|instance| instance.stalls(at)).chain(self.reads.stalls(at).filter(|_| has_readers));
+        let stalls: Vec<Duration> = stalls.filter(|stall| *stall > STALLED_AFTER).collect();
+        let group = self.group_second(second, metadata, &stalls);
+        self.outbox.fact(at, Fact::Second(Box::new(group)));
+        let figures = &mut self.figures;
+        figures.served_after = figures.previous.replace(at).filter(|_| is_served).or(figures.served_after);
+        GroupService {
+            at: Some(at),
+            is_idle: stalls.is_empty(),
+            stalled_pairs: stalls.len() as u64,
+            overdue: 0,
+            sent_after: figures.served_after,
+        }
+    }
+
+    /// The wire has no intended send times, so there is no response time. A record is due when it is first seen.
+    fn group_second(&mut self, second: i64, [requests, request_bytes, response_bytes]: [u64; 3], stalls: &[Duration]) -> GroupSecond {
+        let figures = &mut self.figures;
+        let counts = Totals { due: figures.totals.sent, ..std::mem::take(&mut figures.totals) };
+        figures.in_flight = (figures.in_flight + counts.sent).saturating_sub(counts.ok + counts.failed + counts.indeterminate);
+        let mut group = GroupSecond {
+            group: self.outbox.name.clone(),
+            second,
+            counts,
+            in_flight: figures.in_flight,
+            metadata_requests: Some((requests > 0).then(|| (UNKNOWN_REASON.to_owned(), requests)).into_iter().collect()),
+            metadata_request_bytes: Some(request_bytes),
+            metadata_response_bytes: Some(response_bytes),
+            partitions_used_max: std::mem::take(&mut figures.partitions_used),
+            stalled_pairs: Some(stalls.len() as u64),
+            stalled_max_ms: Some(stalls.iter().max().map_or(0, |stall| stall.as_millis() as u64)),
+            ..GroupSecond::default()
+        };
+        for (name, histogram) in [("service_ok", &mut figures.round_trips), ("metadata_round_trip", &mut figures.metadata_round_trips)] {
+            // Encoding into memory cannot fail.
+            let _ = group.put_histogram(name, histogram);
+            histogram.reset();
+        }
+        group
+    }
+}

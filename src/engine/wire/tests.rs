@@ -1,0 +1,253 @@
+//! Scripted observations in, events out.
+
+use std::time::{Duration, UNIX_EPOCH};
+
+use super::{Role, Tracker};
+use crate::clock::Moment;
+use crate::cluster::relay::Source;
+use crate::ids::{BrokerId, LeaderEpoch, PartitionIndex, TopicPartition};
+use crate::kafka::proxy::{BatchHeader, Body, Call, Content, Fetch, Leader, Observation, PartitionReply, Reply, Topic};
+use crate::kafka::wire::error::ErrorCode;
+use crate::record::apps::{AppEvent, Exit, ProcessState};
+use crate::record::fact::Fact;
+
+const MAX_WAIT: Duration = Duration::from_secs(5);
+
+/// Times are in milliseconds. Connection N goes to broker N.
+struct Script {
+    tracker: Tracker,
+}
+
+fn at(ms: u64) -> Moment {
+    Moment(ms * 1_000)
+}
+
+fn partition() -> TopicPartition {
+    TopicPartition { topic: "orders".into(), partition: PartitionIndex(0) }
+}
+
+fn call(ms: u64, api: i16, body: Body) -> Call {
+    Call { api, version: 9, correlation_id: 1, client_id: None, bytes: 100, sent_at: at(ms), body }
+}
+
+fn result(error: Option<ErrorCode>) -> Reply {
+    Reply {
+        error: None,
+        content: Content::Partitions(vec![PartitionReply { partition: partition(), error, offset: Some(0), records: 0, hint: None }]),
+    }
+}
+
+impl Script {
+    fn new(role: Role) -> Self {
+        let mut script = Self { tracker: Tracker::new("app", role, at(0), UNIX_EPOCH) };
+        script.tracker.set_state(at(0), 0, ProcessState::Running);
+        [1, 2].into_iter().for_each(|node| script.see(0, node, Observation::Opened));
+        script
+    }
+
+    /// A client that has written to broker 1 every 50 ms until 1,000 ms, with timestamps that are `lag_ms` old.
+    fn regular(lag_ms: i64) -> Self {
+        let mut script = Self::new(Role::App);
+        (1..=20).for_each(|turn| script.write(50 * turn, 1, 50 * turn.cast_signed() - lag_ms));
+        script
+    }
+
+    fn see(&mut self, ms: u64, node: i32, observation: Observation<'_>) {
+        let source = Source { instance: Some(0), connection: node.unsigned_abs().into(), node: BrokerId(node), is_bootstrap: false };
+        self.tracker.observe(at(ms), source, observation);
+    }
+
+    fn request(&mut self, node: i32, call: Call) -> Call {
+        self.see(call.sent_at.0 / 1_000, node, Observation::Request(&call));
+        call
+    }
+
+    fn respond(&mut self, ms: u64, node: i32, call: &Call, reply: &Reply) {
+        self.see(ms, node, Observation::Response { call, reply, bytes: 50 });
+    }
+
+    fn send(&mut self, ms: u64, node: i32, timestamp_ms: i64) -> Call {
+        let batch = BatchHeader { bytes: 70, next_offset: 1, records: 2, timestamp_ms, fingerprint: timestamp_ms.unsigned_abs() };
+        self.request(node, call(ms, 0, Body::Produce { acks: -1, batches: vec![(partition(), batch)] }))
+    }
+
+    fn write(&mut self, ms: u64, node: i32, timestamp_ms: i64) {
+        let call = self.send(ms, node, timestamp_ms);
+        self.respond(ms + 5, node, &call, &result(None));
+    }
+
+    fn fetch(&mut self, ms: u64, node: i32, offset: i64) -> Call {
+        let fetch = Fetch { max_wait: MAX_WAIT, is_incremental: false, offsets: vec![(partition(), offset)], forgotten: Vec::new() };
+        self.request(node, call(ms, 1, Body::Fetch(fetch)))
+    }
+
+    fn learn(&mut self, ms: u64, leader: i32, epoch: i32) {
+        let leaders = vec![(PartitionIndex(0), Leader { node: Some(BrokerId(leader)), epoch: Some(LeaderEpoch(epoch)) })];
+        let content = Content::Metadata(vec![Topic { name: "orders".into(), id: None, error: None, leaders }]);
+        let call = self.request(2, call(ms, 3, Body::Metadata(Some(1))));
+        self.respond(ms, 2, &call, &Reply { error: None, content });
+    }
+
+    fn lose(&mut self, ms: u64, node: i32) {
+        self.see(ms, node, Observation::Closed { by_client: false });
+    }
+
+    fn facts(mut self, end_ms: u64) -> Vec<Fact> {
+        self.tracker.close(at(end_ms));
+        self.tracker.finish(at(end_ms));
+        self.tracker.take_second(0, at(end_ms));
+        self.tracker.outbox.take(at(0), at(0)).into_iter().map(|(_, fact)| fact).collect()
+    }
+
+    fn gaps(self, end_ms: u64) -> Vec<(i64, Option<i64>)> {
+        let gap = |fact| match fact {
+            Fact::Gap { first_due_us, first_ok_us, .. } => Some((first_due_us / 1_000, first_ok_us.map(|us| us / 1_000))),
+            _ => None,
+        };
+        self.facts(end_ms).into_iter().filter_map(gap).collect()
+    }
+
+    fn events(self, end_ms: u64) -> Vec<AppEvent> {
+        self.facts(end_ms).into_iter().filter_map(|fact| if let Fact::App(app) = fact { Some(app.event) } else { None }).collect()
+    }
+}
+
+#[test]
+fn silence_without_trouble_is_no_stall() {
+    let mut script = Script::regular(0);
+    script.write(30_000, 1, 30_000);
+    assert_eq!(script.gaps(60_000), []);
+}
+
+#[test]
+fn trouble_does_not_concern_an_idle_client_even_if_its_timestamps_are_old() {
+    for lag_ms in [0, 7_000] {
+        let mut script = Script::regular(lag_ms);
+        script.lose(5_000, 1);
+        script.write(30_000, 2, 30_000 - lag_ms);
+        assert_eq!(script.gaps(60_000), [], "{lag_ms}");
+    }
+}
+
+#[test]
+fn a_stall_begins_with_the_first_record_that_waited() {
+    // The timestamp of the next batch, and the start. A client that stamps late is judged by its pace.
+    for (timestamp_ms, from_ms) in [(1_030, 1_030), (10_000, 1_050), (0, 1_020)] {
+        let mut script = Script::regular(0);
+        script.lose(1_020, 1);
+        script.write(10_000, 2, timestamp_ms);
+        assert_eq!(script.gaps(10_010), [(from_ms, Some(10_005))]);
+    }
+    let mut idle = Script::regular(0);
+    idle.lose(5_000, 1);
+    idle.write(10_000, 2, 6_000);
+    assert_eq!(idle.gaps(10_010), [(6_000, Some(10_005))]);
+}
+
+#[test]
+fn a_client_that_never_resumes_hangs_unless_it_has_finished() {
+    for (code, expected) in [(None, &[(1_050, None)][..]), (Some(1), &[(1_050, None)]), (Some(0), &[])] {
+        let mut script = Script::regular(0);
+        script.lose(1_020, 1);
+        let exit = |code| Exit { instance: 0, code: Some(code), is_planned: false, last_output: Vec::new() };
+        code.into_iter().for_each(|code| script.tracker.exited(at(9_000), exit(code)));
+        assert_eq!(script.gaps(20_000), expected, "{code:?}");
+    }
+}
+
+#[test]
+fn a_client_that_drops_a_record_after_a_fatal_error_is_idle() {
+    for (code, expected) in [(ErrorCode::MESSAGE_TOO_LARGE, &[][..]), (ErrorCode::NOT_LEADER_OR_FOLLOWER, &[(2_000, None)])] {
+        let mut script = Script::regular(0);
+        let call = script.send(2_000, 1, 2_000);
+        script.respond(2_005, 1, &call, &result(Some(code)));
+        assert_eq!(script.gaps(20_000), expected, "{code}");
+    }
+}
+
+#[test]
+fn a_retry_counts_its_records_once() {
+    let mut script = Script::new(Role::App);
+    let call = script.send(1_000, 1, 1_000);
+    script.see(1_500, 1, Observation::Unanswered(&call));
+    script.lose(1_500, 1);
+    script.write(3_000, 2, 1_000);
+    let facts = script.facts(3_010);
+    let totals = facts.iter().find_map(|fact| if let Fact::Second(second) = fact { Some(second.counts) } else { None }).unwrap();
+    assert_eq!([totals.sent, totals.ok, totals.indeterminate], [2, 2, 0]);
+    let second = |fact: &Fact| match fact {
+        Fact::App(app) => {
+            if let AppEvent::Second(second) = &app.event {
+                Some(second.counts.clone())
+            } else {
+                None
+            }
+        }
+        _ => None,
+    };
+    let counts = facts.iter().find_map(second).unwrap();
+    assert_eq!([counts.acknowledged, counts.unanswered_batches, counts.retried_batches, counts.lost_connections], [2, 1, 1, 1]);
+}
+
+#[test]
+fn a_batch_that_is_acknowledged_twice_counts_once() {
+    let mut script = Script::new(Role::App);
+    [(0, 0), (100, 0), (200, 200)].into_iter().for_each(|(ms, timestamp_ms)| script.write(ms, 1, timestamp_ms));
+    let totals =
+        script.facts(300).iter().find_map(|fact| if let Fact::Second(second) = fact { Some(second.counts) } else { None }).unwrap();
+    assert_eq!([totals.sent, totals.ok, totals.indeterminate], [4, 4, 0]);
+}
+
+#[test]
+fn requests_to_a_former_leader_are_recorded_but_older_metadata_is_ignored() {
+    for (epoch, expected) in [(6, 2), (4, 0)] {
+        let mut script = Script::new(Role::App);
+        script.learn(0, 1, 5);
+        script.learn(100, 2, epoch);
+        [600, 1_500, 2_500].into_iter().for_each(|ms| script.write(ms, 1, 0));
+        assert_eq!(script.events(3_000).iter().filter(|event| matches!(event, AppEvent::Misrouted { .. })).count(), expected);
+    }
+}
+
+#[test]
+fn a_long_poll_is_no_stall_but_an_overdue_or_lost_fetch_is() {
+    let mut script = Script::new(Role::App);
+    let call = script.fetch(0, 1, 0);
+    script.tracker.tick(at(4_900));
+    script.respond(5_000, 1, &call, &result(None));
+    let call = script.fetch(5_000, 1, 0);
+    script.tracker.tick(at(11_000));
+    script.respond(20_000, 1, &call, &result(None));
+    script.fetch(20_000, 1, 0);
+    script.lose(21_000, 1);
+    let call = script.fetch(30_000, 2, 0);
+    script.respond(35_000, 2, &call, &result(None));
+    assert_eq!(script.gaps(36_000), [(10_000, Some(20_000)), (21_000, Some(30_000))]);
+}
+
+#[test]
+fn a_new_process_reports_where_it_resumes() {
+    let mut script = Script::new(Role::App);
+    script.fetch(0, 1, 900);
+    let commit = script.request(2, call(10, 8, Body::Commit(vec![(partition(), 880)])));
+    script.respond(20, 2, &commit, &result(None));
+    script.tracker.exited(at(100), Exit { instance: 0, code: Some(137), is_planned: true, last_output: Vec::new() });
+    script.tracker.set_state(at(200), 0, ProcessState::Running);
+    script.fetch(300, 2, 500);
+    let resumed = script.events(400).into_iter().filter_map(|event| if let AppEvent::Resumed(one) = event { Some(one) } else { None });
+    assert_eq!(resumed.map(|one| (one.offset, one.previous_position, one.committed)).collect::<Vec<_>>(), [(500, 900, Some(880))]);
+}
+
+#[test]
+fn a_group_gets_only_the_events_that_its_engine_lacks() {
+    for (role, routes, seconds) in [(Role::App, 1, 1), (Role::ForeignProducers, 1, 0), (Role::Complete, 0, 0)] {
+        let mut script = Script::new(role);
+        script.write(0, 1, 0);
+        let facts = script.facts(100);
+        let count = |is: fn(&&Fact) -> bool| facts.iter().filter(is).count();
+        assert_eq!(
+            (count(|fact| matches!(fact, Fact::RouteChanged { .. })), count(|fact| matches!(fact, Fact::Second(_)))),
+            (routes, seconds)
+        );
+    }
+}

@@ -1,0 +1,401 @@
+//! Follows the connections of one application or group, and passes each request and response to the partitions that it is about. Pure.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+use rustc_hash::FxHashMap;
+
+use super::instance::{Given, Instance};
+use super::outbox::{Outbox, Role, absolute_us};
+use super::reads::{Reads, Wanted};
+use super::seconds::Figures;
+use crate::audit::apps::AppClaims;
+use crate::clock::Moment;
+use crate::cluster::relay::Source;
+use crate::ids::{BrokerId, ProducerIndex, TopicPartition};
+use crate::kafka::proxy::{BatchHeader, Body, Call, Content, Fetch, Observation, PartitionReply, Reply, Topic, api_name};
+use crate::kafka::wire::error::ErrorCode;
+use crate::record::apps::{AppEvent, Capped, Client, reader_of};
+use crate::record::fact::{Fact, UNKNOWN_REASON};
+
+/// A Produce or Fetch request is overdue after this time, on top of any wait that it allows.
+const OVERDUE_AFTER: Duration = Duration::from_millis(500);
+
+/// Failed connections to one broker that are recorded singly in one second. All are counted.
+const FAILURES_RECORDED_MAX: u64 = 20;
+
+#[derive(Debug)]
+pub(super) struct Connection {
+    /// Unknown for a group's client until its first request.
+    pub(super) instance: Option<u32>,
+    node: BrokerId,
+    opened_at: Moment,
+    pub(super) is_established: bool,
+    has_produced: bool,
+    client_id: String,
+    /// When each Produce or Fetch request in flight should have had its response.
+    deadlines: VecDeque<Moment>,
+    unanswered: u32,
+    had_metadata_in_flight: bool,
+    /// The partitions of its fetch session.
+    session: BTreeSet<TopicPartition>,
+}
+
+#[derive(Debug)]
+pub(in crate::engine) struct Tracker {
+    pub(in crate::engine) outbox: Outbox,
+    /// `None` for a group, whose engine has its own audit.
+    pub(in crate::engine) claims: Option<AppClaims>,
+    pub(super) instances: BTreeMap<u32, Instance>,
+    pub(super) connections: FxHashMap<u64, Connection>,
+    pub(super) reads: Reads,
+    pub(super) figures: Figures,
+    /// The end of the load.
+    pub(super) closed_at: Option<Moment>,
+    /// Added to a moment, it gives microseconds since 1970.
+    epoch_us: i64,
+}
+
+pub(super) fn instance_of(instances: &mut BTreeMap<u32, Instance>, index: u32) -> &mut Instance {
+    instances.entry(index).or_insert_with(|| Instance::new(index))
+}
+
+impl Tracker {
+    pub(super) fn new(name: &str, role: Role, now: Moment, wall: SystemTime) -> Self {
+        let epoch_us = wall.duration_since(UNIX_EPOCH).unwrap_or_default().as_micros() as i64 - absolute_us(now);
+        let (instances, connections, reads, figures) = Default::default();
+        let claims = (role == Role::App).then(AppClaims::default);
+        Self { outbox: Outbox::new(name, role, now), claims, instances, connections, reads, figures, closed_at: None, epoch_us }
+    }
+
+    pub(super) fn instance(&mut self, index: u32) -> &mut Instance {
+        instance_of(&mut self.instances, index)
+    }
+
+    pub(super) fn observe(&mut self, at: Moment, source: Source, observation: Observation<'_>) {
+        if matches!(observation, Observation::Opened) {
+            return self.opened(at, source);
+        }
+        let Some(mut connection) = self.connections.remove(&source.connection) else { return };
+        if let Observation::Request(Call { client_id: Some(id), body, .. }) = observation {
+            self.identify(at, &mut connection, id, source.is_bootstrap, matches!(body, Body::ApiVersions(_)));
+        }
+        if let Some(index) = connection.instance {
+            match observation {
+                Observation::Opened => {}
+                Observation::Request(call) => self.request(index, &mut connection, call),
+                Observation::Response { call, reply, bytes } => self.response(at, index, &mut connection, (call, reply), bytes),
+                Observation::Unanswered(call) => self.unanswered(at, index, &mut connection, call),
+                Observation::Closed { by_client } => self.closed(at, index, &connection, by_client),
+                Observation::Injected(lasts) => self.injected(at, index, lasts),
+                Observation::Violation(detail) => self.once(at, AppEvent::Violation { instance: index, detail: detail.to_owned() }),
+            }
+        }
+        if !matches!(observation, Observation::Closed { .. }) {
+            self.connections.insert(source.connection, connection);
+        }
+    }
+
+    fn opened(&mut self, at: Moment, Source { instance, connection, node, is_bootstrap }: Source) {
+        instance.into_iter().for_each(|index| self.count_connection(index, is_bootstrap));
+        let (client_id, deadlines, session) = Default::default();
+        let (is_established, has_produced, unanswered, had_metadata_in_flight) = Default::default();
+        let opened = Connection {
+            instance,
+            node,
+            opened_at: at,
+            is_established,
+            has_produced,
+            client_id,
+            deadlines,
+            unanswered,
+            had_metadata_in_flight,
+            session,
+        };
+        self.connections.insert(connection, opened);
+    }
+
+    fn count_connection(&mut self, index: u32, is_bootstrap: bool) {
+        let instance = self.instance(index);
+        instance.counts.connections += 1;
+        instance.counts.bootstrap_connections += u64::from(is_bootstrap);
+        instance.has_connected = true;
+    }
+
+    /// The clients of a group are called `GROUP-0`, `GROUP-1` and so on.
+    fn identify(&mut self, at: Moment, connection: &mut Connection, id: &str, is_bootstrap: bool, names_software: bool) {
+        id.chars().take(200).for_each(|character| connection.client_id.push(character));
+        if connection.instance.is_none() {
+            connection.instance = id.rsplit_once('-').and_then(|(_, index)| index.parse().ok());
+            connection.instance.into_iter().for_each(|index| self.count_connection(index, is_bootstrap));
+        }
+        if !names_software {
+            self.client(at, connection, None);
+        }
+    }
+
+    fn client(&mut self, at: Moment, connection: &Connection, software: Option<&(String, String)>) {
+        let (software, version) = software.cloned().unzip();
+        let client_id = if self.outbox.role == Role::App { connection.client_id.clone() } else { self.outbox.name.clone() };
+        self.once(at, AppEvent::Client(Client { software, version, client_id }));
+    }
+
+    fn request(&mut self, index: u32, connection: &mut Connection, call: &Call) {
+        let at = call.sent_at;
+        self.figures.count_request(index, call.api);
+        match &call.body {
+            Body::ApiVersions(software) => self.client(at, connection, software.as_ref()),
+            Body::Metadata(_) => {
+                let counts = &mut self.instance(index).counts;
+                counts.metadata_requests += 1;
+                counts.metadata_request_bytes += call.bytes as u64;
+            }
+            Body::Produce { acks, batches } => self.produce(at, index, connection, *acks, batches),
+            Body::Fetch(fetch) => self.fetch(at, index, connection, fetch),
+            Body::JoinGroup => {
+                self.instance(index).joining_since.get_or_insert(at);
+                self.reads.trouble(index, None, at);
+            }
+            Body::Commit(_) | Body::Other => {}
+        }
+    }
+
+    fn produce(&mut self, at: Moment, index: u32, connection: &mut Connection, acks: i16, batches: &[(TopicPartition, BatchHeader)]) {
+        if !std::mem::replace(&mut connection.has_produced, true) {
+            self.once(at, AppEvent::Acks { acks });
+        }
+        batches.iter().for_each(|(partition, _)| self.uses(at, &partition.topic));
+        let instance = instance_of(&mut self.instances, index);
+        if acks == 0 {
+            return instance.counts.sent_without_acks += batches.iter().map(|(_, batch)| u64::from(batch.records)).sum::<u64>();
+        }
+        connection.deadlines.push_back(at);
+        for (partition, batch) in batches {
+            let age_us = (absolute_us(at) + self.epoch_us).saturating_sub(batch.timestamp_ms.saturating_mul(1_000));
+            let sent = instance.sent(at, connection.node, partition, (batch, age_us), &mut self.outbox);
+            instance.counts.retried_batches += u64::from(sent.is_retry);
+            self.figures.totals.sent += sent.new_records;
+        }
+    }
+
+    fn fetch(&mut self, at: Moment, index: u32, connection: &mut Connection, fetch: &Fetch) {
+        connection.deadlines.push_back(at + fetch.max_wait);
+        connection.session.retain(|partition| fetch.is_incremental && !fetch.forgotten.contains(partition));
+        connection.session.extend(fetch.offsets.iter().map(|(partition, _)| partition.clone()));
+        fetch.offsets.iter().for_each(|(partition, _)| self.uses(at, &partition.topic));
+        let Some(instance) = self.instances.get(&index) else { return };
+        let is_gone = |(index, generation)| self.instances.get(&index).is_some_and(|one| one.generation != generation || !one.is_up());
+        for (partition, offset) in &fetch.offsets {
+            let wanted = Wanted { partition, offset: *offset, node: connection.node, max_wait: fetch.max_wait };
+            self.reads.requested(at, &wanted, instance, is_gone, &mut self.outbox);
+        }
+    }
+
+    fn response(&mut self, at: Moment, index: u32, connection: &mut Connection, (call, reply): (&Call, &Reply), bytes: usize) {
+        connection.is_established = true;
+        let partitions = if let Content::Partitions(partitions) = &reply.content { partitions.as_slice() } else { &[] };
+        let topics = if let Content::Metadata(topics) = &reply.content { topics.as_slice() } else { &[] };
+        let errors =
+            reply.error.into_iter().chain(partitions.iter().filter_map(|one| one.error)).chain(topics.iter().filter_map(|one| one.error));
+        let errors: BTreeSet<i16> = errors.map(|code| code.0).collect();
+        let counts = &mut self.instance(index).counts;
+        counts.responses += 1;
+        errors
+            .iter()
+            .for_each(|code| *counts.errors.entry(format!("{} {}", api_name(call.api), ErrorCode(*code).name())).or_default() += 1);
+        if matches!(call.body, Body::Produce { .. } | Body::Fetch(_)) {
+            counts.served += u64::from(errors.is_empty());
+            connection.deadlines.pop_front();
+        }
+        match (&call.body, &reply.content) {
+            (Body::Metadata(_), _) => self.metadata(at, index, connection.node, (call, bytes), topics),
+            (Body::Produce { batches, .. }, _) => self.produced(at, index, connection.node, call.sent_at, batches, partitions),
+            (Body::Fetch(fetch), _) => self.fetched(at, index, connection, (call.sent_at, fetch.max_wait), reply.error, partitions),
+            (Body::Commit(offsets), _) => {
+                *(if errors.is_empty() { &mut counts.commits } else { &mut counts.failed_commits }) += 1;
+                offsets.iter().filter(|_| errors.is_empty()).for_each(|(partition, offset)| self.reads.committed(partition, *offset));
+            }
+            // OffsetFetch.
+            (_, Content::Partitions(all)) => {
+                let known = all.iter().filter_map(|one| Some((&one.partition, one.offset?)));
+                known.for_each(|(partition, offset)| self.reads.committed(partition, offset));
+            }
+            (_, Content::Assigned) if errors.is_empty() => {
+                let took = self.instance(index).joining_since.take().map_or(Duration::ZERO, |since| at.since(since));
+                self.outbox.event(at, AppEvent::Rebalance { instance: index, took_us: took.as_micros() as i64 });
+            }
+            (_, Content::Capped(apis)) => apis.iter().for_each(|&(api, broker_version, offered_version)| {
+                self.once(at, AppEvent::Capped(Capped { api: api_name(api), broker_version, offered_version }));
+            }),
+            _ => {}
+        }
+        for (partition, leader) in partitions.iter().filter_map(|one| Some((&one.partition, one.hint?))) {
+            self.give(index, partition, Given { leader, at, by: connection.node, version: None }, false);
+        }
+    }
+
+    fn metadata(&mut self, at: Moment, index: u32, by: BrokerId, (call, bytes): (&Call, usize), topics: &[Topic]) {
+        let instance = self.instance(index);
+        instance.version.0 += 1;
+        instance.counts.metadata_response_bytes += bytes as u64;
+        let version = Some(instance.version);
+        self.figures.metadata_round_trips.record(at.since(call.sent_at).as_micros() as u64);
+        self.metadata_ended(at, index, by, call, (bytes, "updated"));
+        for topic in topics {
+            if topic.error == Some(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION) {
+                self.once(at, AppEvent::UnknownTopic { topic: topic.name.clone() });
+            } else if topic.error.is_some() {
+                continue;
+            }
+            let instance = instance_of(&mut self.instances, index);
+            let is_new = instance.topic_id(&topic.name) != topic.id && topic.id.is_some();
+            instance.topic(at, by, topic, &mut self.outbox);
+            for &(partition, leader) in &topic.leaders {
+                self.give(index, &TopicPartition { topic: topic.name.clone(), partition }, Given { leader, at, by, version }, is_new);
+            }
+        }
+    }
+
+    fn metadata_ended(&mut self, at: Moment, index: u32, node: BrokerId, call: &Call, (response_bytes, outcome): (usize, &str)) {
+        let Body::Metadata(topics) = call.body else { return };
+        let fact = Fact::MetadataRequest {
+            group: self.outbox.name.clone(),
+            producer: ProducerIndex(index),
+            reason: UNKNOWN_REASON.to_owned(),
+            code: None,
+            full: None,
+            topics: topics.map(|topics| topics as u32),
+            request_bytes: Some(call.bytes as u64),
+            response_bytes: Some(response_bytes as u64),
+            round_trip_us: at.since(call.sent_at).as_micros() as u64,
+            node,
+            update_version: self.instance(index).version,
+            outcome: outcome.to_owned(),
+        };
+        self.outbox.fact(at, fact);
+    }
+
+    fn give(&mut self, index: u32, partition: &TopicPartition, given: Given, is_new_topic: bool) {
+        if let Some(from) = instance_of(&mut self.instances, index).give(partition, given, is_new_topic, &mut self.outbox) {
+            self.reads.leader_changed(index, partition, from, given, &mut self.outbox);
+        }
+    }
+
+    fn produced(
+        &mut self,
+        at: Moment,
+        index: u32,
+        node: BrokerId,
+        sent_at: Moment,
+        batches: &[(TopicPartition, BatchHeader)],
+        replies: &[PartitionReply],
+    ) {
+        let replies: FxHashMap<_, _> = replies.iter().map(|reply| (&reply.partition, reply)).collect();
+        for sent @ (partition, batch) in batches {
+            let (error, offset) =
+                replies.get(partition).map_or((Some(ErrorCode::UNKNOWN_SERVER_ERROR), None), |one| (one.error, one.offset));
+            let instance = instance_of(&mut self.instances, index);
+            // The broker has the batch already, which clients treat as success.
+            if let Some(code) = error.filter(|code| *code != ErrorCode::DUPLICATE_SEQUENCE_NUMBER) {
+                instance.counts.rejected_batches += 1;
+                instance.failed(at, node, sent, code, &mut self.outbox);
+                self.claims.iter_mut().for_each(|claims| claims.doubtful(partition, batch.fingerprint));
+                continue;
+            }
+            instance.acknowledged(at, sent_at, partition, &mut self.outbox);
+            if !instance.is_new(partition, offset, batch) {
+                instance.counts.retried_batches += 1;
+                continue;
+            }
+            instance.counts.acknowledged += u64::from(batch.records);
+            self.figures.acknowledged(partition.partition, batch.records, at.since(sent_at));
+            if let Some((claims, offset)) = self.claims.as_mut().zip(offset) {
+                claims.acknowledged(partition, offset, batch.fingerprint, batch.records);
+            }
+        }
+    }
+
+    fn fetched(
+        &mut self,
+        at: Moment,
+        index: u32,
+        connection: &Connection,
+        wait: (Moment, Duration),
+        error: Option<ErrorCode>,
+        replies: &[PartitionReply],
+    ) {
+        let (sent_at, max_wait) = wait;
+        let since = if at.since(sent_at) <= max_wait + OVERDUE_AFTER { sent_at } else { at };
+        self.instance(index).counts.fetched += replies.iter().map(|reply| reply.records).sum::<u64>();
+        let errors: BTreeMap<_, _> = replies.iter().filter_map(|reply| Some((&reply.partition, reply.error?))).collect();
+        for partition in &connection.session {
+            match error.or_else(|| errors.get(partition).copied()) {
+                Some(code) => self.reads.failed(at, connection.node, partition, code, &mut self.outbox),
+                None => self.reads.served(at, since, max_wait, partition, &mut self.outbox),
+            }
+        }
+    }
+
+    fn unanswered(&mut self, at: Moment, index: u32, connection: &mut Connection, call: &Call) {
+        connection.unanswered += 1;
+        connection.had_metadata_in_flight |= matches!(call.body, Body::Metadata(_));
+        self.metadata_ended(at, index, connection.node, call, (0, "disconnected"));
+        let Body::Produce { batches, .. } = &call.body else { return };
+        let instance = instance_of(&mut self.instances, index);
+        for sent @ (partition, batch) in batches {
+            instance.counts.unanswered_batches += 1;
+            instance.failed(at, connection.node, sent, ErrorCode::NETWORK_EXCEPTION, &mut self.outbox);
+            self.claims.iter_mut().for_each(|claims| claims.doubtful(partition, batch.fingerprint));
+        }
+    }
+
+    fn closed(&mut self, at: Moment, index: u32, connection: &Connection, by_client: bool) {
+        let Connection { node, unanswered, is_established, .. } = *connection;
+        let instance = instance_of(&mut self.instances, index);
+        let is_overdue = connection.deadlines.front().is_some_and(|deadline| at.since(*deadline) > OVERDUE_AFTER);
+        // A client may close a connection that it no longer needs, even during a long poll.
+        if !instance.is_up() || self.closed_at.is_some() || (by_client && !is_overdue && (is_established || unanswered == 0)) {
+            return;
+        }
+        instance.counts.lost_connections += 1;
+        if !is_established {
+            let failures = instance.failed_connections.entry(node).or_default();
+            *failures += 1;
+            if *failures > FAILURES_RECORDED_MAX {
+                return;
+            }
+        }
+        if connection.has_produced || !is_established {
+            instance.trouble(node, at, at);
+        }
+        let is_read = !connection.session.is_empty() && self.reads.trouble(index, Some(node), at);
+        let cause = if by_client {
+            "request_timeout"
+        } else if is_established {
+            "lost"
+        } else {
+            "refused"
+        };
+        let not_ready_us = (!is_established).then(|| at.since(connection.opened_at).as_micros() as u64);
+        let groups = [Some((self.outbox.name.clone(), index)), is_read.then(|| (reader_of(&self.outbox.name), 0))];
+        for (group, producer) in groups.into_iter().flatten() {
+            let (producer, cause, metadata_in_flight) = (ProducerIndex(producer), cause.to_owned(), connection.had_metadata_in_flight);
+            self.outbox
+                .fact(at, Fact::Disconnected { group, producer, node, cause, in_flight: unanswered, metadata_in_flight, not_ready_us });
+        }
+    }
+
+    /// Finds the brokers that have stopped responding.
+    pub(super) fn tick(&mut self, now: Moment) {
+        for connection in self.connections.values().filter(|_| self.closed_at.is_none()) {
+            let overdue = connection.deadlines.front().filter(|deadline| now.since(**deadline) > OVERDUE_AFTER);
+            let Some((deadline, index)) = overdue.zip(connection.instance) else { continue };
+            if connection.has_produced {
+                instance_of(&mut self.instances, index).trouble(connection.node, *deadline, now);
+            }
+            if !connection.session.is_empty() {
+                self.reads.trouble(index, Some(connection.node), *deadline);
+            }
+        }
+    }
+}

@@ -1,0 +1,137 @@
+//! The service that one instance gets on one partition that it writes to. Pure.
+//!
+//! The wire does not show when a client wanted to send, and a silent client may be idle. Silence counts only after trouble on the route to
+//! the partition: a lost connection, an overdue response, an error or a new leader. A stall then begins at the earliest of:
+//!
+//! - the first request that was not acknowledged;
+//! - the creation of the next batch, by its timestamp, less the age that batches have when all is well;
+//! - the time by which the client would have sent, if it had been sending regularly up to the trouble.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use super::outbox::Gap;
+use crate::clock::Moment;
+use crate::engine::recorder::pair::GAP_MIN;
+use crate::ids::BrokerId;
+use crate::kafka::proxy::BatchHeader;
+
+/// Intervals between batches from which a client counts as sending regularly.
+const REGULAR_AFTER: u32 = 10;
+
+/// A client that sends nothing for this long after an error that it cannot retry has dropped the records, and is idle.
+const GIVEN_UP_AFTER: Duration = Duration::from_secs(5);
+
+/// More than clients keep in flight on one partition.
+const BATCHES_KEPT: usize = 16;
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Writes {
+    pub(super) route: Option<BrokerId>,
+    /// Its leader or route has changed since the last acknowledgement.
+    pub(super) is_changed: bool,
+    pub(super) last_ok: Option<Moment>,
+    in_flight: u32,
+    waiting_since: Option<Moment>,
+    created: Option<Moment>,
+    trouble: Option<Moment>,
+    first_error: Option<Moment>,
+    fatal_error: Option<Moment>,
+    intervals: u32,
+    longest_interval: Duration,
+    least_age_us: Option<i64>,
+    /// Records that were sent and neither acknowledged nor, by their number, sent again.
+    pub(super) owed: u64,
+    failed: VecDeque<u64>,
+    /// The base offsets and fingerprints of the last acknowledged batches.
+    written: VecDeque<(i64, u64)>,
+}
+
+/// What a batch adds.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct Sent {
+    pub(super) new_records: u64,
+    pub(super) is_retry: bool,
+}
+
+impl Writes {
+    /// `age_us` is the age of the batch's first record by its timestamp. `troubled` is the last trouble of the whole instance: one blocked
+    /// partition can silence the others, which says nothing about their usual pace.
+    pub(super) fn sent(&mut self, at: Moment, batch: &BatchHeader, age_us: i64, troubled: Option<Moment>) -> Sent {
+        if self.has_given_up(at) {
+            self.forget();
+        }
+        if let Some(last_ok) = self.last_ok.filter(|last_ok| self.waiting_since.is_none() && troubled < Some(*last_ok)) {
+            self.intervals = self.intervals.saturating_add(1);
+            self.longest_interval = self.longest_interval.max(at.since(last_ok));
+            self.least_age_us = Some(self.least_age_us.map_or(age_us, |least_us| least_us.min(age_us)));
+        }
+        let waited = self.least_age_us.map(|least_us| Duration::from_micros(age_us.saturating_sub(least_us).max(0).unsigned_abs()));
+        self.created = self.created.or(waited.map(|waited| at - waited));
+        self.waiting_since.get_or_insert(at);
+        (self.in_flight, self.fatal_error) = (self.in_flight + 1, None);
+        let repaid = self.owed.min(batch.records.into());
+        self.owed -= repaid;
+        let retried = self.failed.iter().position(|failed| *failed == batch.fingerprint).and_then(|at| self.failed.remove(at));
+        Sent { new_records: u64::from(batch.records) - repaid, is_retry: retried.is_some() }
+    }
+
+    pub(super) fn acknowledged(&mut self, at: Moment) -> Option<Gap> {
+        let gap = self.stalled_since(at).filter(|from| at.since(*from) >= GAP_MIN).map(|from| self.gap(from, Some(at)));
+        self.in_flight = self.in_flight.saturating_sub(1);
+        self.forget();
+        (self.last_ok, self.waiting_since) = (Some(at), (self.in_flight > 0).then_some(at));
+        gap
+    }
+
+    /// Whether an acknowledged batch is new. An idempotent client may discard a response, send the batch again and get the same offset.
+    pub(super) fn is_new(&mut self, offset: i64, batch: &BatchHeader) -> bool {
+        let is_new = !self.written.contains(&(offset, batch.fingerprint));
+        self.owed += if is_new { 0 } else { u64::from(batch.records) };
+        self.written.push_front((offset, batch.fingerprint));
+        self.written.truncate(BATCHES_KEPT);
+        is_new
+    }
+
+    /// The batch was rejected or lost its connection.
+    pub(super) fn failed(&mut self, at: Moment, batch: &BatchHeader, is_retriable: bool) {
+        self.in_flight = self.in_flight.saturating_sub(1);
+        self.owed += u64::from(batch.records);
+        self.failed.push_front(batch.fingerprint);
+        self.failed.truncate(BATCHES_KEPT);
+        self.first_error.get_or_insert(at);
+        self.fatal_error = (!is_retriable && self.in_flight == 0).then_some(at);
+        self.troubled(at);
+    }
+
+    pub(super) fn troubled(&mut self, at: Moment) {
+        self.trouble.get_or_insert(self.last_ok.map_or(at, |last_ok| at.max(last_ok)));
+    }
+
+    /// Since when the partition has been without service, as far as is known by `now`.
+    pub(super) fn stalled_since(&self, now: Moment) -> Option<Moment> {
+        if self.has_given_up(now) {
+            return None;
+        }
+        let Some((trouble, last_ok)) = self.trouble.zip(self.last_ok) else { return self.waiting_since };
+        let expected = last_ok + self.longest_interval;
+        let was_regular = self.intervals >= REGULAR_AFTER && trouble <= expected && now > expected + self.longest_interval;
+        [self.waiting_since, self.created.map(|created| created.max(trouble)), was_regular.then_some(expected)].into_iter().flatten().min()
+    }
+
+    pub(super) fn is_waiting(&self) -> bool {
+        self.waiting_since.is_some()
+    }
+
+    pub(super) fn gap(&self, from: Moment, until: Option<Moment>) -> Gap {
+        Gap { last_ok: self.last_ok, from, first_error: self.first_error, until }
+    }
+
+    fn has_given_up(&self, now: Moment) -> bool {
+        self.fatal_error.is_some_and(|at| now.since(at) > GIVEN_UP_AFTER)
+    }
+
+    fn forget(&mut self) {
+        (self.waiting_since, self.created, self.trouble, self.first_error, self.fatal_error) = Default::default();
+    }
+}

@@ -1,0 +1,245 @@
+//! The plan of `chaos suite`: eight standard faults against the user's applications.
+//!
+//! `report::scorecard` recognises the faults by the order of their actions, so the two modules change together. Called by `cli`.
+
+use std::ops::Range;
+
+use toml::de::{DeTable, DeValue};
+
+use super::problem::{Problem, Severity};
+use super::{Checked, Problems, secret, syntax};
+
+/// Largest `--apps` file.
+pub(crate) const APPS_BYTES_MAX: u64 = super::PLAN_BYTES_MAX;
+
+const DEFAULT_TOPIC: &str = "orders";
+const REFERENCE_TOPIC: &str = "chaos-reference";
+
+/// Time from one fault to the next. It is fixed, so that a hung client cannot delay the remaining faults.
+const SLOT_SECONDS: usize = 40;
+
+/// What the user chose.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Options<'a> {
+    /// Topics to create.
+    pub(crate) topics: &'a [String],
+    /// Topics to create and write to.
+    pub(crate) feeds: &'a [String],
+    /// The `--apps` file.
+    pub(crate) apps: Option<AppsFile<'a>>,
+    /// The command of the application `app`; may be empty.
+    pub(crate) command: &'a [String],
+    pub(crate) kafka: Option<&'a str>,
+    pub(crate) seed: Option<u64>,
+}
+
+/// A file of `[[apps]]` and `[[topic]]` tables.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct AppsFile<'a> {
+    pub(crate) path: &'a str,
+    pub(crate) text: &'a str,
+}
+
+/// Builds and checks the plan. Its text is in `plan.source`, under the name `path`.
+///
+/// # Errors
+/// If the options or the file are invalid. Problems in the file refer to its own lines.
+pub(crate) fn build(path: &str, options: Options<'_>) -> Result<Checked, Problems> {
+    let tables = options.apps.map(checked_tables).transpose()?.unwrap_or_default();
+    let head = head(options, &declared_topics(&tables));
+    let app = if options.command.is_empty() { String::new() } else { super::command_app(options.command) };
+    let parse = |topics: &[String]| {
+        super::parse(path, &format!("{head}{tables}{}{app}", steps(topics))).map_err(|problems| {
+            let in_file = options.apps.and_then(|file| relocated(&problems, head.len()..head.len() + tables.len(), file.path, &tables));
+            in_file.unwrap_or(problems)
+        })
+    };
+    // Elections need the final topic names, which are known only after `count` has been expanded.
+    let topics: Vec<String> = parse(&[])?.plan.topics.iter().map(|topic| topic.name.to_string()).collect();
+    parse(&topics)
+}
+
+/// The file's text, ready to be embedded. It is checked alone first, so that it cannot add keys to the surrounding plan.
+fn checked_tables(file: AppsFile<'_>) -> Result<String, Problems> {
+    let text = secret::mask_comments(&file.text.trim_start_matches('\u{feff}').replace("\r\n", "\n"));
+    let syntax = syntax::parse(&text);
+    let problems = if syntax.problems.is_empty() { misplaced(syntax.tree.get_ref(), &text) } else { syntax.problems };
+    if problems.is_empty() { Ok(text.clone()) } else { Err(Problems::new(file.path, &text, problems)) }
+}
+
+fn misplaced(root: &DeTable<'_>, text: &str) -> Vec<Problem> {
+    let (mut problems, mut has_apps) = (Vec::new(), false);
+    for (key, value) in root {
+        let name: &str = key.get_ref();
+        let has_header = text.get(..key.span().start).is_some_and(|before| before.trim_end().ends_with("[["));
+        has_apps |= name == "apps";
+        if !matches!(name, "apps" | "topic") {
+            let problem = Problem::error(key.span(), format!("`{name}` is not allowed in an --apps file"));
+            problems.push(problem.hint("the file may contain only `[[apps]]` and `[[topic]]` tables; use `chaos run` for a full plan"));
+        } else if !has_header || !matches!(value.get_ref(), DeValue::Array(_)) {
+            problems.push(Problem::error(key.span(), format!("`{name}` must be written as `[[{name}]]` tables")));
+        }
+    }
+    if problems.is_empty() && !has_apps {
+        problems.push(Problem::error(0..0, "the file defines no application").hint("add an `[[apps]]` table with `name` and `command`"));
+    }
+    problems.sort_by_key(|problem| problem.span.start);
+    problems
+}
+
+/// The problems within `range` of the plan, as problems of the file embedded there. `None` if there is no error among them.
+fn relocated(problems: &Problems, range: Range<usize>, path: &str, text: &str) -> Option<Problems> {
+    let moved = |problem: &Problem| Problem {
+        span: problem.span.start - range.start..problem.span.end.min(range.end) - range.start,
+        ..problem.clone()
+    };
+    let list: Vec<Problem> = problems.iter().filter(|problem| range.contains(&problem.span.start)).map(moved).collect();
+    list.iter().any(|problem| problem.severity == Severity::Error).then(|| Problems::new(path, text, list))
+}
+
+fn declared_topics(tables: &str) -> Vec<String> {
+    let root: toml::Table = toml::from_str(tables).unwrap_or_default();
+    let topics = root.get("topic").and_then(toml::Value::as_array).into_iter().flatten();
+    topics.filter_map(|topic| topic.get("name")?.as_str().map(str::to_owned)).collect()
+}
+
+/// Everything before the user's tables. Topics in `declared` are left to those tables.
+fn head(options: Options<'_>, declared: &[String]) -> String {
+    let seed = options.seed.unwrap_or(1);
+    let kafka = options.kafka.map(|version| format!("kafka = {}\n", quoted(version))).unwrap_or_default();
+    let mut text = format!(
+        r#"name = "suite"
+about = "Runs applications through eight standard faults."
+seed = {seed}
+outage-threshold = "1s"
+
+[cluster]
+{kafka}nodes = 3
+# Brokers that start without the optimising JIT compiler take less CPU time from the applications.
+config = {{ "offsets.topic.num.partitions" = 3, opts = "-XX:TieredStopAtLevel=1" }}
+
+[phases]
+warmup = "20s"
+steady = "10s"
+recovery = "40s"
+"#
+    );
+    let needs_default = !options.command.is_empty() && options.topics.is_empty() && options.feeds.is_empty();
+    let named = options.topics.iter().chain(options.feeds).map(String::as_str);
+    for name in distinct(named.chain(needs_default.then_some(DEFAULT_TOPIC)).chain([REFERENCE_TOPIC])) {
+        if !declared.iter().any(|topic| topic == name) {
+            text += &format!("\n[[topic]]\nname = {}\n", quoted(name));
+            text += "partitions = 6\nreplication = 3\nconfig = { \"min.insync.replicas\" = 2 }\n";
+        }
+    }
+    text += &producers("reference", &[REFERENCE_TOPIC]);
+    text += "observe = \"wire\"\n";
+    if !options.feeds.is_empty() {
+        text += &producers("feed", &distinct(options.feeds.iter().map(String::as_str)));
+    }
+    text + "\n"
+}
+
+/// One native producer that writes 20 records per second to each topic.
+fn producers(name: &str, topics: &[&str]) -> String {
+    let rate = 20 * topics.len();
+    let topics = topics.iter().copied().map(quoted).collect::<Vec<_>>().join(", ");
+    format!(
+        r#"
+[[producers]]
+name = "{name}"
+topics = [{topics}]
+rate = "{rate}/s"
+record = {{ keys = 1000 }}
+config = {{ acks = "all" }}
+"#
+    )
+}
+
+fn steps(topics: &[String]) -> String {
+    const ISR_FULL: &str = r#"wait = { for = "isr-full" }"#;
+    let elections: Vec<String> =
+        topics.iter().map(|topic| format!("elect-leaders = {{ topic = {}, election = \"preferred\" }}", quoted(topic))).collect();
+    let elections: Vec<&str> = elections.iter().map(String::as_str).collect();
+    let faults: [&[&str]; 8] = [
+        &[r#"restart = { broker = 1, how = "stop", down = "5s" }"#, ISR_FULL],
+        &[r#"restart = { broker = 2, how = "kill", down = "15s" }"#, ISR_FULL],
+        // A wait keeps the pause at its full length even if an earlier step delays its start.
+        &["pause = { broker = 3 }", r#"wait = { for = "15s" }"#, "unpause = { broker = 3 }", ISR_FULL],
+        &elections,
+        &[r#"link = { from = "clients", to = 1, fault = "black-hole", for = "15s" }"#],
+        &[r#"protocol = { fault = "drop-ack", share = 0.1, for = "8s" }"#],
+        &[r#"protocol = { fault = "error", api = "Produce", error = "NOT_ENOUGH_REPLICAS", for = "5s" }"#],
+        &[r#"protocol = { fault = "new-addresses" }"#],
+    ];
+    let mut text = String::new();
+    for (slot, actions) in faults.into_iter().enumerate() {
+        text.extend(actions.iter().map(|action| format!("\n[[step]]\nat = \"{}s\"\n{action}\n", slot * SLOT_SECONDS)));
+    }
+    text
+}
+
+fn distinct<'a>(names: impl Iterator<Item = &'a str>) -> Vec<&'a str> {
+    let mut seen = std::collections::BTreeSet::new();
+    names.filter(|name| seen.insert(*name)).collect()
+}
+
+fn quoted(text: &str) -> String {
+    toml::Value::String(text.to_owned()).to_string()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const APP: &str = "[[apps]]\nname = \"a\"\ncommand = [\"true\"]\n";
+
+    fn with_file(text: &str) -> Result<Checked, Problems> {
+        build("suite.toml", Options { apps: Some(AppsFile { path: "apps.toml", text }), ..Options::default() })
+    }
+
+    fn topics(checked: &Checked) -> Vec<String> {
+        checked.plan.topics.iter().map(|topic| topic.name.to_string()).collect()
+    }
+
+    #[test]
+    fn a_command_gets_the_default_topic_unless_it_names_its_own() {
+        let (command, named) = (["true".to_owned()], ["in".to_owned(), "in".to_owned()]);
+        let options = Options { command: &command, seed: Some(9), kafka: Some("3.9.2"), ..Options::default() };
+        let checked = build("suite.toml", options).unwrap();
+        assert_eq!(topics(&checked), ["orders", "chaos-reference"]);
+        assert_eq!((checked.plan.seed, checked.plan.cluster.kafka.as_str()), (9, "3.9.2"));
+        let fed = build("suite.toml", Options { topics: &named, feeds: &named, ..options }).unwrap();
+        assert_eq!(topics(&fed), ["in", "chaos-reference"]);
+        assert_eq!(fed.plan.producers.len(), 2);
+    }
+
+    #[test]
+    fn every_topic_of_a_windows_file_gets_an_election() {
+        let text = format!("\u{feff}{APP}[[topic]]\nname = \"t\"\ncount = 2\npartitions = 1\nreplication = 3").replace('\n', "\r\n");
+        let checked = with_file(&text).unwrap();
+        assert_eq!(topics(&checked), ["chaos-reference", "t-0", "t-1"]);
+        assert_eq!(checked.plan.source.text.matches("elect-leaders").count(), 3);
+    }
+
+    #[test]
+    fn problems_refer_to_the_lines_of_the_file() {
+        for (text, expected) in [
+            (format!("{APP}colour = 1\n"), "apps.toml:4:1: "),
+            (format!("{APP}[[step]]\n"), "apps.toml:4:3: `step` is not allowed"),
+            (format!("rate = 1\n{APP}"), "apps.toml:1:1: `rate` is not allowed"),
+            ("apps = []\n".to_owned(), "apps.toml:1:1: `apps` must be written as"),
+            ("[[apps]\n".to_owned(), "apps.toml:1:"),
+            (String::new(), "apps.toml:1:1: the file defines no application"),
+        ] {
+            let lines = with_file(&text).unwrap_err().lines();
+            assert!(lines[0].starts_with(expected), "{text}: {lines:?}");
+        }
+    }
+
+    #[test]
+    fn a_topic_name_cannot_add_keys() {
+        let (command, topics) = (["true".to_owned()], ["a\"\ncount = 2\n#".to_owned()]);
+        assert!(build("suite.toml", Options { command: &command, topics: &topics, ..Options::default() }).is_err());
+    }
+}

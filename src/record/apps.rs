@@ -1,0 +1,243 @@
+//! Observations of applications, and of groups behind the protocol-aware proxy.
+//!
+//! An application also writes the events of a producer group, under its own name. Its reads are a second group, named by [`reader_of`].
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use super::fact::Fact;
+use crate::ids::{BrokerId, TopicName, TopicPartition};
+
+/// The `engine` of an application in `groups`.
+pub(crate) const APP_ENGINE: &str = "app";
+
+/// No name in a plan can contain a slash.
+const READER_SUFFIX: &str = "/fetch";
+
+/// The group under which the outages of an application's Fetch requests are recorded.
+pub(crate) fn reader_of(app: &str) -> String {
+    format!("{app}{READER_SUFFIX}")
+}
+
+/// The inverse of [`reader_of`].
+pub(crate) fn app_of_reader(group: &str) -> Option<&str> {
+    group.strip_suffix(READER_SUFFIX)
+}
+
+/// The application or group that a recorded group belongs to.
+pub(crate) fn owner_of(group: &str) -> &str {
+    app_of_reader(group).unwrap_or(group)
+}
+
+/// An observation of one application.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct AppFact {
+    pub(crate) app: String,
+    #[serde(flatten)]
+    pub(crate) event: AppEvent,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(tag = "event", rename_all = "snake_case")]
+pub(crate) enum AppEvent {
+    /// Always the first event.
+    Started {
+        kind: AppKind,
+    },
+    Process {
+        instance: u32,
+        state: ProcessState,
+    },
+    Exit(Exit),
+    Client(Client),
+    /// The `acks` of its Produce requests, when it first uses a value.
+    Acks {
+        acks: i16,
+    },
+    /// A Metadata response had no partitions for this topic.
+    UnknownTopic {
+        topic: TopicName,
+    },
+    /// The first request that names a topic.
+    Topic {
+        topic: TopicName,
+    },
+    Capped(Capped),
+    /// The proxy closed a connection.
+    Violation {
+        instance: u32,
+        detail: String,
+    },
+    Second(Box<AppSecond>),
+    /// A Produce request went to another broker than the leader that the instance had been given.
+    Misrouted {
+        instance: u32,
+        partition: TopicPartition,
+        node: BrokerId,
+        leader: BrokerId,
+        known_for_us: i64,
+    },
+    /// Ended now. The consumer protocol has no duration on the wire.
+    Rebalance {
+        instance: u32,
+        took_us: i64,
+    },
+    /// Protocol faults were applied from now on for this long.
+    Injected {
+        for_us: i64,
+    },
+    /// The fetch position or the committed offset has changed.
+    Offsets {
+        partition: TopicPartition,
+        position: Option<i64>,
+        committed: Option<i64>,
+    },
+    Resumed(Resumed),
+    Audit(AppAudit),
+    /// What the wire shows of a group whose engine reports the same kind of event itself.
+    Observed {
+        observed: Box<Fact>,
+    },
+}
+
+impl AppEvent {
+    pub(crate) fn of(self, app: &str) -> Fact {
+        Fact::App(Box::new(AppFact { app: app.to_owned(), event: self }))
+    }
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum AppKind {
+    #[default]
+    Process,
+    /// A producer or consumer group with `observe = "wire"`.
+    Group,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum ProcessState {
+    Running,
+    Paused,
+    /// A step or the end of the run has sent SIGTERM or SIGKILL.
+    Stopping,
+    Exited,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Exit {
+    pub(crate) instance: u32,
+    /// 128 plus the signal for a process that one has ended. `None`: it did not start, or the code is unknown.
+    pub(crate) code: Option<i64>,
+    /// Whether chaos had asked for it.
+    pub(crate) is_planned: bool,
+    pub(crate) last_output: Vec<String>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) struct Client {
+    /// From ApiVersions; older clients do not send it.
+    pub(crate) software: Option<String>,
+    pub(crate) version: Option<String>,
+    pub(crate) client_id: String,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) struct Capped {
+    pub(crate) api: String,
+    pub(crate) broker_version: i16,
+    pub(crate) offered_version: i16,
+}
+
+/// The first Fetch request of a new process for a partition that an earlier one had read.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Resumed {
+    pub(crate) instance: u32,
+    pub(crate) partition: TopicPartition,
+    pub(crate) offset: i64,
+    pub(crate) previous_position: i64,
+    pub(crate) committed: Option<i64>,
+}
+
+/// One second of one instance.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct AppSecond {
+    pub(crate) instance: u32,
+    pub(crate) second: i64,
+    #[serde(flatten)]
+    pub(crate) counts: WireCounts,
+    /// Open connections that have had a response, at the end of the second.
+    pub(crate) established: u64,
+    /// The most connections to one broker that ended without any response.
+    pub(crate) failed_connections_max: u64,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct WireCounts {
+    pub(crate) connections: u64,
+    pub(crate) bootstrap_connections: u64,
+    /// Ended by the broker's side, or with requests in flight.
+    pub(crate) lost_connections: u64,
+    /// By API.
+    pub(crate) requests: BTreeMap<String, u64>,
+    pub(crate) responses: u64,
+    /// Produce and Fetch responses without any error.
+    pub(crate) served: u64,
+    /// By API and error, such as `Produce NOT_LEADER_OR_FOLLOWER`.
+    pub(crate) errors: BTreeMap<String, u64>,
+    pub(crate) metadata_requests: u64,
+    pub(crate) metadata_request_bytes: u64,
+    pub(crate) metadata_response_bytes: u64,
+    /// Records, as the next two.
+    pub(crate) acknowledged: u64,
+    pub(crate) sent_without_acks: u64,
+    pub(crate) fetched: u64,
+    pub(crate) rejected_batches: u64,
+    pub(crate) unanswered_batches: u64,
+    /// Sent again unchanged. A client that rebuilds its batches has none.
+    pub(crate) retried_batches: u64,
+    pub(crate) commits: u64,
+    pub(crate) failed_commits: u64,
+    pub(crate) injected_faults: u64,
+    /// Records, by the application's own verifiable-client output.
+    pub(crate) reported_acknowledged: u64,
+    pub(crate) reported_failed: u64,
+}
+
+impl WireCounts {
+    pub(crate) fn add(&mut self, other: &Self) {
+        macro_rules! add {
+            ($($field:ident)*) => { $(self.$field += other.$field;)* };
+        }
+        add!(connections bootstrap_connections lost_connections responses served metadata_requests metadata_request_bytes);
+        add!(metadata_response_bytes acknowledged sent_without_acks fetched rejected_batches unanswered_batches retried_batches);
+        add!(commits failed_commits injected_faults reported_acknowledged reported_failed);
+        for (sums, more) in [(&mut self.requests, &other.requests), (&mut self.errors, &other.errors)] {
+            more.iter().for_each(|(name, count)| *sums.entry(name.clone()).or_default() += count);
+        }
+    }
+}
+
+/// Counts of records. `None`: unknown.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct AppAudit {
+    /// Acknowledged, and in the log or deleted from its start.
+    pub(crate) found: Option<u64>,
+    pub(crate) lost: Option<u64>,
+    /// In the log although their response never reached the client, or was an error. Sending them again made duplicates.
+    pub(crate) written_without_ack: Option<u64>,
+    pub(crate) duplicated: Option<u64>,
+    pub(crate) out_of_order: Option<u64>,
+    /// Reported as failed, and in the log.
+    pub(crate) failed_found: Option<u64>,
+    /// Of a consumer that reports what it read.
+    pub(crate) skipped: Option<u64>,
+    pub(crate) reprocessed: Option<u64>,
+    /// Why the audit is incomplete.
+    pub(crate) not_audited: Option<String>,
+}

@@ -1,0 +1,40 @@
+//! The CSV files of applications.
+
+use std::path::Path;
+
+use crate::analyze::apps::model::App;
+use crate::record::error::Result;
+use crate::record::files::{cell, replace_table};
+
+const SECONDS: &str = "app,instance,second,acknowledged,fetched,reported_failed,metadata_requests,responses,errors,connections,\
+                       bootstrap_connections,lost_connections,established,retried_batches,commits,injected_faults";
+
+pub(super) fn write(folder: &Path, apps: &[App]) -> Result<()> {
+    let seconds = apps.iter().flat_map(|app| {
+        app.seconds.iter().map(|one| {
+            let counts = &one.counts;
+            let records = [Some(counts.acknowledged), Some(counts.fetched), app.is_verifiable().then_some(counts.reported_failed)];
+            let requests = [counts.metadata_requests, counts.responses, counts.errors.values().sum()];
+            let connections = [counts.connections, counts.bootstrap_connections, counts.lost_connections, one.established];
+            let rest = requests.into_iter().chain(connections).chain([counts.retried_batches, counts.commits, counts.injected_faults]);
+            [app.name.clone(), one.instance.to_string(), one.second.to_string()]
+                .into_iter()
+                .chain(records.into_iter().chain(rest.map(Some)).map(cell))
+        })
+    });
+    replace_table(&folder.join("app-seconds.csv"), SECONDS, seconds)?;
+    let offsets = apps.iter().flat_map(|app| app.offsets.iter().map(move |(partition, samples)| (app, partition, samples)));
+    let offsets = offsets.flat_map(|(app, of, samples)| {
+        samples.iter().map(|one| {
+            [
+                app.name.clone(),
+                of.topic.to_string(),
+                of.partition.to_string(),
+                one.at_ms.to_string(),
+                cell(one.position),
+                cell(one.committed),
+            ]
+        })
+    });
+    replace_table(&folder.join("app-offsets.csv"), "app,topic,partition,time_ms,fetch_position,committed_offset", offsets)
+}

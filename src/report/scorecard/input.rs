@@ -1,0 +1,239 @@
+//! The part of `run.json` that a scorecard needs, and what one run shows about each fault.
+
+use std::collections::BTreeMap;
+
+use serde::Deserialize;
+
+use super::FAULTS;
+
+/// Reason codes that void the run for every application.
+const DISTRUST: [&str; 9] = [
+    "events_lost",
+    "proxy_file_limit",
+    "tracking_limit",
+    "client_file_limit",
+    "unreadable_histogram",
+    "unplanned_fault",
+    "nothing_sent",
+    "outcomes_missing",
+    "no_baseline",
+];
+
+/// Reason codes that void the run for the application that the reason names.
+const DISTRUST_APP: [&str; 2] = ["app_never_connected", "app_unknown_topic"];
+
+/// Reason codes shown as warnings. Applications are measured on the wire, so a late load generator does not void their results.
+const WARNINGS: [&str; 6] =
+    ["generator_late", "generator_stalled", "step_failed", "step_not_observed", "step_cancelled", "step_unfinished"];
+
+/// The period before an incident that `is_active` covers.
+const ACTIVITY_MS: i64 = 10_000;
+
+/// One run of a suite.
+#[derive(Debug)]
+pub(crate) struct Run {
+    pub(super) number: u32,
+    /// `None` if the run did not finish.
+    pub(super) file: Option<RunFile>,
+}
+
+impl Run {
+    /// Reads the text of a `run.json`.
+    ///
+    /// # Errors
+    /// If it is not one.
+    pub(crate) fn parse(number: u32, json: &str) -> Result<Self, serde_json::Error> {
+        let file: RunFile = serde_json::from_str(json)?;
+        Ok(Self { number, file: (file.verdict != "INTERRUPTED").then_some(file) })
+    }
+
+    /// A run that has no result.
+    pub(crate) fn missing(number: u32) -> Self {
+        Self { number, file: None }
+    }
+
+    /// The name of a run's directory within the suite's.
+    pub(crate) fn folder(number: u32) -> String {
+        format!("run-{number}")
+    }
+}
+
+#[derive(Debug, Deserialize)]
+pub(super) struct RunFile {
+    verdict: String,
+    #[serde(default)]
+    reasons: Vec<String>,
+    #[serde(default)]
+    reason_codes: Vec<String>,
+    #[serde(default)]
+    pub(super) versions: BTreeMap<String, String>,
+    #[serde(default)]
+    pub(super) machine: BTreeMap<String, String>,
+    #[serde(default)]
+    steps: Vec<Step>,
+    #[serde(default)]
+    incidents: Vec<Incident>,
+    #[serde(default)]
+    pub(super) apps: Vec<App>,
+}
+
+#[derive(Debug, Deserialize)]
+struct Step {
+    step: u32,
+    parent: Option<u32>,
+    action: String,
+    outcome: Option<String>,
+    requested_ms: i64,
+}
+
+#[derive(Debug, Deserialize)]
+struct Incident {
+    incident: u32,
+    steps: Vec<u32>,
+    start_ms: i64,
+}
+
+#[derive(Debug, Deserialize)]
+pub(super) struct App {
+    pub(super) name: String,
+    pub(super) kind: String,
+    #[serde(default)]
+    pub(super) clients: Vec<Client>,
+    connections: u64,
+    pub(super) acknowledged: u64,
+    pub(super) fetched: u64,
+    pub(super) metadata_requests: u64,
+    pub(super) failed: Option<u64>,
+    pub(super) lost: Option<u64>,
+    pub(super) duplicated: Option<u64>,
+    pub(super) written_without_ack: Option<u64>,
+    #[serde(default)]
+    pub(super) exits: Vec<Exit>,
+    #[serde(default)]
+    pub(super) bugs: Vec<Bug>,
+    #[serde(default)]
+    incidents: Vec<Impact>,
+}
+
+#[derive(Debug, Deserialize)]
+pub(super) struct Client {
+    pub(super) software: Option<String>,
+    pub(super) version: Option<String>,
+}
+
+#[derive(Debug, Deserialize)]
+pub(super) struct Exit {
+    pub(super) at_ms: i64,
+    pub(super) code: Option<i64>,
+    pub(super) is_crash: bool,
+    #[serde(default)]
+    pub(super) last_output: Vec<String>,
+}
+
+#[derive(Debug, Deserialize)]
+pub(super) struct Bug {
+    pub(super) bug: String,
+    pub(super) at_ms: i64,
+    pub(super) evidence: String,
+}
+
+#[derive(Debug, Deserialize)]
+struct Impact {
+    incident: u32,
+    longest_outage_ms: i64,
+    never_recovered: u64,
+    is_active: bool,
+}
+
+/// What happened to one application during one fault of one run.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Sample {
+    /// `None` if it was not measured, or never ended.
+    pub(super) outage_ms: Option<i64>,
+    pub(super) is_hang: bool,
+    pub(super) is_crash: bool,
+}
+
+impl RunFile {
+    /// Why this run proves nothing about the application; empty if it can be trusted.
+    pub(super) fn distrust(&self, app: &App) -> Vec<String> {
+        let names = |reason: &str, app: &App| reason.contains(&format!("`{}`", app.name));
+        let applies = |reason: &&str| names(reason, app) || !self.apps.iter().any(|other| names(reason, other));
+        let mut own: Vec<&str> = self.reasons_with(&DISTRUST_APP).into_iter().filter(applies).collect();
+        if own.is_empty() && app.connections == 0 {
+            own.push("the application never connected");
+        }
+        self.reasons_with(&DISTRUST).into_iter().chain(own).map(str::to_owned).collect()
+    }
+
+    pub(super) fn warnings(&self) -> Vec<&str> {
+        self.reasons_with(&WARNINGS)
+    }
+
+    fn reasons_with(&self, wanted: &[&str]) -> Vec<&str> {
+        let codes = self.reason_codes.iter().enumerate().filter(|(_, code)| wanted.contains(&code.as_str()));
+        codes.map(|(at, code)| self.reasons.get(at).unwrap_or(code).as_str()).collect()
+    }
+
+    /// The top-level steps that inject a fault.
+    fn steps_of(&self, fault: usize) -> Vec<&Step> {
+        let fault = &FAULTS[fault];
+        let steps = self.steps.iter().filter(|step| step.parent.is_none() && step.action == fault.action);
+        match fault.occurrence {
+            Some(occurrence) => steps.skip(occurrence).take(1).collect(),
+            None => steps.collect(),
+        }
+    }
+
+    /// Whether a step of the fault failed or did not run. A step that had nothing to change is not a failure.
+    pub(super) fn has_failed(&self, fault: usize) -> bool {
+        let steps = self.steps_of(fault);
+        steps.is_empty() || steps.iter().any(|step| !matches!(step.outcome.as_deref(), Some("done" | "no_op")))
+    }
+
+    fn is_injected(&self, fault: usize) -> bool {
+        !self.has_failed(fault) && self.steps_of(fault).iter().any(|step| step.outcome.as_deref() == Some("done"))
+    }
+
+    /// The last fault whose first step satisfies `is_before`.
+    fn last_fault(&self, is_before: impl Fn(&Step) -> bool) -> Option<usize> {
+        (0..FAULTS.len()).rfind(|fault| self.steps_of(*fault).into_iter().next().is_some_and(&is_before))
+    }
+
+    /// The fault whose time slot contains the moment; `None` before the first fault.
+    pub(super) fn fault_at(&self, at_ms: i64) -> Option<usize> {
+        self.last_fault(|first| first.requested_ms <= at_ms)
+    }
+
+    fn fault_of(&self, incident: &Incident) -> Option<usize> {
+        let find = |number: u32| self.steps.iter().find(|step| step.step == number);
+        let first = incident.steps.first().and_then(|number| find(*number));
+        // The bound guards against a cycle in a damaged file.
+        match std::iter::successors(first, |step| find(step.parent?)).take(self.steps.len()).last() {
+            Some(root) => self.last_fault(|first| first.step <= root.step),
+            None => self.fault_at(incident.start_ms),
+        }
+    }
+
+    /// The application's incidents during a fault, or before the first fault.
+    fn impacts<'a>(&'a self, app: &'a App, fault: Option<usize>) -> Vec<(&'a Incident, &'a Impact)> {
+        let incidents = self.incidents.iter().filter(|incident| self.fault_of(incident) == fault);
+        incidents
+            .filter_map(|incident| Some((incident, app.incidents.iter().find(|impact| impact.incident == incident.incident)?)))
+            .collect()
+    }
+
+    /// What happened during a fault, or before the first fault.
+    pub(super) fn sample(&self, app: &App, fault: Option<usize>) -> Sample {
+        let impacts = self.impacts(app, fault);
+        let is_hang = impacts.iter().any(|(_, impact)| impact.never_recovered > 0);
+        let is_crash = app.exits.iter().any(|exit| exit.is_crash && self.fault_at(exit.at_ms) == fault);
+        let longest_ms = impacts.iter().map(|(_, impact)| impact.longest_outage_ms).max().unwrap_or(0);
+        // An application that exited just before the fault still counts as active in `run.json`.
+        let has_just_exited = |at_ms: i64| app.exits.iter().any(|exit| (0..=ACTIVITY_MS).contains(&at_ms.saturating_sub(exit.at_ms)));
+        let first = impacts.iter().find(|(incident, _)| !incident.steps.is_empty());
+        let is_active = first.is_some_and(|(incident, impact)| impact.is_active && !has_just_exited(incident.start_ms));
+        let is_measured = fault.is_some_and(|fault| self.is_injected(fault)) && (is_active || longest_ms > 0);
+        Sample { outage_ms: (is_measured && !is_hang && !is_crash).then_some(longest_ms), is_hang, is_crash }
+    }
+}

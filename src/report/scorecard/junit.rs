@@ -1,0 +1,74 @@
+//! `scorecard.xml`: a JUnit suite per application. FAIL is a failure, UNKNOWN an error, and what was not measured is skipped.
+
+use super::{Cell, Score, Scorecard};
+use crate::analyze::findings::Verdict;
+use crate::digits::grouped;
+use crate::report::junit::xml::{Element, document};
+
+const FAILURE: &str = "failure";
+const ERROR: &str = "error";
+const SKIPPED: &str = "skipped";
+
+/// A test case's name, and its element and message unless it passed. Names identify cases in CI systems and must not change.
+type Case = (&'static str, Option<(&'static str, String)>);
+
+impl Scorecard {
+    /// The whole document.
+    pub(crate) fn junit(&self) -> String {
+        let mut suites: Vec<(&str, Vec<Case>)> = self.apps.iter().map(|app| (app.name.as_str(), cases(app))).collect();
+        suites.extend(self.incompleteness().map(|why| ("suite", vec![("every run finished", Some((ERROR, why)))])));
+        let all: Vec<Case> = suites.iter().flat_map(|(_, cases)| cases.clone()).collect();
+        let root = counted(Element::new("testsuites").attribute("name", "chaos"), &all);
+        document(&suites.iter().fold(root, |root, (name, cases)| root.child(suite(name, cases))))
+    }
+}
+
+fn cases(app: &Score) -> Vec<Case> {
+    let untrusted = || Some((ERROR, app.unknown.join("\n")));
+    let lost = match app.lost {
+        _ if app.trusted_runs == 0 => untrusted(),
+        None => Some((SKIPPED, "loss could not be checked".to_owned())),
+        Some(0) => None,
+        Some(lost) => Some((FAILURE, format!("acknowledged records missing from the log: {}", grouped(lost)))),
+    };
+    let bugs: Vec<String> = app.bugs.iter().map(|bug| bug.describe(app.trusted_runs)).collect();
+    let bugs = if app.trusted_runs == 0 { untrusted() } else { (!bugs.is_empty()).then(|| (FAILURE, bugs.join("\n"))) };
+    let measured = match app.early_failure() {
+        Some(failure) => Some((FAILURE, [vec![failure], app.crashes.clone()].concat().join("\n"))),
+        None if app.unknown.is_empty() => None,
+        None => untrusted(),
+    };
+    let others = [("no acknowledged record lost", lost), ("no known client bug", bugs), ("the application could be measured", measured)];
+    app.faults.iter().map(|cell| fault(app, cell)).chain(others).collect()
+}
+
+fn fault(app: &Score, cell: &Cell) -> Case {
+    let outcome = match cell.verdict {
+        None => Some((SKIPPED, "not measured".to_owned())),
+        Some(Verdict::Pass) => None,
+        Some(Verdict::Fail | Verdict::Hang) => {
+            let crashes = app.crashes.iter().filter(|_| cell.crashes > 0).cloned();
+            Some((FAILURE, std::iter::once(cell.summary(app.trusted_runs)).chain(crashes).collect::<Vec<_>>().join("\n")))
+        }
+        Some(Verdict::Unknown | Verdict::Interrupted) => Some((ERROR, app.unknown.join("\n"))),
+    };
+    (cell.fault, outcome)
+}
+
+fn suite(app: &str, cases: &[Case]) -> Element {
+    let mut suite = counted(Element::new("testsuite").attribute("name", app), cases);
+    for (name, outcome) in cases {
+        let mut case = Element::new("testcase").attribute("classname", app).attribute("name", name);
+        if let Some((kind, text)) = outcome {
+            case = case.child(Element::new(kind).attribute("message", text.lines().next().unwrap_or("")).text(text));
+        }
+        suite = suite.child(case);
+    }
+    suite
+}
+
+fn counted(element: Element, cases: &[Case]) -> Element {
+    let count = |wanted: &str| cases.iter().filter(|(_, outcome)| outcome.as_ref().is_some_and(|(kind, _)| *kind == wanted)).count();
+    let counts = [("tests", cases.len()), ("failures", count(FAILURE)), ("errors", count(ERROR)), ("skipped", count(SKIPPED))];
+    counts.into_iter().fold(element, |element, (name, count)| element.attribute(name, &count.to_string()))
+}

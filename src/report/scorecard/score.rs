@@ -1,0 +1,193 @@
+//! Combines runs into a scorecard and decides its verdicts.
+//!
+//! A run that cannot be trusted contributes no figures. A failure in a trusted run counts whatever the other runs showed.
+
+use std::collections::BTreeSet;
+
+use super::input::{App, Run, RunFile, Sample};
+use super::{BugScore, Cell, FAULTS, Score, Scorecard, Spread};
+use crate::analyze::findings::Verdict;
+use crate::report::text::format::moment_ms;
+use crate::report::text::table::fitted;
+
+/// Characters kept of any text from a run.
+const TEXT_MAX: usize = 600;
+
+/// Characters after which a slash starts an absolute path.
+const PATH_DELIMITERS: &str = " \"'`()[]{}=,;";
+
+/// One application in one run.
+#[derive(Clone, Copy)]
+struct Entry<'a> {
+    number: u32,
+    file: &'a RunFile,
+    app: &'a App,
+}
+
+impl Scorecard {
+    /// Scores the finished runs. Unfinished runs prevent a PASS.
+    pub(crate) fn of(runs: &[Run]) -> Self {
+        let finished: Vec<(u32, &RunFile)> = runs.iter().filter_map(|run| Some((run.number, run.file.as_ref()?))).collect();
+        let unfinished_runs: Vec<String> = runs.iter().filter(|run| run.file.is_none()).map(|run| Run::folder(run.number)).collect();
+        let (mut by_name, mut warnings) = (Vec::<Vec<Entry<'_>>>::new(), Vec::new());
+        for &(number, file) in &finished {
+            warnings.extend(file.warnings().into_iter().map(|warning| of_run(number, warning)));
+            for app in &file.apps {
+                match by_name.iter_mut().find(|entries| entries[0].app.name == app.name) {
+                    Some(entries) => entries.push(Entry { number, file, app }),
+                    None => by_name.push(vec![Entry { number, file, app }]),
+                }
+            }
+        }
+        let mut apps: Vec<Score> = by_name.iter().map(|entries| score(entries)).collect();
+        apps.sort_by_key(|app| app.kind == "group");
+        let has = |verdict: Verdict| apps.iter().any(|app| app.verdict == verdict);
+        let first = finished.first().map(|(_, file)| *file);
+        let version = |name: &str| first?.versions.get(name).map(|text| publishable(text));
+        let machine = |name: &str| first?.machine.get(name).map(|text| publishable(text));
+        Self {
+            format: 1,
+            verdict: verdict(has(Verdict::Fail), has(Verdict::Unknown) || apps.is_empty() || !unfinished_runs.is_empty()),
+            chaos: version("chaos"),
+            kafka: version("kafka"),
+            cores: machine("cores"),
+            cpu: machine("cpu"),
+            runs: finished.iter().map(|(number, _)| Run::folder(*number)).collect(),
+            unfinished_runs,
+            faults: &FAULTS,
+            apps,
+            warnings,
+        }
+    }
+}
+
+fn verdict(is_failure: bool, is_unknown: bool) -> Verdict {
+    match (is_failure, is_unknown) {
+        (true, _) => Verdict::Fail,
+        (false, true) => Verdict::Unknown,
+        (false, false) => Verdict::Pass,
+    }
+}
+
+/// `entries` is not empty.
+fn score(entries: &[Entry<'_>]) -> Score {
+    let trusted: Vec<Entry<'_>> = entries.iter().copied().filter(|entry| entry.file.distrust(entry.app).is_empty()).collect();
+    let faults: Vec<Cell> = (0..FAULTS.len()).map(|fault| cell(&trusted, fault)).collect();
+    let median = |of: fn(&App) -> u64| {
+        spread(trusted.iter().map(|entry| i64::try_from(of(entry.app)).unwrap_or(i64::MAX)).collect()).map(|spread| spread.median)
+    };
+    // Zero is claimed only if every run knows it.
+    let worst = |of: fn(&App) -> Option<u64>| {
+        let max = trusted.iter().filter_map(|entry| of(entry.app)).max();
+        max.filter(|max| *max > 0 || trusted.iter().all(|entry| of(entry.app).is_some()))
+    };
+    let early = trusted.iter().map(|entry| entry.file.sample(entry.app, None));
+    let early_failures = early.filter(|sample| sample.is_crash || sample.is_hang).count();
+    let (lost, bugs, unknown) = (worst(|app| app.lost), bugs(&trusted), unknown(entries, &faults));
+    let has_failed_fault = faults.iter().any(|cell| cell.verdict == Some(Verdict::Fail));
+    Score {
+        name: publishable(&entries[0].app.name),
+        kind: publishable(&entries[0].app.kind),
+        verdict: verdict(has_failed_fault || early_failures > 0 || lost > Some(0) || !bugs.is_empty(), !unknown.is_empty()),
+        clients: clients(entries),
+        trusted_runs: trusted.len(),
+        faults,
+        acknowledged: median(|app| app.acknowledged),
+        fetched: median(|app| app.fetched),
+        metadata_requests: median(|app| app.metadata_requests),
+        failed: worst(|app| app.failed),
+        lost,
+        duplicated: worst(|app| app.duplicated),
+        written_without_ack: worst(|app| app.written_without_ack),
+        bugs,
+        crashes: entries.iter().copied().filter_map(crash).collect(),
+        early_failures,
+        unknown,
+    }
+}
+
+fn cell(trusted: &[Entry<'_>], fault: usize) -> Cell {
+    let samples: Vec<Sample> = trusted.iter().map(|entry| entry.file.sample(entry.app, Some(fault))).collect();
+    let hangs = samples.iter().filter(|sample| sample.is_hang).count();
+    let crashes = samples.iter().filter(|sample| sample.is_crash).count();
+    let outage_ms = spread(samples.iter().filter_map(|sample| sample.outage_ms).collect());
+    let (is_failure, is_unknown) = (hangs + crashes > 0, trusted.is_empty());
+    let verdict = (is_failure || is_unknown || outage_ms.is_some()).then(|| verdict(is_failure, is_unknown));
+    Cell { fault: FAULTS[fault].name, verdict, outage_ms, hangs, crashes }
+}
+
+fn spread(mut values: Vec<i64>) -> Option<Spread> {
+    values.sort_unstable();
+    let (min, max, runs) = (*values.first()?, *values.last()?, values.len());
+    Some(Spread { median: values[(runs - 1) / 2].midpoint(values[runs / 2]), min, max, runs })
+}
+
+fn unknown(entries: &[Entry<'_>], cells: &[Cell]) -> Vec<String> {
+    let mut reasons = Vec::new();
+    for entry in entries {
+        reasons.extend(entry.file.distrust(entry.app).iter().map(|reason| of_run(entry.number, reason)));
+    }
+    for (fault, cell) in cells.iter().enumerate() {
+        if cell.verdict.is_none() && entries.iter().any(|entry| entry.file.has_failed(fault)) {
+            reasons.push(format!("the fault `{}` could not be injected", cell.fault));
+        }
+    }
+    if reasons.is_empty() && cells.iter().all(|cell| cell.verdict.is_none()) {
+        reasons.push("no fault was measured: the application must keep producing or consuming until it is stopped".to_owned());
+    }
+    reasons
+}
+
+fn clients(entries: &[Entry<'_>]) -> Vec<String> {
+    let mut names = BTreeSet::new();
+    for client in entries.iter().flat_map(|entry| &entry.app.clients) {
+        if let Some(software) = &client.software {
+            names.insert(publishable(&format!("{software} {}", client.version.as_deref().unwrap_or(""))));
+        }
+    }
+    names.into_iter().collect()
+}
+
+fn bugs(trusted: &[Entry<'_>]) -> Vec<BugScore> {
+    let (mut seen, mut bugs) = (BTreeSet::new(), Vec::new());
+    for entry in trusted {
+        for found in entry.app.bugs.iter().filter(|found| seen.insert(found.bug.clone())) {
+            bugs.push(BugScore {
+                bug: publishable(&found.bug),
+                runs: trusted.iter().filter(|other| other.app.bugs.iter().any(|bug| bug.bug == found.bug)).count(),
+                run: Run::folder(entry.number),
+                at_ms: found.at_ms,
+                evidence: publishable(&found.evidence),
+            });
+        }
+    }
+    bugs
+}
+
+fn crash(entry: Entry<'_>) -> Option<String> {
+    let exit = entry.app.exits.iter().find(|exit| exit.is_crash)?;
+    let when = entry.file.fault_at(exit.at_ms).map_or("before the first fault".to_owned(), |at| format!("during `{}`", FAULTS[at].name));
+    let code = exit.code.map(|code| format!(" with exit code {code}")).unwrap_or_default();
+    let output = exit.last_output.iter().rfind(|line| !line.trim().is_empty()).map(|line| format!("; last output: {line}"));
+    Some(of_run(entry.number, &format!("crashed at {} {when}{code}{}", moment_ms(exit.at_ms), output.unwrap_or_default())))
+}
+
+fn of_run(number: u32, text: &str) -> String {
+    format!("{}: {}", Run::folder(number), publishable(text))
+}
+
+/// One bounded line without control characters, with absolute paths reduced to their last component.
+pub(super) fn publishable(text: &str) -> String {
+    let line = text.replace(char::is_control, " ");
+    let words = line.trim().split_inclusive(|character: char| PATH_DELIMITERS.contains(character));
+    fitted(&words.map(without_directories).collect::<String>(), TEXT_MAX)
+}
+
+fn without_directories(word: &str) -> String {
+    let is_url = word.contains("://") && !word.contains(":///");
+    let start = if word.starts_with('/') { Some(0) } else { word.find(":/").filter(|_| !is_url).map(|colon| colon + 1) };
+    match (start, word.rfind('/')) {
+        (Some(start), Some(last)) if last > start => format!("{}...{}", &word[..start], &word[last..]),
+        _ => word.to_owned(),
+    }
+}

@@ -1,0 +1,177 @@
+use serde_json::{Value, json};
+
+use super::score::publishable;
+use super::{Run, Scorecard};
+use crate::analyze::findings::Verdict;
+
+/// A clean run with one application. Fault N is incident N + 1 and starts at N * 40 s. Step 2 is a part of step 1.
+fn run() -> Value {
+    let actions = ["restart", "stop", "restart", "pause", "elect-leaders", "elect-leaders", "link", "protocol", "protocol", "protocol"];
+    let slots = [0, 0, 1, 2, 3, 3, 4, 5, 6, 7];
+    let step = |at: usize| {
+        let parent = (at == 1).then_some(1);
+        json!({"step": at + 1, "parent": parent, "action": actions[at], "outcome": "done", "requested_ms": slots[at] * 40_000})
+    };
+    let first_steps = [2, 3, 4, 6, 7, 8, 9, 10];
+    let incident = |at: usize| json!({"incident": at + 1, "steps": [first_steps[at]], "start_ms": at * 40_000});
+    let impact = |at: usize| json!({"incident": at + 1, "longest_outage_ms": 0, "never_recovered": 0, "is_active": true});
+    let steps: Vec<Value> = (0..10).map(step).collect();
+    let (incidents, impacts): (Vec<Value>, Vec<Value>) = (0..8).map(|at| (incident(at), impact(at))).unzip();
+    let app = json!({
+        "name": "app", "kind": "process", "clients": [{"software": "sarama", "version": "1.0"}], "connections": 3, "acknowledged": 1200,
+        "fetched": 0, "metadata_requests": 9, "failed": null, "lost": 0, "duplicated": null, "written_without_ack": 4, "incidents": impacts
+    });
+    json!({
+        "verdict": "PASS", "versions": {"kafka": "4.3.0"}, "machine": {"cores": "2", "cpu": "Test CPU"},
+        "steps": steps, "incidents": incidents, "apps": [app]
+    })
+}
+
+fn with_outage(fault: usize, outage_ms: i64) -> Value {
+    let mut run = run();
+    run["apps"][0]["incidents"][fault]["longest_outage_ms"] = json!(outage_ms);
+    run
+}
+
+fn with_reason(code: &str, reason: &str) -> Value {
+    let mut run = run();
+    run["reason_codes"] = json!([code]);
+    run["reasons"] = json!([reason]);
+    run
+}
+
+fn score(runs: &[Value]) -> Scorecard {
+    Scorecard::of(&(1..).zip(runs).map(|(number, run)| Run::parse(number, &run.to_string()).unwrap()).collect::<Vec<_>>())
+}
+
+fn row(scorecard: &Scorecard) -> String {
+    scorecard.outages().table.rows()[0][1..].join("|")
+}
+
+/// Tests, failures, errors and skipped cases.
+fn junit_counts(scorecard: &Scorecard) -> [usize; 4] {
+    let xml = scorecard.junit();
+    let document = roxmltree::Document::parse(&xml).unwrap();
+    ["tests", "failures", "errors", "skipped"].map(|name| document.root_element().attribute(name).unwrap().parse().unwrap())
+}
+
+#[test]
+fn outages_are_medians_and_unknown_counts_stay_unknown() {
+    let scorecard = score(&[9_000, 12_000, 30_000].map(|outage_ms| with_outage(0, outage_ms)));
+    assert_eq!(row(&scorecard), "PASS|12.0 s|0|0|0|0|0|0|0");
+    assert_eq!(scorecard.totals().table.rows()[0].join("|"), "app|sarama 1.0|1,200||unknown|0|up to 4|9|none");
+    assert!(scorecard.html().contains("9.00 s to 30.0 s") && scorecard.html().contains("href=\"run-3/report.html\""));
+    assert!(scorecard.markdown().contains("Kafka 4.3.0, 3 runs, 2 cores, Test CPU"));
+    assert_eq!(junit_counts(&scorecard), [11, 0, 0, 0]);
+}
+
+#[test]
+fn a_hang_or_crash_in_one_run_fails() {
+    let (mut hung, mut crashed) = (run(), run());
+    hung["apps"][0]["incidents"][7]["never_recovered"] = json!(6);
+    crashed["apps"][0]["exits"] = json!([{"at_ms": 41_000, "code": 1, "is_crash": true, "last_output": ["panic", ""]}]);
+    let scorecard = score(&[run(), hung, crashed]);
+    assert_eq!(row(&scorecard), "FAIL|0|crash 1/3|0|0|0|0|0|hang 1/3");
+    assert_eq!(scorecard.findings(), ["app: run-3: crashed at 41.0 s during `kill` with exit code 1; last output: panic"]);
+    assert_eq!(junit_counts(&scorecard), [11, 2, 0, 0]);
+}
+
+#[test]
+fn loss_a_bug_or_an_early_crash_fails() {
+    for (key, value) in [
+        ("lost", json!(1)),
+        ("bugs", json!([{"bug": "no_refresh", "at_ms": 5, "evidence": "no Metadata request"}])),
+        ("exits", json!([{"at_ms": -15_000, "code": null, "is_crash": true}])),
+    ] {
+        let mut run = run();
+        run["apps"][0][key] = value;
+        let scorecard = score(&[run.clone(), run]);
+        assert_eq!((scorecard.verdict(), junit_counts(&scorecard)), (Verdict::Fail, [11, 1, 0, 0]), "{key}");
+        assert!(scorecard.text(false).matches("no Metadata request").count() <= 1);
+    }
+}
+
+#[test]
+fn what_was_not_measured_is_never_zero() {
+    let mut run = run();
+    run["apps"][0]["incidents"][1]["is_active"] = json!(false);
+    run["steps"][4]["outcome"] = json!("no_op");
+    run["steps"][7]["outcome"] = json!("no_op");
+    run["apps"][0]["lost"] = Value::Null;
+    let scorecard = score(std::slice::from_ref(&run));
+    assert_eq!((row(&scorecard).as_str(), junit_counts(&scorecard)), ("PASS|0|-|0|0|0|-|0|0", [11, 0, 0, 3]));
+    run["steps"][6]["outcome"] = json!("failed");
+    assert_eq!(row(&score(&[run])), "UNKNOWN|0|-|0|0|-|-|0|0");
+}
+
+#[test]
+fn an_application_that_is_always_idle_is_unknown() {
+    let mut run = run();
+    (0..8_usize).for_each(|fault| run["apps"][0]["incidents"][fault]["is_active"] = json!(false));
+    assert_eq!(row(&score(&[run])), "UNKNOWN|-|-|-|-|-|-|-|-");
+}
+
+#[test]
+fn a_stepless_outage_belongs_to_its_time_slot() {
+    let mut run = run();
+    run["incidents"].as_array_mut().unwrap().push(json!({"incident": 9, "steps": [], "start_ms": 119_000}));
+    let impact = json!({"incident": 9, "longest_outage_ms": 2_000, "never_recovered": 0, "is_active": true});
+    run["apps"][0]["incidents"].as_array_mut().unwrap().push(impact);
+    assert_eq!(row(&score(&[run])), "PASS|0|0|2.00 s|0|0|0|0|0");
+}
+
+#[test]
+fn reasons_void_only_what_they_concern() {
+    for (code, reason, expected) in [
+        ("events_lost", "5 events were lost", [Verdict::Unknown, Verdict::Unknown]),
+        ("app_unknown_topic", "application `other` uses an unknown topic", [Verdict::Pass, Verdict::Unknown]),
+        ("generator_stalled", "the load generator was late", [Verdict::Pass, Verdict::Pass]),
+    ] {
+        let mut run = with_reason(code, reason);
+        let mut other = run["apps"][0].clone();
+        other["name"] = json!("other");
+        run["apps"].as_array_mut().unwrap().push(other);
+        let scorecard = score(&[run]);
+        assert_eq!([scorecard.apps[0].verdict, scorecard.apps[1].verdict], expected, "{code}");
+        assert!(scorecard.text(false).contains(reason), "{code}");
+    }
+}
+
+#[test]
+fn no_connection_or_an_unfinished_run_is_unknown() {
+    let (mut silent, mut interrupted) = (run(), run());
+    silent["apps"][0]["connections"] = json!(0);
+    interrupted["verdict"] = json!("INTERRUPTED");
+    for (runs, counts) in [(vec![silent], [11, 0, 11, 0]), (vec![run(), interrupted], [12, 0, 1, 0]), (vec![], [1, 0, 1, 0])] {
+        let scorecard = score(&runs);
+        assert_eq!((scorecard.verdict(), junit_counts(&scorecard)), (Verdict::Unknown, counts));
+    }
+}
+
+#[test]
+fn hostile_text_stays_text_in_every_format() {
+    let hostile = format!("<img src=x>|\u{1b}[2J\n# /home/someone/app.py {}", "w".repeat(300));
+    let mut run = with_reason("generator_late", &hostile);
+    run["apps"][0]["name"] = json!(hostile);
+    run["apps"][0]["clients"][0]["software"] = json!(hostile);
+    run["apps"][0]["bugs"] = json!([{"bug": hostile, "at_ms": 0, "evidence": hostile}]);
+    run["apps"][0]["exits"] = json!([{"at_ms": 0, "code": 1, "is_crash": true, "last_output": [hostile]}]);
+    let scorecard = score(&[run]);
+    for text in [scorecard.text(false), scorecard.markdown(), scorecard.html(), scorecard.junit(), scorecard.json().unwrap()] {
+        assert!(!text.contains('\u{1b}') && !text.contains("someone"), "{text}");
+    }
+    assert!(!scorecard.html().contains("<img src=x") && !scorecard.markdown().contains("<img src=x>"));
+    assert!(scorecard.text(false).lines().all(|line| line.chars().count() <= 120));
+    assert_eq!(junit_counts(&scorecard)[1], 2);
+}
+
+#[test]
+fn absolute_paths_lose_their_directories() {
+    for (text, expected) in [
+        ("File \"/home/a/b.py\", line 3", "File \".../b.py\", line 3"),
+        ("at f (file:///srv/a/b.js:1:2)", "at f (file:.../b.js:1:2)"),
+        ("orders/0 at 60/s, see https://example.org/a/b", "orders/0 at 60/s, see https://example.org/a/b"),
+    ] {
+        assert_eq!(publishable(text), expected);
+    }
+}

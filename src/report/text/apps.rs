@@ -1,0 +1,153 @@
+//! The sentences and tables of applications.
+
+use super::format::{moment_ms, span_ms};
+use super::head::or_dash;
+use super::table::{Table, Titled, fitted};
+use crate::analyze::apps::model::{App, Dated};
+use crate::analyze::incident::model::Diagnosis;
+use crate::digits::{bytes, grouped};
+use crate::record::apps::Resumed;
+
+/// `run.json` has them all.
+const RESUMED_MAX: usize = 40;
+
+fn known(count: Option<u64>) -> String {
+    count.map_or("unknown".to_owned(), grouped)
+}
+
+/// One application for the headline, and whether it has lost or duplicated records.
+pub(crate) fn sentence(app @ App { name, counts, audit, .. }: &App) -> (String, bool) {
+    let mut parts = Vec::new();
+    if counts.requests.contains_key("Produce") {
+        let count =
+            |count: Option<u64>, what| count.map_or_else(|| format!("{what} unknown"), |count| format!("{} {what}", grouped(count)));
+        parts.extend([format!("{} acknowledged", grouped(counts.acknowledged)), count(app.failed, "failed"), count(audit.lost, "lost")]);
+        let unsent = audit.lost.zip(audit.found).map(|(lost, found)| lost.saturating_sub(counts.acknowledged.saturating_sub(found)));
+        if let Some((unsent, lost)) = unsent.filter(|unsent| *unsent > 0).zip(parts.last_mut()) {
+            *lost += &format!(" ({} reported as sent, but acknowledged by no broker)", grouped(unsent));
+        }
+        parts.push(match (audit.duplicated, audit.written_without_ack) {
+            (None, Some(written)) => format!("up to {} duplicated", grouped(written)),
+            (duplicated, _) => count(duplicated, "duplicated"),
+        });
+        parts.extend(audit.out_of_order.map(|count| format!("{} reordered", grouped(count))));
+    }
+    if counts.requests.contains_key("Fetch") {
+        parts.push(format!("{} fetched", grouped(counts.fetched)));
+        parts.extend(
+            [(audit.skipped, "skipped"), (audit.reprocessed, "reprocessed")]
+                .iter()
+                .filter_map(|(count, what)| Some(format!("{} {what}", grouped((*count)?)))),
+        );
+        parts.extend([format!("{} commits", grouped(counts.commits)), format!("{} rebalances", grouped(app.rebalances))]);
+    }
+    parts.push(format!("{} Metadata requests", grouped(counts.metadata_requests)));
+    let outage =
+        if app.longest_outage_ms > 0 { format!("longest outage {}", moment_ms(app.longest_outage_ms)) } else { "no outage".to_owned() };
+    let software = Some(app.software())
+        .filter(|software| !software.is_empty())
+        .map_or_else(String::new, |software| format!(" ({})", fitted(&software, 60)));
+    let text = if counts.connections == 0 {
+        format!("{name}: never connected")
+    } else {
+        format!("{name}{software}: {}; {outage}", parts.join(", "))
+    };
+    (text, [app.failed, audit.lost, audit.duplicated, audit.written_without_ack, audit.skipped].iter().any(|count| *count > Some(0)))
+}
+
+/// Where a new process resumed, if that was not the committed offset.
+pub(crate) fn resumed(App { name, resumed, .. }: &App) -> Option<String> {
+    let distance = |one: &Resumed| Some(one.offset - one.committed?).filter(|distance| *distance != 0);
+    let Dated { at_ms, what } =
+        resumed.iter().filter(|one| distance(&one.what).is_some()).max_by_key(|one| distance(&one.what).map(i64::abs))?;
+    let (records, side) =
+        distance(what).map(|distance| (grouped(distance.unsigned_abs()), if distance < 0 { "before" } else { "after" }))?;
+    let Resumed { instance, partition, offset, .. } = what;
+    Some(format!(
+        "{name}/{instance} resumed {partition} at {} from offset {offset}, {records} {side} the committed offset",
+        moment_ms(*at_ms)
+    ))
+}
+
+/// Each with its HTML ID.
+pub(crate) fn tables(diagnosis: &Diagnosis) -> [(&'static str, Titled); 6] {
+    let mut records =
+        Table::new(&["<application", "acknowledged", "failed", "lost", "duplicated", "written without ack", "fetched", "longest outage"]);
+    let mut wire = Table::new(&[
+        "<application",
+        "connections",
+        "lost",
+        "Metadata",
+        "received",
+        "rejected",
+        "unanswered",
+        "retried",
+        "commits",
+        "rebalances",
+    ]);
+    let mut incidents = Table::new(&["<application", "<incident", "stalled", "longest", "<cause", "failed"]);
+    let mut requests = Table::new(&["<application", "<request or error", "count"]);
+    let mut resumed = Table::new(&["<instance", "time", "<partition", "resumed at", "previous position", "committed"]);
+    let mut exits = Table::new(&["<instance", "time", "exit code", "<ended by", "<last output"]);
+    for app @ App { name, counts, audit, .. } in &diagnosis.apps {
+        let counted =
+            [Some(counts.acknowledged), app.failed, audit.lost, audit.duplicated, audit.written_without_ack, Some(counts.fetched)];
+        records.row([name.clone()].into_iter().chain(counted.map(known)).chain([span_ms(app.longest_outage_ms)]));
+        let first = [counts.connections, counts.lost_connections, counts.metadata_requests].map(grouped);
+        let rest =
+            [counts.rejected_batches, counts.unanswered_batches, counts.retried_batches, counts.commits, app.rebalances].map(grouped);
+        wire.row([name.clone()].into_iter().chain(first).chain([bytes(counts.metadata_response_bytes)]).chain(rest));
+        for impact in &app.incidents {
+            let incident =
+                diagnosis.incidents.iter().find(|incident| incident.incident == impact.incident).map_or("", |incident| &incident.name);
+            let cause = if impact.is_active || impact.stalled_pairs > 0 { impact.cause.label() } else { "not active" };
+            let (stalled, longest) =
+                (grouped(impact.stalled_pairs), or_dash((impact.stalled_pairs > 0).then(|| span_ms(impact.longest_outage_ms))));
+            incidents.row([
+                name.clone(),
+                format!("{} {incident}", impact.incident),
+                stalled,
+                longest,
+                cause.to_owned(),
+                known(impact.failed),
+            ]);
+        }
+        for (what, count) in counts.requests.iter().chain(&counts.errors) {
+            let capped = app.capped_versions.iter().find(|capped| capped.api == *what);
+            let note = capped.map_or_else(String::new, |capped| format!(" (capped at version {})", capped.offered_version));
+            requests.row([name.clone(), format!("{what}{note}"), grouped(*count)]);
+        }
+        for Dated { at_ms, what: one } in app.resumed.iter().take(RESUMED_MAX) {
+            let offsets = [Some(one.offset), Some(one.previous_position), one.committed]
+                .map(|offset| or_dash(offset.map(|offset| offset.to_string())));
+            resumed.row([format!("{name}/{}", one.instance), moment_ms(*at_ms), one.partition.to_string()].into_iter().chain(offsets));
+        }
+        for Dated { at_ms, what: one } in &app.exits {
+            let by = if one.exit.is_planned {
+                "a step"
+            } else if one.is_crash {
+                "a crash"
+            } else {
+                "itself"
+            };
+            let (code, last) =
+                (or_dash(one.exit.code.map(|code| code.to_string())), one.exit.last_output.last().cloned().unwrap_or_default());
+            exits.row([format!("{name}/{}", one.exit.instance), moment_ms(*at_ms), code, by.to_owned(), last]);
+        }
+    }
+    let mut records = Titled::new("Records on the wire", records);
+    records
+        .notes
+        .push("The wire shows neither intended send times nor records that a client drops. An idle application is not stalled.".to_owned());
+    let mut wire = Titled::new("Connections and requests", wire);
+    wire.notes
+        .push("Rejected, unanswered and retried count batches. A batch that the client rebuilds is not recognised as a retry.".to_owned());
+    [
+        ("table-app-records", records),
+        ("table-app-incidents", Titled::new("Incidents by application", incidents)),
+        ("table-app-exits", Titled::new("Exits", exits)),
+        ("table-app-resumed", Titled::new("First fetch after a restart", resumed)),
+        ("table-app-wire", wire),
+        ("table-app-requests", Titled::new("Requests and errors", requests)),
+    ]
+}

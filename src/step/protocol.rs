@@ -1,0 +1,172 @@
+//! `protocol`: a fault in the requests or responses of applications and observed groups. With `for`, it has two parts, as `link` has.
+//!
+//! It needs no undo, because the proxies end with the load. Its repair fails the run if the fault never applied to a request.
+
+use super::prelude::*;
+use crate::kafka::proxy::{self, ERROR_APIS, Fault, Injection};
+
+const NAME_IN_QUOTES: Kind = Kind::Text { what: "a name in quotes", pattern: "^[A-Za-z_]+$" };
+const FAULTS: &[&str] =
+    &["error", "drop-ack", "delay", "throttle", "stale-metadata", "wrong-leader-hint", "corrupt-fetch", "new-addresses", "none"];
+
+static KEYS: Table = arguments(
+    "`protocol`",
+    "protocol",
+    "Injects or removes a protocol fault for applications and groups with `observe = \"wire\"`.",
+    &[
+        key(
+            "fault",
+            Kind::Choice { words: FAULTS, later: &[] },
+            Required,
+            "fault = \"drop-ack\"",
+            "The fault. It replaces an earlier one.",
+        ),
+        key("group", NAME, Optional, "group = \"app\"", "Affected application or group. Default: all behind the proxy."),
+        key("api", NAME_IN_QUOTES, Optional, "api = \"Produce\"", "API of `error` or `delay`."),
+        key("error", NAME_IN_QUOTES, Optional, "error = \"NOT_ENOUGH_REPLICAS\"", "Kafka error that `error` returns."),
+        key("delay", Kind::Duration, Optional, "delay = \"2s\"", "Time by which `delay` holds a response, or the time of `throttle`."),
+        key("share", Kind::Ratio, Optional, "share = 0.1", "Probability that a request is affected. Default: 1."),
+        key("for", Kind::Duration, Optional, "for = \"10s\"", "Duration of the fault. Default: until a step removes it."),
+    ],
+    &[],
+);
+
+pub(super) static KIND: Definition =
+    define(&KEYS, Effect::Fault(NodeEffect::Unchanged), read, "protocol = { fault = \"drop-ack\", share = 0.1, for = \"10s\" }");
+
+/// The target of a step without `group`. A group's name has no space.
+const ALL_CLIENTS: &str = "all clients";
+
+fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
+    let (name, group) = (arguments.choice("fault")?, arguments.text("group"));
+    let is_known = check_group(group.as_ref(), arguments, scene);
+    let has_keys = check_keys(name, arguments, scene);
+    let (share, lasts, delay) = (arguments.ratio("share"), arguments.duration("for"), arguments.duration("delay"));
+    for (key, is_zero) in [("share", share == Some(0.0)), ("for", lasts == Some(Duration::ZERO)), ("delay", delay == Some(Duration::ZERO))]
+    {
+        if is_zero {
+            scene.report(
+                Problem::error(arguments.span_of(key), format!("`{key}` must be greater than 0"))
+                    .hint("to remove a fault, use fault = \"none\""),
+            );
+        }
+    }
+    (is_known && has_keys).then_some(())?;
+    let (fault, what) = match name {
+        "error" => {
+            let (api, code) = (api(arguments, true, scene), error(arguments, scene));
+            let (api, code) = api.zip(code)?;
+            (Some(Fault::Error { api, code }), format!("{} {}", proxy::api_name(api), code.name()))
+        }
+        "delay" => {
+            let (api, delay) = api(arguments, false, scene).zip(delay)?;
+            (Some(Fault::Delay { api, delay }), format!("delay {} by {}", proxy::api_name(api), show_duration(delay)))
+        }
+        "throttle" => (Some(Fault::Throttle(delay?)), format!("throttle {}", show_duration(delay?))),
+        "drop-ack" => (Some(Fault::DropAck), name.to_owned()),
+        "stale-metadata" => (Some(Fault::StaleMetadata), name.to_owned()),
+        "wrong-leader-hint" => (Some(Fault::WrongLeaderHint), name.to_owned()),
+        "corrupt-fetch" => (Some(Fault::CorruptFetch), name.to_owned()),
+        "new-addresses" => (Some(Fault::NewAddresses), name.to_owned()),
+        _ => (None, name.to_owned()),
+    };
+    let (group, injection) =
+        (group.map(|group| group.value.to_owned()), fault.map(|fault| Injection { fault, share: share.unwrap_or(1.0) }));
+    let what = share.map_or_else(|| what.clone(), |share| format!("{what}, share {share}"));
+    let once = operation(group.clone(), injection, &what);
+    let Some(lasts) = lasts else { return Some(once) };
+    let (summary, target) = (format!("{} {what} for {}", once.target, show_duration(lasts)), once.target.clone());
+    let whole = Operation::new(StepKind::Protocol, summary, Work::temporary(once, lasts, operation(group, None, "none")));
+    Some(whole.on(target).details(format!("{what} (for {})", text::duration(lasts))).takes(Length::both(Estimate::exactly(lasts))))
+}
+
+fn operation(group: Option<String>, injection: Option<Injection>, what: &str) -> Operation {
+    let target = format!("{}:", group.as_deref().unwrap_or(ALL_CLIENTS));
+    Operation::new(StepKind::Protocol, format!("{target} {what}"), Work::Call(Call::new(perform, (group, injection))))
+        .on(target)
+        .details(what)
+}
+
+fn check_group(group: Option<&At<&str>>, arguments: &Fields<'_>, scene: &Scene<'_>) -> bool {
+    let problem = match group {
+        Some(At { value, span }) if !scene.proxied.iter().any(|name| name == value) => {
+            let problem = Problem::error(span.clone(), format!("`{value}` is not an application or a group with `observe = \"wire\"`"));
+            if scene.proxied.is_empty() { problem } else { problem.did_you_mean(value, scene.proxied.iter().map(String::as_str)) }
+        }
+        None if scene.proxied.is_empty() => Problem::error(arguments.span.clone(), "`protocol` requires clients behind the proxy"),
+        _ => return true,
+    };
+    scene.report(problem.hint("give a command after `--`, add [[apps]], or set `observe = \"wire\"` in a group"));
+    false
+}
+
+/// Whether the step has the keys of its fault, and no others.
+fn check_keys(fault: &str, arguments: &Fields<'_>, scene: &Scene<'_>) -> bool {
+    let (required, optional): (&[&str], &[&str]) = match fault {
+        "error" => (&["api", "error"], &["share", "for"]),
+        "delay" => (&["api", "delay"], &["share", "for"]),
+        "throttle" => (&["delay"], &["share", "for"]),
+        "new-addresses" | "none" => (&[], &[]),
+        _ => (&[], &["share", "for"]),
+    };
+    let mut is_right = true;
+    for key in ["api", "error", "delay", "share", "for"] {
+        if required.contains(&key) && !arguments.has(key) {
+            let example = KEYS.key(key).map_or("", |key| key.example);
+            scene.report(
+                Problem::error(arguments.span.clone(), format!("`{fault}` requires `{key}`"))
+                    .hint(format!("for example `{example}`"))
+                    .absent(),
+            );
+            is_right = false;
+        } else if arguments.has(key) && !required.contains(&key) && !optional.contains(&key) {
+            scene.report(Problem::error(arguments.key_span(key), format!("`{key}` does not apply to `{fault}`")).hint("remove this key"));
+            is_right = false;
+        }
+    }
+    is_right
+}
+
+fn api(arguments: &Fields<'_>, for_errors: bool, scene: &Scene<'_>) -> Option<i16> {
+    let At { value, span } = arguments.text("api")?;
+    let Some(key) = proxy::api_key(value) else {
+        scene.report(
+            Problem::error(span, format!("unknown API `{value}`")).did_you_mean(value, proxy::api_names().iter().map(String::as_str)),
+        );
+        return None;
+    };
+    if for_errors && !ERROR_APIS.contains(&proxy::api_name(key).as_str()) {
+        scene.report(
+            Problem::error(span, format!("`error` is not available for {value}")).hint(format!("use one of {}", ERROR_APIS.join(", "))),
+        );
+        return None;
+    }
+    Some(key)
+}
+
+fn error(arguments: &Fields<'_>, scene: &Scene<'_>) -> Option<ErrorCode> {
+    let At { value, span } = arguments.text("error")?;
+    let code = proxy::error_named(value);
+    if code.is_none() {
+        scene.report(
+            Problem::error(span, format!("unknown error `{value}`")).did_you_mean(value, proxy::error_names().iter().map(String::as_str)),
+        );
+    }
+    code
+}
+
+async fn perform(step: Attempt, (group, injection): (Option<String>, Option<Injection>)) -> Confirmed {
+    let proxies = step.hands.members.proxies.iter().filter(|(name, _)| group.as_ref().is_none_or(|group| group == *name));
+    step.request();
+    let former: Vec<_> =
+        proxies.map(|(_, proxy)| proxy.inject(injection)).collect::<Result<_, _>>().map_err(|error| Outcome::Failed(error.to_string()))?;
+    let detail = match (injection, former.iter().flatten().map(|(_, hits)| *hits).reduce(|sum, hits| sum + hits)) {
+        _ if former.is_empty() => return Err(Outcome::Failed("no client is behind the proxy".to_owned())),
+        (Some(_), _) => "the proxy reports that the fault is in force".to_owned(),
+        (None, None) => return Err(Outcome::NoOp("no protocol fault was in force".to_owned())),
+        (None, Some(0)) => return Err(Outcome::NoOp("the fault applied to no request".to_owned())),
+        (None, Some(hits)) => format!("the proxy applied the fault to {hits} requests"),
+    };
+    step.acknowledge(step.hands.clock.now()).await;
+    Ok((step.hands.clock.now(), detail))
+}

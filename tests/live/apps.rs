@@ -1,0 +1,117 @@
+//! Applications and the protocol-aware proxy on real brokers.
+
+use std::collections::BTreeMap;
+use std::process::Command;
+
+use serde_json::{Value, json};
+
+use crate::program::{chaos, left_of, run_text, text};
+use crate::results::Results;
+use crate::support::{self, KAFKA};
+
+fn app<'a>(run: &'a Value, name: &str) -> &'a Value {
+    run["apps"].as_array().unwrap().iter().find(|app| app["name"] == name).unwrap_or_else(|| panic!("no {name} in {run}"))
+}
+
+/// The app's share in the incident whose name begins like this.
+fn impact<'a>(run: &'a Value, name: &str, incident: &str) -> &'a Value {
+    let number = run["incidents"].as_array().unwrap().iter().position(|one| one["name"].as_str().unwrap().starts_with(incident));
+    &app(run, name)["incidents"][number.unwrap_or_else(|| panic!("no {incident} in {}", run["incidents"]))]
+}
+
+/// The Kafka image that is here, which has the verifiable clients.
+fn image() -> String {
+    let is_here = |image: &String| Command::new("docker").args(["image", "inspect", image]).output().unwrap().status.success();
+    kafka_chaos::cluster::image::candidates(KAFKA).into_iter().find(is_here).unwrap()
+}
+
+/// Analyses the run again with the wire's events in place of those that the group wrote itself.
+fn by_wire_alone(results: &Results, group: &str) -> Value {
+    let folder = tempfile::tempdir().unwrap();
+    let unwrapped = |line: &str| {
+        let mut fact: Value = serde_json::from_str(line).unwrap();
+        if fact["app"] == group && fact["event"] == "observed" {
+            let (time_us, mut observed) = (fact["time_us"].take(), fact["observed"].take());
+            (observed["time_us"], observed["worker"]) = (time_us, json!(0));
+            return Some(format!("{observed}\n"));
+        }
+        (fact["group"] != group).then(|| format!("{line}\n"))
+    };
+    std::fs::write(folder.path().join("facts.jsonl"), results.text("facts.jsonl").lines().filter_map(unwrapped).collect::<String>())
+        .unwrap();
+    let output = chaos(&["report", "--json", folder.path().to_str().unwrap()]).output().unwrap();
+    serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{}", text(&output)))
+}
+
+/// The length of each pair's longest gap after the warm-up, in milliseconds.
+fn outages(gaps: impl Iterator<Item = Value>) -> BTreeMap<String, i64> {
+    let mut gaps: Vec<Value> =
+        gaps.filter(|gap| gap["fact"] == "gap" && gap["group"] == "native" && gap["first_due_us"].as_i64() > Some(0)).collect();
+    let length_ms = |gap: &Value| (gap["first_ok_us"].as_i64().unwrap() - gap["first_due_us"].as_i64().unwrap()) / 1_000;
+    gaps.sort_by_key(length_ms);
+    gaps.iter().map(|gap| (format!("{}/{}", gap["producer"], gap["partition"]), length_ms(gap))).collect()
+}
+
+#[tokio::test]
+async fn the_wire_agrees_with_the_clients_through_a_broker_kill() {
+    let _turn = support::turn(5).await;
+    let results = run_text(&include_str!("../data/apps/kill.toml").replace("chaos-kafka:4.3.0", &image()), &["--allow-exec"]);
+    results.assert_passed();
+    let run = &results.run;
+    for name in ["native", "foreign"] {
+        assert_eq!(app(run, name)["acknowledged"], results.group(name)["totals"]["ok"], "{name}");
+        assert_eq!(impact(run, name, "kill")["cause"], "session_timeout", "{name}");
+    }
+    assert_eq!(app(run, "native")["metadata_requests"], results.group("native")["metadata_requests"]["total"]);
+    let wire = outages(results.facts(&["app"]).into_iter().map(|mut fact| fact["observed"].take()));
+    let own = outages(results.facts(&["gap"]).into_iter());
+    // How closely they agree depends on the machine's load, so it is only shown.
+    support::progress(&format!("outages in ms by the wire {wire:?}, by the producer {own:?}"));
+    assert_eq!(Vec::from_iter(wire.keys()), Vec::from_iter(own.keys()));
+    let replayed = by_wire_alone(&results, "native");
+    for field in ["cause", "stalled_pairs"] {
+        assert_eq!(impact(&replayed, "native", "kill")[field], impact(run, "native", "kill")[field], "{field}");
+    }
+    assert!(results.facts(&["route_changed"]).iter().any(|fact| fact["group"] == "foreign" && fact["from"] == 2 && fact["to"] == 1));
+
+    let (producer, consumer) = (app(run, "producer"), app(run, "consumer"));
+    assert_eq!(json!([producer["clients"][0]["software"], producer["clients"][0]["version"]]), json!(["apache-kafka-java", KAFKA]));
+    assert!(producer["acknowledged"].as_u64() > Some(0) && producer["acknowledged"] == producer["found"], "{producer}");
+    assert_eq!(["lost", "duplicated", "out_of_order"].map(|field| &producer[field]), [0; 3], "{producer}");
+    assert!(consumer["commits"].as_u64() > Some(0) && consumer["skipped"] == 0, "{consumer}");
+    for name in ["producer", "consumer"] {
+        assert_eq!(json!([impact(run, name, "kill")["cause"], app(run, name)["bugs"]]), json!(["session_timeout", []]), "{name}");
+        let fetched =
+            results.rows_with("app-seconds.csv", "app", name).iter().map(|row| row["fetched"].parse::<u64>().unwrap()).sum::<u64>();
+        assert_eq!(app(run, name)["fetched"], fetched);
+    }
+    // Kafka's verifiable producer does not retry.
+    assert_eq!(producer["failed"], results.text("apps/producer-0.log").matches("producer_send_error").count());
+    assert_eq!(left_of(run), Vec::<String>::new());
+}
+
+#[tokio::test]
+async fn protocol_faults_apply_on_a_secured_broker_and_failed_applications_are_named() {
+    let _turn = support::turn(1).await;
+    let results = run_text(include_str!("../data/apps/faults.toml"), &["--allow-exec"]);
+    results.assert_verdict("UNKNOWN", 4);
+    let run = &results.run;
+    assert_eq!(run["reason_codes"], json!(["app_never_connected", "app_never_connected", "app_crashed"]), "{}", run["reasons"]);
+    let crash = &app(run, "crasher")["exits"][0];
+    assert_eq!(json!([crash["code"], crash["last_output"]]), json!([3, ["cannot log in with ********"]]));
+    assert_eq!(app(run, "silent")["exits"].as_array().unwrap().iter().map(|exit| &exit["code"]).collect::<Vec<_>>(), [137]);
+    assert_eq!(text(&Command::new("pgrep").args(["-fx", "sleep 987"]).output().unwrap()), "");
+
+    let (idempotent, plain) = (app(run, "idempotent"), app(run, "plain"));
+    assert!(idempotent["errors"]["Produce NOT_ENOUGH_REPLICAS"].is_number() && plain["errors"]["Produce NOT_ENOUGH_REPLICAS"].is_null());
+    assert_eq!(impact(run, "idempotent", "protocol idempotent: Produce")["cause"], "protocol_fault");
+    assert!(
+        idempotent["duplicated"] == 0 && plain["duplicated"].as_u64() > Some(0),
+        "a lost acknowledgement duplicates only without idempotence"
+    );
+    assert!(plain["errors"]["Produce NOT_LEADER_OR_FOLLOWER"].is_number() && app(run, "readers")["failed_commits"].as_u64() > Some(0));
+    assert!(results.facts(&["rebootstrapped"]).iter().any(|fact| fact["group"] == "idempotent"));
+    ["idempotent", "plain"]
+        .into_iter()
+        .for_each(|name| assert_eq!(app(run, name)["acknowledged"], results.group(name)["totals"]["ok"], "{name}"));
+}
