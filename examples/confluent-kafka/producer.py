@@ -43,7 +43,7 @@ def main() -> None:
             report(name="producer_send_error", topic=topic, value=value, message=str(error))
         counter += 1
         producer.poll(0)
-        time.sleep(max(0.0, start + counter / 60 - time.monotonic()))
+        time.sleep(max(0.0, start + counter / 20 - time.monotonic()))
     producer.flush()
 
 

@@ -26,15 +26,15 @@ function report(event) {
 }
 
 /**
- * @param {string} value
- * @returns {Promise<void>} Resolves once the outcome is reported, also after an error.
+ * @param {string[]} values
+ * @returns {Promise<void>} Resolves once the outcomes are reported, also after an error.
  */
-async function send(value) {
+async function send(values) {
   try {
-    const [{ partition, baseOffset }] = await producer.send({ topic, messages: [{ key: value, value }] });
-    report({ name: "producer_send_success", topic, partition, offset: Number(baseOffset), value });
+    await producer.send({ topic, messages: values.map((value) => ({ key: value, value })) });
+    values.forEach((value) => report({ name: "producer_send_success", topic, value }));
   } catch (error) {
-    report({ name: "producer_send_error", topic, value, message: String(error) });
+    values.forEach((value) => report({ name: "producer_send_error", topic, value, message: String(error) }));
   }
 }
 
@@ -45,13 +45,13 @@ for (const signal of ["SIGTERM", "SIGINT"]) {
   process.once(signal, () => (stopping = true));
 }
 
-/** @type {Set<Promise<void>>} */
-const pending = new Set();
+const INTERVAL_MS = 1000 / 20;
 const start = performance.now();
-for (let counter = 0; !stopping; counter++) {
-  const outcome = send(String(counter)).then(() => void pending.delete(outcome));
-  pending.add(outcome);
-  await sleep(Math.max(0, start + ((counter + 1) * 1000) / 60 - performance.now()));
+for (let counter = 0; !stopping; ) {
+  const due = Math.floor((performance.now() - start) / INTERVAL_MS) + 1 - counter;
+  if (due > 0) {
+    await send(Array.from({ length: due }, () => String(counter++)));
+  }
+  await sleep(Math.max(0, start + counter * INTERVAL_MS - performance.now()));
 }
-await Promise.all(pending);
 await producer.disconnect();

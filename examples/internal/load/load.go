@@ -26,7 +26,7 @@ func FromEnvironment() Load {
 	if servers == "" || len(os.Args) != 2 {
 		log.Fatalf("usage: KAFKA_BOOTSTRAP_SERVERS=HOST:PORT,... %s TOPIC", os.Args[0])
 	}
-	rate := 60
+	rate := 20
 	if text := os.Getenv("RATE"); text != "" {
 		var err error
 		if rate, err = strconv.Atoi(text); err != nil || rate <= 0 {

@@ -9,7 +9,7 @@ import org.apache.kafka.common.serialization.StringSerializer;
 
 /** Produces numbered records with the Java client's default settings. */
 public final class ExampleProducer {
-    private static final long INTERVAL_NANOS = TimeUnit.SECONDS.toNanos(1) / 60;
+    private static final long INTERVAL_NANOS = TimeUnit.SECONDS.toNanos(1) / 20;
 
     private ExampleProducer() {}
 
