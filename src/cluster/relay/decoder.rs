@@ -107,7 +107,7 @@ impl Decoder {
         self.tap.in_flight().for_each(|call| self.observe(Observation::Unanswered(call)));
         self.observe(Observation::Closed { by_client: by == Side::Client });
         if !std::mem::replace(&mut self.is_closed, true) && by == Side::Broker {
-            self.listener.suspicion.notify_one();
+            self.listener.sentinel.recheck();
         }
     }
 

@@ -6,24 +6,20 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::io;
 use std::rc::Rc;
-use std::time::Duration;
 
 use rand_chacha::ChaCha12Rng;
 use rand_chacha::rand_core::SeedableRng;
 use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::Notify;
 use tokio::task::spawn_local;
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
 use super::connection::Connection;
 use super::decoder::Decoder;
 use super::proxy::{Shared, Source};
+use super::sentinel::Sentinel;
 use super::{BACKLOG, REST, bind, listen};
 use crate::ids::{BrokerId, HostPort};
-
-/// A refusal takes one round trip.
-const REFUSED_WITHIN: Duration = Duration::from_millis(200);
 
 /// Bounds what a cluster that keeps naming new brokers can cost.
 const ADVERTISED_MAX: usize = 1_000;
@@ -44,8 +40,7 @@ pub(super) struct Listener {
     target: HostPort,
     port: u16,
     is_bootstrap: bool,
-    /// The broker has ended or refused a connection, and may be down.
-    pub(super) suspicion: Notify,
+    pub(super) sentinel: Rc<Sentinel>,
 }
 
 impl Listeners {
@@ -81,7 +76,9 @@ impl Listeners {
 
     fn serve(self: &Rc<Self>, node: BrokerId, target: HostPort, socket: std::net::TcpListener, is_bootstrap: bool) -> io::Result<u16> {
         let port = socket.local_addr()?.port();
-        let listener = Rc::new(Listener { owner: Rc::clone(self), node, target, port, is_bootstrap, suspicion: Notify::new() });
+        let sentinel =
+            Rc::clone(self.shared.sentinels.borrow_mut().entry(target.clone()).or_insert_with(|| Sentinel::spawn(target.clone())));
+        let listener = Rc::new(Listener { owner: Rc::clone(self), node, target, port, is_bootstrap, sentinel });
         let retired = if is_bootstrap { CancellationToken::new() } else { self.retired.borrow().clone() };
         spawn_local(async move {
             retired.run_until_cancelled(listener.attend(socket)).await;
@@ -103,23 +100,12 @@ impl Listener {
             }
             let held = bind(self.port);
             sleep(REST).await;
-            while self.is_refused().await {
-                sleep(REST).await;
-            }
+            self.sentinel.until_refusing(false).await;
             listening = held.and_then(|socket| socket.listen(BACKLOG).and_then(|()| TcpListener::from_std(socket.into())));
         }
     }
 
     async fn accept_until_refused(self: &Rc<Self>, listener: TcpListener, accepted: &mut u64) {
-        let refused = async {
-            loop {
-                self.suspicion.notified().await;
-                if self.is_refused().await {
-                    return;
-                }
-                sleep(REST).await;
-            }
-        };
         let accept = async {
             loop {
                 match listener.accept().await {
@@ -131,12 +117,7 @@ impl Listener {
                 }
             }
         };
-        tokio::select! { () = refused => {}, () = accept => {} }
-    }
-
-    async fn is_refused(&self) -> bool {
-        let connected = timeout(REFUSED_WITHIN, TcpStream::connect((&*self.target.host, self.target.port))).await;
-        matches!(connected, Ok(Err(error)) if error.kind() == io::ErrorKind::ConnectionRefused)
+        tokio::select! { () = self.sentinel.until_refusing(true) => {}, () = accept => {} }
     }
 
     fn serve(self: &Rc<Self>, client: TcpStream, number: u64) {

@@ -22,6 +22,7 @@ mod pipe;
 mod proxy;
 #[cfg(test)]
 mod proxy_tests;
+mod sentinel;
 #[cfg(test)]
 mod tests;
 

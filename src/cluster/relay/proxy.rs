@@ -15,6 +15,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::connection::OfThread;
 use super::listeners::Listeners;
+use super::sentinel::Sentinel;
 use super::{Relay, listen};
 use crate::clock::{Clock, Moment};
 use crate::cluster::Cluster;
@@ -91,6 +92,7 @@ pub(super) struct Shared {
     pub(super) thread: Rc<OfThread>,
     pub(super) view: RefCell<View>,
     pub(super) connections: Cell<u64>,
+    pub(super) sentinels: RefCell<BTreeMap<HostPort, Rc<Sentinel>>>,
 }
 
 #[derive(Debug)]
@@ -124,7 +126,8 @@ impl Proxy {
             let (_sender, whole) = watch::channel(Arc::default());
             let links = config.links.clone().unwrap_or(whole);
             let thread = Rc::new(OfThread::new(clock, refused, watch::channel(BTreeSet::new()).1));
-            let shared = Shared { config, links, observer, faults, thread, view: RefCell::default(), connections: Cell::new(0) };
+            let (view, connections, sentinels) = Default::default();
+            let shared = Shared { config, links, observer, faults, thread, view, connections, sentinels };
             LocalSet::new().block_on(&runtime, end.run_until_cancelled(obey(Rc::new(shared), received)));
         };
         proxy.thread = Some(std::thread::Builder::new().name("chaos-proxy".to_owned()).spawn(work)?);

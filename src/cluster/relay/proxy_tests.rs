@@ -9,6 +9,7 @@ use kafka_protocol::messages::metadata_response::MetadataResponseBroker;
 use kafka_protocol::messages::{MetadataRequest, MetadataResponse};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
+use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
 use super::{BACKLOG, Observer, Proxy, ProxyConfig, Source, bind};
@@ -74,12 +75,16 @@ impl Bench {
         connect(self.proxy.bootstrap(Some(0)).unwrap()[0].port).await.unwrap()
     }
 
-    /// The next connection that carries a request. The proxy also connects just to see whether the server is up.
+    /// The next connection that carries a request. The proxy also keeps an idle one.
     async fn requested(&self) -> TcpStream {
+        let mut accepted = JoinSet::new();
         loop {
-            let (stream, _) = timeout(HANG, self.server.accept()).await.unwrap().unwrap();
-            if stream.peek(&mut [0]).await.is_ok_and(|count| count > 0) {
-                return stream;
+            tokio::select! {
+                connection = timeout(HANG, self.server.accept()) => {
+                    let (stream, _) = connection.unwrap().unwrap();
+                    accepted.spawn(async { stream.peek(&mut [0]).await.is_ok_and(|count| count > 0).then_some(stream) });
+                }
+                Some(stream) = accepted.join_next() => if let Some(stream) = stream.unwrap() { return stream },
             }
         }
     }
@@ -111,6 +116,28 @@ async fn a_listener_refuses_for_as_long_as_its_broker_does() {
     bench.advertised.listen(BACKLOG).unwrap();
     until_refused(port, false).await;
     assert_eq!(bench.told_port().await, port);
+}
+
+#[tokio::test]
+async fn the_first_connection_after_a_broker_dies_is_refused() {
+    let Bench { proxy, server, .. } = Bench::new().await;
+    let ports = [0, 1].map(|instance| proxy.bootstrap(Some(instance)).unwrap()[0].port);
+    let (idle, _) = timeout(HANG, server.accept()).await.unwrap().unwrap();
+    let broker_port = server.local_addr().unwrap().port();
+    drop((server, idle));
+    let _reserved = bind(broker_port);
+    // Connecting would itself show the proxy that the broker is down.
+    let is_listening = |port| std::fs::read_to_string("/proc/net/tcp").unwrap().contains(&format!(":{port:04X} 00000000:0000 0A"));
+    for port in ports {
+        let closed = async {
+            // The table is not read atomically, so one read can miss a socket.
+            while (0..3).any(|_| is_listening(port)) {
+                sleep(Duration::from_millis(10)).await;
+            }
+        };
+        timeout(HANG, closed).await.unwrap();
+        assert_eq!(connect(port).await.unwrap_err().kind(), ErrorKind::ConnectionRefused);
+    }
 }
 
 #[tokio::test]
