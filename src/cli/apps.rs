@@ -1,14 +1,15 @@
 //! The options of `run` and `compare` that add an application to a plan.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 
-use crate::plan::command::{command_app, command_topic};
+use crate::plan::command::{command_app, command_topic, extendable};
 use crate::plan::{self, Checked, PlanError, Scenario};
 
 #[derive(Debug, clap::Args)]
 pub(super) struct AppArgs {
     /// Also create this topic, with 6 partitions and up to 3 replicas; repeat for more
-    #[arg(long = "topic", value_name = "NAME")]
+    #[arg(long = "topic", value_name = "NAME", value_parser = topic_name)]
     topics: Vec<String>,
     /// Allow the plan's [[apps]] to run commands and images on this machine
     #[arg(long)]
@@ -18,21 +19,26 @@ pub(super) struct AppArgs {
     command: Vec<String>,
 }
 
+pub(super) fn topic_name(text: &str) -> Result<String, String> {
+    plan::check::words::check_name(text).map(|()| text.to_owned())
+}
+
 impl AppArgs {
     /// The plan with the additions. A command that the user has typed needs no permission, unlike one in a file.
     pub(super) fn load(&self, path: &Path) -> Result<Checked, PlanError> {
         let (name, mut text) = (path.display().to_string(), plan::text_of(path)?);
         if !self.command.is_empty() {
-            text += &command_app(&self.command);
+            text = extendable(&text, "apps") + &command_app(&self.command);
         }
         if !self.topics.is_empty() {
             // The plan itself may name the topics, so its errors count only once they are there.
             let written: toml::Table = text.parse().unwrap_or_default();
             let size = |key| written.get("cluster")?.get(key)?.as_integer()?.try_into().ok();
             let entries = written.get("topic").and_then(toml::Value::as_array).into_iter().flatten();
-            let known: Vec<&str> = entries.filter_map(|topic| topic.get("name")?.as_str()).collect();
+            let mut known: BTreeSet<&str> = entries.filter_map(|topic| topic.get("name")?.as_str()).collect();
             let brokers = size("brokers").or_else(|| size("nodes")).unwrap_or(3);
-            text.extend(self.topics.iter().filter(|topic| !known.contains(&topic.as_str())).map(|topic| command_topic(topic, brokers)));
+            text = extendable(&text, "topic");
+            text.extend(self.topics.iter().filter(|topic| known.insert(topic.as_str())).map(|topic| command_topic(topic, brokers)));
         }
         let checked = plan::parse(&name, &text)?;
         if self.allow_exec || (!self.command.is_empty() && Scenario::of(&checked.plan).apps.len() == 1) {

@@ -37,10 +37,10 @@ Applications get the address in KAFKA_BOOTSTRAP_SERVERS and through {bootstrap} 
 Ctrl-C reports the finished runs and exits with code 130.")]
 pub(super) struct Arguments {
     /// Create this topic; repeatable [default with a command: orders]
-    #[arg(long, value_name = "NAME")]
+    #[arg(long, value_name = "NAME", value_parser = super::apps::topic_name)]
     topic: Vec<String>,
     /// Create this topic and write records to it, for applications that consume; repeatable
-    #[arg(long, value_name = "NAME")]
+    #[arg(long, value_name = "NAME", value_parser = super::apps::topic_name)]
     feed: Vec<String>,
     /// Test the applications in this TOML file, which may also define topics
     #[arg(long, value_name = "FILE")]

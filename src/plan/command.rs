@@ -1,5 +1,23 @@
 //! What the command line adds to a plan: the application after `--`, and topics. It is added as text, so the stored plan is complete.
 
+/// The plan, ready for more `[[key]]` tables. TOML cannot add them to an inline list, so such a list moves to the end as tables.
+pub(crate) fn extendable(text: &str, key: &str) -> String {
+    let moved = || {
+        let entries = text.parse::<toml::Table>().ok()?.remove(key)?;
+        let syntax = super::syntax::parse(text);
+        let (name, list) = syntax.tree.get_ref().iter().find(|(name, _)| name.get_ref() == key)?;
+        let (start, end) = (name.span().start, list.span().end);
+        let is_inline = !text[..start].trim_end().ends_with("[[");
+        if !is_inline || entries.as_array()?.is_empty() || !entries.as_array()?.iter().all(toml::Value::is_table) {
+            return None;
+        }
+        // Errors in the other lines keep their line numbers.
+        let blank = "\n".repeat(text[start..end].matches('\n').count());
+        Some(format!("{}{blank}{}\n\n{}", &text[..start], &text[end..], toml::Table::from_iter([(key.to_owned(), entries)])))
+    };
+    moved().unwrap_or_else(|| text.to_owned())
+}
+
 /// Marks the table, so that suggested commands can repeat the application.
 pub(crate) const COMMAND_MARK: &str = "# The command after `--`.";
 

@@ -7,8 +7,12 @@ const APP: &str = "[[apps]]\nname = 'a'\ncommand = ['sleep', '1']\n";
 
 /// The exit code and output of a command on a plan. No container engine is reachable, so a run that would start ends with 3.
 fn outcome(command: &str, plan: &str, more: &[&str]) -> (Option<i32>, String) {
+    outcome_of_whole(command, &format!("{HEAD}{plan}"), more)
+}
+
+fn outcome_of_whole(command: &str, plan: &str, more: &[&str]) -> (Option<i32>, String) {
     let folder = tempfile::tempdir().unwrap();
-    std::fs::write(folder.path().join("p.toml"), format!("{HEAD}{plan}")).unwrap();
+    std::fs::write(folder.path().join("p.toml"), plan).unwrap();
     let engine = format!("unix://{}", folder.path().join("none.sock").display());
     let output = chaos(&[command, "p.toml"]).args(more).current_dir(folder.path()).env("DOCKER_HOST", engine).output().unwrap();
     (output.status.code(), text(&output))
@@ -38,6 +42,20 @@ fn a_dry_run_shows_the_command_without_its_secrets() {
     let (exit, output) = outcome("run", steps, &["--dry-run", "--topic", "events", "--", "sh", "it's \"so\"\n", "--password", "hunter2"]);
     assert_eq!(exit, Some(0), "{output}");
     assert!(output.contains(r#"["sh", "it's \"so\"\n", "--password", "********"]"#) && !output.contains("hunter2"), "{output}");
+}
+
+#[test]
+fn the_command_line_extends_inline_lists_and_may_repeat_a_topic() {
+    let plan = "name = 'p'\ntopic = [\n  { name = 'orders', partitions = 1, replication = 1, config = { 'retention.ms' = 9 } },\n] # one\n\
+                apps = [{ name = 'a', command = ['sleep', '1'], env = { A = 'b' } }]\n[[step]]\nat = '0s'\n\
+                add-partitions = { topic = 'events', to = 9 }\n";
+    let more = ["--dry-run", "--topic", "events", "--topic", "events", "--topic", "orders", "--", "sleep", "2"];
+    let (exit, output) = outcome_of_whole("run", plan, &more);
+    assert!(exit == Some(0) && output.contains(r#"["sleep", "1"]"#) && output.contains(r#"["sleep", "2"]"#), "{output}");
+    let (exit, output) = outcome_of_whole("run", &plan.replace("events", "other"), &more);
+    assert!(exit == Some(2) && output.contains("p.toml:8:"), "{output}");
+    let (exit, output) = outcome("run", APP, &["--dry-run", "--topic", "a b"]);
+    assert!(exit == Some(2) && output.contains("--topic") && !output.contains("p.toml"), "{output}");
 }
 
 #[test]

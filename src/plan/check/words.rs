@@ -10,15 +10,21 @@ use crate::plan::raw::At;
 
 /// A name that Kafka takes for a topic or a client, and that a folder can bear.
 pub(crate) fn name<'p>(text: &At<&'p str>, key: &str, problems: &Collector) -> Option<&'p str> {
-    let allowed = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '_' | '-');
-    let fits = (1..=NAME_BYTES_MAX).contains(&text.value.len()) && !matches!(text.value, "." | "..");
-    if fits && text.value.chars().all(allowed) {
-        return Some(text.value);
-    }
+    let Err(hint) = check_name(text.value) else { return Some(text.value) };
     let message = format!("`{key}` = {:?} is not a valid name", text.value);
-    let hint = format!("use 1 to {NAME_BYTES_MAX} ASCII letters, digits, `.`, `_` or `-`");
     problems.push(Problem::error(text.span.clone(), message).hint(hint));
     None
+}
+
+/// The error is a hint on valid names.
+pub(crate) fn check_name(text: &str) -> Result<(), String> {
+    let allowed = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '_' | '-');
+    let fits = (1..=NAME_BYTES_MAX).contains(&text.len()) && !matches!(text, "." | "..");
+    if fits && text.chars().all(allowed) {
+        Ok(())
+    } else {
+        Err(format!("use 1 to {NAME_BYTES_MAX} ASCII letters, digits, `.`, `_` or `-`"))
+    }
 }
 
 /// `leader-of(orders/0)` as its function and its partition: `("leader-of", ("orders", 0))`.
