@@ -62,5 +62,7 @@ fn stage(index: &Index, progress: &reader::Progress) -> String {
     let sent: u64 = index.producers().map(|producer| producer.sent).sum();
     let records = progress.records.load(Ordering::Relaxed);
     let (read, all) = (progress.partitions_read.load(Ordering::Relaxed), progress.partitions.load(Ordering::Relaxed));
-    format!("auditing topics: {} of about {} records, {read} of {all} partitions", grouped(records), grouped(sent))
+    // The index counts only the plan's producers, not applications.
+    let expected = if sent > 0 && sent >= records { format!(" of about {}", grouped(sent)) } else { String::new() };
+    format!("auditing topics: {}{expected} records, {read} of {all} partitions", grouped(records))
 }
