@@ -71,7 +71,12 @@ impl Apps {
             AppEvent::Offsets { partition, position, committed } => {
                 app.offsets.entry(partition).or_default().push(Offsets { at_ms, position, committed });
             }
-            AppEvent::Resumed(what) => app.resumed.push(Dated { at_ms, what }),
+            AppEvent::Resumed(what) => {
+                // The reader can catch up before the next sample.
+                let offsets = Offsets { at_ms, position: Some(what.offset), committed: what.committed };
+                app.offsets.entry(what.partition.clone()).or_default().push(offsets);
+                app.resumed.push(Dated { at_ms, what });
+            }
             AppEvent::Misrouted { instance, partition, node, leader, known_for_us } => {
                 let (all, known_since_us) = (self.misrouted.entry(fact.app.clone()).or_default(), time_us - known_for_us);
                 let is_same =

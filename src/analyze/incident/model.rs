@@ -215,7 +215,7 @@ impl Incident {
             let is_named = self.name.split([' ', '/']).skip(2).any(|word| word == impact.name);
             Self { name: if is_named { self.name.clone() } else { format!("{}: {}", impact.name, self.name) }, ..self.seen_by(impact) }
         });
-        let apps = self.apps.iter().filter(|(_, own)| own.is_of_app && own.total_pairs < self.total_pairs);
+        let apps = self.apps.iter().filter(|(_, own)| own.is_of_app && own.stalled_pairs < self.stalled_pairs);
         let apps = apps.map(|(app, own)| Self { incident: self.incident, name: format!("{app}: {}", self.name), ..own.clone() });
         (!self.is_of_group()).then(|| self.clone()).into_iter().chain(apps).chain(groups)
     }
