@@ -11,10 +11,10 @@ use tempfile::TempDir;
 use crate::program::{chaos, text};
 
 /// The directory after `chaos report`, and its `run.json`.
-fn reported(name: &str) -> (TempDir, Value) {
+pub(crate) fn reported(name: &str) -> (TempDir, Value) {
     let folder = tempfile::tempdir().unwrap();
     let mut recorded =
-        flate2::read::GzDecoder::new(File::open(format!("{}/tests/data/groups/{name}.jsonl.gz", env!("CARGO_MANIFEST_DIR"))).unwrap());
+        flate2::read::GzDecoder::new(File::open(format!("{}/tests/data/{name}.jsonl.gz", env!("CARGO_MANIFEST_DIR"))).unwrap());
     std::io::copy(&mut recorded, &mut File::create(folder.path().join("facts.jsonl")).unwrap()).unwrap();
     let summary = chaos(&["report"]).arg(folder.path()).output().unwrap();
     assert!(summary.status.success(), "{}", text(&summary));
@@ -28,7 +28,7 @@ fn list<'a>(value: &'a Value, key: &str) -> impl Iterator<Item = &'a Value> + us
 
 #[test]
 fn each_cause_is_named_under_its_step_with_a_command_that_runs() {
-    let (folder, run) = reported("causes");
+    let (folder, run) = reported("groups/causes");
     std::fs::write(folder.path().join("plan.toml"), run["plan_text"].as_str().unwrap()).unwrap();
     for (incident, name, cause, setting) in [
         ("kill member crashed/0", "crashed", "member_session_timeout", "session.timeout.ms"),
@@ -57,7 +57,7 @@ fn each_cause_is_named_under_its_step_with_a_command_that_runs() {
 
 #[test]
 fn totals_equal_the_csv_rows_and_the_incidents() {
-    let (folder, run) = reported("causes");
+    let (folder, run) = reported("groups/causes");
     let rows = |file: &str| -> Vec<BTreeMap<String, String>> {
         csv::Reader::from_path(folder.path().join(format!("group-{file}.csv"))).unwrap().deserialize().map(Result::unwrap).collect()
     };
@@ -89,7 +89,7 @@ fn totals_equal_the_csv_rows_and_the_incidents() {
 
 #[test]
 fn a_reader_of_lost_records_pauses_for_the_kill_and_not_for_the_start_after_it() {
-    let (_, run) = reported("unclean-election");
+    let (_, run) = reported("groups/unclean-election");
     assert_eq!([&run["consumer_groups"][0]["truncated"], &run["audit"]["totals"]["lost"]], [782, 782]);
     let paused = list(&run, "incidents").filter(|incident| list(incident, "consumer_groups").next().is_some());
     assert_eq!(paused.map(|incident| &incident["name"]).collect::<Vec<_>>(), ["kill broker 1"]);
@@ -98,7 +98,7 @@ fn a_reader_of_lost_records_pauses_for_the_kill_and_not_for_the_start_after_it()
 /// Two of the records that the link fault delays were due over 0.5 s before it. The topic grows from 6 to 8 partitions afterwards.
 #[test]
 fn a_fault_owns_the_pauses_of_records_that_were_already_waiting() {
-    let (_, run) = reported("slow-baseline");
+    let (_, run) = reported("groups/slow-baseline");
     let impacts = list(&run, "incidents").flat_map(|incident| list(incident, "consumer_groups").map(move |impact| (incident, impact)));
     let of_billing = impacts.filter(|(_, impact)| impact["name"] == "billing");
     let found: Vec<_> =
@@ -109,7 +109,7 @@ fn a_fault_owns_the_pauses_of_records_that_were_already_waiting() {
 /// `search/0` receives its assignment of generation 3 again, 16 s after that rebalance.
 #[test]
 fn a_repeated_assignment_does_not_lengthen_its_rebalance() {
-    let (_, run) = reported("slow-baseline");
+    let (_, run) = reported("groups/slow-baseline");
     let search = list(&run, "consumer_groups").find(|group| group["name"] == "search").unwrap();
     assert_eq!([&search["rebalances"], &search["longest_rebalance_ms"]], [3, 6_725]);
 }
