@@ -11,7 +11,7 @@ use std::io::{self, Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 use std::sync::{Arc, Barrier};
 use std::time::Duration;
 use std::{env, fs, thread};
@@ -371,12 +371,15 @@ fn fake_broker() -> HostPort {
 }
 
 fn acknowledge(stream: &mut TcpStream) -> io::Result<()> {
+    // The proxy counts a batch once per offset.
+    static NEXT_OFFSET: AtomicI64 = AtomicI64::new(0);
     stream.set_nodelay(true)?;
     loop {
         let mut frame = read_frame(stream)?;
         let header = RequestHeader::decode(&mut frame, 2).unwrap();
         let topic = ProduceRequest::decode(&mut frame, VERSION).unwrap().topic_data.remove(0);
-        let partition = PartitionProduceResponse::default().with_index(topic.partition_data[0].index);
+        let offset = NEXT_OFFSET.fetch_add(1 << 20, Ordering::Relaxed);
+        let partition = PartitionProduceResponse::default().with_index(topic.partition_data[0].index).with_base_offset(offset);
         let topic = TopicProduceResponse::default().with_name(topic.name).with_partition_responses(vec![partition]);
         let mut body = Vec::new();
         ResponseHeader::default().with_correlation_id(header.correlation_id).encode(&mut body, 1).unwrap();
