@@ -15,7 +15,7 @@ func main() {
 	writer := &kafka.Writer{
 		Addr:  kafka.TCP(records.Brokers...),
 		Topic: records.Topic,
-		// The default, RequireNone, reports success without an answer from the broker.
+		// The default, RequireNone, reports success without a response from the broker.
 		RequiredAcks: kafka.RequireAll,
 		Async:        true,
 		Completion: func(messages []kafka.Message, err error) {

@@ -23,7 +23,7 @@ fn value_hash(value: &[u8]) -> u64 {
     FxBuildHasher.hash_one(value)
 }
 
-/// What one application was told, and what it says itself.
+/// The acknowledgements that one application received, and the outcomes that it reported.
 #[derive(Debug, Default)]
 pub(crate) struct AppClaims {
     partitions: BTreeMap<TopicPartition, PartitionClaims>,
@@ -218,7 +218,7 @@ impl Apps {
             reports().filter(|(key, report)| report.is_acknowledged == is_acknowledged && copies.contains_key(key) == is_in_log).count()
                 as u64
         };
-        // Values that were deleted with the start of a log cannot be told from lost ones.
+        // Values that were deleted with the start of a log cannot be distinguished from lost ones.
         if !seen.iter().any(|(_, seen)| seen.is_trimmed) {
             audit.lost = audit.lost.max(Some(count(true, false)));
         }

@@ -221,7 +221,7 @@ mod tests {
     }
 
     #[test]
-    fn each_bug_is_told_from_its_harmless_neighbour() {
+    fn each_bug_is_distinguished_from_similar_harmless_behaviour() {
         use BugKind::*;
         let (stale, unreachable) =
             (Some((Cause::StaleClientMetadata, Why::NotRefreshed)), Some((Cause::UnreachableLeader, Why::NotReached)));

@@ -128,7 +128,7 @@ impl Proxy {
             let thread = Rc::new(OfThread::new(clock, refused, watch::channel(BTreeSet::new()).1));
             let (view, connections, sentinels) = Default::default();
             let shared = Shared { config, links, observer, faults, thread, view, connections, sentinels };
-            LocalSet::new().block_on(&runtime, end.run_until_cancelled(obey(Rc::new(shared), received)));
+            LocalSet::new().block_on(&runtime, end.run_until_cancelled(handle_commands(Rc::new(shared), received)));
         };
         proxy.thread = Some(std::thread::Builder::new().name("chaos-proxy".to_owned()).spawn(work)?);
         Ok(proxy)
@@ -175,7 +175,7 @@ impl Drop for Proxy {
     }
 }
 
-async fn obey(shared: Rc<Shared>, mut commands: mpsc::Receiver<Command>) {
+async fn handle_commands(shared: Rc<Shared>, mut commands: mpsc::Receiver<Command>) {
     let mut all = Vec::new();
     while let Some(command) = commands.recv().await {
         match command {

@@ -89,8 +89,8 @@ impl Bench {
         }
     }
 
-    /// The port at which a client is told to find the broker. The response spans many reads.
-    async fn told_port(&self) -> u16 {
+    /// The broker's port in the Metadata response that a client receives. The response spans many reads.
+    async fn advertised_port(&self) -> u16 {
         let mut client = self.client().await;
         client.write_all(&encode_request(7, &"any".into(), 12, &MetadataRequest::default()).unwrap()).await.unwrap();
         let mut server = self.requested().await;
@@ -111,11 +111,11 @@ impl Bench {
 #[tokio::test]
 async fn a_listener_refuses_for_as_long_as_its_broker_does() {
     let bench = Bench::new().await;
-    let port = bench.told_port().await;
+    let port = bench.advertised_port().await;
     until_refused(port, true).await;
     bench.advertised.listen(BACKLOG).unwrap();
     until_refused(port, false).await;
-    assert_eq!(bench.told_port().await, port);
+    assert_eq!(bench.advertised_port().await, port);
 }
 
 #[tokio::test]
@@ -144,10 +144,10 @@ async fn the_first_connection_after_a_broker_dies_is_refused() {
 async fn after_new_addresses_only_the_bootstrap_servers_remain() {
     let bench = Bench::new().await;
     bench.advertised.listen(BACKLOG).unwrap();
-    let old = bench.told_port().await;
+    let old = bench.advertised_port().await;
     bench.proxy.inject(Some(Injection { fault: Fault::NewAddresses, share: 1.0 })).unwrap();
     until_refused(old, true).await;
-    let new = bench.told_port().await;
+    let new = bench.advertised_port().await;
     assert!(new != old && connect(new).await.is_ok());
 }
 
@@ -161,5 +161,5 @@ async fn a_bad_frame_closes_only_its_connection() {
         assert_eq!(timeout(HANG, client.read_u8()).await.unwrap().unwrap_err().kind(), ErrorKind::ConnectionReset);
         assert!(bench.violations.0.lock().unwrap().pop().is_some_and(|why| why.contains(part)), "{part}");
     }
-    bench.told_port().await;
+    bench.advertised_port().await;
 }
