@@ -13,27 +13,21 @@ import (
 	"time"
 )
 
+const interval = time.Second / 20
+
 // Load is a stream of numbered records for one topic.
 type Load struct {
-	Brokers  []string
-	Topic    string
-	interval time.Duration
+	Brokers []string
+	Topic   string
 }
 
-// FromEnvironment reads the topic argument, KAFKA_BOOTSTRAP_SERVERS and RATE. It exits if one is invalid.
+// FromEnvironment reads the topic argument and KAFKA_BOOTSTRAP_SERVERS. It exits if one is missing.
 func FromEnvironment() Load {
 	servers := os.Getenv("KAFKA_BOOTSTRAP_SERVERS")
 	if servers == "" || len(os.Args) != 2 {
 		log.Fatalf("usage: KAFKA_BOOTSTRAP_SERVERS=HOST:PORT,... %s TOPIC", os.Args[0])
 	}
-	rate := 20
-	if text := os.Getenv("RATE"); text != "" {
-		var err error
-		if rate, err = strconv.Atoi(text); err != nil || rate <= 0 {
-			log.Fatalf("RATE must be a positive integer, not %q", text)
-		}
-	}
-	return Load{Brokers: strings.Split(servers, ","), Topic: os.Args[1], interval: time.Second / time.Duration(rate)}
+	return Load{Brokers: strings.Split(servers, ","), Topic: os.Args[1]}
 }
 
 // Run calls send with a decimal counter until SIGTERM or SIGINT. It catches up after a slow call, which a ticker would not.
@@ -43,7 +37,7 @@ func (l Load) Run(send func(value []byte)) {
 	due := time.Now()
 	for counter := 0; ctx.Err() == nil; counter++ {
 		send([]byte(strconv.Itoa(counter)))
-		due = due.Add(l.interval)
+		due = due.Add(interval)
 		time.Sleep(time.Until(due))
 	}
 }

@@ -265,8 +265,8 @@ impl<'a> Explainer<'a> {
             let next_change_us = changes.map(|change| change.made.earliest_us()).find(|made_us| *made_us > walk.at_us);
             walk.limit_us = next_change_us.into_iter().fold(walk.limit_us, i64::min);
             // A client can back off for long after a protocol fault. That lasts until the partition next changes.
-            let has_changed = self.layers.log.changes_of(wait.part).any(|change| change.made.earliest_us() == walk.at_us);
-            if let Some(last) = walk.segments.last().copied().filter(|last| last.reason.why == Why::Injected && !has_changed) {
+            let has_changed = || self.layers.log.changes_of(wait.part).any(|change| change.made.earliest_us() == walk.at_us);
+            if let Some(last) = walk.segments.last().copied().filter(|last| last.reason.why == Why::Injected && !has_changed()) {
                 walk.advance(last.reason, last.origin, end_us);
                 continue;
             }

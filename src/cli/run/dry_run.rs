@@ -42,9 +42,10 @@ fn text(plan: &Plan, warnings: &[String], style: Style) -> String {
     lines.extend(wrapped(&needs(plan, &forecast), WIDTH));
     part(&mut lines, "Timeline from the start of the load", time_line(plan).lines(style), style);
     part(&mut lines, "Load", load(&forecast).lines(style), style);
-    let groups = Scenario::of(plan).groups.iter().flat_map(show_groups::text).map(|line| format!("  {line}")).collect();
+    let scenario = Scenario::of(plan);
+    let groups = scenario.groups.iter().flat_map(show_groups::text).map(|line| format!("  {line}")).collect();
     part(&mut lines, "Consumer groups", groups, style);
-    let apps = Scenario::of(plan).apps.iter().flat_map(show_groups::app_text).map(|line| format!("  {line}")).collect();
+    let apps = scenario.apps.iter().flat_map(show_groups::app_text).map(|line| format!("  {line}")).collect();
     part(&mut lines, "Applications", apps, style);
     part(&mut lines, "Requesters", requesters(&forecast).lines(style), style);
     let expected = plan.expectations.iter().map(|expectation| format!("  {expectation}")).collect();

@@ -57,11 +57,12 @@ pub(super) fn check_program(spec: &AppSpec) -> Result<(), String> {
     let is_executable = |path: &Path| path.metadata().is_ok_and(|file| file.is_file() && file.permissions().mode() & 0o111 != 0);
     let path = spec.env.get("PATH").map(Into::into).or_else(|| std::env::var_os("PATH")).unwrap_or_default();
     let is_path = program.contains('/');
-    if if is_path {
+    let is_found = if is_path {
         is_executable(program.as_ref())
     } else {
         std::env::split_paths(&path).any(|directory| is_executable(&directory.join(program)))
-    } {
+    };
+    if is_found {
         return Ok(());
     }
     let hint = match () {
