@@ -1,9 +1,8 @@
 //! The options of `run` and `compare` that add an application to a plan.
 
-use std::collections::BTreeSet;
 use std::path::Path;
 
-use crate::plan::command::{command_app, command_topic, extendable};
+use crate::plan::command::{command_app, command_topic, declared_topics, extendable};
 use crate::plan::{self, Checked, PlanError, Scenario};
 
 #[derive(Debug, clap::Args)]
@@ -34,8 +33,7 @@ impl AppArgs {
             // The plan itself may name the topics, so its errors count only once they are there.
             let written: toml::Table = text.parse().unwrap_or_default();
             let size = |key| written.get("cluster")?.get(key)?.as_integer()?.try_into().ok();
-            let entries = written.get("topic").and_then(toml::Value::as_array).into_iter().flatten();
-            let mut known: BTreeSet<&str> = entries.filter_map(|topic| topic.get("name")?.as_str()).collect();
+            let mut known = declared_topics(&written);
             let brokers = size("brokers").or_else(|| size("nodes")).unwrap_or(3);
             text = extendable(&text, "topic");
             text.extend(self.topics.iter().filter(|topic| known.insert(topic.as_str())).map(|topic| command_topic(topic, brokers)));

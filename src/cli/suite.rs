@@ -13,16 +13,13 @@ use crate::plan::suite::{APPS_BYTES_MAX, AppsFile, Options, build};
 use crate::plan::{Checked, PlanError};
 use crate::report::junit::unfinished;
 use crate::report::scorecard::{Run, Scorecard};
-use crate::run::{Request, Stop};
+use crate::run::{Request, RunError, Stop, results_folder};
 use crate::ui::colour::Tone;
 use crate::ui::{Screen, Style};
 
 const NAME: &str = "suite";
 const PLAN: &str = "suite.toml";
 const RUNS_MAX: u32 = 100;
-
-/// Suites that can start in the same second without `--out`.
-const SAME_SECOND_MAX: u32 = 100;
 
 /// Arguments of `chaos suite`.
 #[derive(Debug, clap::Args)]
@@ -120,23 +117,21 @@ async fn measure(arguments: &Arguments, globals: Globals) -> anyhow::Result<Exit
         return Ok(Exit::Success);
     }
     let clock = Clock::real();
-    let folder = match &arguments.out {
-        Some(folder) => empty_folder(folder)?,
-        None => new_folder(&clock)?,
-    };
-    let path = folder.join(PLAN);
+    let out = arguments.out.as_deref();
+    let results = results_folder(out, NAME, &clock).map_err(|error| folder_error(error, out))?;
+    let (folder, path) = (results.path(), results.file(PLAN));
     write_file(&path, &text)?;
     let checked = build(&path.display().to_string(), options).map_err(PlanError::from)?;
     let mut runs = Vec::new();
-    let outcome = run_all(&checked, &folder, &mut runs, arguments, globals, &clock).await;
+    let outcome = run_all(&checked, folder, &mut runs, arguments, globals, &clock).await;
     if runs.is_empty() && outcome.is_err() {
         // Nothing was measured, so the same --out should work on the next attempt. A directory with other files stays.
-        let _ = fs::remove_file(&path).and_then(|()| fs::remove_dir(&folder));
+        let _ = fs::remove_file(&path).and_then(|()| fs::remove_dir(folder));
         return outcome.map(|_| Exit::Environment);
     }
     let missing = (1..=arguments.repeat).skip(runs.len());
     runs.extend(missing.map(Run::missing));
-    let exit = publish(&folder, &runs, arguments, globals)?;
+    let exit = publish(folder, &runs, arguments, globals)?;
     Ok(if outcome? { Exit::Interrupted } else { exit })
 }
 
@@ -199,28 +194,9 @@ fn read_apps(arguments: &Arguments) -> Result<Option<(String, String)>, UsageErr
     Ok(Some((name, text)))
 }
 
-fn empty_folder(folder: &Path) -> anyhow::Result<PathBuf> {
-    let entries = fs::create_dir_all(folder).and_then(|()| fs::read_dir(folder));
-    if entries.with_context(|| format!("cannot create {}", folder.display()))?.next().is_some() {
-        let message = format!("{} is not empty; --out needs a new or empty directory, with any --junit file outside it", folder.display());
-        return Err(UsageError(message).into());
-    }
-    Ok(folder.to_owned())
-}
-
-fn new_folder(clock: &Clock) -> anyhow::Result<PathBuf> {
-    let root = Path::new("results");
-    fs::create_dir_all(root).context("cannot create the directory `results`; choose another with --out")?;
-    let name = format!("{}-{NAME}", jiff::Timestamp::try_from(clock.wall_time_of(clock.now()))?.strftime("%Y-%m-%dT%H-%M-%SZ"));
-    for attempt in 1..=SAME_SECOND_MAX {
-        let folder = root.join(if attempt == 1 { name.clone() } else { format!("{name}-{attempt}") });
-        match fs::create_dir(&folder) {
-            Ok(()) => return Ok(folder),
-            Err(error) if error.kind() == ErrorKind::AlreadyExists => {}
-            Err(error) => return Err(error).with_context(|| format!("cannot create {}", folder.display())),
-        }
-    }
-    anyhow::bail!("results/{name} already exists; choose another directory with --out")
+fn folder_error(error: RunError, out: Option<&Path>) -> anyhow::Error {
+    let Some(out) = out.filter(|_| error.is_request_fault()) else { return error.into() };
+    UsageError(format!("{} is not empty; --out needs a new or empty directory, with any --junit file outside it", out.display())).into()
 }
 
 fn recorded_runs(folder: &Path) -> anyhow::Result<Vec<Run>> {

@@ -1,5 +1,7 @@
 //! What the command line adds to a plan: the application after `--`, and topics. It is added as text, so the stored plan is complete.
 
+use std::collections::BTreeSet;
+
 /// The plan, ready for more `[[key]]` tables. TOML cannot add them to an inline list, so such a list moves to the end as tables.
 pub(crate) fn extendable(text: &str, key: &str) -> String {
     let moved = || {
@@ -7,8 +9,7 @@ pub(crate) fn extendable(text: &str, key: &str) -> String {
         let syntax = super::syntax::parse(text);
         let (name, list) = syntax.tree.get_ref().iter().find(|(name, _)| name.get_ref() == key)?;
         let (start, end) = (name.span().start, list.span().end);
-        let is_inline = !text[..start].trim_end().ends_with("[[");
-        if !is_inline || entries.as_array()?.is_empty() || !entries.as_array()?.iter().all(toml::Value::is_table) {
+        if has_array_header(text, start) || entries.as_array()?.is_empty() || !entries.as_array()?.iter().all(toml::Value::is_table) {
             return None;
         }
         // Errors in the other lines keep their line numbers.
@@ -29,9 +30,25 @@ pub(crate) fn command_app(command: &[String]) -> String {
 /// Marks the tables of `--topic`.
 pub(crate) const TOPIC_MARK: &str = "# From --topic.";
 
-/// A `[[topic]]` table that survives the loss of one broker, if there are enough of them.
+/// The table of one `--topic`, to be appended to a plan.
 pub(crate) fn command_topic(name: &str, brokers: usize) -> String {
+    format!("\n\n{TOPIC_MARK}\n{}", topic_table(name, brokers))
+}
+
+/// A `[[topic]]` table that survives the loss of one broker, if there are enough of them.
+pub(super) fn topic_table(name: &str, brokers: usize) -> String {
     let (name, replicas) = (toml::Value::from(name), brokers.min(3));
     let config = format!("config = {{ \"min.insync.replicas\" = {} }}", replicas.saturating_sub(1).max(1));
-    format!("\n\n{TOPIC_MARK}\n[[topic]]\nname = {name}\npartitions = 6\nreplication = {replicas}\n{config}\n")
+    format!("[[topic]]\nname = {name}\npartitions = 6\nreplication = {replicas}\n{config}\n")
+}
+
+/// The names of the `[[topic]]` tables of an unchecked plan.
+pub(crate) fn declared_topics(written: &toml::Table) -> BTreeSet<&str> {
+    let topics = written.get("topic").and_then(toml::Value::as_array).into_iter().flatten();
+    topics.filter_map(|topic| topic.get("name")?.as_str()).collect()
+}
+
+/// Whether the key that starts at this byte is written as `[[key]]`.
+pub(super) fn has_array_header(text: &str, key_start: usize) -> bool {
+    text.get(..key_start).is_some_and(|before| before.trim_end().ends_with("[["))
 }

@@ -39,7 +39,6 @@ use sha2::{Digest, Sha256};
 
 use crate::ids::HostPort;
 
-pub(crate) use command::command_app;
 pub use diagnostic::Problems;
 pub use problem::{Problem, Severity};
 pub(crate) use scenario::Scenario;

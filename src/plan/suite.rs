@@ -2,10 +2,12 @@
 //!
 //! `report::scorecard` recognises the faults by the order of their actions, so the two modules change together. Called by `cli`.
 
+use std::collections::BTreeSet;
 use std::ops::Range;
 
 use toml::de::{DeTable, DeValue};
 
+use super::command::{command_app, declared_topics, has_array_header, topic_table};
 use super::problem::{Problem, Severity};
 use super::{Checked, Problems, secret, syntax};
 
@@ -46,8 +48,8 @@ pub(crate) struct AppsFile<'a> {
 /// If the options or the file are invalid. Problems in the file refer to its own lines.
 pub(crate) fn build(path: &str, options: Options<'_>) -> Result<Checked, Problems> {
     let tables = options.apps.map(checked_tables).transpose()?.unwrap_or_default();
-    let head = head(options, &declared_topics(&tables));
-    let app = if options.command.is_empty() { String::new() } else { super::command_app(options.command) };
+    let head = head(options, &declared_topics(&tables.parse().unwrap_or_default()));
+    let app = if options.command.is_empty() { String::new() } else { command_app(options.command) };
     let parse = |topics: &[String]| {
         super::parse(path, &format!("{head}{tables}{}{app}", steps(topics))).map_err(|problems| {
             let in_file = options.apps.and_then(|file| relocated(&problems, head.len()..head.len() + tables.len(), file.path, &tables));
@@ -71,12 +73,11 @@ fn misplaced(root: &DeTable<'_>, text: &str) -> Vec<Problem> {
     let (mut problems, mut has_apps) = (Vec::new(), false);
     for (key, value) in root {
         let name: &str = key.get_ref();
-        let has_header = text.get(..key.span().start).is_some_and(|before| before.trim_end().ends_with("[["));
         has_apps |= name == "apps";
         if !matches!(name, "apps" | "topic") {
             let problem = Problem::error(key.span(), format!("`{name}` is not allowed in an --apps file"));
             problems.push(problem.hint("the file may contain only `[[apps]]` and `[[topic]]` tables; use `chaos run` for a full plan"));
-        } else if !has_header || !matches!(value.get_ref(), DeValue::Array(_)) {
+        } else if !has_array_header(text, key.span().start) || !matches!(value.get_ref(), DeValue::Array(_)) {
             problems.push(Problem::error(key.span(), format!("`{name}` must be written as `[[{name}]]` tables")));
         }
     }
@@ -97,14 +98,8 @@ fn relocated(problems: &Problems, range: Range<usize>, path: &str, text: &str) -
     list.iter().any(|problem| problem.severity == Severity::Error).then(|| Problems::new(path, text, list))
 }
 
-fn declared_topics(tables: &str) -> Vec<String> {
-    let root: toml::Table = toml::from_str(tables).unwrap_or_default();
-    let topics = root.get("topic").and_then(toml::Value::as_array).into_iter().flatten();
-    topics.filter_map(|topic| topic.get("name")?.as_str().map(str::to_owned)).collect()
-}
-
 /// Everything before the user's tables. Topics in `declared` are left to those tables.
-fn head(options: Options<'_>, declared: &[String]) -> String {
+fn head(options: Options<'_>, declared: &BTreeSet<&str>) -> String {
     let seed = options.seed.unwrap_or(1);
     let kafka = options.kafka.map(|version| format!("kafka = {}\n", quoted(version))).unwrap_or_default();
     let mut text = format!(
@@ -127,9 +122,8 @@ recovery = "40s"
     let needs_default = !options.command.is_empty() && options.topics.is_empty() && options.feeds.is_empty();
     let named = options.topics.iter().chain(options.feeds).map(String::as_str);
     for name in distinct(named.chain(needs_default.then_some(DEFAULT_TOPIC)).chain([REFERENCE_TOPIC])) {
-        if !declared.iter().any(|topic| topic == name) {
-            text += &format!("\n[[topic]]\nname = {}\n", quoted(name));
-            text += "partitions = 6\nreplication = 3\nconfig = { \"min.insync.replicas\" = 2 }\n";
+        if !declared.contains(name) {
+            text += &format!("\n{}", topic_table(name, 3));
         }
     }
     text += &producers("reference", &[REFERENCE_TOPIC]);
@@ -180,7 +174,7 @@ fn steps(topics: &[String]) -> String {
 }
 
 fn distinct<'a>(names: impl Iterator<Item = &'a str>) -> Vec<&'a str> {
-    let mut seen = std::collections::BTreeSet::new();
+    let mut seen = BTreeSet::new();
     names.filter(|name| seen.insert(*name)).collect()
 }
 

@@ -109,6 +109,14 @@ pub(super) enum Source<'a> {
     Lent(Arc<dyn Deployment>),
 }
 
+/// The directory of `--out`, which must be empty, or else a new one in `results`.
+pub(crate) fn results_folder(out: Option<&std::path::Path>, name: &str, clock: &Clock) -> Result<RunFolder, RunError> {
+    Ok(match out {
+        Some(path) => RunFolder::exactly(path)?,
+        None => RunFolder::create("results".as_ref(), clock.wall_time_of(clock.now()), name)?,
+    })
+}
+
 /// [`run`] on any runtime: `source` takes the place of [`Request::lent`].
 pub(super) async fn run_on(source: Source<'_>, request: &Request, screen: &Screen, clock: &Clock, stop: &Stop) -> Result<Ended, RunError> {
     permission::check(&request.plan)?;
@@ -130,10 +138,7 @@ pub(super) async fn run_on(source: Source<'_>, request: &Request, screen: &Scree
             screen.note(Tone::Warning, &format!("the metrics endpoint has no authentication; anyone who can reach {address} can read it"));
         }
     }
-    let folder = match &request.out {
-        Some(path) => RunFolder::exactly(path)?,
-        None => RunFolder::create("results".as_ref(), clock.wall_time_of(clock.now()), &request.plan.name)?,
-    };
+    let folder = results_folder(request.out.as_deref(), &request.plan.name, clock)?;
     stop.catch_panics();
     let id = RunId::fresh(clock);
     let run = Run { source, request, screen, clock, stop, workloads, warnings, metrics, folder, id, is_healed: AtomicBool::new(true) };

@@ -34,6 +34,7 @@ mod steps;
 mod stop;
 mod topics;
 
+pub(crate) use conductor::results_folder;
 pub use conductor::{Ended, Request, run};
 pub use error::RunError;
 pub use intake::Taken;

@@ -2,14 +2,18 @@
 
 use std::hash::BuildHasher;
 
+use bytes::Buf;
 use rustc_hash::FxBuildHasher;
 
 use super::batch::{HEADER_BYTES, at};
 
 /// The base offset and the length, which the length does not count.
-const PREFIX_BYTES: usize = 12;
-const MAGIC_AT: usize = 16;
-const CONTROL_BIT: i16 = 1 << 5;
+pub(super) const PREFIX_BYTES: usize = 12;
+pub(super) const MAGIC_AT: usize = 16;
+/// The only format that is read.
+pub(super) const MAGIC: u8 = 2;
+/// The batch holds control records.
+pub(super) const CONTROL_BIT: i16 = 1 << 5;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct BatchHeader {
@@ -23,13 +27,9 @@ pub(crate) struct BatchHeader {
     pub(crate) fingerprint: u64,
 }
 
-fn field<const BYTES: usize>(header: &[u8], at: usize) -> [u8; BYTES] {
-    std::array::from_fn(|index| header[at + index])
-}
-
 /// Identifies a batch by fields that a broker never changes. The checksum is not among them: brokers correct the maximum timestamp.
 pub(super) fn fingerprint(header: &[u8]) -> u64 {
-    let is_idempotent = i64::from_be_bytes(field(header, at::PRODUCER_ID)) >= 0;
+    let is_idempotent = i64_at(header, at::PRODUCER_ID) >= 0;
     let identity = if is_idempotent { at::PRODUCER_ID..at::RECORD_COUNT } else { at::BASE_TIMESTAMP..at::MAX_TIMESTAMP };
     FxBuildHasher.hash_one((&header[identity], &header[at::RECORD_COUNT..HEADER_BYTES]))
 }
@@ -37,17 +37,29 @@ pub(super) fn fingerprint(header: &[u8]) -> u64 {
 /// The complete batches at the start of `log`.
 pub(crate) fn headers(mut log: &[u8]) -> impl Iterator<Item = BatchHeader> {
     std::iter::from_fn(move || {
-        let header = log.get(..HEADER_BYTES).filter(|header| header[MAGIC_AT] == 2)?;
-        let bytes = PREFIX_BYTES + usize::try_from(i32::from_be_bytes(field(header, at::LENGTH))).ok()?;
+        let header = log.get(..HEADER_BYTES).filter(|header| header[MAGIC_AT] == MAGIC)?;
+        let bytes = PREFIX_BYTES + usize::try_from(i32_at(header, at::LENGTH)).ok()?;
         log = log.get(bytes..).filter(|_| bytes >= HEADER_BYTES)?;
-        let is_control = i16::from_be_bytes(field(header, at::ATTRIBUTES)) & CONTROL_BIT != 0;
-        let last_delta = i32::from_be_bytes(field(header, at::LAST_OFFSET_DELTA));
+        let is_control = i16_at(header, at::ATTRIBUTES) & CONTROL_BIT != 0;
+        let last_delta = i32_at(header, at::LAST_OFFSET_DELTA);
         Some(BatchHeader {
             bytes,
-            next_offset: i64::from_be_bytes(field(header, 0)).saturating_add(i64::from(last_delta) + 1),
-            records: if is_control { 0 } else { u32::try_from(i32::from_be_bytes(field(header, at::RECORD_COUNT))).ok()? },
-            timestamp_ms: i64::from_be_bytes(field(header, at::BASE_TIMESTAMP)),
+            next_offset: i64_at(header, 0).saturating_add(i64::from(last_delta) + 1),
+            records: if is_control { 0 } else { u32::try_from(i32_at(header, at::RECORD_COUNT)).ok()? },
+            timestamp_ms: i64_at(header, at::BASE_TIMESTAMP),
             fingerprint: fingerprint(header),
         })
     })
+}
+
+pub(super) fn i16_at(bytes: &[u8], at: usize) -> i16 {
+    (&bytes[at..]).get_i16()
+}
+
+pub(super) fn i32_at(bytes: &[u8], at: usize) -> i32 {
+    (&bytes[at..]).get_i32()
+}
+
+pub(super) fn i64_at(bytes: &[u8], at: usize) -> i64 {
+    (&bytes[at..]).get_i64()
 }

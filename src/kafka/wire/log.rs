@@ -9,20 +9,15 @@ use bytes::{Buf, Bytes};
 use crate::kafka::wire::batch::{HEADER_BYTES, at};
 use crate::kafka::wire::compression::decompress;
 use crate::kafka::wire::frame::FRAME_BYTES_MAX;
+use crate::kafka::wire::header::{CONTROL_BIT, MAGIC, MAGIC_AT, PREFIX_BYTES, fingerprint, i16_at, i32_at, i64_at};
 
-/// Bytes of a batch's base offset and length.
-const PREFIX_BYTES: usize = 12;
-/// The only format that is read.
-const MAGIC: u8 = 2;
 /// Most bytes that may come out of one compressed batch: hundreds of times what brokers take by default (`message.max.bytes`).
 const UNPACKED_BYTES_MAX: usize = 256 << 20;
 /// Which of the attributes' bits name the codec.
 const CODEC_BITS: i16 = 0b111;
 /// The timestamps are those of the append, not of the records.
 const LOG_APPEND_TIME_BIT: i16 = 1 << 3;
-/// The batch holds control records.
 const TRANSACTIONAL_BIT: i16 = 1 << 4;
-const CONTROL_BIT: i16 = 1 << 5;
 
 /// What is wrong with a log's bytes.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -176,7 +171,7 @@ fn next_packed(log: &mut Bytes) -> Result<Option<(LogBatch, i16)>, LogError> {
         leader_epoch: i32_at(&header, PREFIX_BYTES),
         is_control: attributes & CONTROL_BIT != 0,
         transaction_of: (attributes & TRANSACTIONAL_BIT != 0).then(|| i64_at(&header, at::PRODUCER_ID)),
-        fingerprint: super::header::fingerprint(&header),
+        fingerprint: fingerprint(&header),
         append_time_ms: (attributes & LOG_APPEND_TIME_BIT != 0).then(|| i64_at(&header, at::MAX_TIMESTAMP)),
         base_timestamp_ms: i64_at(&header, at::BASE_TIMESTAMP),
         record_count: records,
@@ -186,7 +181,7 @@ fn next_packed(log: &mut Bytes) -> Result<Option<(LogBatch, i16)>, LogError> {
 }
 
 fn check(offset: i64, header: &[u8], records: &[u8]) -> Result<(), LogError> {
-    let magic = header[PREFIX_BYTES + 4];
+    let magic = header[MAGIC_AT];
     if magic != MAGIC {
         return Err(LogError::Magic { offset, magic });
     }
@@ -266,18 +261,6 @@ impl LogBatch {
     fn malformed(&self, what: &'static str) -> LogError {
         LogError::Record { offset: self.base_offset, what }
     }
-}
-
-fn i16_at(bytes: &[u8], at: usize) -> i16 {
-    (&bytes[at..]).get_i16()
-}
-
-fn i32_at(bytes: &[u8], at: usize) -> i32 {
-    (&bytes[at..]).get_i32()
-}
-
-fn i64_at(bytes: &[u8], at: usize) -> i64 {
-    (&bytes[at..]).get_i64()
 }
 
 #[cfg(test)]

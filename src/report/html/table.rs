@@ -39,7 +39,7 @@ impl Look {
 /// A table; nothing without rows.
 pub(crate) fn table(titled: &Titled, look: Look) -> Markup {
     let Titled { title, table, notes } = titled;
-    let columns: Vec<usize> = (0..table.columns().len()).filter(|at| table.rows().iter().any(|row| !row[*at].is_empty())).collect();
+    let columns = table.used_columns();
     let left_out = table.rows().len().saturating_sub(ROWS_MAX);
     let class = |at: usize| if table.columns()[at].1 == Align::Left { "text" } else { "number" };
     html! {

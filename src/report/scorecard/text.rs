@@ -61,7 +61,7 @@ fn paragraph(text: &str) -> Vec<String> {
 
 /// Leaves out empty columns, as the other formats do.
 fn markdown_table(table: &Table) -> String {
-    let used: Vec<usize> = (0..table.columns().len()).filter(|at| table.rows().iter().any(|row| !row[*at].is_empty())).collect();
+    let used = table.used_columns();
     let header: Vec<&str> = used.iter().map(|at| &*table.columns()[*at].0).collect();
     let rows: Vec<Vec<String>> = table.rows().iter().map(|row| used.iter().map(|at| row[*at].clone()).collect()).collect();
     markdown::table(&header, &rows)

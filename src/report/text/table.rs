@@ -81,6 +81,11 @@ impl Table {
         &self.rows
     }
 
+    /// The positions of the columns in which some row has a value.
+    pub(crate) fn used_columns(&self) -> Vec<usize> {
+        (0..self.columns.len()).filter(|at| self.rows.iter().any(|row| !row[*at].is_empty())).collect()
+    }
+
     /// The table's lines, header first; nothing without rows.
     pub(crate) fn lines(&self, style: Style) -> Vec<String> {
         if self.rows.is_empty() {
