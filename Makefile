@@ -36,8 +36,8 @@ export PROPTEST_RNG_SEED ?= 1
 endif
 # Tests named as_root_* need mounts and namespaces. CI always runs them; elsewhere only root does.
 SKIP_ROOT := $(if $(or $(CI),$(filter 0,$(shell id -u))),,--skip as_root_)
-# "make test" compiles the library once, optimised, for all integration tests.
-OPTIMISED := RUSTC_WORKSPACE_WRAPPER='$(CURDIR)/scripts/optimise-library'
+# "make test" compiles the library once, optimised, for all integration tests. With CLIPPY=1, that compilation also runs clippy.
+OPTIMISED := RUSTC_WORKSPACE_WRAPPER='$(CURDIR)/scripts/$(if $(CLIPPY),clippy-and-compile,optimise-library)'
 # A thread for each test: live tests queue for the machine themselves.
 LIVE := $(OPTIMISED) cargo test $(LOCKED) --all-features --test live -- --test-threads 64 $(SKIP_ROOT)
 TARGET := $(or $(CARGO_TARGET_DIR),target)
@@ -47,7 +47,7 @@ BENCH := $(TARGET)/release/examples/bench
 RESULTS_REPEAT ?= 6
 RESULTS_WORK ?= $(TARGET)/results
 
-BASH_SCRIPTS := scripts/optimise-library .ci/run scripts/setup images/kafka/build clients/java/build examples/build
+BASH_SCRIPTS := scripts/optimise-library scripts/clippy-and-compile .ci/run scripts/setup images/kafka/build clients/java/build examples/build
 SH_SCRIPTS := clients/java/run $(addprefix images/kafka/root/, etc/kafka/docker/run \
   $(addprefix opt/kafka/bin/, kafka-run-class.sh log-options make-class-archive tool))
 
@@ -72,7 +72,7 @@ test-live: live-setup ## run the part of "make test" that starts brokers
 	$(LIVE) --skip full:: $(ONLY)
 
 .PHONY: test-full
-test-full: test ## run "make test", then "make test-long"
+test-full: lint test ## run "make lint", "make test" and "make test-long"
 	$(MAKE) --no-print-directory test-long
 
 .PHONY: test-long
@@ -84,7 +84,7 @@ test-long: live-setup ## test every shipped plan and older Kafka versions; run t
 
 .PHONY: test-build
 test-build: c-toolchain
-	$(OPTIMISED) cargo test $(LOCKED) --all-features --no-run
+	$(OPTIMISED) cargo test $(LOCKED) --all-features --no-run --lib --bins --test '*' --bench '*' --examples
 
 .PHONY: live-setup
 live-setup:
@@ -193,12 +193,16 @@ fuzz: c-toolchain ## fuzz the response decoders and the proxy, each for FUZZ_SEC
 	done
 
 .PHONY: lint
-lint: c-toolchain ## run rustfmt, clippy, rustdoc and shellcheck
-	cargo fmt --check
+lint: lint-format c-toolchain ## run rustfmt, shellcheck, clippy with and without features, and rustdoc
 	cargo clippy $(LOCKED) --all-features --all-targets -- -D warnings
 	cargo clippy $(LOCKED) --all-features --test live --bench observers --bench members -- -D warnings
 	cargo clippy $(LOCKED) --no-default-features --examples -- -D warnings
 	RUSTDOCFLAGS='-D warnings' cargo doc $(LOCKED) --all-features --lib --no-deps --quiet
+
+.PHONY: lint-format
+lint-format:
+	cargo fmt --check
+	rustfmt --check --edition 2024 fuzz/fuzz_targets/*.rs
 	@for script in $(BASH_SCRIPTS); do bash -n $$script || exit 1; done
 	@for script in $(SH_SCRIPTS); do sh -n $$script || exit 1; done
 	@if command -v shellcheck >/dev/null; then shellcheck $(BASH_SCRIPTS) $(SH_SCRIPTS); \

@@ -28,6 +28,13 @@ jobs:
       # As root: the set-up installs packages, and two tests need mounts and namespaces.
       - run: sudo -E env "PATH=$PATH" .ci/run
 
+  lint:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v5
+      - run: make lint
+
   compat:
     runs-on: ubuntu-24.04
     timeout-minutes: 45
