@@ -1,6 +1,6 @@
-//! The README's demo, as shipped.
+//! The README's demo, with one JVM option that saves CPU time. `full::shipped` runs it unchanged.
 
-use crate::plans::shipped;
+use crate::plans::{QUICK_JIT, shipped, with_broker_defaults};
 use crate::program::{chaos, left_of, run_plan, text};
 use crate::{audit, kill, support};
 
@@ -10,7 +10,10 @@ async fn the_demo_passes_and_every_kill_stalls_all_pairs_until_the_broker_is_fen
     let doctor = chaos(&["doctor"]).output().unwrap();
     assert!(doctor.status.success(), "{}", text(&doctor));
 
-    let results = run_plan(&shipped("rolling-restart"), &[]);
+    let folder = tempfile::tempdir().unwrap();
+    let (plan, demo) = (folder.path().join("demo.toml"), std::fs::read_to_string(shipped("rolling-restart")).unwrap());
+    std::fs::write(&plan, with_broker_defaults(&demo, &[QUICK_JIT])).unwrap();
+    let results = run_plan(&plan, &[]);
     results.assert_passed();
     results.assert_all_acknowledged("steady");
     audit::nothing_is_lost(&results);

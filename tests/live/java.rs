@@ -61,25 +61,25 @@ pub(crate) fn assert_counted(results: &Results) {
     assert!(process["cpu_seconds"].as_f64().unwrap() > 0.5 && process["rss_bytes_max"].as_u64().unwrap() > 50 << 20, "{process}");
 }
 
-#[tokio::test]
-async fn a_chaos_that_is_killed_takes_its_jvm_along_also_beside_a_kept_cluster() {
-    let _turn = support::turn(2).await;
-    let folder = tempfile::tempdir().unwrap();
-    let (mut command, out) = run_command(folder.path(), &plan("rate = \"max\""));
-    let mut running = Running::of(command.arg("--keep"));
-    running.wait_for("steady: ");
-    let run = run_json(&out);
-    let kept = Kept(run["run_id"].as_str().unwrap().to_owned());
-    let clients = format!("chaos-{}-clients-java", kept.0);
-    assert!(left_of(&run).contains(&clients));
-    running.signal("KILL");
-    running.end();
-    support::until("the clients' container is gone", || !left_of(&run).contains(&clients)).await;
-    assert!(!left_of(&run).is_empty(), "the cluster is kept");
-}
-
 mod full {
     use super::*;
+
+    #[tokio::test]
+    async fn a_chaos_that_is_killed_takes_its_jvm_along_also_beside_a_kept_cluster() {
+        let _turn = support::turn(2).await;
+        let folder = tempfile::tempdir().unwrap();
+        let (mut command, out) = run_command(folder.path(), &plan("rate = \"max\""));
+        let mut running = Running::of(command.arg("--keep"));
+        running.wait_for("steady: ");
+        let run = run_json(&out);
+        let kept = Kept(run["run_id"].as_str().unwrap().to_owned());
+        let clients = format!("chaos-{}-clients-java", kept.0);
+        assert!(left_of(&run).contains(&clients));
+        running.signal("KILL");
+        running.end();
+        support::until("the clients' container is gone", || !left_of(&run).contains(&clients)).await;
+        assert!(!left_of(&run).is_empty(), "the cluster is kept");
+    }
 
     #[tokio::test]
     async fn no_container_of_it_outlives_an_interruption_or_its_own_death() {

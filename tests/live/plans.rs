@@ -2,10 +2,12 @@
 
 use std::path::{Path, PathBuf};
 
+/// Becomes `KAFKA_OPTS`. In a broker's first minute the optimising JIT compiler costs more CPU time than it saves.
+pub(crate) const QUICK_JIT: (&str, &str) = ("opts", "-XX:TieredStopAtLevel=1");
+
 /// Broker settings of every test cluster, unless its plan sets them. Shipped plans run without them.
 pub(crate) const LIGHT_BROKER: [(&str, &str); 5] = [
-    // Becomes `KAFKA_OPTS`. In a broker's first minute the optimising JIT compiler costs more CPU time than it saves.
-    ("opts", "-XX:TieredStopAtLevel=1"),
+    QUICK_JIT,
     ("log.cleaner.dedupe.buffer.size", "2097152"),
     ("offsets.topic.num.partitions", "1"),
     ("broker.session.timeout.ms", "5000"),
@@ -14,8 +16,13 @@ pub(crate) const LIGHT_BROKER: [(&str, &str); 5] = [
 
 /// The plan with [`LIGHT_BROKER`] added to its cluster.
 pub(crate) fn light(text: &str) -> String {
+    with_broker_defaults(text, &LIGHT_BROKER)
+}
+
+/// The plan with these broker settings, unless it has its own.
+pub(crate) fn with_broker_defaults(text: &str, settings: &[(&str, &str)]) -> String {
     let mut plan: toml_edit::DocumentMut = text.parse().unwrap();
-    for (name, value) in LIGHT_BROKER {
+    for &(name, value) in settings {
         plan["cluster"]["config"][name].or_insert(toml_edit::value(value));
     }
     plan.to_string()

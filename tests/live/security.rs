@@ -61,9 +61,13 @@ pub(crate) async fn scram(mechanism: &str) {
     refusals::of_either(&run_and_trace(&format!("protocol = \"SASL_SSL\"\nmechanism = \"{mechanism}\""), "", false).await).await;
 }
 
-/// `nowhere` runs with SCRAM-SHA-512.
-#[tokio::test(flavor = "multi_thread")]
-async fn scram_sha_256() {
-    let _turn = support::turn(1).await;
-    scram("SCRAM-SHA-256").await;
+mod full {
+    use super::*;
+
+    /// `make test` covers SCRAM in `nowhere` and `apps`.
+    #[tokio::test(flavor = "multi_thread")]
+    async fn scram_sha_256() {
+        let _turn = support::turn(1).await;
+        scram("SCRAM-SHA-256").await;
+    }
 }

@@ -28,32 +28,6 @@ const LEADER: BrokerId = BrokerId(2);
 const OTHER: BrokerId = BrokerId(1);
 const CONTROLLER: BrokerId = BrokerId(3);
 
-#[tokio::test(flavor = "multi_thread")]
-async fn links_are_hurt_and_healed() {
-    let _turn = support::turn(3).await;
-    let spec = ClusterSpec {
-        links: LinkNeeds { nodes: true, clients: true },
-        ..cluster_spec(KAFKA, Layout::Dedicated { brokers: 2, controllers: 1 })
-    };
-    let options = UpOptions { request_log: true, ..up_options() };
-    let cluster = DockerCluster::up(&spec, &run_id("links"), &options).await.unwrap();
-    crate::priority::raise_cluster(&cluster);
-    let admin = Admin::new(cluster.bootstrap(), "test-admin", Clock::real());
-    let placement = Placement::Assigned(vec![vec![LEADER, OTHER]]);
-    admin.create_topics(&[NewTopic { name: "orders".into(), placement, config: [].into() }]).await.unwrap();
-    support::until_served(&cluster, &"orders".into(), 1).await;
-
-    a_dedicated_controller_is_no_broker(&cluster).await;
-    clients_come_through_the_relay(&cluster, cluster.relay().unwrap()).await;
-    requesters_are_counted_as_the_brokers_count_them(&cluster).await;
-    a_broker_that_is_cut_off_from_the_controller_believes_its_old_view(&cluster, &admin).await;
-    a_kill_closes_relayed_connections_like_direct_ones(&cluster).await;
-    down(&cluster).await;
-    // A second time changes nothing.
-    cluster.down().await.unwrap();
-    assert_eq!(cluster.state(LEADER).await.unwrap(), NodeState::Absent);
-}
-
 async fn a_dedicated_controller_is_no_broker(cluster: &DockerCluster) {
     let (controller, brokers) = cluster.nodes().split_last().unwrap();
     assert_eq!(cluster.bootstrap().len(), 2);
@@ -223,4 +197,34 @@ async fn view_until(admin: &Admin, broker: HostPort, topics: &[TopicName], is_so
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
     panic!("not within 60 s");
+}
+
+mod full {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn links_are_hurt_and_healed() {
+        let _turn = support::turn(3).await;
+        let spec = ClusterSpec {
+            links: LinkNeeds { nodes: true, clients: true },
+            ..cluster_spec(KAFKA, Layout::Dedicated { brokers: 2, controllers: 1 })
+        };
+        let options = UpOptions { request_log: true, ..up_options() };
+        let cluster = DockerCluster::up(&spec, &run_id("links"), &options).await.unwrap();
+        crate::priority::raise_cluster(&cluster);
+        let admin = Admin::new(cluster.bootstrap(), "test-admin", Clock::real());
+        let placement = Placement::Assigned(vec![vec![LEADER, OTHER]]);
+        admin.create_topics(&[NewTopic { name: "orders".into(), placement, config: [].into() }]).await.unwrap();
+        support::until_served(&cluster, &"orders".into(), 1).await;
+
+        a_dedicated_controller_is_no_broker(&cluster).await;
+        clients_come_through_the_relay(&cluster, cluster.relay().unwrap()).await;
+        requesters_are_counted_as_the_brokers_count_them(&cluster).await;
+        a_broker_that_is_cut_off_from_the_controller_believes_its_old_view(&cluster, &admin).await;
+        a_kill_closes_relayed_connections_like_direct_ones(&cluster).await;
+        down(&cluster).await;
+        // A second time changes nothing.
+        cluster.down().await.unwrap();
+        assert_eq!(cluster.state(LEADER).await.unwrap(), NodeState::Absent);
+    }
 }

@@ -14,49 +14,6 @@ use super::{ONE_NODE, THREE_NODES, assert_nothing_left, ended};
 use crate::program::{Kept, chaos};
 use crate::support::{self, KAFKA, cluster_spec, run_id, up_options};
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_node_goes_through_its_states_and_a_panic_removes_it() {
-    let _turn = support::turn(1).await;
-    let (run, options) = (run_id("states"), UpOptions { request_log: true, ..up_options() });
-    let cluster = DockerCluster::up(&cluster_spec(KAFKA, ONE_NODE), &run, &options).await.unwrap();
-    let node = BrokerId(1);
-
-    cluster.pause(node).await.unwrap();
-    assert_eq!(cluster.state(node).await.unwrap(), NodeState::Paused);
-    assert!(cluster.pause(node).await.is_err(), "a second pause changes nothing");
-    assert!(cluster.start(node).await.is_err(), "paused is not ended");
-    cluster.unpause(node).await.unwrap();
-    assert_eq!(cluster.state(node).await.unwrap(), NodeState::Running);
-    assert!(cluster.start(node).await.is_err(), "it is already running");
-
-    // Also a paused node dies at once.
-    cluster.pause(node).await.unwrap();
-    cluster.kill(node).await.unwrap();
-    assert_eq!(ended(&cluster, node).await, 137);
-    assert!(cluster.kill(node).await.is_err(), "it is dead already");
-    assert!(cluster.stop(node, Duration::from_secs(5)).await.is_err(), "it is dead already");
-    cluster.start(node).await.unwrap();
-    assert_eq!(cluster.state(node).await.unwrap(), NodeState::Running);
-
-    // A node that is still formatting its storage does not hear SIGTERM.
-    cluster.ready(&up_options()).await.unwrap();
-    cluster.stop(node, Duration::from_secs(30)).await.unwrap();
-    assert_eq!(ended(&cluster, node).await, 143);
-    assert!(cluster.kill(BrokerId(9)).await.is_err());
-    let log = String::from_utf8(cluster.logs(node).await.unwrap()).unwrap();
-    assert!(log.lines().any(|line| line.contains("chaos-admin") && line.contains("METADATA")), "the readiness check's own requests");
-
-    // Paused: the hardest to remove.
-    cluster.start(node).await.unwrap();
-    cluster.pause(node).await.unwrap();
-    let panicked = tokio::spawn(async move {
-        let _cluster = cluster;
-        panic!("as planned");
-    });
-    assert!(panicked.await.is_err());
-    assert_nothing_left(run.as_str()).await;
-}
-
 async fn restart_node_2_off_its_network(cluster: &DockerCluster) {
     let (node, clock) = (BrokerId(2), Clock::real());
     let listener = cluster.bootstrap()[1].clone();
@@ -93,6 +50,49 @@ async fn assert_logs_span_a_restart(cluster: &DockerCluster) {
 
 mod full {
     use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_node_goes_through_its_states_and_a_panic_removes_it() {
+        let _turn = support::turn(1).await;
+        let (run, options) = (run_id("states"), UpOptions { request_log: true, ..up_options() });
+        let cluster = DockerCluster::up(&cluster_spec(KAFKA, ONE_NODE), &run, &options).await.unwrap();
+        let node = BrokerId(1);
+
+        cluster.pause(node).await.unwrap();
+        assert_eq!(cluster.state(node).await.unwrap(), NodeState::Paused);
+        assert!(cluster.pause(node).await.is_err(), "a second pause changes nothing");
+        assert!(cluster.start(node).await.is_err(), "paused is not ended");
+        cluster.unpause(node).await.unwrap();
+        assert_eq!(cluster.state(node).await.unwrap(), NodeState::Running);
+        assert!(cluster.start(node).await.is_err(), "it is already running");
+
+        // Also a paused node dies at once.
+        cluster.pause(node).await.unwrap();
+        cluster.kill(node).await.unwrap();
+        assert_eq!(ended(&cluster, node).await, 137);
+        assert!(cluster.kill(node).await.is_err(), "it is dead already");
+        assert!(cluster.stop(node, Duration::from_secs(5)).await.is_err(), "it is dead already");
+        cluster.start(node).await.unwrap();
+        assert_eq!(cluster.state(node).await.unwrap(), NodeState::Running);
+
+        // A node that is still formatting its storage does not hear SIGTERM.
+        cluster.ready(&up_options()).await.unwrap();
+        cluster.stop(node, Duration::from_secs(30)).await.unwrap();
+        assert_eq!(ended(&cluster, node).await, 143);
+        assert!(cluster.kill(BrokerId(9)).await.is_err());
+        let log = String::from_utf8(cluster.logs(node).await.unwrap()).unwrap();
+        assert!(log.lines().any(|line| line.contains("chaos-admin") && line.contains("METADATA")), "the readiness check's own requests");
+
+        // Paused: the hardest to remove.
+        cluster.start(node).await.unwrap();
+        cluster.pause(node).await.unwrap();
+        let panicked = tokio::spawn(async move {
+            let _cluster = cluster;
+            panic!("as planned");
+        });
+        assert!(panicked.await.is_err());
+        assert_nothing_left(run.as_str()).await;
+    }
 
     #[tokio::test(flavor = "multi_thread")]
     async fn nodes_of_a_kept_cluster_keep_their_addresses_and_are_repaired_on_attach() {
