@@ -103,7 +103,10 @@ async fn examine(kafka: &str) -> Vec<Check> {
     match Daemon::connect().await {
         Err(error) => checks.push(engine_missing(&error)),
         Ok(daemon) => {
-            checks.push(Check::good("engine", format!("{} at {}", daemon.version(), daemon.address())));
+            checks.push(match daemon.check_local().await {
+                Ok(()) => engine(daemon.version(), daemon.address()),
+                Err(error) => engine_missing(&error),
+            });
             checks.push(api(daemon.api_version()));
             checks.push(image(kafka, image::find(&daemon, kafka).await));
             checks.push(java(kafka, JavaImage::find(&daemon, kafka).await));
@@ -129,7 +132,20 @@ fn first_line(error: &ClusterError) -> String {
     error.to_string().lines().next().unwrap_or_default().to_owned()
 }
 
+fn engine(version: &str, address: &str) -> Check {
+    let found = format!("{version} at {address}");
+    let patch = version.strip_prefix("20.10.").and_then(|rest| rest.split(|c: char| !c.is_ascii_digit()).next()?.parse::<u32>().ok());
+    if patch.is_some_and(|patch| patch < 4) {
+        return Check::bad("engine", format!("{found}; the Kafka image cannot write its configuration"), "install Docker 20.10.4 or later");
+    }
+    Check::good("engine", found)
+}
+
 fn engine_missing(error: &ClusterError) -> Check {
+    if let (ClusterError::Context { .. } | ClusterError::RemoteEngine { .. }, Some((_, fix))) = (error, error.to_string().split_once('\n'))
+    {
+        return Check::bad("engine", first_line(error), fix.trim());
+    }
     let has_client =
         |name: &str| std::env::var_os("PATH").is_some_and(|path| std::env::split_paths(&path).any(|dir| dir.join(name).exists()));
     let mend = engine_mend(&error.to_string(), has_client("docker") || has_client("dockerd"), Path::new("/etc/debian_version").exists());
@@ -232,6 +248,13 @@ mod tests {
         ];
         for (error, is_installed, is_debian, expected) in cases {
             assert_eq!(engine_mend(error, is_installed, is_debian), expected);
+        }
+    }
+
+    #[test]
+    fn the_first_releases_of_docker_20_10_are_too_old() {
+        for (version, ok) in [("20.10.3", false), ("20.10.0-ce", false), ("20.10.4", true), ("20.10.24+dfsg1", true), ("28.2.2", true)] {
+            assert_eq!(engine(version, "unix:///x").ok, ok, "{version}");
         }
     }
 

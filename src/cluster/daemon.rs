@@ -1,6 +1,6 @@
 //! The connection to the container engine: found, negotiated, bounded in time.
 //!
-//! Not here: what is asked of it (`docker`, `image`, `inventory`). The engine is the one that `DOCKER_HOST` names, or the local one.
+//! Not here: what is asked of it (`docker`, `image`, `inventory`). `address` finds the engine.
 
 use std::future::Future;
 use std::time::Duration;
@@ -8,11 +8,9 @@ use std::time::Duration;
 use bollard::Docker;
 use bollard::errors::Error;
 
-use super::ClusterError;
 use super::error::root_of;
+use super::{ClusterError, address};
 
-/// Where the engine listens if `DOCKER_HOST` names no other place.
-const DEFAULT_ADDRESS: &str = "unix:///var/run/docker.sock";
 /// Longest wait for the engine's first answer.
 const CONNECT_WITHIN: Duration = Duration::from_secs(10);
 /// Longest wait for an answer to any later request; streams and graceful stops have their own bounds.
@@ -28,13 +26,14 @@ pub struct Daemon {
 }
 
 impl Daemon {
-    /// Connects to the engine of this environment.
+    /// Connects to the engine that `DOCKER_HOST` or the current Docker context names.
     ///
     /// # Errors
     /// [`ClusterError::EngineUnreachable`] if none answers.
     pub async fn connect() -> Result<Self, ClusterError> {
-        let address = std::env::var("DOCKER_HOST").ok().filter(|host| !host.is_empty());
-        Self::connect_to(address.as_deref().unwrap_or(DEFAULT_ADDRESS)).await
+        let address = address::current(|name| std::env::var(name).ok())?;
+        address::check_transport(&address, std::env::var("DOCKER_TLS_VERIFY").is_ok_and(|value| !value.is_empty()))?;
+        Self::connect_to(&address).await
     }
 
     /// Connects to the engine at an address in `DOCKER_HOST`'s form, and agrees on a version of its API.
@@ -82,6 +81,11 @@ impl Daemon {
     pub async fn memory_bytes(&self) -> Result<Option<u64>, ClusterError> {
         let info = self.docker.info().await.map_err(could_not("report its total memory"))?;
         Ok(info.mem_total.and_then(|bytes| u64::try_from(bytes).ok()))
+    }
+
+    /// Checks that the ports that it publishes are on this machine.
+    pub(crate) async fn check_local(&self) -> Result<(), ClusterError> {
+        address::check_local(&self.address).await
     }
 
     /// The client, for one request.

@@ -24,6 +24,24 @@ pub enum ClusterError {
         /// The root of what the attempt said.
         reason: String,
     },
+    /// Docker's configuration does not say where the current context's engine is.
+    #[error("cannot read the Docker context in {}: {reason}\n  select one with `docker context use`, or set DOCKER_HOST", path.display())]
+    Context {
+        /// The file that should say it.
+        path: PathBuf,
+        /// What is wrong with it.
+        reason: String,
+    },
+    /// The engine is not on this machine.
+    #[error(
+        "cannot use the container engine at {address}: {reason}\n  run chaos on the engine's machine, or set DOCKER_HOST to a local socket"
+    )]
+    RemoteEngine {
+        /// Its address.
+        address: String,
+        /// Why it cannot be used.
+        reason: &'static str,
+    },
     /// The engine answered a request with an error.
     #[error("the container engine could not {doing}: {}", root_of(source.as_ref()))]
     Engine {

@@ -13,6 +13,7 @@
 //!    \-> daemon, inventory                            the engine, and what of ours it holds
 //! ```
 
+mod address;
 pub mod daemon;
 pub mod docker;
 mod error;

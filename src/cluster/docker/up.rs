@@ -91,6 +91,7 @@ impl DockerCluster {
         let now = options.clock.unix_time_of(options.clock.now());
         let secrets = spec.security.as_ref().map(|security| Secrets::prepare(security, now)).transpose()?;
         let daemon = Daemon::connect().await?;
+        daemon.check_local().await?;
         let swept = janitor::sweep(&daemon).await?;
         if !swept.removed.is_empty() {
             (options.progress)(Progress::Swept { runs: swept.removed });
