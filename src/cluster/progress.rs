@@ -39,6 +39,11 @@ pub enum Progress {
         /// What the engine or the node said.
         message: String,
     },
+    /// The engine created the containers, but not as requested: it ignores limits that the kernel cannot enforce.
+    EngineWarning {
+        /// The engine's warning.
+        message: String,
+    },
     /// A node's container was started.
     Started {
         /// The node.
@@ -71,6 +76,7 @@ impl fmt::Display for Progress {
                 write!(f, "ports {}", ports.iter().map(ToString::to_string).collect::<Vec<_>>().join(", "))
             }
             Self::PortsTaken { message } => write!(f, "a port is in use, trying others ({message})"),
+            Self::EngineWarning { message } => write!(f, "the container engine warns: {message}"),
             Self::Started { node } => write!(f, "node {node} started"),
             Self::Waiting { missing } => write!(f, "waiting: {missing}"),
             Self::Attached { run } => write!(f, "using the kept cluster {run}"),

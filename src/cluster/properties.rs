@@ -1,7 +1,7 @@
-//! What a node is told: its listeners and its `server.properties`, as the image's environment carries them. Pure.
+//! A node's configuration: listeners, properties and logging. Pure.
 //!
-//! The environment's contract is that of `apache/kafka`: `KAFKA_` and the property's name in capitals, `.` as `_`, `-` as `___`, `_` as
-//! `__`; `CLUSTER_ID`; and the JVM's options in variables of their own.
+//! Generated properties are environment variables, as `apache/kafka` defines them: `KAFKA_` and the name in capitals, `.` as `_`, `-` as
+//! `___`, `_` as `__`. The plan's properties are a file, because the image mangles backslashes and some names in variables.
 
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
@@ -10,6 +10,7 @@ use sha2::{Digest, Sha256};
 
 use super::{ClusterError, Node, RunId};
 use crate::ids::{BrokerId, HostPort};
+use crate::kafka::net::security::property_line;
 use crate::plan::model::{ClusterSpec, NetworkMode, RACKS, RESERVED_PROPERTIES, SecuritySpec};
 
 /// Port of the listener between brokers, inside the cluster's own network.
@@ -118,12 +119,15 @@ pub(crate) fn environment(
         if RESERVED_PROPERTIES.contains(&name.as_str()) {
             return Err(ClusterError::ReservedProperty { name: name.clone() });
         }
-        properties.insert(name.clone(), value.clone());
+        // The environment would override the file.
+        properties.remove(&name.to_lowercase());
+        if is_script_setting(name) {
+            properties.insert(name.clone(), value.clone());
+        }
     }
-    if let Some(racks) = properties.remove(RACKS) {
+    if let Some(racks) = spec.config.get(RACKS) {
         let mut brokers = all.iter().filter(|other| other.client.is_some()).zip(racks.split(',').cycle());
         properties.extend(brokers.find(|(broker, _)| broker.id == node.id).map(|(_, rack)| ("broker.rack".into(), rack.into())));
-        properties.entry("replica.selector.class".into()).or_insert("org.apache.kafka.common.replica.RackAwareReplicaSelector".into());
     }
     let mut environment: BTreeMap<String, String> = properties.into_iter().map(|(name, value)| (variable_of(&name), value)).collect();
     let heap_mib = spec.heap_bytes >> 20;
@@ -136,6 +140,27 @@ pub(crate) fn environment(
         environment.insert("KAFKA_LOG4J_LOGGERS".into(), "kafka.request.logger=DEBUG".into());
     }
     Ok(environment)
+}
+
+/// The plan's properties, as lines of `server.properties`.
+pub(crate) fn file(spec: &ClusterSpec) -> String {
+    let properties = spec.config.iter().filter(|(name, _)| *name != RACKS && !is_script_setting(name));
+    properties.map(|(name, value)| property_line(&name.to_lowercase(), value)).collect()
+}
+
+/// Whether the image's start scripts read this setting from the environment, as `opts` from `KAFKA_OPTS`.
+fn is_script_setting(name: &str) -> bool {
+    let name = name.to_lowercase();
+    name == "opts" || name.ends_with(".opts") || ["log4j.", "tools.log4j.", "jmx."].iter().any(|prefix| name.starts_with(prefix))
+}
+
+/// Name and content of the logging configuration. The image's own keeps controller, authorizer and request logs inside the container.
+pub(crate) fn logging(kafka: &str) -> (&'static str, &'static str) {
+    if kafka.starts_with("3.") {
+        ("log4j.properties", include_str!("logging/log4j.properties"))
+    } else {
+        ("log4j2.yaml", include_str!("logging/log4j2.yaml"))
+    }
 }
 
 fn own_properties(spec: &ClusterSpec, run: &RunId, all: &[Wiring], node: &Wiring) -> BTreeMap<String, String> {
@@ -167,6 +192,9 @@ fn own_properties(spec: &ClusterSpec, run: &RunId, all: &[Wiring], node: &Wiring
     .into();
     if node.client.is_some() {
         properties.insert("advertised.listeners".into(), listeners(spec.network, run, node, Side::Advertised));
+    }
+    if spec.config.contains_key(RACKS) {
+        properties.insert("replica.selector.class".into(), "org.apache.kafka.common.replica.RackAwareReplicaSelector".into());
     }
     properties
 }
@@ -356,8 +384,8 @@ mod tests {
         spec.config.insert("auto.create.topics.enable".into(), "true".into());
         spec.config.insert("broker.session.timeout.ms".into(), "9000".into());
         let environment = environment_of(&spec, 1);
-        assert_eq!(environment["KAFKA_AUTO_CREATE_TOPICS_ENABLE"], "true");
-        assert_eq!(environment["KAFKA_BROKER_SESSION_TIMEOUT_MS"], "9000");
+        assert_eq!(environment.get("KAFKA_AUTO_CREATE_TOPICS_ENABLE"), None);
+        assert_eq!(file(&spec), "auto.create.topics.enable=true\nbroker.session.timeout.ms=9000\n");
 
         for name in RESERVED_PROPERTIES {
             let spec = ClusterSpec { config: BTreeMap::from([(name.into(), "x".into())]), ..spec.clone() };
@@ -365,6 +393,17 @@ mod tests {
             let error = super::environment(&spec, &run(), &all, &all[0], false).unwrap_err();
             assert!(error.is_request_fault() && error.to_string().contains(name), "{error}");
         }
+    }
+
+    #[test]
+    fn the_plans_properties_are_escaped_in_a_file_and_script_settings_are_variables() {
+        let config = [("kafka.metrics.reporters", "a"), ("rules", r"s/\d//"), ("opts", "-Da=b"), ("log4j.loggers", "x=WARN"), (RACKS, "r")];
+        let config = config.map(|(name, value)| (name.to_owned(), value.to_owned())).into();
+        let spec = ClusterSpec { config, ..spec(Layout::Combined { nodes: 1 }, NetworkMode::Bridge) };
+        assert_eq!(file(&spec), "kafka.metrics.reporters=a\nrules=s/\\\\d//\n");
+        let environment = environment_of(&spec, 1);
+        assert_eq!((environment["KAFKA_OPTS"].as_str(), environment["KAFKA_LOG4J_LOGGERS"].as_str()), ("-Da=b", "x=WARN"));
+        assert!(environment.keys().all(|name| !name.contains("METRICS") && !name.contains("RULES")), "{environment:?}");
     }
 
     #[test]

@@ -2,7 +2,7 @@
 
 use crate::plans::{one_node, steps};
 use crate::program::{Kept, Running, chaos, left_of, run_command, run_text};
-use crate::results::number;
+use crate::results::{Results, number};
 use crate::support;
 
 /// Sends signals when a progress line announces a phase. The run must exit with 130 and leave nothing.
@@ -52,15 +52,31 @@ async fn a_client_link_fault_stalls_its_group_for_as_long_as_it_lasts() {
     assert!(outage_ms >= until_ms - from_ms - 51.0, "{outage_ms} ms for a fault from {from_ms} to {until_ms}");
 }
 
+/// A short plan with broker properties that the image would mangle as environment variables.
+pub(crate) fn awkward_properties() -> String {
+    let config = r#"config = { "kafka.metrics.polling.interval.secs" = 11, "ssl.principal.mapping.rules" = 'RULE:^(\w+)$/$1/' }"#;
+    one_node("0s", "").replace("nodes = 1", &format!("nodes = 1\n{config}"))
+}
+
+/// A run of [`awkward_properties`] with `--request-log` has requests, the controller's decisions and the exact properties in its log.
+pub(crate) fn assert_logged(results: &Results) {
+    results.assert_passed();
+    assert!(!results.rows("requests.csv").is_empty());
+    let log = results.text("logs/broker-1.log");
+    for part in ["(org.apache.kafka.controller.", "(state.change.logger)", "kafka.metrics.polling.interval.secs = 11", r"RULE:^(\w+)$/$1/"]
+    {
+        assert!(log.contains(part), "the log lacks {part}");
+    }
+}
+
 #[tokio::test]
 async fn a_kept_cluster_is_used_again_with_fresh_topics() {
     let _turn = support::turn(1).await;
     // A heap size of its own, so that no cluster kept by another test or by the developer matches.
-    let plan = one_node("0s", "").replace("nodes = 1", "nodes = 1\nheap = \"383 MiB\"");
+    let plan = awkward_properties().replace("nodes = 1", "nodes = 1\nheap = \"383 MiB\"");
     let first = run_text(&plan, &["--keep", "--request-log"]);
     let kept = Kept(first.run["run_id"].as_str().unwrap().to_owned());
-    first.assert_passed();
-    assert!(!first.rows("requests.csv").is_empty());
+    assert_logged(&first);
     assert!(!left_of(&first.run).is_empty(), "it was to be kept");
     let second = run_text(&plan, &["--reuse", "--request-log"]);
     second.assert_passed();

@@ -1,6 +1,6 @@
 //! Starting a cluster: image, network, ports, containers, ready. Whatever goes wrong on the way, nothing is left behind.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -25,11 +25,10 @@ use crate::cluster::remove::{self, LastResort, Leash};
 use crate::cluster::security::{Secrets, tarball};
 use crate::cluster::subnet::Subnet;
 use crate::cluster::{ClusterError, Progress, ProgressFn, Relay, RunId, image, inventory, janitor, labels, ports, ready};
-use crate::kafka::net::security::Secret;
 use crate::plan::model::{ClusterSpec, NODES_MAX, NetworkMode};
 
-/// Where the image looks for properties beside its environment.
-const SERVER_PROPERTIES: &str = "mnt/shared/config/server.properties";
+/// Files in this directory replace the image's default configuration.
+const CONFIG_DIR: &str = "mnt/shared/config";
 /// How often other ports are tried.
 const PORT_ATTEMPTS: u32 = 5;
 
@@ -158,13 +157,18 @@ impl DockerCluster {
             self.make_anchors(&common, wirings, subnet).await?;
         }
         let nodes: Vec<String> = wirings.iter().map(|node| self.run.container_name(node.id)).collect();
+        let mut warnings = BTreeSet::new();
         for (node, name) in wirings.iter().zip(&nodes) {
             let environment = properties::environment(spec, &self.run, wirings, node, options.request_log)?;
-            self.make_container(name, container::node(&common, node, environment)).await?;
-            if let Some(secrets) = secrets {
-                self.hand_over(name, &secrets.server_properties(&self.run, node.id)?).await?;
+            warnings.extend(self.make_container(name, container::node(&common, node, environment)).await?);
+            let security = secrets.map(|secrets| secrets.server_properties(&self.run, node.id)).transpose()?;
+            // The plan's properties come last, and so override the generated ones.
+            let file = [security.as_ref().map_or("", |lines| lines.expose()), &properties::file(spec)].concat();
+            for (file_name, content) in [("server.properties", file.as_str()), properties::logging(&spec.kafka)] {
+                self.upload(name, file_name, content).await?;
             }
         }
+        warnings.into_iter().for_each(|message| (options.progress)(Progress::EngineWarning { message }));
         try_join_all(wirings.iter().zip(&nodes).filter(|(node, _)| !node.joins_later).map(async |(node, name)| {
             self.start_container(name).await?;
             (options.progress)(Progress::Started { node: node.id });
@@ -198,16 +202,17 @@ impl DockerCluster {
         try_join_all(names.iter().map(|name| self.start_container(name))).await.map(|_| ())
     }
 
-    async fn make_container(&self, name: &str, request: ContainerCreateBody) -> Result<(), ClusterError> {
+    /// Returns the engine's warnings.
+    async fn make_container(&self, name: &str, request: ContainerCreateBody) -> Result<Vec<String>, ClusterError> {
         let named = CreateContainerOptionsBuilder::new().name(name).build();
         let made = self.daemon.client().create_container(Some(named), request).await;
-        made.map(|_| ()).map_err(could_not(format!("create the container {name}")))
+        made.map(|response| response.warnings).map_err(could_not(format!("create the container {name}")))
     }
 
-    /// Puts the properties that hold secrets into a container that has not run yet: its environment can be read from outside, its files cannot.
-    async fn hand_over(&self, name: &str, properties: &Secret) -> Result<(), ClusterError> {
+    /// Copies a configuration file into a container that has not run yet. Unlike the environment, files are hidden from `docker inspect`.
+    async fn upload(&self, name: &str, file_name: &str, content: &str) -> Result<(), ClusterError> {
         let into = UploadToContainerOptionsBuilder::new().path("/").build();
-        let archive = tarball(SERVER_PROPERTIES, properties.expose().as_bytes()).map_err(Into::into);
+        let archive = tarball(&format!("{CONFIG_DIR}/{file_name}"), content.as_bytes()).map_err(Into::into);
         let archive = archive.map_err(could_not(format!("pack files for the container {name}")))?;
         // As a stream: the engine's client traces bodies that it has in whole, and this one nobody may see.
         let archive = body_stream(stream::iter([Bytes::from(archive)]));

@@ -1,9 +1,11 @@
 //! The older supported versions of Kafka: dedicated and combined nodes, the audit, and the metadata log.
 
-use crate::{losses, support, tail};
+use crate::program::run_text;
+use crate::{losses, runs, support, tail};
 
 async fn works_with(kafka: &str) {
     let _turn = support::turn(3).await;
+    runs::assert_logged(&run_text(&runs::awkward_properties(), &["--kafka", kafka, "--request-log"]));
     losses::lose_records(kafka);
     tail::follow_a_failover(kafka).await;
     tail::read_a_snapshot(kafka).await;
