@@ -16,7 +16,7 @@ concurrency:
   cancel-in-progress: true
 
 env:
-  # Tests read the request log from the container's output, which only the image in images/kafka provides.
+  # Tests have only been run on the image in images/kafka.
   CHAOS_PULL: "0"
 
 jobs:

@@ -9,7 +9,11 @@ ENV KAFKA_VERSION=$KAFKA_VERSION \
     JAVA_HOME=/opt/java/openjdk \
     PATH=/opt/java/openjdk/bin:/opt/kafka/bin:/bin:/usr/bin
 # Class data sharing, as in apache/kafka: a restarted broker must not spend its first seconds on loading classes.
-RUN ["/bin/sh", "/opt/kafka/bin/make-class-archive"]
+RUN /opt/kafka/bin/make-class-archive && \
+    chown appuser:appuser /opt/kafka/config /opt/kafka/logs /etc/kafka/secrets /var/lib/kafka/data /mnt/shared/config
 LABEL io.kafka-chaos.image=$KAFKA_VERSION
 EXPOSE 9092
+# The user and the volumes of apache/kafka.
+USER appuser
+VOLUME ["/etc/kafka/secrets", "/var/lib/kafka/data", "/mnt/shared/config"]
 CMD ["/etc/kafka/docker/run"]

@@ -1,4 +1,4 @@
-# Log configuration of Kafka 4 and later. The root level and single loggers can be set from the environment.
+# Kafka 4 and later. As in apache/kafka, some loggers write only to a file, unless /mnt/shared/config replaces this configuration.
 Configuration:
   Properties:
     Property:
@@ -10,11 +10,18 @@ Configuration:
       target: SYSTEM_OUT
       PatternLayout:
         pattern: "${logPattern}"
+    File:
+      name: FILE
+      fileName: /opt/kafka/logs/details.log
+      PatternLayout:
+        pattern: "${logPattern}"
   Loggers:
     Root:
       level: "${env:KAFKA_LOG4J_ROOT_LOGLEVEL:-INFO}"
       AppenderRef:
         - ref: STDOUT
     Logger:
-      - name: kafka.request.logger
-        level: WARN
+      - { name: kafka.request.logger, level: WARN, additivity: false, AppenderRef: { ref: FILE } }
+      - { name: org.apache.kafka.controller, level: INFO, additivity: false, AppenderRef: { ref: FILE } }
+      - { name: state.change.logger, level: INFO, additivity: false, AppenderRef: { ref: FILE } }
+      - { name: kafka.authorizer.logger, level: INFO, additivity: false, AppenderRef: { ref: FILE } }
