@@ -175,14 +175,9 @@ fn api(version: &str) -> Check {
 }
 
 fn image(kafka: &str, found: Result<Option<String>, ClusterError>) -> Check {
-    let [official, _] = image::candidates(kafka);
     match found {
         Ok(Some(image)) => Check::good("image", image),
-        Ok(None) => Check::bad(
-            "image",
-            format!("no image for Kafka {kafka}"),
-            format!("make image KAFKA={kafka}     (or, with registry access: docker pull {official})"),
-        ),
+        Ok(None) => Check::bad("image", format!("no image for Kafka {kafka}"), format!("chaos setup --kafka {kafka}")),
         Err(error) => Check::bad("image", first_line(&error), "docker images"),
     }
 }
@@ -269,7 +264,7 @@ mod tests {
     fn a_missing_image_names_the_command_that_builds_it() {
         assert!(image("4.3.0", Ok(Some("chaos-kafka:4.3.0".into()))).ok);
         let check = image("4.3.0", Ok(None));
-        assert!(!check.ok && check.mend.unwrap().starts_with("make image KAFKA=4.3.0"));
+        assert!(!check.ok && check.mend.unwrap().starts_with("chaos setup --kafka 4.3.0"));
     }
 
     #[test]
@@ -280,7 +275,7 @@ mod tests {
             [(JavaImage::Stale(image()), "for a different version"), (JavaImage::Missing(image()), "chaos-java-client:4.3.0 not found")]
         {
             let check = java("4.3.0", Ok(found));
-            assert!(check.ok && check.found.contains(said) && check.mend.unwrap().starts_with("make java KAFKA=4.3.0"));
+            assert!(check.ok && check.found.contains(said) && check.mend.unwrap().starts_with("chaos setup --kafka 4.3.0"));
         }
     }
 

@@ -18,6 +18,7 @@ mod output;
 pub mod plan;
 mod report;
 mod run;
+mod setup;
 mod suite;
 mod trace;
 mod view;
@@ -125,6 +126,8 @@ enum Command {
     Trace(trace::TraceArgs),
     /// Start, list and remove clusters
     Cluster(cluster::ClusterArgs),
+    /// Pull or build the Kafka image, and build the Java engine
+    Setup(setup::SetupArgs),
     /// Check prerequisites and suggest fixes
     Doctor(doctor::DoctorArgs),
     /// Remove clusters left behind by a killed `chaos` process
@@ -192,6 +195,7 @@ fn execute(command: Command, globals: Globals) -> anyhow::Result<Exit> {
             Command::Report(arguments) => report::run(&arguments, &mut output, &mut std::io::stderr(), colours),
             Command::Trace(arguments) => trace::run(arguments, &mut output, colours).await,
             Command::Cluster(arguments) => cluster::run(arguments, &mut output, colours).await,
+            Command::Setup(arguments) => setup::run(&arguments, &mut output).await,
             Command::Doctor(arguments) => doctor::run(&arguments, &mut output, colours).await,
             Command::Clean(arguments) => clean::run(&arguments, &mut output).await,
             Command::Completions(arguments) => completions::run(&arguments, Arguments::command(), &mut output),

@@ -83,7 +83,7 @@ pub enum ClusterError {
     /// There is no image of this Kafka version and no way to get one.
     #[error(
         "no image for Kafka {version}: neither apache/kafka:{version} nor chaos-kafka:{version} exists locally, and the pull failed \
-         ({reason})\n  build one with: make image KAFKA={version}"
+         ({reason})\n  build one with: chaos setup --kafka {version}"
     )]
     ImageMissing {
         /// Kafka's version.

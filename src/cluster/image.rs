@@ -8,6 +8,9 @@ use futures_util::TryStreamExt;
 use super::ClusterError;
 use super::daemon::{Daemon, could_not, status_of};
 
+/// Default limit for a pull.
+pub(crate) const PULL_WITHIN: Duration = Duration::from_secs(300);
+
 /// Images that can run a Kafka version, best first.
 #[must_use]
 pub fn candidates(version: &str) -> [String; 2] {
@@ -88,7 +91,7 @@ mod tests {
         for (engine, reason) in [(refuses, "no route"), (breaks_off, "no route"), (brings_nothing, "reported no error")] {
             let daemon = Daemon::connect_to(&engine.address()).await.unwrap();
             let text = pull(&daemon, "4.3.0", Duration::from_secs(5)).await.unwrap_err().to_string();
-            assert!(text.contains(reason) && text.contains("make image KAFKA=4.3.0"), "{text}");
+            assert!(text.contains(reason) && text.contains("chaos setup --kafka 4.3.0"), "{text}");
         }
     }
 }

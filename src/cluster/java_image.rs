@@ -1,54 +1,14 @@
-//! The image that the Java producer program runs from: Kafka's own with the program on top. Built by `clients/java/build`, never by this
-//! program; here it is found, and told from one that another version of the sources was built into.
+//! The image that the Java producer program runs from: Kafka's own with the program on top. `chaos setup` builds it with
+//! `clients/java/build`; this module finds it and checks that its sources are current.
 
 use sha2::{Digest, Sha256};
 
-use super::ClusterError;
 use super::daemon::{Daemon, could_not, status_of};
 use super::labels::hex;
+use super::{ClusterError, sources};
 
 /// The label that holds the digest of the sources.
 const SOURCES_LABEL: &str = "io.kafka-chaos.java-client";
-
-macro_rules! sources {
-    ($($file:literal),+ $(,)?) => { [$(($file, include_str!(concat!("../../clients/java/", $file)))),+] };
-}
-
-/// All that goes into the image, and the values that it must make as this program does, in the order in which the digest is made.
-const SOURCES: [(&str, &str); 32] = sources![
-    "Dockerfile",
-    "build",
-    "run",
-    "src/io/kafkachaos/client/AutoCommits.java",
-    "src/io/kafkachaos/client/ChaCha12.java",
-    "src/io/kafkachaos/client/Client.java",
-    "src/io/kafkachaos/client/Copier.java",
-    "src/io/kafkachaos/client/Delivery.java",
-    "src/io/kafkachaos/client/DueTimes.java",
-    "src/io/kafkachaos/client/Errors.java",
-    "src/io/kafkachaos/client/Group.java",
-    "src/io/kafkachaos/client/Json.java",
-    "src/io/kafkachaos/client/KafkaLogger.java",
-    "src/io/kafkachaos/client/Lateness.java",
-    "src/io/kafkachaos/client/Main.java",
-    "src/io/kafkachaos/client/Member.java",
-    "src/io/kafkachaos/client/MemberEvents.java",
-    "src/io/kafkachaos/client/MetadataLog.java",
-    "src/io/kafkachaos/client/Outcomes.java",
-    "src/io/kafkachaos/client/Output.java",
-    "src/io/kafkachaos/client/Payload.java",
-    "src/io/kafkachaos/client/Reporter.java",
-    "src/io/kafkachaos/client/Seeds.java",
-    "src/io/kafkachaos/client/Sender.java",
-    "src/io/kafkachaos/client/Settings.java",
-    "src/io/kafkachaos/client/Time.java",
-    "src/io/kafkachaos/client/TransactionGate.java",
-    "src/io/kafkachaos/client/Transactions.java",
-    "src/io/kafkachaos/client/WaitClock.java",
-    "src/io/kafkachaos/client/Waits.java",
-    "src/org/slf4j/impl/StaticLoggerBinder.java",
-    "test/golden.txt",
-];
 
 /// What there is of the image.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -82,14 +42,16 @@ impl JavaImage {
     /// The command that builds it.
     #[must_use]
     pub fn mend(kafka: &str) -> String {
-        format!("make java KAFKA={kafka}")
+        format!("chaos setup --kafka {kafka}")
     }
 }
 
+/// The digest of everything that goes into the image, and of the values that it must generate as this program does.
 fn sources_digest() -> String {
+    let is_source = |path: &str| path.starts_with("src/") || ["Dockerfile", "build", "run", "test/golden.txt"].contains(&path);
     let mut digest = Sha256::new();
-    for (_, text) in SOURCES {
-        digest.update(text);
+    for (_, content) in sources::FILES.iter().filter(|(path, _)| path.strip_prefix("clients/java/").is_some_and(is_source)) {
+        digest.update(content);
     }
     hex(&digest.finalize()[..8])
 }
@@ -97,28 +59,18 @@ fn sources_digest() -> String {
 #[cfg(test)]
 mod tests {
     use std::path::Path;
+    use std::process::Command;
 
     use super::*;
     use crate::cluster::fake::FakeEngine;
 
-    fn files_below(folder: &Path, root: &Path, into: &mut Vec<String>) {
-        for entry in std::fs::read_dir(folder).unwrap() {
-            let path = entry.unwrap().path();
-            if path.is_dir() {
-                files_below(&path, root, into);
-            } else {
-                into.push(path.strip_prefix(root).unwrap().display().to_string());
-            }
-        }
-    }
-
     #[test]
-    fn the_digest_is_of_all_files_that_the_build_script_takes() {
+    fn the_digest_equals_that_of_the_build_script() {
         let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("clients/java");
-        let mut files: Vec<String> = ["Dockerfile", "build", "run", "test/golden.txt"].map(str::to_owned).to_vec();
-        files_below(&root.join("src"), &root, &mut files);
-        files.sort();
-        assert_eq!(SOURCES.map(|(file, _)| file).to_vec(), files);
+        let script = std::fs::read_to_string(root.join("build")).unwrap();
+        let line = script.lines().find(|line| line.starts_with("sources=")).unwrap();
+        let output = Command::new("bash").args(["-c", &format!("{line}; echo $sources")]).env("here", &root).output().unwrap();
+        assert_eq!(String::from_utf8(output.stdout).unwrap().trim(), sources_digest());
     }
 
     fn labelled(path: &str, digest: &str) -> Option<(&'static str, String)> {

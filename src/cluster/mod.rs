@@ -38,6 +38,7 @@ pub mod relay;
 pub mod remove;
 pub(crate) mod runtime;
 mod security;
+pub(crate) mod sources;
 mod subnet;
 
 pub use docker::{DockerCluster, RequestCounts, SavedLog, SavedLogs, UpOptions};

@@ -98,5 +98,5 @@ async fn an_image_that_nobody_has_is_the_environments_fault() {
     let output = chaos(&["run", "plans/broker-kill.toml", "--kafka", "99.0.0"]).output().unwrap();
     let said = String::from_utf8_lossy(&output.stderr);
     assert_eq!(output.status.code(), Some(3), "{said}");
-    assert!(said.contains("make image KAFKA=99.0.0"), "{said}");
+    assert!(said.contains("chaos setup --kafka 99.0.0"), "{said}");
 }

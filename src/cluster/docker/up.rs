@@ -62,7 +62,7 @@ impl UpOptions {
             keep: false,
             request_log: false,
             ready_within: Duration::from_secs(90),
-            pull_within: Duration::from_secs(300),
+            pull_within: image::PULL_WITHIN,
             seed: 1,
             logs_on_failure: None,
         }

@@ -75,20 +75,7 @@ async fn a_missing_image_is_told_with_the_command_that_builds_it() {
     let options = UpOptions { pull_within: Duration::from_secs(5), ..up_options() };
     let error = DockerCluster::up(&cluster_spec("0.0.1", ONE_NODE), &run_id("image"), &options).await.unwrap_err();
     assert!(matches!(error, ClusterError::ImageMissing { .. }), "{error}");
-    assert!(error.to_string().contains("make image KAFKA=0.0.1"), "{error}");
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_signal_while_starting_leaves_nothing() {
-    let _turn = support::turn(1).await;
-    for name in ["INT", "TERM"] {
-        let child = chaos(&["cluster", "up", "--kafka", KAFKA]).stdout(Stdio::null()).spawn().unwrap();
-        let run = run_owned_by(child.id()).await;
-        signal(&child, name);
-        let output = child.wait_with_output().unwrap();
-        assert_eq!(output.status.code(), Some(130), "{name}");
-        assert_nothing_left(&run).await;
-    }
+    assert!(error.to_string().contains("chaos setup --kafka 0.0.1"), "{error}");
 }
 
 /// The run that a process has begun to make, once its first container is there.
@@ -107,6 +94,19 @@ pub(crate) async fn run_owned_by(pid: u32) -> String {
 
 mod full {
     use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_signal_while_starting_leaves_nothing() {
+        let _turn = support::turn(1).await;
+        for name in ["INT", "TERM"] {
+            let child = chaos(&["cluster", "up", "--kafka", KAFKA]).stdout(Stdio::null()).spawn().unwrap();
+            let run = run_owned_by(child.id()).await;
+            signal(&child, name);
+            let output = child.wait_with_output().unwrap();
+            assert_eq!(output.status.code(), Some(130), "{name}");
+            assert_nothing_left(&run).await;
+        }
+    }
 
     #[tokio::test(flavor = "multi_thread")]
     async fn a_port_that_is_taken_in_the_last_moment_is_replaced() {
