@@ -11,6 +11,7 @@ pub mod core;
 pub mod event;
 pub mod metadata;
 pub mod net;
+pub(crate) mod properties;
 pub mod proxy;
 pub mod raft;
 pub mod wire;

@@ -10,6 +10,7 @@ use super::sasl::{Credentials, Mechanism};
 use super::secret::Secret;
 use super::tls::{ClientCertificate, TlsSettings};
 use super::{Security, SecurityError};
+use crate::kafka::properties::parse;
 
 /// Why such a file cannot be followed. No message shows a value that may be secret.
 #[derive(Debug, thiserror::Error)]
@@ -71,7 +72,7 @@ impl Security {
     /// # Errors
     /// What cannot be followed.
     pub fn of_java_properties(text: &str, read: impl Fn(&str) -> io::Result<String>) -> Result<Self, PropertiesError> {
-        let properties = Properties(parse(text));
+        let properties = Properties(parse(text).into_iter().map(|entry| (entry.name, Secret::new(entry.value))).collect());
         for name in properties.0.keys() {
             let concerns = ["security.", "sasl.", "ssl."].iter().any(|prefix| name.starts_with(prefix));
             if concerns && !KNOWN.contains(&name.as_str()) {
@@ -210,64 +211,6 @@ pub(crate) fn property_line(name: &str, value: &str) -> String {
     format!("{}={}\n", escaped(name, b" =:#!"), escaped(value, b""))
 }
 
-/// Lines of `name=value` as Java's `Properties.load` reads them: comments, escapes, lines that go on behind a backslash.
-fn parse(text: &str) -> BTreeMap<String, Secret> {
-    let mut properties = BTreeMap::new();
-    let mut lines = text.lines();
-    while let Some(line) = lines.next() {
-        let mut logical = line.trim_start().to_owned();
-        if logical.is_empty() || logical.starts_with(['#', '!']) {
-            continue;
-        }
-        while logical.chars().rev().take_while(|last| *last == '\\').count() % 2 == 1 {
-            logical.pop();
-            let Some(next) = lines.next() else { break };
-            logical.push_str(next.trim_start());
-        }
-        let (name, value) = split(&logical);
-        properties.insert(unescaped(name), Secret::new(unescaped(value)));
-    }
-    properties
-}
-
-/// Name and value: parted by the first `=`, `:` or white space that no backslash hides.
-fn split(line: &str) -> (&str, &str) {
-    let mut hidden = false;
-    let end = line.char_indices().find(|(_, next)| {
-        let parts = !hidden && (matches!(next, '=' | ':') || next.is_whitespace());
-        hidden = !hidden && *next == '\\';
-        parts
-    });
-    let Some((end, _)) = end else { return (line, "") };
-    let rest = line[end..].trim_start();
-    (&line[..end], rest.strip_prefix(['=', ':']).unwrap_or(rest).trim_start())
-}
-
-fn unescaped(text: &str) -> String {
-    let mut units = Vec::with_capacity(text.len());
-    let mut chars = text.chars();
-    let push = |units: &mut Vec<u16>, next: char| units.extend_from_slice(next.encode_utf16(&mut [0; 2]));
-    while let Some(next) = chars.next() {
-        if next != '\\' {
-            push(&mut units, next);
-            continue;
-        }
-        match chars.next() {
-            Some('n') => push(&mut units, '\n'),
-            Some('r') => push(&mut units, '\r'),
-            Some('t') => push(&mut units, '\t'),
-            Some('f') => push(&mut units, '\u{c}'),
-            Some('u') => {
-                let digits: String = chars.by_ref().take(4).collect();
-                units.push(u16::from_str_radix(&digits, 16).unwrap_or(0xfffd));
-            }
-            Some(other) => push(&mut units, other),
-            None => {}
-        }
-    }
-    String::from_utf16_lossy(&units)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -283,18 +226,10 @@ mod tests {
     const LOGIN: &str = "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=SCRAM-SHA-256\nsasl.jaas.config=";
 
     #[test]
-    fn properties_are_read_as_java_reads_them() {
-        let text = "# a comment\n! another\n\n  a = b c \nlong: one \\\n   two\npath\\ with\\=signs value\nunicode=\\u20ac\\n\\\\\nempty\n";
-        let read: Vec<(String, String)> = parse(text).into_iter().map(|(name, value)| (name, value.expose().to_owned())).collect();
-        let expected = [("a", "b c "), ("empty", ""), ("long", "one two"), ("path with=signs", "value"), ("unicode", "€\n\\")];
-        assert_eq!(read, expected.map(|(name, value)| (name.to_owned(), value.to_owned())));
-    }
-
-    #[test]
     fn written_properties_are_read_back() {
         for text in ["", " a = b: c ", "#!", "\\u\\", "\r\n\t\u{1}", "äЖ€😀"] {
             let line = property_line(text, text);
-            assert!(line.is_ascii() && parse(&line)[text].expose() == text, "{line}");
+            assert!(line.is_ascii() && matches!(&parse(&line)[..], [entry] if entry.name == text && entry.value == text), "{line}");
         }
     }
 
