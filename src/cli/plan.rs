@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use clap::{Args, Subcommand};
 
 use super::Exit;
-use crate::plan::{self, Severity, reference, schema, show};
+use crate::plan::{self, Problems, Severity, reference, schema, show};
 
 /// Arguments of `chaos plan`.
 #[derive(Args, Debug)]
@@ -104,6 +104,14 @@ fn check(files: &[PathBuf], out: &mut dyn Write, colour: bool) -> anyhow::Result
     Ok(exit)
 }
 
+/// Prints a plan's notes on standard error. Unlike warnings, they are not part of the results.
+pub(super) fn print_notes(problems: &Problems) {
+    for note in problems.notes() {
+        // Failures on standard error are ignored.
+        let _ = writeln!(std::io::stderr(), "note: {note}");
+    }
+}
+
 /// `, 2 warnings`; nothing for none.
 fn counted(before: &str, count: usize, noun: &str) -> String {
     match count {
@@ -118,6 +126,7 @@ fn show_plan(file: &Path, json: bool, out: &mut dyn Write, colour: bool) -> anyh
         Ok(checked) if json => {
             let mut value = show::json(&checked.plan);
             value["warnings"] = checked.warnings.lines().into();
+            print_notes(&checked.warnings);
             writeln!(out, "{value:#}")?;
         }
         Ok(checked) => {

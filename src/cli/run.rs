@@ -10,6 +10,7 @@ use super::apps::AppArgs;
 use super::view::ViewArgs;
 use super::{Exit, Globals, Output, UsageError, junit};
 use crate::clock::Clock;
+use crate::plan::{self, Checked, PlanError, config_files, vary};
 use crate::report::junit::{document, unfinished};
 use crate::run::Stop;
 use crate::run::{Ended, Request};
@@ -23,6 +24,7 @@ Examples:
   chaos run plans/rolling-restart.toml
   chaos run plans/rolling-restart.toml -- python my_service.py
   chaos run plans/broker-kill.toml --kafka 3.9.2 --out /tmp/kill-on-3.9
+  chaos run plans/broker-kill.toml --set cluster.config.broker.session.timeout.ms=6s --dry-run
   chaos run plans/refresh-rate.toml --quiet --json | jq .verdict
   chaos run --dry-run plans/metadata-storm.toml
   chaos run --metrics plans/rolling-restart.toml
@@ -35,6 +37,9 @@ pub(super) struct Arguments {
     /// Directory for the results, new or empty [default: results/<UTC time>-<plan>]
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
+    /// Override a key of the plan, such as producers.*.config.linger.ms=20; repeat for more
+    #[arg(long, value_name = "PATH=VALUE")]
+    set: Vec<String>,
     /// Override the plan's random seed
     #[arg(long)]
     seed: Option<u64>,
@@ -81,15 +86,12 @@ pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Resul
     // Before anything can end the run: what an earlier one has left in the file must not stand for this one.
     let name = arguments.plan.display().to_string();
     file.map_or(Ok(()), |file| junit::begin(file, &name))?;
-    let mut checked = arguments.apps.load(&arguments.plan).inspect_err(|error| {
+    let checked = load(&arguments).inspect_err(|error| {
         // Should that fail too: the error itself says more.
         let _ = file.map(|file| junit::write(file, &unfinished(&name, &error.to_string())));
     })?;
-    if let Some(seed) = arguments.seed {
-        checked.plan.seed = seed;
-    }
-    if let Some(kafka) = arguments.kafka {
-        checked.plan.cluster.kafka = kafka;
+    if !arguments.quiet {
+        super::plan::print_notes(&checked.warnings);
     }
     let mut warnings = checked.warnings.lines();
     if arguments.dry_run {
@@ -125,6 +127,28 @@ pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Resul
     let exit = show(&ended, arguments.json, arguments.view, globals)?;
     file.map_or(Ok(()), |file| junit::write(file, &document([ended.taken.suite().told()])))?;
     Ok(exit)
+}
+
+/// The plan with the command line's overrides. `--set` wins over `--seed`, `--kafka` and `CHAOS_KAFKA`.
+fn load(arguments: &Arguments) -> anyhow::Result<Checked> {
+    let (mut checked, mut set) = (arguments.apps.load(&arguments.plan)?, Vec::new());
+    if !arguments.set.is_empty() {
+        let source = checked.plan.source;
+        let (text, paths) = vary::set(&source.text, &arguments.set)?;
+        set = paths;
+        let parsed =
+            config_files::embed(&arguments.plan, &text).and_then(|text| plan::parse(&format!("{} with --set", source.path), &text));
+        checked = parsed.map_err(PlanError::from)?;
+        checked.plan.source.path = source.path;
+    }
+    let is_open = |key: &str| !set.iter().any(|path| path == key);
+    if let Some(seed) = arguments.seed.filter(|_| is_open("seed")) {
+        checked.plan.seed = seed;
+    }
+    if let Some(kafka) = arguments.kafka.clone().filter(|_| is_open("cluster.kafka")) {
+        checked.plan.cluster.kafka = kafka;
+    }
+    Ok(checked)
 }
 
 /// A run takes its folder only if it is empty, and the file is there from the start.

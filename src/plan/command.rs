@@ -27,6 +27,9 @@ pub(crate) fn command_app(command: &[String]) -> String {
     format!("\n\n{COMMAND_MARK}\n[[apps]]\nname = \"app\"\ncommand = {}\n", toml::Value::from(command.to_vec()))
 }
 
+/// Starts the comment that records one `--set`.
+pub(crate) const SET_MARK: &str = "# From --set: ";
+
 /// Marks the tables of `--topic`.
 pub(crate) const TOPIC_MARK: &str = "# From --topic.";
 

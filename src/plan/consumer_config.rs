@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use super::model::{Commit, EngineKind, GroupSpec};
 use super::problem::{list, nearest};
+use super::properties::is_security;
 
 const STRATEGY: &str = "partition.assignment.strategy";
 const SESSION_TIMEOUT: &str = "session.timeout.ms";
@@ -107,13 +108,10 @@ pub(crate) fn of_member(group: &GroupSpec, member: u32) -> BTreeMap<String, Stri
 /// Everything that the engine, or brokers of this version and configuration, would reject.
 pub(crate) fn examine(group: &GroupSpec, kafka: &str, brokers: &BTreeMap<String, String>) -> Vec<Rejection> {
     let mut found: Vec<_> = group.config.iter().filter_map(|(key, value)| translate(key, value.trim(), group.engine).err()).collect();
-    for (java, other, _) in PROPERTIES.iter().filter(|(java, other, _)| group.property(java).and(group.property(other)).is_some()) {
-        found.push(rejection(other, format!("`{other}` and `{java}` are the same property"), "remove one of them"));
-    }
     let is_auto = group.commit == Commit::Auto;
     if group.property("enable.auto.commit").is_some_and(|value| value.eq_ignore_ascii_case("true") != is_auto) {
         let message = format!("`enable.auto.commit` contradicts `commit = \"{}\"`", group.commit.name());
-        found.push(rejection("enable.auto.commit", message, "remove it, and choose the mode with `commit`"));
+        found.push(rejection("enable.auto.commit", message, "choose the mode with `commit`, such as `commit = \"sync\"`, or remove it"));
     }
     if group.property("group.instance.id").is_some_and(|id| id.contains(|c: char| !c.is_ascii_alphanumeric() && !"._-".contains(c))) {
         let message = "`group.instance.id` may contain only letters, digits, `.`, `_` and `-`";
@@ -168,9 +166,39 @@ fn of_classic(group: &GroupSpec, brokers: &BTreeMap<String, String>) -> Vec<Reje
     found
 }
 
+/// A property under Java's name and with Java's value, where librdkafka has another.
+pub(super) fn to_java<'n, 'v>(name: &'n str, value: &'v str) -> (&'n str, &'v str) {
+    let name = match name {
+        "fetch.message.max.bytes" => "max.partition.fetch.bytes",
+        "auto.commit.enable" => "enable.auto.commit",
+        "sasl.mechanisms" => "sasl.mechanism",
+        _ => row(name).map(|(java, ..)| *java).filter(|java| !java.is_empty()).unwrap_or(name),
+    };
+    let value = match (name, value.to_ascii_lowercase().as_str()) {
+        ("auto.offset.reset", "smallest" | "beginning") => "earliest",
+        ("auto.offset.reset", "largest" | "end") => "latest",
+        ("auto.offset.reset", "error") => "none",
+        _ => value,
+    };
+    (name, value)
+}
+
+/// Whether either engine has the property.
+pub(super) fn exists(key: &str) -> bool {
+    row(key).is_some()
+}
+
+/// The rejection of a property that this engine does not have.
+pub(super) fn unavailable(key: &str, engine: EngineKind) -> Option<Rejection> {
+    translate(key, "", engine).err()
+}
+
+fn row(key: &str) -> Option<&'static (&'static str, &'static str, Value)> {
+    PROPERTIES.iter().find(|(java, other, _)| key.len() > SAME.len() && (*java == key || *other == key))
+}
+
 fn translate(key: &str, value: &str, engine: EngineKind) -> Result<(&'static str, String), Rejection> {
-    let row = PROPERTIES.iter().find(|(java, other, _)| key.len() > SAME.len() && (*java == key || *other == key));
-    let &(java, other, kind) = row.ok_or_else(|| unknown(key))?;
+    let &(java, other, kind) = row(key).ok_or_else(|| unknown(key))?;
     let name = if engine == EngineKind::Java || other == SAME { java } else { other };
     if name.is_empty() {
         return Err(rejection(key, format!("the {} engine has no property `{key}`", engine.name()), "remove it, or use the other engine"));
@@ -197,11 +225,7 @@ fn translate(key: &str, value: &str, engine: EngineKind) -> Result<(&'static str
 
 fn unknown(key: &str) -> Rejection {
     let owned = match key {
-        "group.id" | "client.id" => Some("it is derived from the group's `name`"),
-        "bootstrap.servers" | "key.deserializer" | "value.deserializer" | "enable.auto.offset.store" => {
-            Some("remove it; chaos sets this property")
-        }
-        _ if ["ssl.", "sasl.", "security."].iter().any(|prefix| key.starts_with(prefix)) => Some("use `[cluster.security]`"),
+        _ if is_security(key) => Some("use `[cluster.security]`"),
         _ => key.starts_with("transaction").then_some("use the group's `transaction` table"),
     };
     if let Some(hint) = owned {

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use annotate_snippets::{AnnotationKind, Group, Level, Renderer, Snippet};
 
-use super::problem::{Problem, Severity};
+use super::problem::{Origin, Problem, Severity};
 use super::secret;
 
 /// Problems of one plan with the text that they point into, in the order of the text.
@@ -46,28 +46,38 @@ impl Problems {
         self.list.is_empty()
     }
 
-    /// How many are of this severity.
+    /// How many are of this severity, not counting notes.
     #[must_use]
     pub fn count(&self, severity: Severity) -> usize {
-        self.list.iter().filter(|problem| problem.severity == severity).count()
+        self.list.iter().filter(|problem| problem.severity == severity && !problem.is_note).count()
     }
 
-    /// All of them as text, a blank line between two, and no line end after the last.
+    /// All of them as text, a blank line between two, and no line end after the last. Notes come first, on one line each.
     #[must_use]
     pub fn render(&self, colour: bool) -> String {
         let renderer = if colour { Renderer::styled() } else { Renderer::plain() };
-        let each: Vec<String> = self.list.iter().map(|problem| renderer.render(&[self.group(problem)])).collect();
-        each.join("\n\n")
+        let notes = Some(self.notes().iter().map(|note| format!("note: {note}")).collect::<Vec<_>>().join("\n"));
+        let others = self.list.iter().filter(|problem| !problem.is_note).map(|problem| renderer.render(&[self.group(problem)]));
+        notes.filter(|notes| !notes.is_empty()).into_iter().chain(others).collect::<Vec<_>>().join("\n\n")
     }
 
-    /// Each on one line, without the text: for places where only a line fits.
+    /// Each error and warning on one line, without the text: for places where only a line fits.
     #[must_use]
     pub fn lines(&self) -> Vec<String> {
-        let line = |problem: &Problem| {
-            let (line, column) = position(&self.text, problem.span.start);
-            format!("{}:{line}:{column}: {}", self.path, problem.message)
-        };
-        self.list.iter().map(line).collect()
+        self.list.iter().filter(|problem| !problem.is_note).map(|problem| self.line(problem)).collect()
+    }
+
+    /// Each note on one line.
+    pub(crate) fn notes(&self) -> Vec<String> {
+        self.list.iter().filter(|problem| problem.is_note).map(|problem| self.line(problem)).collect()
+    }
+
+    fn line(&self, problem: &Problem) -> String {
+        if let Some(Origin { path, line, .. }) = &problem.origin {
+            return format!("{path}:{line}:1: {}", problem.message);
+        }
+        let (line, column) = position(&self.text, problem.span.start);
+        format!("{}:{line}:{column}: {}", self.path, problem.message)
     }
 
     fn group<'s>(&'s self, problem: &'s Problem) -> Group<'s> {
@@ -75,8 +85,13 @@ impl Problems {
             Severity::Error => Level::ERROR,
             Severity::Warning => Level::WARNING,
         };
-        let annotation = AnnotationKind::Primary.span(first_line(&self.text, &problem.span)).label(problem.label.as_str());
-        let snippet = Snippet::source(&*self.text).path(&*self.path).annotation(annotation);
+        let (snippet, span) = match &problem.origin {
+            Some(Origin { path, line, text, .. }) => {
+                (Snippet::source(text.as_str()).path(path.as_str()).line_start(*line), first_line(text, &(0..text.len())))
+            }
+            None => (Snippet::source(&*self.text).path(&*self.path), first_line(&self.text, &problem.span)),
+        };
+        let snippet = snippet.annotation(AnnotationKind::Primary.span(span).label(problem.label.as_str()));
         let group = level.primary_title(problem.message.as_str()).element(snippet);
         group.elements(problem.hints.iter().map(|hint| Level::HELP.message(hint.as_str())))
     }

@@ -9,6 +9,7 @@
 
 pub(crate) mod check;
 pub(crate) mod command;
+pub(crate) mod config_files;
 pub(crate) mod consumer_config;
 pub(crate) mod describe;
 mod diagnostic;
@@ -17,11 +18,13 @@ pub(crate) mod grammar;
 pub mod model;
 mod problem;
 pub mod producer_config;
+pub(crate) mod properties;
 pub(crate) mod raw;
 pub mod reference;
 mod scenario;
 pub mod schema;
 pub(crate) mod secret;
+pub(crate) mod server_config;
 pub mod show;
 pub(crate) mod show_groups;
 pub(crate) mod suite;
@@ -87,7 +90,7 @@ impl PlanError {
     }
 }
 
-/// Reads and checks the plan in a file. Secrets in comments are masked before the text is hashed.
+/// Reads and checks the plan in a file. Before the text is hashed, secrets in comments are masked and each `config-file` is copied in.
 ///
 /// # Errors
 /// If the file cannot be read, or has problems that are more than warnings.
@@ -95,8 +98,13 @@ pub fn load(path: &Path) -> Result<Checked, PlanError> {
     Ok(parse(&path.display().to_string(), &text_of(path)?)?)
 }
 
-/// The text of a plan file, without the secrets in its comments.
+/// The complete text of a plan: its file, followed by the files that it names.
 pub(crate) fn text_of(path: &Path) -> Result<String, PlanError> {
+    Ok(config_files::embed(path, &own_text_of(path)?)?)
+}
+
+/// The text of a plan file, without the secrets in its comments.
+pub(crate) fn own_text_of(path: &Path) -> Result<String, PlanError> {
     let unreadable = |source| PlanError::Unreadable { path: path.to_owned(), source };
     let bytes = std::fs::metadata(path).map_err(unreadable)?.len();
     if bytes > PLAN_BYTES_MAX {

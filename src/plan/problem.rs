@@ -3,6 +3,7 @@
 //! Not here: how a problem looks on a terminal (`diagnostic`). Filled by `raw` and `check`, which never stop at the first one.
 
 use std::cell::RefCell;
+use std::collections::BTreeMap;
 use std::ops::Range;
 
 /// How bad a problem is.
@@ -29,17 +30,37 @@ pub struct Problem {
     pub hints: Vec<String>,
     /// Whether something is absent, rather than there and wrong. After a slip of syntax it may be absent only because it could not be read.
     pub(crate) absent: bool,
+    /// Whether it only informs. A note has the severity of a warning, because the public `Severity` cannot gain a variant.
+    pub(crate) is_note: bool,
+    /// Set if `span` lies in the plan's copy of another file.
+    pub(crate) origin: Option<Origin>,
+}
+
+/// A line of a `config-file`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Origin {
+    pub(crate) path: String,
+    pub(crate) line: usize,
+    pub(crate) text: String,
+    /// Added to an error on this line.
+    pub(crate) hint: Option<&'static str>,
 }
 
 impl Problem {
     /// Something that forbids a run.
     pub(crate) fn error(span: Range<usize>, message: impl Into<String>) -> Self {
-        Self { severity: Severity::Error, span, message: message.into(), label: String::new(), hints: Vec::new(), absent: false }
+        let (message, label, hints) = (message.into(), String::new(), Vec::new());
+        Self { severity: Severity::Error, span, message, label, hints, absent: false, is_note: false, origin: None }
     }
 
     /// Something worth a second look.
     pub(crate) fn warning(span: Range<usize>, message: impl Into<String>) -> Self {
         Self { severity: Severity::Warning, ..Self::error(span, message) }
+    }
+
+    /// Information that needs no action.
+    pub(crate) fn note(span: Range<usize>, message: impl Into<String>) -> Self {
+        Self { is_note: true, ..Self::warning(span, message) }
     }
 
     /// Adds the words under the caret.
@@ -86,26 +107,42 @@ pub(crate) fn nearest<'k>(word: &str, known: &[&'k str]) -> Option<&'k str> {
     known
         .iter()
         .copied()
+        // The edit distance is slow, and at least the difference in length.
+        .filter(|candidate| candidate.len().abs_diff(folded.chars().count()) <= 1 + candidate.len() / 4)
         .filter(|candidate| edits(candidate) <= 1 + candidate.len() / 4 && score(candidate) > 0.6)
         .max_by(|a, b| edits(b).cmp(&edits(a)).then(score(a).total_cmp(&score(b))))
 }
 
 /// Gathers problems. Shared by reference, so that every reader of a part of the plan can add to it.
 #[derive(Debug, Default)]
-pub(crate) struct Collector(RefCell<Vec<Problem>>);
+pub(crate) struct Collector {
+    problems: RefCell<Vec<Problem>>,
+    /// By the start of the span.
+    origins: RefCell<BTreeMap<usize, Origin>>,
+}
 
 impl Collector {
     /// Adds a problem. The same one twice counts once: steps inside `repeat` are looked at more than once.
     pub(crate) fn push(&self, problem: Problem) {
-        let mut problems = self.0.borrow_mut();
+        let mut problems = self.problems.borrow_mut();
         if !problems.contains(&problem) {
             problems.push(problem);
         }
     }
 
+    /// Problems at this span are reported at the line of another file.
+    pub(crate) fn set_origin(&self, span: &Range<usize>, origin: Origin) {
+        self.origins.borrow_mut().insert(span.start, origin);
+    }
+
     /// All problems in the order of the text.
     pub(crate) fn into_sorted(self) -> Vec<Problem> {
-        let mut problems = self.0.into_inner();
+        let (mut problems, origins) = (self.problems.into_inner(), self.origins.into_inner());
+        for problem in &mut problems {
+            problem.origin = origins.get(&problem.span.start).cloned();
+            let hint = problem.origin.as_ref().and_then(|origin| origin.hint).filter(|_| problem.severity == Severity::Error);
+            problem.hints.extend(hint.map(str::to_owned));
+        }
         problems.sort_by_key(|problem| (problem.span.start, problem.span.end));
         problems
     }

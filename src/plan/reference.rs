@@ -7,9 +7,10 @@
 use std::fmt::Write as _;
 
 use super::grammar::{CPU_THOUSANDTHS, Key, Kind, Need, OneOf, PLAN, Table};
-use super::model::{Metric, Unit};
+use super::model::{EngineKind, Metric, Unit};
 use super::problem::list;
 use super::producer_config::{Support, Value, reason, settings};
+use super::properties::Scope;
 use super::units::show_size;
 use crate::step::STEP;
 
@@ -28,12 +29,12 @@ const VALUES: &str = "\
 | Type | Format |
 |---|---|
 | duration | `\"500ms\"`, `\"30s\"`, `\"1m30s\"`; at most `\"24h\"` |
-| rate | `\"20/s\"`, `\"0.5/s\"`, `\"30/min\"`, `\"100/h\"`; producers also accept `\"max\"` |
-| size | `\"100 B\"`, `\"16 KiB\"`, `\"384 MiB\"`, `\"1 MB\"`; kB, MB and GB are decimal |
+| rate | `\"20/s\"`, `\"0.5/s\"`, `\"10k/s\"`, `\"30/min\"`, `\"100/h\"`; producers also accept `\"max\"` |
+| size | `\"100 B\"`, `\"16 KiB\"`, `\"384 MiB\"`, `\"1 MB\"`; kB (or KB), MB and GB are decimal |
 | name | Up to 200 letters, digits, `.`, `_` and `-` |
 | role | `\"leader-of(orders/0)\"`, `\"follower-of(orders/0)\"`, `\"coordinator-of(GROUP)\"`, `\"transaction-coordinator-of(GROUP/0)\"`, `\"controller\"`, `\"random\"`, `\"all\"`; resolved when the step runs |
 | condition | `\"isr-full\"`, `\"caught-up\"`, `\"clients-recovered\"`, `\"groups-stable\"`, `\"leader-of(orders/0)\"`, or a duration |
-| properties | `{ \"min.insync.replicas\" = 2 }`; quote names that contain dots. Values are strings, numbers or booleans. |
+| properties | `{ \"min.insync.replicas\" = 2 }`; see [Properties](../plans.md#properties). Values are strings, numbers or booleans. |
 ";
 
 const METRICS: &str = "
@@ -48,9 +49,10 @@ Use these names for `metric` in `[[expect]]`.
 const PROPERTIES: &str = "
 ## Producer properties
 
-Plans use the property names of the Java producer 4.3, and validation rejects the values that Java rejects. Unless noted, the native
-producer implements a property as Java does. Other engines follow their own clients. `compression.type = \"zstd\"` requires a build
-with the default `zstd` Cargo feature, because that codec is written in C; the other codecs are always available.
+Plans use the property names of the Java producer 4.3, and validation rejects the values that Java rejects, except for letter case.
+Unless noted, the native producer implements a property as Java does. Other engines follow their own clients.
+`compression.type = \"zstd\"` requires a build with the default `zstd` Cargo feature, because that codec is written in C; the other
+codecs are always available.
 
 | Property | Values | Notes |
 |---|---|---|
@@ -90,11 +92,15 @@ fn properties(page: &mut String) {
         };
         let note = match setting.support {
             Support::Honoured | Support::Unknown => String::new(),
+            Support::NotYet { .. } if setting.name == "security.protocol" => "Should match `[cluster.security]`.".to_owned(),
             Support::NotYet { like } => {
                 let like = like.map(|like| format!(" `{like}` is accepted without a warning.")).unwrap_or_default();
                 format!("Ignored: the native producer {}.{like}", reason(setting.name))
             }
-            Support::Refused(instead) => format!("Rejected: {instead}."),
+            Support::Refused(instead) => match Scope::Producer(EngineKind::Native).set_by_run(setting.name) {
+                Some(reason) => format!("Ignored with a note: {reason}."),
+                None => format!("Rejected: {instead}."),
+            },
         };
         let cells = [values, note];
         match rows.iter_mut().find(|(_, known)| *known == cells && setting.support != Support::Honoured) {

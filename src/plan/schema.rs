@@ -3,6 +3,8 @@
 //! It says what a schema can say: names, types, bounds, which keys exclude each other. Whether a topic exists is for `chaos plan check`.
 //! Called by `chaos plan schema`; `plans/plan.schema.json` is its output.
 
+use std::collections::BTreeSet;
+
 use serde_json::{Map, Value, json};
 
 use super::grammar::{
@@ -10,7 +12,8 @@ use super::grammar::{
     Table,
 };
 use super::model::{Metric, Window};
-use super::producer_config::{self, Support};
+use super::producer_config::{self, Support, librdkafka_names};
+use super::properties::SET_FOR_CLIENTS;
 use crate::step::{Effect, StepKind};
 
 /// The schema as a JSON value.
@@ -111,8 +114,9 @@ fn value(kind: &Kind, definitions: &mut Map<String, Value>) -> Value {
     }
 }
 
+/// An unquoted dotted name is an object.
 fn property_value() -> Value {
-    json!({ "type": ["string", "number", "boolean"] })
+    json!({ "type": ["string", "number", "boolean", "object"] })
 }
 
 /// A reference to a table, whose definition is added if it is new: `repeat` holds steps, which hold `repeat`.
@@ -136,7 +140,13 @@ fn producer_properties() -> Value {
         }
         properties.insert(setting.name.to_owned(), schema);
     }
-    json!({ "type": "object", "properties": properties, "additionalProperties": false })
+    let others = librdkafka_names::all().chain(SET_FOR_CLIENTS.iter().flat_map(|(names, _)| names.iter().copied()));
+    let others: BTreeSet<&str> = others.collect();
+    let heads = properties.keys().map(String::as_str).chain(others.iter().copied()).filter_map(|name| Some(name.split_once('.')?.0));
+    let alternatives = |names: &BTreeSet<&str>| format!("^({})$", Vec::from_iter(names.iter().copied()).join("|").replace('.', "\\."));
+    let (heads, others) = (alternatives(&heads.filter(|head| !others.contains(head)).collect()), alternatives(&others));
+    let patterns = json!({ heads: { "type": "object" }, others: property_value(), "^[A-Z0-9_]+$": property_value() });
+    json!({ "type": "object", "properties": properties, "patternProperties": patterns, "additionalProperties": false })
 }
 
 #[cfg(test)]

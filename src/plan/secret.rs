@@ -42,7 +42,7 @@ pub(super) fn has_secret_ending(name: &str) -> bool {
 }
 
 /// Whether the value of this property or dotted key is a secret. `password.env` and `password.file` only locate one.
-pub(super) fn is_secret(name: &str) -> bool {
+pub(crate) fn is_secret(name: &str) -> bool {
     has_secret_ending(name) || holds_secret(name) && !name.ends_with("password.env") && !name.ends_with("password.file")
 }
 

@@ -15,11 +15,19 @@ pub const DURATION_MAX: Duration = Duration::from_secs(24 * 3600);
 pub const RATE_MAX: f64 = 1_000_000.0;
 
 /// Units of size with their bytes. The first spelling of a magnitude is the one to show.
-const SIZE_UNITS: [(&str, u64); 7] =
-    [("GiB", 1 << 30), ("MiB", 1 << 20), ("KiB", 1 << 10), ("GB", 1_000_000_000), ("MB", 1_000_000), ("kB", 1_000), ("B", 1)];
+const SIZE_UNITS: [(&str, u64); 8] = [
+    ("GiB", 1 << 30),
+    ("MiB", 1 << 20),
+    ("KiB", 1 << 10),
+    ("GB", 1_000_000_000),
+    ("MB", 1_000_000),
+    ("kB", 1_000),
+    ("KB", 1_000),
+    ("B", 1),
+];
 
 /// Units of rate with their lengths in seconds.
-const RATE_UNITS: [(&str, f64); 3] = [("s", 1.0), ("min", 60.0), ("h", 3600.0)];
+const RATE_UNITS: [(&str, f64); 4] = [("s", 1.0), ("sec", 1.0), ("min", 60.0), ("h", 3600.0)];
 
 /// Why a text is not the unit that it should be.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -81,21 +89,23 @@ pub fn duration(text: &str) -> Result<Duration, UnitError> {
     if duration > DURATION_MAX { Err(UnitError::TooLong) } else { Ok(duration) }
 }
 
-/// Reads `"20/s"`, `"0.5/s"`, `"30/min"`, `"max"`.
+/// Reads `"20/s"`, `"0.5/s"`, `"10k/s"`, `"30/min"`, `"max"`.
 ///
 /// # Errors
 /// On anything else.
 pub fn rate(text: &str) -> Result<Rate, UnitError> {
-    if text.trim() == "max" {
+    if text.trim().eq_ignore_ascii_case("max") {
         return Ok(Rate::Max);
     }
     let (count, unit) = text.split_once('/').ok_or(UnitError::NotARate)?;
     let seconds = RATE_UNITS.iter().find(|(name, _)| *name == unit.trim()).ok_or(UnitError::NotARate)?.1;
     let count = count.trim();
+    let scaled = |suffixes: &[char], factor: f64| Some((count.strip_suffix(suffixes)?, factor));
+    let (count, factor) = scaled(&['k', 'K'], 1e3).or_else(|| scaled(&['M'], 1e6)).unwrap_or((count, 1.0));
     if count.is_empty() || !count.chars().all(|c| c.is_ascii_digit() || c == '.') {
         return Err(UnitError::NotARate);
     }
-    let per_second = count.parse::<f64>().map_err(|_| UnitError::NotARate)? / seconds;
+    let per_second = count.parse::<f64>().map_err(|_| UnitError::NotARate)? * factor / seconds;
     if per_second > 0.0 && per_second <= RATE_MAX { Ok(Rate::PerSecond(per_second)) } else { Err(UnitError::RateOutOfRange) }
 }
 
@@ -160,11 +170,12 @@ mod tests {
 
     #[test]
     fn rates_are_per_time_or_max() {
-        for (text, per_second) in [("20/s", 20.0), ("0.5/s", 0.5), ("30 / min", 0.5), ("3600/h", 1.0)] {
+        for (text, per_second) in [("20/s", 20.0), ("0.5/s", 0.5), ("30 / min", 0.5), ("3600/h", 1.0), ("1.5k/sec", 1500.0), ("1M/s", 1e6)]
+        {
             assert_eq!(rate(text), Ok(Rate::PerSecond(per_second)), "{text}");
         }
         assert_eq!(rate("max"), Ok(Rate::Max));
-        for text in ["", "20", "/s", "20/d", "-1/s", "1e3/s", "inf/s", "1.2.3/s"] {
+        for text in ["", "20", "/s", "20/d", "-1/s", "1e3/s", "inf/s", "1.2.3/s", "k/s", "1m/s"] {
             assert_eq!(rate(text), Err(UnitError::NotARate), "{text}");
         }
         for text in ["0/s", "1000001/s"] {
@@ -174,7 +185,9 @@ mod tests {
 
     #[test]
     fn sizes_have_binary_and_decimal_units() {
-        for (text, bytes) in [("100 B", 100), ("16KiB", 16_384), ("384 MiB", 402_653_184), ("1 MB", 1_000_000), ("2 kB", 2_000)] {
+        for (text, bytes) in
+            [("100 B", 100), ("16KiB", 16_384), ("384 MiB", 402_653_184), ("1 MB", 1_000_000), ("2 kB", 2_000), ("1KB", 1_000)]
+        {
             assert_eq!(size(text), Ok(bytes), "{text}");
         }
         for text in ["", "100", "B", "1.5 MiB", "-1 B", "1 kb", "1 TiB"] {

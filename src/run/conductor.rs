@@ -27,7 +27,7 @@ use super::phases::Phases;
 use super::requests::REQUESTS;
 use super::steps::StepFacts;
 use super::stop::{Stop, StopCause};
-use super::{RunError, audit, brokers, capabilities, layers, permission, requests, scope, started, topics};
+use super::{RunError, audit, broker_config, brokers, capabilities, layers, permission, requests, scope, started, topics};
 use crate::analyze::expectation_fact;
 use crate::audit::Ledger;
 use crate::audit::ledger::RECORDS_MAX;
@@ -262,14 +262,14 @@ impl Run<'_> {
     }
 
     async fn measure(&self, cluster: &Arc<dyn Deployment>) -> Result<Taken, RunError> {
-        match self.unless_stopped(self.prepare(&**cluster)).await {
+        let warnings = match self.unless_stopped(self.prepare(&**cluster)).await {
             Some(prepared) => prepared?,
             None => return self.nothing_measured(Some(&**cluster)).await,
-        }
+        };
         let load_start = self.clock.now() + LOAD_LEAD;
         let plan = &self.request.plan;
         let phases = Phases::start(plan.phases, !plan.steps.is_empty(), load_start);
-        let (facts, intake) = self.open(phases.steady_at(), Some(&**cluster))?;
+        let (facts, intake) = self.open(phases.steady_at(), Some(&**cluster), &warnings)?;
         let ledger = Arc::new(Ledger::new(if plan.audit.is_on { RECORDS_MAX } else { 0 }));
         let loaded = self.load(cluster, load_start, phases, &ledger, facts.clone()).await;
         if loaded.is_ok() {
@@ -282,8 +282,8 @@ impl Run<'_> {
         Ok(taken)
     }
 
-    /// Creates the topics and prepares the workloads, before the start time of the load is fixed.
-    async fn prepare(&self, cluster: &dyn Deployment) -> Result<(), RunError> {
+    /// Creates the topics and prepares the workloads, before the start time of the load is fixed. Returns all warnings so far.
+    async fn prepare(&self, cluster: &dyn Deployment) -> Result<Vec<String>, RunError> {
         let plan = &self.request.plan;
         self.screen.stage("creating topics");
         let admin = Admin::new(cluster::bootstrap(cluster.nodes()), cluster.access().clients.named("chaos-admin"), self.clock.clone());
@@ -293,13 +293,15 @@ impl Run<'_> {
             topics::delete_left_over(&admin, cluster.nodes(), plan).await?;
         }
         topics::create(&admin, cluster.nodes(), &plan.topics).await?;
+        let unknown = broker_config::warnings(&admin, cluster.nodes(), &plan.cluster, &self.warnings).await;
+        unknown.iter().for_each(|warning| self.screen.note(Tone::Warning, warning));
         self.screen.stage("preparing clients");
         if let Some(relay) = cluster.relay() {
             relay.set_consumers(plan.consumers.iter().map(|consumer| consumer.name.clone()));
         }
         let setting = Setting { cluster, clock: self.clock, run: &self.id, folder: self.folder.path() };
         try_join_all(self.workloads.iter().map(|workload| workload.prepare(setting))).await?;
-        Ok(())
+        Ok([&self.warnings[..], &unknown].concat())
     }
 
     async fn load(
@@ -388,12 +390,12 @@ impl Run<'_> {
     }
 
     /// The stream of facts, with its first ones, and its reader.
-    fn open(&self, steady: Moment, cluster: Option<&dyn Deployment>) -> Result<(FactSink, Intake), RunError> {
+    fn open(&self, steady: Moment, cluster: Option<&dyn Deployment>, warnings: &[String]) -> Result<(FactSink, Intake), RunError> {
         let (facts, source) = sink::channel(steady, 0, sink::CAPACITY);
         let page = self.metrics.as_ref().map(Endpoint::page);
         let intake = Intake::start(self.folder.clone(), source, self.screen.clone(), self.stop.clone(), page)?;
         let now = self.clock.now();
-        let run = started::fact(&self.request.plan, &self.workloads, &self.id, cluster, &self.warnings, self.clock.wall_time_of(steady));
+        let run = started::fact(&self.request.plan, &self.workloads, &self.id, cluster, warnings, self.clock.wall_time_of(steady));
         facts.emit(now, Fact::RunStarted(Box::new(run)));
         for expectation in &self.request.plan.expectations {
             facts.emit(now, expectation_fact(expectation));
@@ -409,7 +411,7 @@ impl Run<'_> {
 
     /// The end of a run that was stopped before its load began.
     async fn nothing_measured(&self, cluster: Option<&dyn Deployment>) -> Result<Taken, RunError> {
-        let (facts, intake) = self.open(self.clock.now(), cluster)?;
+        let (facts, intake) = self.open(self.clock.now(), cluster, &self.warnings)?;
         self.close(&facts, None);
         drop(facts);
         intake.finish().await

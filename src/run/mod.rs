@@ -3,7 +3,7 @@
 //! ```text
 //! cli -> conductor -> load (phases) -> workloads
 //!            |   \-> steps -> fault
-//!            |-> capabilities, topics, started         before the load
+//!            |-> capabilities, topics, broker_config, started   before the load
 //!            |-> layers -> probe (a thread)            what controller and brokers believe
 //!            |-> brokers -> cluster, probe             once a second
 //!            |-> intake (a thread): files, analysis, screen (narrate)
@@ -14,6 +14,7 @@
 //! Not here: how a step is done (`fault`), how records are made (`engine`), what facts mean (`analyze`). Called by `cli`.
 
 mod audit;
+mod broker_config;
 mod brokers;
 mod capabilities;
 pub mod compare;

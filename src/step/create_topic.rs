@@ -2,6 +2,7 @@
 
 use super::prelude::*;
 use crate::kafka::admin::{NewTopic, Placement};
+use crate::plan::Severity;
 
 static KEYS: Table = arguments(
     "`create-topic`",
@@ -21,7 +22,7 @@ pub(super) static KIND: Definition =
     define(&KEYS, Effect::AdminChange, read, "create-topic = { name = \"late\", partitions = 3, replication = 1 }");
 
 fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
-    let shape = topics::shape(arguments, scene);
+    let shape = topics::shape(arguments, Severity::Warning, scene);
     let Some(name) = arguments.text("name").and_then(|name| words::name(&name, "name", scene.problems)) else {
         scene.topics.complete = false;
         return None;

@@ -119,7 +119,7 @@ fn broken_structure_is_reported_alone() {
 fn whole_plan() {
     insta::assert_snapshot!(spoiled(&[
         ("name = \"base\"\n", ""),
-        ("name = \"base\"", "name = \"my plan\""),
+        ("name = \"base\"", "name = \"my/plan\""),
         ("name = \"base\"", "name = 3"),
         ("seed = 7", "seed = -7"),
         ("[phases]", "[phase]"),
@@ -135,7 +135,7 @@ fn whole_plan() {
 #[test]
 fn cluster() {
     insta::assert_snapshot!(spoiled(&[
-        ("kafka = \"4.3.0\"", "kafka = \"4.3\""),
+        ("kafka = \"4.3.0\"", "kafka = \"4\""),
         ("kafka = \"4.3.0\"", "kafka = \"3.8.1\""),
         ("kafka = \"4.3.0\"", "kafka = 4.3"),
         ("nodes = 3", "nodes = \"3\""),
@@ -146,8 +146,8 @@ fn cluster() {
         ("memory = \"768 MiB\"", "memory = \"768 MIB\""),
         ("memory = \"768 MiB\"", "memory = \"1 MiB\""),
         ("memory = \"768 MiB\"", "network = \"overlay\""),
-        ("\"broker.session.timeout.ms\" = 9000", "broker.session.timeout.ms = 9000"),
-        ("\"broker.session.timeout.ms\" = 9000", "\"node.id\" = 7"),
+        ("\"broker.session.timeout.ms\" = 9000", "broker.session.timeout.ms = \"9s\""),
+        ("\"broker.session.timeout.ms\" = 9000", "KAFKA_NUM_IO_THREAD = 7"),
         ("\"broker.session.timeout.ms\" = 9000", "a = [1]"),
     ]));
 }
@@ -197,7 +197,7 @@ fn producers() {
         ("until = \"end\"", "until = \"never\""),
         ("acks = \"all\"", "aks = \"all\""),
         ("acks = \"all\"", "acks = 2"),
-        ("acks = \"all\"", "\"bootstrap.servers\" = \"x:1\""),
+        ("acks = \"all\"", "\"transactional.id\" = \"x\""),
         ("acks = \"all\"", "\"delivery.timeout.ms\" = 1000"),
         ("acks = \"all\"", "\"metrics.num.samples\" = 3"),
         ("[phases]", "[[producers]]\nname = \"steady\"\ntopics = [\"orders\"]\nrate = \"max\"\n[phases]"),

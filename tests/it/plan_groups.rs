@@ -34,7 +34,7 @@ fn what_an_engine_or_version_lacks_is_an_error() {
         ("config = { 'sesion.timeout.ms' = 9000 }", "did you mean `session.timeout.ms`?"),
         ("config = { 'max.poll.interval.ms' = 9000 }", "at least `session.timeout.ms` = 45000"),
         ("config = { 'enable.auto.commit' = false }", "choose the mode with `commit`"),
-        ("config = { 'group.id' = 'other' }", "derived from the group's `name`"),
+        ("config = { 'sasl.jaas.config' = 'x' }", "use `[cluster.security]`"),
         ("engine = 'java'\nconfig = { 'queued.min.messages' = 1 }", "the java engine has no property"),
         ("engine = 'native'", "`engine` cannot be"),
         ("commit = 'transaction'", "requires `output`"),

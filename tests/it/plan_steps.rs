@@ -90,7 +90,7 @@ fn config() {
         &["config = { topic = \"orders\" }"],
         &["config = { topic = \"orders\", set = {} }"],
         &["config = { set = { a = 1 } }"],
-        &["config = { topic = \"orders\", broker = 2, set = { a = 1 } }"],
+        &["config = { topic = \"orders\", broker = 2, set = { retention.ms = 1 } }"],
         &["config = { topic = \"order\", set = { a = 1 } }"],
         &["config = { topic = \"orders\", set = { a = 1 }, unset = [\"a\"] }"],
         &["config = { broker = 2, set = { \"node.id\" = 7 } }"],

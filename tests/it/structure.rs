@@ -19,7 +19,7 @@ const ALLOWED: [(&str, &[&str]); 22] = [
     ("ids", &[]),
     ("digits", &[]),
     ("record", &["step::Effect", "step::StepKind"]),
-    ("plan", &["step"]),
+    ("plan", &["step", "kafka::properties"]),
     ("step", &["plan", "fault", "cluster", "kafka::admin", "kafka::proxy", "member::control"]),
     ("member", &["cluster", "load::payload", "plan::model", "record::groups"]),
     ("kafka", &[]),
@@ -86,12 +86,13 @@ const ALLOWED: [(&str, &[&str]); 22] = [
 ];
 
 /// The same inside `kafka`: the wire knows nobody, the core no sockets.
-const ALLOWED_IN_KAFKA: [(&str, &[&str]); 9] = [
+const ALLOWED_IN_KAFKA: [(&str, &[&str]); 10] = [
     ("wire", &[]),
+    ("properties", &[]),
     ("event", &["wire"]),
     ("metadata", &["wire"]),
     ("core", &["wire", "event", "metadata"]),
-    ("net", &["wire", "event", "metadata", "core"]),
+    ("net", &["wire", "event", "metadata", "core", "properties"]),
     ("admin", &["wire", "metadata", "net"]),
     ("proxy", &["wire"]),
     ("raft", &["wire", "net", "admin"]),

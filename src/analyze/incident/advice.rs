@@ -9,7 +9,7 @@ use crate::analyze::settings::{
     SESSION_TIMEOUT, Settings,
 };
 use crate::ids::{BrokerId, StepNumber};
-use crate::plan::command::{COMMAND_MARK, TOPIC_MARK};
+use crate::plan::command::{COMMAND_MARK, SET_MARK, TOPIC_MARK};
 use crate::plan::model::{Layout, Replication};
 use crate::record::step::StepLedger;
 
@@ -32,16 +32,19 @@ impl Trial {
     pub(super) fn advice(self, settings: &Settings, change: &str, trade_off: &str) -> Advice {
         let Self { setting, value, changes } = self;
         let command = settings.plan.as_ref().filter(|_| !changes.is_empty()).map(|plan| {
-            let changes: Vec<String> = changes.iter().map(|change| quoted(change)).collect();
-            format!(
-                "chaos compare {} --vary {}{}",
-                quoted(&plan.source.path),
-                changes.join(" --along "),
-                additions(settings, &plan.source.text)
-            )
+            let (path, text) = (quoted(&plan.source.path), &plan.source.text);
+            let varied: Vec<String> = changes.iter().map(|change| quoted(change)).collect();
+            format!("chaos compare {path}{} --vary {}{}", overrides(text, &changes), varied.join(" --along "), additions(settings, text))
         });
         Advice { setting: setting.to_owned(), value, change: change.to_owned(), trade_off: trade_off.to_owned(), command }
     }
+}
+
+/// The options that repeat each `--set` of the run, except for the keys that `changes` vary.
+fn overrides(text: &str, changes: &[String]) -> String {
+    let path = |change: &str| change.split('=').next().unwrap_or_default().replace('"', "");
+    let set = text.lines().filter_map(|line| line.strip_prefix(SET_MARK));
+    set.filter(|set| changes.iter().all(|change| path(change) != path(set))).map(|set| format!(" --vary {}", quoted(set))).collect()
 }
 
 /// The options that repeat what the command line added to the plan. It appended their tables, so they come last.
@@ -194,7 +197,10 @@ impl Subject<'_> {
     fn controlled_shutdown(&self) -> Option<Trial> {
         let path = [("restart", "how"), ("rolling", "restart")].into_iter().find_map(|(action, key)| {
             let (at, arguments) = self.planned(action)?;
-            arguments.get(key).is_none_or(|how| how.as_str() == Some("kill")).then(|| format!("step.{at}.{action}.{key}"))
+            arguments
+                .get(key)
+                .is_none_or(|how| how.as_str().is_some_and(|how| how.eq_ignore_ascii_case("kill")))
+                .then(|| format!("step.{at}.{action}.{key}"))
         })?;
         Some(Trial { setting: "restart procedure", value: Some("kill".to_owned()), changes: vec![change(&path, "kill", "stop")] })
     }
@@ -267,4 +273,18 @@ pub(super) fn entry(list: &str, name: &str) -> String {
 fn quoted(word: &str) -> String {
     let is_plain = word.chars().all(|character| character.is_ascii_alphanumeric() || "_-./=,".contains(character));
     if is_plain { word.to_owned() } else { format!("'{}'", word.replace('\'', r"'\''")) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_suggested_comparison_repeats_the_overrides_that_it_does_not_vary() {
+        let text = format!("name = 'p'\nproducers = []\n{SET_MARK}cluster.nodes=5\n{SET_MARK}cluster.config.broker.session.timeout.ms=6s");
+        let settings = Settings { plan: Some(Box::new(crate::plan::parse("p.toml", &text).unwrap().plan)), ..Settings::default() };
+        let advice = lowered("cluster", SESSION_TIMEOUT, Some(6_000), |now| now / 2).advice(&settings, "", "");
+        let expected = "chaos compare p.toml --vary cluster.nodes=5 --vary 'cluster.config.\"broker.session.timeout.ms\"=6000,3000'";
+        assert_eq!(advice.command.as_deref(), Some(expected));
+    }
 }

@@ -20,6 +20,7 @@ use super::{Exit, Globals, Output};
 use crate::analyze::compare::model::CellRuns;
 use crate::clock::Clock;
 use crate::plan::vary::{self, Cell};
+use crate::plan::{self, PlanError, config_files};
 use crate::run::Stop;
 use crate::run::compare::{self, CellOfFolders, CompareError, Design, Manifest, Opened, Series, State};
 use crate::ui::colour::Tone;
@@ -119,8 +120,14 @@ pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Resul
 
 /// A plan with other values.
 async fn of_plan(path: &Path, arguments: &Arguments, globals: Globals) -> anyhow::Result<Exit> {
-    let base = arguments.apps.load(path)?.plan;
-    let changes = arguments.kafka.with(&arguments.changes.0)?;
+    let loaded = arguments.apps.load(path)?;
+    if !arguments.quiet {
+        super::plan::print_notes(&loaded.warnings);
+    }
+    let (source, changes) = (loaded.plan.source, arguments.kafka.with(&arguments.changes.0)?);
+    // A variant may name another `config-file`. The stored plan must hold them all.
+    let text = config_files::embed_for(path, &source.text, &vary::texts(&source.text, &changes)).map_err(PlanError::from)?;
+    let base = plan::parse(&source.path, &text).map_err(PlanError::from)?.plan;
     let cells = vary::cells(&base.source.path, &base.source.text, &changes)?;
     let design = Design { plan: &base, changes: &changes, repeats: arguments.repeat.unwrap_or(REPEATS), seed: arguments.seed };
     let manifest = Manifest::new(design, &cells);

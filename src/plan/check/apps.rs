@@ -31,7 +31,7 @@ pub(super) fn read(fields: &Fields<'_>, names: &mut GroupNames, scene: &Scene<'_
         scene.report(Problem::error(word.span.clone(), "an argument cannot contain NUL").hint("remove the character"));
     }
     let command: Vec<String> = words.iter().flatten().map(|word| word.value.to_owned()).collect();
-    let env = variables.iter().map(|variable| (variable.key.to_owned(), variable.value.clone())).collect();
+    let env = variables.iter().map(|variable| (variable.key.clone(), variable.value.clone())).collect();
     AppSpec {
         name: names.read(fields, scene),
         count: fields.integer("count").map_or(1, |count| count as u32),

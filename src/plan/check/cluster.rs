@@ -2,11 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use crate::plan::model::{ClusterSpec, Layout, LinkNeeds, NetworkMode, RACKS, RESERVED_PROPERTIES, SmallDisk};
-use crate::plan::problem::Problem;
+use crate::plan::model::{ClusterSpec, Layout, LinkNeeds, NetworkMode, RACKS, SmallDisk};
+use crate::plan::problem::{Problem, Severity};
+use crate::plan::properties::Scope;
 use crate::plan::raw::Fields;
+use crate::plan::server_config::RELEASES;
 use crate::plan::units::show_size;
 
+use super::properties::{self, Context, Files};
 use super::{security, words};
 
 /// Nodes of a cluster that does not say.
@@ -25,9 +28,10 @@ pub(super) struct Cluster {
     pub(super) min_in_sync_replicas: Option<u64>,
 }
 
-pub(super) fn read(fields: &Fields<'_>) -> Cluster {
+pub(super) fn read(fields: &Fields<'_>, files: &Files) -> Cluster {
     let layout = layout(fields);
-    let mut config = config(fields);
+    let (kafka, security) = (kafka(fields).unwrap_or_default(), security::read(fields));
+    let mut config = config(fields, Context { files, kafka: &kafka, security: security.as_ref() });
     if let Some(racks) = fields.texts("racks").filter(|racks| !racks.is_empty()) {
         if config.contains_key("broker.rack") {
             let problem = Problem::error(fields.key_span("racks"), "`racks` and `broker.rack` are mutually exclusive");
@@ -43,7 +47,7 @@ pub(super) fn read(fields: &Fields<'_>) -> Cluster {
         _ => NetworkMode::Bridge,
     };
     let spec = ClusterSpec {
-        kafka: kafka(fields).unwrap_or_default(),
+        kafka,
         layout: layout.unwrap_or(Layout::Combined { nodes: NODES_DEFAULT }),
         config,
         memory_bytes,
@@ -52,20 +56,30 @@ pub(super) fn read(fields: &Fields<'_>) -> Cluster {
         joining: 0,
         links: LinkNeeds::default(),
         disk: layout.and_then(|layout| disk(fields, layout)),
-        security: security::read(fields),
+        security,
     };
     Cluster { spec, layout, min_in_sync_replicas }
 }
 
 fn kafka(fields: &Fields<'_>) -> Option<String> {
     let text = fields.text("kafka")?;
-    match kafka_version(text.value) {
-        Ok(()) => Some(text.value.to_owned()),
+    let version = release_of(text.value);
+    match kafka_version(&version) {
+        Ok(()) => Some(version),
         Err((wrong, hint)) => {
             fields.problems.push(Problem::error(text.span, wrong).hint(hint));
             None
         }
     }
+}
+
+/// `MAJOR.MINOR` means the tested release of that series, or else its first. Any other text is unchanged.
+fn release_of(version: &str) -> String {
+    if !version.split_once('.').is_some_and(|parts| <[&str; 2]>::from(parts).iter().all(|part| part.parse::<u32>().is_ok())) {
+        return version.to_owned();
+    }
+    let tested = RELEASES.iter().find(|release| release.starts_with(&format!("{version}.")));
+    tested.map_or_else(|| format!("{version}.0"), |release| (*release).to_owned())
 }
 
 /// Whether a version of Kafka can be run; what is wrong, and a hint.
@@ -95,23 +109,14 @@ fn layout(fields: &Fields<'_>) -> Option<Layout> {
     }
 }
 
-fn config(fields: &Fields<'_>) -> BTreeMap<String, String> {
-    let mut config = BTreeMap::new();
-    for property in fields.config("config") {
-        if RESERVED_PROPERTIES.contains(&property.key) {
-            let message = format!("`{}` cannot be set here", property.key);
-            fields.problems.push(
-                Problem::error(property.key_span, message)
-                    .hint("remove it; chaos derives this property from the nodes and ports of each run"),
-            );
-        } else if security::holds_secret(property.key) {
-            let message = format!("`{}` is a secret and cannot be set in a plan", property.key);
-            fields.problems.push(Problem::error(property.key_span, message).hint("configure TLS and SASL with `[cluster.security]`"));
-        } else {
-            config.insert(property.key.to_owned(), property.value);
-        }
+fn config(fields: &Fields<'_>, context: Context<'_>) -> BTreeMap<String, String> {
+    let merged = properties::merged(fields, Scope::Broker, context);
+    let (secrets, others): (Vec<_>, Vec<_>) = merged.into_iter().partition(|property| security::holds_secret(&property.key));
+    for property in secrets {
+        let message = format!("`{}` is a secret and cannot be set in a plan", property.key);
+        fields.problems.push(Problem::error(property.key_span, message).hint("configure TLS and SASL with `[cluster.security]`"));
     }
-    config
+    properties::values(&properties::examined(fields, others, Scope::Broker, context.kafka, Severity::Error))
 }
 
 fn disk(fields: &Fields<'_>, layout: Layout) -> Option<SmallDisk> {

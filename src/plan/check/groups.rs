@@ -6,12 +6,14 @@ use std::time::Duration;
 use toml::de::DeTable;
 
 use super::group_names::GroupNames;
+use super::properties::{self, Context};
 use super::scene::Scene;
 use crate::ids::TopicName;
 use crate::plan::consumer_config;
 use crate::plan::grammar::TRANSACTION;
 use crate::plan::model::{ClusterSpec, Commit, EngineKind, GroupSpec, ProducerGroup, RACKS, TransactionSpec};
 use crate::plan::problem::Problem;
+use crate::plan::properties::Scope;
 use crate::plan::raw::Fields;
 
 /// Each transactional producer has a thread that ends its transactions.
@@ -20,17 +22,24 @@ const TRANSACTIONAL_PRODUCERS_MAX: u32 = 200;
 /// The header that identifies a record to the audit.
 const IDENTITY_BYTES: usize = 20;
 
-pub(super) fn read(fields: &Fields<'_>, names: &mut GroupNames, cluster: &ClusterSpec, scene: &Scene<'_>) -> GroupSpec {
+pub(super) fn read(
+    fields: &Fields<'_>,
+    names: &mut GroupNames,
+    cluster: &ClusterSpec,
+    context: Context<'_>,
+    scene: &Scene<'_>,
+) -> GroupSpec {
     let implied = if fields.has("transaction") { Commit::Transaction } else { Commit::Auto };
     let commit = fields.choice("commit").and_then(Commit::named).unwrap_or(implied);
-    let (properties, mut topics) = (fields.config("config"), super::consumers::topics(fields, scene));
+    let engine = fields.choice("engine").and_then(EngineKind::of_name).unwrap_or(EngineKind::Librdkafka);
+    let (properties, mut topics) = (properties::merged(fields, Scope::Consumer(engine), context), super::consumers::topics(fields, scene));
     topics.sort();
     topics.dedup();
     let group = GroupSpec {
         name: names.read(fields, scene),
         count: fields.integer("count").map_or(1, |count| count as u32),
-        engine: fields.choice("engine").and_then(EngineKind::of_name).unwrap_or(EngineKind::Librdkafka),
-        config: properties.iter().map(|property| (property.key.to_owned(), property.value.clone())).collect(),
+        engine,
+        config: properties::values(&properties),
         process: fields.duration("process").unwrap_or_default(),
         on_assign: fields.duration("on-assign").unwrap_or_default(),
         output: output(fields, &topics, scene),

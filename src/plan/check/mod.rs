@@ -14,6 +14,7 @@ mod groups;
 mod members;
 pub(crate) mod nodes;
 mod producers;
+pub(crate) mod properties;
 mod ramps;
 mod requesters;
 pub(crate) mod scene;
@@ -28,7 +29,7 @@ use std::time::Duration;
 use toml::de::DeTable;
 
 use super::Scenario;
-use super::grammar::{AUDIT, CLUSTER, PHASES};
+use super::grammar::{AUDIT, CLUSTER, NAME_BYTES_MAX, PHASES};
 use super::model::{AuditSpec, Phases, Plan, PlanSource};
 use super::problem::Problem;
 use super::raw::Fields;
@@ -47,7 +48,8 @@ const OUTAGE_THRESHOLD_MIN: Duration = Duration::from_millis(100);
 pub(super) fn check(root: &Fields<'_>, source: PlanSource) -> (Plan, Scenario) {
     let empty = DeTable::new();
     let cluster_fields = root.table("cluster").unwrap_or_else(|| Fields::new(&CLUSTER, &empty, 0..0, root.problems));
-    let mut cluster = cluster::read(&cluster_fields);
+    let files = properties::Files::read(root);
+    let mut cluster = cluster::read(&cluster_fields, &files);
     let layout = cluster.layout.filter(|_| root.table("cluster").is_some() || !root.has("cluster"));
     let phase_fields = root.table("phases").unwrap_or_else(|| Fields::new(&PHASES, &empty, 0..0, root.problems));
     let audit_fields = root.table("audit").unwrap_or_else(|| Fields::new(&AUDIT, &empty, 0..0, root.problems));
@@ -73,12 +75,13 @@ pub(super) fn check(root: &Fields<'_>, source: PlanSource) -> (Plan, Scenario) {
     }
     // More than fit is a problem by now.
     cluster.spec.joining = u16::try_from(step::joining(&steps)).unwrap_or(u16::MAX);
-    let (producers, mut group_names) = producers::read(&producer_fields, &scene);
+    let context = properties::Context { files: &files, kafka: &cluster.spec.kafka, security: cluster.spec.security.as_ref() };
+    let (producers, mut group_names) = producers::read(&producer_fields, context, &scene);
     let apps = app_fields.iter().map(|fields| apps::read(fields, &mut group_names, &scene)).collect();
     let mut all_names = group_names.clone();
     let requesters = requesters::read(&root.tables("requesters"), &mut all_names, &scene);
     let consumers = consumers::read(&root.tables("consumers"), &mut all_names, &scene);
-    let groups: Vec<_> = group_fields.iter().map(|fields| groups::read(fields, &mut all_names, &cluster.spec, &scene)).collect();
+    let groups: Vec<_> = group_fields.iter().map(|fields| groups::read(fields, &mut all_names, &cluster.spec, context, &scene)).collect();
     let transactions = groups::of_producers(&producers, &producer_fields, &cluster.spec);
     step::link::clients::check_groups(&mut scene, all_names.all());
     let consumer_names: Vec<String> =
@@ -93,7 +96,7 @@ pub(super) fn check(root: &Fields<'_>, source: PlanSource) -> (Plan, Scenario) {
     let all_read = steps.len() == step_fields.len() && root.has("step") == root.is_list("step");
     let expectations = expect::read(&root.tables("expect"), lists, all_read.then_some(&steps), audit, &scene);
     let plan = Plan {
-        name: root.text("name").and_then(|name| words::name(&name, "name", root.problems)).unwrap_or_default().to_owned(),
+        name: name(root).unwrap_or_default().to_owned(),
         about: root.text("about").map(|text| mask_text(text.value)).unwrap_or_default(),
         seed: root.integer("seed").unwrap_or_default(),
         cluster: cluster.spec,
@@ -111,6 +114,18 @@ pub(super) fn check(root: &Fields<'_>, source: PlanSource) -> (Plan, Scenario) {
     let scenario = Scenario { steps, groups, apps, observed, transactions, outage_threshold: root.duration("outage-threshold") };
     ramps::check(&plan, &scenario, &producer_fields, root.problems);
     (plan, scenario)
+}
+
+/// The name is only displayed; directory names replace its other characters.
+fn name<'p>(root: &Fields<'p>) -> Option<&'p str> {
+    let name = root.text("name")?;
+    let is_allowed = |c: char| c.is_ascii_alphanumeric() || " ._-,:+()".contains(c) || !c.is_ascii() && !c.is_control();
+    if name.value.len() <= NAME_BYTES_MAX && name.value.contains(|c| !" .".contains(c)) && name.value.chars().all(is_allowed) {
+        return Some(name.value.trim());
+    }
+    let problem = Problem::error(name.span, format!("`name` = {:?} is not a valid name", name.value));
+    root.problems.push(problem.hint(format!("use 1 to {NAME_BYTES_MAX} letters, digits, spaces or characters of `._-,:+()`")));
+    None
 }
 
 /// `Plan` has no field for the threshold; the analysis reads it from the stored plan text.

@@ -8,21 +8,23 @@ use crate::ids::{HostPort, TopicName};
 use crate::plan::model::{Active, Arrivals, EngineKind, Load, ProducerGroup, RecordSpec};
 use crate::plan::problem::{Problem, Severity};
 use crate::plan::producer_config;
+use crate::plan::properties::Scope;
 use crate::plan::raw::{At, Fields, Property};
 use crate::plan::units::{self, Rate};
 
 use super::group_names::GroupNames;
+use super::properties::{self, Context};
 use super::scene::Scene;
 use super::words;
 
 /// Reads all groups, and their names.
-pub(super) fn read(sections: &[Fields<'_>], scene: &Scene<'_>) -> (Vec<ProducerGroup>, GroupNames) {
+pub(super) fn read(sections: &[Fields<'_>], context: Context<'_>, scene: &Scene<'_>) -> (Vec<ProducerGroup>, GroupNames) {
     let mut names = GroupNames::new();
-    let groups = sections.iter().map(|fields| group(&names.read(fields, scene), fields, scene)).collect();
+    let groups = sections.iter().map(|fields| group(&names.read(fields, scene), fields, context, scene)).collect();
     (groups, names)
 }
 
-fn group(name: &str, fields: &Fields<'_>, scene: &Scene<'_>) -> ProducerGroup {
+fn group(name: &str, fields: &Fields<'_>, context: Context<'_>, scene: &Scene<'_>) -> ProducerGroup {
     let count = fields.integer("count").and_then(|count| u32::try_from(count).ok()).unwrap_or(1);
     let engine = fields.choice("engine").and_then(EngineKind::of_name).unwrap_or(EngineKind::Native);
     let active = active(fields, scene);
@@ -36,7 +38,7 @@ fn group(name: &str, fields: &Fields<'_>, scene: &Scene<'_>) -> ProducerGroup {
         record: record(fields),
         active,
         ramp: ramp(active, fields, scene),
-        config: config(&fields.config("config"), engine, scene),
+        config: config(&properties::merged(fields, Scope::Producer(engine), context), engine, scene),
         bootstrap: bootstrap(fields, scene),
     }
 }
@@ -152,8 +154,8 @@ fn ramp(active: Active, fields: &Fields<'_>, scene: &Scene<'_>) -> Duration {
     ramp
 }
 
-fn config(properties: &[Property<'_>], engine: EngineKind, scene: &Scene<'_>) -> BTreeMap<String, String> {
-    let config: BTreeMap<String, String> = properties.iter().map(|property| (property.key.to_owned(), property.value.clone())).collect();
+fn config(properties: &[Property], engine: EngineKind, scene: &Scene<'_>) -> BTreeMap<String, String> {
+    let config = properties::values(properties);
     for finding in producer_config::examine(&config, engine) {
         let Some(property) = properties.iter().find(|property| property.key == finding.key) else { continue };
         let span = if finding.about_value { property.value_span.clone() } else { property.key_span.clone() };

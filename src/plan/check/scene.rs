@@ -25,6 +25,8 @@ pub(crate) struct Scene<'p> {
     pub(crate) layout: Option<Layout>,
     /// How nodes reach the host's network.
     pub(crate) network: NetworkMode,
+    /// The Kafka version. Empty if it is invalid.
+    pub(crate) kafka: String,
     /// JVM heap of each node.
     pub(crate) heap_bytes: u64,
     /// The brokers' own `min.insync.replicas`.
@@ -77,6 +79,7 @@ impl<'p> Scene<'p> {
             text,
             layout,
             network,
+            kafka: cluster.spec.kafka.clone(),
             heap_bytes,
             min_in_sync_replicas,
             topics,

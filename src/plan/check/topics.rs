@@ -4,11 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::ids::{BrokerId, TopicName};
 use crate::plan::model::{Replication, Reshape, TopicSpec};
-use crate::plan::problem::Problem;
-use crate::plan::raw::{At, Fields};
+use crate::plan::problem::{Problem, Severity};
+use crate::plan::properties::Scope;
+use crate::plan::raw::{At, Fields, Property};
 
 use super::scene::Scene;
-use super::words;
+use super::{properties, words};
 
 /// Most topics that one plan may make: a slip in `count` must not fill the machine.
 const TOPICS_MAX: usize = 20_000;
@@ -20,7 +21,7 @@ const ROWS: &str = "list the replicas of each partition, preferred leader first,
 pub(super) fn read(sections: &[Fields<'_>], scene: &mut Scene<'_>) -> Vec<TopicSpec> {
     let mut specs = Vec::new();
     for fields in sections {
-        let spec = shape(fields, scene);
+        let spec = shape(fields, Severity::Error, scene);
         let Some(name) = fields.text("name").and_then(|name| words::name(&name, "name", scene.problems)) else {
             scene.topics.complete = false;
             continue;
@@ -64,22 +65,25 @@ fn members(name: &str, fields: &Fields<'_>) -> Vec<String> {
     }
 }
 
-/// What a topic is like, its name aside. `None`: something about it is wrong.
-pub(crate) fn shape(fields: &Fields<'_>, scene: &Scene<'_>) -> Option<TopicSpec> {
-    let config: BTreeMap<String, String> =
-        fields.config("config").into_iter().map(|property| (property.key.to_owned(), property.value)).collect();
+/// What a topic is like, its name aside. `None`: something about it is wrong. A value that Kafka rejects is reported with `severity`.
+pub(crate) fn shape(fields: &Fields<'_>, severity: Severity, scene: &Scene<'_>) -> Option<TopicSpec> {
+    let config = config(fields, "config", severity, scene);
     let placed = if fields.has("assignment") { assignment(fields, scene) } else { factor(fields, scene) };
     let partitions = partitions(fields, placed.as_ref(), scene);
     if let Some(replication) = &placed {
-        check_min_in_sync(fields, replication, scene);
+        check_min_in_sync(fields, &config, replication, scene);
     }
-    Some(TopicSpec { name: TopicName::from(""), partitions: partitions?, replication: placed?, config })
+    Some(TopicSpec { name: TopicName::from(""), partitions: partitions?, replication: placed?, config: properties::values(&config) })
+}
+
+/// The topic properties under a key. A step only warns of a value that Kafka rejects: the run then records the failed step.
+pub(crate) fn config(fields: &Fields<'_>, key: &str, severity: Severity, scene: &Scene<'_>) -> Vec<Property> {
+    properties::examined(fields, properties::inline(fields, key, Scope::Topic), Scope::Topic, &scene.kafka, severity)
 }
 
 /// What a topic that is made again has otherwise. `None`: something about it is wrong.
 pub(crate) fn reshape(fields: &Fields<'_>, scene: &Scene<'_>) -> Option<Reshape> {
-    let config = fields.has("config").then(|| fields.config("config"));
-    let config = config.map(|config| config.into_iter().map(|property| (property.key.to_owned(), property.value)).collect());
+    let config = config(fields, "config", Severity::Warning, scene);
     let replication = if fields.has("assignment") {
         Some(assignment(fields, scene)?)
     } else if fields.has("replication") {
@@ -92,9 +96,9 @@ pub(crate) fn reshape(fields: &Fields<'_>, scene: &Scene<'_>) -> Option<Reshape>
         _ => None,
     };
     if let Some(replication) = &replication {
-        check_min_in_sync(fields, replication, scene);
+        check_min_in_sync(fields, &config, replication, scene);
     }
-    Some(Reshape { partitions, replication, config })
+    Some(Reshape { partitions, replication, config: fields.has("config").then(|| properties::values(&config)) })
 }
 
 fn factor(fields: &Fields<'_>, scene: &Scene<'_>) -> Option<Replication> {
@@ -173,10 +177,10 @@ fn partitions(fields: &Fields<'_>, placed: Option<&Replication>, scene: &Scene<'
     Some(assigned)
 }
 
-/// With fewer replicas than must be in sync, no record with `acks` = "all" is ever taken.
-fn check_min_in_sync(fields: &Fields<'_>, replication: &Replication, scene: &Scene<'_>) {
+/// Kafka caps `min.insync.replicas` at the replication factor, so a higher value promises more durability than the topic has.
+fn check_min_in_sync(fields: &Fields<'_>, config: &[Property], replication: &Replication, scene: &Scene<'_>) {
     let replicas = replication.count();
-    let own = fields.config("config").into_iter().find(|property| property.key == "min.insync.replicas");
+    let own = config.iter().find(|property| property.key == "min.insync.replicas").cloned();
     let (least, place) = match own {
         Some(property) => match property.value.trim().parse::<u64>() {
             Ok(least) if least > 0 => (Some(least), property.value_span),
@@ -190,7 +194,8 @@ fn check_min_in_sync(fields: &Fields<'_>, replication: &Replication, scene: &Sce
     };
     if let Some(least) = least.filter(|least| usize::try_from(*least).is_ok_and(|least| least > replicas)) {
         let message = format!("`min.insync.replicas` = {least}, but a partition has only {}", count(replicas, "replica"));
-        scene.report(Problem::error(place, message).hint("raise the replication factor or lower `min.insync.replicas`"));
+        let problem = Problem::warning(place, format!("{message}, so Kafka requires only {replicas}"));
+        scene.report(problem.hint("raise the replication factor or lower `min.insync.replicas`"));
     }
 }
 

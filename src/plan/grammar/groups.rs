@@ -1,7 +1,7 @@
 //! The keys of `[[consumer-groups]]` and `transaction`.
 
 use super::Need::{Default, Optional, Required};
-use super::{Key, Kind, NAME, TOPIC_NAME, Table, arguments, key};
+use super::{Key, Kind, NAME, TOPIC_NAME, Table, arguments, config_file, key};
 use crate::plan::model::{Commit, MEMBERS_MAX};
 
 pub(super) static GROUPS: Table = arguments(
@@ -14,6 +14,7 @@ pub(super) static GROUPS: Table = arguments(
         key("topics", Kind::List(&TOPIC_NAME), Required, "topics = [\"orders\"]", "Topics to subscribe to."),
         key("engine", Kind::Choice { words: &["librdkafka", "java"], later: &[] }, Default("librdkafka"), "engine = \"java\"", "Client."),
         key("config", Kind::Config { producer: false }, Optional, "config = { \"session.timeout.ms\" = 10000 }", "Consumer properties."),
+        config_file("config-file = \"consumer.properties\""),
         key("process", Kind::Duration, Default("0s"), "process = \"2ms\"", "Processing time per record."),
         key("on-assign", Kind::Duration, Default("0s"), "on-assign = \"1s\"", "Time to load state after receiving partitions."),
         key(

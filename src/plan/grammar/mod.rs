@@ -216,11 +216,11 @@ pub(crate) const CONDITION_PATTERN: &str =
 /// A duration.
 pub(crate) const DURATION_PATTERN: &str = r"^[0-9][0-9.,: a-zµ]*$";
 /// Bytes per second.
-pub(crate) const BYTE_RATE_PATTERN: &str = r"^[0-9]+ *([kMG]|[KMG]i)?B */ *s$";
+pub(crate) const BYTE_RATE_PATTERN: &str = r"^[0-9]+ *([kKMG]|[KMG]i)?B */ *s$";
 /// The fewest and most cores that a step can leave a node, in thousandths.
 pub(crate) const CPU_THOUSANDTHS: std::ops::RangeInclusive<u64> = 10..=1_000_000;
 /// A size.
-pub(crate) const SIZE_PATTERN: &str = r"^[0-9]+ *([kMG]|[KMG]i)?B$";
+pub(crate) const SIZE_PATTERN: &str = r"^[0-9]+ *([kKMG]|[KMG]i)?B$";
 
 /// A name.
 pub(crate) const NAME: Kind = Kind::Text { what: "a name in quotes", pattern: NAME_PATTERN };
@@ -238,5 +238,12 @@ pub(crate) const REPLICATION: Kind = Kind::Integer { min: 1, max: 100 };
 pub(crate) const ASSIGNMENT: Kind = Kind::List(&Kind::List(&NODE_ID));
 /// A node's id.
 pub(crate) const NODE_ID: Kind = Kind::Integer { min: 1, max: 200 };
+/// The file beside a `config` table.
+pub(crate) const fn config_file(example: &'static str) -> Key {
+    let about = "Java properties file, relative to the plan. `config` overrides it, and its secrets are not read.";
+    key("config-file", PATH, Need::Optional, example, about)
+}
+/// A file's path.
+const PATH: Kind = Kind::Text { what: "a path in quotes", pattern: "" };
 /// Which existing topic.
 pub(crate) const TOPIC: Key = key("topic", TOPIC_NAME, Need::Required, "topic = \"orders\"", "Topic name.");

@@ -6,7 +6,7 @@ use super::consumers::CONSUMERS;
 use super::groups::{GROUPS, TRANSACTION_KEY};
 use super::requesters::REQUESTERS;
 use super::security::SECURITY;
-use super::{ASSIGNMENT, Key, Kind, NAME, OneOf, PARTITIONS, REPLICATION, TOPIC_NAME, Table, key};
+use super::{ASSIGNMENT, Key, Kind, NAME, OneOf, PARTITIONS, PATH, REPLICATION, TOPIC_NAME, Table, arguments, config_file, key};
 use crate::step::STEP;
 
 /// The whole file.
@@ -15,7 +15,13 @@ pub(in super::super) static PLAN: Table = Table {
     id: "plan",
     about: "A plan defines the cluster, load, steps and expectations of a run.",
     keys: &[
-        key("name", NAME, Required, "name = \"rolling-restart\"", "Plan name, used in the name of the results directory."),
+        key(
+            "name",
+            Kind::Text { what: "a name in quotes", pattern: "^.{1,200}$" },
+            Required,
+            "name = \"rolling-restart\"",
+            "Plan name, used in the name of the results directory.",
+        ),
         key(
             "about",
             Kind::Text { what: "a string", pattern: "" },
@@ -43,10 +49,29 @@ pub(in super::super) static PLAN: Table = Table {
         key("audit", Kind::Table(&AUDIT), Optional, "[audit]", "Whether the topics are read back after the load."),
         key("step", Kind::Tables(&STEP), Optional, "[[step]]", "Timed actions, in order of `at`."),
         key("expect", Kind::Tables(&EXPECT), Optional, "[[expect]]", "Conditions that determine the verdict."),
+        key("config-files", Kind::Tables(&CONFIG_FILES), Optional, "[[config-files]]", "Added by chaos to the plan that a run stores."),
     ],
     choices: &[],
     later: &[],
 };
+
+/// `[[config-files]]`.
+static CONFIG_FILES: Table = arguments(
+    "[[config-files]]",
+    "config-files",
+    "A copy of a `config-file`, which is used instead of the file.",
+    &[
+        key("path", PATH, Required, "path = \"producer.properties\"", "The value of `config-file`."),
+        key(
+            "lines",
+            Kind::Config { producer: false },
+            Required,
+            "lines = { 1 = \"acks=all\" }",
+            "Properties by line number, without secret or unused values.",
+        ),
+    ],
+    &[],
+);
 
 /// `[cluster]`.
 pub(in super::super) static CLUSTER: Table = Table {
@@ -56,10 +81,11 @@ pub(in super::super) static CLUSTER: Table = Table {
     keys: &[
         key(
             "kafka",
-            Kind::Text { what: "a version in quotes", pattern: r"^[0-9]+\.[0-9]+\.[0-9]+$" },
+            Kind::Text { what: "a version in quotes", pattern: r"^[0-9]+\.[0-9]+(\.[0-9]+)?$" },
             Default("4.3.0"),
             "kafka = \"4.3.0\"",
-            "Kafka version, 3.9.0 or later. Selects the container image.",
+            "Kafka version, 3.9.0 or later. Selects the container image. \"3.9\" means 3.9.2, \"4.0\" 4.0.2, \
+             and any other MAJOR.MINOR its first release.",
         ),
         key(
             "nodes",
@@ -89,6 +115,7 @@ pub(in super::super) static CLUSTER: Table = Table {
             "config = { \"broker.session.timeout.ms\" = 9000 }",
             "Properties for every node's server.properties.",
         ),
+        config_file("config-file = \"server.properties\""),
         key(
             "memory",
             Kind::Size { min: 256 << 20, max: 64 << 30 },
@@ -205,7 +232,7 @@ const PRODUCER_KEYS: &[Key] = &[
     ),
     key(
         "rate",
-        Kind::Text { what: "a rate in quotes", pattern: r"^(max|[0-9]+(\.[0-9]+)? */ *(s|min|h))$" },
+        Kind::Text { what: "a rate in quotes", pattern: r"^(max|[0-9]+(\.[0-9]+)?[kKM]? */ *(s|sec|min|h))$" },
         Optional,
         "rate = \"20/s\"",
         "Record rate of each producer, or \"max\". The load is open-loop: earlier outcomes do not change the schedule.",
@@ -238,8 +265,9 @@ const PRODUCER_KEYS: &[Key] = &[
         Kind::Config { producer: true },
         Optional,
         "config = { acks = \"all\", \"metadata.max.age.ms\" = 300000 }",
-        "Producer configuration, using the Java property names.",
+        "Producer configuration, using Java's or librdkafka's property names.",
     ),
+    config_file("config-file = \"producer.properties\""),
     key(
         "bootstrap",
         Kind::List(&Kind::Text { what: "host:port in quotes", pattern: r"^.+:[0-9]{1,5}$" }),

@@ -22,7 +22,7 @@ pub(crate) struct GroupSpec {
     pub(crate) count: u32,
     pub(crate) topics: Vec<TopicName>,
     pub(crate) engine: EngineKind,
-    /// As written in the plan.
+    /// Under Java's names, where Java has the property.
     pub(crate) config: BTreeMap<String, String>,
     pub(crate) process: Duration,
     pub(crate) on_assign: Duration,

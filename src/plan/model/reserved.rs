@@ -1,4 +1,4 @@
-//! Properties of a node that no plan may set: refused by the plan's check, and by the cluster, which sets them itself.
+//! Properties of a node that the cluster sets itself: the plan's check drops them with a note, and the cluster rejects them.
 
 /// Properties that follow from the layout and the ports of the run; a plan that set one would break the cluster.
 pub const RESERVED_PROPERTIES: [&str; 15] = [

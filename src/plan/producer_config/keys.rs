@@ -7,7 +7,7 @@ use super::Support::{Honoured, NotYet, Refused};
 use super::Value::{Number, Text, Truth, Whole, WholeOr, Word};
 
 /// What holds a secret.
-const SECRET: super::Support = Refused("secrets are not allowed in plans; use `[cluster.security]`");
+pub(super) const SECRET: super::Support = Refused("secrets are not allowed in plans; use `[cluster.security]`");
 
 const INT_MIN: i64 = i32::MIN as i64;
 const INT_MAX: i64 = i32::MAX as i64;

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{Finding, about_key};
+use super::{Finding, about_key, librdkafka_names};
 use crate::plan::problem::Severity;
 
 /// Properties that the engine sets whatever a plan says, with the reason; a plan's own come on top of librdkafka's defaults.
@@ -126,6 +126,11 @@ pub fn translate(config: &BTreeMap<String, String>) -> Vec<(String, String)> {
             theirs.extend(row.with.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())));
         }
     }
+    // librdkafka's own names are more specific, so they replace what a Java property has set.
+    for (key, value) in config.iter().filter(|(key, _)| librdkafka_names::own(key).is_some()) {
+        theirs.retain(|(name, _)| name != key);
+        theirs.push((key.clone(), value.trim().to_owned()));
+    }
     theirs
 }
 
@@ -146,14 +151,17 @@ pub fn table() -> Vec<[String; 4]> {
 
 /// What to say about a property whose value is right for Java: librdkafka may have no counterpart for it, or other bounds.
 pub(super) fn examine(key: &str, value: &str) -> Option<Finding> {
-    let Some(row) = find(key) else {
-        let hint = "remove it; docs/clients.md lists the properties that this engine supports".to_owned();
-        return Some(about_key(key, Severity::Error, format!("librdkafka has no equivalent of `{key}`"), hint));
-    };
+    let Some(row) = find(key) else { return unavailable(key) };
     let Err(takes) = carry(row, value) else { return None };
     let hint = if row.remark.is_empty() { "docs/clients.md lists the supported values".to_owned() } else { row.remark.to_owned() };
     let message = format!("librdkafka does not support `{key}` = \"{}\"; it accepts {takes}", value.trim());
     Some(Finding { key: key.to_owned(), about_value: true, severity: Severity::Error, message, hint })
+}
+
+/// The finding for a Java property without a counterpart.
+pub(super) fn unavailable(key: &str) -> Option<Finding> {
+    let hint = "remove it; docs/clients.md lists the properties that this engine supports".to_owned();
+    find(key).is_none().then(|| about_key(key, Severity::Error, format!("librdkafka has no equivalent of `{key}`"), hint))
 }
 
 fn find(key: &str) -> Option<&'static Row> {
@@ -223,6 +231,8 @@ mod tests {
         ] {
             assert_eq!(translated(&[(java, value)]).join(" "), theirs, "{java}");
         }
+        let both = translated(&[("request.timeout.ms", "30000"), ("socket.timeout.ms", "500")]);
+        assert_eq!(both, ["request.timeout.ms=30000", "socket.timeout.ms=500"]);
     }
 
     #[test]

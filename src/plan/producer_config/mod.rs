@@ -5,12 +5,14 @@
 
 mod keys;
 pub mod librdkafka;
+pub(super) mod librdkafka_names;
 mod reasons;
 
 use std::collections::BTreeMap;
 
 pub use reasons::reason;
 
+use super::check::security::holds_secret;
 use super::model::EngineKind;
 use super::problem::{Severity, nearest};
 
@@ -130,19 +132,45 @@ pub fn examine(config: &BTreeMap<String, String>, engine: EngineKind) -> Vec<Fin
     findings
 }
 
-fn examine_one(key: &str, value: &str, engine: EngineKind) -> Option<Finding> {
-    let Some(setting) = setting(key) else {
-        let names: Vec<&str> = keys::SETTINGS.iter().map(|setting| setting.name).collect();
-        let hint = match nearest(key, &names) {
-            Some(near) => format!("did you mean `{near}`?"),
-            None => "use the Java producer's property names, such as `linger.ms`".to_owned(),
-        };
-        return Some(about_key(key, Severity::Error, format!("unknown producer property `{key}`"), hint));
+/// An enumerated value in the letter case that the clients expect. Other values are unchanged.
+pub(super) fn respelled(name: &str, value: String) -> String {
+    let words = match setting(name).or_else(|| librdkafka_names::own(name)).map(|setting| setting.value) {
+        Some(Value::Word { words, any_case: false }) => words,
+        _ => &[],
     };
-    if let Support::Refused(instead) = setting.support {
+    words.iter().find(|word| word.eq_ignore_ascii_case(&value)).map_or(value, |word| (*word).to_owned())
+}
+
+/// The finding for a property that this engine does not have.
+pub(super) fn unavailable(key: &str, engine: EngineKind) -> Option<Finding> {
+    let (message, hint) = match (setting(key), librdkafka_names::own(key), engine == EngineKind::Librdkafka) {
+        (Some(_), _, true) => return librdkafka::unavailable(key),
+        (Some(_), _, false) | (None, Some(_), true) => return None,
+        (None, Some(_), false) => {
+            (format!("the {} engine has no property `{key}`", engine.name()), "remove it, or set `engine = \"librdkafka\"`".to_owned())
+        }
+        (None, None, _) => {
+            let names: Vec<&str> = keys::SETTINGS.iter().map(|setting| setting.name).chain(librdkafka_names::all()).collect();
+            let hint = match nearest(key, &names) {
+                Some(near) => format!("did you mean `{near}`?"),
+                None => "use the Java producer's property names, such as `linger.ms`".to_owned(),
+            };
+            (format!("unknown producer property `{key}`"), hint)
+        }
+    };
+    Some(about_key(key, Severity::Error, message, hint))
+}
+
+fn examine_one(key: &str, value: &str, engine: EngineKind) -> Option<Finding> {
+    let support = if holds_secret(key) { keys::SECRET } else { classify(key) };
+    if let Support::Refused(instead) = support {
         return Some(about_key(key, Severity::Error, format!("`{key}` cannot be set here"), instead.to_owned()));
     }
-    if let Some(finding) = wrong_value(setting, value) {
+    if let Some(finding) = unavailable(key, engine) {
+        return Some(finding);
+    }
+    let Some(setting) = setting(key) else { return wrong_value(librdkafka_names::own(key)?, value, "librdkafka") };
+    if let Some(finding) = wrong_value(setting, value, "the Java producer") {
         return Some(finding);
     }
     if engine == EngineKind::Librdkafka {
@@ -161,9 +189,9 @@ fn examine_one(key: &str, value: &str, engine: EngineKind) -> Option<Finding> {
     }
 }
 
-fn wrong_value(setting: &Setting, value: &str) -> Option<Finding> {
+fn wrong_value(setting: &Setting, value: &str, client: &str) -> Option<Finding> {
     let value = value.trim();
-    let bounds = "the Java producer has the same limits".to_owned();
+    let bounds = format!("{client} has the same limits");
     let (takes, hint) = match setting.value {
         Value::Whole { min, max } => match value.parse::<i64>() {
             Ok(number) if (min..=max).contains(&number) => return None,

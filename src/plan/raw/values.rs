@@ -76,12 +76,12 @@ impl<'p> Fields<'p> {
         None
     }
 
-    /// One of the grammar's words, or the default.
+    /// One of the grammar's words, in any letter case, or the default.
     pub(crate) fn choice(&self, key: &str) -> Option<&'p str> {
         let At { value, span } = self.text(key)?;
         let Some(Key { kind: Kind::Choice { words, later }, .. }) = self.grammar.key(key) else { return None };
-        if words.contains(&value) {
-            return Some(value);
+        if let Some(word) = words.iter().find(|word| word.eq_ignore_ascii_case(value)) {
+            return Some(word);
         }
         let problem = if later.contains(&value) {
             Problem::error(span, format!("`{value}` is not available in this build")).hint(format!("available: {}", list(words)))

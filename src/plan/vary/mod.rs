@@ -9,6 +9,7 @@
 
 mod patch;
 mod path;
+mod set;
 mod value;
 
 use std::collections::BTreeSet;
@@ -17,6 +18,7 @@ use std::fmt;
 use toml_edit::DocumentMut;
 
 use self::path::KeyPath;
+pub(crate) use self::set::set;
 use self::value::KeyValue;
 use super::{Checked, Problems, secret};
 
@@ -151,10 +153,7 @@ pub fn cells(plan_path: &str, text: &str, changes: &[Change]) -> Result<Vec<Cell
 /// The cells of a stored comparison. Format 1 allowed secrets to vary, and such a comparison must still resume.
 pub(crate) fn stored_cells(plan_path: &str, text: &str, changes: &[Change]) -> Result<Vec<Cell>, VaryError> {
     let axes = axes(changes)?;
-    let count = axes.iter().fold(1_usize, |count, axis| count.saturating_mul(axis.0[0].values.len()));
-    if count > CELLS_MAX {
-        return Err(VaryError::TooMany { cells: count });
-    }
+    let count = count(&axes)?;
     let (mut cells, mut misses, mut problems) = (Vec::new(), BTreeSet::new(), Vec::new());
     for combination in 0..count {
         let chosen = chosen(&axes, combination);
@@ -173,6 +172,17 @@ pub(crate) fn stored_cells(plan_path: &str, text: &str, changes: &[Change]) -> R
         return Err(VaryError::Invalid { problems });
     }
     Ok(cells)
+}
+
+/// The unchecked text of each variant. It has none for invalid changes, which [`cells`] reports.
+pub(crate) fn texts(text: &str, changes: &[Change]) -> Vec<String> {
+    let axes = axes(changes).unwrap_or_default();
+    (0..count(&axes).unwrap_or(0)).filter_map(|combination| patched(text, &axes, &chosen(&axes, combination)).ok()).collect()
+}
+
+fn count(axes: &[Axis]) -> Result<usize, VaryError> {
+    let count = axes.iter().fold(1_usize, |count, axis| count.saturating_mul(axis.0[0].values.len()));
+    if count > CELLS_MAX { Err(VaryError::TooMany { cells: count }) } else { Ok(count) }
 }
 
 fn axes(changes: &[Change]) -> Result<Vec<Axis>, VaryError> {

@@ -7,7 +7,9 @@ use toml_edit::{Array, ArrayOfTables, DocumentMut, InlineTable, Item, RawString,
 use super::path::{KeyPath, Segment};
 use super::value::KeyValue;
 use crate::plan::grammar::{self, Kind, Table};
+use crate::plan::model::EngineKind;
 use crate::plan::problem::nearest;
+use crate::plan::properties::Scope;
 
 /// How many names a message lists.
 const NAMES_SHOWN_MAX: usize = 12;
@@ -49,16 +51,51 @@ fn set_in(rules: &'static Table, table: &mut dyn TableLike, path: &[Segment], va
         Kind::Config { .. } if !rest.is_empty() => {
             // Properties have dots in their names, with quotes around them or without.
             let property = rest.iter().map(Segment::text).collect::<Vec<_>>().join(".");
-            put(below(table, key.name)?, &property, value.property(&property));
+            let scope = scope_of(rules, table);
+            let properties = below(table, key.name)?;
+            if let Some(scope) = scope {
+                let name = scope.canonical(&property, "").0;
+                remove(properties, "", &|other, is_nested| (is_nested || other != property) && scope.canonical(other, "").0 == name);
+            }
+            put(properties, &property, value.property(&property));
             Ok(())
         }
         Kind::Table(inner) if !rest.is_empty() || !value.is_table() => set_in(inner, below(table, key.name)?, rest, value),
         Kind::Tables(inner) => set_in_list(inner, key.name, table.get_mut(key.name), rest, value),
         _ if rest.is_empty() => {
-            put(table, key.name, value.plain());
+            put(table, key.name, if matches!(key.kind, Kind::Text { .. }) { value.string() } else { value.plain() });
             Ok(())
         }
         _ => Err(Miss::Nowhere(format!("`{}` is a value and has no nested keys", key.name))),
+    }
+}
+
+/// Which names mean the same property in this section. Environment variables have only one spelling.
+fn scope_of(rules: &Table, section: &dyn TableLike) -> Option<Scope> {
+    let engine = section.get("engine").and_then(Item::as_str).and_then(|name| EngineKind::of_name(&name.to_lowercase()));
+    match rules.id {
+        "apps" => None,
+        "producers" => Some(Scope::Producer(engine.unwrap_or(EngineKind::Native))),
+        "consumer-groups" => Some(Scope::Consumer(engine.unwrap_or(EngineKind::Librdkafka))),
+        // Brokers and topics have the same spellings.
+        _ => Some(Scope::Broker),
+    }
+}
+
+/// Removes the properties for which `is_replaced(name, is_nested)` holds. An unquoted dotted name is a nested table.
+fn remove(table: &mut dyn TableLike, prefix: &str, is_replaced: &dyn Fn(&str, bool) -> bool) {
+    let keys: Vec<String> = table.iter().map(|(key, _)| key.to_owned()).collect();
+    for key in keys {
+        let is_removed = match table.get_mut(&key).and_then(Item::as_table_like_mut) {
+            Some(nested) => {
+                remove(nested, &format!("{prefix}{key}."), is_replaced);
+                nested.is_empty()
+            }
+            None => is_replaced(&format!("{prefix}{key}"), !prefix.is_empty()),
+        };
+        if is_removed {
+            table.remove(&key);
+        }
     }
 }
 

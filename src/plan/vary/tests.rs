@@ -107,3 +107,14 @@ fn problems_of_every_cell_are_told_with_the_cell() {
     }
     assert!(!said.contains("with 3:"), "{said}");
 }
+
+#[test]
+fn what_is_set_is_recorded_as_arguments_that_vary_accepts() {
+    let assignments = ["seed=2", "topic.orders.config.cleanup.policy=compact,delete", "about=", "seed = 3"].map(str::to_owned);
+    let (text, _) = set(PLAN, &assignments).unwrap();
+    let recorded: Vec<Change> = text.lines().filter_map(|line| line.strip_prefix(crate::plan::command::SET_MARK)).map(vary).collect();
+    assert_eq!(recorded.len(), 3, "{text}");
+    for plan in [crate::plan::parse("p.toml", &text).unwrap().plan, cells_of(&recorded).unwrap().remove(0).checked.plan] {
+        assert_eq!((plan.seed, plan.topics[0].config["cleanup.policy"].as_str()), (3, "compact,delete"));
+    }
+}

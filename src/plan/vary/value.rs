@@ -17,7 +17,7 @@ pub(super) struct KeyValue {
 }
 
 impl KeyValue {
-    fn read(text: &str) -> Self {
+    pub(super) fn read(text: &str) -> Self {
         match text.parse::<Value>() {
             Ok(value) => {
                 let text = value.as_str().filter(|inner| !inner.is_empty()).unwrap_or(text).to_owned();
@@ -35,6 +35,11 @@ impl KeyValue {
     /// For a key of the plan language.
     pub(super) fn plain(&self) -> Value {
         self.value.clone()
+    }
+
+    /// For a key that takes a string: a number, such as the version 4.3, is taken as written.
+    pub(super) fn string(&self) -> Value {
+        if self.value.is_integer() || self.value.is_float() { Value::from(self.text.as_str()) } else { self.plain() }
     }
 
     /// For a property: Kafka counts in milliseconds what ends in `.ms`, and a bare duration becomes that.

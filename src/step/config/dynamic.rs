@@ -3,6 +3,8 @@
 //! The list is that of Kafka 3.9 to 4.3 (`DynamicBrokerConfig`), without what only encrypted listeners need. A name that it lacks is a warning
 //! and no error: the broker itself knows best.
 
+use crate::plan::check::properties;
+use crate::plan::properties::Scope;
 use crate::step::prelude::*;
 
 /// Properties of a listener have its name in front.
@@ -67,8 +69,8 @@ const DYNAMIC: &[&str] = &[
 /// Warns of properties that a broker most likely takes only at its start.
 pub(super) fn warn_of_static(arguments: &Fields<'_>, scene: &Scene<'_>) {
     let is_static = |name: &str| !DYNAMIC.contains(&name) && !name.starts_with(LISTENER_PREFIX);
-    let of_set = arguments.config("set").into_iter().map(|property| (property.key, property.key_span));
-    let of_unset = arguments.texts("unset").unwrap_or_default().into_iter().map(|name| (name.value, name.span));
+    let of_set = properties::inline(arguments, "set", Scope::Broker).into_iter().map(|property| (property.key, property.key_span));
+    let of_unset = arguments.texts("unset").unwrap_or_default().into_iter().map(|name| (name.value.to_owned(), name.span));
     for (name, place) in of_set.chain(of_unset).filter(|(name, _)| is_static(name)) {
         let message = format!("`{name}` is not a known dynamic broker property");
         let hint = "the step fails if the broker rejects the change; set static properties in `config` of [cluster]";

@@ -10,7 +10,9 @@ use crate::clock::Clock;
 use crate::cluster::Cluster;
 use crate::fault::ADMIN_CLIENT_ID;
 use crate::kafka::admin::{ConfigChange, ConfigResource, ConfigValue};
-use crate::plan::check::security;
+use crate::plan::Severity;
+use crate::plan::check::{properties, security};
+use crate::plan::properties::Scope;
 
 static KEYS: Table = arguments(
     "`config`",
@@ -43,7 +45,9 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     if arguments.has("topic") {
         let topic = arguments.text("topic")?;
         scene.topic(&topic)?;
-        return Some(of_topic(topic.value.into(), change?));
+        let change = change?;
+        topics::config(arguments, "set", Severity::Warning, scene);
+        return Some(of_topic(topic.value.into(), change));
     }
     let target = targets::read(arguments, scene)?;
     let place = arguments.span_of("broker");
@@ -58,7 +62,7 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
 }
 
 fn change(arguments: &Fields<'_>, scene: &Scene<'_>) -> Option<PropertyChange> {
-    let properties = arguments.config("set");
+    let properties = properties::inline(arguments, "set", if arguments.has("topic") { Scope::Topic } else { Scope::Broker });
     let names = arguments.texts("unset").unwrap_or_default();
     let mut is_sound = true;
     let mut refuse = |place: Range<usize>, message: String, hint: &str| {
@@ -73,7 +77,7 @@ fn change(arguments: &Fields<'_>, scene: &Scene<'_>) -> Option<PropertyChange> {
             "for example `set = { \"retention.ms\" = 60000 }`",
         );
     }
-    let keys = properties.iter().map(|property| (property.key, &property.key_span));
+    let keys = properties.iter().map(|property| (property.key.as_str(), &property.key_span));
     for (key, place) in keys.chain(names.iter().map(|name| (name.value, &name.span))) {
         if RESERVED_PROPERTIES.contains(&key) {
             refuse(
@@ -92,7 +96,7 @@ fn change(arguments: &Fields<'_>, scene: &Scene<'_>) -> Option<PropertyChange> {
             refuse(name.span.clone(), format!("`{}` is in both `set` and `unset`", name.value), "remove one of them");
         }
     }
-    let set: BTreeMap<String, String> = properties.into_iter().map(|property| (property.key.to_owned(), property.value)).collect();
+    let set = properties::values(&properties);
     let unset: BTreeSet<String> = names.into_iter().map(|name| name.value.to_owned()).collect();
     is_sound.then_some(PropertyChange { set, unset })
 }

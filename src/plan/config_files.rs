@@ -1,0 +1,137 @@
+//! Copies the files that `config-file` names into the plan's text, as `[[config-files]]` tables.
+//!
+//! The text is then complete: checking, varying, storing and resuming it need no file. A value is copied only if its property is known
+//! and is no secret, so nothing else can reach a diagnostic or a result. Not here: what the properties mean (`check::properties`).
+
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::io::{self, Read};
+use std::ops::Range;
+use std::path::Path;
+
+use toml::Spanned;
+use toml::de::{DeTable, DeValue};
+
+use super::problem::Problem;
+use super::{PLAN_BYTES_MAX, Problems, properties, secret};
+use crate::kafka::properties::{Entry, parse};
+
+const FILE_BYTES_MAX: u64 = 256 << 10;
+const PROPERTIES_MAX: usize = 1_000;
+const NAME_BYTES_MAX: usize = 200;
+/// A longer name without a separator is more likely a line of a private key.
+const WORD_BYTES_MAX: usize = 24;
+
+/// The text of the plan at `plan`, followed by a copy of each file that it names and does not hold yet.
+pub(crate) fn embed(plan: &Path, text: &str) -> Result<String, Problems> {
+    embed_for(plan, text, &[text])
+}
+
+/// The same, for the files that any of these variants of the text names.
+pub(crate) fn embed_for(plan: &Path, text: &str, variants: &[impl AsRef<str>]) -> Result<String, Problems> {
+    let (mut copies, mut bytes) = (BTreeMap::new(), text.len());
+    for variant in variants.iter().map(AsRef::as_ref) {
+        let mut problems = Vec::new();
+        for (name, span) in missing(variant) {
+            if copies.contains_key(&name) {
+                continue;
+            }
+            match copy(plan, &name) {
+                Ok(copy) => {
+                    bytes += copy.len();
+                    copies.insert(name, copy);
+                }
+                Err((message, hint)) => problems.push(Problem::error(span.clone(), message).hint(hint)),
+            }
+            if bytes > text.len().max(PLAN_BYTES_MAX as usize) {
+                let problem = Problem::error(span, format!("the plan and its files exceed {PLAN_BYTES_MAX} bytes"));
+                problems.push(problem.hint("use fewer or smaller files"));
+                break;
+            }
+        }
+        if !problems.is_empty() {
+            return Err(Problems::new(&plan.display().to_string(), variant, problems));
+        }
+    }
+    Ok(copies.values().fold(text.to_owned(), |text, copy| text + copy))
+}
+
+/// The files that a plan names and holds no copy of. Invalid TOML names none; the plan's check reports it.
+fn missing(text: &str) -> Vec<(String, Range<usize>)> {
+    let Ok(root) = DeTable::parse(text) else { return Vec::new() };
+    let strings = |section: &str, key: &str| -> Vec<(String, Range<usize>)> {
+        let string = |table: &Spanned<DeValue<'_>>| {
+            let value = table.get_ref().as_table()?.get(key)?;
+            Some((value.get_ref().as_str()?.to_owned(), value.span()))
+        };
+        let Some(section) = root.get_ref().get(section) else { return Vec::new() };
+        match section.get_ref() {
+            DeValue::Array(tables) => tables.iter().filter_map(string).collect(),
+            _ => string(section).into_iter().collect(),
+        }
+    };
+    let held = strings("config-files", "path");
+    let named = ["cluster", "producers", "consumer-groups"].into_iter().flat_map(|section| strings(section, "config-file"));
+    named.filter(|(name, _)| held.iter().all(|(path, _)| path != name)).collect()
+}
+
+/// The table for one file. The error is a message and a hint.
+fn copy(plan: &Path, name: &str) -> Result<String, (String, &'static str)> {
+    let path = plan.parent().unwrap_or(Path::new("")).join(name);
+    let shown = path.display();
+    let hint = "name a Java properties file; a relative path starts at the plan's directory";
+    let bytes = read(&path).map_err(|error| (format!("cannot read {shown}: {error}"), hint))?;
+    let entries = parse(&decode(&bytes));
+    if entries.len() > PROPERTIES_MAX {
+        return Err((format!("{shown} has {} properties; the limit is {PROPERTIES_MAX}", entries.len()), "remove unused properties"));
+    }
+    if let Some(entry) = entries.iter().find(|entry| !is_property(entry)) {
+        // The line is not shown, because it may be part of a secret.
+        let hint = "write `name=value`; end a line with a backslash to continue its value on the next line";
+        return Err((format!("{shown}:{}: this line is not a property with a value", entry.line), hint));
+    }
+    let lines: String = entries.iter().map(line).collect();
+    let path = toml::Value::from(name);
+    Ok(format!("\n\n# Copied by chaos, without secret or unused values.\n[[config-files]]\npath = {path}\n[config-files.lines]\n{lines}"))
+}
+
+fn read(path: &Path) -> io::Result<Vec<u8>> {
+    // Opening a pipe could block forever.
+    if !path.metadata()?.is_file() {
+        return Err(io::Error::other("it is not a regular file"));
+    }
+    let mut bytes = Vec::new();
+    File::open(path)?.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes)?;
+    if bytes.len() as u64 > FILE_BYTES_MAX {
+        return Err(io::Error::other(format!("it exceeds the limit of {FILE_BYTES_MAX} bytes")));
+    }
+    Ok(bytes)
+}
+
+/// UTF-16 with a byte order mark, as Windows PowerShell writes it, or UTF-8. Anything else is ISO 8859-1, as in Java.
+fn decode(bytes: &[u8]) -> String {
+    let utf16 =
+        |unit: fn([u8; 2]) -> u16| String::from_utf16_lossy(&bytes.as_chunks::<2>().0.iter().map(|pair| unit(*pair)).collect::<Vec<_>>());
+    match bytes {
+        [0xff, 0xfe, ..] => utf16(u16::from_le_bytes),
+        [0xfe, 0xff, ..] => utf16(u16::from_be_bytes),
+        _ => std::str::from_utf8(bytes).map_or_else(|_| bytes.iter().copied().map(char::from).collect(), str::to_owned),
+    }
+}
+
+/// Java accepts any line as a property. A stray line of a secret would then be printed as an unknown name.
+fn is_property(Entry { name, value, .. }: &Entry) -> bool {
+    let is_name = name.len() <= NAME_BYTES_MAX
+        && name.starts_with(|c: char| c.is_ascii_alphabetic())
+        && name.chars().all(|c| c.is_ascii_alphanumeric() || "._-".contains(c));
+    let has_value = !value.trim_matches(['=', ' ', '\t']).is_empty();
+    is_name && (name.contains(['.', '_']) || name.len() <= WORD_BYTES_MAX && has_value)
+}
+
+/// `LINE = "name=value"`, or `LINE = "name"` if the value is left out.
+fn line(Entry { line, name, value }: &Entry) -> String {
+    let with_value = format!("{line} = {}\n", toml::Value::from(format!("{name}={}", value.trim())));
+    // Masking recognises secrets by name and by content.
+    let is_copied = properties::is_read_from_files(name) && secret::mask_plan(&with_value) == with_value;
+    if is_copied { with_value } else { format!("{line} = \"{name}\"\n") }
+}
