@@ -1,21 +1,61 @@
-//! `--command-config FILE`: how listeners of a cluster that is not ours are secured, in the words of Kafka's own tools.
+//! `--command-config FILE`: reads the TLS and SASL settings of an existing cluster from a client properties file.
 //!
-//! A secret is never an argument: whoever lists processes would see it. Not here: what the properties mean (`kafka::net::security`).
+//! Secrets are never arguments, which other users can list. `kafka::net::security` interprets the properties.
 
+use std::fs::File;
+use std::io::{self, Read};
 use std::path::Path;
 
-use anyhow::Context as _;
+use anyhow::{Context as _, anyhow};
 
 use super::exit::UsageError;
 use crate::kafka::net::security::Security;
 
-/// Reads the file, and those that it names: paths in it are relative to the working directory, as with Kafka's tools.
+/// The limit for the properties file and for each store.
+const FILE_MIB_MAX: usize = 4;
+
+/// Reads the file and the stores that it names. As with Kafka's tools, their paths are relative to the working directory.
 ///
 /// # Errors
-/// It cannot be read, or not be followed.
+/// A file cannot be read, or a setting is invalid.
 pub(super) fn read(path: &Path) -> anyhow::Result<Security> {
     let shown = path.display();
-    let text = std::fs::read_to_string(path).with_context(|| UsageError(format!("{shown}: cannot be read")))?;
-    Security::of_java_properties(&text, |named| std::fs::read_to_string(named))
-        .with_context(|| UsageError(format!("{shown}: invalid client configuration")))
+    let text = read_file(path).and_then(decode).with_context(|| UsageError(format!("{shown}: cannot be read")))?;
+    // The message already includes its source.
+    let security = Security::of_client_properties(&text, &|store| read_file(Path::new(store))).map_err(|error| anyhow!("{error}"));
+    security.with_context(|| UsageError(format!("{shown}: invalid client configuration")))
+}
+
+fn read_file(path: &Path) -> io::Result<Vec<u8>> {
+    let (limit, mut bytes) = (FILE_MIB_MAX << 20, Vec::new());
+    File::open(path)?.take(limit as u64 + 1).read_to_end(&mut bytes)?;
+    if bytes.len() > limit { Err(io::Error::other(format!("the file is larger than {FILE_MIB_MAX} MiB"))) } else { Ok(bytes) }
+}
+
+/// UTF-16 with a byte order mark, as PowerShell writes it; otherwise UTF-8; otherwise Java's ISO 8859-1.
+fn decode(bytes: Vec<u8>) -> io::Result<String> {
+    let utf16 = |unit: fn([u8; 2]) -> u16| String::from_utf16_lossy(&bytes.as_chunks().0.iter().copied().map(unit).collect::<Vec<_>>());
+    let text = match bytes[..] {
+        [0xff, 0xfe, ..] => utf16(u16::from_le_bytes),
+        [0xfe, 0xff, ..] => utf16(u16::from_be_bytes),
+        _ => String::from_utf8(bytes).unwrap_or_else(|error| error.as_bytes().iter().copied().map(char::from).collect()),
+    };
+    // A store given by mistake would otherwise be read as a file without security settings.
+    if text.contains('\0') { Err(io::Error::other("it is binary, not a properties file")) } else { Ok(text) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn common_encodings_are_decoded() {
+        let text = "\u{feff}a=ä";
+        let utf16 = |bytes: fn(u16) -> [u8; 2]| text.encode_utf16().flat_map(bytes).collect();
+        for bytes in [text.into(), utf16(u16::to_le_bytes), utf16(u16::to_be_bytes)] {
+            assert_eq!(decode(bytes).unwrap(), text);
+        }
+        assert_eq!(decode(b"a=\xe4".to_vec()).unwrap(), "a=ä");
+        assert_eq!(decode(b"\xfe\xed\xfe\xed\0\0".to_vec()).unwrap_err().to_string(), "it is binary, not a properties file");
+    }
 }

@@ -10,11 +10,11 @@ pub(crate) struct Entry {
 }
 
 /// The properties in file order, as Java's `Properties.load` reads them: comments, escapes, continuation lines, and LF, CRLF or CR line
-/// ends. A byte order mark is skipped. If a name repeats, the last entry applies.
+/// ends. A byte order mark is skipped, and so is white space after a final ` \`. If a name repeats, the last entry applies.
 pub(crate) fn parse(text: &str) -> Vec<Entry> {
     let text = text.strip_prefix('\u{feff}').unwrap_or(text);
     let mut entries = Vec::new();
-    let mut lines = text.lines().flat_map(|line| line.split('\r')).map(str::trim_start).zip(1..);
+    let mut lines = text.lines().flat_map(|line| line.split('\r')).map(trimmed).zip(1..);
     while let Some((mut part, line)) = lines.next() {
         if part.is_empty() || part.starts_with(['#', '!']) {
             continue;
@@ -29,6 +29,11 @@ pub(crate) fn parse(text: &str) -> Vec<Entry> {
         entries.push(Entry { line, name: unescaped(name), value: unescaped(value) });
     }
     entries
+}
+
+/// Invisible white space after the backslash would end a continued line in Java, which is never intended.
+fn trimmed(line: &str) -> &str {
+    if line.trim_end().ends_with(" \\") { line.trim() } else { line.trim_start() }
 }
 
 /// Splits a line into name and value at the first unescaped `=`, `:` or white space.
@@ -78,7 +83,12 @@ mod tests {
         let text = "# a comment\n! another\n\n  a = b c \nlong: one \\\n   two\npath\\ with\\=signs value\nunicode=\\u20ac\\n\\\\\nempty\n";
         let expected =
             [(4, "a", "b c "), (5, "long", "one two"), (7, "path with=signs", "value"), (8, "unicode", "€\n\\"), (9, "empty", "")];
-        for text in [text.to_owned(), format!("\u{feff}{}", text.replace('\n', "\r\n")), text.replace('\n', "\r")] {
+        for text in [
+            text.to_owned(),
+            format!("\u{feff}{}", text.replace('\n', "\r\n")),
+            text.replace('\n', "\r"),
+            text.replace("one \\", "one \\ \t"),
+        ] {
             let entries = parse(&text);
             let read: Vec<_> = entries.iter().map(|entry| (entry.line, entry.name.as_str(), entry.value.as_str())).collect();
             assert_eq!(read, expected, "{text:?}");

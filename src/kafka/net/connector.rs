@@ -13,7 +13,7 @@ use tokio::net::{TcpSocket, TcpStream};
 
 use super::exhausted;
 use crate::ids::HostPort;
-use crate::kafka::net::security::{Identity, Stream};
+use crate::kafka::net::security::{Identity, Session, Stream};
 
 /// Makes streams.
 pub trait Connector: Clone + Debug + Send + Sync + 'static {
@@ -83,13 +83,13 @@ impl BrokerConnector {
         Self { tcp, identity }
     }
 
-    async fn open(self, address: HostPort, attempt: u32) -> io::Result<Stream<TcpStream>> {
+    /// Connects, and returns the SASL session if it will need re-authentication.
+    pub(super) async fn open(self, address: HostPort, attempt: u32) -> io::Result<(Stream<TcpStream>, Option<Session>)> {
         let Self { tcp, identity } = self;
         let host = Arc::clone(&address.host);
         let stream = tcp.connect(address, attempt).await?;
         let client_id = StrBytes::from_string(identity.client_id.to_string());
-        let secured = identity.security.secure(stream, &host, &client_id).await;
-        secured.map(|secured| secured.stream).map_err(io::Error::other)
+        identity.security.open(stream, &host, &client_id).await.map_err(io::Error::other)
     }
 }
 
@@ -97,7 +97,7 @@ impl Connector for BrokerConnector {
     type Stream = Stream<TcpStream>;
 
     fn connect(&self, address: HostPort, attempt: u32) -> impl Future<Output = io::Result<Stream<TcpStream>>> + Send + 'static {
-        self.clone().open(address, attempt)
+        self.clone().open(address, attempt).map_ok(|(stream, _)| stream)
     }
 }
 

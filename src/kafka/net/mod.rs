@@ -11,6 +11,7 @@ mod driver;
 #[cfg(test)]
 mod every_order;
 pub mod exhausted;
+mod link;
 pub mod producer;
 pub mod rpc;
 pub mod security;

@@ -6,6 +6,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::{FutureExt as _, TryFutureExt as _};
+use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::time::timeout_at;
 
 use crate::clock::{Clock, Moment};
@@ -19,7 +21,7 @@ use crate::kafka::core::partitioner::partition_of_key;
 use crate::kafka::event::{BlockedOn, ClientEvent, ClientObserver, Failure, RecordTag};
 use crate::kafka::metadata::{Snapshot, TopicView};
 use crate::kafka::net::connector::{BrokerConnector, Connector, TcpConnector};
-use crate::kafka::net::driver::Driver;
+use crate::kafka::net::driver::{Connect, Driver};
 use crate::kafka::net::security::Identity;
 use crate::kafka::net::shared::Shared;
 use crate::kafka::wire::batch::single_record_bytes_max;
@@ -99,10 +101,12 @@ impl Producer {
         let identity = client.into();
         let client_id = Arc::clone(&identity.client_id);
         let tcp = TcpConnector::new(config.send_buffer_bytes, config.receive_buffer_bytes);
-        Self::start_with(BrokerConnector::new(tcp, identity), config, bootstrap, &client_id, clock, seed, observer)
+        let connector = BrokerConnector::new(tcp, identity);
+        let core = ProducerCore::new(config, bootstrap, &client_id, seed);
+        Self::spawn(Box::new(move |address, attempt| connector.clone().open(address, attempt).boxed()), core, clock, observer)
     }
 
-    /// The same over any connector.
+    /// The same over any connector, without SASL re-authentication.
     #[must_use]
     pub fn start_with<C: Connector>(
         connector: C,
@@ -114,8 +118,16 @@ impl Producer {
         observer: Arc<dyn ClientObserver>,
     ) -> Self {
         let core = ProducerCore::new(config, bootstrap, client_id, seed);
+        let connect = move |address, attempt| connector.connect(address, attempt).map_ok(|stream| (stream, None)).boxed();
+        Self::spawn(Box::new(connect), core, clock, observer)
+    }
+
+    fn spawn<S>(connect: Connect<S>, core: ProducerCore, clock: Clock, observer: Arc<dyn ClientObserver>) -> Self
+    where
+        S: AsyncRead + AsyncWrite + Send + Unpin + 'static,
+    {
         let shared = Arc::new(Shared::new(core, clock, observer));
-        tokio::spawn(Driver::new(Arc::clone(&shared), connector).run());
+        tokio::spawn(Driver::new(Arc::clone(&shared), connect).run());
         let last_handle = Arc::new(LastHandle(Arc::clone(&shared)));
         Self { shared, _last_handle: last_handle }
     }

@@ -24,8 +24,6 @@ use crate::kafka::wire::error::ErrorCode;
 use crate::kafka::wire::frame::{FrameReader, WireError, correlation_id_of, decode_response, encode_request};
 use crate::kafka::wire::versions::BrokerVersions;
 
-/// The part of a session's lifetime after which the connection is not used again, as Java re-authenticates at 85 to 95 %.
-const LIFETIME_SHARE: f64 = 0.85;
 /// Bytes read from the socket at a time.
 const READ_BYTES: usize = 16 * 1024;
 
@@ -189,8 +187,8 @@ impl Rpc {
         };
         stream.set_nodelay(true).map_err(|source| RpcError::Connect { address: address.clone(), source })?;
         let client_id = StrBytes::from_string(identity.client_id.to_string());
-        let securing = identity.security.secure(stream, &address.host, &client_id);
-        let secured = match timeout_at(deadline, securing).await {
+        let securing = identity.security.open(stream, &address.host, &client_id);
+        let (stream, session) = match timeout_at(deadline, securing).await {
             Ok(secured) => secured.map_err(|source| RpcError::Handshake { address: address.clone(), source })?,
             Err(_) => {
                 let doing = format!("the {} handshake", identity.security.protocol());
@@ -201,8 +199,8 @@ impl Rpc {
             address: address.clone(),
             client_id,
             clock: clock.clone(),
-            stream: secured.stream,
-            stale_at: secured.lifetime.map(|lifetime| clock.now() + lifetime.mul_f64(LIFETIME_SHARE)),
+            stream,
+            stale_at: session.map(|session| clock.now() + session.usable_for()),
             frames: FrameReader::default(),
             versions: BrokerVersions::default(),
             traffic: traffic.clone(),

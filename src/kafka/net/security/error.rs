@@ -6,6 +6,7 @@ use tokio_rustls::rustls;
 use tokio_rustls::rustls::CertificateError;
 
 use super::scram::ScramError;
+use super::verifier::Unverifiable;
 use crate::kafka::event::Failure;
 use crate::kafka::wire::error::ErrorCode;
 use crate::kafka::wire::frame::WireError;
@@ -25,6 +26,9 @@ pub enum SecurityError {
     /// A certificate without its key, or a key that is not its.
     #[error("the client's certificate and key cannot be used: {0}")]
     ClientCertificate(rustls::Error),
+    /// There are no usable CA certificates.
+    #[error("{0}")]
+    Truststore(String),
 }
 
 /// Why a connection did not come to be ready: TLS or SASL failed.
@@ -78,6 +82,12 @@ pub enum HandshakeError {
     /// A listener without TLS was expected, and what came looks like TLS.
     #[error("responded with TLS; the listener is not plaintext")]
     UnexpectedTls,
+    /// The certificate is of a kind that cannot be verified.
+    #[error("presented {0}")]
+    UnsupportedCertificate(String),
+    /// No OAuth token could be obtained.
+    #[error("requires an OAuth token, but the token endpoint {0}")]
+    Token(String),
 }
 
 impl HandshakeError {
@@ -95,7 +105,7 @@ impl HandshakeError {
                 ("UnsupportedSaslMechanismException", Some(ErrorCode::UNSUPPORTED_SASL_MECHANISM), format!("The broker {self}"))
             }
             Self::Denied(text) => ("SaslAuthenticationException", Some(ErrorCode::SASL_AUTHENTICATION_FAILED), text.clone()),
-            Self::Scram(_) | Self::SaslRefused(_) => ("SaslAuthenticationException", None, format!("The broker {self}")),
+            Self::Scram(_) | Self::SaslRefused(_) | Self::Token(_) => ("SaslAuthenticationException", None, format!("The broker {self}")),
             _ => ("SslAuthenticationException", None, format!("SSL handshake failed: the broker {self}")),
         };
         Failure { kind: kind.to_owned(), code, text }
@@ -123,6 +133,9 @@ impl HandshakeError {
                 | CertificateError::NotValidYet
                 | CertificateError::NotValidYetContext { .. }),
             ) => Self::OutOfTime(error.to_string()),
+            Error::InvalidCertificate(CertificateError::Other(other)) if other.0.is::<Unverifiable>() => {
+                Self::UnsupportedCertificate(other.0.to_string())
+            }
             Error::AlertReceived(alert) => Self::Alert(format!("{alert:?}")),
             Error::InvalidMessage(_) => Self::NotTls,
             other => Self::Tls(other.to_string()),

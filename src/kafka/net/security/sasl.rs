@@ -1,7 +1,7 @@
 //! SASL over Kafka's protocol (KIP-152): ApiVersions, SaslHandshake, SaslAuthenticate until both sides are satisfied. Pure: frames in, frames out.
 //!
 //! Java's counterpart: `SaslClientAuthenticator`. As there, what is asked here is asked before the connection counts as ready, and ApiVersions is asked
-//! once more by whoever uses the connection. Not here: the stream that the frames travel on (`mod`).
+//! once more by whoever uses the connection. Not here: the stream that the frames travel on (`session`).
 
 use std::time::Duration;
 
@@ -15,10 +15,13 @@ use super::secret::Secret;
 use crate::kafka::wire::error::ErrorCode;
 use crate::kafka::wire::frame::{WireError, correlation_id_of, decode_response, encode_request};
 use crate::kafka::wire::messages::{API_VERSIONS_VERSION_MAX, ApiVersionsAnswer, decode_api_versions, encode_api_versions};
-use crate::kafka::wire::versions::BrokerVersions;
 
 /// The only version whose tokens travel in Kafka's own requests; every broker since 1.0 has it.
 const HANDSHAKE_VERSION: i16 = 1;
+/// As in Java, re-authentication uses the highest correlation IDs, which distinguish its responses from those still in flight.
+const REAUTHENTICATION_IDS_FROM: i32 = i32::MAX - 7;
+/// Kafka's name of the token mechanism. The public [`Mechanism`] lists only those that use a password.
+pub(super) const OAUTHBEARER: &str = "OAUTHBEARER";
 
 /// How a user proves who it is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -63,24 +66,41 @@ pub struct Credentials {
     pub password: Secret,
 }
 
+/// What a login presents to the broker.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Proof<'a> {
+    Password(&'a Credentials, &'a Salted),
+    /// The first OAUTHBEARER message, which holds the token.
+    Bearer(&'a Secret),
+}
+
+impl Proof<'_> {
+    fn mechanism(self) -> &'static str {
+        match self {
+            Self::Password(credentials, _) => credentials.mechanism.name(),
+            Self::Bearer(_) => OAUTHBEARER,
+        }
+    }
+}
+
 /// What is to be done next.
 #[derive(Debug)]
 pub(super) enum Step {
     /// Send this frame, and wait for its answer.
     Send(BytesMut),
-    /// The broker is satisfied, and so is the client. It may want to hear of it again before this time is over (KIP-368).
+    /// Both sides are authenticated. The broker may limit the session's lifetime (KIP-368).
     Done { lifetime: Option<Duration> },
 }
 
 /// One login.
 #[derive(Debug)]
 pub(super) struct Login<'a> {
-    credentials: &'a Credentials,
-    salted: &'a Salted,
+    proof: Proof<'a>,
     client_id: StrBytes,
-    correlation_id: i32,
-    versions: BrokerVersions,
-    authenticate_version: i16,
+    /// Of the last request.
+    pub(super) correlation_id: i32,
+    /// The negotiated version of SaslAuthenticate.
+    pub(super) authenticate_version: i16,
     stage: Stage<'a>,
 }
 
@@ -89,29 +109,26 @@ enum Stage<'a> {
     Versions { asked: i16 },
     Handshake,
     Plain,
+    Bearer,
     ScramFirst(Scram<'a>),
     ScramLast(Scram<'a>),
 }
 
 impl<'a> Login<'a> {
-    /// A login, and its first frame. `salted` belongs to the credentials.
-    pub(super) fn begin(
-        credentials: &'a Credentials,
-        salted: &'a Salted,
-        client_id: &StrBytes,
-    ) -> Result<(Self, BytesMut), HandshakeError> {
+    /// The login of a new connection, and its first step.
+    pub(super) fn begin(proof: Proof<'a>, client_id: &StrBytes) -> Result<(Self, Step), HandshakeError> {
         let asked = API_VERSIONS_VERSION_MAX;
         let frame = encode_api_versions(0, client_id, asked)?;
-        let login = Self {
-            credentials,
-            salted,
-            client_id: client_id.clone(),
-            correlation_id: 0,
-            versions: BrokerVersions::default(),
-            authenticate_version: 0,
-            stage: Stage::Versions { asked },
-        };
-        Ok((login, frame))
+        let stage = Stage::Versions { asked };
+        Ok((Self { proof, client_id: client_id.clone(), correlation_id: 0, authenticate_version: 0, stage }, Step::Send(frame)))
+    }
+
+    /// A re-authentication. It starts with SaslHandshake, the only request that a broker accepts after the session has expired.
+    pub(super) fn again(proof: Proof<'a>, client_id: &StrBytes, authenticate_version: i16) -> Result<(Self, Step), HandshakeError> {
+        let (client_id, correlation_id) = (client_id.clone(), REAUTHENTICATION_IDS_FROM);
+        let mut login = Self { proof, client_id, correlation_id, authenticate_version, stage: Stage::Handshake };
+        let step = login.send_handshake()?;
+        Ok((login, step))
     }
 
     /// Takes the answer to the frame that was sent last.
@@ -126,6 +143,11 @@ impl<'a> Login<'a> {
                 let (_, lifetime) = self.accepted(frame)?;
                 Ok(Step::Done { lifetime })
             }
+            // RFC 7628: a broker rejects a token by responding with a JSON status.
+            Stage::Bearer => match self.accepted(frame)? {
+                (status, lifetime) if status.is_empty() => Ok(Step::Done { lifetime }),
+                (status, _) => Err(HandshakeError::Denied(format!("invalid OAuth token: {}", String::from_utf8_lossy(&status)))),
+            },
             Stage::ScramFirst(mut scram) => {
                 let (token, _) = self.accepted(frame)?;
                 let last = scram.last(text(&token)?)?;
@@ -149,30 +171,39 @@ impl<'a> Login<'a> {
             }
             ApiVersionsAnswer::Refused(code) => Err(HandshakeError::SaslRefused(code)),
             ApiVersionsAnswer::Versions { versions, .. } => {
-                self.versions = versions;
-                let known = self.versions.highest_common::<SaslHandshakeRequest>();
-                let authenticate = self.versions.highest_common::<SaslAuthenticateRequest>();
+                let known = versions.highest_common::<SaslHandshakeRequest>();
+                let authenticate = versions.highest_common::<SaslAuthenticateRequest>();
                 let (Some(HANDSHAKE_VERSION..), Some(version)) = (known, authenticate) else {
                     return Err(HandshakeError::SaslRefused(ErrorCode::UNSUPPORTED_VERSION));
                 };
                 self.authenticate_version = version;
-                let mechanism = StrBytes::from_static_str(self.credentials.mechanism.name());
-                self.send(&SaslHandshakeRequest::default().with_mechanism(mechanism), HANDSHAKE_VERSION)
+                self.send_handshake()
             }
         }
     }
 
+    fn send_handshake(&mut self) -> Result<Step, HandshakeError> {
+        let mechanism = StrBytes::from_static_str(self.proof.mechanism());
+        self.send(&SaslHandshakeRequest::default().with_mechanism(mechanism), HANDSHAKE_VERSION)
+    }
+
     fn mechanism_accepted(&mut self, frame: Bytes) -> Result<Step, HandshakeError> {
         let answer = decode_response::<SaslHandshakeRequest>(frame, HANDSHAKE_VERSION)?;
-        let Credentials { mechanism, user, password } = self.credentials;
         match ErrorCode::from_wire(answer.error_code) {
             None => {}
             Some(ErrorCode::UNSUPPORTED_SASL_MECHANISM) => {
                 let offered = answer.mechanisms.iter().map(ToString::to_string).collect();
-                return Err(HandshakeError::MechanismRefused { mechanism: mechanism.name(), offered });
+                return Err(HandshakeError::MechanismRefused { mechanism: self.proof.mechanism(), offered });
             }
             Some(code) => return Err(HandshakeError::SaslRefused(code)),
         }
+        let (Credentials { mechanism, user, password }, salted) = match self.proof {
+            Proof::Password(credentials, salted) => (credentials, salted),
+            Proof::Bearer(message) => {
+                self.stage = Stage::Bearer;
+                return self.send_token(message.expose());
+            }
+        };
         let hash = match mechanism {
             Mechanism::Plain => {
                 self.stage = Stage::Plain;
@@ -181,7 +212,7 @@ impl<'a> Login<'a> {
             Mechanism::ScramSha256 => Hash::Sha256,
             Mechanism::ScramSha512 => Hash::Sha512,
         };
-        let scram = Scram::new(hash, user, password, self.salted, nonce()?);
+        let scram = Scram::new(hash, user, password, salted, nonce()?);
         let first = scram.first();
         self.stage = Stage::ScramFirst(scram);
         self.send_token(&first)

@@ -1,17 +1,16 @@
-//! What TLS is told: whom to trust, which certificate to show, whether the host's name must fit. Makes rustls' configuration of it.
+//! TLS settings, and the rustls configuration built from them.
 
-use std::fmt;
 use std::sync::Arc;
 
 use tokio_rustls::rustls::client::WebPkiServerVerifier;
-use tokio_rustls::rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
-use tokio_rustls::rustls::crypto::CryptoProvider;
-use tokio_rustls::rustls::pki_types::pem::PemObject;
-use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
-use tokio_rustls::rustls::{self, CertificateError, ClientConfig, DigitallySignedStruct, RootCertStore, SignatureScheme};
+use tokio_rustls::rustls::pki_types::CertificateDer;
+use tokio_rustls::rustls::{self, ClientConfig, RootCertStore, SupportedCipherSuite};
 
+use super::client_keys::ClientKeys;
 use super::error::SecurityError;
 use super::secret::Secret;
+use super::store::{KeyEntry, StoreError, pem};
+use super::verifier::Verifier;
 
 /// How to secure connections by TLS.
 #[derive(Clone, Debug)]
@@ -33,106 +32,74 @@ pub struct ClientCertificate {
     pub key: Secret,
 }
 
-/// The configuration that connections share. rustls' own provider is named, so that no process-wide default matters.
-pub(super) fn client_config(settings: &TlsSettings) -> Result<Arc<ClientConfig>, SecurityError> {
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+/// Decoded TLS settings, from any store format.
+pub(super) struct Tls {
+    /// `None` selects the system CAs.
+    pub(super) truststore: Option<Vec<CertificateDer<'static>>>,
+    pub(super) keys: Vec<KeyEntry>,
+    pub(super) verifies_host: bool,
+    /// They also determine the TLS versions.
+    pub(super) cipher_suites: Vec<SupportedCipherSuite>,
+}
+
+impl Tls {
+    pub(super) fn of(settings: &TlsSettings) -> Result<Self, SecurityError> {
+        let key = |client: &ClientCertificate| pem_key(&client.chain, client.key.expose(), "");
+        Ok(Self {
+            truststore: Some(pem_truststore(&settings.authorities)?),
+            keys: settings.client.iter().map(key).collect::<Result<_, _>>()?,
+            verifies_host: settings.verifies_host,
+            cipher_suites: rustls::crypto::ring::DEFAULT_CIPHER_SUITES.to_vec(),
+        })
+    }
+
+    /// The configuration that connections share. It names its provider, so that no process-wide default matters.
+    pub(super) fn into_config(self) -> Result<Arc<ClientConfig>, SecurityError> {
+        let provider = rustls::crypto::CryptoProvider { cipher_suites: self.cipher_suites, ..rustls::crypto::ring::default_provider() };
+        let provider = Arc::new(provider);
+        let roots = self.truststore.as_deref().map_or_else(system_roots, roots)?;
+        let webpki = WebPkiServerVerifier::builder_with_provider(Arc::new(roots), Arc::clone(&provider)).build();
+        let webpki = webpki.map_err(|error| SecurityError::Truststore(error.to_string()))?;
+        let verifier = Verifier { webpki, truststore: self.truststore.unwrap_or_default(), verifies_host: self.verifies_host };
+        let keys = ClientKeys::new(self.keys, &provider).map_err(SecurityError::ClientCertificate)?;
+        let has_suite = |version: &_| provider.cipher_suites.iter().any(|suite| suite.version() == *version);
+        let versions: Vec<_> = rustls::ALL_VERSIONS.iter().copied().filter(has_suite).collect();
+        let builder = ClientConfig::builder_with_provider(provider).with_protocol_versions(&versions);
+        let builder = builder.map_err(SecurityError::ClientCertificate)?.dangerous().with_custom_certificate_verifier(Arc::new(verifier));
+        Ok(Arc::new(builder.with_client_cert_resolver(Arc::new(keys))))
+    }
+}
+
+pub(super) fn pem_truststore(text: &str) -> Result<Vec<CertificateDer<'static>>, SecurityError> {
+    pem::certificates(text).map_err(invalid_pem("the truststore"))
+}
+
+pub(super) fn pem_key(chain: &str, key: &str, password: &str) -> Result<KeyEntry, SecurityError> {
+    let chain = pem::certificates(chain).map_err(invalid_pem("the client's certificate"))?;
+    Ok(KeyEntry { chain, key: pem::private_key(key, password).map_err(invalid_pem("the client's key"))? })
+}
+
+fn invalid_pem(what: &'static str) -> impl Fn(StoreError) -> SecurityError {
+    move |error| SecurityError::Pem { what, reason: error.to_string() }
+}
+
+fn roots(truststore: &[CertificateDer<'static>]) -> Result<RootCertStore, SecurityError> {
     let mut roots = RootCertStore::empty();
-    for certificate in certificates("the truststore", &settings.authorities)? {
-        let refused = |error: rustls::Error| SecurityError::Pem { what: "a CA certificate", reason: error.to_string() };
-        roots.add(certificate).map_err(refused)?;
+    for certificate in truststore {
+        roots.add(certificate.clone()).map_err(|error| SecurityError::Pem { what: "a CA certificate", reason: error.to_string() })?;
     }
-    let versions = ClientConfig::builder_with_provider(Arc::clone(&provider)).with_safe_default_protocol_versions();
-    let builder = versions.map_err(SecurityError::ClientCertificate)?;
-    let builder = if settings.verifies_host {
-        builder.with_root_certificates(roots)
-    } else {
-        builder.dangerous().with_custom_certificate_verifier(Arc::new(AnyHost::new(roots, &provider)?))
-    };
-    let config = match &settings.client {
-        None => builder.with_no_client_auth(),
-        Some(client) => {
-            let chain = certificates("the client's certificate", &client.chain)?;
-            let key = private_key(&client.key)?;
-            builder.with_client_auth_cert(chain, key).map_err(SecurityError::ClientCertificate)?
-        }
-    };
-    Ok(Arc::new(config))
+    Ok(roots)
 }
 
-fn certificates(what: &'static str, pem: &str) -> Result<Vec<CertificateDer<'static>>, SecurityError> {
-    let found: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem.as_bytes()).collect();
-    let found = found.map_err(|error| SecurityError::Pem { what, reason: error.to_string() })?;
-    if found.is_empty() {
-        return Err(SecurityError::Pem { what, reason: "no CERTIFICATE section found".to_owned() });
+/// `SSL_CERT_FILE` and `SSL_CERT_DIR` override the system's locations.
+fn system_roots() -> Result<RootCertStore, SecurityError> {
+    let found = rustls_native_certs::load_native_certs();
+    let mut roots = RootCertStore::empty();
+    roots.add_parsable_certificates(found.certs);
+    if roots.is_empty() {
+        let why = found.errors.first().map(|error| format!(" ({error})")).unwrap_or_default();
+        let advice = "install ca-certificates or set `ssl.truststore.location`";
+        return Err(SecurityError::Truststore(format!("no system CA certificates were found{why}; {advice}")));
     }
-    Ok(found)
-}
-
-fn private_key(pem: &Secret) -> Result<PrivateKeyDer<'static>, SecurityError> {
-    // The parser's own words could hold parts of the key, so they are not passed on.
-    PrivateKeyDer::from_pem_slice(pem.expose().as_bytes()).map_err(|_| {
-        let reason = if pem.expose().contains("BEGIN ENCRYPTED PRIVATE KEY") {
-            "it is encrypted, which is not supported"
-        } else {
-            "no valid PRIVATE KEY section found"
-        };
-        SecurityError::Pem { what: "the client's key", reason: reason.to_owned() }
-    })
-}
-
-/// Accepts a certificate for any host, if it is right otherwise.
-struct AnyHost(Arc<WebPkiServerVerifier>);
-
-impl AnyHost {
-    fn new(roots: RootCertStore, provider: &Arc<CryptoProvider>) -> Result<Self, SecurityError> {
-        let verifier = WebPkiServerVerifier::builder_with_provider(Arc::new(roots), Arc::clone(provider)).build();
-        verifier.map(Self).map_err(|error| SecurityError::Pem { what: "the truststore", reason: error.to_string() })
-    }
-}
-
-impl fmt::Debug for AnyHost {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("AnyHost")
-    }
-}
-
-impl ServerCertVerifier for AnyHost {
-    fn verify_server_cert(
-        &self,
-        end_entity: &CertificateDer<'_>,
-        intermediates: &[CertificateDer<'_>],
-        server_name: &ServerName<'_>,
-        ocsp_response: &[u8],
-        now: UnixTime,
-    ) -> Result<ServerCertVerified, rustls::Error> {
-        // The name is what the verifier looks at last: trust and time were found right.
-        match self.0.verify_server_cert(end_entity, intermediates, server_name, ocsp_response, now) {
-            Err(rustls::Error::InvalidCertificate(CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. })) => {
-                Ok(ServerCertVerified::assertion())
-            }
-            other => other,
-        }
-    }
-
-    fn verify_tls12_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signed: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        self.0.verify_tls12_signature(message, certificate, signed)
-    }
-
-    fn verify_tls13_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signed: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        self.0.verify_tls13_signature(message, certificate, signed)
-    }
-
-    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.0.supported_verify_schemes()
-    }
+    Ok(roots)
 }

@@ -1,7 +1,7 @@
 //! A broker that speaks TLS and SASL, and nothing behind them but ApiVersions.
 
 use std::num::NonZeroU32;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
@@ -20,6 +20,7 @@ use tokio_rustls::rustls::crypto::ring::default_provider;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use tokio_rustls::rustls::server::WebPkiClientVerifier;
+use tokio_rustls::rustls::sign::{CertifiedKey, SingleCertAndKey};
 use tokio_rustls::rustls::{RootCertStore, ServerConfig};
 
 use super::certificates::Authority;
@@ -43,10 +44,14 @@ impl Server {
 
     /// Lets nobody in without a certificate of this authority.
     pub(super) fn wanting_clients_of(self, authority: &Authority) -> Self {
-        Self { clients: Some(authority.pem()), ..self }
+        self.wanting_clients_of_pem(authority.pem())
     }
 
-    fn config(&self) -> ServerConfig {
+    pub(super) fn wanting_clients_of_pem(self, authority: String) -> Self {
+        Self { clients: Some(authority), ..self }
+    }
+
+    pub(super) fn config(&self) -> ServerConfig {
         let provider = Arc::new(default_provider());
         let builder = ServerConfig::builder_with_provider(Arc::clone(&provider)).with_safe_default_protocol_versions().unwrap();
         let builder = match &self.clients {
@@ -59,7 +64,9 @@ impl Server {
         };
         let (chain, key) = &self.certificate;
         let chain = CertificateDer::pem_slice_iter(chain.as_bytes()).collect::<Result<_, _>>().unwrap();
-        builder.with_single_cert(chain, PrivateKeyDer::from_pem_slice(key.as_bytes()).unwrap()).unwrap()
+        // `with_single_cert` would reject a version 1 certificate.
+        let key = default_provider().key_provider.load_private_key(PrivateKeyDer::from_pem_slice(key.as_bytes()).unwrap()).unwrap();
+        builder.with_cert_resolver(Arc::new(SingleCertAndKey::from(CertifiedKey::new(chain, key))))
     }
 }
 
@@ -73,6 +80,12 @@ pub(super) struct Broker {
     pub(super) lifetime_ms: i64,
     /// Says that all is well without a proof of its own.
     pub(super) is_impostor: bool,
+    /// The only OAUTHBEARER message that it accepts.
+    pub(super) bearer: Option<String>,
+    /// Records the API of every request.
+    pub(super) requests: Arc<Mutex<Vec<ApiKey>>>,
+    /// How many logins it accepts on a connection, if limited.
+    pub(super) logins_max: Option<usize>,
 }
 
 impl Broker {
@@ -119,15 +132,19 @@ impl Broker {
     fn answer(&self, header: &RequestHeader, mut body: Bytes, conversation: &mut Conversation) -> Option<BytesMut> {
         let version = header.request_api_version;
         let mut frame = BytesMut::from(&header.correlation_id.to_be_bytes()[..]);
-        match ApiKey::try_from(header.request_api_key).ok()? {
+        let api = ApiKey::try_from(header.request_api_key).ok()?;
+        self.requests.lock().unwrap().push(api);
+        match api {
             ApiKey::ApiVersions => {
                 let range = |key: ApiKey, max| ApiVersion::default().with_api_key(key as i16).with_max_version(max);
                 let keys = vec![range(ApiKey::ApiVersions, 4), range(ApiKey::SaslHandshake, 1), range(ApiKey::SaslAuthenticate, 2)];
                 ApiVersionsResponse::default().with_api_keys(keys).encode(&mut frame, version).unwrap();
             }
+            ApiKey::SaslHandshake if self.bearer.is_some() => SaslHandshakeResponse::default().encode(&mut frame, version).unwrap(),
             ApiKey::SaslHandshake if !self.mechanisms.is_empty() => {
                 let asked = SaslHandshakeRequest::decode(&mut body, version).unwrap().mechanism.to_string();
                 conversation.mechanism = self.mechanisms.iter().copied().find(|mechanism| mechanism.name() == asked);
+                conversation.logins += 1;
                 let code = if conversation.mechanism.is_none() { 33 } else { 0 };
                 let names = self.mechanisms.iter().map(|mechanism| StrBytes::from_static_str(mechanism.name())).collect();
                 SaslHandshakeResponse::default().with_error_code(code).with_mechanisms(names).encode(&mut frame, version).unwrap();
@@ -159,12 +176,19 @@ impl Broker {
 #[derive(Default)]
 struct Conversation {
     mechanism: Option<Mechanism>,
+    logins: usize,
     /// The client's first message without its head, and the broker's.
     scram: Option<(String, String)>,
 }
 
 impl Conversation {
     fn answer(&mut self, broker: &Broker, token: &str) -> Result<String, String> {
+        if let Some(expected) = &broker.bearer {
+            return Ok(if token == expected { "" } else { r#"{"status":"invalid_token"}"# }.to_owned());
+        }
+        if broker.logins_max.is_some_and(|max| self.logins > max) {
+            return Err("the user was deleted".to_owned());
+        }
         let mechanism = self.mechanism.ok_or("no mechanism")?;
         let denied =
             || format!("Authentication failed during authentication due to invalid credentials with SASL mechanism {}", mechanism.name());

@@ -2,7 +2,12 @@
 
 mod broker;
 mod certificates;
+mod oauth;
+mod properties;
+mod reauthentication;
 mod refusals;
+mod stores;
+mod verification;
 
 use std::time::Duration;
 
@@ -14,7 +19,7 @@ use crate::clock::Clock;
 use crate::kafka::net::rpc::Rpc;
 use crate::kafka::net::traffic::Traffic;
 
-use super::{ClientCertificate, Credentials, HandshakeError, Mechanism, Secret, Secured, Security, TlsSettings};
+use super::{ClientCertificate, Credentials, HandshakeError, Mechanism, PropertiesError, Secret, Secured, Security, TlsSettings};
 
 const USER: &str = "mallory";
 const PASSWORD: &str = "correct horse";
@@ -25,6 +30,19 @@ fn credentials(mechanism: Mechanism, password: &str) -> Credentials {
 
 fn trusting(authority: &Authority) -> TlsSettings {
     TlsSettings { authorities: authority.pem(), client: None, verifies_host: true }
+}
+
+fn fixture(name: &str) -> std::io::Result<Vec<u8>> {
+    std::fs::read(format!("{}/tests/data/security/{name}", env!("CARGO_MANIFEST_DIR")))
+}
+
+fn text(name: &str) -> String {
+    String::from_utf8(fixture(name).unwrap()).unwrap()
+}
+
+/// Reads client properties whose paths name fixtures.
+fn configured(properties: &str) -> Result<Security, PropertiesError> {
+    Security::of_client_properties(properties, &fixture)
 }
 
 /// Connects to a broker as to `host`.

@@ -1,0 +1,324 @@
+//! One connection of a producer: connects, reads, writes and re-authenticates (KIP-368). Polled by `driver`.
+//!
+//! As in Java, re-authentication starts with the first request after most of the session has passed. That request waits for it, under its
+//! own timeout, while responses to earlier requests are still delivered.
+
+use std::cell::RefCell;
+use std::collections::VecDeque;
+use std::io::{self, IoSlice};
+use std::mem;
+use std::pin::Pin;
+use std::sync::mpsc;
+use std::task::{Context, Poll, ready};
+
+use bytes::Bytes;
+use futures_util::future::BoxFuture;
+use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+
+use crate::clock::{Clock, Moment};
+use crate::ids::BrokerId;
+use crate::kafka::core::connections::ConnectionId;
+use crate::kafka::event::Failure;
+use crate::kafka::net::security::{HandshakeError, Session};
+use crate::kafka::wire::frame::FrameReader;
+use crate::kafka::wire::outgoing::OutgoingFrame;
+
+/// Bytes taken from a socket at once.
+const READ_BYTES: usize = 64 * 1024;
+
+thread_local! {
+    static READ_BUFFER: RefCell<Vec<u8>> = RefCell::new(vec![0; READ_BYTES]);
+}
+
+/// What the network did, to be told to the core under one lock.
+pub(super) enum News {
+    Connected(BrokerId, ConnectionId),
+    ConnectFailed(BrokerId, ConnectionId),
+    Refused(BrokerId, ConnectionId, Failure),
+    Disconnected(BrokerId, ConnectionId),
+    Written(BrokerId, ConnectionId),
+    Frame(BrokerId, ConnectionId, Bytes),
+    Malformed(BrokerId, ConnectionId),
+}
+
+/// A connection attempt. It yields the SASL session if that will need re-authentication.
+pub(super) type Connecting<S> = BoxFuture<'static, io::Result<(S, Option<Session>)>>;
+
+/// One connection or attempt.
+pub(super) struct Link<S> {
+    pub(super) id: ConnectionId,
+    node: BrokerId,
+    state: State<S>,
+    outgoing: VecDeque<OutgoingFrame>,
+}
+
+enum State<S> {
+    Connecting(Connecting<S>),
+    Open(Open<S>),
+    Reauthenticating {
+        login: BoxFuture<'static, io::Result<Open<S>>>,
+        /// Responses to earlier requests. Drained after every poll of `login`.
+        responses: mpsc::Receiver<Bytes>,
+    },
+    Closed,
+}
+
+struct Open<S> {
+    stream: S,
+    reader: FrameReader,
+    /// Whether the stream may still hold back what was written to it.
+    is_unflushed: bool,
+    /// When re-authentication is due.
+    session: Option<(Moment, Session)>,
+}
+
+impl<S> Open<S> {
+    fn new(stream: S, reader: FrameReader, session: Option<Session>, clock: &Clock) -> Self {
+        Self { stream, reader, is_unflushed: false, session: session.map(|session| (clock.now() + session.usable_for(), session)) }
+    }
+}
+
+impl<S: AsyncRead + AsyncWrite + Send + Unpin + 'static> Link<S> {
+    pub(super) fn new(id: ConnectionId, node: BrokerId, connecting: Connecting<S>) -> Self {
+        Self { id, node, state: State::Connecting(connecting), outgoing: VecDeque::new() }
+    }
+
+    pub(super) fn is_closed(&self) -> bool {
+        matches!(self.state, State::Closed)
+    }
+
+    /// Queues a request. Re-authentication can start only between frames, so it requires an empty queue.
+    pub(super) fn send(&mut self, frame: OutgoingFrame, clock: &Clock) {
+        let is_due = matches!(&self.state, State::Open(Open { session: Some((due, _)), .. }) if clock.now() >= *due);
+        if is_due
+            && self.outgoing.is_empty()
+            && let State::Open(Open { mut stream, mut reader, session: Some((_, session)), .. }) =
+                mem::replace(&mut self.state, State::Closed)
+        {
+            let (clock, (sender, responses)) = (clock.clone(), mpsc::channel());
+            let login = async move {
+                let session = session.renew(&mut stream, &mut reader, move |frame| drop(sender.send(frame))).await;
+                Ok(Open::new(stream, reader, session.map_err(io::Error::other)?, &clock))
+            };
+            self.state = State::Reauthenticating { login: Box::pin(login), responses };
+        }
+        self.outgoing.push_back(frame);
+    }
+
+    pub(super) fn poll(&mut self, context: &mut Context<'_>, clock: &Clock, news: &mut Vec<News>) {
+        let (node, id) = (self.node, self.id);
+        let Poll::Ready(Err(end)) = self.advance(context, clock, news) else { return };
+        news.push(match end {
+            LinkEnd::Malformed => return news.push(News::Malformed(node, id)),
+            LinkEnd::Refused(failure) => News::Refused(node, id, failure),
+            LinkEnd::Lost if matches!(self.state, State::Connecting(_)) => News::ConnectFailed(node, id),
+            LinkEnd::Lost => News::Disconnected(node, id),
+        });
+        self.state = State::Closed;
+    }
+
+    fn advance(&mut self, context: &mut Context<'_>, clock: &Clock, news: &mut Vec<News>) -> Poll<Result<(), LinkEnd>> {
+        let (node, id) = (self.node, self.id);
+        match &mut self.state {
+            State::Connecting(connecting) => {
+                let (stream, session) = ready!(connecting.as_mut().poll(context))?;
+                self.state = State::Open(Open::new(stream, FrameReader::default(), session, clock));
+                news.push(News::Connected(node, id));
+            }
+            State::Reauthenticating { login, responses } => {
+                let polled = login.as_mut().poll(context);
+                news.extend(responses.try_iter().map(|frame| News::Frame(node, id, frame)));
+                self.state = State::Open(ready!(polled)?);
+            }
+            State::Open(_) | State::Closed => {}
+        }
+        let State::Open(Open { stream, reader, is_unflushed, .. }) = &mut self.state else { return Poll::Pending };
+        // As in Java: what has come is read first, so that a write that fails does not lose answers.
+        poll_read(stream, reader, context, |frame| news.push(News::Frame(node, id, frame)))?;
+        Poll::Ready(poll_write(stream, &mut self.outgoing, is_unflushed, context, || news.push(News::Written(node, id))))
+    }
+}
+
+enum LinkEnd {
+    Lost,
+    Refused(Failure),
+    Malformed,
+}
+
+impl From<io::Error> for LinkEnd {
+    fn from(error: io::Error) -> Self {
+        refusal_in(&error).map_or(Self::Lost, Self::Refused)
+    }
+}
+
+/// Why the other side was refused, or refused, if it is that which ended a connection.
+fn refusal_in(error: &io::Error) -> Option<Failure> {
+    let at_connect = error.get_ref().and_then(|inner| inner.downcast_ref::<HandshakeError>());
+    match at_connect {
+        Some(refusal) => refusal.is_authentication().then(|| refusal.to_failure()),
+        None => HandshakeError::refusal_in(error).map(|refusal| refusal.to_failure()),
+    }
+}
+
+/// Pieces that one system call takes.
+const PIECES_PER_WRITE: usize = 64;
+
+fn poll_write<S: AsyncWrite + Unpin>(
+    stream: &mut S,
+    outgoing: &mut VecDeque<OutgoingFrame>,
+    is_unflushed: &mut bool,
+    context: &mut Context<'_>,
+    mut written: impl FnMut(),
+) -> Result<(), LinkEnd> {
+    if outgoing.is_empty() && !*is_unflushed {
+        return Ok(());
+    }
+    while !outgoing.is_empty() {
+        let result = {
+            let mut slices = [IoSlice::new(&[]); PIECES_PER_WRITE];
+            let mut filled = 0;
+            for frame in &*outgoing {
+                filled += frame.fill(&mut slices[filled..]);
+            }
+            Pin::new(&mut *stream).poll_write_vectored(context, &slices[..filled])
+        };
+        let mut bytes = match result {
+            Poll::Pending => return Ok(()),
+            Poll::Ready(Ok(0)) => return Err(LinkEnd::Lost),
+            Poll::Ready(Err(error)) => return Err(error.into()),
+            Poll::Ready(Ok(bytes)) => bytes,
+        };
+        *is_unflushed = true;
+        while let Some(frame) = outgoing.front_mut() {
+            let part = bytes.min(frame.bytes());
+            frame.advance(part);
+            bytes -= part;
+            if frame.bytes() > 0 {
+                break;
+            }
+            outgoing.pop_front();
+            written();
+        }
+    }
+    if let Poll::Ready(flushed) = Pin::new(stream).poll_flush(context) {
+        flushed?;
+        *is_unflushed = false;
+    }
+    Ok(())
+}
+
+fn poll_read<S: AsyncRead + Unpin>(
+    stream: &mut S,
+    reader: &mut FrameReader,
+    context: &mut Context<'_>,
+    mut frame: impl FnMut(Bytes),
+) -> Result<(), LinkEnd> {
+    READ_BUFFER.with_borrow_mut(|buffer| {
+        loop {
+            let mut chunk = ReadBuf::new(buffer);
+            match Pin::new(&mut *stream).poll_read(context, &mut chunk) {
+                Poll::Pending => return Ok(()),
+                Poll::Ready(Err(error)) => return Err(error.into()),
+                Poll::Ready(Ok(())) if chunk.filled().is_empty() => return Err(LinkEnd::Lost),
+                Poll::Ready(Ok(())) => reader.push(chunk.filled()),
+            }
+            loop {
+                match reader.next_frame() {
+                    Ok(Some(bytes)) => frame(bytes),
+                    Ok(None) => break,
+                    Err(_) => return Err(LinkEnd::Malformed),
+                }
+            }
+        }
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A socket with bytes that came before its end, into which nothing can be written any more.
+    struct Reset(&'static [u8]);
+
+    impl AsyncRead for Reset {
+        fn poll_read(mut self: Pin<&mut Self>, _: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
+            if self.0.is_empty() {
+                return Poll::Pending;
+            }
+            buffer.put_slice(std::mem::take(&mut self.0));
+            Poll::Ready(Ok(()))
+        }
+    }
+
+    impl AsyncWrite for Reset {
+        fn poll_write(self: Pin<&mut Self>, _: &mut Context<'_>, _: &[u8]) -> Poll<io::Result<usize>> {
+            Poll::Ready(Err(io::ErrorKind::BrokenPipe.into()))
+        }
+
+        fn poll_flush(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<()>> {
+            Poll::Ready(Ok(()))
+        }
+
+        fn poll_shutdown(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<()>> {
+            Poll::Ready(Ok(()))
+        }
+    }
+
+    #[test]
+    fn an_answer_that_came_before_the_end_is_read_though_a_write_fails() {
+        let outgoing = VecDeque::from([OutgoingFrame::from(bytes::BytesMut::from(&b"a request"[..]))]);
+        let clock = Clock::manual();
+        let state = State::Open(Open::new(Reset(b"\0\0\0\x04good"), FrameReader::default(), None, &clock));
+        let mut link = Link { id: ConnectionId(1), node: BrokerId(1), state, outgoing };
+        let mut news = Vec::new();
+        link.poll(&mut Context::from_waker(std::task::Waker::noop()), &clock, &mut news);
+        assert!(matches!(&news[..], [News::Frame(_, _, frame), News::Disconnected(..)] if &frame[..] == b"good"));
+    }
+
+    /// A stream that keeps what is written until it is flushed, as TLS may, and cannot be flushed at first.
+    #[derive(Default)]
+    struct Holding {
+        held: Vec<u8>,
+        sent: Vec<u8>,
+        can_send: bool,
+    }
+
+    impl AsyncRead for Holding {
+        fn poll_read(self: Pin<&mut Self>, _: &mut Context<'_>, _: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
+            Poll::Pending
+        }
+    }
+
+    impl AsyncWrite for Holding {
+        fn poll_write(mut self: Pin<&mut Self>, _: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
+            self.held.extend_from_slice(bytes);
+            Poll::Ready(Ok(bytes.len()))
+        }
+
+        fn poll_flush(mut self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<()>> {
+            if !self.can_send {
+                return Poll::Pending;
+            }
+            let held = std::mem::take(&mut self.held);
+            self.sent.extend_from_slice(&held);
+            Poll::Ready(Ok(()))
+        }
+
+        fn poll_shutdown(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<()>> {
+            Poll::Ready(Ok(()))
+        }
+    }
+
+    #[test]
+    fn what_a_stream_holds_back_is_flushed_later_though_nothing_more_is_written() {
+        let mut outgoing = VecDeque::from([OutgoingFrame::from(bytes::BytesMut::from(&b"a request"[..]))]);
+        let (mut stream, mut is_unflushed) = (Holding::default(), false);
+        let mut context = Context::from_waker(std::task::Waker::noop());
+        for can_send in [false, true] {
+            stream.can_send = can_send;
+            assert!(poll_write(&mut stream, &mut outgoing, &mut is_unflushed, &mut context, || {}).is_ok());
+            assert_eq!((outgoing.len(), is_unflushed), (0, !can_send));
+        }
+        assert_eq!(stream.sent, b"a request");
+    }
+}

@@ -1,0 +1,149 @@
+//! Reads security settings from a Java client properties file, such as Kafka's tools take with `--command-config`. Called by `cli`.
+//!
+//! An unknown property of a security layer in use is rejected, because ignoring it could weaken the connection. All others are ignored.
+
+mod jaas;
+mod sasl;
+mod ssl;
+
+use std::collections::BTreeMap;
+use std::io;
+use std::sync::Arc;
+
+use super::secret::Secret;
+use super::{Security, SecurityError};
+use crate::kafka::properties::parse;
+
+/// Why such a file cannot be followed. No message shows a value that may be secret.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum PropertiesError {
+    /// A property's value cannot be used.
+    #[error("`{name}` {wrong}")]
+    Property {
+        /// Which.
+        name: &'static str,
+        /// What is wrong, as it reads behind the name.
+        wrong: String,
+    },
+    /// A property about security without support here.
+    #[error("unknown or unsupported security settings: `{0}`; correct or remove them")]
+    Unsupported(String),
+    /// A property that must be there.
+    #[error("`{name}` is missing: {why}")]
+    Missing {
+        /// Which.
+        name: &'static str,
+        /// What it is needed for.
+        why: &'static str,
+    },
+    /// A file that the properties name.
+    #[error("`{name}`: {path}: {source}")]
+    File {
+        /// The property.
+        name: &'static str,
+        /// The file.
+        path: String,
+        /// What the system said.
+        source: io::Error,
+    },
+    /// What they make up cannot be used.
+    #[error(transparent)]
+    Security(#[from] SecurityError),
+}
+
+const PROTOCOL: &str = "security.protocol";
+
+/// Properties that affect only brokers or the JVM, by prefix.
+const IRRELEVANT: [&str; 2] = ["security.providers", "security.inter.broker.protocol"];
+
+/// Returns the content of a file that a property names.
+type ReadFile<'a> = &'a dyn Fn(&str) -> io::Result<Vec<u8>>;
+
+/// Values by name, each with its line.
+struct Properties(BTreeMap<String, (usize, Secret)>);
+
+impl Security {
+    /// Reads the text of a properties file. `read` returns the text of a file that it names, so stores must be PEM.
+    ///
+    /// # Errors
+    /// A setting is missing, invalid or unsupported.
+    pub fn of_java_properties(text: &str, read: impl Fn(&str) -> io::Result<String>) -> Result<Self, PropertiesError> {
+        Self::of_client_properties(text, &|path| read(path).map(String::into_bytes))
+    }
+
+    /// The same for stores of any format.
+    pub(crate) fn of_client_properties(text: &str, read: ReadFile<'_>) -> Result<Self, PropertiesError> {
+        // Kafka trims every value, including passwords.
+        let properties =
+            Properties(parse(text).into_iter().map(|entry| (entry.name, (entry.line, Secret::new(entry.value.trim())))).collect());
+        let (has_tls, has_sasl) = match properties.get(PROTOCOL).unwrap_or("PLAINTEXT").to_ascii_uppercase().as_str() {
+            "PLAINTEXT" => (false, false),
+            "SSL" => (true, false),
+            "SASL_PLAINTEXT" => (false, true),
+            "SASL_SSL" => (true, true),
+            _ => return Err(properties.invalid(PROTOCOL, "must be PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL")),
+        };
+        properties.check_names("security.", &[PROTOCOL], &IRRELEVANT)?;
+        let sasl = has_sasl.then(|| sasl::read(&properties, read)).transpose()?;
+        let tls = has_tls.then(|| ssl::read(&properties, read)).transpose()?;
+        Ok(Self { tls, sasl: sasl.map(Arc::new) })
+    }
+}
+
+impl Properties {
+    fn get(&self, name: &str) -> Option<&str> {
+        self.0.get(name).map(|(_, value)| value.expose())
+    }
+
+    fn line(&self, name: &str) -> usize {
+        self.0.get(name).map_or(0, |(line, _)| *line)
+    }
+
+    fn invalid(&self, name: &'static str, problem: impl AsRef<str>) -> PropertiesError {
+        PropertiesError::Property { name, wrong: format!("{} (line {})", problem.as_ref(), self.line(name)) }
+    }
+
+    /// Rejects all unknown names under `prefix` at once, and config provider placeholders in the known ones.
+    fn check_names(&self, prefix: &str, known: &[&'static str], irrelevant: &[&str]) -> Result<(), PropertiesError> {
+        let is_accepted = |name: &str| known.contains(&name) || irrelevant.iter().any(|start| name.starts_with(start));
+        let names = self.0.keys().map(String::as_str);
+        let unknown: Vec<&str> = names.filter(|name| name.to_ascii_lowercase().starts_with(prefix) && !is_accepted(name)).collect();
+        if !unknown.is_empty() {
+            return Err(PropertiesError::Unsupported(unknown.join("`, `")));
+        }
+        let has_placeholder = |name: &&&str| self.get(name).is_some_and(|value| value.contains("${"));
+        match known.iter().find(has_placeholder).filter(|_| self.get("config.providers").is_some()) {
+            Some(name) => Err(self.invalid(name, "uses a config provider, which is not supported; specify the value itself")),
+            None => Ok(()),
+        }
+    }
+}
+
+/// One line of a properties file, in ASCII. The `java-properties` crate is not used: it writes malformed `\u` escapes, and cannot read
+/// surrogate pairs.
+pub(crate) fn property_line(name: &str, value: &str) -> String {
+    let escaped = |text: &str, reserved: &[u8]| -> String {
+        let escape = |(index, unit): (usize, u16)| match u8::try_from(unit) {
+            Ok(b'\\') => "\\\\".to_owned(),
+            Ok(b'\n') => "\\n".to_owned(),
+            Ok(byte @ b' '..=b'~') if !reserved.contains(&byte) && (index, byte) != (0, b' ') => char::from(byte).to_string(),
+            _ => format!("\\u{unit:04x}"),
+        };
+        text.encode_utf16().enumerate().map(escape).collect()
+    };
+    format!("{}={}\n", escaped(name, b" =:#!"), escaped(value, b""))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn written_properties_are_read_back() {
+        for text in ["", " a = b: c ", "#!", "\\u\\", "\r\n\t\u{1}", "äЖ€😀"] {
+            let line = property_line(text, text);
+            assert!(line.is_ascii() && matches!(&parse(&line)[..], [entry] if entry.name == text && entry.value == text), "{line}");
+        }
+    }
+}

@@ -1,0 +1,115 @@
+//! The `sasl.*` properties.
+
+use hyper::Uri;
+
+use super::{Properties, PropertiesError, ReadFile, jaas, ssl};
+use crate::clock::Clock;
+use crate::kafka::net::security::oauth::{Grant, TokenSource};
+use crate::kafka::net::security::sasl::{Credentials, Mechanism, OAUTHBEARER};
+use crate::kafka::net::security::secret::Secret;
+use crate::kafka::net::security::session::Sasl;
+
+const MECHANISM: &str = "sasl.mechanism";
+const JAAS: &str = "sasl.jaas.config";
+const HANDLER: &str = "sasl.login.callback.handler.class";
+const RETRIEVER: &str = "sasl.oauthbearer.jwt.retriever.class";
+const ENDPOINT: &str = "sasl.oauthbearer.token.endpoint.url";
+const CLIENT_ID: &str = "sasl.oauthbearer.client.credentials.client.id";
+const CLIENT_SECRET: &str = "sasl.oauthbearer.client.credentials.client.secret";
+const SCOPE: &str = "sasl.oauthbearer.scope";
+const URL_ENCODE: &str = "sasl.oauthbearer.header.urlencode";
+const KNOWN: [&str; 9] = [MECHANISM, JAAS, HANDLER, RETRIEVER, ENDPOINT, CLIENT_ID, CLIENT_SECRET, SCOPE, URL_ENCODE];
+
+/// Properties for brokers, Kerberos, Java's login thread or token validation, by prefix.
+const IRRELEVANT: [&str; 14] = [
+    "sasl.enabled.mechanisms",
+    "sasl.mechanism.",
+    "sasl.server.",
+    "sasl.kerberos.",
+    "sasl.login.connect.",
+    "sasl.login.read.",
+    "sasl.login.refresh.",
+    "sasl.login.retry.",
+    "sasl.oauthbearer.clock.",
+    "sasl.oauthbearer.expected.",
+    "sasl.oauthbearer.jwks.",
+    "sasl.oauthbearer.jwt.validator.",
+    "sasl.oauthbearer.scope.claim.",
+    "sasl.oauthbearer.sub.claim.",
+];
+
+/// The Kafka classes whose behaviour is implemented here.
+const CLASSES: [(&str, &[&str]); 2] =
+    [(HANDLER, &["OAuthBearerLoginCallbackHandler"]), (RETRIEVER, &["DefaultJwtRetriever", "ClientCredentialsJwtRetriever"])];
+
+/// Mechanisms that can be named in an error. Any other value could be a misplaced secret.
+const UNSUPPORTED: [&str; 4] = ["GSSAPI", "AWS_MSK_IAM", "SCRAM-SHA-1", "EXTERNAL"];
+
+pub(super) fn read(properties: &Properties, read: ReadFile<'_>) -> Result<Sasl, PropertiesError> {
+    // First, because an unsupported mechanism explains the unsupported properties that come with it.
+    let mechanism = mechanism(properties)?;
+    properties.check_names("sasl.", &KNOWN, &IRRELEVANT)?;
+    for (name, classes) in CLASSES {
+        let is_kafkas = |class: &str| class.starts_with("org.apache.kafka.") && classes.iter().any(|known| class.ends_with(known));
+        if properties.get(name).is_some_and(|class| !is_kafkas(class)) {
+            return Err(properties.invalid(name, format!("names an unsupported class; only Kafka's {} is supported", classes.join(" or "))));
+        }
+    }
+    let options = jaas_options(properties)?;
+    let Some(mechanism) = mechanism else {
+        return Ok(Sasl::OAuth(Box::new(TokenSource::new(grant(properties, &options, read)?, Clock::real()))));
+    };
+    properties.get(JAAS).ok_or(PropertiesError::Missing { name: JAAS, why: "SASL requires a username and password" })?;
+    if options.get("tokenauth").is_some_and(|value| value.eq_ignore_ascii_case("true")) {
+        return Err(properties.invalid(JAAS, "sets tokenauth, but delegation tokens are not supported"));
+    }
+    let option = |name: &str| options.get(name).ok_or_else(|| properties.invalid(JAAS, format!("has no {name}")));
+    Ok(Sasl::password(Credentials { mechanism, user: option("username")?.to_owned(), password: Secret::new(option("password")?) }))
+}
+
+/// `None` stands for OAUTHBEARER.
+fn mechanism(properties: &Properties) -> Result<Option<Mechanism>, PropertiesError> {
+    let missing = PropertiesError::Missing { name: MECHANISM, why: "Java's default, GSSAPI, is not supported" };
+    let name = properties.get(MECHANISM).ok_or(missing)?.to_ascii_uppercase();
+    let mechanism = Mechanism::named(&name);
+    if mechanism.is_some() || name == OAUTHBEARER {
+        return Ok(mechanism);
+    }
+    let supported = Mechanism::ALL.map(Mechanism::name).join(", ");
+    let given = if UNSUPPORTED.contains(&name.as_str()) { name.as_str() } else { "this mechanism" };
+    Err(properties.invalid(MECHANISM, format!("must be one of {supported}, {OAUTHBEARER}; {given} is not supported")))
+}
+
+fn jaas_options(properties: &Properties) -> Result<Properties, PropertiesError> {
+    let malformed = || properties.invalid(JAAS, "must have the form `MODULE required username=\"...\" password=\"...\";`");
+    let options = properties.get(JAAS).map(|line| jaas::options(line).ok_or_else(malformed)).transpose()?.unwrap_or_default();
+    Ok(Properties(options.into_iter().map(|(name, value)| (name, (properties.line(JAAS), Secret::new(value)))).collect()))
+}
+
+/// Since Kafka 4.1, properties override the JAAS options. As in Java, the endpoint's `ssl.*` settings are JAAS options.
+fn grant(properties: &Properties, options: &Properties, read: ReadFile<'_>) -> Result<Grant, PropertiesError> {
+    let missing = PropertiesError::Missing { name: ENDPOINT, why: "OAUTHBEARER is supported only with the client credentials grant" };
+    let is_valid = |url: &Uri| {
+        matches!(url.scheme_str(), Some("http" | "https")) && url.authority().is_some_and(|authority| !authority.as_str().contains('@'))
+    };
+    let url = properties.get(ENDPOINT).ok_or(missing)?.parse().ok().filter(is_valid);
+    let url = url.ok_or_else(|| properties.invalid(ENDPOINT, "must be an http or https URL without a username"))?;
+    let is_encoded = match properties.get(URL_ENCODE) {
+        None => false,
+        Some(flag) => flag.to_ascii_lowercase().parse().map_err(|_| properties.invalid(URL_ENCODE, "must be true or false"))?,
+    };
+    let setting = |name, option| properties.get(name).or(options.get(option)).map(str::trim).filter(|value| !value.is_empty());
+    let credential = |name, option, why| -> Result<String, PropertiesError> {
+        let value = setting(name, option).ok_or(PropertiesError::Missing { name, why })?;
+        Ok(if is_encoded { form_urlencoded::byte_serialize(value.as_bytes()).collect() } else { value.to_owned() })
+    };
+    let extensions = options.0.iter().filter_map(|(name, (_, value))| Some((name.strip_prefix("extension_")?.to_owned(), value.clone())));
+    Ok(Grant {
+        client_id: credential(CLIENT_ID, "clientId", "set it, or clientId in `sasl.jaas.config`")?,
+        client_secret: Secret::new(credential(CLIENT_SECRET, "clientSecret", "set it, or clientSecret in `sasl.jaas.config`")?),
+        scope: setting(SCOPE, "scope").map(str::to_owned),
+        extensions: extensions.collect(),
+        tls: (url.scheme_str() == Some("https")).then(|| ssl::read(options, read)).transpose()?,
+        url,
+    })
+}

@@ -1,0 +1,80 @@
+//! Client properties files as people write them.
+
+use super::*;
+
+const LOGIN: &str = "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=SCRAM-SHA-256\nsasl.jaas.config=";
+const OAUTH: &str = "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=OAUTHBEARER\n";
+
+#[tokio::test]
+async fn case_white_space_line_ends_and_unrelated_properties_do_not_matter() {
+    let file = "security.protocol = sasl_ssl\nsasl.mechanism: Scram-Sha-512\nsasl.jaas.config=module required \\\n  username='mallory' \\\n  \
+        password=\"correct horse\";\nssl.truststore.type=jks\nssl.truststore.location=truststore.jks\nssl.truststore.password=store-secret\n\
+        ssl.endpoint.identification.algorithm=HTTPS\nssl.protocol=TLSv1.2\nssl.enabled.protocols=TLSv1.1, tlsv1.2\nacks=all\n\
+        ssl.cipher.suites=TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384\nsasl.kerberos.service.name=kafka\nsasl.login.refresh.buffer.seconds=9\n\
+        schema.registry.ssl.truststore.location=none\n";
+    for file in [file.to_owned(), format!("\u{feff}{}", file.replace('\n', " \t\r\n"))] {
+        let security = configured(&file).unwrap();
+        assert!(!format!("{security:?}").contains(PASSWORD));
+        let tls = Some(Server::of((text("broker.pem"), text("broker.key"))));
+        let secured = secure(&security, Broker { tls, ..Broker::with_sasl(&[Mechanism::ScramSha512], PASSWORD) }, "localhost").await;
+        let super::super::Stream::Tls(stream) = secured.unwrap().stream else { panic!("no TLS") };
+        let suite = stream.get_ref().1.negotiated_cipher_suite().unwrap().suite();
+        assert_eq!(suite.as_str(), Some("TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384"));
+    }
+}
+
+#[test]
+fn settings_of_unused_layers_are_ignored() {
+    for file in ["client.id=x", "ssl.truststore.location=none\nssl.other=x\nsasl.mechanism=GSSAPI"] {
+        assert_eq!(configured(file).unwrap().protocol(), "PLAINTEXT");
+    }
+}
+
+#[test]
+fn errors_name_the_property_and_show_no_secret() {
+    let ssl = |more: &str| format!("security.protocol=SSL\n{more}");
+    let sasl = |more: &str| format!("security.protocol=SASL_SSL\n{more}");
+    let endpoint = |url: &str| format!("{OAUTH}sasl.oauthbearer.token.endpoint.url={url}");
+    let mechanisms = "`sasl.mechanism` must be one of PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER;";
+    let rows = [
+        ("\nsecurity.protocol=TLS".to_owned(), "`security.protocol` must be PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL (line 2)"),
+        ("SECURITY.PROTOCOL=SSL".to_owned(), "unknown or unsupported security settings: `SECURITY.PROTOCOL`"),
+        (ssl("ssl.ca.location=a\nssl.keys=a"), "unknown or unsupported security settings: `ssl.ca.location`, `ssl.keys`"),
+        (ssl("ssl.truststore.location=a"), "`ssl.truststore.location`: a: "),
+        (ssl("ssl.truststore.location=generate"), "`ssl.truststore.location`: generate: the file is not a JKS, PKCS12 or PEM store"),
+        (ssl("ssl.truststore.location=truststore.p12"), "`ssl.truststore.password` is missing"),
+        (ssl("ssl.truststore.location=truststore.jks\nssl.truststore.password=pencil"), "`ssl.truststore.password` is wrong for"),
+        (ssl("ssl.keystore.location=client.p12\nssl.keystore.password=pencil"), "`ssl.keystore.password` is wrong for client.p12 (line 3)"),
+        (
+            ssl("ssl.keystore.location=client.jks\nssl.key.password=pencil"),
+            "`ssl.keystore.location`: client.jks: it is encrypted, and `ssl.key.password` is wrong",
+        ),
+        (ssl("ssl.keystore.type=PKCS11"), "`ssl.keystore.type` must be JKS, PKCS12 or PEM"),
+        (ssl("ssl.truststore.certificates=x"), "the truststore cannot be read as PEM"),
+        (ssl("ssl.keystore.key=pencil"), "`ssl.keystore.certificate.chain` is missing"),
+        (ssl("ssl.endpoint.identification.algorithm=ldap"), "`ssl.endpoint.identification.algorithm` must be https"),
+        (ssl("ssl.enabled.protocols=TLSv1.1"), "`ssl.enabled.protocols` must include TLSv1.2 or TLSv1.3"),
+        (ssl("ssl.cipher.suites=TLS_RSA_WITH_AES_128_CBC_SHA"), "`ssl.cipher.suites` must include"),
+        (ssl("config.providers=env\nssl.key.password=${env:pencil}"), "`ssl.key.password` uses a config provider"),
+        (sasl(""), "`sasl.mechanism` is missing: Java's default, GSSAPI"),
+        (sasl("sasl.mechanism=gssapi"), &format!("{mechanisms} GSSAPI is not supported")),
+        (sasl("sasl.mechanism=AWS_MSK_IAM\nsasl.client.callback.handler.class=x"), &format!("{mechanisms} AWS_MSK_IAM is not supported")),
+        (sasl("sasl.mechanism=pencil"), &format!("{mechanisms} this mechanism is not supported")),
+        (sasl("sasl.mechanism=PLAIN"), "`sasl.jaas.config` is missing"),
+        (format!("{LOGIN}module required username=pencil;"), "`sasl.jaas.config` has no password"),
+        (format!("{LOGIN}pencil"), "`sasl.jaas.config` must have the form"),
+        (format!("{LOGIN}module required username=a password=pencil tokenauth=\"true\";"), "`sasl.jaas.config` sets tokenauth"),
+        (OAUTH.to_owned(), "`sasl.oauthbearer.token.endpoint.url` is missing"),
+        (
+            format!("{OAUTH}sasl.login.callback.handler.class=io.strimzi.Handler"),
+            "`sasl.login.callback.handler.class` names an unsupported",
+        ),
+        (endpoint("file:///token"), "`sasl.oauthbearer.token.endpoint.url` must be an http or https URL"),
+        (endpoint("http://a:pencil@127.0.0.1/"), "`sasl.oauthbearer.token.endpoint.url` must be an http or https URL"),
+        (endpoint("http://127.0.0.1/\nsasl.jaas.config=module required;"), "`sasl.oauthbearer.client.credentials.client.id` is missing"),
+    ];
+    for (file, expected) in rows {
+        let error = configured(&file).unwrap_err().to_string();
+        assert!(error.starts_with(expected) && !error.to_lowercase().contains("pencil"), "{file}: {error}");
+    }
+}
