@@ -8,7 +8,7 @@ use std::os::unix::net::UnixStream;
 use std::time::Duration;
 
 use self::misbehaving::{MANNERS, start};
-use crate::program::{chaos, signal};
+use crate::program::{chaos, signal, text};
 
 #[test]
 fn trace_says_how_a_broker_misbehaves() {
@@ -52,7 +52,9 @@ fn a_watch_that_nobody_reads_from_ends_with_a_signal_all_the_same() {
 
 #[test]
 fn its_arguments_are_checked() {
-    let rows: [&[&str]; 6] = [
+    let rows: [&[&str]; 8] = [
+        &["--bootstrap", "127.0.0.1:1", "--timeout", "0s"],
+        &["--bootstrap", "127.0.0.1:1", "--timeout", "6m"],
         &[],
         &["--bootstrap", "nonsense"],
         &["--bootstrap", "a:1", "--partition", "1"],
@@ -79,4 +81,28 @@ fn what_a_file_of_properties_has_wrong_is_told_without_its_secrets() {
         "{said}"
     );
     assert!(!said.contains("pencil"), "{said}");
+}
+
+#[test]
+fn the_timeout_scales_the_wait_for_a_broker() {
+    let output = chaos(&["trace", "--timeout", "1s", "--bootstrap", &format!("127.0.0.1:{}", start(MANNERS[3].1))]).output().unwrap();
+    assert!(text(&output).contains("no response within 0.4 s"), "{}", text(&output));
+}
+
+/// Exit code 3 means that the file was accepted and the address tried.
+#[test]
+fn ordinary_client_properties_are_accepted() {
+    let rows = [
+        ("trailing-space.properties", "ca.pem", 3, "connection failed"),
+        ("no-truststore.properties", "ca.pem", 3, "connection failed"),
+        ("no-truststore.properties", "none.pem", 2, "no system CA certificates were found"),
+        ("truststore.jks", "ca.pem", 2, "it is binary, not a properties file"),
+        ("/dev/zero", "ca.pem", 2, "the file is larger than 4 MiB"),
+    ];
+    for (file, system_cas, code, expected) in rows {
+        let mut command = chaos(&["trace", "--bootstrap", "127.0.0.1:1", "--command-config", file]);
+        command.current_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/data/security"));
+        let output = command.env("SSL_CERT_FILE", system_cas).env_remove("SSL_CERT_DIR").output().unwrap();
+        assert!(output.status.code() == Some(code) && text(&output).contains(expected), "{file}: {}", text(&output));
+    }
 }

@@ -5,6 +5,7 @@
 mod page;
 
 use std::io::{Stdout, Write};
+use std::ops::RangeInclusive;
 use std::os::fd::AsFd;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -19,14 +20,17 @@ use tokio::sync::oneshot;
 use super::{Exit, Output, command_config};
 use crate::clock::{Clock, Moment};
 use crate::ids::{HostPort, PartitionIndex, TopicName};
+use crate::plan::units;
 use crate::probe::trace::{Change, Diagnosis, Outcome, Picture, Scope, Sighting, Subject, Tracer, changes, diagnose};
 use crate::ui::colour::{Painter, Tone};
 
 /// Names that are looked up at the same time: each holds a thread, also while a name server is silent.
 pub(super) const LOOKUPS_MAX: usize = 32;
 
-/// All that one answer may take, printing aside.
-const WHOLE: Duration = Duration::from_millis(4_400);
+/// Valid values of `--timeout`.
+const TIMEOUTS: RangeInclusive<Duration> = Duration::from_secs(1)..=Duration::from_secs(300);
+/// The share of `--timeout` for requests; the rest is for startup and printing.
+const QUERY_PERCENT: u32 = 88;
 /// A first look that took no longer leaves time for a second.
 const FIRST_LOOK_MAX: Duration = Duration::from_secs(1);
 /// When the second one begins, since the first began: by then a change that was just passing is over, and a node that was alive a moment ago
@@ -34,8 +38,8 @@ const FIRST_LOOK_MAX: Duration = Duration::from_secs(1);
 const SECOND_LOOK_AT: Duration = Duration::from_secs(2);
 /// Shortest time between two rounds of a watch.
 const WATCH_EVERY: Duration = Duration::from_millis(500);
-/// What a round of a watch may take: shorter, so that the silence of one node hides little of the others.
-const WATCH_ROUND: Duration = Duration::from_millis(2_500);
+/// The share of `--timeout` for a round of `--watch`: smaller, so that an unresponsive node delays changes on the others less.
+const WATCH_PERCENT: u32 = 50;
 
 /// Arguments of `chaos trace`.
 #[derive(Args, Debug)]
@@ -48,7 +52,7 @@ Examples:
   chaos trace --bootstrap 10.0.0.1:9092 --watch
   chaos trace --bootstrap 10.0.0.1:9092 --json | jq -r .sentence
 
-This command is read-only and reports within 5 seconds, even if nodes do not respond. Use --command-config for
+This command is read-only and reports within --timeout, even if nodes do not respond. Use --command-config for
 TLS or SASL listeners.
 Exit codes: 0 healthy, 1 unhealthy or inconsistent, 2 invalid arguments, 3 no broker reachable, 4 inconclusive,
 130 --watch interrupted.")]
@@ -59,7 +63,7 @@ pub(super) struct TraceArgs {
     /// Controller listeners to query for the quorum state and the KRaft metadata log
     #[arg(long, value_name = "HOST:PORT", value_delimiter = ',', value_parser = super::host_port)]
     controller: Vec<HostPort>,
-    /// Client properties file with TLS and SASL settings, as for Kafka's tools; stores must be PEM
+    /// Client properties file with TLS and SASL settings, as for Kafka's tools
     #[arg(long, value_name = "FILE")]
     command_config: Option<PathBuf>,
     /// Show all partitions of this topic [default: unhealthy or inconsistent partitions of all topics]
@@ -68,12 +72,19 @@ pub(super) struct TraceArgs {
     /// Show only this partition of --topic
     #[arg(long, value_name = "N", requires = "topic", value_parser = clap::value_parser!(i32).range(0..))]
     partition: Option<i32>,
+    /// Time limit, from 1s to 5m; raise it on a slow network
+    #[arg(long, value_name = "DURATION", default_value = "5s", value_parser = timeout)]
+    timeout: Duration,
     /// Poll the cluster and print changes until Ctrl-C
     #[arg(long)]
     watch: bool,
     /// Print JSON; with --watch, one object per line
     #[arg(long)]
     json: bool,
+}
+
+fn timeout(text: &str) -> Result<Duration, &'static str> {
+    units::duration(text).ok().filter(|timeout| TIMEOUTS.contains(timeout)).ok_or("expected a duration from 1s to 5m, such as 20s")
 }
 
 /// Runs the command.
@@ -87,9 +98,9 @@ pub(super) async fn run(args: TraceArgs, out: &mut Output<Stdout>, colour: bool)
     let mut tracer = Tracer::new(args.bootstrap, args.controller, scope, security, clock.clone());
     let view = Shown { as_json: args.json, painter: Painter { enabled: colour } };
     if args.watch {
-        return watch(&mut tracer, &clock, view).await;
+        return watch(&mut tracer, &clock, args.timeout * WATCH_PERCENT / 100, view).await;
     }
-    let (sighting, diagnosis) = look(&mut tracer, &clock).await;
+    let (sighting, diagnosis) = look(&mut tracer, &clock, args.timeout * QUERY_PERCENT / 100).await;
     let picture = Picture::of(&sighting, &diagnosis);
     match args.json {
         true => writeln!(out, "{}", serde_json::to_string_pretty(&picture)?)?,
@@ -108,15 +119,16 @@ fn exit_of(outcome: Outcome) -> Exit {
 }
 
 /// One look; a second one where the first saw what a passing change looks like, if there is time.
-async fn look(tracer: &mut Tracer, clock: &Clock) -> (Sighting, Diagnosis) {
+async fn look(tracer: &mut Tracer, clock: &Clock, within: Duration) -> (Sighting, Diagnosis) {
+    tracer.prefetch_token().await;
     let began = clock.now();
-    let first = tracer.look(WHOLE).await;
+    let first = tracer.look(within).await;
     let diagnosis = diagnose(&first);
-    if !diagnosis.may_pass() || first.took > FIRST_LOOK_MAX {
+    if !diagnosis.may_pass() || first.took > FIRST_LOOK_MAX || within < 2 * SECOND_LOOK_AT {
         return (first, diagnosis);
     }
     pause(clock, began + SECOND_LOOK_AT).await;
-    let left = WHOLE.saturating_sub(clock.now().since(began));
+    let left = within.saturating_sub(clock.now().since(began));
     let second = tracer.look(left).await;
     let diagnosis = diagnose(&second);
     (second, diagnosis)
@@ -142,15 +154,19 @@ enum Line<'a> {
 }
 
 /// Looks until Ctrl-C, or until nobody reads any more.
-async fn watch(tracer: &mut Tracer, clock: &Clock, shown: Shown) -> anyhow::Result<Exit> {
+async fn watch(tracer: &mut Tracer, clock: &Clock, within: Duration, shown: Shown) -> anyhow::Result<Exit> {
     let (mut interrupt, mut terminate) = (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
     let mut out = Output::stdout();
     let reader = reader();
     let mut before: Option<(Sighting, Diagnosis)> = None;
     loop {
         let began = clock.now();
+        let round = async {
+            tracer.prefetch_token().await;
+            tracer.look(within).await
+        };
         let sighting = tokio::select! {
-            sighting = tracer.look(WATCH_ROUND) => sighting,
+            sighting = round => sighting,
             () = ended(&mut interrupt, &mut terminate) => return Ok(Exit::Interrupted),
         };
         let diagnosis = diagnose(&sighting);

@@ -10,16 +10,20 @@ use futures_util::stream::{FuturesUnordered, StreamExt};
 use tokio::sync::Semaphore;
 use tokio::time::timeout_at;
 
+use super::hidden;
 use super::log::LogReader;
 use super::roll::Roll;
 use super::sighting::{ControllerLog, Heard, Scope, Served, Sighting, Unheard};
 use crate::clock::{Clock, Moment};
 use crate::ids::{BrokerId, HostPort, TopicName, TopicPartition};
 use crate::kafka::admin::{Admin, AdminError, ClusterDescription, ClusterView, EligibleReplicas, InEpoch, QuorumView, Security};
+use crate::kafka::raft::image::Image;
 use crate::probe::CLIENT_ID;
 
 /// Questions on the way at the same time; those that a controller answers apart from the others, since brokers may hold them back.
 const QUESTIONS_MAX: usize = 32;
+/// Longer than any round, so that only [`Bounds`] end a request.
+const CALL_TIMEOUT: Duration = Duration::from_secs(3_600);
 
 /// What one address answers to the questions for its view, and to the one for the quorum.
 pub(super) type ViewAnswer = (HostPort, Heard<ClusterView>, Heard<ClusterDescription>);
@@ -71,7 +75,7 @@ impl Bounds {
 
 impl Asker {
     pub(super) fn new(scope: Scope, security: &Security, clock: Clock) -> Self {
-        let admin = Admin::new(Vec::new(), security.named(CLIENT_ID), clock.clone());
+        let admin = Admin::new(Vec::new(), security.named(CLIENT_ID), clock.clone()).with_call_timeout(CALL_TIMEOUT);
         Self { admin, clock, scope, permits: Semaphore::new(QUESTIONS_MAX), quorum_permits: Semaphore::new(QUESTIONS_MAX) }
     }
 
@@ -98,10 +102,21 @@ impl Asker {
         }
     }
 
-    /// A broker's Metadata, then, if it answers, its DescribeCluster.
-    pub(super) async fn view(&self, address: HostPort, bounds: Bounds) -> ViewAnswer {
+    /// A broker's Metadata, including the topics that it is found to deny.
+    async fn metadata(&self, address: &HostPort, log: Option<&Image>) -> Result<ClusterView, AdminError> {
         let topics = self.scope.topic.as_ref().map(std::slice::from_ref);
-        let view = self.hear(bounds.question, bounds.views, self.admin.metadata_of(&address, topics)).await;
+        let mut view = self.admin.metadata_of(address, topics).await?;
+        let suspects = if topics.is_none() { hidden::suspects(&view, log) } else { Vec::new() };
+        if !suspects.is_empty() {
+            let sample = self.admin.metadata_of(address, Some(&suspects[..suspects.len().min(hidden::SAMPLE_MAX)])).await?;
+            hidden::mark(&mut view, suspects, &sample);
+        }
+        Ok(view)
+    }
+
+    /// A broker's Metadata, then, if it answers, its DescribeCluster.
+    pub(super) async fn view(&self, address: HostPort, log: Option<&Image>, bounds: Bounds) -> ViewAnswer {
+        let view = self.hear(bounds.question, bounds.views, self.metadata(&address, log)).await;
         let cluster = match &view {
             Ok(_) => self.hear(bounds.question, bounds.views, self.admin.cluster_of(&address)).await,
             Err(unheard) => Err(unheard.clone()),

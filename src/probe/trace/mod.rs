@@ -8,6 +8,7 @@ mod ask;
 mod changes;
 mod diagnose;
 mod diagnosis;
+mod hidden;
 mod log;
 mod picture;
 mod roll;

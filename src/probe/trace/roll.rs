@@ -144,7 +144,8 @@ impl Node<'_> {
         match &voice.quorum {
             Ok(_) => Some(true),
             Err(unheard) => match unheard.why {
-                Silence::Silent | Silence::Closed => Some(false),
+                // A broker without a controller waits or returns an error. A closed connection may be a gateway's doing.
+                Silence::Silent => Some(false),
                 Silence::Refused(code) if is_without_controller(code) => Some(false),
                 // Brokers ask the controller who may be told.
                 Silence::Denied => Some(true),
@@ -284,22 +285,27 @@ fn role(quorum: &QuorumView, id: BrokerId) -> Option<Role> {
     }
 }
 
-/// Ages are by the active controller's clock.
+/// The node's latest fetch. After a disk is replaced, the controller lists the node once per directory ID for five minutes.
 fn log_copy(quorum: &QuorumView, id: BrokerId) -> Option<LogCopy> {
+    let replica = quorum.replicas().filter(|replica| replica.id == id).max_by_key(|replica| replica.last_fetch_ms)?;
+    Some(copy_of(quorum, replica))
+}
+
+/// Ages are by the active controller's clock.
+fn copy_of(quorum: &QuorumView, replica: &ReplicaView) -> LogCopy {
     let leader = quorum.replicas().find(|replica| replica.id == quorum.leader);
-    let replica = quorum.replicas().find(|replica| replica.id == id)?;
     let less = |this: Option<i64>, leaders: Option<i64>| Some((leaders? - this?).max(0));
-    Some(LogCopy {
+    LogCopy {
         offset: replica.log_end_offset,
         behind: less(replica.log_end_offset, leader.and_then(|leader| leader.log_end_offset)),
         fetched_ms_ago: less(replica.last_fetch_ms, quorum.leader_time_ms()),
         caught_up_ms_ago: less(replica.last_caught_up_ms, quorum.leader_time_ms()),
-    })
+    }
 }
 
-/// Time since a node's last fetch, by the active controller's word.
+/// Time since a voter's last fetch. Its fetches as an observer, from a new disk, do not count.
 pub(super) fn fetched_ms_ago(quorum: &QuorumView, id: BrokerId) -> Option<i64> {
-    log_copy(quorum, id)?.fetched_ms_ago
+    copy_of(quorum, quorum.voters.iter().find(|voter| voter.id == id)?).fetched_ms_ago
 }
 
 /// Whether most voters read the active controller's log, so that it can commit; `None`: their fetches are unknown.

@@ -12,6 +12,7 @@ use super::share::SharedTopics;
 use super::sighting::{Heard, Sighting, Silence, Unheard, View, Voice};
 use crate::ids::HostPort;
 use crate::kafka::admin::{ClusterDescription, ClusterView, QuorumView};
+use crate::kafka::raft::image::Image;
 
 /// Addresses that are asked in one round.
 pub(super) const ADDRESSES_MAX: usize = 100;
@@ -19,6 +20,8 @@ pub(super) const ADDRESSES_MAX: usize = 100;
 /// One round while it goes.
 pub(super) struct Round<'a> {
     asker: &'a Asker,
+    /// The metadata log as it was before the round.
+    log: Option<&'a Image>,
     bounds: Bounds,
     views: FuturesUnordered<BoxFuture<'a, ViewAnswer>>,
     quorums: FuturesUnordered<BoxFuture<'a, QuorumAnswer>>,
@@ -29,9 +32,10 @@ pub(super) struct Round<'a> {
 }
 
 impl<'a> Round<'a> {
-    pub(super) fn new(asker: &'a Asker, bounds: Bounds) -> Self {
+    pub(super) fn new(asker: &'a Asker, log: Option<&'a Image>, bounds: Bounds) -> Self {
         Self {
             asker,
+            log,
             bounds,
             views: FuturesUnordered::new(),
             quorums: FuturesUnordered::new(),
@@ -53,7 +57,7 @@ impl<'a> Round<'a> {
                 continue;
             }
             self.asked.insert(address.clone());
-            self.views.push(self.asker.view(address.clone(), self.bounds).boxed());
+            self.views.push(self.asker.view(address.clone(), self.log, self.bounds).boxed());
             self.quorums.push(self.asker.quorum(address, self.bounds.forwarding, self.bounds.quorum).boxed());
         }
     }

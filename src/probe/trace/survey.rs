@@ -205,6 +205,13 @@ fn newest_first(mut versions: Vec<Version<'_>>) -> Vec<Version<'_>> {
     versions
 }
 
+/// How many topics brokers deny to this user, when all topics were requested.
+pub(super) fn hidden_topics(sighting: &Sighting) -> usize {
+    let is_denied = |topic: &&Arc<TopicView>| topic.error == Some(ErrorCode::TOPIC_AUTHORIZATION_FAILED);
+    let counts = sighting.views().map(|(_, view)| view.topics.iter().filter(is_denied).count());
+    counts.max().filter(|_| sighting.scope.topic.is_none()).unwrap_or(0)
+}
+
 /// The error code that every voice gives for the topic that was asked for; `None`: somebody knows it, or none was asked for.
 pub(super) fn topic_refusal(sighting: &Sighting) -> Option<ErrorCode> {
     let name = sighting.scope.topic.as_ref()?;

@@ -47,6 +47,11 @@ impl Tracer {
         Self { asker, bootstrap, controllers, security, known: BTreeSet::new(), topics: SharedTopics::default(), log: None }
     }
 
+    /// Renews the OAuth token, if necessary, outside the time limit of a round.
+    pub(crate) async fn prefetch_token(&self) {
+        self.security.prefetch_token().await;
+    }
+
     /// One round; ends within the time given, whoever is silent.
     pub async fn look(&mut self, within: Duration) -> Sighting {
         let Self { asker, bootstrap, controllers, security, known, topics, log } = self;
@@ -57,7 +62,7 @@ impl Tracer {
         }
         // First: read later, it may have what was committed after a broker has answered, and that broker would be called behind.
         let log_before = asker.log(log.as_ref(), bounds.log_before).await.ok().map(|log| log.image);
-        let mut round = Round::new(asker, bounds);
+        let mut round = Round::new(asker, log_before.as_deref(), bounds);
         round.ask_all(bootstrap.iter().chain(known.iter()).cloned());
         let told_by_controllers = join_all(controllers.iter().map(|address| asker.quorum(address.clone(), bounds.question, bounds.views)));
         let ((), told_by_controllers) = tokio::join!(round.hear_views(topics), told_by_controllers);
@@ -80,7 +85,7 @@ impl Tracer {
             took: ended.since(began),
             controllers: told_by_controllers,
             log,
-            log_before,
+            log_before: log_before.clone(),
             served,
             eligible,
             topics_left_out,

@@ -4,7 +4,7 @@ use super::Case;
 use crate::ids::BrokerId;
 use crate::kafka::admin::QuorumView;
 use crate::probe::trace::diagnosis::{Cause, Finding};
-use crate::probe::trace::roll::{FETCH_AGE_MS_MAX, Node, fetched_ms_ago, has_majority, is_without_controller};
+use crate::probe::trace::roll::{FETCH_AGE_MS_MAX, Following, Node, fetched_ms_ago, has_majority, is_without_controller};
 use crate::probe::trace::sighting::{Silence, Unheard, Voice};
 use crate::probe::trace::words::{brokers, controllers, counted, listed};
 
@@ -96,7 +96,8 @@ fn no_active_controller(case: &Case<'_>) -> Option<Finding> {
         partition_count: 0,
         sentence: format!("{none}: {}. {consequence}.", evidence.join("; ")),
         next: "Check that a majority of the voters are running and can reach each other. Start any that are down, then check their logs \
-             for an election, which takes 2 to 4 seconds. Use --controller to query each controller directly."
+             for an election, which takes 2 to 4 seconds. Use --controller to query each controller directly. If a gateway or managed service \
+             drops DescribeQuorum requests, the controllers may be healthy."
             .to_owned(),
     })
 }
@@ -123,9 +124,9 @@ fn no_majority(quorum: &QuorumView, stale: Vec<BrokerId>) -> Finding {
     }
 }
 
-/// Voters that are brokers as well are told of as brokers.
+/// A voter that is also a broker is reported as a broker, unless it still fetches as an observer.
 fn voter_down(case: &Case<'_>, quorum: &QuorumView, stale: &[BrokerId]) -> Option<Finding> {
-    let is_broker = |id: &BrokerId| case.roll.node(*id).is_some_and(Node::is_broker);
+    let is_broker = |id: &BrokerId| case.roll.node(*id).is_some_and(|node| node.is_broker() && node.follows(true) == Some(Following::Not));
     let only_voters: Vec<BrokerId> = stale.iter().copied().filter(|id| !is_broker(id)).collect();
     let spare = (quorum.voters.len() - stale.len()).saturating_sub(quorum.voters.len() / 2 + 1);
     (!only_voters.is_empty()).then(|| Finding {

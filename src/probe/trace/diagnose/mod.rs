@@ -11,7 +11,7 @@ mod reach;
 use super::diagnosis::{Cause, Diagnosis, Finding, Outcome};
 use super::roll::{Node, Roll};
 use super::sighting::{Sighting, Silence};
-use super::survey::topic_refusal;
+use super::survey::{hidden_topics, topic_refusal};
 use super::words::{brokers, counted};
 use crate::ids::BrokerId;
 use crate::kafka::admin::{ErrorCode, QuorumView};
@@ -61,13 +61,29 @@ fn conclude(case: &Case<'_>, findings: Vec<Finding>, counts: &Counts) -> Diagnos
     };
     let (sentence, next) = match (findings.first(), deciding.first()) {
         (Some(first), _) => (first.sentence.clone(), first.next.clone()),
-        (None, Some(reason)) => (
-            format!("No problem was found, but the following could not be checked: {reason}."),
-            "Retry with Describe ACLs on the cluster and its topics, or when the cluster responds faster.".to_owned(),
-        ),
+        (None, Some(reason)) => (format!("No problem was found, but the following could not be checked: {reason}."), how_to_check(case)),
         (None, None) => (agreement(case, counts), LOOK_AT_THE_CLIENT.to_owned()),
     };
     Diagnosis { outcome, sentence, next, findings, unknown: deciding.into_iter().chain(besides).collect() }
+}
+
+/// What would let the next attempt check more.
+fn how_to_check(case: &Case<'_>) -> String {
+    let sighting = case.sighting;
+    let quorum_is =
+        |why| case.quorum.is_none() && sighting.voices.iter().any(|voice| voice.quorum.as_ref().is_err_and(|error| error.why == why));
+    let is_topic_denied = hidden_topics(sighting) > 0 || topic_refusal(sighting) == Some(ErrorCode::TOPIC_AUTHORIZATION_FAILED);
+    let advice = [
+        (quorum_is(Silence::Denied), "Grant this user the Describe ACL on the cluster."),
+        (is_topic_denied, "Grant this user the Describe ACL on the topics."),
+        (
+            quorum_is(Silence::Unsupported) || quorum_is(Silence::Closed),
+            "The cluster does not serve DescribeQuorum, as with ZooKeeper mode, Redpanda and some gateways, so only brokers and \
+             partitions can be checked.",
+        ),
+    ];
+    let advice: Vec<&str> = advice.into_iter().filter(|(applies, _)| *applies).map(|(_, text)| text).collect();
+    if advice.is_empty() { "Retry with a longer --timeout, or narrow the query with --topic.".to_owned() } else { advice.join(" ") }
 }
 
 /// The layers that cannot be seen from here.
@@ -87,7 +103,12 @@ fn agreement(case: &Case<'_>, counts: &Counts) -> String {
         0 => String::new(),
         count => format!("; {} being reassigned", counted(count, "partition") + if count == 1 { " is" } else { " are" }),
     };
-    format!("Metadata is consistent on {who}{controller}, and {served}{reassigned}.")
+    let retired: Vec<BrokerId> = case.roll.nodes().iter().filter(|node| nodes::is_retired(case, node)).map(|node| node.id).collect();
+    let remark = match retired[..] {
+        [] => String::new(),
+        _ => format!(" Registered but down, with no replicas: {}; if retired, use `kafka-cluster.sh unregister`.", brokers(&retired)),
+    };
+    format!("Metadata is consistent on {who}{controller}, and {served}{reassigned}.{remark}")
 }
 
 /// Why nothing is known of the quorum, though brokers answer.
@@ -107,6 +128,10 @@ fn unknown(case: &Case<'_>, counts: &Counts) -> (Vec<String>, Vec<String>) {
     }
     if topic_refusal(sighting).is_some_and(|code| code == ErrorCode::TOPIC_AUTHORIZATION_FAILED) {
         deciding.push(format!("the topic ({})", ErrorCode::TOPIC_AUTHORIZATION_FAILED));
+    }
+    if let hidden @ 1.. = hidden_topics(sighting) {
+        let topics = if counts.topics == 0 { "the topics".to_owned() } else { counted(hidden, "topic") };
+        deciding.push(format!("{topics} ({})", ErrorCode::TOPIC_AUTHORIZATION_FAILED));
     }
     for (leader, served) in &sighting.served {
         let is_heard = case.roll.node(*leader).is_some_and(Node::is_heard);

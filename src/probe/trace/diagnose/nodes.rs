@@ -4,8 +4,9 @@ use super::Case;
 use super::controller::{capitalised, is_none_active, is_some_active};
 use crate::ids::BrokerId;
 use crate::probe::trace::diagnosis::{Cause, Finding};
-use crate::probe::trace::roll::{CAUGHT_UP_AGE_MS_MAX, FETCH_AGE_MS_MAX, Following, LogCopy, Node};
+use crate::probe::trace::roll::{CAUGHT_UP_AGE_MS_MAX, FETCH_AGE_MS_MAX, Following, LogCopy, Node, Role};
 use crate::probe::trace::sighting::Silence;
+use crate::probe::trace::survey::hidden_topics;
 use crate::probe::trace::words::{age, brokers, number};
 
 /// Brokers that a sentence describes one by one.
@@ -45,7 +46,7 @@ fn cause_of(case: &Case<'_>, node: &Node<'_>) -> Option<Cause> {
         (false, _) if !was_asked(node) && (node.address.is_some() || node.is_fenced == Some(false)) => None,
         (false, true) if node.was_alive() => Some(Cause::OutOfReachFromHere),
         (false, true) => Some(Cause::Undetected),
-        (false, false) => Some(Cause::Down),
+        (false, false) => (!is_retired(case, node)).then_some(Cause::Down),
         (true, _) if following == Some(Following::Not) => Some(Cause::NotFetching),
         (true, _) if following == Some(Following::Behind) => Some(Cause::Lagging),
         // Who is not listed is fenced, unless the controllers' log says otherwise: then a broker's cache is behind.
@@ -54,6 +55,16 @@ fn cause_of(case: &Case<'_>, node: &Node<'_>) -> Option<Cause> {
         (true, true) if node.reaches_controller() == Some(false) && !is_none_active(case) => Some(Cause::ControllerOutOfReach),
         (true, true) => None,
     }
+}
+
+/// Whether a broker is gone and nothing depends on it. Kafka keeps its registration until an operator removes it. This requires seeing
+/// every topic, and some replicas on other brokers.
+pub(super) fn is_retired(case: &Case<'_>, node: &Node<'_>) -> bool {
+    let is_unused = !node.is_replica && !matches!(node.role, Some(Role::Active | Role::Voter));
+    (is_unused && node.is_fenced == Some(true) && !node.is_heard() && !node.was_alive())
+        && case.sighting.scope.topic.is_none()
+        && case.roll.nodes().iter().any(|other| other.is_replica)
+        && hidden_topics(case.sighting) == 0
 }
 
 /// Brokers in service that no broker tells of, so that nobody could ask them.
@@ -73,6 +84,13 @@ fn finding(case: &Case<'_>, cause: Cause, nodes: &[&Node<'_>]) -> Finding {
     let subject = capitalised(&who);
     let details = described(cause, nodes, case.quorum.is_some());
     let (sentence, next) = match cause {
+        Cause::Undetected if case.quorum.is_none() => (
+            format!("{subject} {is} not responding to this host{details}, and clients are still routed to {it}."),
+            format!(
+                "Check advertised.listeners, DNS and firewalls, then the process, host and disk of {who}. Without DescribeQuorum, a blocked \
+                 route cannot be distinguished from a hung broker. On a slow network, raise --timeout."
+            ),
+        ),
         Cause::Undetected => (
             format!("{subject} {is} not responding{details}. Clients are still routed to {it} because no controller has fenced {it}."),
             format!(
@@ -85,7 +103,7 @@ fn finding(case: &Case<'_>, cause: Cause, nodes: &[&Node<'_>]) -> Finding {
                 "{subject} {is} unreachable from this host{details}: either the process has just stopped or the network path is blocked."
             ),
             "Retry in a few seconds. If this persists, the broker is running but its advertised address is wrong or blocked, which also \
-             affects clients on this host. Check advertised.listeners, DNS and firewalls."
+             affects clients on this host. Check advertised.listeners, DNS and firewalls. On a slow network, raise --timeout."
                 .to_owned(),
         ),
         Cause::NotFetching => (
@@ -121,7 +139,10 @@ fn finding(case: &Case<'_>, cause: Cause, nodes: &[&Node<'_>]) -> Finding {
         ),
         _ => (
             format!("{subject} {is} down{details}; the cluster has detected this and is operating without {it}."),
-            format!("Start {who}. While replicas are offline, another failure may leave partitions without a leader."),
+            match nodes.iter().any(|node| node.is_replica) {
+                true => format!("Start {who}. While replicas are offline, another failure may leave partitions without a leader."),
+                false => format!("Start {who}, or if retired, remove {it} with `kafka-cluster.sh unregister`."),
+            },
         ),
     };
     Finding { cause, nodes: ids, partitions: vec![], partition_count: 0, sentence, next }

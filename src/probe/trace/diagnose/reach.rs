@@ -21,19 +21,23 @@ pub(super) fn findings(case: &Case<'_>) -> Vec<Finding> {
 fn nobody(case: &Case<'_>) -> Finding {
     let voices = &case.sighting.voices;
     let is_controller = voices.iter().any(|voice| matches!(&voice.view, Err(unheard) if unheard.why == Silence::Unsupported));
+    let handshake = voices.iter().filter_map(|voice| voice.view.as_ref().err()).find(|unheard| unheard.why == Silence::Insecure);
     let next = if is_controller {
         "A Kafka endpoint that does not support Metadata requests is a controller listener. Pass it to --controller, and pass a broker \
          address to --bootstrap."
+    } else if handshake.is_some() {
+        "Compare the file given to --command-config with the listener's protocol, certificates, SASL mechanism and credentials."
     } else {
         "Check the host name, port and firewall for each address, and that the broker is running. If the listener requires TLS or SASL, \
-         use --command-config; otherwise the connection is closed or times out."
+         use --command-config; otherwise the connection is closed or times out. On a slow network, raise --timeout."
     };
     let who = if voices.len() == 1 {
         "The address does not respond".to_owned()
     } else {
         format!("None of {} responds", format_args!("the {} addresses", voices.len()))
     };
-    finding(Cause::NobodyAnswers, format!("{who} as a broker: {}.", reasons(voices)), next)
+    let detail = handshake.map(|unheard| format!(" {}.", unheard.detail.trim_end_matches('.'))).unwrap_or_default();
+    finding(Cause::NobodyAnswers, format!("{who} as a broker: {}.{detail}", reasons(voices)), next)
 }
 
 /// Ids of clusters, and who says so.

@@ -131,3 +131,11 @@ async fn what_is_committed_once_brokers_are_asked_was_not_in_the_log_before() {
     assert_eq!(sighting.log_before.unwrap().topics().len(), 1);
     assert_eq!(sighting.log.unwrap().image.topics().len(), 2);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_longer_time_limit_waits_for_a_slow_broker() {
+    let (_state, [one, _two, _three]) = cluster().await;
+    one.freeze_for(Duration::from_secs(6));
+    let mut tracer = Tracer::new(vec![one.host_port()], vec![], Scope::default(), Security::plaintext(), Clock::real());
+    assert_eq!(tracer.look(Duration::from_secs(20)).await.views().count(), 3);
+}

@@ -160,6 +160,8 @@ fn a_fenced_broker_without_replicas_is_known_from_the_controllers_log() {
     let diagnosis = diagnosed(|s| {
         spare(s);
         logged(s, |_| {});
+        // Without --topic, it would be only a remark.
+        s.scope.topic = Some("orders".into());
     });
     let down = diagnosis.findings.iter().find(|finding| finding.cause == Cause::Down).unwrap();
     assert_eq!(down.sentence, "Broker 3 is either down or running but fenced (fenced); the cluster is operating without it.");
@@ -178,7 +180,8 @@ fn a_broker_that_only_the_controllers_log_knows_is_unknown_unless_it_is_fenced()
     assert_eq!((unfenced.outcome, unfenced.findings.len()), (Outcome::Unknown, 0), "{unfenced:#?}");
     assert_eq!(unfenced.unknown, ["broker 4 (found only in the metadata log)"]);
     let fenced = diagnosed(true);
-    assert_eq!((fenced.findings[0].cause, fenced.unknown.len()), (Cause::Down, 0), "{fenced:#?}");
+    assert_eq!((fenced.outcome, fenced.unknown.len()), (Outcome::Healthy, 0), "{fenced:#?}");
+    assert!(fenced.sentence.contains("Registered but down, with no replicas: broker 4"), "{fenced:#?}");
 }
 
 #[test]

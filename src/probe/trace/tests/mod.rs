@@ -3,6 +3,7 @@
 mod causes;
 mod controllers;
 mod differences;
+mod foreign;
 mod live;
 mod log;
 mod partitions;
