@@ -1,5 +1,8 @@
 //! Security cases that take long.
 
+mod broker;
+mod deployed;
+
 use std::time::Duration;
 
 use kafka_chaos::clock::Clock;
