@@ -38,7 +38,7 @@ const FIRST_LOOK_MAX: Duration = Duration::from_secs(1);
 const SECOND_LOOK_AT: Duration = Duration::from_secs(2);
 /// Shortest time between two rounds of a watch.
 const WATCH_EVERY: Duration = Duration::from_millis(500);
-/// The share of `--timeout` for a round of `--watch`: smaller, so that an unresponsive node delays changes on the others less.
+/// The share of `--timeout` for a round of `--watch`: smaller, so that an unresponsive node delays other changes less.
 const WATCH_PERCENT: u32 = 50;
 
 /// Arguments of `chaos trace`.
