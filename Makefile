@@ -209,8 +209,9 @@ lint-format:
 	  else echo 'lint: shellcheck is not installed; checked script syntax only'; fi
 
 .PHONY: lint-examples
-lint-examples: ## run the linters and type checkers of the example applications
+lint-examples: ## run the linters and type checkers of the example applications and the Java tool
 	scripts/setup examples
+	javac -Xlint:all -Werror -d $(TARGET)/catalog tools/catalog/Catalog.java
 	examples/build lint
 
 .PHONY: librdkafka
