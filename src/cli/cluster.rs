@@ -63,7 +63,7 @@ enum Command {
 Examples:
   chaos cluster up --nodes 3
   chaos cluster up --kafka 3.9.2 --brokers 3 --controllers 1
-  chaos cluster up plans/rolling-restart.toml        the plan's cluster, for `chaos run PLAN --reuse`")]
+  chaos cluster up rolling-restart                   the plan's cluster, for `chaos run PLAN --reuse`")]
 struct UpArgs {
     /// Start the cluster defined in this plan
     #[arg(value_name = "PLAN")]

@@ -83,10 +83,11 @@ struct Arguments {
 const EXAMPLES: &str = "\
 Examples:
   chaos doctor                                 check prerequisites and suggest fixes
-  chaos plan check plans/rolling-restart.toml  validate a plan
-  chaos run plans/rolling-restart.toml         start a cluster, generate load, inject faults and report the impact
+  chaos setup                                  prepare the Kafka image
+  chaos plan list                              list the plans
+  chaos run rolling-restart                    start a cluster, generate load, inject faults and report the impact
   chaos suite -- python my_service.py          test an application against eight standard faults
-  chaos compare plans/broker-kill.toml --vary cluster.kafka=3.9.2,4.3.0
+  chaos compare broker-kill --vary cluster.kafka=3.9.2,4.3.0
                                                compare two variants of a plan over repeated runs
   chaos trace --bootstrap 10.0.0.1:9092        diagnose a live cluster
 

@@ -18,7 +18,7 @@ Examples:
   chaos plan list
   chaos plan new my-kill --from kill
   chaos plan check plans/*.toml
-  chaos plan show plans/broker-kill.toml
+  chaos plan show broker-kill
   chaos plan schema > plans/plan.schema.json")]
 pub struct PlanArgs {
     #[command(subcommand)]
@@ -35,7 +35,7 @@ enum Command {
     },
     /// Show a plan's cluster, load and timeline
     Show {
-        /// Plan file (TOML)
+        /// Plan file (TOML), or the name of a built-in plan
         #[arg(value_name = "FILE")]
         file: PathBuf,
         /// Print JSON
@@ -46,11 +46,14 @@ enum Command {
     Schema,
     /// Print the reference of plan keys, metrics and producer properties as Markdown
     Reference,
-    /// List the plans in a directory with their durations and descriptions
+    /// List plans with their durations and descriptions
     List {
-        /// Directory that contains the plans
-        #[arg(long, value_name = "DIR", default_value = "plans")]
-        dir: PathBuf,
+        /// Directory that contains the plans [default: ./plans if it exists, otherwise the built-in plans]
+        #[arg(long, value_name = "DIR")]
+        dir: Option<PathBuf>,
+        /// List the built-in plans, whose names work in place of a plan file
+        #[arg(long, conflicts_with = "dir")]
+        built_in: bool,
         /// Print JSON
         #[arg(long)]
         json: bool,
@@ -75,7 +78,10 @@ pub fn run(args: PlanArgs, out: &mut dyn Write, colour: bool) -> anyhow::Result<
             write!(out, "{}", reference::text())?;
             Ok(Exit::Success)
         }
-        Command::List { dir, json } => list::run(&dir, json, out, colour),
+        Command::List { dir, built_in, json } => {
+            let dir = dir.or_else(|| Some(PathBuf::from("plans")).filter(|plans| !built_in && plans.is_dir()));
+            list::run(dir.as_deref(), json, out, colour)
+        }
         Command::New(arguments) => new::run(&arguments, out),
     }
 }

@@ -21,14 +21,14 @@ use crate::ui::{Screen, Style};
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Examples:
-  chaos run plans/rolling-restart.toml
-  chaos run plans/rolling-restart.toml -- python my_service.py
-  chaos run plans/broker-kill.toml --kafka 3.9.2 --out /tmp/kill-on-3.9
-  chaos run plans/broker-kill.toml --set cluster.config.broker.session.timeout.ms=6s --dry-run
-  chaos run plans/refresh-rate.toml --quiet --json | jq .verdict
-  chaos run --dry-run plans/metadata-storm.toml
-  chaos run --metrics plans/rolling-restart.toml
-  chaos run plans/broker-kill.toml --junit target/chaos.xml
+  chaos run rolling-restart
+  chaos run rolling-restart -- python my_service.py
+  chaos run broker-kill --kafka 3.9.2 --out /tmp/kill-on-3.9
+  chaos run broker-kill --set cluster.config.broker.session.timeout.ms=6s --dry-run
+  chaos run refresh-rate --quiet --json | jq .verdict
+  chaos run --dry-run metadata-storm
+  chaos run --metrics rolling-restart
+  chaos run broker-kill --junit target/chaos.xml
 
 Ctrl-C stops the run, writes the results so far, removes the cluster and exits with code 130.")]
 pub(super) struct Arguments {

@@ -7,6 +7,7 @@
 //!
 //! Not here: running anything. Called by `cli` and `run`; `step` reads the arguments of steps; everything else reads only [`model`].
 
+pub(crate) mod built_in;
 pub(crate) mod check;
 pub(crate) mod command;
 pub(crate) mod config_files;
@@ -103,10 +104,17 @@ pub(crate) fn text_of(path: &Path) -> Result<String, PlanError> {
     Ok(config_files::embed(path, &own_text_of(path)?)?)
 }
 
-/// The text of a plan file, without the secrets in its comments.
+/// The text of a plan file, without the secrets in its comments; or, if there is no such file, of the built-in plan of that name.
 pub(crate) fn own_text_of(path: &Path) -> Result<String, PlanError> {
+    if let Some(text) = path.to_str().and_then(built_in::text).filter(|_| !path.is_file()) {
+        return Ok(text.to_owned());
+    }
     let unreadable = |source| PlanError::Unreadable { path: path.to_owned(), source };
-    let bytes = std::fs::metadata(path).map_err(unreadable)?.len();
+    let with_hint = |error: io::Error| match path.file_stem().and_then(|stem| built_in::nearest_to(stem.to_str()?)) {
+        Some(name) => io::Error::new(error.kind(), format!("{error}; did you mean the built-in plan `{name}`?")),
+        None => error,
+    };
+    let bytes = std::fs::metadata(path).map_err(with_hint).map_err(unreadable)?.len();
     if bytes > PLAN_BYTES_MAX {
         return Err(unreadable(io::Error::other(format!("the file has {bytes} bytes; the limit is {PLAN_BYTES_MAX}"))));
     }

@@ -11,6 +11,7 @@ mod command_line;
 mod compare;
 mod documents;
 mod groups;
+mod installed;
 mod licences;
 mod page;
 mod plan_apps;

@@ -30,9 +30,9 @@ use crate::ui::{Screen, Style};
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Examples:
-  chaos compare plans/refresh-rate.toml --vary 'producers.slow.config.\"metadata.max.age.ms\"=5s,60s' --repeat 7
-  chaos compare plans/broker-kill.toml --vary cluster.kafka=3.9.2,4.3.0 --dry-run
-  chaos compare plans/partition-expansion.toml --vary 'producers.*.config.\"metadata.max.age.ms\"=2s,60s' --along phases.recovery=12s,70s
+  chaos compare refresh-rate --vary 'producers.slow.config.\"metadata.max.age.ms\"=5s,60s' --repeat 7
+  chaos compare broker-kill --vary cluster.kafka=3.9.2,4.3.0 --dry-run
+  chaos compare partition-expansion --vary 'producers.*.config.\"metadata.max.age.ms\"=2s,60s' --along phases.recovery=12s,70s
   chaos compare --resume results/2026-11-29T21-48-16Z-compare-refresh-rate --again
   chaos compare results/2026-11-29T21-48-16Z-compare-refresh-rate
   chaos compare results/before results/after

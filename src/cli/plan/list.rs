@@ -1,4 +1,4 @@
-//! `chaos plan list`: the plans of a folder, with the time that each takes and what it shows.
+//! `chaos plan list`: the plans of a folder or the built-in ones, with the time that each takes and what it shows.
 
 use std::ffi::OsStr;
 use std::io::Write;
@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use crate::cli::Exit;
 use crate::plan::timeline::Timeline;
-use crate::plan::{self, units};
+use crate::plan::{self, Checked, built_in, units};
 use crate::report::text::format::wrapped;
 use crate::ui::colour::{Painter, Tone};
 
@@ -37,16 +37,26 @@ struct Sound {
     length: Duration,
 }
 
-/// Prints the list.
+impl Sound {
+    fn of(Checked { plan, .. }: Checked) -> Self {
+        let length = Timeline::of(&plan).end_at.expected;
+        Self { name: plan.name, about: plan.about, length }
+    }
+}
+
+/// Prints the plans in `dir`, or without it the built-in ones.
 ///
 /// # Errors
 /// The folder cannot be read, or `out` cannot be written to.
-pub(super) fn run(dir: &Path, json: bool, out: &mut dyn Write, colour: bool) -> anyhow::Result<Exit> {
-    let rows = rows(dir)?;
+pub(super) fn run(dir: Option<&Path>, json: bool, out: &mut dyn Write, colour: bool) -> anyhow::Result<Exit> {
+    let rows = match dir {
+        Some(dir) => rows(dir)?,
+        None => built_in::all().map(|(name, text)| Row { file: name.into(), sound: plan::parse(name, text).ok().map(Sound::of) }).collect(),
+    };
     if json {
         writeln!(out, "{:#}", Value::from_iter(rows.iter().map(value)))?;
-    } else if rows.is_empty() {
-        writeln!(out, "no plans in {}; create one with `chaos plan new NAME`", dir.display())?;
+    } else if let Some(dir) = dir.filter(|_| rows.is_empty()) {
+        writeln!(out, "no plans in {}; create one with `chaos plan new NAME`, or add --built-in", dir.display())?;
     } else {
         write!(out, "{}", text(&rows, width(), Painter { enabled: colour }))?;
     }
@@ -58,12 +68,7 @@ fn rows(dir: &Path) -> anyhow::Result<Vec<Row>> {
     let mut files: Vec<PathBuf> = entries.filter_map(|entry| Some(entry.ok()?.path())).collect();
     files.retain(|file| file.extension() == Some(OsStr::new("toml")));
     files.sort();
-    let sound = |file: &PathBuf| {
-        let plan = plan::load(file).ok()?.plan;
-        let length = Timeline::of(&plan).end_at.expected;
-        Some(Sound { name: plan.name, about: plan.about, length })
-    };
-    Ok(files.into_iter().map(|file| Row { sound: sound(&file), file }).collect())
+    Ok(files.into_iter().map(|file| Row { sound: plan::load(&file).ok().map(Sound::of), file }).collect())
 }
 
 /// Columns of the terminal, within reason.

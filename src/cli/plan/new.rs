@@ -8,7 +8,7 @@ use clap::Args;
 
 use crate::cli::Exit;
 use crate::cli::exit::UsageError;
-use crate::plan::{self, template};
+use crate::plan::{self, built_in, template};
 
 /// Name of the schema's file, which editors look for beside a plan.
 const SCHEMA_FILE: &str = "plan.schema.json";
@@ -26,12 +26,12 @@ Examples:
   chaos plan new
   chaos plan new my-kill
   chaos plan new upgrade --from roll --out plans/upgrade.toml
-  chaos plan new churn-2 --from plans/churn.toml")]
+  chaos plan new churn-2 --from churn")]
 pub(super) struct NewArgs {
     /// Name of the new plan [default: the name of the source plan]
     #[arg(value_name = "NAME")]
     name: Option<String>,
-    /// Template name or plan file to copy
+    /// Template, built-in plan or plan file to copy
     #[arg(long, value_name = "PLAN", default_value = "kill")]
     from: String,
     /// The file to write; `-` is standard output [default: NAME.toml]
@@ -64,8 +64,8 @@ fn source(from: &str) -> anyhow::Result<(String, String)> {
     if let Some(template) = template::find(from) {
         return Ok((template.name.to_owned(), template.text.to_owned()));
     }
-    if !Path::new(from).exists() {
-        let hint = match template::nearest_to(from) {
+    if !Path::new(from).exists() && built_in::text(from).is_none() {
+        let hint = match template::nearest_to(from).or_else(|| built_in::nearest_to(from)) {
             Some(near) => format!("did you mean `{near}`?"),
             None => format!("the templates are {}", template::ALL.map(|template| template.name).join(", ")),
         };
