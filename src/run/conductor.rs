@@ -160,7 +160,7 @@ pub(super) async fn run_on(source: Source<'_>, request: &Request, screen: &Scree
 pub(super) fn up_options(screen: &Screen, clock: &Clock) -> UpOptions {
     let screen = screen.clone();
     let progress = move |progress: Progress| match progress {
-        Progress::Swept { .. } | Progress::NotSwept { .. } | Progress::PortsTaken { .. } => {
+        Progress::Swept { .. } | Progress::NotSwept { .. } | Progress::PortsTaken { .. } | Progress::EngineWarning { .. } => {
             screen.note(Tone::Warning, &progress.to_string());
         }
         Progress::Ready { .. } => screen.note(Tone::Plain, &format!("cluster {progress}")),
@@ -468,7 +468,7 @@ impl Run<'_> {
             Ok(Some(true)) => return,
             Ok(None) => "a node's log is missing".to_owned(),
             Ok(Some(false)) if cluster.is_attached() => SERVED_BEFORE.to_owned(),
-            Ok(Some(false)) => "the container engine truncated the beginning of a node's log, so its requests cannot be counted".to_owned(),
+            Ok(Some(false)) => "a node's log has lost its beginning or contains no requests, so they cannot be counted".to_owned(),
             Err(error) => error.to_string(),
         };
         self.screen.note(Tone::Warning, &format!("{REQUESTS} was not written: {remark}"));

@@ -71,6 +71,10 @@ pub(super) fn write(path: &Path, logs: &[SavedLog]) -> Result<bool, RecordError>
     let Some(counts) = logs.iter().map(|log| Some((log.node, log.requests.as_ref()?))).collect::<Option<Vec<_>>>() else {
         return Ok(false);
     };
+    // The readiness check always sends requests, so the brokers did not log them.
+    if counts.iter().all(|(_, requests)| requests.is_empty()) {
+        return Ok(false);
+    }
     let csv_error = |source| RecordError::Csv { path: path.to_path_buf(), source };
     let mut table = csv::Writer::from_writer(Vec::new());
     table.write_record(COLUMNS).map_err(csv_error)?;
@@ -110,6 +114,7 @@ mod tests {
         let path = folder.path().join(REQUESTS);
         let counts = || Some(RequestCounts::from([metadata("a-0"), metadata(MARKER)]));
         assert!(!write(&path, &[log(1, counts()), log(2, None)]).unwrap());
+        assert!(!write(&path, &[log(1, Some(RequestCounts::new()))]).unwrap());
         assert!(!path.exists());
         assert!(write(&path, &[log(1, counts()), log(2, Some(RequestCounts::new()))]).unwrap());
         assert_eq!(std::fs::read_to_string(&path).unwrap(), "node,client,request,count\n1,a-0,METADATA,3\n");
