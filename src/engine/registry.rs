@@ -21,7 +21,7 @@ pub(super) fn with_transactions(kind: EngineKind, transaction: Option<Transactio
         EngineKind::Native => Ok(Arc::new(NativeEngine)),
         #[cfg(feature = "librdkafka")]
         EngineKind::Librdkafka => Ok(Arc::new(crate::engine::librdkafka::Configured::new(transaction))),
-        #[cfg(not(feature = "librdkafka"))]
+        #[cfg_attr(feature = "librdkafka", expect(unreachable_patterns, reason = "compiled in every build, so that clippy sees it"))]
         EngineKind::Librdkafka => Err(EngineError::NotAvailable {
             engine: kind.name(),
             hint: "this chaos was built without librdkafka: cargo build --release --features librdkafka",

@@ -61,19 +61,12 @@ impl CompressionKeys {
             Kind::Gzip => Codec::Gzip { level: self.gzip_level.unwrap_or(6) },
             Kind::Snappy => Codec::Snappy,
             Kind::Lz4 => Codec::Lz4,
-            Kind::Zstd => zstd(self.zstd_level.unwrap_or(3))?,
+            #[cfg(feature = "zstd")]
+            Kind::Zstd => Codec::Zstd { level: self.zstd_level.unwrap_or(3) },
+            #[cfg_attr(feature = "zstd", expect(unreachable_patterns, reason = "compiled in every build, so that clippy sees it"))]
+            Kind::Zstd => return Err(ConfigError::NotBuiltIn { key: "compression.type", value: "zstd", feature: "zstd" }),
         }))
     }
-}
-
-#[cfg(feature = "zstd")]
-fn zstd(level: i32) -> Result<Codec, ConfigError> {
-    Ok(Codec::Zstd { level })
-}
-
-#[cfg(not(feature = "zstd"))]
-fn zstd(_: i32) -> Result<Codec, ConfigError> {
-    Err(ConfigError::NotBuiltIn { key: "compression.type", value: "zstd", feature: "zstd" })
 }
 
 #[cfg(test)]
@@ -111,11 +104,11 @@ mod tests {
         }
     }
 
-    #[cfg(not(feature = "zstd"))]
     #[test]
     fn what_is_not_built_in_names_its_feature() {
-        let error = codec(&[("compression.type", "zstd")]).unwrap_err();
-        assert_eq!(error.to_string(), "`compression.type` = zstd is not available in this build; rebuild with `--features zstd`");
+        let error = codec(&[("compression.type", "zstd")]).err().map(|error| error.to_string());
+        let expected = "`compression.type` = zstd is not available in this build; rebuild with `--features zstd`";
+        assert_eq!(error.as_deref(), (!cfg!(feature = "zstd")).then_some(expected));
     }
 
     #[cfg(feature = "zstd")]
