@@ -39,11 +39,6 @@ pub enum Progress {
         /// What the engine or the node said.
         message: String,
     },
-    /// The engine created the containers, but not as requested: it ignores limits that the kernel cannot enforce.
-    EngineWarning {
-        /// The engine's warning.
-        message: String,
-    },
     /// A node's container was started.
     Started {
         /// The node.
@@ -63,6 +58,11 @@ pub enum Progress {
     Ready {
         /// Time since the first container was made (for an attached cluster: since it was found).
         after: Duration,
+    },
+    /// The engine created the containers, but not as requested: it ignores limits that the kernel cannot enforce.
+    EngineWarning {
+        /// The engine's warning.
+        message: String,
     },
 }
 
