@@ -10,6 +10,7 @@ use anyhow::{Context as _, anyhow};
 
 use super::exit::UsageError;
 use crate::kafka::net::security::Security;
+use crate::kafka::properties;
 
 /// The limit for the properties file and for each store.
 const FILE_MIB_MAX: usize = 4;
@@ -20,7 +21,7 @@ const FILE_MIB_MAX: usize = 4;
 /// A file cannot be read, or a setting is invalid.
 pub(super) fn read(path: &Path) -> anyhow::Result<Security> {
     let shown = path.display();
-    let text = read_file(path).and_then(decode).with_context(|| UsageError(format!("{shown}: cannot be read")))?;
+    let text = read_file(path).and_then(|bytes| decode(&bytes)).with_context(|| UsageError(format!("{shown}: cannot be read")))?;
     // The message already includes its source.
     let security = Security::of_client_properties(&text, &|store| read_file(Path::new(store))).map_err(|error| anyhow!("{error}"));
     security.with_context(|| UsageError(format!("{shown}: invalid client configuration")))
@@ -32,14 +33,8 @@ fn read_file(path: &Path) -> io::Result<Vec<u8>> {
     if bytes.len() > limit { Err(io::Error::other(format!("the file is larger than {FILE_MIB_MAX} MiB"))) } else { Ok(bytes) }
 }
 
-/// UTF-16 with a byte order mark, as PowerShell writes it; otherwise UTF-8; otherwise Java's ISO 8859-1.
-fn decode(bytes: Vec<u8>) -> io::Result<String> {
-    let utf16 = |unit: fn([u8; 2]) -> u16| String::from_utf16_lossy(&bytes.as_chunks().0.iter().copied().map(unit).collect::<Vec<_>>());
-    let text = match bytes[..] {
-        [0xff, 0xfe, ..] => utf16(u16::from_le_bytes),
-        [0xfe, 0xff, ..] => utf16(u16::from_be_bytes),
-        _ => String::from_utf8(bytes).unwrap_or_else(|error| error.as_bytes().iter().copied().map(char::from).collect()),
-    };
+fn decode(bytes: &[u8]) -> io::Result<String> {
+    let text = properties::decode(bytes);
     // A store given by mistake would otherwise be read as a file without security settings.
     if text.contains('\0') { Err(io::Error::other("it is binary, not a properties file")) } else { Ok(text) }
 }
@@ -51,11 +46,11 @@ mod tests {
     #[test]
     fn common_encodings_are_decoded() {
         let text = "\u{feff}a=ä";
-        let utf16 = |bytes: fn(u16) -> [u8; 2]| text.encode_utf16().flat_map(bytes).collect();
+        let utf16 = |bytes: fn(u16) -> [u8; 2]| text.encode_utf16().flat_map(bytes).collect::<Vec<u8>>();
         for bytes in [text.into(), utf16(u16::to_le_bytes), utf16(u16::to_be_bytes)] {
-            assert_eq!(decode(bytes).unwrap(), text);
+            assert_eq!(decode(&bytes).unwrap(), text);
         }
-        assert_eq!(decode(b"a=\xe4".to_vec()).unwrap(), "a=ä");
-        assert_eq!(decode(b"\xfe\xed\xfe\xed\0\0".to_vec()).unwrap_err().to_string(), "it is binary, not a properties file");
+        assert_eq!(decode(b"a=\xe4").unwrap(), "a=ä");
+        assert_eq!(decode(b"\xfe\xed\xfe\xed\0\0").unwrap_err().to_string(), "it is binary, not a properties file");
     }
 }

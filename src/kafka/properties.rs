@@ -9,6 +9,17 @@ pub(crate) struct Entry {
     pub(crate) value: String,
 }
 
+/// UTF-16 with a byte order mark, as Windows PowerShell writes it, or UTF-8. Anything else is ISO 8859-1, as in Java.
+pub(crate) fn decode(bytes: &[u8]) -> String {
+    let utf16 =
+        |unit: fn([u8; 2]) -> u16| String::from_utf16_lossy(&bytes.as_chunks::<2>().0.iter().map(|pair| unit(*pair)).collect::<Vec<_>>());
+    match bytes {
+        [0xff, 0xfe, ..] => utf16(u16::from_le_bytes),
+        [0xfe, 0xff, ..] => utf16(u16::from_be_bytes),
+        _ => std::str::from_utf8(bytes).map_or_else(|_| bytes.iter().copied().map(char::from).collect(), str::to_owned),
+    }
+}
+
 /// The properties in file order, as Java's `Properties.load` reads them: comments, escapes, continuation lines, and LF, CRLF or CR line
 /// ends. A byte order mark is skipped, and so is white space after a final ` \`. If a name repeats, the last entry applies.
 pub(crate) fn parse(text: &str) -> Vec<Entry> {

@@ -14,7 +14,7 @@ use toml::de::{DeTable, DeValue};
 
 use super::problem::Problem;
 use super::{PLAN_BYTES_MAX, Problems, properties, secret};
-use crate::kafka::properties::{Entry, parse};
+use crate::kafka::properties::{Entry, decode, parse};
 
 const FILE_BYTES_MAX: u64 = 256 << 10;
 const PROPERTIES_MAX: usize = 1_000;
@@ -106,17 +106,6 @@ fn read(path: &Path) -> io::Result<Vec<u8>> {
         return Err(io::Error::other(format!("it exceeds the limit of {FILE_BYTES_MAX} bytes")));
     }
     Ok(bytes)
-}
-
-/// UTF-16 with a byte order mark, as Windows PowerShell writes it, or UTF-8. Anything else is ISO 8859-1, as in Java.
-fn decode(bytes: &[u8]) -> String {
-    let utf16 =
-        |unit: fn([u8; 2]) -> u16| String::from_utf16_lossy(&bytes.as_chunks::<2>().0.iter().map(|pair| unit(*pair)).collect::<Vec<_>>());
-    match bytes {
-        [0xff, 0xfe, ..] => utf16(u16::from_le_bytes),
-        [0xfe, 0xff, ..] => utf16(u16::from_be_bytes),
-        _ => std::str::from_utf8(bytes).map_or_else(|_| bytes.iter().copied().map(char::from).collect(), str::to_owned),
-    }
 }
 
 /// Java accepts any line as a property. A stray line of a secret would then be printed as an unknown name.
