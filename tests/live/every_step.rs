@@ -121,7 +121,8 @@ const CONTROLLER: i32 = 4;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn every_step_is_done_and_seen() {
-    let _turn = support::turn(4).await;
+    // A step adds the fifth node.
+    let _turn = support::turn(5).await;
     let results = run_text(&format!("{HEAD}\n{}", steps(STEPS.iter().map(|(action, _)| *action))), &["--keep"]);
     let kept = Kept(results.run["run_id"].as_str().unwrap().to_owned());
     let (parts, rows): (Vec<_>, Vec<_>) = results.rows("steps.csv").into_iter().partition(|row| !row["parent"].is_empty());

@@ -91,7 +91,8 @@ async fn rebalances_and_lag_agree_with_kafka() {
 
 #[tokio::test]
 async fn transactions_of_both_engines_are_atomic_and_exactly_once() {
-    let _turn = support::turn(3).await;
+    // Three JVMs, and four librdkafka processes that count as one more.
+    let _turn = support::turn(4).await;
     let results = run_text(include_str!("../data/groups/transactions.toml"), &[]);
     results.assert_passed();
     let (run, processed) = (&results.run, |group| count(group, "processed") - count(group, "reprocessed") + count(group, "unread"));
