@@ -12,6 +12,7 @@
 
 mod attach;
 mod container;
+mod handle;
 mod limit;
 mod links;
 mod logs;
@@ -24,27 +25,22 @@ mod usage;
 
 use std::time::Duration;
 
-use bollard::errors::Error;
-use bollard::models::ContainerStateStatusEnum;
-use bollard::query_parameters::{InspectContainerOptions, KillContainerOptionsBuilder, StartContainerOptions, StopContainerOptionsBuilder};
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 
+use self::handle::acted;
 use self::network::RunNetwork;
-use super::daemon::{Daemon, could_not, status_of};
+use super::daemon::Daemon;
 use super::remove::{self, Leash};
 use super::{Access, Cluster, ClusterError, GuestHost, Limits, Node, NodeState, NodeUsage, Relay, RunId};
 use crate::ids::{BrokerId, HostPort};
 use crate::plan::model::ClusterSpec;
 
+pub(super) use handle::Handle;
 pub use logs::{SavedLog, SavedLogs};
 pub use requests::RequestCounts;
 pub(super) use runtime::DockerRuntime;
 pub use up::UpOptions;
-
-/// How often a node's processes are tried to be frozen again, and the pause before each.
-const FREEZE_RETRIES_MAX: u32 = 10;
-const FREEZE_BACKOFF: Duration = Duration::from_millis(100);
 
 /// A cluster in containers. Removed when it is dropped, unless it is kept.
 #[derive(Debug)]
@@ -139,47 +135,8 @@ impl DockerCluster {
         }
     }
 
-    /// Refuses an action that would change nothing: the engine itself reports success for it.
-    async fn refuse_if(
-        &self,
-        node: BrokerId,
-        action: &'static str,
-        no_op: fn(NodeState) -> Option<&'static str>,
-    ) -> Result<(), ClusterError> {
-        match no_op(self.state(node).await?) {
-            Some(because) => Err(ClusterError::Refused { node, action, because: because.to_owned() }),
-            None => Ok(()),
-        }
-    }
-}
-
-/// The engine's answer to an action on a node; what the node's state does not allow is a refusal.
-/// On a busy machine the kernel does not always freeze a whole group of processes while the engine waits for it.
-fn could_not_freeze(error: &Error) -> bool {
-    matches!(error, Error::DockerResponseServerError { status_code: 500, message } if message.contains("unable to freeze"))
-}
-
-fn acted(node: BrokerId, action: &'static str, outcome: Result<(), Error>) -> Result<(), ClusterError> {
-    match outcome {
-        Err(Error::DockerResponseServerError { status_code: 409, message }) => {
-            Err(ClusterError::Refused { node, action, because: message })
-        }
-        Err(error) if status_of(&error) == Some(404) => {
-            Err(ClusterError::Refused { node, action, because: "its container no longer exists".to_owned() })
-        }
-        other => other.map_err(could_not(format!("change the state of node {node} to {action}"))),
-    }
-}
-
-fn ended_already(state: NodeState) -> Option<&'static str> {
-    matches!(state, NodeState::Exited { .. } | NodeState::NotStarted).then_some("it is not running")
-}
-
-fn runs_already(state: NodeState) -> Option<&'static str> {
-    match state {
-        NodeState::Running | NodeState::Disconnected => Some("it is already running"),
-        NodeState::Paused => Some("it is paused, not stopped"),
-        NodeState::Exited { .. } | NodeState::NotStarted | NodeState::Absent => None,
+    fn handle(&self, node: BrokerId) -> Result<Handle, ClusterError> {
+        Ok(Handle { daemon: self.daemon.clone(), container: self.container(node)?, node })
     }
 }
 
@@ -189,52 +146,23 @@ impl Cluster for DockerCluster {
     }
 
     fn kill(&self, node: BrokerId) -> BoxFuture<'_, Result<(), ClusterError>> {
-        async move {
-            let options = KillContainerOptionsBuilder::new().signal("SIGKILL").build();
-            acted(node, "killed", self.daemon.client().kill_container(&self.container(node)?, Some(options)).await)
-        }
-        .boxed()
+        async move { self.handle(node)?.kill().await }.boxed()
     }
 
     fn stop(&self, node: BrokerId, grace: Duration) -> BoxFuture<'_, Result<(), ClusterError>> {
-        async move {
-            let container = self.container(node)?;
-            self.refuse_if(node, "stopped", ended_already).await?;
-            // The engine counts in seconds; rounded up, so that a node has at least its grace.
-            let seconds = i32::try_from(grace.as_millis().div_ceil(1000)).unwrap_or(i32::MAX);
-            let options = StopContainerOptionsBuilder::new().t(seconds).build();
-            acted(node, "stopped", self.daemon.patient_client(grace).stop_container(&container, Some(options)).await)
-        }
-        .boxed()
+        async move { self.handle(node)?.stop(grace).await }.boxed()
     }
 
     fn start(&self, node: BrokerId) -> BoxFuture<'_, Result<(), ClusterError>> {
-        async move {
-            let container = self.container(node)?;
-            self.refuse_if(node, "started", runs_already).await?;
-            acted(node, "started", self.daemon.client().start_container(&container, None::<StartContainerOptions>).await)
-        }
-        .boxed()
+        async move { self.handle(node)?.start().await }.boxed()
     }
 
     fn pause(&self, node: BrokerId) -> BoxFuture<'_, Result<(), ClusterError>> {
-        async move {
-            let container = self.container(node)?;
-            let mut outcome = self.daemon.client().pause_container(&container).await;
-            for _ in 0..FREEZE_RETRIES_MAX {
-                if !outcome.as_ref().is_err_and(could_not_freeze) {
-                    break;
-                }
-                tokio::time::sleep(FREEZE_BACKOFF).await;
-                outcome = self.daemon.client().pause_container(&container).await;
-            }
-            acted(node, "paused", outcome)
-        }
-        .boxed()
+        async move { self.handle(node)?.pause().await }.boxed()
     }
 
     fn unpause(&self, node: BrokerId) -> BoxFuture<'_, Result<(), ClusterError>> {
-        async move { acted(node, "unpaused", self.daemon.client().unpause_container(&self.container(node)?).await) }.boxed()
+        async move { self.handle(node)?.unpause().await }.boxed()
     }
 
     fn disconnect(&self, node: BrokerId) -> BoxFuture<'_, Result<(), ClusterError>> {
@@ -263,18 +191,9 @@ impl Cluster for DockerCluster {
 
     fn state(&self, node: BrokerId) -> BoxFuture<'_, Result<NodeState, ClusterError>> {
         async move {
-            let container = self.container(node)?;
-            let state = match self.daemon.client().inspect_container(&container, None::<InspectContainerOptions>).await {
-                Ok(answer) => answer.state.unwrap_or_default(),
-                Err(error) if status_of(&error) == Some(404) => return Ok(NodeState::Absent),
-                Err(error) => return Err(could_not(format!("inspect the container {container}"))(error)),
-            };
-            Ok(match state.status {
-                Some(ContainerStateStatusEnum::PAUSED) => NodeState::Paused,
-                Some(ContainerStateStatusEnum::CREATED) => NodeState::NotStarted,
-                _ if state.running == Some(true) && self.network.may_lack(node) && !self.is_on(node).await? => NodeState::Disconnected,
-                _ if state.running == Some(true) => NodeState::Running,
-                _ => NodeState::Exited { code: state.exit_code.unwrap_or_default() },
+            Ok(match self.handle(node)?.state().await? {
+                NodeState::Running if self.network.may_lack(node) && !self.is_on(node).await? => NodeState::Disconnected,
+                state => state,
             })
         }
         .boxed()
@@ -306,19 +225,5 @@ impl Cluster for DockerCluster {
 
     fn logs(&self, node: BrokerId) -> BoxFuture<'_, Result<Vec<u8>, ClusterError>> {
         async move { self.read_log(node, logs::Part::Last { bytes: logs::LOG_BYTES_MAX }).await.map(|log| log.bytes) }.boxed()
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_a_freeze_that_came_too_late_is_tried_again() {
-        let said = "Cannot pause container c9: OCI runtime pause failed: unable to freeze: unknown";
-        let error = |status_code, message: &str| Error::DockerResponseServerError { status_code, message: message.to_owned() };
-        assert!(could_not_freeze(&error(500, said)));
-        assert!(!could_not_freeze(&error(409, said)));
-        assert!(!could_not_freeze(&error(500, "Container c9 is already paused")));
     }
 }
