@@ -7,12 +7,12 @@ use std::process::Stdio;
 use anyhow::{Context as _, bail};
 use clap::Args;
 use rustix::process::{Pid, Signal, kill_process_group};
-use tokio::signal::unix::{SignalKind, signal};
 
 use super::Exit;
 use super::cluster::KAFKA_DEFAULT;
 use crate::cluster::daemon::Daemon;
 use crate::cluster::{ClusterError, image, sources};
+use crate::run::Stop;
 
 /// Arguments of `chaos setup`.
 #[derive(Args, Debug)]
@@ -37,13 +37,13 @@ pub(super) struct SetupArgs {
 /// # Errors
 /// If the engine does not respond or a build fails.
 pub(super) async fn run(args: &SetupArgs, out: &mut dyn Write) -> anyhow::Result<Exit> {
-    let (mut interrupt, mut terminate) = (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
-    let mut hangup = signal(SignalKind::hangup())?;
+    let stop = Stop::default();
+    stop.listen_to_signals()?;
     let folder = tempfile::Builder::new().prefix("chaos-setup.").tempdir().context("cannot create a temporary directory; check TMPDIR")?;
     sources::extract(folder.path()).with_context(|| format!("cannot write to {}; check TMPDIR", folder.path().display()))?;
     tokio::select! {
         prepared = prepare(args, folder.path(), out) => prepared.map(|()| Exit::Success),
-        _ = async { tokio::select! { _ = interrupt.recv() => {}, _ = terminate.recv() => {}, _ = hangup.recv() => {} } } => Ok(Exit::Interrupted),
+        () = stop.requested() => Ok(Exit::Interrupted),
     }
 }
 
