@@ -118,6 +118,11 @@ quick: c-toolchain ## run the tests that do not need Docker
 build: c-toolchain ## build the release binary
 	cargo build --release $(LOCKED) $(FEATURES)
 
+.PHONY: dist
+dist: build ## pack the release binary and its licences into target/dist
+	mkdir -p $(TARGET)/dist
+	tar -czf "$(TARGET)/dist/$$($(CHAOS) --version | tr ' ' -)-$$(uname -m)-linux.tar.gz" LICENSE-APACHE LICENSE-MIT -C $(dir $(CHAOS)) chaos
+
 .PHONY: bench
 bench: setup c-toolchain java ## run all benchmarks, including Java and librdkafka; rewrites results/bench (25 minutes)
 	cargo build --release $(LOCKED) --all-features --bin chaos --example bench
