@@ -11,6 +11,7 @@
 //!         -> ...       /
 //! ```
 
+mod abort;
 pub(crate) mod apps;
 pub mod audit;
 pub mod compare;
@@ -28,6 +29,7 @@ mod known;
 pub mod layers;
 pub mod live;
 mod load;
+pub(crate) mod maintenance;
 pub mod meters;
 mod names;
 mod outage;
@@ -145,7 +147,10 @@ impl Analysis {
         self.expected.extend(Expected::from_fact(&stamped.fact));
         self.last_us = self.last_us.max(stamped.time_us);
         match &stamped.fact {
-            Fact::RunStarted(run) => (self.run, self.settings) = (Some(run.clone()), settings::Settings::of(run)),
+            Fact::RunStarted(run) => {
+                (self.run, self.settings) = (Some(run.clone()), settings::Settings::of(run));
+                self.layers.infers_log = self.settings.existing.as_ref().is_some_and(|cluster| !cluster.reads_log);
+            }
             Fact::GroupStarted { group, warnings } => {
                 self.group_warnings.entry(group.clone()).or_default().extend(warnings.iter().cloned());
             }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::plan::Scenario;
-use crate::plan::model::{EngineKind, GroupSpec, Plan, ProducerGroup, TopicSpec, TransactionSpec};
+use crate::plan::model::{EngineKind, ExistingSpec, GroupSpec, Plan, ProducerGroup, TopicSpec, TransactionSpec};
 use crate::record::fact::RunStarted;
 
 /// A numeric Kafka property and its default.
@@ -36,13 +36,14 @@ pub(crate) struct Settings {
     pub(crate) consumer_groups: Vec<GroupSpec>,
     /// By producer group.
     pub(crate) transactions: BTreeMap<String, TransactionSpec>,
+    pub(crate) existing: Option<ExistingSpec>,
 }
 
 impl Settings {
     pub(crate) fn of(run: &RunStarted) -> Self {
         let plan = crate::plan::parse(&run.plan_path, &run.plan_text).ok().map(|checked| Box::new(checked.plan));
-        let Scenario { groups: consumer_groups, transactions, .. } = plan.as_deref().map(Scenario::of).unwrap_or_default();
-        Self { plan, written: run.plan_text.parse().unwrap_or_default(), consumer_groups, transactions }
+        let Scenario { groups: consumer_groups, transactions, existing, .. } = plan.as_deref().map(Scenario::of).unwrap_or_default();
+        Self { plan, written: run.plan_text.parse().unwrap_or_default(), consumer_groups, transactions, existing }
     }
 
     pub(crate) fn consumer_group(&self, name: &str) -> Option<&GroupSpec> {
@@ -61,8 +62,9 @@ impl Settings {
         self.plan.as_ref()?.topics.iter().find(|topic| topic.name.as_str() == name)
     }
 
+    /// A property that an existing cluster did not report is unknown.
     pub(crate) fn of_brokers(&self, property: Property) -> Option<i64> {
-        number(self.plan.as_ref()?.cluster.config.get(property.name), Some(property.default))
+        number(self.plan.as_ref()?.cluster.config.get(property.name), self.existing.is_none().then_some(property.default))
     }
 
     pub(crate) fn of_topic(&self, topic: &str, property: Property) -> Option<i64> {

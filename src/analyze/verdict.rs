@@ -13,6 +13,7 @@ use crate::record::apps::APP_ENGINE;
 use crate::record::fact::StepOutcome;
 use crate::record::files::millis;
 use crate::record::groups::FailureKind;
+use crate::record::run::ABORTED;
 use crate::record::step::{StepLedger, StepRecord};
 
 /// Lateness that voids a run: p99 in the baseline.
@@ -25,6 +26,8 @@ pub(super) const LATENESS_MAX_US: u64 = ABOVE_BASELINE_US.unsigned_abs();
 /// Weight of a reason, weightiest first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Weight {
+    /// Whatever else is wrong with the run follows from its early end.
+    Aborted,
     Interrupted,
     Distrust,
     Hang,
@@ -49,6 +52,7 @@ impl Reasons {
     pub(crate) fn interruption(&mut self, ended: bool, interrupted: Option<&str>) {
         self.begin(Check::End, "the run came to its end".to_owned());
         match (ended, interrupted) {
+            (_, Some(by)) if by.starts_with(ABORTED) => self.add(Weight::Aborted, "aborted", format!("the run was {by}")),
             (_, Some(by)) => self.add(Weight::Interrupted, "interrupted", format!("the run was interrupted: {by}")),
             (false, None) => {
                 self.add(
@@ -254,7 +258,7 @@ fn verdict(weightiest: Option<Weight>) -> Verdict {
         Some(Weight::Interrupted) => Verdict::Interrupted,
         Some(Weight::Distrust | Weight::Unmeasured) => Verdict::Unknown,
         Some(Weight::Hang) => Verdict::Hang,
-        Some(Weight::Fail) => Verdict::Fail,
+        Some(Weight::Fail | Weight::Aborted) => Verdict::Fail,
     }
 }
 

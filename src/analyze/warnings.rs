@@ -30,6 +30,10 @@ pub(super) fn of(analysis: &Analysis) -> Vec<String> {
         warnings.extend(baseline(analysis, name, load));
     }
     warnings.extend(analysis.app_warnings());
+    if layers.infers_log && !analysis.attribution().outages.is_empty() {
+        let unknown = "so controller elections and the `layer.*` metrics are unknown; add --controller to read it";
+        warnings.push(format!("causes are inferred from Metadata responses, without the metadata log, {unknown}"));
+    }
     if layers.not_kept() > 0 {
         warnings.push(format!("{} observations exceeded the tracking limit: causes and waterfalls may be incomplete", layers.not_kept()));
     }

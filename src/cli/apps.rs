@@ -3,16 +3,17 @@
 use std::path::Path;
 
 use crate::plan::command::{command_app, command_topic, declared_topics, extendable};
-use crate::plan::{self, Checked, PlanError, Scenario};
+use crate::plan::model::Plan;
+use crate::plan::{self, PlanError, Scenario};
 
 #[derive(Debug, clap::Args)]
 pub(super) struct AppArgs {
     /// Also create this topic, with 6 partitions and up to 3 replicas; repeat for more
     #[arg(long = "topic", value_name = "NAME", value_parser = topic_name)]
     topics: Vec<String>,
-    /// Allow the plan's [[apps]] to run commands and images on this machine
+    /// Allow the plan's commands and images to run on this machine
     #[arg(long)]
-    allow_exec: bool,
+    pub(super) allow_exec: bool,
     /// An application to test, named `app`; it gets KAFKA_BOOTSTRAP_SERVERS, and {bootstrap} in its arguments is replaced
     #[arg(last = true, value_name = "COMMAND")]
     command: Vec<String>,
@@ -22,27 +23,34 @@ pub(super) fn topic_name(text: &str) -> Result<String, String> {
     plan::check::words::check_name(text).map(|()| text.to_owned())
 }
 
+/// The number of brokers in an unchecked plan.
+pub(super) fn planned_brokers(written: &toml::Table) -> usize {
+    let size = |key| written.get("cluster")?.get(key)?.as_integer()?.try_into().ok();
+    size("brokers").or_else(|| size("nodes")).unwrap_or(3)
+}
+
 impl AppArgs {
-    /// The plan with the additions. A command that the user has typed needs no permission, unlike one in a file.
-    pub(super) fn load(&self, path: &Path) -> Result<Checked, PlanError> {
-        let (name, mut text) = (path.display().to_string(), plan::text_of(path)?);
+    /// The plan's text with the additions, unchecked. `brokers` is the size of an existing cluster.
+    pub(super) fn text(&self, path: &Path, brokers: Option<usize>) -> Result<String, PlanError> {
+        let mut text = plan::text_of(path)?;
         if !self.command.is_empty() {
             text = extendable(&text, "apps") + &command_app(&self.command);
         }
         if !self.topics.is_empty() {
-            // The plan itself may name the topics, so its errors count only once they are there.
             let written: toml::Table = text.parse().unwrap_or_default();
-            let size = |key| written.get("cluster")?.get(key)?.as_integer()?.try_into().ok();
             let mut known = declared_topics(&written);
-            let brokers = size("brokers").or_else(|| size("nodes")).unwrap_or(3);
+            let brokers = brokers.unwrap_or_else(|| planned_brokers(&written));
             text = extendable(&text, "topic");
             text.extend(self.topics.iter().filter(|topic| known.insert(topic.as_str())).map(|topic| command_topic(topic, brokers)));
         }
-        let checked = plan::parse(&name, &text)?;
-        if self.allow_exec || (!self.command.is_empty() && Scenario::of(&checked.plan).apps.len() == 1) {
+        Ok(text)
+    }
+
+    /// Allows the plan's applications if the user has. A command that the user has typed needs no permission, unlike one in a file.
+    pub(super) fn permit_for(&self, plan: &Plan) {
+        if self.allow_exec || (!self.command.is_empty() && Scenario::of(plan).apps.len() == 1) {
             crate::run::allow_exec();
         }
-        Ok(checked)
     }
 
     /// For a stored comparison, whose plan is complete.

@@ -1,11 +1,13 @@
-//! `chaos clean`: removes clusters that nobody owns any more. What has no label of ours is never touched.
+//! `chaos clean`: removes the clusters of killed runs, or restores an existing one. It touches only what has our label or prefix.
 
 use std::io::Write;
 
 use clap::Args;
 
 use super::Exit;
+use super::existing::BootstrapArgs;
 use crate::cluster::daemon::Daemon;
+use crate::cluster::existing::{self, Scope};
 use crate::cluster::{inventory, janitor, remove};
 
 /// Arguments of `chaos clean`.
@@ -14,16 +16,20 @@ use crate::cluster::{inventory, janitor, remove};
 Examples:
   chaos clean --dry-run
   chaos clean --all
+  chaos clean --bootstrap 10.0.0.1:9093 --command-config client.properties
 
 By default, removes clusters whose `chaos` process has exited. --all also removes clusters kept by `--keep` or
-`chaos cluster up`, even if a run is using one with --reuse. Any other cluster of a running `chaos` is never removed.")]
+`chaos cluster up`, even if a run is using one with --reuse. Any other cluster of a running `chaos` is never removed.
+With --bootstrap, undoes the faults of killed runs on an existing cluster, and deletes their topics and groups.")]
 pub(super) struct CleanArgs {
-    /// Also remove kept clusters and clusters whose owner process cannot be checked
+    /// Also remove kept clusters and whatever belongs to a process that cannot be checked
     #[arg(long)]
     all: bool,
     /// List the resources without removing them
     #[arg(long)]
     dry_run: bool,
+    #[command(flatten)]
+    cluster: BootstrapArgs,
 }
 
 /// Runs the command.
@@ -32,6 +38,16 @@ pub(super) struct CleanArgs {
 /// [`crate::cluster::ClusterError`] if the engine does not answer or something cannot be removed; what `out` says if it cannot be
 /// written to.
 pub(super) async fn run(args: &CleanArgs, out: &mut dyn Write) -> anyhow::Result<Exit> {
+    if let Some(endpoint) = args.cluster.endpoint()? {
+        // The cluster must be restored even if nobody reads the output.
+        let mut report = |line| _ = writeln!(out, "{line}");
+        existing::clean(&endpoint, &existing::journal_directory()?, Scope { all: args.all, dry_run: args.dry_run }, &mut report).await?;
+        return Ok(Exit::Success);
+    }
+    // Without a home directory no run has written a journal.
+    if let Ok(journals) = existing::journal_directory() {
+        existing::unfinished(&journals, None)?.iter().try_for_each(|line| writeln!(out, "{line}"))?;
+    }
     let daemon = Daemon::connect().await?;
     let runs = inventory::all(&daemon).await?;
     if runs.is_empty() {

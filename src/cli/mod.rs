@@ -10,6 +10,7 @@ mod command_config;
 mod compare;
 mod completions;
 mod doctor;
+mod existing;
 mod exit;
 mod junit;
 mod man;
@@ -22,6 +23,7 @@ mod setup;
 mod suite;
 mod trace;
 mod view;
+mod watch;
 
 use std::io::{IsTerminal, Write};
 use std::process::ExitCode;
@@ -89,6 +91,7 @@ Examples:
   chaos suite -- python my_service.py          test an application against eight standard faults
   chaos compare broker-kill --vary cluster.kafka=3.9.2,4.3.0
                                                compare two variants of a plan over repeated runs
+  chaos watch --bootstrap 10.0.0.1:9092        measure the impact of maintenance on your own cluster
   chaos trace --bootstrap 10.0.0.1:9092        diagnose a live cluster
 
 Exit codes: 0 pass, 1 fail or hang, 2 invalid plan or arguments, 3 environment error, 4 unknown, 130 interrupted.";
@@ -119,6 +122,8 @@ enum Command {
     Suite(suite::Arguments),
     /// Run and compare variants of a plan, or compare recorded runs
     Compare(compare::Arguments),
+    /// Observe an existing cluster during maintenance, and report what clients lose
+    Watch(watch::Arguments),
     /// Create, check, show and list plans
     Plan(plan::PlanArgs),
     /// Analyse a recorded run and print its summary
@@ -131,7 +136,7 @@ enum Command {
     Setup(setup::SetupArgs),
     /// Check prerequisites and suggest fixes
     Doctor(doctor::DoctorArgs),
-    /// Remove clusters left behind by a killed `chaos` process
+    /// Remove or restore clusters left behind by a killed `chaos` process
     Clean(clean::CleanArgs),
     /// Print a shell completion script
     Completions(completions::CompletionsArgs),
@@ -192,6 +197,7 @@ fn execute(command: Command, globals: Globals) -> anyhow::Result<Exit> {
             Command::Run(arguments) => run::run(arguments, globals).await,
             Command::Suite(arguments) => suite::run(arguments, globals).await,
             Command::Compare(arguments) => compare::run(arguments, globals).await,
+            Command::Watch(arguments) => watch::run(arguments, globals).await,
             Command::Plan(arguments) => plan::run(arguments, &mut output, colours),
             Command::Report(arguments) => report::run(&arguments, &mut output, &mut std::io::stderr(), colours),
             Command::Trace(arguments) => trace::run(arguments, &mut output, colours).await,

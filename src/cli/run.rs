@@ -6,14 +6,14 @@ use std::io::{IsTerminal, Write};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::{Component, Path, PathBuf};
 
-use super::apps::AppArgs;
+use super::apps::{AppArgs, planned_brokers};
+use super::existing::ExistingArgs;
 use super::view::ViewArgs;
 use super::{Exit, Globals, Output, UsageError, junit};
 use crate::clock::Clock;
 use crate::plan::{self, Checked, PlanError, config_files, vary};
 use crate::report::junit::{document, unfinished};
-use crate::run::Stop;
-use crate::run::{Ended, Request};
+use crate::run::{Ended, Existing, Request, Stop, run_at};
 use crate::ui::colour::Tone;
 use crate::ui::{Screen, Style};
 
@@ -23,6 +23,7 @@ use crate::ui::{Screen, Style};
 Examples:
   chaos run rolling-restart
   chaos run rolling-restart -- python my_service.py
+  chaos run rolling-restart --bootstrap 127.0.0.1:9092 --compose kafka --allow-faults
   chaos run broker-kill --kafka 3.9.2 --out /tmp/kill-on-3.9
   chaos run broker-kill --set cluster.config.broker.session.timeout.ms=6s --dry-run
   chaos run refresh-rate --quiet --json | jq .verdict
@@ -30,13 +31,10 @@ Examples:
   chaos run --metrics rolling-restart
   chaos run broker-kill --junit target/chaos.xml
 
-Ctrl-C stops the run, writes the results so far, removes the cluster and exits with code 130.")]
+Ctrl-C stops the run, writes the results so far, removes or restores the cluster and exits with code 130.")]
 pub(super) struct Arguments {
     /// The plan (TOML)
     plan: PathBuf,
-    /// Directory for the results, new or empty [default: results/<UTC time>-<plan>]
-    #[arg(long, value_name = "DIR")]
-    out: Option<PathBuf>,
     /// Override a key of the plan, such as producers.*.config.linger.ms=20; repeat for more
     #[arg(long, value_name = "PATH=VALUE")]
     set: Vec<String>,
@@ -47,22 +45,36 @@ pub(super) struct Arguments {
     #[arg(long, value_name = "VERSION", env = "CHAOS_KAFKA", value_parser = super::kafka_version)]
     kafka: Option<String>,
     /// Leave the cluster running at the end
-    #[arg(long)]
+    #[arg(long, conflicts_with = "bootstrap")]
     keep: bool,
     /// Reuse a cluster left by `--keep` if it matches the plan
-    #[arg(long)]
+    #[arg(long, conflicts_with = "bootstrap")]
     reuse: bool,
     /// Enable and save the brokers' request logs, and count requests by client (requests.csv)
-    #[arg(long)]
+    #[arg(long, conflicts_with = "bootstrap")]
     request_log: bool,
+    /// Print the timeline and requirements without starting anything
+    #[arg(long, conflicts_with_all = ["details", "markdown", "junit"])]
+    dry_run: bool,
+    #[command(flatten)]
+    output: OutputArgs,
+    #[command(flatten)]
+    apps: AppArgs,
+    #[command(flatten)]
+    cluster: ExistingArgs,
+}
+
+/// Where the results of a run go, and how it is shown.
+#[derive(Debug, clap::Args)]
+pub(super) struct OutputArgs {
+    /// Directory for the results, new or empty [default: results/<UTC time>-<plan>]
+    #[arg(long, value_name = "DIR")]
+    out: Option<PathBuf>,
     /// Serve Prometheus metrics at http://ADDR/metrics during the run [default ADDR: 127.0.0.1:9464]
     #[arg(long, value_name = "ADDR", num_args = 0..=1, require_equals = true, default_missing_value = "9464", value_parser = metrics_address)]
     metrics: Option<SocketAddr>,
-    /// Print the timeline and requirements without starting anything
-    #[arg(long, conflicts_with_all = ["details", "markdown"])]
-    dry_run: bool,
     /// Write the checks as JUnit XML to this file
-    #[arg(long, value_name = "FILE", conflicts_with = "dry_run")]
+    #[arg(long, value_name = "FILE")]
     junit: Option<PathBuf>,
     /// Print run.json on standard output instead of the summary
     #[arg(long)]
@@ -72,8 +84,6 @@ pub(super) struct Arguments {
     /// Show no progress
     #[arg(long, short)]
     quiet: bool,
-    #[command(flatten)]
-    apps: AppArgs,
 }
 
 /// Does it.
@@ -81,66 +91,78 @@ pub(super) struct Arguments {
 /// # Errors
 /// A bad plan, or an environment in which it cannot run.
 pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Result<Exit> {
-    let file = arguments.junit.as_deref();
-    check_places(file, arguments.out.as_deref())?;
-    // Before anything can end the run: what an earlier one has left in the file must not stand for this one.
-    let name = arguments.plan.display().to_string();
-    file.map_or(Ok(()), |file| junit::begin(file, &name))?;
-    let checked = load(&arguments).inspect_err(|error| {
-        // Should that fail too: the error itself says more.
-        let _ = file.map(|file| junit::write(file, &unfinished(&name, &error.to_string())));
-    })?;
-    if !arguments.quiet {
+    let Arguments { keep, reuse, request_log, output, .. } = &arguments;
+    if !arguments.dry_run {
+        let adjust = |request| Request { keep: *keep, reuse: *reuse, request_log: *request_log, ..request };
+        return carry_out(&arguments.plan.display().to_string(), load(&arguments), output, adjust, globals).await;
+    }
+    let (checked, existing) = load(&arguments).await?;
+    if !output.quiet {
         super::plan::print_notes(&checked.warnings);
     }
-    let mut warnings = checked.warnings.lines();
-    if arguments.dry_run {
-        warnings.extend(crate::run::remarks(&checked.plan)?);
-        let (mut out, colours) = (Output::stdout(), globals.colours_on(&std::io::stdout()));
-        return dry_run::run(&checked.plan, &warnings, arguments.json, &mut out, colours);
+    existing.map_or(Ok(()), |existing| existing.check(&checked.plan))?;
+    let warnings = [checked.warnings.lines(), crate::run::remarks(&checked.plan)?].concat();
+    dry_run::run(&checked.plan, &warnings, output.json, &mut Output::stdout(), globals.colours_on(&std::io::stdout()))
+}
+
+/// Runs the plan that `prepare` returns, on its existing cluster if it has one, and prints the result.
+pub(super) async fn carry_out(
+    name: &str,
+    prepare: impl Future<Output = anyhow::Result<(Checked, Option<Existing>)>>,
+    output: &OutputArgs,
+    adjust: impl FnOnce(Request) -> Request,
+    globals: Globals,
+) -> anyhow::Result<Exit> {
+    let file = output.junit.as_deref();
+    check_places(file, output.out.as_deref())?;
+    // Before anything can end the run: what an earlier one has left in the file must not stand for this one.
+    file.map_or(Ok(()), |file| junit::begin(file, name))?;
+    // Should that fail too: the error itself says more.
+    let record = |name: &str, error: String| _ = file.map(|file| junit::write(file, &unfinished(name, &error)));
+    let (checked, existing) = prepare.await.inspect_err(|error| record(name, error.to_string()))?;
+    if !output.quiet {
+        super::plan::print_notes(&checked.warnings);
     }
-    let clock = Clock::real();
-    let stderr = std::io::stderr();
-    let style = Style::suiting(arguments.quiet, stderr.is_terminal() && !globals.is_verbose());
+    let (clock, stderr, stop) = (Clock::real(), std::io::stderr(), Stop::default());
+    let style = Style::suiting(output.quiet, stderr.is_terminal() && !globals.is_verbose());
     let screen = Screen::new(style, globals.colours_on(&stderr), clock.clone());
-    let stop = Stop::default();
     stop.listen_to_signals()?;
-    let request = Request {
-        plan: checked.plan,
-        warnings,
-        out: arguments.out,
-        keep: arguments.keep,
-        reuse: arguments.reuse,
-        lent: None,
-        request_log: arguments.request_log,
-        metrics: arguments.metrics,
-    };
-    let ended = match crate::run::run(&request, &screen, &clock, &stop).await {
-        Ok(ended) => ended,
-        Err(error) => {
-            // Should that fail too: the error itself says more.
-            let _ = file.map(|file| junit::write(file, &unfinished(&request.plan.name, &error.to_string())));
-            return Err(error.into());
-        }
-    };
+    let (plan, warnings, out, metrics) = (checked.plan, checked.warnings.lines(), output.out.clone(), output.metrics);
+    let request = adjust(Request { plan, warnings, out, keep: false, reuse: false, lent: None, request_log: false, metrics });
+    let ended = run_at(existing.as_ref(), &request, &screen, &clock, &stop).await;
+    let ended = ended.inspect_err(|error| record(&request.plan.name, error.to_string()))?;
     // What came of the run is told in any case.
-    let exit = show(&ended, arguments.json, arguments.view, globals)?;
+    let exit = show(&ended, output.json, output.view, globals)?;
     file.map_or(Ok(()), |file| junit::write(file, &document([ended.taken.suite().told()])))?;
     Ok(exit)
 }
 
 /// The plan with the command line's overrides. `--set` wins over `--seed`, `--kafka` and `CHAOS_KAFKA`.
-fn load(arguments: &Arguments) -> anyhow::Result<Checked> {
-    let (mut checked, mut set) = (arguments.apps.load(&arguments.plan)?, Vec::new());
-    if !arguments.set.is_empty() {
-        let source = checked.plan.source;
-        let (text, paths) = vary::set(&source.text, &arguments.set)?;
-        set = paths;
-        let parsed =
-            config_files::embed(&arguments.plan, &text).and_then(|text| plan::parse(&format!("{} with --set", source.path), &text));
-        checked = parsed.map_err(PlanError::from)?;
-        checked.plan.source.path = source.path;
+async fn load(arguments: &Arguments) -> anyhow::Result<(Checked, Option<Existing>)> {
+    let (path, name) = (&arguments.plan, arguments.plan.display().to_string());
+    let with_overrides = |brokers| -> anyhow::Result<(String, Vec<String>)> {
+        let text = arguments.apps.text(path, brokers)?;
+        if arguments.set.is_empty() {
+            return Ok((text, Vec::new()));
+        }
+        // A syntax error is best reported with its place.
+        if text.parse::<toml::Table>().is_err() {
+            plan::parse(&name, &text).map_err(PlanError::from)?;
+        }
+        Ok(vary::set(&text, &arguments.set)?)
+    };
+    // The replication factor of `--topic` depends on the final number of brokers.
+    let planned = planned_brokers(&with_overrides(None)?.0.parse().unwrap_or_default());
+    let existing = arguments.cluster.connect(arguments.apps.allow_exec).await?;
+    let (mut text, set) = with_overrides(Some(existing.as_ref().map_or(planned, |existing| existing.survey.brokers.len())))?;
+    if !set.is_empty() {
+        text = config_files::embed(path, &text).map_err(PlanError::from)?;
     }
+    let text = existing.iter().fold(text, |text, existing| existing.additions.apply(&text));
+    let mut checked =
+        plan::parse(&if set.is_empty() { name.clone() } else { format!("{name} with --set") }, &text).map_err(PlanError::from)?;
+    checked.plan.source.path = name;
+    arguments.apps.permit_for(&checked.plan);
     let is_open = |key: &str| !set.iter().any(|path| path == key);
     if let Some(seed) = arguments.seed.filter(|_| is_open("seed")) {
         checked.plan.seed = seed;
@@ -148,7 +170,7 @@ fn load(arguments: &Arguments) -> anyhow::Result<Checked> {
     if let Some(kafka) = arguments.kafka.clone().filter(|_| is_open("cluster.kafka")) {
         checked.plan.cluster.kafka = kafka;
     }
-    Ok(checked)
+    Ok((checked, existing))
 }
 
 /// A run takes its folder only if it is empty, and the file is there from the start.

@@ -1,19 +1,20 @@
 //! `chaos suite`: runs applications through the standard faults and prints a scorecard.
 
 use std::fs;
-use std::io::{ErrorKind, IsTerminal, Read, Write};
+use std::io::{ErrorKind, IsTerminal, Write};
 use std::path::{Path, PathBuf};
 
 use anyhow::Context;
 
+use super::existing::ExistingArgs;
 use super::{Exit, Globals, Output, UsageError, junit};
 use crate::clock::Clock;
 use crate::plan::secret::mask_plan;
-use crate::plan::suite::{APPS_BYTES_MAX, AppsFile, Options, build};
+use crate::plan::suite::{AppsFile, Options, build};
 use crate::plan::{Checked, PlanError};
 use crate::report::junit::unfinished;
 use crate::report::scorecard::{Run, Scorecard};
-use crate::run::{Request, RunError, Stop, results_folder};
+use crate::run::{Existing, Request, RunError, Stop, results_folder, run_at};
 use crate::ui::colour::Tone;
 use crate::ui::{Screen, Style};
 
@@ -42,7 +43,7 @@ pub(super) struct Arguments {
     /// Test the applications in this TOML file, which may also define topics
     #[arg(long, value_name = "FILE")]
     apps: Option<PathBuf>,
-    /// Allow the commands and images in the --apps file to run
+    /// Allow the commands and images in the --apps and --nodes files to run
     #[arg(long)]
     allow_exec: bool,
     /// Number of runs
@@ -58,7 +59,7 @@ pub(super) struct Arguments {
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
     /// Rebuild the scorecard from the runs in this directory instead of running anything
-    #[arg(long, value_name = "DIR", conflicts_with_all = ["topic", "feed", "apps", "repeat", "seed", "out", "dry_run", "command"])]
+    #[arg(long, value_name = "DIR", conflicts_with_all = ["topic", "feed", "apps", "repeat", "seed", "out", "dry_run", "command", "bootstrap"])]
     report: Option<PathBuf>,
     /// Write the scorecard as JUnit XML to this file
     #[arg(long, value_name = "FILE")]
@@ -75,6 +76,8 @@ pub(super) struct Arguments {
     /// Show no progress
     #[arg(long, short)]
     quiet: bool,
+    #[command(flatten)]
+    cluster: ExistingArgs,
     /// The application to test, with its arguments
     #[arg(last = true, value_name = "COMMAND")]
     command: Vec<String>,
@@ -101,6 +104,10 @@ pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Resul
 
 async fn measure(arguments: &Arguments, globals: Globals) -> anyhow::Result<Exit> {
     let apps = read_apps(arguments)?;
+    let existing = arguments.cluster.connect(arguments.allow_exec).await?;
+    if let Some(brokers) = existing.as_ref().map(|existing| existing.survey.brokers.len()).filter(|brokers| *brokers < 3) {
+        return Err(UsageError(format!("the suite needs three brokers, but the cluster has {brokers}; use `chaos run` with a plan")).into());
+    }
     let options = Options {
         topics: &arguments.topic,
         feeds: &arguments.feed,
@@ -108,6 +115,7 @@ async fn measure(arguments: &Arguments, globals: Globals) -> anyhow::Result<Exit
         command: &arguments.command,
         kafka: arguments.kafka.as_deref(),
         seed: arguments.seed,
+        existing: existing.as_ref().map(|existing| &existing.additions),
     };
     // Invalid options must not leave a directory behind.
     let text = mask_plan(&build(PLAN, options).map_err(PlanError::from)?.plan.source.text);
@@ -123,7 +131,7 @@ async fn measure(arguments: &Arguments, globals: Globals) -> anyhow::Result<Exit
     write_file(&path, &text)?;
     let checked = build(&path.display().to_string(), options).map_err(PlanError::from)?;
     let mut runs = Vec::new();
-    let outcome = run_all(&checked, folder, &mut runs, arguments, globals, &clock).await;
+    let outcome = run_all(&checked, existing.as_ref(), folder, &mut runs, arguments, globals, &clock).await;
     if runs.is_empty() && outcome.is_err() {
         // Nothing was measured, so the same --out should work on the next attempt. A directory with other files stays.
         let _ = fs::remove_file(&path).and_then(|()| fs::remove_dir(folder));
@@ -138,6 +146,7 @@ async fn measure(arguments: &Arguments, globals: Globals) -> anyhow::Result<Exit
 /// Adds each run to `runs` as it ends. Returns whether a signal stopped the suite.
 async fn run_all(
     checked: &Checked,
+    existing: Option<&Existing>,
     folder: &Path,
     runs: &mut Vec<Run>,
     arguments: &Arguments,
@@ -160,7 +169,7 @@ async fn run_all(
         let out = Some(folder.join(Run::folder(number)));
         let warnings = checked.warnings.lines();
         let request = Request { plan, warnings, out, keep: false, reuse: false, lent: None, request_log: false, metrics: None };
-        let ended = crate::run::run(&request, &screen, clock, &stop).await?;
+        let ended = run_at(existing, &request, &screen, clock, &stop).await?;
         runs.push(match ended.interrupted {
             Some(_) => Run::missing(number),
             None => Run::parse(number, &ended.taken.json()?)?,
@@ -184,13 +193,7 @@ fn read_apps(arguments: &Arguments) -> Result<Option<(String, String)>, UsageErr
     if !arguments.allow_exec {
         return Err(UsageError(format!("{name} runs commands or images on this machine; review the file, then add --allow-exec")));
     }
-    let unreadable = |why: String| UsageError(format!("cannot read {name}: {why}"));
-    let mut bytes = Vec::new();
-    let read = fs::File::open(path).and_then(|file| file.take(APPS_BYTES_MAX + 1).read_to_end(&mut bytes));
-    if read.map_err(|error| unreadable(error.to_string()))? as u64 > APPS_BYTES_MAX {
-        return Err(unreadable(format!("the file is larger than the limit of {APPS_BYTES_MAX} bytes")));
-    }
-    let text = String::from_utf8(bytes).map_err(|_| unreadable("the file is not UTF-8".to_owned()))?;
+    let text = crate::plan::read_text(path).map_err(|error| UsageError(format!("cannot read {name}: {error}")))?;
     Ok(Some((name, text)))
 }
 

@@ -224,6 +224,15 @@ pub enum ClusterError {
     /// The plan needs something that its runtime or cluster cannot do. The plan's fault: exit code 2.
     #[error("the plan needs to {0}, which this cluster does not support; change the plan or use another cluster")]
     Unsupported(String),
+    /// A cluster that chaos did not start cannot be reached, used or restored.
+    #[error("{reason}")]
+    #[non_exhaustive]
+    Existing {
+        /// What happened, and what to do.
+        reason: String,
+        /// Whether the plan or the command line must change (exit code 2).
+        is_request_fault: bool,
+    },
 }
 
 /// What is at the root of an error: HTTP clients say no more than "client error" at the top.
@@ -236,6 +245,16 @@ pub(super) fn root_of(error: &(dyn Error + 'static)) -> String {
 }
 
 impl ClusterError {
+    /// An existing cluster or its environment does not allow it.
+    pub(crate) fn unusable(reason: String) -> Self {
+        Self::Existing { reason, is_request_fault: false }
+    }
+
+    /// The plan or the command line does not fit an existing cluster.
+    pub(crate) fn misuse(reason: String) -> Self {
+        Self::Existing { reason, is_request_fault: true }
+    }
+
     /// Whether what was asked for can never work, as opposed to an environment that does not allow it now (exit codes 2 and 3).
     #[must_use]
     pub fn is_request_fault(&self) -> bool {
@@ -248,6 +267,7 @@ impl ClusterError {
                 | Self::NotAsStarted(_)
                 | Self::SecuredCannotStay
                 | Self::Unsupported(_)
+                | Self::Existing { is_request_fault: true, .. }
         )
     }
 }

@@ -11,12 +11,14 @@
 //!    |-> relay                                        what stands between clients and brokers, if the plan hurts that link
 //!    |-> guest                                        a container of clients beside the nodes
 //!    \-> daemon, inventory                            the engine, and what of ours it holds
+//! existing (survey, control, journal, restore)         a cluster that chaos did not start
 //! ```
 
 mod address;
 pub mod daemon;
 pub mod docker;
 mod error;
+pub(crate) mod existing;
 #[cfg(test)]
 mod fake;
 #[cfg(test)]
@@ -58,6 +60,7 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 
 use crate::ids::{BrokerId, HostPort};
+use crate::kafka::admin::ConfigChange;
 
 /// A node of a cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -168,6 +171,17 @@ pub trait Cluster: Debug + Send + Sync {
     /// How clients of this machine get in.
     fn access(&self) -> Access {
         Access::default()
+    }
+    /// Whether [`Cluster::state`] observes the node's process. If not, it only repeats what was last done to the node.
+    fn observes_process(&self, _node: BrokerId) -> bool {
+        true
+    }
+    /// Called before a broker's properties change, with the change that restores them.
+    ///
+    /// # Errors
+    /// If that cannot be recorded. The properties must then stay as they are.
+    fn before_config_change(&self, _broker: BrokerId, _restore: &ConfigChange) -> Result<(), ClusterError> {
+        Ok(())
     }
     /// What a node has used so far.
     fn usage(&self, node: BrokerId) -> BoxFuture<'_, Result<NodeUsage, ClusterError>>;

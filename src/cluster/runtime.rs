@@ -8,6 +8,7 @@ use std::sync::Arc;
 use futures_util::future::BoxFuture;
 
 use super::{Cluster, ClusterError, GuestHost, RunId, SavedLogs, UpOptions};
+use crate::ids::HostPort;
 use crate::plan::model::ClusterSpec;
 
 /// The runtime of `chaos run` and `chaos compare`.
@@ -57,6 +58,14 @@ pub(crate) trait Deployment: Cluster {
     fn guests(&self) -> Option<GuestHost>;
     /// The id under which it outlives this process, if it does.
     fn kept_as(&self) -> Option<&RunId>;
+    /// Whether it serves others after the run, so that every fault must be undone.
+    fn outlives_run(&self) -> bool {
+        self.kept_as().is_some()
+    }
+    /// Controller listeners that [`Cluster::nodes`] does not list, because their node IDs are unknown.
+    fn other_controllers(&self) -> &[HostPort] {
+        &[]
+    }
     /// Whether it was attached to, so that its logs include earlier runs.
     fn is_attached(&self) -> bool;
     /// Undoes the faults of an earlier run and waits until the cluster is ready.

@@ -98,6 +98,9 @@ pub trait Engine: Debug + Send + Sync {
     /// Version of the client, for the run's file; `None`: it is this project's own.
     fn version(&self) -> Option<String>;
 
+    /// Gives it the cluster's credentials, before [`Engine::prepare`].
+    fn set_access(&self, _access: &Access) {}
+
     /// Does for a group what takes its time, before the load's start is settled. Nothing is sent yet. May be dropped half-way.
     ///
     /// # Errors

@@ -15,31 +15,35 @@ use crate::plan::Scenario;
 use crate::plan::model::{EngineKind, Plan, ProducerGroup};
 use crate::record::fact::{GroupInfo, RunStarted};
 
+/// The entry of a transactional group's `config` that holds the prefix of its transactional IDs. A plan cannot set it.
+pub(super) const TRANSACTIONAL_PREFIX: &str = "transactional.id";
+
 #[derive(Debug)]
 struct Producers<'a> {
     plan: &'a Plan,
-    group: &'a ProducerGroup,
+    group: ProducerGroup,
     engine: Arc<dyn Engine>,
     is_observed: bool,
     wire: OnceLock<Wire>,
 }
 
-pub(super) fn workloads<'a>(plan: &'a Plan) -> Workloads<'a> {
-    let Scenario { transactions, observed, .. } = Scenario::of(plan);
+pub(super) fn workloads(plan: &Plan) -> Workloads<'_> {
+    let scenario = Scenario::of(plan);
+    let (prefix, Scenario { transactions, observed, .. }) = (scenario.prefix(), scenario);
     let engine = |group: &ProducerGroup| registry::with_transactions(group.engine, transactions.get(&group.name).copied());
-    let workload = |group: &'a ProducerGroup, engine| Producers {
-        plan,
-        group,
-        engine,
-        is_observed: observed.contains(&group.name),
-        wire: OnceLock::new(),
+    let workload = |group: &ProducerGroup, engine| {
+        let mut group = group.clone();
+        if !prefix.is_empty() && transactions.contains_key(&group.name) {
+            group.config.insert(TRANSACTIONAL_PREFIX.to_owned(), prefix.clone());
+        }
+        Producers { plan, engine, is_observed: observed.contains(&group.name), group, wire: OnceLock::new() }
     };
     plan.producers.iter().map(|group| Ok(Box::new(workload(group, engine(group)?)) as _)).collect()
 }
 
 impl Workload for Producers<'_> {
     fn check(&self) -> Result<Vec<String>, EngineError> {
-        Ok(self.engine.check(self.group)?.into_iter().map(|warning| format!("{}: {warning}", self.group.name)).collect())
+        Ok(self.engine.check(&self.group)?.into_iter().map(|warning| format!("{}: {warning}", self.group.name)).collect())
     }
 
     fn needs(&self) -> &[Capability] {
@@ -54,10 +58,11 @@ impl Workload for Producers<'_> {
                 let wire = Wire::start(cluster, &self.group.name, role, seed, clock)?;
                 (bootstrap, access) = (self.wire.get_or_init(|| wire).bootstrap(None)?, access.behind_proxy());
             }
+            self.engine.set_access(&access);
             // The public `Stage` requires a host for containers; `needs` has rejected the Java engine if there is none.
             let Some(guests) = cluster.guests() else { return Ok(()) };
             let stage = Stage { clock: clock.clone(), bootstrap, access, seed, kafka: self.plan.cluster.kafka.clone(), guests };
-            self.engine.prepare(self.group, &stage).await
+            self.engine.prepare(&self.group, &stage).await
         })
     }
 
@@ -72,10 +77,10 @@ impl Workload for Producers<'_> {
     }
 
     fn start<'a>(&'a self, _: &'a [(BrokerId, HostPort)], context: &'a EngineContext) -> Starting<'a> {
-        let Some(wire) = self.wire.get() else { return self.engine.start(self.group, context) };
+        let Some(wire) = self.wire.get() else { return self.engine.start(&self.group, context) };
         Box::pin(async move {
             let context = EngineContext { bootstrap: wire.bootstrap(None)?, security: context.security.split().1, ..context.clone() };
-            Ok(wire::observed(self.engine.start(self.group, &context).await?, vec![wire.clone()], &context))
+            Ok(wire::observed(self.engine.start(&self.group, &context).await?, vec![wire.clone()], &context))
         })
     }
 }

@@ -26,7 +26,7 @@ impl Watch {
         let (key_type, key) = match Coordinator::of(&target) {
             None => return Ok(target),
             Some(Coordinator::Group(group)) => (KeyType::Group, members.groups.get(group).map_or(group, |group| group.id()).to_owned()),
-            Some(Coordinator::Transaction(group, index)) => (KeyType::Transaction, format!("{group}-{index}")),
+            Some(Coordinator::Transaction(group, index)) => (KeyType::Transaction, format!("{}{group}-{index}", members.prefix)),
         };
         let find = || async {
             let brokers = self.running_brokers().await.unwrap_or_default();

@@ -48,6 +48,8 @@ pub(crate) trait Members: Debug + Send + Sync {
 pub(crate) struct Control {
     pub(crate) groups: BTreeMap<String, Arc<dyn Members>>,
     pub(crate) proxies: BTreeMap<String, Arc<Proxy>>,
+    /// Begins the run's transactional IDs.
+    pub(crate) prefix: String,
 }
 
 impl Control {

@@ -8,12 +8,14 @@
 //! Not here: running anything. Called by `cli` and `run`; `step` reads the arguments of steps; everything else reads only [`model`].
 
 pub(crate) mod built_in;
+pub(crate) mod canary;
 pub(crate) mod check;
 pub(crate) mod command;
 pub(crate) mod config_files;
 pub(crate) mod consumer_config;
 pub(crate) mod describe;
 mod diagnostic;
+pub(crate) mod existing;
 pub mod forecast;
 pub(crate) mod grammar;
 pub mod model;
@@ -36,7 +38,7 @@ pub mod units;
 pub mod vary;
 
 use std::fmt::Write as _;
-use std::io;
+use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
 use sha2::{Digest, Sha256};
@@ -114,11 +116,22 @@ pub(crate) fn own_text_of(path: &Path) -> Result<String, PlanError> {
         Some(name) => io::Error::new(error.kind(), format!("{error}; did you mean the built-in plan `{name}`?")),
         None => error,
     };
-    let bytes = std::fs::metadata(path).map_err(with_hint).map_err(unreadable)?.len();
+    std::fs::metadata(path).map_err(with_hint).map_err(unreadable)?;
+    Ok(secret::mask_comments(&read_text(path).map_err(unreadable)?))
+}
+
+/// A TOML file that is a plan or becomes part of one.
+pub(crate) fn read_text(path: &Path) -> io::Result<String> {
+    let (file, mut text) = (std::fs::File::open(path)?, String::new());
+    let bytes = file.metadata()?.len();
     if bytes > PLAN_BYTES_MAX {
-        return Err(unreadable(io::Error::other(format!("the file has {bytes} bytes; the limit is {PLAN_BYTES_MAX}"))));
+        return Err(io::Error::other(format!("the file has {bytes} bytes; the limit is {PLAN_BYTES_MAX}")));
     }
-    Ok(secret::mask_comments(&std::fs::read_to_string(path).map_err(unreadable)?))
+    // A pipe or device has no size.
+    if file.take(PLAN_BYTES_MAX + 1).read_to_string(&mut text)? as u64 > PLAN_BYTES_MAX {
+        return Err(io::Error::other(format!("the file is larger than the limit of {PLAN_BYTES_MAX} bytes")));
+    }
+    Ok(text)
 }
 
 /// Checks the text of a plan; `path` is what problems call it.
@@ -130,11 +143,12 @@ pub fn parse(path: &str, text: &str) -> Result<Checked, Problems> {
 }
 
 fn read(path: &str, text: &str) -> Result<(Checked, Scenario), Problems> {
-    let syntax = syntax::parse(text);
+    let mut syntax = syntax::parse(text);
     let invalid = |list| Err(Problems::new(path, text, list));
     if !syntax.sound {
         return invalid(syntax.problems);
     }
+    existing::prefix_topics(syntax.tree.get_mut());
     let problems = Collector::default();
     let start = 0..text.find('\n').unwrap_or(text.len());
     let root = Fields::new(&grammar::PLAN, syntax.tree.get_ref(), start, &problems);

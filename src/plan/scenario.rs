@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::model::{Action, AppSpec, GroupSpec, Plan, TransactionSpec};
+use super::model::{Action, AppSpec, ExistingSpec, Expectation, GroupSpec, NodeMap, Plan, TransactionSpec, WatchSpec};
 use crate::step::{self, Timed};
 
 /// What a plan holds beyond the fields of [`Plan`].
@@ -18,6 +18,11 @@ pub(crate) struct Scenario {
     /// By the name of the producer group.
     pub(crate) transactions: BTreeMap<String, TransactionSpec>,
     pub(crate) outage_threshold: Option<Duration>,
+    /// Conditions that abort the run when they hold.
+    pub(crate) abort_if: Vec<Expectation>,
+    pub(crate) existing: Option<ExistingSpec>,
+    pub(crate) node_map: NodeMap,
+    pub(crate) watch: Option<WatchSpec>,
 }
 
 impl Scenario {
@@ -30,5 +35,15 @@ impl Scenario {
             Some(step.operation.clone())
         };
         Self { steps: step::from_public(&plan.steps, &restore), ..source }
+    }
+
+    /// Begins the names of the run's topics, groups and transactional IDs. Empty on a cluster that chaos started.
+    pub(crate) fn prefix(&self) -> String {
+        self.existing.as_ref().map(|existing| existing.prefix.clone()).unwrap_or_default()
+    }
+
+    /// Whether the plan can run only with `--bootstrap`.
+    pub(crate) fn needs_existing_cluster(&self) -> bool {
+        self.existing.is_some() || self.watch.is_some() || !self.node_map.is_empty()
     }
 }

@@ -1,9 +1,9 @@
-//! Consumer groups, transactions and applications in `chaos plan show`.
+//! Consumer groups, transactions, applications and node maps in `chaos plan show`.
 
 use serde_json::{Value, json};
 
 use super::describe::join;
-use super::model::{AppSpec, GroupSpec, TransactionSpec};
+use super::model::{AppSpec, GroupSpec, NodeControl, NodeMap, TransactionSpec};
 use super::secret::{mask_command, mask_properties};
 use super::show::{ms, properties};
 use super::units::show_duration;
@@ -63,4 +63,18 @@ pub(super) fn app_json(app: &AppSpec) -> Value {
         "env": mask_properties(&app.env),
         "start_within_ms": ms(app.start_within),
     })
+}
+
+/// How faults reach the nodes of an existing cluster: a line for each container or command.
+pub(crate) fn node_text(map: &NodeMap) -> Vec<String> {
+    let mut lines = Vec::from_iter(map.compose.iter().map(|project| format!("the containers of the Compose project {project}")));
+    for (node, control) in &map.nodes {
+        match control {
+            NodeControl::Container(name) => lines.push(format!("node {node}: the container {name}")),
+            NodeControl::Commands { commands, .. } => {
+                lines.extend(commands.iter().map(|(action, words)| format!("node {node}, {}: {:?}", action.name(), mask_command(words))));
+            }
+        }
+    }
+    lines
 }

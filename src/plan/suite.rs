@@ -8,14 +8,18 @@ use std::ops::Range;
 use toml::de::{DeTable, DeValue};
 
 use super::command::{command_app, declared_topics, has_array_header, topic_table};
+use super::existing::Additions;
 use super::problem::{Problem, Severity};
 use super::{Checked, Problems, secret, syntax};
 
-/// Largest `--apps` file.
-pub(crate) const APPS_BYTES_MAX: u64 = super::PLAN_BYTES_MAX;
-
 const DEFAULT_TOPIC: &str = "orders";
 const REFERENCE_TOPIC: &str = "chaos-reference";
+
+/// The cluster that the suite starts.
+const NODES: &str = r#"nodes = 3
+# Brokers that start without the optimising JIT compiler take less CPU time from the applications.
+config = { "offsets.topic.num.partitions" = 3, opts = "-XX:TieredStopAtLevel=1" }
+"#;
 
 /// Time from one fault to the next. It is fixed, so that a hung client cannot delay the remaining faults.
 const SLOT_SECONDS: usize = 40;
@@ -33,6 +37,8 @@ pub(crate) struct Options<'a> {
     pub(crate) command: &'a [String],
     pub(crate) kafka: Option<&'a str>,
     pub(crate) seed: Option<u64>,
+    /// An existing cluster, with at least three brokers.
+    pub(crate) existing: Option<&'a Additions>,
 }
 
 /// A file of `[[apps]]` and `[[topic]]` tables.
@@ -47,11 +53,13 @@ pub(crate) struct AppsFile<'a> {
 /// # Errors
 /// If the options or the file are invalid. Problems in the file refer to its own lines.
 pub(crate) fn build(path: &str, options: Options<'_>) -> Result<Checked, Problems> {
-    let tables = options.apps.map(checked_tables).transpose()?.unwrap_or_default();
+    let tables = options.apps.map(|file| only_tables(file.path, file.text, "--apps", &["apps", "topic"])).transpose()?.unwrap_or_default();
     let head = head(options, &declared_topics(&tables.parse().unwrap_or_default()));
     let app = if options.command.is_empty() { String::new() } else { command_app(options.command) };
+    let brokers = options.existing.and_then(|existing| existing.cluster.brokers.first_chunk()).map_or([1, 2, 3], |ids| ids.map(|id| id.0));
     let parse = |topics: &[String]| {
-        super::parse(path, &format!("{head}{tables}{}{app}", steps(topics))).map_err(|problems| {
+        let text = format!("{head}{tables}{}{app}", steps(topics, brokers));
+        super::parse(path, &options.existing.map_or_else(|| text.clone(), |existing| existing.apply(&text))).map_err(|problems| {
             let in_file = options.apps.and_then(|file| relocated(&problems, head.len()..head.len() + tables.len(), file.path, &tables));
             in_file.unwrap_or(problems)
         })
@@ -61,28 +69,30 @@ pub(crate) fn build(path: &str, options: Options<'_>) -> Result<Checked, Problem
     parse(&topics)
 }
 
-/// The file's text, ready to be embedded. It is checked alone first, so that it cannot add keys to the surrounding plan.
-fn checked_tables(file: AppsFile<'_>) -> Result<String, Problems> {
-    let text = secret::mask_comments(&file.text.trim_start_matches('\u{feff}').replace("\r\n", "\n"));
+/// The text of the file of `option`, ready to be embedded. It is checked alone first, so that it cannot add keys to the surrounding plan.
+/// It may have only the `allowed` lists of tables, and must have the first.
+pub(super) fn only_tables(path: &str, text: &str, option: &str, allowed: &[&str]) -> Result<String, Problems> {
+    let text = secret::mask_comments(&text.trim_start_matches('\u{feff}').replace("\r\n", "\n"));
     let syntax = syntax::parse(&text);
-    let problems = if syntax.problems.is_empty() { misplaced(syntax.tree.get_ref(), &text) } else { syntax.problems };
-    if problems.is_empty() { Ok(text.clone()) } else { Err(Problems::new(file.path, &text, problems)) }
+    let problems = if syntax.problems.is_empty() { misplaced(syntax.tree.get_ref(), &text, option, allowed) } else { syntax.problems };
+    if problems.is_empty() { Ok(text.clone()) } else { Err(Problems::new(path, &text, problems)) }
 }
 
-fn misplaced(root: &DeTable<'_>, text: &str) -> Vec<Problem> {
-    let (mut problems, mut has_apps) = (Vec::new(), false);
+fn misplaced(root: &DeTable<'_>, text: &str, option: &str, allowed: &[&str]) -> Vec<Problem> {
+    let (mut problems, tables) = (Vec::new(), Vec::from_iter(allowed.iter().map(|name| format!("`[[{name}]]`"))));
     for (key, value) in root {
         let name: &str = key.get_ref();
-        has_apps |= name == "apps";
-        if !matches!(name, "apps" | "topic") {
-            let problem = Problem::error(key.span(), format!("`{name}` is not allowed in an --apps file"));
-            problems.push(problem.hint("the file may contain only `[[apps]]` and `[[topic]]` tables; use `chaos run` for a full plan"));
+        if !allowed.contains(&name) {
+            let problem = Problem::error(key.span(), format!("`{name}` is not allowed in the file of {option}"));
+            problems.push(
+                problem.hint(format!("the file may contain only {} tables; everything else belongs in a plan", tables.join(" and "))),
+            );
         } else if !has_array_header(text, key.span().start) || !matches!(value.get_ref(), DeValue::Array(_)) {
             problems.push(Problem::error(key.span(), format!("`{name}` must be written as `[[{name}]]` tables")));
         }
     }
-    if problems.is_empty() && !has_apps {
-        problems.push(Problem::error(0..0, "the file defines no application").hint("add an `[[apps]]` table with `name` and `command`"));
+    if problems.is_empty() && !root.contains_key(allowed[0]) {
+        problems.push(Problem::error(0..0, format!("the file has no {} table", tables[0])).hint("add at least one"));
     }
     problems.sort_by_key(|problem| problem.span.start);
     problems
@@ -102,6 +112,7 @@ fn relocated(problems: &Problems, range: Range<usize>, path: &str, text: &str) -
 fn head(options: Options<'_>, declared: &BTreeSet<&str>) -> String {
     let seed = options.seed.unwrap_or(1);
     let kafka = options.kafka.map(|version| format!("kafka = {}\n", quoted(version))).unwrap_or_default();
+    let nodes = if options.existing.is_some() { "" } else { NODES };
     let mut text = format!(
         r#"name = "suite"
 about = "Runs applications through eight standard faults."
@@ -109,10 +120,7 @@ seed = {seed}
 outage-threshold = "1s"
 
 [cluster]
-{kafka}nodes = 3
-# Brokers that start without the optimising JIT compiler take less CPU time from the applications.
-config = {{ "offsets.topic.num.partitions" = 3, opts = "-XX:TieredStopAtLevel=1" }}
-
+{kafka}{nodes}
 [phases]
 warmup = "20s"
 steady = "10s"
@@ -150,18 +158,18 @@ config = {{ acks = "all" }}
     )
 }
 
-fn steps(topics: &[String]) -> String {
+fn steps(topics: &[String], [first, second, third]: [i32; 3]) -> String {
     const ISR_FULL: &str = r#"wait = { for = "isr-full" }"#;
     let elections: Vec<String> =
         topics.iter().map(|topic| format!("elect-leaders = {{ topic = {}, election = \"preferred\" }}", quoted(topic))).collect();
     let elections: Vec<&str> = elections.iter().map(String::as_str).collect();
     let faults: [&[&str]; 8] = [
-        &[r#"restart = { broker = 1, how = "stop", down = "5s" }"#, ISR_FULL],
-        &[r#"restart = { broker = 2, how = "kill", down = "15s" }"#, ISR_FULL],
+        &[&format!(r#"restart = {{ broker = {first}, how = "stop", down = "5s" }}"#), ISR_FULL],
+        &[&format!(r#"restart = {{ broker = {second}, how = "kill", down = "15s" }}"#), ISR_FULL],
         // A wait keeps the pause at its full length even if an earlier step delays its start.
-        &["pause = { broker = 3 }", r#"wait = { for = "15s" }"#, "unpause = { broker = 3 }", ISR_FULL],
+        &[&format!("pause = {{ broker = {third} }}"), r#"wait = { for = "15s" }"#, &format!("unpause = {{ broker = {third} }}"), ISR_FULL],
         &elections,
-        &[r#"link = { from = "clients", to = 1, fault = "black-hole", for = "15s" }"#],
+        &[&format!(r#"link = {{ from = "clients", to = {first}, fault = "black-hole", for = "15s" }}"#)],
         &[r#"protocol = { fault = "drop-ack", share = 0.1, for = "8s" }"#],
         &[r#"protocol = { fault = "error", api = "Produce", error = "NOT_ENOUGH_REPLICAS", for = "5s" }"#],
         &[r#"protocol = { fault = "new-addresses" }"#],
@@ -224,7 +232,7 @@ mod tests {
             (format!("rate = 1\n{APP}"), "apps.toml:1:1: `rate` is not allowed"),
             ("apps = []\n".to_owned(), "apps.toml:1:1: `apps` must be written as"),
             ("[[apps]\n".to_owned(), "apps.toml:1:"),
-            (String::new(), "apps.toml:1:1: the file defines no application"),
+            (String::new(), "apps.toml:1:1: the file has no `[[apps]]` table"),
         ] {
             let lines = with_file(&text).unwrap_err().lines();
             assert!(lines[0].starts_with(expected), "{text}: {lines:?}");

@@ -14,15 +14,20 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(1);
 /// Asks whichever controller is the active one, for ever.
 pub(super) async fn watch(board: Arc<Board>, controllers: BTreeMap<BrokerId, HostPort>, client: Identity, traffic: Traffic) {
     let mut asked: Option<(BrokerId, Caller)> = None;
+    // Listeners of unknown nodes have negative IDs. They are tried in turn, since only the active controller responds.
+    let mut unknown = controllers.iter().filter(|(id, _)| id.0 < 0).map(|(_, listener)| listener).cycle();
     loop {
         let began = board.clock.now();
-        let active = board.controller().and_then(|node| Some((node, controllers.get(&node)?)));
+        let active = board.controller().and_then(|node| Some((node, controllers.get(&node).or_else(|| unknown.clone().next())?)));
         if let Some((node, listener)) = active {
             let kept = asked.take().filter(|(last, _)| *last == node).map(|(_, caller)| caller);
             let fresh = || Caller::new(listener.clone(), client.clone(), ANSWER_WITHIN, board.clock.clone(), traffic.clone());
             let mut caller = kept.unwrap_or_else(fresh);
             tokio::select! {
-                () = ask(&board, node, &mut caller) => asked = Some((node, caller)),
+                has_responded = ask(&board, node, &mut caller) => match has_responded || controllers.contains_key(&node) {
+                    true => asked = Some((node, caller)),
+                    false => _ = unknown.next(),
+                },
                 // Its answer would be that of a controller that is so no longer.
                 () = board.follows_another(node) => {}
             }
@@ -31,15 +36,17 @@ pub(super) async fn watch(board: Arc<Board>, controllers: BTreeMap<BrokerId, Hos
     }
 }
 
-async fn ask(board: &Board, node: BrokerId, caller: &mut Caller) {
+async fn ask(board: &Board, node: BrokerId, caller: &mut Caller) -> bool {
     let outcome = async {
         caller.connect().await?;
         let asked_at = board.clock.now();
         Ok::<_, AdminError>((caller.quorum().await?, asked_at))
     };
-    match outcome.await {
-        Ok((quorum, asked_at)) => board.quorum_answered(&quorum, asked_at),
+    let outcome = outcome.await;
+    match &outcome {
+        Ok((quorum, asked_at)) => board.quorum_answered(quorum, *asked_at),
         // Nothing is learned of any node; that there is no active controller, the tail tells.
         Err(error) => tracing::debug!(%node, %error, "the DescribeQuorum probe failed"),
     }
+    outcome.is_ok()
 }

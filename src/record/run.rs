@@ -8,6 +8,12 @@ use serde::{Deserialize, Serialize};
 use crate::record::consumers::ConsumerInfo;
 use crate::record::requesters::RequesterInfo;
 
+/// Begins the `interrupted` text of a run that an `[[abort-if]]` stopped.
+pub(crate) const ABORTED: &str = "aborted by abort-if ";
+
+/// The entry of [`RunStarted::versions`] that an existing cluster has instead of `kafka`: its ID.
+pub(crate) const EXISTING_CLUSTER: &str = "cluster";
+
 /// What a run was, so that its facts explain themselves.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct RunStarted {
@@ -41,6 +47,20 @@ pub struct RunStarted {
     pub consumers: Vec<ConsumerInfo>,
     /// Problems that did not stop the run, for the reader.
     pub warnings: Vec<String>,
+}
+
+impl RunStarted {
+    /// `Kafka 4.3.0`, or the ID of an existing cluster, whose version is unknown.
+    pub(crate) fn cluster(&self) -> Option<String> {
+        let named = |key, label| Some(format!("{label} {}", self.versions.get(key)?));
+        named("kafka", "Kafka").or_else(|| named(EXISTING_CLUSTER, "existing cluster"))
+    }
+
+    /// The time of day of a moment of the run, in UTC.
+    pub(crate) fn time_of_day(&self, time_us: i64) -> Option<String> {
+        let steady: jiff::Timestamp = self.steady_at.parse().ok()?;
+        Some(steady.checked_add(jiff::SignedDuration::from_micros(time_us)).ok()?.strftime("%H:%M:%S UTC").to_string())
+    }
 }
 
 /// A group's identity.

@@ -22,18 +22,20 @@ use futures_util::future::try_join_all;
 use super::intake::{Intake, Taken};
 use super::layers::NudgingSteps;
 use super::load::Load;
+use super::logs::{LOGS, Logs, SERVED_BEFORE};
 use super::metrics::Endpoint;
 use super::phases::Phases;
 use super::requests::REQUESTS;
 use super::steps::StepFacts;
 use super::stop::{Stop, StopCause};
-use super::{RunError, audit, broker_config, brokers, capabilities, layers, permission, requests, scope, started, topics};
+use super::supervisor::Supervisor;
+use super::{RunError, audit, broker_config, brokers, capabilities, existing, layers, permission, scope, started, topics};
 use crate::analyze::expectation_fact;
 use crate::audit::Ledger;
 use crate::audit::ledger::RECORDS_MAX;
 use crate::clock::{Clock, Moment};
 use crate::cluster::runtime::{self, Deployment, Runtime};
-use crate::cluster::{self, ClusterError, Progress, Relay, RunId, SavedLog, SavedLogs, UpOptions};
+use crate::cluster::{self, ClusterError, Progress, Relay, RunId, UpOptions};
 use crate::engine::EngineContext;
 use crate::engine::generator::Generator;
 use crate::engine::workload::{Setting, Workload};
@@ -41,7 +43,7 @@ use crate::fault::{Guards, StepRunner};
 use crate::kafka::admin::Admin;
 use crate::member::control::Control;
 use crate::plan::Scenario;
-use crate::plan::model::Plan;
+use crate::plan::model::{Plan, WatchSpec};
 use crate::probe::BrokerProbe;
 use crate::record::fact::Fact;
 use crate::record::folder::RunFolder;
@@ -51,12 +53,6 @@ use crate::ui::colour::Tone;
 
 /// From the decision to start the load until its first record may be due: time to make every client.
 const LOAD_LEAD: Duration = Duration::from_millis(300);
-
-/// Why there is no count of requests by a cluster that is used again.
-const SERVED_BEFORE: &str = "the broker logs include requests from earlier runs; run without --reuse to count requests";
-
-/// Folder of the brokers' logs, in the run's folder.
-const LOGS: &str = "logs";
 
 /// What to run, and how.
 #[derive(Debug)]
@@ -98,7 +94,8 @@ pub struct Ended {
 /// The environment or the plan does not allow it, or results could not be written. What was measured until then is in the folder.
 pub async fn run(request: &Request, screen: &Screen, clock: &Clock, stop: &Stop) -> Result<Ended, RunError> {
     let source = request.lent.clone().map_or(Source::Runtime(runtime::DEFAULT), |cluster| Source::Lent(cluster));
-    run_on(source, request, screen, clock, stop).await
+    existing::check(None, &request.plan)?;
+    run_on(source, RunId::fresh(clock), request, screen, clock, stop).await
 }
 
 /// Where a run gets its cluster.
@@ -118,7 +115,14 @@ pub(crate) fn results_folder(out: Option<&std::path::Path>, name: &str, clock: &
 }
 
 /// [`run`] on any runtime: `source` takes the place of [`Request::lent`].
-pub(super) async fn run_on(source: Source<'_>, request: &Request, screen: &Screen, clock: &Clock, stop: &Stop) -> Result<Ended, RunError> {
+pub(super) async fn run_on(
+    source: Source<'_>,
+    id: RunId,
+    request: &Request,
+    screen: &Screen,
+    clock: &Clock,
+    stop: &Stop,
+) -> Result<Ended, RunError> {
     permission::check(&request.plan)?;
     let mut warnings = request.warnings.clone();
     let workloads = started::workloads(&request.plan, &mut warnings)?;
@@ -140,8 +144,8 @@ pub(super) async fn run_on(source: Source<'_>, request: &Request, screen: &Scree
     }
     let folder = results_folder(request.out.as_deref(), &request.plan.name, clock)?;
     stop.catch_panics();
-    let id = RunId::fresh(clock);
-    let run = Run { source, request, screen, clock, stop, workloads, warnings, metrics, folder, id, is_healed: AtomicBool::new(true) };
+    let (is_existing, is_healed) = (Scenario::of(&request.plan).existing.is_some(), AtomicBool::new(true));
+    let run = Run { source, request, screen, clock, stop, workloads, warnings, metrics, folder, id, is_existing, is_healed };
     tracing::info!(run = %run.id, folder = %run.folder.path().display(), "run started");
     let outcome = run.carry_out().await;
     if outcome.is_err() {
@@ -181,6 +185,8 @@ struct Run<'a> {
     metrics: Option<Endpoint>,
     folder: RunFolder,
     id: RunId,
+    /// Whether chaos did not start the cluster, in this run or another.
+    is_existing: bool,
     is_healed: AtomicBool,
 }
 
@@ -196,8 +202,10 @@ impl Run<'_> {
         let measured = measured.unwrap_or_else(|_| Err(RunError::Panicked("the run's main task panicked".to_owned())));
         let is_panic = matches!(self.stop.cause(), Some(StopCause::Panic(_)));
         let is_failure = is_panic || measured.as_ref().map_or(true, Taken::is_failure);
-        if (is_failure || self.request.request_log) && !self.stop.is_hurried() {
-            self.save_logs(&*cluster).await;
+        if (is_failure || self.request.request_log) && !self.stop.is_hurried() && !self.is_existing {
+            Logs { request: self.request, screen: self.screen, clock: self.clock, stop: self.stop, folder: &self.folder }
+                .save(&*cluster)
+                .await;
         }
         if matches!(self.source, Source::Lent(_)) {
             return self.ended(measured, None);
@@ -205,7 +213,7 @@ impl Run<'_> {
         if let Some(id) = cluster.kept_as() {
             self.screen.note(Tone::Plain, &format!("the cluster stays up; remove it with: chaos cluster down {id}"));
         } else {
-            self.screen.stage("removing the cluster");
+            self.screen.stage(if self.is_existing { "restoring the cluster" } else { "removing the cluster" });
         }
         let down = cluster.teardown().await.err();
         self.ended(measured, down)
@@ -257,7 +265,8 @@ impl Run<'_> {
             }
             self.screen.note(Tone::Warning, "no kept cluster matches this plan; starting a new one");
         }
-        self.screen.stage(&format!("starting {} nodes of Kafka {}", spec.layout.nodes().len(), spec.kafka));
+        let starting = format!("starting {} nodes of Kafka {}", spec.layout.nodes().len(), spec.kafka);
+        self.screen.stage(if self.is_existing { "checking the cluster" } else { &starting });
         Ok(runtime.start(spec, &self.id, &options).await?)
     }
 
@@ -268,7 +277,7 @@ impl Run<'_> {
         };
         let load_start = self.clock.now() + LOAD_LEAD;
         let plan = &self.request.plan;
-        let phases = Phases::start(plan.phases, !plan.steps.is_empty(), load_start);
+        let phases = Phases::start(plan.phases, !plan.steps.is_empty() || Scenario::of(plan).watch.is_some(), load_start);
         let (facts, intake) = self.open(phases.steady_at(), Some(&**cluster), &warnings)?;
         let ledger = Arc::new(Ledger::new(if plan.audit.is_on { RECORDS_MAX } else { 0 }));
         let loaded = self.load(cluster, load_start, phases, &ledger, facts.clone()).await;
@@ -293,7 +302,12 @@ impl Run<'_> {
             topics::delete_left_over(&admin, cluster.nodes(), plan).await?;
         }
         topics::create(&admin, cluster.nodes(), &plan.topics).await?;
-        let unknown = broker_config::warnings(&admin, cluster.nodes(), &plan.cluster, &self.warnings).await;
+        let mut unknown = Vec::new();
+        if self.is_existing {
+            self.screen.note(Tone::Plain, &format!("the run's topics and groups begin with {}", Scenario::of(plan).prefix()));
+        } else {
+            unknown = broker_config::warnings(&admin, cluster.nodes(), &plan.cluster, &self.warnings).await;
+        }
         unknown.iter().for_each(|warning| self.screen.note(Tone::Warning, warning));
         self.screen.stage("preparing clients");
         if let Some(relay) = cluster.relay() {
@@ -339,12 +353,16 @@ impl Run<'_> {
             Arc::clone(&guards),
             Arc::new(NudgingSteps::new(Arc::clone(&step_facts), &prober)),
         );
-        let mut members = Control::default();
+        let scenario = Scenario::of(plan);
+        let mut members = Control { prefix: scenario.prefix(), ..Control::default() };
         self.workloads.iter().for_each(|workload| workload.register(&mut members));
         let runner = runner.with_members(members);
         let steps = async {
-            // What failed is in the facts, and with them in the verdict.
-            let _summary = runner.with_ledger(Arc::clone(ledger)).run_timed(&Scenario::of(plan).steps, steps_at).await;
+            match scenario.watch {
+                Some(watch) => self.watch(watch).await,
+                // What failed is in the facts, and with them in the verdict.
+                None => _ = runner.with_ledger(Arc::clone(ledger)).run_timed(&scenario.steps, steps_at).await,
+            }
         };
         let led = BrokerProbe::new(scope::watched(plan).0, brokers::WITHIN, &security, self.clock.clone(), prober.traffic());
         let looking = brokers::watch(Arc::clone(cluster) as _, led, self.clock.clone(), facts.clone());
@@ -363,12 +381,22 @@ impl Run<'_> {
             facts.emit(self.clock.now(), Fact::RelayRefused { connections });
         }
         // After a stop a lent cluster serves no other run.
-        let stays = cluster.kept_as().is_some() || (matches!(self.source, Source::Lent(_)) && self.stop.cause().is_none());
+        let stays = cluster.outlives_run() || (matches!(self.source, Source::Lent(_)) && self.stop.cause().is_none());
         for (undo, failure) in guards.undo_all(cluster.as_ref(), self.clock, stays).await {
             self.is_healed.store(false, Ordering::Relaxed);
             self.screen.note(Tone::Warning, &format!("{undo:?} failed: {failure}"));
         }
         outcome
+    }
+
+    /// Waits for the end of a watch. `Supervisor` detects what happens meanwhile.
+    async fn watch(&self, WatchSpec { lasts }: WatchSpec) {
+        self.screen.note(Tone::Plain, "watching; start the maintenance now, and press Ctrl-C to finish");
+        self.screen.phase("watching", lasts);
+        match lasts {
+            Some(lasts) => _ = tokio::time::timeout(lasts, self.stop.next_signal()).await,
+            None => self.stop.next_signal().await,
+        }
     }
 
     /// Reads the topics back, unless the run is to end.
@@ -393,7 +421,8 @@ impl Run<'_> {
     fn open(&self, steady: Moment, cluster: Option<&dyn Deployment>, warnings: &[String]) -> Result<(FactSink, Intake), RunError> {
         let (facts, source) = sink::channel(steady, 0, sink::CAPACITY);
         let page = self.metrics.as_ref().map(Endpoint::page);
-        let intake = Intake::start(self.folder.clone(), source, self.screen.clone(), self.stop.clone(), page)?;
+        let supervisor = Supervisor::new(Scenario::of(&self.request.plan), self.clock.clone());
+        let intake = Intake::start(self.folder.clone(), source, self.screen.clone(), self.stop.clone(), page, supervisor)?;
         let now = self.clock.now();
         let run = started::fact(&self.request.plan, &self.workloads, &self.id, cluster, warnings, self.clock.wall_time_of(steady));
         facts.emit(now, Fact::RunStarted(Box::new(run)));
@@ -424,53 +453,5 @@ impl Run<'_> {
             () = self.stop.requested() => None,
             outcome = work => Some(outcome),
         }
-    }
-
-    async fn save_logs(&self, cluster: &dyn Deployment) {
-        let folder = self.folder.file(LOGS);
-        self.screen.stage("saving broker logs");
-        let enough = async {
-            // Without a stop before, the first request already means that nobody waits for logs.
-            if self.stop.cause().is_some() { self.stop.hurried().await } else { self.stop.requested().await }
-        };
-        let collect = async {
-            if !self.request.request_log {
-                return cluster.collect_logs(&folder).await;
-            }
-            let (saved, is_complete) = requests::collect(cluster, &self.request.plan.cluster, &folder, self.clock).await?;
-            if !is_complete {
-                self.screen.note(Tone::Warning, &format!("a broker's log is behind; {REQUESTS} may lack the last requests"));
-            }
-            Ok(saved)
-        };
-        tokio::select! {
-            () = enough => {}
-            saved = collect => match saved {
-                Ok(SavedLogs { logs, failed }) => {
-                    failed.iter().for_each(|error| self.screen.note(Tone::Warning, &format!("a node's log could not be saved: {error}")));
-                    if !logs.is_empty() {
-                        self.screen.note(Tone::Plain, &format!("broker logs are in {}", folder.display()));
-                    }
-                    self.count_requests(cluster, failed.is_empty().then_some(&logs));
-                }
-                Err(error) => self.screen.note(Tone::Warning, &format!("broker logs could not be saved: {error}")),
-            },
-        }
-    }
-
-    /// What the brokers' own logs count, if they were to log requests. `None`: not all of them are there.
-    fn count_requests(&self, cluster: &dyn Deployment, logs: Option<&Vec<SavedLog>>) {
-        if !self.request.request_log {
-            return;
-        }
-        let written = logs.map(|logs| requests::write(&self.folder.file(REQUESTS), logs)).transpose();
-        let remark = match written {
-            Ok(Some(true)) => return,
-            Ok(None) => "a node's log is missing".to_owned(),
-            Ok(Some(false)) if cluster.is_attached() => SERVED_BEFORE.to_owned(),
-            Ok(Some(false)) => "a node's log has lost its beginning or contains no requests, so they cannot be counted".to_owned(),
-            Err(error) => error.to_string(),
-        };
-        self.screen.note(Tone::Warning, &format!("{REQUESTS} was not written: {remark}"));
     }
 }

@@ -14,6 +14,7 @@ use super::RunError;
 use super::metrics::Page;
 use super::narrate::Narrator;
 use super::stop::{Stop, StopCause};
+use super::supervisor::Supervisor;
 use crate::analyze::Analysis;
 use crate::analyze::findings::{Findings, Verdict};
 use crate::analyze::live::Live;
@@ -29,6 +30,7 @@ use crate::report::results::Results;
 use crate::report::summary::{Summary, View};
 use crate::report::text::Place;
 use crate::ui::Screen;
+use crate::ui::colour::Tone;
 
 /// How often the screen is drawn.
 const DRAW_EVERY: Duration = Duration::from_millis(250);
@@ -92,12 +94,20 @@ impl Intake {
     ///
     /// # Errors
     /// The files or the thread cannot be made.
-    pub(super) fn start(folder: RunFolder, source: FactSource, screen: Screen, stop: Stop, page: Option<Page>) -> Result<Self, RunError> {
+    pub(super) fn start(
+        folder: RunFolder,
+        source: FactSource,
+        screen: Screen,
+        stop: Stop,
+        page: Option<Page>,
+        supervisor: Supervisor,
+    ) -> Result<Self, RunError> {
         let results = Results::create(folder)?;
         let ended = CancellationToken::new();
         let (tx, outcome) = oneshot::channel();
         let metrics = page.map(|page| (page, Meters::default(), GroupPage::default()));
-        let reader = Reader { results, source, screen, stop, narrator: Narrator::default(), live: Live::default(), metrics, failure: None };
+        let (narrator, live) = Default::default();
+        let reader = Reader { results, source, screen, stop, narrator, live, supervisor, metrics, failure: None };
         // Timers and the stream are all that this runtime has to serve.
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().map_err(RunError::Thread)?;
         let until = ended.clone();
@@ -131,6 +141,7 @@ struct Reader {
     stop: Stop,
     narrator: Narrator,
     live: Live,
+    supervisor: Supervisor,
     /// Where figures for Prometheus go; `None`: nobody wants them.
     metrics: Option<(Page, Meters, GroupPage)>,
     /// The first file error. Facts are still read then, so that nobody's stream fills up, but nothing is written.
@@ -152,6 +163,7 @@ impl Reader {
                     if draws % DRAWS_PER_FLUSH == 0 {
                         self.attempt(Results::tick);
                         self.set_page();
+                        self.abort_if_due();
                     }
                 }
                 fact = self.source.next() => match fact {
@@ -182,6 +194,14 @@ impl Reader {
         let recovery = recovered.and_then(|recovered| self.narrator.recovered(fact.time_us, &recovered));
         for (tone, line) in line.into_iter().chain(recovery) {
             self.screen.note(tone, &line);
+        }
+        self.supervisor.fold(fact).iter().for_each(|detected| self.take(detected));
+    }
+
+    fn abort_if_due(&mut self) {
+        if let Some(reason) = self.supervisor.abort_reason(self.results.analysis(), &self.live).filter(|_| self.stop.cause().is_none()) {
+            self.screen.note(Tone::Bad, &reason);
+            self.stop.request(StopCause::Results(reason));
         }
     }
 

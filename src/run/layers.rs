@@ -5,9 +5,10 @@ use std::sync::Arc;
 use super::RunError;
 use super::steps::StepFacts;
 use crate::clock::Clock;
-use crate::cluster::{Access, Cluster, Node};
+use crate::cluster::runtime::Deployment;
+use crate::cluster::{Access, Node};
 use crate::fault::{StepEvent, StepSink, What};
-use crate::ids::{HostPort, TopicName};
+use crate::ids::{BrokerId, HostPort, TopicName};
 use crate::probe::{ProbeConfig, ProbedNode, Prober, StepNudge};
 use crate::record::sink::FactSink;
 
@@ -15,14 +16,20 @@ use crate::record::sink::FactSink;
 ///
 /// # Errors
 /// The system gives no thread.
-pub(super) fn look(cluster: &dyn Cluster, topics: Vec<TopicName>, clock: &Clock, facts: FactSink) -> Result<Prober, RunError> {
+pub(super) fn look(cluster: &dyn Deployment, topics: Vec<TopicName>, clock: &Clock, facts: FactSink) -> Result<Prober, RunError> {
     let probed = |node: &Node| ProbedNode {
         id: node.id,
         client_listener: node.client_listener.clone(),
         controller_listener: node.controller_listener.map(HostPort::from),
     };
     let Access { clients, controllers, .. } = cluster.access();
-    let config = ProbeConfig { nodes: cluster.nodes().iter().map(probed).collect(), topics, clients, controllers, facts };
+    let unknown = |(listener, number): (&HostPort, i32)| ProbedNode {
+        id: BrokerId(-number),
+        client_listener: None,
+        controller_listener: Some(listener.clone()),
+    };
+    let nodes = cluster.nodes().iter().map(probed).chain(cluster.other_controllers().iter().zip(1..).map(unknown)).collect();
+    let config = ProbeConfig { nodes, topics, clients, controllers, facts };
     Prober::start(config, clock).map_err(RunError::Thread)
 }
 

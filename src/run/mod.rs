@@ -8,6 +8,7 @@
 //!            |-> brokers -> cluster, probe             once a second
 //!            |-> intake (a thread): files, analysis, screen (narrate)
 //!            \-> metrics (a thread): the page that intake sets, to whoever asks
+//! cli -> existing -> conductor                          with a prefix, on a cluster that is there already
 //! cli -> compare -> conductor, once per run             one plan with other values, run by run
 //! ```
 //!
@@ -20,9 +21,11 @@ mod capabilities;
 pub mod compare;
 mod conductor;
 mod error;
+mod existing;
 mod intake;
 mod layers;
 mod load;
+mod logs;
 mod machine;
 mod metrics;
 mod narrate;
@@ -33,11 +36,13 @@ mod scope;
 mod started;
 mod steps;
 mod stop;
+mod supervisor;
 mod topics;
 
 pub(crate) use conductor::results_folder;
 pub use conductor::{Ended, Request, run};
 pub use error::RunError;
+pub(crate) use existing::{Existing, check as check_cluster, run_at};
 pub use intake::Taken;
 pub(crate) use permission::{allow_exec, check as check_permission};
 pub use started::remarks;

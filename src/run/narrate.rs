@@ -8,6 +8,7 @@ use crate::analyze::live::Recovered;
 use crate::ids::{BrokerId, StepNumber};
 use crate::record::fact::{Fact, Stamped, StepOutcome};
 use crate::record::groups::GroupEvent;
+use crate::step::Detected;
 use crate::ui::colour::Tone;
 
 /// A group that has recovered from a step may stall again and again as the cluster settles; only such stalls are told then.
@@ -35,6 +36,12 @@ impl Narrator {
         let time_us = stamped.time_us;
         match &stamped.fact {
             Fact::StepRequested { step, action, target, nodes, was_controller, .. } => {
+                if let Some(kind) = Detected::named(action) {
+                    let what =
+                        if kind == Detected::LeaderMove { "the leader move".to_owned() } else { format!("broker {target} went {action}") };
+                    self.steps.insert(*step, KnownStep { what, requested_us: time_us, acknowledged_us: None });
+                    return Some((Tone::Step, at(time_us, &kind.describe(target))));
+                }
                 let what = format!("{action} {}", subject(target, nodes));
                 let what = what.trim_end().to_owned();
                 let role = if *was_controller == Some(true) { " (active controller)" } else { "" };

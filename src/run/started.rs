@@ -7,8 +7,10 @@ use super::{RunError, machine, scope};
 use crate::cluster::RunId;
 use crate::cluster::runtime::Deployment;
 use crate::engine::workload::{self, Workload};
+use crate::plan::Scenario;
 use crate::plan::model::Plan;
 use crate::record::fact::RunStarted;
+use crate::record::run::EXISTING_CLUSTER;
 
 /// The plan's workloads, checked. Appends the plan's [`remarks`] to `warnings`.
 pub(super) fn workloads<'a>(plan: &'a Plan, warnings: &mut Vec<String>) -> Result<Vec<Box<dyn Workload + 'a>>, RunError> {
@@ -62,8 +64,9 @@ pub(super) fn fact(
 }
 
 fn versions(plan: &Plan, cluster: Option<&dyn Deployment>) -> BTreeMap<String, String> {
-    let mut versions =
-        BTreeMap::from([("chaos".to_owned(), env!("CARGO_PKG_VERSION").to_owned()), ("kafka".to_owned(), plan.cluster.kafka.clone())]);
+    let (key, value) =
+        Scenario::of(plan).existing.map_or_else(|| ("kafka", plan.cluster.kafka.clone()), |of| (EXISTING_CLUSTER, of.cluster_id));
+    let mut versions = BTreeMap::from([("chaos".to_owned(), env!("CARGO_PKG_VERSION").to_owned()), (key.to_owned(), value)]);
     versions.extend(cluster.into_iter().flat_map(Deployment::versions));
     versions.extend(machine::kernel().map(|kernel| ("kernel".to_owned(), kernel)));
     versions

@@ -5,9 +5,10 @@
 use std::fmt;
 use std::io;
 use std::panic::PanicHookInfo;
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 use tokio::signal::unix::{SignalKind, signal};
+use tokio::sync::oneshot;
 use tokio_util::sync::CancellationToken;
 
 /// Why a run ends before its time.
@@ -17,7 +18,7 @@ pub enum StopCause {
     Signal(&'static str),
     /// A task panicked; where, and what it said.
     Panic(String),
-    /// The results cannot be written; why.
+    /// The results cannot be written, or they meet an `[[abort-if]]`; why.
     Results(String),
 }
 
@@ -54,6 +55,8 @@ struct Shared {
     catches: OnceLock<()>,
     stop: CancellationToken,
     hurry: CancellationToken,
+    /// Takes the next signal, instead of the run being stopped.
+    waiter: Mutex<Option<oneshot::Sender<()>>>,
 }
 
 impl Stop {
@@ -89,6 +92,20 @@ impl Stop {
         self.0.hurry.is_cancelled()
     }
 
+    /// Returns with the next signal, which then does not stop the run. Dropping the future ends that.
+    pub(super) async fn next_signal(&self) {
+        let (waiter, signalled) = oneshot::channel();
+        *self.0.waiter.lock().unwrap_or_else(PoisonError::into_inner) = Some(waiter);
+        let _ = signalled.await;
+    }
+
+    fn signal(&self, name: &'static str) {
+        let waiter = self.0.waiter.lock().unwrap_or_else(PoisonError::into_inner).take();
+        if waiter.is_none_or(|waiter| waiter.send(()).is_err()) {
+            self.request(StopCause::Signal(name));
+        }
+    }
+
     /// Passes SIGINT, SIGTERM and SIGHUP on as requests, until the process ends.
     ///
     /// # Errors
@@ -100,7 +117,7 @@ impl Stop {
             let stop = self.clone();
             tokio::spawn(async move {
                 while signals.recv().await.is_some() {
-                    stop.request(StopCause::Signal(name));
+                    stop.signal(name);
                 }
             });
         }
@@ -152,6 +169,16 @@ mod tests {
         assert!(!stop.is_hurried());
         stop.request(StopCause::Signal("SIGTERM"));
         stop.hurried().await;
+        assert_eq!(stop.cause(), Some(&StopCause::Signal("SIGINT")));
+    }
+
+    #[tokio::test]
+    async fn a_signal_that_is_waited_for_does_not_stop_the_run_but_the_next_does() {
+        let stop = Stop::default();
+        tokio::join!(biased; stop.next_signal(), async { stop.signal("SIGINT") });
+        assert_eq!(stop.cause(), None);
+        assert_eq!(futures_util::FutureExt::now_or_never(stop.next_signal()), None);
+        stop.signal("SIGINT");
         assert_eq!(stop.cause(), Some(&StopCause::Signal("SIGINT")));
     }
 

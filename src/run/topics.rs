@@ -33,8 +33,8 @@ pub(super) async fn create(admin: &Admin, nodes: &[Node], topics: &[TopicSpec]) 
     }
     let new: Vec<NewTopic> = topics.iter().map(new_topic).collect();
     admin.create_topics(&new).await.map_err(RunError::Topics)?;
-    let listeners = listeners(nodes);
-    until_none(async || match in_views(admin, &listeners, |view| missing(topics, view)).await {
+    let (listeners, names) = (listeners(nodes), Vec::from_iter(topics.iter().map(|topic| topic.name.clone())));
+    until_none(async || match in_views(admin, &listeners, &names, |view| missing(topics, view)).await {
         None => unserved(admin, &listeners, topics).await,
         missing => missing,
     })
@@ -78,7 +78,7 @@ async fn delete(admin: &Admin, nodes: &[Node], names: &[TopicName]) -> Result<()
         Some(format!("{left} still exists"))
     };
     let listeners = listeners(nodes);
-    until_none(async || in_views(admin, &listeners, left).await).await
+    until_none(async || in_views(admin, &listeners, names, left).await).await
 }
 
 fn created_by(steps: &[Timed]) -> Vec<TopicName> {
@@ -110,8 +110,13 @@ async fn until_none(problem: impl AsyncFn() -> Option<String>) -> Result<(), Run
 }
 
 /// Asks every broker for its view, each apart; the first problem.
-async fn in_views(admin: &Admin, listeners: &[(BrokerId, &HostPort)], problem: impl Fn(&ClusterView) -> Option<String>) -> Option<String> {
-    let answers = join_all(listeners.iter().map(|(_, listener)| admin.metadata_of(listener, None))).await;
+async fn in_views(
+    admin: &Admin,
+    listeners: &[(BrokerId, &HostPort)],
+    names: &[TopicName],
+    problem: impl Fn(&ClusterView) -> Option<String>,
+) -> Option<String> {
+    let answers = join_all(listeners.iter().map(|(_, listener)| admin.metadata_of(listener, Some(names)))).await;
     listeners.iter().zip(answers).find_map(|((broker, _), answer)| match answer {
         Ok(view) => problem(&view).map(|what| format!("broker {broker}: {what}")),
         Err(error) => Some(format!("broker {broker}: {error}")),

@@ -32,7 +32,8 @@ impl Effect {
             Some(StepKind::Limit) if target.trim_end_matches(')').split(", ").all(|limit| limit.ends_with(" none")) => {
                 Self::Repair(NodeEffect::Unchanged)
             }
-            kind => kind.map_or(Self::AdminChange, StepKind::effect),
+            Some(kind) => kind.effect(),
+            None => super::Detected::named(action).map_or(Self::AdminChange, super::Detected::effect),
         }
     }
 

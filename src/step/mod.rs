@@ -9,6 +9,7 @@ mod config;
 mod create_topic;
 mod delete_records;
 mod delete_topic;
+mod detected;
 mod elect_leaders;
 mod kind;
 mod limit;
@@ -33,6 +34,7 @@ mod wait;
 
 pub(crate) use crate::cluster::runtime::Capability;
 pub(crate) use create_topic::new_topic;
+pub(crate) use detected::Detected;
 pub(crate) use kind::{Effect, NodeEffect};
 pub(crate) use operation::{Call, Operation, Part, Timed, Work, flatten, joining};
 pub(crate) use public::from_public;

@@ -13,6 +13,9 @@ pub(super) const NODE: Key = key("node", NODE_ID, Optional, "node = 4", "Node ID
 /// One of both.
 pub(super) const ONE_TARGET: &[OneOf] = &[OneOf { keys: &["broker", "node"], required: true }];
 
+/// Confirms a fault on a node whose process cannot be observed.
+pub(super) const SILENT: &str = "its listener does not respond";
+
 /// An action on a node: whom, whether it can do anything, and whether the quorum survives it.
 pub(super) fn read(arguments: &Fields<'_>, change: Change, scene: &mut Scene<'_>) -> Option<Target> {
     let Some(target) = targets::read(arguments, scene) else {

@@ -41,7 +41,11 @@ pub(super) fn unpause(target: Target) -> Operation {
 async fn inject(step: Attempt, node: BrokerId) -> Confirmed {
     step.require(node, NodeEffect::Running).await?;
     step.fault(step.cluster().pause(node), Duration::ZERO, undo(node)).await?;
-    let look = async |state| if state == NodeState::Paused { Look::Seen("the container is paused".to_owned()) } else { node::still(state) };
+    let look = async |state| match state {
+        NodeState::Paused if step.cluster().observes_process(node) => Look::Seen("the container is paused".to_owned()),
+        NodeState::Paused => step.watch.is_silent(node, node::SILENT.to_owned()).await,
+        _ => node::still(state),
+    };
     step.confirm_state(node, look).await
 }
 

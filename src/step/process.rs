@@ -67,6 +67,7 @@ async fn inject(step: Attempt, (node, how): (BrokerId, Down)) -> Confirmed {
         Down::Stop { grace } => step.fault(step.cluster().stop(node, grace), grace, undo(node)).await?,
     }
     let look = async |state| match state {
+        NodeState::Exited { .. } if !step.cluster().observes_process(node) => step.watch.is_silent(node, node::SILENT.to_owned()).await,
         NodeState::Exited { code } => step.watch.is_silent(node, format!("exit code {code}")).await,
         NodeState::Absent => step.watch.is_silent(node, "the container no longer exists".to_owned()).await,
         _ => node::still(state),

@@ -53,6 +53,7 @@ const ALLOWED: [(&str, &[&str]); 22] = [
             "plan::Scenario",
             "plan::units",
             "kafka::wire::error",
+            "step::Detected",
             "step::Effect",
             "step::NodeEffect",
             "step::StepKind",

@@ -18,6 +18,7 @@ mod demo;
 mod every_step;
 #[path = "../it/documents/examples.rs"]
 mod examples;
+mod existing;
 mod full;
 mod groups;
 mod java;

@@ -15,6 +15,7 @@ use super::incident::model::{Cause, Incident};
 use super::layers::path::Explainer;
 use super::window::SECOND_US;
 use crate::digits::grouped;
+use crate::ids::TopicName;
 use crate::record::apps::{AppAudit, AppEvent, app_of_reader, owner_of};
 use crate::record::fact::{Fact, Phase, Stamped};
 use crate::record::files::millis;
@@ -165,6 +166,11 @@ impl Analysis {
             }));
             if !app.is_process() {
                 continue;
+            }
+            if let Some(prefix) = self.settings.existing.as_ref().map(|cluster| &cluster.prefix) {
+                warnings.extend(app.topics.iter().map(TopicName::as_str).filter(|topic| !topic.starts_with(prefix)).map(|topic| {
+                    format!("`{name}` used the topic {topic:?}, which is not the run's and was not restored; make it use CHAOS_PREFIX")
+                }));
             }
             let missing = app.unknown_topics.difference(&app.topics).filter(|_| !app.topics.is_empty());
             warnings.extend(missing.map(|topic| {

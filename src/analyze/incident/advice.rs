@@ -31,9 +31,13 @@ pub(super) struct Trial {
 impl Trial {
     pub(super) fn advice(self, settings: &Settings, change: &str, trade_off: &str) -> Advice {
         let Self { setting, value, changes } = self;
-        let command = settings.plan.as_ref().filter(|_| !changes.is_empty()).map(|plan| {
+        // A comparison can neither reconfigure an existing cluster nor repeat what was watched.
+        let is_fixed = settings.existing.is_some() && changes.iter().any(|change| change.starts_with("cluster."));
+        let can_compare = !changes.is_empty() && !is_fixed && !settings.written.contains_key("watch");
+        let command = settings.plan.as_ref().filter(|_| can_compare).map(|plan| {
             let (path, text) = (quoted(&plan.source.path), &plan.source.text);
-            let varied: Vec<String> = changes.iter().map(|change| quoted(change)).collect();
+            let unprefixed = |change: &String| settings.existing.iter().fold(change.clone(), |change, of| change.replace(&of.prefix, ""));
+            let varied: Vec<String> = changes.iter().map(|change| quoted(&unprefixed(change))).collect();
             format!("chaos compare {path}{} --vary {}{}", overrides(text, &changes), varied.join(" --along "), additions(settings, text))
         });
         Advice { setting: setting.to_owned(), value, change: change.to_owned(), trade_off: trade_off.to_owned(), command }
@@ -53,6 +57,8 @@ fn additions(settings: &Settings, text: &str) -> String {
     let added = |key, mark| tables(key).split_at(tables(key).len().saturating_sub(text.lines().filter(|line| *line == mark).count()));
     let ((planned, typed), (_, topics)) = (added("apps", COMMAND_MARK), added("topic", TOPIC_MARK));
     let mut words: Vec<&str> = topics.iter().filter_map(|topic| Some(["--topic", topic.get("name")?.as_str()?])).flatten().collect();
+    // The user adds the permissions for an existing cluster, so that no pasted command has them unread.
+    words.extend(settings.existing.iter().flat_map(|cluster| &cluster.options).map(String::as_str));
     words.extend((!planned.is_empty()).then_some("--allow-exec"));
     if let Some(command) = typed.last().and_then(|app| app.get("command")?.as_array()) {
         words.extend(std::iter::once("--").chain(command.iter().filter_map(toml::Value::as_str)));

@@ -3,8 +3,9 @@
 use crate::analyze::layers::Layers;
 use crate::analyze::window::{SECOND_US, StepWindow};
 use crate::ids::BrokerId;
+use crate::record::fact::RunStarted;
 use crate::record::step::{StepLedger, StepRecord};
-use crate::step::{Effect, NodeEffect, StepKind};
+use crate::step::{Detected, Effect, NodeEffect, StepKind};
 
 /// Node faults of one kind that follow each other within this time are one fault.
 const TOGETHER_US: i64 = SECOND_US;
@@ -35,9 +36,19 @@ impl Episode {
         self.first.effect() == Effect::Fault(NodeEffect::Unchanged)
     }
 
-    /// `kill broker 1`, `link 2 -> 1 black-hole`.
-    pub(super) fn name(&self, layers: &Layers) -> String {
+    /// `kill broker 1`, `link 2 -> 1 black-hole`, `broker 2 restart at 10:02:17 UTC`.
+    pub(super) fn name(&self, layers: &Layers, run: Option<&RunStarted>) -> String {
         let StepRecord { action, target, .. } = &self.first;
+        let nodes: Vec<String> = self.nodes.iter().map(ToString::to_string).collect();
+        let (plural, nodes) = (if nodes.len() > 1 { "s" } else { "" }, nodes.join(", "));
+        if let Some(kind) = Detected::named(action) {
+            let what = match kind {
+                Detected::LeaderMove => kind.describe(target),
+                Detected::Down if self.end_us.is_some() => format!("broker{plural} {nodes} restart"),
+                _ => format!("broker{plural} {nodes} {action}"),
+            };
+            return run.and_then(|run| run.time_of_day(self.start_us())).map_or_else(|| what.clone(), |time| format!("{what} at {time}"));
+        }
         if self.first.kind() == Some(StepKind::Protocol) {
             return format!("{action} {}", target.trim_start_matches("all clients: "));
         }
@@ -45,8 +56,7 @@ impl Episode {
             return format!("{action} {target}").trim_end().to_owned();
         }
         let role = if self.nodes.iter().all(|node| layers.is_controller_only(*node)) { "controller" } else { "broker" };
-        let nodes: Vec<String> = self.nodes.iter().map(ToString::to_string).collect();
-        format!("{action} {role}{} {}", if nodes.len() > 1 { "s" } else { "" }, nodes.join(", "))
+        format!("{action} {role}{plural} {nodes}")
     }
 
     /// Whether a step is a further part of the same fault or change.

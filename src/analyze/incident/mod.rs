@@ -144,7 +144,8 @@ impl Builder<'_> {
 
     fn of_episode(&self, at: usize, shares: &[Share]) -> Incident {
         let episode = &self.attribution.episodes[at];
-        let mut incident = harmless(episode.name(&self.analysis.layers), self.steps_of(at), episode.start_us(), episode.end_us);
+        let mut incident =
+            harmless(episode.name(&self.analysis.layers, self.analysis.run()), self.steps_of(at), episode.start_us(), episode.end_us);
         let until_us = episode.windows.iter().map(|at| self.attribution.windows[*at].until_us).max().unwrap_or(i64::MAX);
         self.measure(&mut incident, shares, episode.start_us(), until_us);
         let layers = self.layers.iter().find(|layers| layers.step == episode.first.step.0).filter(|_| shares.is_empty());

@@ -2,6 +2,8 @@
 //!
 //! Records are kept from the first step on; before it only the state counts. A record that a new controller has cut off is forgotten.
 
+mod inferred;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::index::{Index, NodeSet, Part, Room};

@@ -58,6 +58,8 @@ pub(super) fn ordinary_us(baseline_p99_us: i64, planned_us: Option<i64>) -> i64 
 /// All that was seen of the layers.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Layers {
+    /// Whether the brokers' responses stand in for a metadata log that is not read.
+    pub(super) infers_log: bool,
     index: index::Index,
     log: log::ControllerLog,
     quorum: quorum::Quorum,
@@ -101,6 +103,9 @@ impl Layers {
             Fact::ControllerCommitted { .. } | Fact::ControllerFollowed { .. } | Fact::NodeFetched { .. } => self.quorum.fold(stamped),
             Fact::BrokerShows { node, not_before_us, shows } => {
                 self.health.responded(*node, *not_before_us, stamped.time_us, shows, &mut self.index);
+                if self.infers_log {
+                    self.log.infer(*node, stamped.time_us, shows, &self.health, &mut self.index);
+                }
                 self.caches.fold(stamped, &mut self.index);
             }
             Fact::Servable { .. } => self.caches.fold(stamped, &mut self.index),

@@ -16,13 +16,14 @@ pub(super) use self::error::ArgumentsError;
 use self::kafka::Kafka;
 use self::told::{Files, Format, Shown, tell};
 use super::apps::AppArgs;
-use super::{Exit, Globals, Output};
+use super::existing::ExistingArgs;
+use super::{Exit, Globals, Output, UsageError};
 use crate::analyze::compare::model::CellRuns;
 use crate::clock::Clock;
-use crate::plan::vary::{self, Cell};
+use crate::plan::vary::{self, Cell, Change};
 use crate::plan::{self, PlanError, config_files};
-use crate::run::Stop;
 use crate::run::compare::{self, CellOfFolders, CompareError, Design, Manifest, Opened, Series, State};
+use crate::run::{Existing, Stop};
 use crate::ui::colour::Tone;
 use crate::ui::{Screen, Style};
 
@@ -38,7 +39,8 @@ Examples:
   chaos compare results/before results/after
 
 Ctrl-C stops the current run, removes the cluster and reports the finished runs; --resume continues.
-Exit codes: 0 compared, whatever the result; 2 invalid arguments; 3 environment error; 4 no usable run; 130 interrupted.")]
+Exit codes: 0 compared, whatever the result; 1 aborted; 2 invalid arguments; 3 environment error; 4 no usable run;
+130 interrupted.")]
 pub(super) struct Arguments {
     /// A plan (TOML) to run, a comparison directory to report, or run directories to compare
     #[arg(value_name = "PLAN|DIR", required_unless_present_any = ["resume", "cells"])]
@@ -82,6 +84,8 @@ pub(super) struct Arguments {
     quiet: bool,
     #[command(flatten)]
     apps: AppArgs,
+    #[command(flatten)]
+    cluster: ExistingArgs,
 }
 
 /// How often a cell is run if nobody says.
@@ -104,6 +108,9 @@ pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Resul
     if let Some((option, folder)) = arguments.apps.addition().zip(stored) {
         return Err(ArgumentsError::NeedsPlan { option, folder: folder.display().to_string() }.into());
     }
+    if let Some(folder) = stored.filter(|_| arguments.cluster.is_given() && arguments.resume.is_none()) {
+        return Err(ArgumentsError::NeedsPlan { option: "--bootstrap", folder: folder.display().to_string() }.into());
+    }
     if arguments.again && arguments.resume.is_none() {
         // Not clap's `requires`: what conflicts with `--resume` would lift it.
         return Err(ArgumentsError::NeedsResume { option: "--again" }.into());
@@ -120,11 +127,22 @@ pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Resul
 
 /// A plan with other values.
 async fn of_plan(path: &Path, arguments: &Arguments, globals: Globals) -> anyhow::Result<Exit> {
-    let loaded = arguments.apps.load(path)?;
+    let existing = arguments.cluster.connect(arguments.apps.allow_exec).await?;
+    let text = arguments.apps.text(path, existing.as_ref().map(|existing| existing.survey.brokers.len()))?;
+    let text = existing.iter().fold(text, |text, existing| existing.additions.apply(&text));
+    let loaded = plan::parse(&path.display().to_string(), &text).map_err(PlanError::from)?;
+    arguments.apps.permit_for(&loaded.plan);
     if !arguments.quiet {
         super::plan::print_notes(&loaded.warnings);
     }
     let (source, changes) = (loaded.plan.source, arguments.kafka.with(&arguments.changes.0)?);
+    let is_of_cluster = |change: &&Change| {
+        let (Change::Vary(text) | Change::Along(text)) = change;
+        text.split(['.', '=']).next().is_some_and(|table| ["cluster", "existing"].contains(&table.trim().trim_matches(['"', '\''])))
+    };
+    if let Some(change) = arguments.changes.0.iter().find(is_of_cluster).filter(|_| existing.is_some()) {
+        return Err(UsageError(format!("{change}: an existing cluster cannot be varied; omit --bootstrap, or use a `config` step")).into());
+    }
     // A variant may name another `config-file`. The stored plan must hold them all.
     let text = config_files::embed_for(path, &source.text, &vary::texts(&source.text, &changes)).map_err(PlanError::from)?;
     let base = plan::parse(&source.path, &text).map_err(PlanError::from)?.plan;
@@ -136,9 +154,10 @@ async fn of_plan(path: &Path, arguments: &Arguments, globals: Globals) -> anyhow
         return dry_run(&manifest, &cells, &begun.unwrap_or_default(), false);
     }
     cells.iter().try_for_each(|cell| crate::run::check_permission(&cell.checked.plan))?;
+    cells.iter().try_for_each(|cell| crate::run::check_cluster(existing.as_ref(), &cell.checked.plan))?;
     let clock = Clock::real();
     let opened = Opened::make(arguments.out.as_deref(), manifest, clock.wall_time_of(clock.now()))?;
-    carry_out(opened, &cells, &clock, arguments, globals).await
+    carry_out(opened, &cells, existing, &clock, arguments, globals).await
 }
 
 /// A comparison that was begun.
@@ -152,7 +171,8 @@ async fn resume(folder: &Path, arguments: &Arguments, globals: Globals) -> anyho
     let cells = opened.cells()?;
     arguments.apps.permit();
     cells.iter().try_for_each(|cell| crate::run::check_permission(&cell.checked.plan))?;
-    carry_out(opened, &cells, &Clock::real(), arguments, globals).await
+    let existing = arguments.cluster.connect(arguments.apps.allow_exec).await?;
+    carry_out(opened, &cells, existing, &Clock::real(), arguments, globals).await
 }
 
 fn dry_run(manifest: &Manifest, cells: &[Cell], states: &[State], again: bool) -> anyhow::Result<Exit> {
@@ -160,7 +180,14 @@ fn dry_run(manifest: &Manifest, cells: &[Cell], states: &[State], again: bool) -
     Ok(Exit::Success)
 }
 
-async fn carry_out(opened: Opened, cells: &[Cell], clock: &Clock, arguments: &Arguments, globals: Globals) -> anyhow::Result<Exit> {
+async fn carry_out(
+    opened: Opened,
+    cells: &[Cell],
+    existing: Option<Existing>,
+    clock: &Clock,
+    arguments: &Arguments,
+    globals: Globals,
+) -> anyhow::Result<Exit> {
     let stderr = std::io::stderr();
     let style = Style::suiting(arguments.quiet, stderr.is_terminal() && !globals.is_verbose());
     let screen = Screen::new(style, globals.colours_on(&stderr), clock.clone());
@@ -172,7 +199,7 @@ async fn carry_out(opened: Opened, cells: &[Cell], clock: &Clock, arguments: &Ar
     }
     let Opened { path, manifest, .. } = &opened;
     let series = Series { folder: path, manifest, cells, again: arguments.again, screen: &screen, clock, stop: &stop };
-    let carried = series.carry_out().await;
+    let carried = series.carry_out_at(existing.as_ref()).await;
     if let Err(error) = carried {
         // Whether anything is left the error says.
         let _ = opened.remove_if_empty();
@@ -197,7 +224,8 @@ async fn carry_out(opened: Opened, cells: &[Cell], clock: &Clock, arguments: &Ar
     let text = format!("stopped after {} of {all} runs{next}", loaded.finished);
     // The exit code says it to those who do not read.
     let _ = writeln!(std::io::stderr(), "{}", globals.painter_for(&stderr).paint(Tone::Warning, &text));
-    Ok(Exit::Interrupted)
+    // Without a signal, an `[[abort-if]]` has stopped it.
+    Ok(if stop.cause().is_some_and(|cause| cause.signal().is_some()) { Exit::Interrupted } else { Exit::Failed })
 }
 
 /// Says where the comparison is, and what of it is there.

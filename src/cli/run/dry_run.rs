@@ -10,6 +10,7 @@ use serde_json::{Value, json};
 use crate::cli::Exit;
 use crate::cluster::ports_wanted;
 use crate::digits::{bytes, grouped};
+use crate::plan::describe::join;
 use crate::plan::forecast::{Forecast, GroupForecast, RequesterForecast};
 use crate::plan::model::{Action, EngineKind, NetworkMode, Plan, Step};
 use crate::plan::timeline::{Estimate, Timeline};
@@ -38,11 +39,17 @@ pub(super) fn run(plan: &Plan, warnings: &[String], json: bool, out: &mut dyn Wr
 fn text(plan: &Plan, warnings: &[String], style: Style) -> String {
     let forecast = Forecast::of(plan);
     let mut lines = vec![style.heading(&format!("{}: dry run; nothing is started or written", plan.name))];
-    lines.push(format!("{}, seed {}, Kafka {}: {}", plan.source.path, plan.seed, plan.cluster.kafka, plan.cluster.layout));
-    lines.extend(wrapped(&needs(plan, &forecast), WIDTH));
+    let scenario = Scenario::of(plan);
+    if scenario.needs_existing_cluster() {
+        let cluster = scenario.existing.as_ref().map(|of| format!(" {} with brokers {}", of.cluster_id, join(&of.brokers)));
+        lines.push(format!("{}, seed {}, on an existing cluster{}", plan.source.path, plan.seed, cluster.unwrap_or_default()));
+    } else {
+        lines.push(format!("{}, seed {}, Kafka {}: {}", plan.source.path, plan.seed, plan.cluster.kafka, plan.cluster.layout));
+        lines.extend(wrapped(&needs(plan, &forecast), WIDTH));
+    }
+    part(&mut lines, "Nodes", show_groups::node_text(&scenario.node_map).iter().map(|line| format!("  {line}")).collect(), style);
     part(&mut lines, "Timeline from the start of the load", time_line(plan).lines(style), style);
     part(&mut lines, "Load", load(&forecast).lines(style), style);
-    let scenario = Scenario::of(plan);
     let groups = scenario.groups.iter().flat_map(show_groups::text).map(|line| format!("  {line}")).collect();
     part(&mut lines, "Consumer groups", groups, style);
     let apps = scenario.apps.iter().flat_map(show_groups::app_text).map(|line| format!("  {line}")).collect();
@@ -50,6 +57,7 @@ fn text(plan: &Plan, warnings: &[String], style: Style) -> String {
     part(&mut lines, "Requesters", requesters(&forecast).lines(style), style);
     let expected = plan.expectations.iter().map(|expectation| format!("  {expectation}")).collect();
     part(&mut lines, "Expectations", expected, style);
+    part(&mut lines, "Aborts if", scenario.abort_if.iter().map(|condition| format!("  {condition}")).collect(), style);
     lines.push(String::new());
     lines.extend(wrapped(IN_PEACE, WIDTH));
     for warning in warnings {

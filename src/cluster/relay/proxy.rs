@@ -18,7 +18,7 @@ use super::listeners::Listeners;
 use super::sentinel::Sentinel;
 use super::{Relay, listen};
 use crate::clock::{Clock, Moment};
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, Node};
 use crate::ids::{BrokerId, HostPort};
 use crate::kafka::net::security::Security;
 use crate::kafka::proxy::{Fault, Injection, Observation, View};
@@ -66,6 +66,34 @@ impl ProxyConfig {
             links: cluster.relay().map(|relay: &Relay| relay.links.subscribe()),
             seed,
         }
+    }
+}
+
+#[derive(Debug)]
+struct Unobserved;
+
+impl Observer for Unobserved {
+    fn observe(&self, _: Moment, _: Source, _: Observation<'_>) {}
+}
+
+impl Relay {
+    /// Where and how to reach a broker under the link faults of a group. A broker that does not advertise the relay gets a proxy like the
+    /// group's own, which ends when it is dropped.
+    pub(crate) fn entrance(
+        cluster: &dyn Cluster,
+        node: &Node,
+        group: Option<&str>,
+        clock: &Clock,
+    ) -> io::Result<(HostPort, Security, Option<Proxy>)> {
+        let security = cluster.access().clients;
+        if let Some(listener) = &node.relay_listener {
+            return Ok((listener.clone(), security, None));
+        }
+        let mut config = ProxyConfig::of(cluster, group.unwrap_or_default(), 0);
+        config.bootstrap.retain(|(id, _)| *id == node.id);
+        let proxy = Proxy::start(config, Arc::new(Unobserved), clock)?;
+        let listener = proxy.bootstrap(None)?.pop().ok_or_else(|| io::Error::other("it is not a broker"))?;
+        Ok((listener, security.split().1, Some(proxy)))
     }
 }
 

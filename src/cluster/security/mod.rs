@@ -21,6 +21,9 @@ use crate::plan::model::{Login, PasswordSource, SecuritySpec};
 /// The name in the certificate that clients show.
 const CLIENT_NAME: &str = "chaos";
 
+/// Begins `AccessParts::authority` if host names are not verified. The released struct cannot gain a field, and PEM allows such a line.
+const ANY_HOST: &str = "# Host names are not verified.\n";
+
 /// How clients of this machine get in.
 #[derive(Clone, Debug, Default)]
 pub struct Access {
@@ -44,6 +47,14 @@ pub struct AccessParts {
 }
 
 impl Access {
+    /// To a cluster that has these client settings.
+    pub(super) fn of(security: &Security) -> Self {
+        let (stores, credentials) = (security.stores(), security.credentials().cloned());
+        let authority = stores.map(|stores| [if stores.verifies_host { "" } else { ANY_HOST }, &stores.authorities].concat());
+        let parts = AccessParts { authority, certificate: stores.and_then(|stores| stores.client.clone()), credentials };
+        Self { clients: security.clone(), controllers: security.clone(), parts: Some(parts) }
+    }
+
     /// For clients of the proxy, which adds TLS itself.
     pub(crate) fn behind_proxy(&self) -> Self {
         let parts = self.parts.clone().map(|parts| AccessParts { authority: None, certificate: None, ..parts });
@@ -52,11 +63,19 @@ impl Access {
 }
 
 impl AccessParts {
+    /// The trusted certificates, and whether host names are verified.
+    fn trust(&self) -> Option<(&str, bool)> {
+        self.authority.as_deref().map(|pem| pem.strip_prefix(ANY_HOST).map_or((pem, true), |pem| (pem, false)))
+    }
+
     /// The same access in librdkafka's property names.
     pub(crate) fn librdkafka_properties(&self) -> Vec<(&'static str, Secret)> {
         let mut properties =
             vec![("security.protocol", Secret::new(security::protocol(self.authority.is_some(), self.credentials.is_some())))];
-        properties.extend(self.authority.as_deref().map(|authority| ("ssl.ca.pem", Secret::new(authority))));
+        if let Some((authority, verifies_host)) = self.trust() {
+            properties.push(("ssl.ca.pem", Secret::new(authority)));
+            properties.extend((!verifies_host).then(|| ("ssl.endpoint.identification.algorithm", Secret::new("none"))));
+        }
         if let Some(ClientCertificate { chain, key }) = self.certificate.clone() {
             properties.extend([("ssl.certificate.pem", Secret::new(chain)), ("ssl.key.pem", key)]);
         }
@@ -72,9 +91,9 @@ impl AccessParts {
     pub fn java_properties(&self) -> Vec<(&'static str, Secret)> {
         let protocol = security::protocol(self.authority.is_some(), self.credentials.is_some());
         let mut properties = vec![("security.protocol", Secret::new(protocol))];
-        if let Some(authority) = &self.authority {
-            properties
-                .extend([("ssl.truststore.type", Secret::new("PEM")), ("ssl.truststore.certificates", Secret::new(authority.as_str()))]);
+        if let Some((authority, verifies_host)) = self.trust() {
+            properties.extend([("ssl.truststore.type", Secret::new("PEM")), ("ssl.truststore.certificates", Secret::new(authority))]);
+            properties.extend((!verifies_host).then(|| ("ssl.endpoint.identification.algorithm", Secret::new(""))));
         }
         if let Some(certificate) = &self.certificate {
             let chain = Secret::new(certificate.chain.as_str());

@@ -31,6 +31,9 @@ use crate::record::fact::{GroupInfo, RunStarted};
 /// The directory of the applications' output, in the run's directory.
 const OUTPUT: &str = "apps";
 
+/// The topics in `CHAOS_TOPICS`. Linux limits a variable to 128 KiB.
+const TOPICS_MAX: usize = 500;
+
 /// The part of the drain that is left after SIGKILL.
 const KILL_WITHIN: Duration = Duration::from_secs(2);
 
@@ -38,16 +41,20 @@ const KILL_WITHIN: Duration = Duration::from_secs(2);
 struct Apps {
     specs: Vec<AppSpec>,
     seed: u64,
+    prefix: String,
+    topics: Vec<String>,
     launched: OnceLock<Vec<Arc<App>>>,
     thread: Mutex<Option<Thread>>,
 }
 
 pub(super) fn workloads(plan: &Plan) -> Workloads<'_> {
-    let specs = Scenario::of(plan).apps;
+    let scenario = Scenario::of(plan);
+    let (prefix, specs) = (scenario.prefix(), scenario.apps);
     if specs.is_empty() {
         return Vec::new();
     }
-    vec![Ok(Box::new(Apps { specs, seed: plan.seed, launched: OnceLock::new(), thread: Mutex::default() }))]
+    let topics = plan.topics.iter().take(TOPICS_MAX).map(|topic| topic.name.to_string()).collect();
+    vec![Ok(Box::new(Apps { specs, seed: plan.seed, prefix, topics, launched: OnceLock::new(), thread: Mutex::default() }))]
 }
 
 fn failed(spec: &AppSpec, reason: String, is_plan_fault: bool) -> EngineError {
@@ -73,7 +80,8 @@ impl Apps {
         }
         let wire = Wire::start(cluster, &spec.name, Role::App, self.seed, clock)?;
         let login = cluster.access().parts.and_then(|parts| parts.credentials);
-        Ok(App::new(spec.clone(), wire, process::Place { run: run.to_string(), guests, login }, output, clock, &thread.runtime))
+        let place = process::Place { run: run.to_string(), prefix: self.prefix.clone(), topics: self.topics.join(","), guests, login };
+        Ok(App::new(spec.clone(), wire, place, output, clock, &thread.runtime))
     }
 }
 

@@ -35,6 +35,9 @@ const STATE_WITHIN: Duration = Duration::from_secs(5);
 #[derive(Debug)]
 pub(super) struct Place {
     pub(super) run: String,
+    pub(super) prefix: String,
+    /// The plan's topics, joined with commas.
+    pub(super) topics: String,
     /// For an application with an image.
     pub(super) guests: Option<GuestHost>,
     pub(super) login: Option<Credentials>,
@@ -76,8 +79,9 @@ pub(super) fn check_program(spec: &AppSpec) -> Result<(), String> {
 /// The variables of an instance, and its command, with the placeholders filled in.
 fn invocation(spec: &AppSpec, place: &Place, instance: u32, bootstrap: &[HostPort]) -> (Vec<(String, String)>, Vec<String>) {
     let (servers, instance) = (bootstrap.iter().map(ToString::to_string).collect::<Vec<_>>().join(","), instance.to_string());
-    let fill = |text: &String| text.replace("{bootstrap}", &servers).replace("{instance}", &instance);
+    let fill = |text: &String| text.replace("{bootstrap}", &servers).replace("{instance}", &instance).replace("{prefix}", &place.prefix);
     let mut own = vec![("KAFKA_BOOTSTRAP_SERVERS", servers.as_str()), ("CHAOS_INSTANCE", &instance), ("CHAOS_RUN_ID", &place.run)];
+    own.extend([("CHAOS_PREFIX", place.prefix.as_str()), ("CHAOS_TOPICS", &place.topics)]);
     if let Some(Credentials { mechanism, user, password }) = &place.login {
         own.extend([("KAFKA_SECURITY_PROTOCOL", protocol(false, true)), ("KAFKA_SASL_MECHANISM", mechanism.name())]);
         own.extend([("KAFKA_SASL_USERNAME", user.as_str()), ("KAFKA_SASL_PASSWORD", password.expose())]);
@@ -187,7 +191,7 @@ mod tests {
         let script = "sleep 600 & echo \"$1 $KAFKA_BOOTSTRAP_SERVERS $SERVERS\"; wait";
         let mut spec = spec(&["sh", "-c", script, "sh", "$(id);{instance}"]);
         spec.env.insert("SERVERS".to_owned(), "kafka://{bootstrap}".to_owned());
-        let place = Place { run: "run".to_owned(), guests: None, login: None };
+        let place = Place { run: "run".to_owned(), prefix: "p-".to_owned(), topics: "p-t".to_owned(), guests: None, login: None };
         let Process { mut output, mut handle } = Process::launch(&spec, &place, (3, 0), &[HostPort::new("127.0.0.1", 1)]).await.unwrap();
         assert_eq!(output.next().await, Some(GuestOutput::Out("$(id);3 127.0.0.1:1 kafka://127.0.0.1:1\n".into())));
         assert_eq!(handle.apply(Act::Pause).await.unwrap(), "the kernel reports that the process is paused");

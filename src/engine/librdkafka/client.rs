@@ -51,6 +51,7 @@ pub(super) struct MakeLibrdkafka {
     pub(super) block_max: Duration,
     pub(super) pollers: Pollers,
     pub(super) transaction: Option<TransactionSpec>,
+    pub(super) transactional_prefix: String,
 }
 
 impl std::fmt::Debug for MakeLibrdkafka {
@@ -95,7 +96,7 @@ impl MakeClient for MakeLibrdkafka {
         let mut settings = self.settings.clone();
         settings.set("client.id", client_id);
         if self.transaction.is_some() {
-            settings.set("transactional.id", client_id);
+            settings.set("transactional.id", [&self.transactional_prefix, client_id].concat());
         }
         let shared = Arc::new(Shared {
             transactions: self.transaction.map(Transactions::new),

@@ -14,16 +14,17 @@ mod transactions;
 use std::sync::OnceLock;
 
 use futures_util::FutureExt;
-use futures_util::future::{BoxFuture, ready};
+use futures_util::future::ready;
 use rdkafka::config::{ClientConfig, RDKafkaLogLevel};
 use rdkafka::producer::BaseProducer;
 
-use crate::cluster::AccessParts;
+use crate::cluster::{Access, AccessParts};
 use crate::engine::group::start_group;
 use crate::engine::librdkafka::client::MakeLibrdkafka;
 use crate::engine::librdkafka::poller::Pollers;
+use crate::engine::producers::TRANSACTIONAL_PREFIX;
 use crate::engine::workload::Starting;
-use crate::engine::{Engine, EngineContext, EngineError, GroupHandle, Stage, schedule};
+use crate::engine::{Engine, EngineContext, EngineError, GroupHandle, schedule};
 use crate::ids::HostPort;
 use crate::plan::model::{ProducerGroup, TransactionSpec};
 use crate::plan::producer_config::librdkafka::{ALWAYS, translate};
@@ -74,9 +75,8 @@ impl Engine for LibrdkafkaEngine {
 }
 
 impl Engine for Configured {
-    fn prepare<'a>(&'a self, _: &'a ProducerGroup, stage: &'a Stage) -> BoxFuture<'a, Result<(), EngineError>> {
-        self.access.get_or_init(|| stage.access.parts.clone());
-        ready(Ok(())).boxed()
+    fn set_access(&self, access: &Access) {
+        self.access.get_or_init(|| access.parts.clone());
     }
 
     /// Makes a client that connects nowhere: only librdkafka itself knows which of its settings go together.
@@ -95,6 +95,7 @@ impl Engine for Configured {
             let make = MakeLibrdkafka {
                 settings: self.settings(group, bootstrap),
                 transaction: self.transaction,
+                transactional_prefix: group.config.get(TRANSACTIONAL_PREFIX).cloned().unwrap_or_default(),
                 clock: context.clock.clone(),
                 block_max: client::block_max(group),
                 pollers,

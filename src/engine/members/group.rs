@@ -28,6 +28,8 @@ const ACTS_MAX: usize = 16;
 pub(super) struct Group {
     pub(super) spec: GroupSpec,
     pub(super) id: String,
+    /// Begins its transactional IDs.
+    pub(super) prefix: String,
     /// Whether a transactional client writes to its topics.
     pub(super) has_transactions: bool,
     pub(super) launcher: Launcher,
@@ -59,7 +61,10 @@ impl Group {
         consumer.extend(consumer_config::of_member(&self.spec, member));
         let mut producer = vec![("enable.idempotence", "true".to_owned())];
         if let Some(spec) = transaction {
-            producer.extend([("transactional.id", client.clone()), ("transaction.timeout.ms", spec.timeout.as_millis().to_string())]);
+            producer.extend([
+                ("transactional.id", format!("{}{client}", self.prefix)),
+                ("transaction.timeout.ms", spec.timeout.as_millis().to_string()),
+            ]);
         }
         Settings { group: name, topics, process, on_assign, commit, output, transaction, consumer, producer: with_connection(producer) }
     }

@@ -52,6 +52,7 @@ const FORM_WITHIN: Duration = Duration::from_secs(70);
 #[derive(Debug)]
 struct Groups<'a> {
     plan: &'a Plan,
+    prefix: String,
     specs: Vec<GroupSpec>,
     /// Topics that transactional clients write to.
     transactional: Vec<TopicName>,
@@ -64,7 +65,8 @@ struct Groups<'a> {
 }
 
 pub(super) fn workloads(plan: &Plan) -> Workloads<'_> {
-    let Scenario { groups: specs, transactions, outage_threshold, observed, .. } = Scenario::of(plan);
+    let scenario = Scenario::of(plan);
+    let (prefix, Scenario { groups: specs, transactions, outage_threshold, observed, .. }) = (scenario.prefix(), scenario);
     if specs.is_empty() {
         return Vec::new();
     }
@@ -72,7 +74,7 @@ pub(super) fn workloads(plan: &Plan) -> Workloads<'_> {
     let transactional = specs.iter().filter_map(|spec| spec.transaction.and(spec.output.as_ref())).chain(produced).cloned().collect();
     let pause_min = outage_threshold.map_or(PAUSE_MIN, |threshold| threshold.min(PAUSE_MIN));
     let (wires, formed, thread) = Default::default();
-    vec![Ok(Box::new(Groups { plan, specs, transactional, pause_min, observed, wires, formed, thread }))]
+    vec![Ok(Box::new(Groups { plan, prefix, specs, transactional, pause_min, observed, wires, formed, thread }))]
 }
 
 fn failed(spec: &GroupSpec, reason: String) -> EngineError {
@@ -163,10 +165,11 @@ impl Groups<'_> {
             let indexes = (0..topic.partitions.cast_signed()).map(PartitionIndex);
             partitions.extend(indexes.map(|partition| TopicPartition { topic: topic.name.clone(), partition }));
         }
-        let id = Witness::new(cluster, clock).establish(spec, &partitions).await;
+        let id = Witness::new(cluster, clock).establish(&format!("{}{}", self.prefix, spec.name), &partitions).await;
         let group = Arc::new(Group {
             id: id.map_err(|error| failed(spec, format!("cannot commit its initial offsets: {error}")))?,
             spec: spec.clone(),
+            prefix: self.prefix.clone(),
             has_transactions: spec.topics.iter().any(|topic| self.transactional.contains(topic)),
             launcher,
             connection,

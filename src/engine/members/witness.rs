@@ -14,7 +14,6 @@ use crate::clock::Clock;
 use crate::cluster::Cluster;
 use crate::ids::{BrokerId, HostPort, TopicName, TopicPartition};
 use crate::kafka::admin::{Admin, AdminError, ClusterView, End, InEpoch, KeyType};
-use crate::plan::model::GroupSpec;
 
 /// A new cluster must first create and load `__consumer_offsets`.
 const COORDINATOR_WITHIN: Duration = Duration::from_secs(60);
@@ -44,14 +43,14 @@ impl Witness {
     /// Chooses the group ID and commits offset 0, so that the group starts like one that has been running.
     ///
     /// On a reused cluster, members of an earlier run can remain until their sessions expire. The ID then gets a suffix.
-    pub(super) async fn establish(&self, spec: &GroupSpec, partitions: &[TopicPartition]) -> Result<String, AdminError> {
+    pub(super) async fn establish(&self, name: &str, partitions: &[TopicPartition]) -> Result<String, AdminError> {
         let (give_up_at, mut number) = (self.clock.now() + COORDINATOR_WITHIN, 1);
         loop {
-            let id = if number == 1 { spec.name.clone() } else { format!("{}+{number}", spec.name) };
+            let id = if number == 1 { name.to_owned() } else { format!("{name}+{number}") };
             match self.claim(&id, partitions).await {
                 Ok(true) => return Ok(id),
                 Ok(false) => number += 1,
-                Err(error) if self.clock.now() >= give_up_at => return Err(error),
+                Err(error) if error.is_authorization() || self.clock.now() >= give_up_at => return Err(error),
                 Err(_) => sleep(POLL_EVERY).await,
             }
         }

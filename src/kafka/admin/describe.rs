@@ -30,6 +30,18 @@ impl Admin {
         read_metadata(self.ask(broker, &metadata_request(topics)).await?).map_err(Failure::into_error)
     }
 
+    /// The operations that the ACLs allow on each topic, which need not exist, as bits numbered by Kafka's `AclOperation`.
+    pub(crate) async fn authorized_operations(&self, topics: &[TopicName]) -> Result<Vec<(TopicName, i32)>, AdminError> {
+        let operations = |topic: MetadataResponseTopic| {
+            let is_hidden = topic.error_code == ErrorCode::TOPIC_AUTHORIZATION_FAILED.0;
+            // The lowest value means that the broker did not report them.
+            let reported = Some(topic.topic_authorized_operations).filter(|bits| *bits != i32::MIN);
+            Some((topic.name?.as_str().into(), if is_hidden { 0 } else { reported? }))
+        };
+        let request = metadata_request(Some(topics)).with_include_topic_authorized_operations(true);
+        self.ask_any(&request, |response| Ok(response.topics.into_iter().filter_map(operations).collect())).await
+    }
+
     /// The view of any broker that answers.
     ///
     /// # Errors

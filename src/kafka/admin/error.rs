@@ -53,6 +53,11 @@ pub enum AdminError {
 }
 
 impl AdminError {
+    /// Whether an ACL is missing: for a topic, a group, the cluster or a transactional ID.
+    pub(crate) fn is_authorization(&self) -> bool {
+        matches!(self.code(), Some(ErrorCode(29..=31 | 53)))
+    }
+
     /// Kafka's code for the failure: the request's, or that of all its topics or partitions; `None` where no broker answered or they differ.
     #[must_use]
     pub fn code(&self) -> Option<ErrorCode> {

@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use kafka_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use kafka_protocol::messages::offset_fetch_request::OffsetFetchRequestGroup;
 use kafka_protocol::messages::{
-    ConsumerGroupDescribeRequest, DescribeGroupsRequest, FindCoordinatorRequest, GroupId, OffsetCommitRequest, OffsetFetchRequest,
+    ConsumerGroupDescribeRequest, DeleteGroupsRequest, DescribeGroupsRequest, FindCoordinatorRequest, GroupId, ListGroupsRequest,
+    OffsetCommitRequest, OffsetFetchRequest,
 };
 use kafka_protocol::protocol::StrBytes;
 
@@ -73,6 +74,19 @@ impl Admin {
         }
         let members = found.members.iter().map(|member| (member.member_id.to_string(), member.client_id.to_string())).collect();
         Ok(GroupView { state: found.group_state.to_string(), epoch: None, members })
+    }
+
+    /// The IDs of the groups that a broker coordinates.
+    pub(crate) async fn groups_of(&self, broker: &HostPort) -> Result<Vec<String>, AdminError> {
+        let response = self.ask(broker, &ListGroupsRequest::default()).await?;
+        check("ListGroups", response.error_code).map(|()| response.groups.iter().map(|group| group.group_id.to_string()).collect())
+    }
+
+    /// Deletes a group that has no members. One that does not exist counts as deleted.
+    pub(crate) async fn delete_group(&self, coordinator: &HostPort, group: &str) -> Result<(), AdminError> {
+        let request = DeleteGroupsRequest::default().with_groups_names(vec![id(group)]);
+        let code = only("DeleteGroups", self.ask(coordinator, &request).await?.results)?.error_code;
+        if code == GROUP_ID_NOT_FOUND { Ok(()) } else { check("DeleteGroups", code) }
     }
 
     /// Partitions without a committed offset are left out.

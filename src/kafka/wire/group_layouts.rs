@@ -98,3 +98,15 @@ const COMMITTED_TOPICS: &[Field] = &[
 ];
 
 pub(super) const OFFSET_COMMIT: &[Field] = &[since(3, Fixed(4)), since(0, Array(&Struct(COMMITTED_TOPICS)))];
+
+const LISTED_GROUPS: &[Field] = &[
+    since(0, Text), // group id
+    since(0, Text), // protocol type
+    since(4, Text), // state
+    since(5, Text), // type
+];
+
+pub(super) const LIST_GROUPS: &[Field] = &[since(1, Fixed(4)), since(0, Fixed(2)), since(0, Array(&Struct(LISTED_GROUPS)))];
+
+/// Throttle time, then the ID and error code of each group.
+pub(super) const DELETE_GROUPS: &[Field] = &[since(0, Fixed(4)), since(0, Array(&Struct(&[since(0, Text), since(0, Fixed(2))])))];

@@ -4,7 +4,9 @@
 
 use kafka_protocol::messages::ApiKey;
 
-use crate::kafka::wire::group_layouts::{CONSUMER_GROUP_DESCRIBE, DESCRIBE_GROUPS, FIND_COORDINATOR, OFFSET_COMMIT, OFFSET_FETCH};
+use crate::kafka::wire::group_layouts::{
+    CONSUMER_GROUP_DESCRIBE, DELETE_GROUPS, DESCRIBE_GROUPS, FIND_COORDINATOR, LIST_GROUPS, OFFSET_COMMIT, OFFSET_FETCH,
+};
 use crate::kafka::wire::proxy_layouts::response_layout_of;
 use crate::kafka::wire::shape::Kind::{Array, Bytes, Fixed, Optional, Struct, Text};
 use crate::kafka::wire::shape::{Field, Layout, since, tagged, within};
@@ -37,6 +39,8 @@ pub(super) fn layout_of(api: ApiKey) -> Option<Layout> {
         ApiKey::FindCoordinator => (3, FIND_COORDINATOR),
         ApiKey::DescribeGroups => (5, DESCRIBE_GROUPS),
         ApiKey::ConsumerGroupDescribe => (0, CONSUMER_GROUP_DESCRIBE),
+        ApiKey::ListGroups => (3, LIST_GROUPS),
+        ApiKey::DeleteGroups => (2, DELETE_GROUPS),
         ApiKey::OffsetFetch => (6, OFFSET_FETCH),
         ApiKey::OffsetCommit => (8, OFFSET_COMMIT),
         _ => return response_layout_of(api),

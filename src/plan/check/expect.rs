@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::plan::model::{AuditSpec, Expectation, GroupMetric, GroupSpec, Groups, Metric, TransactionSpec, Unit};
+use crate::plan::model::{AuditSpec, Expectation, GroupMetric, GroupSpec, Groups, Metric, TransactionSpec, Unit, Window};
 use crate::plan::problem::Problem;
 use crate::plan::raw::{At, Fields};
 use crate::plan::units;
@@ -35,21 +35,42 @@ pub(super) fn read(
     let mut expectations = Vec::new();
     for fields in sections {
         let metric = metric(fields, audit, scene);
-        let group = fields.text("group");
-        if let Some(metric) = metric.filter(|metric| GroupMetric::of(*metric).is_some()) {
-            check_subject(fields, metric, groups, scene);
-        } else if let Some(group) = &group {
-            check_group(group, metric, groups, scene);
-        }
+        let group = group(fields, metric, groups, scene);
         let window = windows.read(fields, metric, scene);
         let except = windows.read_exceptions(fields, metric, window.as_ref(), scene);
         let comparison = fields.text("is").and_then(|text| comparison(&text, metric, scene));
         if let (Some(metric), Some(window), Some((comparison, value))) = (metric, window, comparison) {
-            let group = group.map(|group| group.value.to_owned());
             expectations.push(Expectation { metric, group, window, except, comparison, value, line: scene.line(&fields.span) });
         }
     }
     expectations
+}
+
+/// Reads an `[[abort-if]]`. It covers the whole run so far, if its metric can.
+pub(super) fn abort_condition(fields: &Fields<'_>, groups: GroupLists<'_>, scene: &Scene<'_>) -> Option<Expectation> {
+    let metric = metric(fields, AuditSpec { is_on: true, within: std::time::Duration::ZERO }, scene);
+    if let Some(metric) = metric.filter(|metric| needs_audit(*metric) || *metric == Metric::OutageHang) {
+        let problem = Problem::error(fields.span_of("metric"), format!("`{}` is known only at the end of a run", metric.name()));
+        scene.report(problem.hint("use a live metric, such as `outage.max` or `records.failed`, or move it to [[expect]]"));
+    }
+    let group = group(fields, metric, groups, scene);
+    let ((comparison, value), metric) = (comparison(&fields.text("is")?, metric, scene)?, metric?);
+    let window = if metric.info().windows.know(&Window::Run) { Window::Run } else { metric.info().window.clone() };
+    Some(Expectation { metric, group, window, except: Vec::new(), comparison, value, line: scene.line(&fields.span) })
+}
+
+fn group(fields: &Fields<'_>, metric: Option<Metric>, groups: GroupLists<'_>, scene: &Scene<'_>) -> Option<String> {
+    let group = fields.text("group");
+    if let Some(metric) = metric.filter(|metric| GroupMetric::of(*metric).is_some()) {
+        check_subject(fields, metric, groups, scene);
+    } else if let Some(group) = &group {
+        check_group(group, metric, groups, scene);
+    }
+    group.map(|group| group.value.to_owned())
+}
+
+fn needs_audit(metric: Metric) -> bool {
+    matches!(metric, Metric::Audited(_)) || GroupMetric::of(metric).is_some_and(GroupMetric::needs_audit)
 }
 
 fn metric(fields: &Fields<'_>, audit: AuditSpec, scene: &Scene<'_>) -> Option<Metric> {
@@ -59,8 +80,7 @@ fn metric(fields: &Fields<'_>, audit: AuditSpec, scene: &Scene<'_>) -> Option<Me
         let problem = Problem::error(text.span.clone(), format!("unknown metric `{}`", text.value));
         scene.report(problem.did_you_mean(text.value, Metric::all().iter().map(|info| info.name)));
     }
-    if (matches!(found, Some(Metric::Audited(_))) || found.and_then(GroupMetric::of).is_some_and(GroupMetric::needs_audit)) && !audit.is_on
-    {
+    if found.is_some_and(needs_audit) && !audit.is_on {
         let problem = Problem::error(text.span, format!("`{}` requires the audit, which is disabled", text.value));
         scene.report(problem.hint("remove `read = \"none\"` from [audit]"));
     }

@@ -6,6 +6,7 @@
 mod apps;
 mod cluster;
 mod consumers;
+mod existing;
 mod expect;
 mod expect_windows;
 mod extent;
@@ -29,9 +30,9 @@ use std::time::Duration;
 use toml::de::DeTable;
 
 use super::Scenario;
-use super::grammar::{AUDIT, CLUSTER, NAME_BYTES_MAX, PHASES};
+use super::grammar::{AUDIT, CLUSTER, NAME_BYTES_MAX, NODES_FILE, PHASES};
 use super::model::{AuditSpec, Phases, Plan, PlanSource};
-use super::problem::Problem;
+use super::problem::{Collector, Problem};
 use super::raw::Fields;
 use super::secret::mask_text;
 use crate::step::{self, Timed};
@@ -50,7 +51,11 @@ pub(super) fn check(root: &Fields<'_>, source: PlanSource) -> (Plan, Scenario) {
     let cluster_fields = root.table("cluster").unwrap_or_else(|| Fields::new(&CLUSTER, &empty, 0..0, root.problems));
     let files = properties::Files::read(root);
     let mut cluster = cluster::read(&cluster_fields, &files);
-    let layout = cluster.layout.filter(|_| root.table("cluster").is_some() || !root.has("cluster"));
+    let existing = existing::read(root, &mut cluster);
+    let (node_map, watch) = (existing::node_map(root, existing.as_ref()), existing::watch(root));
+    // The node IDs of an existing cluster follow no layout.
+    let is_own = existing.is_none() && node_map.is_empty();
+    let layout = cluster.layout.filter(|_| is_own && (root.table("cluster").is_some() || !root.has("cluster")));
     let phase_fields = root.table("phases").unwrap_or_else(|| Fields::new(&PHASES, &empty, 0..0, root.problems));
     let audit_fields = root.table("audit").unwrap_or_else(|| Fields::new(&AUDIT, &empty, 0..0, root.problems));
     let audit = audit(&audit_fields);
@@ -61,11 +66,12 @@ pub(super) fn check(root: &Fields<'_>, source: PlanSource) -> (Plan, Scenario) {
         root.require("producers");
     }
     let mut scene = Scene::new(root.problems, &source.text, layout, &cluster, !producer_fields.is_empty() || !app_fields.is_empty());
+    existing.iter().for_each(|existing| scene.nodes = nodes::Nodes::of(existing.brokers.clone(), existing.controllers.clone()));
     let topics = topics::read(&root.tables("topic"), &mut scene);
     scene.topics.complete &= root.has("topic") == root.is_list("topic");
     let group_fields = root.tables("consumer-groups");
     scene.members = members::Members::of(&group_fields, &producer_fields, &app_fields);
-    let observed = apps::observed(&producer_fields, &group_fields);
+    let mut observed = apps::observed(&producer_fields, &group_fields);
     scene.proxied = app_fields.iter().filter_map(|fields| Some(fields.text("name")?.value.to_owned())).chain(observed.clone()).collect();
     let step_fields = root.tables("step");
     let steps = steps::read(&step_fields, &mut scene);
@@ -79,8 +85,13 @@ pub(super) fn check(root: &Fields<'_>, source: PlanSource) -> (Plan, Scenario) {
     let (producers, mut group_names) = producers::read(&producer_fields, context, &scene);
     let apps = app_fields.iter().map(|fields| apps::read(fields, &mut group_names, &scene)).collect();
     let mut all_names = group_names.clone();
-    let requesters = requesters::read(&root.tables("requesters"), &mut all_names, &scene);
-    let consumers = consumers::read(&root.tables("consumers"), &mut all_names, &scene);
+    let (requester_fields, consumer_fields) = (root.tables("requesters"), root.tables("consumers"));
+    let requesters = requesters::read(&requester_fields, &mut all_names, &scene);
+    let consumers = consumers::read(&consumer_fields, &mut all_names, &scene);
+    if existing.is_some() {
+        let is_affected = |group: &str| scene.client_links.affects(group) && !observed.iter().any(|name| name == group);
+        observed.extend(existing::linked_groups([&producer_fields, &group_fields], [&consumer_fields, &requester_fields], is_affected));
+    }
     let groups: Vec<_> = group_fields.iter().map(|fields| groups::read(fields, &mut all_names, &cluster.spec, context, &scene)).collect();
     let transactions = groups::of_producers(&producers, &producer_fields, &cluster.spec);
     step::link::clients::check_groups(&mut scene, all_names.all());
@@ -95,6 +106,7 @@ pub(super) fn check(root: &Fields<'_>, source: PlanSource) -> (Plan, Scenario) {
     };
     let all_read = steps.len() == step_fields.len() && root.has("step") == root.is_list("step");
     let expectations = expect::read(&root.tables("expect"), lists, all_read.then_some(&steps), audit, &scene);
+    let abort_if = root.tables("abort-if").iter().filter_map(|fields| expect::abort_condition(fields, lists, &scene)).collect();
     let plan = Plan {
         name: name(root).unwrap_or_default().to_owned(),
         about: root.text("about").map(|text| mask_text(text.value)).unwrap_or_default(),
@@ -111,9 +123,17 @@ pub(super) fn check(root: &Fields<'_>, source: PlanSource) -> (Plan, Scenario) {
         source,
     };
     security::check(&plan, &cluster_fields);
-    let scenario = Scenario { steps, groups, apps, observed, transactions, outage_threshold: root.duration("outage-threshold") };
+    let outage_threshold = root.duration("outage-threshold");
+    let scenario = Scenario { steps, groups, apps, observed, transactions, outage_threshold, abort_if, existing, node_map, watch };
     ramps::check(&plan, &scenario, &producer_fields, root.problems);
     (plan, scenario)
+}
+
+/// The problems of a file that has only `[[node]]` tables.
+pub(super) fn of_node_tables(tree: &DeTable<'_>) -> Vec<Problem> {
+    let problems = Collector::default();
+    existing::node_map(&Fields::new(&NODES_FILE, tree, 0..0, &problems), None);
+    problems.into_sorted()
 }
 
 /// The name is only displayed; directory names replace its other characters.

@@ -90,8 +90,12 @@ pub(crate) struct NoEffect {
 impl Nodes {
     pub(super) fn new(layout: Option<Layout>) -> Self {
         let ids = |of: fn(Layout) -> Vec<BrokerId>| layout.map(of).unwrap_or_default();
-        let states = ids(Layout::nodes).into_iter().map(|node| (node, WELL)).collect();
-        Self { states, brokers: ids(Layout::brokers), controllers: ids(Layout::controllers), certain: true }
+        Self::of(ids(Layout::brokers), ids(Layout::controllers))
+    }
+
+    pub(super) fn of(brokers: Vec<BrokerId>, controllers: Vec<BrokerId>) -> Self {
+        let states = brokers.iter().chain(&controllers).map(|node| (*node, WELL)).collect();
+        Self { states, brokers, controllers, certain: true }
     }
 
     /// Whether there is such a node by now. Without a layout every id passes.
@@ -114,7 +118,7 @@ impl Nodes {
 
     /// The id of the next broker that joins.
     pub(crate) fn next(&self) -> BrokerId {
-        BrokerId(1 + self.states.keys().last().map_or(0, |last| last.0))
+        BrokerId(self.states.keys().last().map_or(0, |last| last.0).saturating_add(1))
     }
 
     /// How many nodes there are by now.

@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use crate::ids::BrokerId;
+use crate::plan::describe;
 use crate::plan::diagnostic::position;
 use crate::plan::model::{Layout, NetworkMode};
 use crate::plan::problem::{Collector, Problem};
@@ -126,12 +127,13 @@ impl<'p> Scene<'p> {
 
     /// Whether a node that exists is a broker. Where the layout is unknown every node is.
     pub(crate) fn is_broker(&self, node: BrokerId) -> bool {
-        self.layout.is_none() || self.nodes.brokers().contains(&node)
+        let is_unknown = self.layout.is_none() && self.nodes.count() == 0;
+        is_unknown || self.nodes.brokers().contains(&node)
     }
 
     /// Which nodes the cluster has at this point, as a sentence.
     pub(crate) fn describe_nodes(&self) -> String {
-        let Some(layout) = self.layout else { return String::new() };
+        let Some(layout) = self.layout else { return format!("the cluster has brokers {}", describe::join(self.nodes.brokers())) };
         let first = layout.first_free();
         let added: Vec<String> = self.nodes.brokers().iter().filter(|broker| **broker >= first).map(ToString::to_string).collect();
         let added = if added.is_empty() { String::new() } else { format!("; `add-broker` adds {}", added.join(", ")) };

@@ -104,7 +104,7 @@ pub(crate) fn reshape(fields: &Fields<'_>, scene: &Scene<'_>) -> Option<Reshape>
 fn factor(fields: &Fields<'_>, scene: &Scene<'_>) -> Option<Replication> {
     let factor = u16::try_from(fields.integer("replication")?).ok()?;
     let brokers = scene.nodes.brokers().len();
-    if scene.layout.is_some() && usize::from(factor) > brokers {
+    if brokers > 0 && usize::from(factor) > brokers {
         let message = format!("replication factor {factor} is too high for {}", count(brokers, "broker"));
         scene.report(Problem::error(fields.span_of("replication"), message).hint(scene.describe_nodes()));
         return None;

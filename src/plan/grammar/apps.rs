@@ -17,7 +17,7 @@ pub(super) static APPS: Table = arguments(
             Kind::List(&TEXT),
             Optional,
             "command = [\"python\", \"service.py\", \"{bootstrap}\"]",
-            "Program and arguments, without a shell. `{bootstrap}` and `{instance}` are replaced.",
+            "Program and arguments, without a shell. `{bootstrap}`, `{instance}` and `{prefix}` are replaced.",
         ),
         key("image", TEXT, Optional, "image = \"service:1.4\"", "Local container image. `command` replaces its entry point."),
         key("env", Kind::Config { producer: false }, Optional, "env = { BROKERS = \"{bootstrap}\" }", "Additional environment variables."),

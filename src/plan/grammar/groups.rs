@@ -37,7 +37,7 @@ pub(super) const TRANSACTION_KEY: Key =
 pub(in crate::plan) static TRANSACTION: Table = arguments(
     "`transaction`",
     "transaction",
-    "Transactions of the librdkafka and Java engines. A client's `transactional.id` is its client ID.",
+    "Transactions of the librdkafka and Java engines. A client's `transactional.id` is its client ID, after the run's prefix.",
     &[
         key("duration", Kind::Duration, Default("100ms"), "duration = \"1s\"", "Time from a transaction's first record to its commit."),
         key("abort-ratio", Kind::Ratio, Optional, "abort-ratio = 0.1", "Share of transactions to abort, evenly spaced. Default: 0."),

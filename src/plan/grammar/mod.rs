@@ -5,11 +5,13 @@
 
 mod apps;
 mod consumers;
+mod existing;
 mod groups;
 mod requesters;
 mod sections;
 mod security;
 
+pub(super) use existing::NODES_FILE;
 pub(super) use groups::TRANSACTION;
 pub(super) use sections::{AUDIT, CLUSTER, PHASES, PLAN};
 
@@ -237,7 +239,7 @@ pub(crate) const REPLICATION: Kind = Kind::Integer { min: 1, max: 100 };
 /// Brokers of each partition.
 pub(crate) const ASSIGNMENT: Kind = Kind::List(&Kind::List(&NODE_ID));
 /// A node's id.
-pub(crate) const NODE_ID: Kind = Kind::Integer { min: 1, max: 200 };
+pub(crate) const NODE_ID: Kind = Kind::Integer { min: 0, max: i32::MAX as u64 };
 /// The file beside a `config` table.
 pub(crate) const fn config_file(example: &'static str) -> Key {
     let about = "Java properties file, relative to the plan. `config` overrides it, and its secrets are not read.";

@@ -3,6 +3,7 @@
 use super::Need::{Default, Optional, Required};
 use super::apps::{APPS, OBSERVE};
 use super::consumers::CONSUMERS;
+use super::existing::{ABORT_IF, COMPOSE_KEY, EXISTING, NODE_KEY, WATCH};
 use super::groups::{GROUPS, TRANSACTION_KEY};
 use super::requesters::REQUESTERS;
 use super::security::SECURITY;
@@ -49,6 +50,11 @@ pub(in super::super) static PLAN: Table = Table {
         key("audit", Kind::Table(&AUDIT), Optional, "[audit]", "Whether the topics are read back after the load."),
         key("step", Kind::Tables(&STEP), Optional, "[[step]]", "Timed actions, in order of `at`."),
         key("expect", Kind::Tables(&EXPECT), Optional, "[[expect]]", "Conditions that determine the verdict."),
+        key("abort-if", Kind::Tables(&ABORT_IF), Optional, "[[abort-if]]", "Conditions that stop the run early."),
+        COMPOSE_KEY,
+        NODE_KEY,
+        key("watch", Kind::Table(&WATCH), Optional, "[watch]", "Observes maintenance on an existing cluster."),
+        key("existing", Kind::Table(&EXISTING), Optional, "[existing]", "Added by chaos to a plan that runs with `--bootstrap`."),
         key("config-files", Kind::Tables(&CONFIG_FILES), Optional, "[[config-files]]", "Added by chaos to the plan that a run stores."),
     ],
     choices: &[],

@@ -41,7 +41,8 @@ fn verdict_class(verdict: Verdict) -> &'static str {
 
 /// `plans/x.toml, seed 7, Kafka 4.3.0, baseline from 2026-11-29 10:00:02 UTC`.
 fn facts(run: &RunStarted) -> String {
-    format!("{}, seed {}, Kafka {}, baseline from {} UTC", run.plan_path, run.seed, version(run, "kafka"), to_the_second(&run.steady_at))
+    let cluster = run.cluster().unwrap_or_else(|| "Kafka (version unknown)".to_owned());
+    format!("{}, seed {}, {cluster}, baseline from {} UTC", run.plan_path, run.seed, to_the_second(&run.steady_at))
 }
 
 /// `2026-11-29 10:00:02` of a moment in RFC 3339.

@@ -25,7 +25,7 @@ pub(super) fn head(page: &mut Page, run: Option<&RunStarted>, findings: &Finding
 
 pub(super) fn identity(page: &mut Page, run: Option<&RunStarted>) {
     if let Some(run) = run {
-        let kafka = run.versions.get("kafka").map_or_else(String::new, |version| format!(", Kafka {version}"));
+        let kafka = run.cluster().map_or_else(String::new, |cluster| format!(", {cluster}"));
         let at = run.steady_at.get(..19).unwrap_or(&run.steady_at).replace('T', " ");
         page.lines.push(page.style.faint(&format!("{}, seed {}{kafka}, baseline from {at} UTC", run.plan_path, run.seed)));
     }

@@ -62,9 +62,10 @@ impl Watch {
     async fn look_at(&self, node: &Node, second: i64, deadline: Moment, origin: Moment) -> BrokerSecond {
         let deadline = self.clock.instant_of(deadline);
         let state = timeout_at(deadline, self.cluster.state(node.id)).await.ok().and_then(Result::ok);
-        let mut seen = BrokerSecond { state: state.map(|state| name_of(state).to_owned()), ..nothing_of(node.id, second) };
+        let observed = state.filter(|_| self.cluster.observes_process(node.id));
+        let mut seen = BrokerSecond { state: observed.map(|state| name_of(state).to_owned()), ..nothing_of(node.id, second) };
         let usage = async {
-            let is_up = matches!(state, Some(NodeState::Running | NodeState::Paused | NodeState::Disconnected));
+            let is_up = matches!(observed, Some(NodeState::Running | NodeState::Paused | NodeState::Disconnected));
             if is_up {
                 timeout_at(deadline, self.cluster.usage(node.id)).await.ok()?.ok().map(|usage| self.recorded(usage, origin))
             } else {

@@ -22,7 +22,7 @@ use crate::cluster::RunId;
 use crate::cluster::runtime::{self, Deployment, Runtime};
 use crate::plan::vary::Cell;
 use crate::run::conductor::{Source, run_on, up_options};
-use crate::run::{Ended, Request, RunError, Stop, capabilities};
+use crate::run::{Ended, Existing, Request, RunError, Stop, capabilities, existing};
 use crate::ui::Screen;
 use crate::ui::colour::Tone;
 
@@ -51,6 +51,8 @@ pub struct Series<'a> {
 /// The runtime of all runs, and the cluster that they share while there is one.
 struct Shared<'a> {
     runtime: &'a dyn Runtime,
+    /// Used instead of the runtime.
+    existing: Option<&'a Existing>,
     cluster: Option<Arc<dyn Deployment>>,
 }
 
@@ -60,7 +62,12 @@ impl Series<'_> {
     /// # Errors
     /// A run could not be carried out, or the cluster not be removed.
     pub async fn carry_out(&self) -> Result<(), CompareError> {
-        let mut shared = Shared { runtime: runtime::DEFAULT, cluster: None };
+        self.carry_out_at(None).await
+    }
+
+    /// The same on an existing cluster, if one is given. Each run restores it.
+    pub(crate) async fn carry_out_at(&self, existing: Option<&Existing>) -> Result<(), CompareError> {
+        let mut shared = Shared { runtime: runtime::DEFAULT, existing, cluster: None };
         let outcome = self.runs(&mut shared).await;
         let down = match shared.cluster.take() {
             Some(cluster) => {
@@ -83,7 +90,10 @@ impl Series<'_> {
 
     async fn runs(&self, shared: &mut Shared<'_>) -> Result<(), CompareError> {
         for plan in self.cells.iter().map(|cell| &cell.checked.plan) {
-            capabilities::check(plan, |capability| shared.runtime.supports(&plan.cluster, capability))?;
+            existing::check(shared.existing, plan)?;
+            if shared.existing.is_none() {
+                capabilities::check(plan, |capability| shared.runtime.supports(&plan.cluster, capability))?;
+            }
         }
         let missing = self.missing()?;
         let mut pace = Pace::new(self.manifest.one_cluster);
@@ -92,7 +102,7 @@ impl Series<'_> {
             if self.stop.cause().is_some() {
                 break;
             }
-            let left = pace.expects(loads[index..].iter().copied(), shared.cluster.is_none());
+            let left = pace.expects(loads[index..].iter().copied(), shared.cluster.is_none() && shared.existing.is_none());
             self.screen.note(Tone::Plain, &format!("{}: starting, about {} left", self.head(run), pace::words(left)));
             let Some((ended, took)) = self.make(run, shared).await? else { break };
             pace.took(loads[index], took);
@@ -136,7 +146,7 @@ impl Series<'_> {
                 Ok(ended) => return Ok(ended),
                 Err(source) => source,
             };
-            if attempt == ATTEMPTS || source.is_request_fault() || self.stop.cause().is_some() {
+            if attempt == ATTEMPTS || shared.existing.is_some() || source.is_request_fault() || self.stop.cause().is_some() {
                 let finished = states(self.folder, self.manifest)?.iter().filter(|state| state.is_finished()).count();
                 return Err(CompareError::Run { run: self.head(run), finished, folder: self.folder.to_owned(), source: Box::new(source) });
             }
@@ -152,7 +162,7 @@ impl Series<'_> {
 
     async fn attempt(&self, run: &RunEntry, folder: &Path, shared: &mut Shared<'_>) -> Result<Option<(Ended, Duration)>, RunError> {
         let checked = &self.cells[run.cell].checked;
-        let source = if self.manifest.one_cluster {
+        let source = if self.manifest.one_cluster && shared.existing.is_none() {
             let Some(cluster) = self.cluster(shared).await? else { return Ok(None) };
             Source::Lent(cluster)
         } else {
@@ -169,7 +179,11 @@ impl Series<'_> {
             metrics: None,
         };
         let began = self.clock.now();
-        let ended = run_on(source, &request, &self.screen.of_a_part(), self.clock, self.stop).await?;
+        let screen = self.screen.of_a_part();
+        let ended = match shared.existing {
+            Some(_) => existing::run_at(shared.existing, &request, &screen, self.clock, self.stop).await?,
+            None => run_on(source, RunId::fresh(self.clock), &request, &screen, self.clock, self.stop).await?,
+        };
         Ok(Some((ended, self.clock.now().since(began))))
     }
 

@@ -135,6 +135,7 @@ async fn configure_broker(step: Attempt, (broker, change): (BrokerId, PropertyCh
     let listener = client_listener_of(step.cluster(), broker).ok_or_else(|| Outcome::Failed(format!("node {broker} is not a broker")))?;
     step.request();
     let back = back_to(&before(&step.hands, &change, || admin.configs_of(listener, resource, Some(&names))).await?, &change);
+    step.cluster().before_config_change(broker, &back).map_err(|error| Outcome::Failed(error.to_string()))?;
     let key = Heal::Properties { broker, back: back.clone() };
     step.hands.guards.hold(Undo::new(&key, move |cluster, clock| give_back(cluster, clock, broker, back.clone()).err_into().boxed()));
     step.inject(admin.alter_broker_configs(broker, listener, &asked(&change)).err_into()).await?;

@@ -20,12 +20,19 @@ pub(crate) struct Clients {
     is_uncertain: bool,
     /// Groups that steps name, to be looked for once all are read.
     groups: Vec<(String, Range<usize>)>,
+    /// Whether a step applies to all clients.
+    affects_all: bool,
 }
 
 impl Clients {
     /// A step that could not be read may have done anything.
     pub(crate) fn forget_all(&mut self) {
         self.is_uncertain = true;
+    }
+
+    /// Whether a step applies to this group.
+    pub(crate) fn affects(&self, group: &str) -> bool {
+        self.affects_all || self.groups.iter().any(|(name, _)| name == group)
     }
 
     /// Applies a step; whether it would surely change nothing.
@@ -44,6 +51,7 @@ impl Clients {
 /// Reads a `link` from clients.
 pub(super) fn read(fault: Option<&str>, lasts: Option<Duration>, arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     let group = arguments.text("group");
+    scene.client_links.affects_all |= group.is_none();
     if let Some(At { value, span }) = &group {
         scene.client_links.groups.push(((*value).to_owned(), span.clone()));
     }
@@ -183,7 +191,11 @@ impl Watch {
 
     async fn look_through(&self, node: &Node, group: Option<&str>, fault: ClientFault) -> Look<String> {
         let id = node.id;
-        let Some(listener) = &node.relay_listener else { return Look::Never(format!("node {id} has no client proxy")) };
+        // The proxy must outlive the request.
+        let (listener, security, _proxy) = match Relay::entrance(&*self.cluster, node, group, &self.clock) {
+            Ok(entrance) => entrance,
+            Err(error) => return Look::Never(format!("node {id} has no client proxy: {error}")),
+        };
         if !matches!(self.cluster.state(id).await, Ok(NodeState::Running)) {
             return Look::Seen(format!("confirmed only by the proxy, because broker {id} is not running"));
         }
@@ -194,11 +206,10 @@ impl Watch {
             _ => ANSWER_WITHIN,
         };
         let client_id = group.map_or_else(|| PROBE_CLIENT_ID.to_owned(), |group| format!("{group}-{LOOKER}"));
-        let client = Admin::new(vec![], self.cluster.access().clients.named(&client_id), self.clock.clone())
-            .with_call_timeout(within)
-            .with_patience(Duration::ZERO);
+        let client =
+            Admin::new(vec![], security.named(&client_id), self.clock.clone()).with_call_timeout(within).with_patience(Duration::ZERO);
         let asked_at = self.clock.now();
-        let answer = client.api_versions(listener).await.map(|_| self.clock.now().since(asked_at));
+        let answer = client.api_versions(&listener).await.map(|_| self.clock.now().since(asked_at));
         judge(id, fault, answer)
     }
 }

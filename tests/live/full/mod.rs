@@ -2,6 +2,7 @@
 
 mod blind;
 mod engine;
+mod existing;
 mod groups;
 mod idempotence;
 mod layouts;

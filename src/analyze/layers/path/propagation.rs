@@ -49,7 +49,9 @@ impl<'a> Walk<'a> {
         };
         let last = update(earlier().find(|change| change.kind != Kind::Other)?);
         let leader = last.change.after.leader?;
-        self.until_committed(last);
+        if layers.log.is_seen {
+            self.until_committed(last);
+        }
         if let Some(moved) = earlier().find(|change| change.moves_leader()).map(update) {
             self.until_client_moved(moved, leader);
             self.until_leader_serves(moved, leader);

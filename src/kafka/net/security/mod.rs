@@ -48,6 +48,8 @@ use crate::kafka::wire::frame::WireError;
 pub struct Security {
     tls: Option<Arc<ClientConfig>>,
     sasl: Option<Arc<Sasl>>,
+    /// The stores of a properties file, as PEM.
+    stores: Option<Arc<TlsSettings>>,
 }
 
 /// Kafka's name of a protocol (`security.protocol`).
@@ -83,12 +85,26 @@ impl Security {
     /// What is wrong with the certificates or the key.
     pub fn new(tls: Option<&TlsSettings>, credentials: Option<Credentials>) -> Result<Self, SecurityError> {
         let tls = tls.map(|settings| Tls::of(settings)?.into_config()).transpose()?;
-        Ok(Self { tls, sasl: credentials.map(|credentials| Arc::new(Sasl::password(credentials))) })
+        Ok(Self { tls, sasl: credentials.map(|credentials| Arc::new(Sasl::password(credentials))), stores: None })
     }
 
     /// The two layers apart: TLS, and SASL. The proxy speaks the first and its clients the second.
     pub(crate) fn split(&self) -> (Self, Self) {
-        (Self { tls: self.tls.clone(), sasl: None }, Self { tls: None, sasl: self.sasl.clone() })
+        (Self { sasl: None, ..self.clone() }, Self { sasl: self.sasl.clone(), ..Self::default() })
+    }
+
+    /// The TLS settings of a properties file, in a form that other Kafka clients accept.
+    pub(crate) fn stores(&self) -> Option<&TlsSettings> {
+        self.stores.as_deref()
+    }
+
+    /// The user and password, unless there is no SASL or it uses OAuth.
+    pub(crate) fn credentials(&self) -> Option<&Credentials> {
+        if let Some(Sasl::Password(credentials, _)) = self.sasl.as_deref() { Some(credentials) } else { None }
+    }
+
+    pub(crate) fn uses_oauth(&self) -> bool {
+        matches!(self.sasl.as_deref(), Some(Sasl::OAuth(_)))
     }
 
     /// Kafka's name of the protocol (`security.protocol`).

@@ -53,6 +53,15 @@ impl Tls {
         })
     }
 
+    /// The same certificates, and the first key, as PEM.
+    pub(super) fn to_pem(&self) -> TlsSettings {
+        let certificates = |all: &[CertificateDer<'_>]| all.iter().map(|der| pem::section("CERTIFICATE", der)).collect();
+        let client =
+            |KeyEntry { chain, key }: &KeyEntry| ClientCertificate { chain: certificates(chain), key: Secret::new(pem::of_key(key)) };
+        let trusted = self.truststore.clone().unwrap_or_else(|| rustls_native_certs::load_native_certs().certs);
+        TlsSettings { authorities: certificates(&trusted), client: self.keys.first().map(client), verifies_host: self.verifies_host }
+    }
+
     /// The configuration that connections share. It names its provider, so that no process-wide default matters.
     pub(super) fn into_config(self) -> Result<Arc<ClientConfig>, SecurityError> {
         let provider = rustls::crypto::CryptoProvider { cipher_suites: self.cipher_suites, ..rustls::crypto::ring::default_provider() };

@@ -11,6 +11,7 @@ use std::io;
 use std::sync::Arc;
 
 use super::secret::Secret;
+use super::tls::Tls;
 use super::{Security, SecurityError};
 use crate::kafka::properties::parse;
 
@@ -87,7 +88,8 @@ impl Security {
         properties.check_names("security.", &[PROTOCOL], &IRRELEVANT)?;
         let sasl = has_sasl.then(|| sasl::read(&properties, read)).transpose()?;
         let tls = has_tls.then(|| ssl::read(&properties, read)).transpose()?;
-        Ok(Self { tls, sasl: sasl.map(Arc::new) })
+        let stores = tls.as_ref().map(|tls| Arc::new(tls.to_pem()));
+        Ok(Self { tls: tls.map(Tls::into_config).transpose()?, sasl: sasl.map(Arc::new), stores })
     }
 }
 

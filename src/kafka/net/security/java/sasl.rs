@@ -8,6 +8,7 @@ use crate::kafka::net::security::oauth::{Grant, TokenSource};
 use crate::kafka::net::security::sasl::{Credentials, Mechanism, OAUTHBEARER};
 use crate::kafka::net::security::secret::Secret;
 use crate::kafka::net::security::session::Sasl;
+use crate::kafka::net::security::tls::Tls;
 
 const MECHANISM: &str = "sasl.mechanism";
 const JAAS: &str = "sasl.jaas.config";
@@ -109,7 +110,7 @@ fn grant(properties: &Properties, options: &Properties, read: ReadFile<'_>) -> R
         client_secret: Secret::new(credential(CLIENT_SECRET, "clientSecret", "set it, or clientSecret in `sasl.jaas.config`")?),
         scope: setting(SCOPE, "scope").map(str::to_owned),
         extensions: extensions.collect(),
-        tls: (url.scheme_str() == Some("https")).then(|| ssl::read(options, read)).transpose()?,
+        tls: (url.scheme_str() == Some("https")).then(|| ssl::read(options, read)).transpose()?.map(Tls::into_config).transpose()?,
         url,
     })
 }

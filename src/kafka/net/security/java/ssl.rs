@@ -1,9 +1,7 @@
 //! The `ssl.*` properties.
 
-use std::sync::Arc;
-
 use tokio_rustls::rustls::pki_types::CertificateDer;
-use tokio_rustls::rustls::{self, ClientConfig, SupportedCipherSuite};
+use tokio_rustls::rustls::{self, SupportedCipherSuite};
 
 use super::{Properties, PropertiesError, ReadFile};
 use crate::kafka::net::security::store::{self, KeyEntry, StoreError};
@@ -55,7 +53,7 @@ const IRRELEVANT: [&str; 8] = [
     "ssl.allow.",
 ];
 
-pub(super) fn read(properties: &Properties, read: ReadFile<'_>) -> Result<Arc<ClientConfig>, PropertiesError> {
+pub(super) fn read(properties: &Properties, read: ReadFile<'_>) -> Result<Tls, PropertiesError> {
     properties.check_names("ssl.", &KNOWN, &IRRELEVANT)?;
     let verifies_host = match properties.get(HOST_CHECK) {
         None => true,
@@ -64,7 +62,7 @@ pub(super) fn read(properties: &Properties, read: ReadFile<'_>) -> Result<Arc<Cl
         Some(_) => return Err(properties.invalid(HOST_CHECK, "must be https or empty")),
     };
     let (cipher_suites, keys) = (cipher_suites(properties)?, keys(properties, read)?);
-    Ok(Tls { truststore: truststore(properties, read)?, keys, verifies_host, cipher_suites }.into_config()?)
+    Ok(Tls { truststore: truststore(properties, read)?, keys, verifies_host, cipher_suites })
 }
 
 fn truststore(properties: &Properties, read: ReadFile<'_>) -> Result<Option<Vec<CertificateDer<'static>>>, PropertiesError> {

@@ -44,3 +44,18 @@ pub(in super::super) fn private_key(text: &str, password: &str) -> Result<Privat
         _ => Err(NO_KEY),
     }
 }
+
+/// One section, with lines of 64 characters.
+pub(in super::super) fn section(label: &str, der: &[u8]) -> String {
+    let lines: String = der.chunks(48).map(|line| BASE64.encode(line) + "\n").collect();
+    format!("-----BEGIN {label}-----\n{lines}-----END {label}-----\n")
+}
+
+pub(in super::super) fn of_key(key: &PrivateKeyDer<'_>) -> String {
+    let label = match key {
+        PrivateKeyDer::Pkcs1(_) => "RSA PRIVATE KEY",
+        PrivateKeyDer::Sec1(_) => "EC PRIVATE KEY",
+        _ => "PRIVATE KEY",
+    };
+    section(label, key.secret_der())
+}

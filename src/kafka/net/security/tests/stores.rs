@@ -67,6 +67,21 @@ async fn the_key_from_the_brokers_ca_is_selected() {
     let keys = vec![pem_key(&chain, &key, "").unwrap(), pem_key(&text("client.pem"), &text("client.key"), "").unwrap()];
     let tls = Tls { keys, ..Tls::of(&trusting(&authority)).unwrap() }.into_config().unwrap();
     let server = Server::of(authority.server(&["localhost"], Validity::Now)).wanting_clients_of_pem(text("ca.pem"));
-    let secured = secure(&Security { tls: Some(tls), sasl: None }, Broker { tls: Some(server), ..Broker::default() }, "localhost").await;
+    let secured =
+        secure(&Security { tls: Some(tls), ..Security::default() }, Broker { tls: Some(server), ..Broker::default() }, "localhost").await;
     assert!(broker::greets(secured.unwrap().stream).await.is_ok());
+}
+
+#[test]
+fn binary_stores_are_exported_as_pem_for_other_clients() {
+    use super::super::tls::Tls;
+    let properties = "security.protocol=SSL\nssl.truststore.location=truststore.jks\nssl.keystore.location=client.p12\n\
+                      ssl.keystore.password=store-secret\nssl.endpoint.identification.algorithm=";
+    let read = |name: &str| std::fs::read(format!("{}/tests/data/security/{name}", env!("CARGO_MANIFEST_DIR")));
+    let security = Security::of_client_properties(properties, &read).unwrap();
+    let exported = security.stores().unwrap();
+    assert!(exported.authorities.contains(text("ca.pem").trim()) && !exported.verifies_host);
+    assert!(exported.client.as_ref().unwrap().chain.starts_with(text("client.pem").trim()));
+    // This also checks that the key matches the certificate.
+    Tls::of(exported).unwrap().into_config().unwrap();
 }

@@ -1,0 +1,62 @@
+//! `[[abort-if]]`: conditions on the metrics of a run so far.
+
+use super::Analysis;
+use super::expect::{Expected, expectation_fact};
+use super::figures::Measured;
+use super::live::LiveGroup;
+use crate::plan::model::{Expectation, Metric, Point, plain};
+use crate::record::run::ABORTED;
+
+impl Analysis {
+    /// Why the run must stop, if one of the conditions holds. A metric that is unknown so far aborts nothing.
+    pub(crate) fn abort_reason(&self, conditions: &[Expectation], live: &[LiveGroup]) -> Option<String> {
+        let measured = Measured::of(self, &self.conclusions().0);
+        conditions.iter().find_map(|condition| {
+            let finding = Expected::from_fact(&expectation_fact(condition))?.check(&measured);
+            let value = finding.value.into_iter().chain(ongoing(condition, live)).reduce(f64::max)?;
+            let unit = condition.metric.info().unit.suffix();
+            condition.comparison.holds(value, condition.value).then(|| format!("{ABORTED}{}; it was {}{unit}", finding.text, plain(value)))
+        })
+    }
+}
+
+/// An outage is recorded when it ends, which is too late to abort it.
+fn ongoing(condition: &Expectation, live: &[LiveGroup]) -> Option<f64> {
+    let groups = live.iter().filter(|group| condition.group.as_ref().is_none_or(|name| name == crate::record::apps::owner_of(&group.name)));
+    let value = match condition.metric {
+        Metric::Outage(Point::Max) => groups.filter_map(|group| group.stalled_max_ms).max(),
+        Metric::OutageStalled => groups.filter_map(|group| group.stalled_pairs).reduce(|sum, pairs| sum + pairs),
+        _ => None,
+    };
+    value.map(|value| value as f64)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::analyze::findings::Verdict;
+    use crate::plan::{Scenario, parse};
+    use crate::record::fact::{Fact, Stamped};
+    use crate::record::sample::Sample;
+
+    #[test]
+    fn an_outage_in_progress_aborts_the_run_and_fails_it() {
+        let text = "name = 'p'\nproducers = []\nabort-if = [{ metric = 'outage.max', is = '> 5s' }]";
+        let conditions = Scenario::of(&parse("p.toml", text).unwrap().plan).abort_if;
+        let mut analysis = Analysis::new();
+        Sample::new(&[("steady", 1)]).facts.iter().for_each(|fact| analysis.fold(fact));
+        let stalled = |ms| {
+            let mut group = LiveGroup::default();
+            group.stalled_max_ms = Some(ms);
+            analysis.abort_reason(&conditions, &[group])
+        };
+        assert_eq!(stalled(5_000), None);
+        let interrupted = stalled(5_001);
+        assert!(
+            interrupted.as_ref().is_some_and(|reason| reason.contains("outage.max > 5") && reason.contains("it was 5")),
+            "{interrupted:?}"
+        );
+        analysis.fold(&Stamped { time_us: 0, worker: 0, fact: Fact::RunEnded { interrupted } });
+        assert_eq!((analysis.finish().verdict, analysis.diagnosis().reason_codes[0]), (Verdict::Fail, "aborted"));
+    }
+}

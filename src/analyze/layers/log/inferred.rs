@@ -1,0 +1,53 @@
+//! Stands in for the metadata log where it cannot be read: a change counts as made when the first broker reports it.
+//!
+//! That is enough to explain outages. It says nothing about elections, commits or fetches, so `is_seen` stays false.
+
+use super::{ControllerLog, Event, Noticed, State};
+use crate::analyze::layers::health::Health;
+use crate::analyze::layers::index::Index;
+use crate::analyze::layers::order::Sight;
+use crate::ids::BrokerId;
+use crate::record::layer::BrokerShows;
+
+impl ControllerLog {
+    pub(in crate::analyze::layers) fn infer(
+        &mut self,
+        node: BrokerId,
+        time_us: i64,
+        shows: &BrokerShows,
+        health: &Health,
+        index: &mut Index,
+    ) {
+        let made = Sight { not_before_us: None, time_us };
+        self.last_offset += 1;
+        match shows {
+            BrokerShows::Brokers { brokers } => {
+                let is_silent = |id| !health.silences(id, &(time_us..time_us + 1)).is_empty();
+                for id in brokers.iter().filter(|id| **id == node || !is_silent(**id)) {
+                    self.brokers.insert(*id, (false, false));
+                }
+                // A broker that leaves while it still responds is shutting down, and nothing waited for its session to end.
+                for (id, (is_fenced, _)) in self.brokers.iter_mut().filter(|(id, _)| !brokers.contains(id) && is_silent(**id)) {
+                    if !std::mem::replace(is_fenced, true) && self.room.take() {
+                        self.events.push(Event { offset: self.last_offset, made, node: Some(*id), noticed: Noticed::Fenced });
+                    }
+                }
+            }
+            BrokerShows::Partition { topic, topic_id: Some(id), partition, leader, leader_epoch: Some(epoch), isr, .. } => {
+                let (part, topic_id) = (index.part(topic, *partition), index.topic_ids.number(id));
+                let state = State { topic_id, leader: *leader, epoch: *epoch, isr: index.set(isr), is_unclean: false };
+                // Responses have no partition epoch, so within a leader epoch only the leader's own are known to be in order.
+                let is_newer = |known: &State| {
+                    (topic_id, *epoch) > (known.topic_id, known.epoch)
+                        || (state.epoch, topic_id, Some(node)) == (known.epoch, known.topic_id, known.leader)
+                };
+                match self.states.get(&part) {
+                    None if time_us < 0 => _ = self.states.insert(part, state),
+                    known if known.is_none_or(is_newer) => self.changed(self.last_offset, made, part, state, index),
+                    _ => {}
+                }
+            }
+            _ => {}
+        }
+    }
+}

@@ -1,0 +1,210 @@
+//! Detects what others do to a cluster during a watch, from the brokers' Metadata responses. Pure.
+//!
+//! Its findings are written into the run's events as steps, dated back to when they began.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::analyze::window::SECOND_US;
+use crate::ids::{BrokerId, LeaderEpoch, PartitionIndex, StepNumber, TopicName};
+use crate::record::fact::{Fact, Phase, Stamped, StepOutcome};
+use crate::record::layer::{BrokerShows, TIMED_OUT};
+use crate::step::Detected;
+
+/// A broker that closed one connection accepts the next sooner than this.
+const DOWN_AFTER_US: i64 = SECOND_US;
+/// Longer than an ordinary GC pause.
+const UNRESPONSIVE_AFTER_US: i64 = 3 * SECOND_US;
+/// The probes report a silent broker at most this long after its last response.
+const REPORTED_WITHIN_US: i64 = 2 * SECOND_US;
+/// A controlled shutdown moves the leaders first, and closes the listener within this time.
+const SHUTDOWN_US: i64 = 10 * SECOND_US;
+/// Leaders that move within this time are one move.
+const TOGETHER_US: i64 = 2 * SECOND_US;
+
+#[derive(Debug)]
+struct Silence {
+    since_us: i64,
+    /// When it is long enough to be reported.
+    due_us: i64,
+    kind: Detected,
+    why: String,
+    is_reported: bool,
+}
+
+#[derive(Debug)]
+struct Move {
+    time_us: i64,
+    partition: String,
+    from: BrokerId,
+    to: BrokerId,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Detector {
+    is_watching: bool,
+    steps: u32,
+    /// Steps must be in order of time, and after the baseline.
+    last_us: i64,
+    silent: BTreeMap<BrokerId, Silence>,
+    leaders: BTreeMap<(TopicName, PartitionIndex), (LeaderEpoch, Option<BrokerId>)>,
+    /// Moves that may yet turn out to be the start of a shutdown, in order.
+    moves: Vec<Move>,
+    found: Vec<Stamped>,
+}
+
+impl Detector {
+    /// Takes in a fact, and returns the steps that it completes the evidence for.
+    pub(crate) fn fold(&mut self, Stamped { time_us, fact, .. }: &Stamped) -> Vec<Stamped> {
+        match fact {
+            Fact::PhaseStarted { phase: Phase::Steps } => {
+                (self.is_watching, self.last_us) = (true, *time_us);
+                self.moves.clear();
+            }
+            Fact::PhaseStarted { phase: Phase::Drain | Phase::End } if self.is_watching => {
+                self.report_moves(i64::MAX);
+                self.is_watching = false;
+            }
+            Fact::BrokerShows { node, not_before_us, shows } => self.observe(*node, *not_before_us, *time_us, shows),
+            _ => {}
+        }
+        if self.is_watching {
+            self.report_silences(*time_us);
+            let undecided_us = self.silent.values().filter(|silence| !silence.is_reported).map(|silence| silence.since_us).min();
+            self.report_moves(undecided_us.unwrap_or(*time_us) - SHUTDOWN_US);
+        }
+        std::mem::take(&mut self.found)
+    }
+
+    fn observe(&mut self, node: BrokerId, not_before_us: Option<i64>, time_us: i64, shows: &BrokerShows) {
+        if let BrokerShows::Nothing { why } = shows {
+            let since_us = not_before_us.unwrap_or(time_us).max(time_us - REPORTED_WITHIN_US);
+            let (kind, due_us) = match why.starts_with(TIMED_OUT) {
+                true => (Detected::Unresponsive, since_us + UNRESPONSIVE_AFTER_US),
+                false => (Detected::Down, time_us + DOWN_AFTER_US),
+            };
+            self.silent.entry(node).or_insert(Silence { since_us, due_us, kind, why: why.clone(), is_reported: false });
+            return;
+        }
+        if self.is_watching {
+            self.report_silences(time_us);
+        }
+        if self.silent.remove(&node).is_some_and(|silence| silence.is_reported) && self.is_watching {
+            self.report_moves(time_us);
+            self.report(Detected::Up, node.to_string(), vec![node], time_us, "it responds again".to_owned());
+        }
+        let BrokerShows::Partition { topic, partition, leader, leader_epoch: Some(epoch), .. } = shows else { return };
+        let known = self.leaders.entry((topic.clone(), *partition)).or_insert((*epoch, *leader));
+        if *epoch > known.0
+            && let ((_, Some(from)), Some(to)) = (std::mem::replace(known, (*epoch, *leader)), *leader)
+            && from != to
+            && !self.silent.get(&from).is_some_and(|silence| silence.is_reported)
+        {
+            self.moves.push(Move { time_us, partition: format!("{topic}/{partition}"), from, to });
+        }
+    }
+
+    fn report_silences(&mut self, now_us: i64) {
+        let due = self.silent.iter_mut().filter(|(_, silence)| !silence.is_reported && silence.due_us <= now_us);
+        let mut due: Vec<_> = due
+            .map(|(node, silence)| {
+                silence.is_reported = true;
+                (silence.since_us, *node, silence.kind, silence.why.clone())
+            })
+            .collect();
+        due.sort_by_key(|(since_us, ..)| *since_us);
+        for (since_us, node, kind, why) in due {
+            let own = self.moves.extract_if(.., |moved| moved.from == node && moved.time_us >= since_us - SHUTDOWN_US);
+            let began_us = own.map(|moved| moved.time_us).fold(since_us, i64::min);
+            self.report_moves(began_us);
+            self.report(kind, node.to_string(), vec![node], began_us, why);
+        }
+    }
+
+    /// Reports the moves that began before a time.
+    fn report_moves(&mut self, before_us: i64) {
+        while let Some(began_us) = self.moves.first().map(|first| first.time_us).filter(|began_us| *began_us < before_us) {
+            let together: Vec<Move> = self.moves.extract_if(.., |moved| moved.time_us <= began_us + TOGETHER_US).collect();
+            let nodes: Vec<BrokerId> = together.iter().map(|moved| moved.to).collect::<BTreeSet<_>>().into_iter().collect();
+            let ids: Vec<String> = nodes.iter().map(ToString::to_string).collect();
+            let target = format!("to broker{} {}", if ids.len() > 1 { "s" } else { "" }, ids.join(", "));
+            let moves: Vec<String> =
+                together.iter().map(|Move { partition, from, to, .. }| format!("{partition}: {from} -> {to}")).collect();
+            self.report(Detected::LeaderMove, target, nodes, began_us, moves.join(", "));
+        }
+    }
+
+    fn report(&mut self, kind: Detected, target: String, nodes: Vec<BrokerId>, time_us: i64, detail: String) {
+        (self.steps, self.last_us) = (self.steps + 1, self.last_us.max(time_us));
+        let (step, action) = (StepNumber(self.steps), kind.name().to_owned());
+        let facts = [
+            Fact::StepRequested { step, parent: None, round: None, action, target, nodes, was_controller: None },
+            Fact::StepObserved { step, detail: String::new() },
+            Fact::StepFinished { step, outcome: StepOutcome::Done, detail },
+        ];
+        self.found.extend(facts.map(|fact| Stamped { time_us: self.last_us, worker: 0, fact }));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[derive(Clone, Copy)]
+    enum Seen {
+        Refuses(i32),
+        TimesOut(i32),
+        Responds(i32),
+        /// Broker 9 reports this epoch and leader.
+        Leader(i32, i32),
+    }
+    use Seen::*;
+
+    /// The steps of a watch from second 10 to second 100, with another fact every second.
+    fn detected(seen: &[(i64, Seen)]) -> Vec<String> {
+        let shows = |node, shows| Fact::BrokerShows { node: BrokerId(node), not_before_us: None, shows };
+        let fact = |seen| match seen {
+            Refuses(node) => shows(node, BrokerShows::Nothing { why: "connection refused".to_owned() }),
+            TimesOut(node) => shows(node, BrokerShows::Nothing { why: TIMED_OUT.to_owned() }),
+            Responds(node) => shows(node, BrokerShows::Brokers { brokers: Vec::new() }),
+            Leader(epoch, leader) => {
+                let (leader, leader_epoch, topic, partition) =
+                    (Some(BrokerId(leader)), Some(LeaderEpoch(epoch)), "t".into(), PartitionIndex(0));
+                let (isr, offline) = Default::default();
+                shows(9, BrokerShows::Partition { topic, topic_id: None, partition, leader, leader_epoch, isr, offline, error: None })
+            }
+        };
+        let mut facts = vec![(0, fact(Leader(0, 1)))];
+        facts.extend([(10_000, Phase::Steps), (100_000, Phase::Drain)].map(|(ms, phase)| (ms, Fact::PhaseStarted { phase })));
+        facts.extend((0..100).map(|second| (second * 1_000, Fact::FactsLost { count: 0 })));
+        facts.extend(seen.iter().map(|(ms, seen)| (*ms, fact(*seen))));
+        facts.sort_by_key(|(ms, _)| *ms);
+        let mut detector = Detector::default();
+        let steps = facts.into_iter().flat_map(|(ms, fact)| detector.fold(&Stamped { time_us: ms * 1_000, worker: 0, fact }));
+        let line = |step: Stamped| match step.fact {
+            Fact::StepRequested { action, target, .. } => Some(format!("{} {action} {target}", step.time_us / 1_000)),
+            _ => None,
+        };
+        steps.filter_map(line).collect()
+    }
+
+    #[test]
+    fn a_restart_includes_the_leader_moves_that_it_causes() {
+        let crash = [(20_100, Refuses(1)), (29_000, Leader(1, 2)), (35_000, Responds(1)), (60_000, Leader(2, 1))];
+        assert_eq!(detected(&crash), ["20100 down 1", "35000 up 1", "60000 leader-move to broker 1"]);
+        let shutdown = [(20_000, Leader(1, 2)), (20_300, Leader(0, 1)), (23_000, Refuses(1)), (35_000, Responds(1))];
+        assert_eq!(detected(&shutdown), ["20000 down 1", "35000 up 1"]);
+    }
+
+    #[test]
+    fn brief_silences_and_the_baseline_yield_nothing() {
+        let seen = [(3_000, Leader(1, 2)), (20_100, Refuses(1)), (20_200, Responds(1)), (30_000, TimesOut(2)), (32_000, Responds(2))];
+        assert_eq!(detected(&seen), [""; 0]);
+    }
+
+    #[test]
+    fn steps_are_in_order_and_none_is_left_pending() {
+        let seen = [(5_000, TimesOut(3)), (20_000, Leader(1, 2)), (22_000, Refuses(4)), (99_500, Leader(2, 1))];
+        let expected = ["10000 unresponsive 3", "20000 leader-move to broker 2", "22000 down 4", "99500 leader-move to broker 1"];
+        assert_eq!(detected(&seen), expected);
+    }
+}

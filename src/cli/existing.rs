@@ -1,0 +1,115 @@
+//! The options that select an existing cluster, for `run`, `compare`, `suite`, `watch` and `clean`.
+
+use std::path::{Path, PathBuf};
+
+use anyhow::Context;
+
+use super::{UsageError, command_config};
+use crate::clock::Clock;
+use crate::cluster::existing::Endpoint;
+use crate::ids::HostPort;
+use crate::plan::existing::{Additions, node_tables};
+use crate::plan::model::{ExistingSpec, RACKS};
+use crate::plan::{self, PlanError};
+use crate::run::Existing;
+
+const HEADING: &str = "Existing cluster";
+
+/// How the cluster is reached.
+#[derive(Debug, clap::Args)]
+pub(super) struct BootstrapArgs {
+    /// Use the existing cluster that these brokers belong to
+    #[arg(long, value_name = "HOST:PORT", value_delimiter = ',', value_parser = super::host_port, help_heading = HEADING)]
+    bootstrap: Vec<HostPort>,
+    /// Client properties file with TLS and SASL settings, as for Kafka's tools
+    #[arg(long, value_name = "FILE", requires = "bootstrap", help_heading = HEADING)]
+    command_config: Option<PathBuf>,
+}
+
+/// The same, and what is observed there.
+#[derive(Debug, clap::Args)]
+pub(super) struct ObservedArgs {
+    #[command(flatten)]
+    brokers: BootstrapArgs,
+    /// All controller listeners, for reading the KRaft metadata log
+    #[arg(long, value_name = "HOST:PORT", value_delimiter = ',', value_parser = super::host_port)]
+    #[arg(requires = "bootstrap", help_heading = HEADING)]
+    controller: Vec<HostPort>,
+}
+
+/// The same, and what steps may do there.
+#[derive(Debug, clap::Args)]
+pub(super) struct ExistingArgs {
+    #[command(flatten)]
+    observed: ObservedArgs,
+    /// Allow node faults and changes of broker properties
+    #[arg(long, requires = "bootstrap", help_heading = HEADING)]
+    allow_faults: bool,
+    /// Apply node faults to the containers of this Compose project
+    #[arg(long, value_name = "PROJECT", requires = "bootstrap", help_heading = HEADING)]
+    compose: Option<String>,
+    /// Apply node faults through the [[node]] tables in this TOML file
+    #[arg(long, value_name = "FILE", requires = "bootstrap", help_heading = HEADING)]
+    nodes: Option<PathBuf>,
+}
+
+impl BootstrapArgs {
+    /// `None` without `--bootstrap`.
+    pub(super) fn endpoint(&self) -> anyhow::Result<Option<Endpoint>> {
+        let security = self.command_config.as_deref().map(command_config::read).transpose()?.unwrap_or_default();
+        let endpoint = Endpoint { bootstrap: self.bootstrap.clone(), controllers: Vec::new(), security, clock: Clock::real() };
+        Ok(Some(endpoint).filter(|_| !self.bootstrap.is_empty()))
+    }
+}
+
+impl ObservedArgs {
+    /// Asks the cluster to describe itself. Nothing is allowed on it yet.
+    pub(super) async fn connect(&self) -> anyhow::Result<Option<Existing>> {
+        let Some(endpoint) = self.brokers.endpoint()? else { return Ok(None) };
+        let endpoint = Endpoint { controllers: self.controller.clone(), ..endpoint };
+        let survey = endpoint.survey().await?;
+        let list = |servers: &[HostPort]| {
+            Some(servers.iter().map(ToString::to_string).collect::<Vec<_>>().join(",")).filter(|list| !list.is_empty())
+        };
+        let options = words([
+            ("--bootstrap", list(&endpoint.bootstrap)),
+            ("--command-config", self.brokers.command_config.as_deref().map(shown)),
+            ("--controller", list(&endpoint.controllers)),
+        ]);
+        let (cluster_id, brokers, controllers) = (survey.cluster_id.clone(), survey.broker_ids(), survey.voters.clone());
+        let cluster = ExistingSpec { cluster_id, brokers, controllers, options, ..ExistingSpec::default() };
+        let racks: Option<Vec<&str>> = survey.brokers.iter().map(|broker| broker.rack.as_deref()).collect();
+        let config = survey.config.clone().into_iter().chain(racks.map(|racks| (RACKS.to_owned(), racks.join(",")))).collect();
+        let additions = Additions { cluster, config, compose: None, nodes: None };
+        Ok(Some(Existing { endpoint, survey, additions, allows_faults: false, allows_exec: false }))
+    }
+}
+
+impl ExistingArgs {
+    pub(super) fn is_given(&self) -> bool {
+        !self.observed.brokers.bootstrap.is_empty()
+    }
+
+    /// Asks the cluster to describe itself. `allows_exec` is the user's `--allow-exec`.
+    pub(super) async fn connect(&self, allows_exec: bool) -> anyhow::Result<Option<Existing>> {
+        let nodes = self.nodes.as_deref().map(read_nodes).transpose()?;
+        let Some(mut existing) = self.observed.connect().await? else { return Ok(None) };
+        let options = &mut existing.additions.cluster.options;
+        options.extend(words([("--compose", self.compose.clone()), ("--nodes", self.nodes.as_deref().map(shown))]));
+        let additions = Additions { compose: self.compose.clone(), nodes, ..existing.additions };
+        Ok(Some(Existing { additions, allows_faults: self.allow_faults, allows_exec, ..existing }))
+    }
+}
+
+fn shown(path: &Path) -> String {
+    path.display().to_string()
+}
+
+fn words<const N: usize>(options: [(&str, Option<String>); N]) -> Vec<String> {
+    options.into_iter().filter_map(|(name, value)| Some([name.to_owned(), value?])).flatten().collect()
+}
+
+fn read_nodes(path: &Path) -> anyhow::Result<String> {
+    let text = plan::read_text(path).with_context(|| UsageError(format!("{}: cannot be read", path.display())))?;
+    Ok(node_tables(&shown(path), &text).map_err(PlanError::from)?)
+}

@@ -1,0 +1,47 @@
+//! `chaos watch`: a canary load on an existing cluster while someone else maintains it.
+
+use std::time::Duration;
+
+use super::existing::ObservedArgs;
+use super::run::{OutputArgs, carry_out};
+use super::{Exit, Globals, UsageError};
+use crate::plan::{self, PlanError, canary, units};
+
+const NAME: &str = "chaos watch";
+
+/// Arguments of `chaos watch`.
+#[derive(Debug, clap::Args)]
+#[command(mut_arg("bootstrap", |bootstrap| bootstrap.required(true)), after_help = "\
+Examples:
+  chaos watch --bootstrap 10.0.0.1:9092
+  chaos watch --bootstrap 10.0.0.1:9093 --command-config client.properties --for 30m
+
+It writes 10 records per second to each broker, in a topic that it creates and deletes, and changes nothing else.
+The first Ctrl-C ends the watch with a normal verdict. A second one interrupts it with code 130.")]
+pub(super) struct Arguments {
+    /// How long to watch, from 1s to 24h [default: until Ctrl-C]
+    #[arg(long = "for", value_name = "DURATION", value_parser = length)]
+    lasts: Option<Duration>,
+    #[command(flatten)]
+    output: OutputArgs,
+    #[command(flatten)]
+    cluster: ObservedArgs,
+}
+
+fn length(text: &str) -> Result<Duration, &'static str> {
+    units::duration(text).ok().filter(|length| length.as_secs() >= 1).ok_or("expected a duration from 1s to 24h, such as 30m")
+}
+
+/// Runs the command.
+///
+/// # Errors
+/// The cluster cannot be used, or the results cannot be written.
+pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Result<Exit> {
+    let prepare = async {
+        let existing = arguments.cluster.connect().await?.ok_or_else(|| UsageError("--bootstrap is required".to_owned()))?;
+        let brokers: Vec<_> = existing.survey.brokers.iter().map(|broker| (broker.id, broker.rack.as_deref())).collect();
+        let checked = plan::parse(NAME, &existing.additions.apply(&canary::text(&brokers, arguments.lasts))).map_err(PlanError::from)?;
+        Ok((checked, Some(existing)))
+    };
+    carry_out(NAME, prepare, &arguments.output, |request| request, globals).await
+}

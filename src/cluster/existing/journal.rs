@@ -1,0 +1,177 @@
+//! The journal of a run on an existing cluster: what must be undone if the process is killed.
+//!
+//! A fault is on disk before it is injected, and leaves the journal after it is repaired. The file is removed when the cluster is restored.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::fs::{self, DirBuilder};
+use std::io::{self, Write};
+use std::os::unix::fs::DirBuilderExt;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use crate::cluster::owner::{Liveness, Owner};
+use crate::cluster::{ClusterError, RunId, labels};
+use crate::ids::{BrokerId, HostPort};
+use crate::plan::model::{NodeAction, NodeControl};
+
+const FORMAT: u32 = 1;
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(super) struct Journal {
+    format: u32,
+    pub(super) run: String,
+    pub(super) cluster_id: String,
+    /// The bootstrap servers and advertised listeners, which identify the cluster while it is down.
+    pub(super) addresses: Vec<String>,
+    owner: HashMap<String, String>,
+    /// The working directory of commands.
+    pub(super) directory: PathBuf,
+    /// Whether the run may have created groups.
+    pub(super) has_groups: bool,
+    /// In the order of injection.
+    pub(super) faults: Vec<NodeFault>,
+    pub(super) configs: Vec<ConfigRestore>,
+    /// The brokers that had a fault. They must respond again before the cluster counts as restored.
+    pub(super) disturbed: BTreeSet<BrokerId>,
+    #[serde(skip)]
+    path: PathBuf,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(super) struct NodeFault {
+    pub(super) node: BrokerId,
+    pub(super) action: NodeAction,
+    pub(super) grace: Duration,
+    pub(super) control: NodeControl,
+    pub(super) stage: Stage,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Stage {
+    /// The action may still be running.
+    Begun,
+    Done,
+    /// The action reported an error, but may have had an effect.
+    Failed,
+}
+
+/// The change that restores a broker's dynamic properties.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(super) struct ConfigRestore {
+    pub(super) broker: BrokerId,
+    pub(super) set: BTreeMap<String, String>,
+    pub(super) unset: BTreeSet<String>,
+}
+
+/// Where journals are kept.
+pub(crate) fn directory() -> Result<PathBuf, ClusterError> {
+    let variable = |name| std::env::var_os(name).filter(|value| !value.is_empty()).map(PathBuf::from);
+    let state = variable("XDG_STATE_HOME").or_else(|| Some(variable("HOME")?.join(".local/state")));
+    let missing = || ClusterError::unusable("there is no directory for the journal of faults; set HOME or XDG_STATE_HOME".to_owned());
+    Ok(state.ok_or_else(missing)?.join("chaos/journal"))
+}
+
+fn failed(path: &Path) -> impl FnOnce(io::Error) -> ClusterError {
+    move |source| ClusterError::File { path: path.to_owned(), source }
+}
+
+impl Journal {
+    /// Creates the file in `folder`.
+    pub(super) fn begin(
+        folder: &Path,
+        run: &RunId,
+        cluster_id: &str,
+        addresses: &[HostPort],
+        has_groups: bool,
+    ) -> Result<Self, ClusterError> {
+        DirBuilder::new().recursive(true).mode(0o700).create(folder).map_err(failed(folder))?;
+        let journal = Self {
+            format: FORMAT,
+            run: run.to_string(),
+            cluster_id: cluster_id.to_owned(),
+            addresses: addresses.iter().map(ToString::to_string).collect(),
+            owner: labels::of_run(run, &Owner::current()),
+            directory: std::env::current_dir().map_err(failed(Path::new(".")))?,
+            has_groups,
+            faults: Vec::new(),
+            configs: Vec::new(),
+            disturbed: BTreeSet::new(),
+            path: folder.join(format!("{run}.json")),
+        };
+        journal.save().map(|()| journal)
+    }
+
+    /// All journals in `folder`, ordered by run ID.
+    pub(super) fn all(folder: &Path) -> Result<Vec<Self>, ClusterError> {
+        let entries = match fs::read_dir(folder) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
+            entries => entries.and_then(|entries| entries.map(|entry| Ok(entry?.path())).collect::<io::Result<BTreeSet<_>>>()),
+        };
+        let paths = entries.map_err(failed(folder))?.into_iter().filter(|path| path.extension().is_some_and(|ending| ending == "json"));
+        paths.filter_map(|path| Self::read(&path).map_err(failed(&path)).transpose()).collect()
+    }
+
+    /// `None` if its run has just ended.
+    fn read(path: &Path) -> io::Result<Option<Self>> {
+        let bytes = match fs::read(path) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
+            bytes => bytes?,
+        };
+        let invalid = |why: String| io::Error::other(format!("{why}; restore the cluster by hand, then remove this journal"));
+        let journal: Self = serde_json::from_slice(&bytes).map_err(|error| invalid(format!("line {} is invalid", error.line())))?;
+        if journal.format != FORMAT || RunId::new(&journal.run).is_err() {
+            return Err(invalid("this version of chaos did not write it".to_owned()));
+        }
+        Ok(Some(Self { path: path.to_owned(), ..journal }))
+    }
+
+    /// Applies a change and writes the file. Only its owner can read it, because commands can contain secrets.
+    pub(super) fn update(&mut self, change: impl FnOnce(&mut Self)) -> Result<(), ClusterError> {
+        change(self);
+        self.save()
+    }
+
+    fn save(&self) -> Result<(), ClusterError> {
+        let write = || {
+            let mut file = tempfile::NamedTempFile::new_in(self.path.parent().unwrap_or(&self.path))?;
+            file.write_all(&serde_json::to_vec_pretty(self)?)?;
+            file.as_file().sync_all()?;
+            file.persist(&self.path).map(drop).map_err(io::Error::from)
+        };
+        write().map_err(failed(&self.path))
+    }
+
+    pub(super) fn remove(&self) -> Result<(), ClusterError> {
+        fs::remove_file(&self.path)
+            .or_else(|error| if error.kind() == io::ErrorKind::NotFound { Ok(()) } else { Err(failed(&self.path)(error)) })
+    }
+
+    pub(super) fn liveness(&self) -> Liveness {
+        labels::owner_of(&self.owner).map_or(Liveness::Unknown, |owner| owner.liveness())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::os::unix::fs::PermissionsExt;
+
+    use super::*;
+
+    #[test]
+    fn a_journal_is_private_and_is_read_back_until_it_is_removed() {
+        let folder = tempfile::tempdir().unwrap();
+        let mut journal = Journal::begin(folder.path(), &RunId::new("1a2b3c4d").unwrap(), "id", &[HostPort::new("k", 1)], false).unwrap();
+        let control = NodeControl::Commands { commands: [(NodeAction::Start, vec!["up".to_owned()])].into(), secrets: Vec::new() };
+        let fault = NodeFault { node: BrokerId(2), action: NodeAction::Kill, grace: Duration::ZERO, control, stage: Stage::Begun };
+        journal.update(|journal| journal.faults.push(fault)).unwrap();
+        assert_eq!((Journal::all(folder.path()).unwrap(), journal.liveness()), (vec![journal.clone()], Liveness::Alive));
+        assert_eq!(fs::metadata(&journal.path).unwrap().permissions().mode() & 0o077, 0);
+        journal.update(|journal| journal.format += 1).unwrap();
+        assert!(Journal::all(folder.path()).unwrap_err().to_string().contains("1a2b3c4d.json: this version of chaos did not write it"));
+        journal.remove().unwrap();
+        assert_eq!(Journal::all(folder.path()).unwrap(), []);
+    }
+}

@@ -1,0 +1,144 @@
+//! Returns an existing cluster to its state before a run. The end of a run and `chaos clean` both use it.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use super::control::Controlled;
+use super::journal::{ConfigRestore, Journal, NodeFault, Stage};
+use super::survey::Endpoint;
+use super::{prefix_of, run_of};
+use crate::cluster::ClusterError;
+use crate::ids::{HostPort, TopicName};
+use crate::kafka::admin::{Admin, AdminError, ClusterView, ConfigChange};
+
+/// Brokers recover their logs, and killed group members leave, within this time.
+const RESTORED_WITHIN: Duration = Duration::from_secs(120);
+const RETRY_EVERY: Duration = Duration::from_millis(500);
+
+/// Undoes the journal's node faults, the latest first. It needs no broker, and tries all of them even if one fails.
+pub(super) async fn repair_nodes(journal: &mut Journal) -> Result<(), ClusterError> {
+    let mut outcome = Ok(());
+    for at in (0..journal.faults.len()).rev() {
+        let NodeFault { node, action, grace, control, stage } = &journal.faults[at];
+        let controlled = Controlled { node: *node, control, daemon: None, directory: &journal.directory };
+        if *stage == Stage::Begun {
+            // A stop that is still in progress would take the node down after its repair. Repeating it waits for its end; it fails if the
+            // node is down already.
+            let _ = controlled.perform(*action, *grace).await;
+        }
+        let repaired = controlled.perform(action.repair().unwrap_or(*action), Duration::ZERO).await;
+        outcome = outcome.and(repaired.and_then(|()| journal.update(|journal| drop(journal.faults.remove(at)))));
+    }
+    outcome
+}
+
+/// The topics and groups of runs, by run ID.
+#[derive(Debug, Default)]
+pub(super) struct Leftovers {
+    pub(super) topics: Vec<TopicName>,
+    /// Each with its coordinator.
+    pub(super) groups: Vec<(String, HostPort)>,
+}
+
+/// Why an attempt failed, and whether another can succeed.
+struct Failure(String, bool);
+
+impl From<AdminError> for Failure {
+    fn from(error: AdminError) -> Self {
+        // TOPIC_DELETION_DISABLED
+        let is_final = error.is_authorization() || error.code().is_some_and(|code| code.0 == 73);
+        Self(error.to_string(), !is_final)
+    }
+}
+
+/// Requests to a cluster that may be recovering.
+pub(super) struct Restorer<'a> {
+    endpoint: &'a Endpoint,
+    admin: Admin,
+}
+
+impl<'a> Restorer<'a> {
+    /// `brokers` are further listeners, in case the bootstrap servers are down.
+    pub(super) fn new(endpoint: &'a Endpoint, brokers: &[HostPort]) -> Self {
+        Self { endpoint, admin: endpoint.admin([&endpoint.bootstrap, brokers].concat()).with_patience(Duration::from_secs(10)) }
+    }
+
+    async fn retry<T, F: Future<Output = Result<T, Failure>>>(&self, doing: &str, attempt: impl Fn() -> F) -> Result<T, ClusterError> {
+        let give_up_at = self.endpoint.clock.now() + RESTORED_WITHIN;
+        loop {
+            match attempt().await {
+                Ok(value) => return Ok(value),
+                Err(Failure(_, true)) if self.endpoint.clock.now() < give_up_at => tokio::time::sleep(RETRY_EVERY).await,
+                Err(Failure(why, _)) => return Err(ClusterError::unusable(format!("cannot {doing}: {why}"))),
+            }
+        }
+    }
+
+    /// Waits until any broker responds.
+    pub(super) async fn view(&self) -> Result<ClusterView, ClusterError> {
+        self.retry("reach the cluster", || async { Ok(self.admin.metadata(Some(&[])).await?) }).await
+    }
+
+    /// Waits for the repaired brokers, restores broker properties and deletes the run's groups and topics. Each is tried even if another
+    /// fails. The journal is removed only if all succeed.
+    pub(super) async fn finish(&self, journal: &mut Journal) -> Result<(), ClusterError> {
+        let mut outcome = self.retry("confirm that the repaired brokers are back", || self.are_back(journal)).await;
+        while let Some(restore) = journal.configs.last() {
+            let restored = self.retry("restore the broker properties", || self.restore_config(restore)).await;
+            if let Err(error) = restored.and_then(|()| journal.update(|journal| drop(journal.configs.pop()))) {
+                outcome = outcome.and(Err(error));
+                break;
+            }
+        }
+        outcome.and(self.delete(&journal.run, journal.has_groups).await)?;
+        if journal.faults.is_empty() { journal.remove() } else { Ok(()) }
+    }
+
+    async fn are_back(&self, journal: &Journal) -> Result<(), Failure> {
+        let view = self.admin.metadata(Some(&[])).await?;
+        for node in journal.disturbed.iter().filter(|node| journal.faults.iter().all(|fault| fault.node != **node)) {
+            let broker = view.brokers.iter().find(|broker| broker.id == *node);
+            self.admin.api_versions(&broker.ok_or_else(|| Failure(format!("broker {node} has not rejoined"), true))?.listener).await?;
+        }
+        Ok(())
+    }
+
+    async fn restore_config(&self, ConfigRestore { broker, set, unset }: &ConfigRestore) -> Result<(), Failure> {
+        let brokers = self.admin.metadata(Some(&[])).await?.brokers;
+        let found = brokers.iter().find(|view| view.id == *broker).ok_or_else(|| Failure(format!("broker {broker} is down"), true))?;
+        let change = ConfigChange { set: set.clone(), unset: unset.clone() };
+        Ok(self.admin.alter_broker_configs(*broker, &found.listener, &change).await?)
+    }
+
+    /// What has a run's prefix, by run ID.
+    pub(super) async fn leftovers(&self) -> Result<BTreeMap<String, Leftovers>, ClusterError> {
+        self.retry("list the topics and groups", || self.list(true)).await
+    }
+
+    async fn list(&self, with_groups: bool) -> Result<BTreeMap<String, Leftovers>, Failure> {
+        let (view, mut runs) = (self.admin.metadata(None).await?, BTreeMap::<String, Leftovers>::new());
+        for topic in view.topics {
+            run_of(topic.name.as_str()).into_iter().for_each(|run| runs.entry(run.to_owned()).or_default().topics.push(topic.name.clone()));
+        }
+        for broker in view.brokers.iter().filter(|_| with_groups) {
+            for group in self.admin.groups_of(&broker.listener).await?.into_iter().collect::<BTreeSet<_>>() {
+                let entry = (group.clone(), broker.listener.clone());
+                run_of(&group).into_iter().for_each(|run| runs.entry(run.to_owned()).or_default().groups.push(entry.clone()));
+            }
+        }
+        Ok(runs)
+    }
+
+    /// Deletes a run's topics and groups, until the cluster lists none.
+    pub(super) async fn delete(&self, run: &str, with_groups: bool) -> Result<(), ClusterError> {
+        let attempt = || async {
+            let Some(Leftovers { topics, groups }) = self.list(with_groups).await?.remove(run) else { return Ok(()) };
+            self.admin.delete_topics(&topics).await?;
+            for (group, coordinator) in &groups {
+                self.admin.delete_group(coordinator, group).await?;
+            }
+            Err(Failure("the cluster still lists them".to_owned(), true))
+        };
+        self.retry(&format!("delete the topics and groups that begin with {}", prefix_of(run)), attempt).await
+    }
+}

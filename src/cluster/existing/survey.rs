@@ -1,0 +1,190 @@
+//! Finds out what an existing cluster consists of, and whether this client can use it. Read-only.
+//!
+//! Every check has a short timeout, so that a wrong address, credential or ACL is named within seconds.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use futures_util::StreamExt;
+use futures_util::future::join_all;
+use futures_util::stream::FuturesUnordered;
+
+use crate::clock::Clock;
+use crate::cluster::{ClusterError, Node};
+use crate::ids::{BrokerId, HostPort, TopicName};
+use crate::kafka::admin::{Admin, AdminError, BrokerView, ClusterView, ConfigResource, RpcError, Security};
+
+const RESPONSE_WITHIN: Duration = Duration::from_secs(4);
+
+/// The broker properties that the plan's checks and the diagnosis use.
+const BROKER_PROPERTIES: [&str; 6] = [
+    "min.insync.replicas",
+    "replica.lag.time.max.ms",
+    "replica.fetch.backoff.ms",
+    "group.min.session.timeout.ms",
+    "group.max.session.timeout.ms",
+    "transaction.max.timeout.ms",
+];
+/// Their values on a node that is only a broker say nothing about the controllers.
+const CONTROLLER_PROPERTIES: [&str; 3] =
+    ["broker.session.timeout.ms", "broker.heartbeat.interval.ms", "controller.quorum.fetch.timeout.ms"];
+
+/// The operations that a run needs on its topics, with their bits. Create can also be granted on the cluster, so Kafka checks that one.
+const OPERATIONS: [(&str, u8); 4] = [("Describe", 8), ("Write", 4), ("Read", 3), ("Delete", 6)];
+
+/// How an existing cluster is reached.
+#[derive(Clone, Debug)]
+pub(crate) struct Endpoint {
+    pub(crate) bootstrap: Vec<HostPort>,
+    pub(crate) controllers: Vec<HostPort>,
+    pub(crate) security: Security,
+    pub(crate) clock: Clock,
+}
+
+/// The cluster as it describes itself.
+#[derive(Clone, Debug)]
+pub(crate) struct Survey {
+    pub(crate) cluster_id: String,
+    pub(crate) brokers: Vec<BrokerView>,
+    /// Empty under ZooKeeper, or without the Describe ACL on the cluster.
+    pub(crate) voters: Vec<BrokerId>,
+    /// Empty without the DescribeConfigs ACL on the cluster.
+    pub(crate) config: BTreeMap<String, String>,
+}
+
+impl Endpoint {
+    /// A client that tries each request once.
+    pub(super) fn admin(&self, brokers: Vec<HostPort>) -> Admin {
+        let admin = Admin::new(brokers, self.security.named("chaos-admin"), self.clock.clone());
+        admin.with_call_timeout(RESPONSE_WITHIN).with_patience(Duration::ZERO)
+    }
+
+    /// The first bootstrap server that responds, and its metadata without topics.
+    pub(super) async fn first_response(&self) -> Result<(&HostPort, ClusterView), ClusterError> {
+        self.security.prefetch_token().await;
+        let admin = &self.admin(Vec::new());
+        let request = |server| async move { admin.metadata_of(server, Some(&[])).await.map(|view| (server, view)) };
+        let (mut requests, mut errors) = (self.bootstrap.iter().map(request).collect::<FuturesUnordered<_>>(), Vec::new());
+        while let Some(response) = requests.next().await {
+            match response {
+                Ok(found) => return Ok(found),
+                Err(error) => errors.push(error),
+            }
+        }
+        let is_insecure = |error: &AdminError| !matches!(error, AdminError::Rpc(RpcError::Connect { .. } | RpcError::TimedOut { .. }));
+        let hint = match errors.iter().any(is_insecure) {
+            true => format!("check the TLS and SASL settings in --command-config; the protocol in use is {}", self.security.protocol()),
+            false => "check the address in --bootstrap, and that the broker is running".to_owned(),
+        };
+        Err(failures("no bootstrap server can be used", &errors, &hint))
+    }
+
+    /// # Errors
+    /// A bootstrap server, an advertised listener or every controller is unreachable, or rejects this client.
+    pub(crate) async fn survey(&self) -> Result<Survey, ClusterError> {
+        let ((server, view), admin) = (self.first_response().await?, self.admin(Vec::new()));
+        let cluster_id = view.cluster_id.ok_or_else(|| ClusterError::unusable(format!("{server} reports no cluster ID")))?;
+        let (listeners, controllers, (voters, config)) = tokio::join!(
+            join_all(view.brokers.iter().map(|broker| admin.api_versions(&broker.listener))),
+            join_all(self.controllers.iter().map(|controller| admin.quorum_of(controller))),
+            settings(&admin, server, &view.brokers),
+        );
+        let unreachable: Vec<AdminError> = listeners.into_iter().filter_map(Result::err).collect();
+        if !unreachable.is_empty() || view.brokers.is_empty() {
+            let hint = "check the brokers' `advertised.listeners`, and that all brokers are running";
+            return Err(failures(&format!("{server} advertises brokers that cannot be used from here"), &unreachable, hint));
+        }
+        // Only the active controller describes the quorum, and the metadata log is read from it.
+        if !controllers.is_empty() && controllers.iter().all(Result::is_err) {
+            let errors: Vec<AdminError> = controllers.into_iter().filter_map(Result::err).collect();
+            let hint = "list every controller listener in --controller, or omit it; they must accept the settings of --command-config";
+            return Err(failures("the active controller cannot be used", &errors, hint));
+        }
+        Ok(Survey { cluster_id, brokers: view.brokers, voters, config })
+    }
+}
+
+fn failures(what: &str, errors: &[AdminError], hint: &str) -> ClusterError {
+    let lines: String = errors.iter().map(|error| format!("\n  {error}")).collect();
+    ClusterError::unusable(format!("{what}:{lines}\n  {hint}"))
+}
+
+/// The quorum's voters and the broker properties, as far as the cluster reports them to this client.
+async fn settings(admin: &Admin, server: &HostPort, brokers: &[BrokerView]) -> (Vec<BrokerId>, BTreeMap<String, String>) {
+    let voters: Vec<BrokerId> = admin.quorum_of(server).await.iter().flat_map(|quorum| &quorum.voters).map(|voter| voter.id).collect();
+    let voter = brokers.iter().find(|broker| voters.contains(&broker.id));
+    let Some(broker) = voter.or(brokers.first()) else { return (voters, BTreeMap::new()) };
+    let names = [&BROKER_PROPERTIES[..], if voter.is_some() { &CONTROLLER_PROPERTIES } else { &[] }].concat();
+    let reported = admin.configs_of(&broker.listener, &ConfigResource::Broker(broker.id), Some(&names)).await.unwrap_or_default();
+    (voters, reported.into_iter().filter_map(|(name, property)| Some((name, property.value?))).collect())
+}
+
+impl Survey {
+    pub(crate) fn broker_ids(&self) -> Vec<BrokerId> {
+        self.brokers.iter().map(|broker| broker.id).collect()
+    }
+
+    pub(super) fn listeners(&self) -> Vec<HostPort> {
+        self.brokers.iter().map(|broker| broker.listener.clone()).collect()
+    }
+
+    pub(super) fn nodes(&self) -> Vec<Node> {
+        let mut ids = [self.broker_ids(), self.voters.clone()].concat();
+        ids.sort();
+        ids.dedup();
+        let node = |id| {
+            let client_listener = self.brokers.iter().find(|broker| broker.id == id).map(|broker| broker.listener.clone());
+            let (is_broker, is_controller) = (client_listener.is_some(), self.voters.contains(&id));
+            Node { id, is_broker, is_controller, client_listener, relay_listener: None, controller_listener: None, joins_later: false }
+        };
+        ids.into_iter().map(node).collect()
+    }
+}
+
+/// Checks the ACLs of the run's topics before they exist: without Delete, they could not be removed again.
+pub(super) async fn check_acls(admin: &Admin, topics: &[TopicName]) -> Result<(), ClusterError> {
+    let allowed = admin.authorized_operations(topics).await;
+    let allowed = allowed.map_err(|error| ClusterError::unusable(format!("cannot check the ACLs of the run's topics: {error}")))?;
+    allowed.iter().find_map(|(topic, bits)| missing_acls(topic, *bits)).map_or(Ok(()), |reason| Err(ClusterError::unusable(reason)))
+}
+
+fn missing_acls(topic: &TopicName, bits: i32) -> Option<String> {
+    let missing: Vec<&str> = OPERATIONS.iter().filter(|(_, bit)| bits & (1 << bit) == 0).map(|(name, _)| *name).collect();
+    let hint = format!("allow the user all operations on topics and groups with the prefix `{}`", super::PREFIX_START);
+    (!missing.is_empty()).then(|| format!("an ACL is missing: {} on the topic {topic}\n  {hint}", missing.join(", ")))
+}
+
+/// A partition that has lost a replica already, in words. A further fault could take it offline.
+pub(super) fn degraded(view: &ClusterView) -> Option<String> {
+    let mut partitions = view.topics.iter().flat_map(|topic| topic.partitions.iter().map(move |partition| (topic, partition)));
+    let (topic, partition) = partitions.find(|(_, partition)| !partition.is_full())?;
+    Some(format!("{}/{} is under-replicated", topic.name, partition.partition))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::kafka::admin::fake::{FakeBroker, shared};
+
+    #[test]
+    fn missing_acls_are_named() {
+        let missing = |bits| missing_acls(&"t".into(), bits).map(|reason| reason.lines().next().unwrap().to_owned());
+        assert_eq!(missing(0b1101_1111_1000), None);
+        assert_eq!(missing(0b1_0001_1000).unwrap(), "an ACL is missing: Delete on the topic t");
+        assert_eq!(missing(0).unwrap(), "an ACL is missing: Describe, Write, Read, Delete on the topic t");
+    }
+
+    /// In virtual time.
+    #[tokio::test(start_paused = true)]
+    async fn a_silent_bootstrap_server_is_named_within_ten_seconds_and_delays_no_other() {
+        let state = shared(2);
+        let (silent, live, clock) = (FakeBroker::start(1, 0, &state).await, FakeBroker::start(2, 0, &state).await, Clock::real());
+        silent.freeze(true);
+        let endpoint = |bootstrap| Endpoint { bootstrap, controllers: Vec::new(), security: Security::default(), clock: clock.clone() };
+        let began = clock.now();
+        assert_eq!(*endpoint(vec![silent.host_port(), live.host_port()]).first_response().await.unwrap().0, live.host_port());
+        let error = endpoint(vec![silent.host_port()]).survey().await.unwrap_err().to_string();
+        assert!(error.contains(&format!("{} did not respond", silent.host_port())) && error.contains("--bootstrap"), "{error}");
+        assert!(clock.now().since(began) < Duration::from_secs(10));
+    }
+}

@@ -1,0 +1,103 @@
+//! Adapts a plan to an existing cluster. Pure.
+//!
+//! The cluster's description and the run's prefix are added to the plan's text, so a stored run is read exactly as it ran. The rest of the
+//! text stays as it was written: [`prefix_topics`] renames the topics whenever it is parsed.
+
+use std::collections::BTreeMap;
+
+use toml::de::{DeTable, DeValue};
+use toml_edit::DocumentMut;
+
+use super::Problems;
+use super::grammar::{CONDITION_PATTERN, Kind, PLAN, TOPIC_NAME, Table};
+use super::model::{ExistingSpec, Plan};
+use crate::ids::BrokerId;
+
+const HEADER: &str = "\n[existing]\n";
+
+/// What the command line and the cluster add to a plan.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Additions {
+    pub(crate) cluster: ExistingSpec,
+    /// The broker properties that the cluster reported.
+    pub(crate) config: BTreeMap<String, String>,
+    /// Replaces the plan's `[compose]`.
+    pub(crate) compose: Option<String>,
+    /// `[[node]]` tables, which replace the plan's.
+    pub(crate) nodes: Option<String>,
+}
+
+impl Additions {
+    /// The text with the additions. An `[existing]` table that it already has is dropped, since a plan must not choose its prefix.
+    pub(crate) fn apply(&self, text: &str) -> String {
+        let replaced = [("existing", true), ("compose", self.compose.is_some()), ("node", self.nodes.is_some())];
+        // Syntax errors are reported when the result is parsed.
+        let mut document: DocumentMut = text.parse().unwrap_or_default();
+        let removed = replaced.iter().filter(|(key, is_replaced)| *is_replaced && document.remove(key).is_some()).count();
+        let mut text = if removed > 0 { document.to_string() } else { text.to_owned() };
+        text.extend(self.nodes.iter().map(|nodes| format!("\n\n{nodes}\n")));
+        text.extend(self.compose.iter().map(|project| format!("\n\n[compose]\nproject = {}\n", toml::Value::from(project.as_str()))));
+        let ids = |ids: &[BrokerId]| toml::Value::from(ids.iter().map(|id| id.0).collect::<Vec<_>>());
+        let ExistingSpec { cluster_id, brokers, controllers, options, .. } = &self.cluster;
+        let values = [
+            ("cluster-id", cluster_id.as_str().into()),
+            ("brokers", ids(brokers)),
+            ("controllers", ids(controllers)),
+            ("config", self.config.clone().into()),
+            ("options", options.clone().into()),
+        ];
+        text + "\n" + HEADER + &values.map(|(key, value): (&str, toml::Value)| format!("{key} = {value}\n")).concat()
+    }
+}
+
+/// The text of a `--nodes` file, ready to be appended to a plan. It is checked alone, so that problems refer to its own lines.
+pub(crate) fn node_tables(path: &str, text: &str) -> Result<String, Problems> {
+    let text = super::suite::only_tables(path, text, "--nodes", &["node"])?;
+    let problems = super::check::of_node_tables(super::syntax::parse(&text).tree.get_ref());
+    if problems.is_empty() { Ok(text) } else { Err(Problems::new(path, &text, problems)) }
+}
+
+/// The plan of one run. It keeps the digest of `plan`, so that runs of one plan count as repeats.
+///
+/// # Errors
+/// If a name becomes too long.
+pub(crate) fn with_prefix(plan: &Plan, prefix: &str) -> Result<Plan, Problems> {
+    let mut text = plan.source.text.clone();
+    if let Some(at) = text.rfind(HEADER) {
+        text.insert_str(at + HEADER.len(), &format!("prefix = \"{prefix}\"\n"));
+    }
+    let mut prefixed = super::parse(&plan.source.path, &text)?.plan;
+    (prefixed.seed, prefixed.cluster.kafka, prefixed.source.sha256) = (plan.seed, plan.cluster.kafka.clone(), plan.source.sha256.clone());
+    Ok(prefixed)
+}
+
+/// Puts `existing.prefix` before every topic name that the grammar knows.
+pub(super) fn prefix_topics(root: &mut DeTable<'_>) {
+    let prefix = root.get("existing").and_then(|table| table.get_ref().as_table()?.get("prefix")?.get_ref().as_str()).map(str::to_owned);
+    prefix.iter().for_each(|prefix| in_table(root, &PLAN, prefix));
+}
+
+fn in_table(table: &mut DeTable<'_>, grammar: &Table, prefix: &str) {
+    for (key, value) in table.iter_mut() {
+        grammar.key(key.get_ref()).into_iter().for_each(|key| in_value(value.get_mut(), &key.kind, prefix));
+    }
+}
+
+fn in_value(value: &mut DeValue<'_>, kind: &Kind, prefix: &str) {
+    match (kind, value) {
+        (Kind::Table(grammar) | Kind::Tables(grammar), DeValue::Table(table)) => in_table(table, grammar, prefix),
+        (Kind::Tables(_), DeValue::Array(items)) => items.iter_mut().for_each(|item| in_value(item.get_mut(), kind, prefix)),
+        (Kind::List(kind), DeValue::Array(items)) => items.iter_mut().for_each(|item| in_value(item.get_mut(), kind, prefix)),
+        (Kind::TopicList, DeValue::Array(items)) => items.iter_mut().for_each(|item| in_value(item.get_mut(), &TOPIC_NAME, prefix)),
+        (Kind::Text { what, .. }, DeValue::String(name)) if *what == TOPIC_NAME.what() => name.to_mut().insert_str(0, prefix),
+        (Kind::Target | Kind::Sender | Kind::Text { pattern: CONDITION_PATTERN, .. }, DeValue::String(text)) => {
+            if let Some(role) = ["leader-of(", "follower-of("].into_iter().find(|role| text.starts_with(role)) {
+                text.to_mut().insert_str(role.len(), prefix);
+            }
+        }
+        _ => {}
+    }
+}
+
+#[cfg(test)]
+mod tests;

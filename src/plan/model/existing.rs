@@ -1,0 +1,85 @@
+//! What a plan says about a cluster that chaos did not start.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use crate::ids::BrokerId;
+
+/// `[existing]`: the cluster as it described itself. Chaos adds the table to a plan that runs with `--bootstrap`.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct ExistingSpec {
+    pub(crate) cluster_id: String,
+    pub(crate) brokers: Vec<BrokerId>,
+    /// The voters of the metadata quorum. Empty if the cluster did not report them.
+    pub(crate) controllers: Vec<BrokerId>,
+    /// Whether the metadata log is read.
+    pub(crate) reads_log: bool,
+    /// The command-line options that select the cluster.
+    pub(crate) options: Vec<String>,
+    /// Begins the names of the run's topics and groups. Empty until a run starts.
+    pub(crate) prefix: String,
+}
+
+/// `[compose]` and `[[node]]`: how faults reach the nodes.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct NodeMap {
+    /// The Compose project in which the remaining nodes are looked up.
+    pub(crate) compose: Option<String>,
+    pub(crate) nodes: BTreeMap<BrokerId, NodeControl>,
+}
+
+impl NodeMap {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.compose.is_none() && self.nodes.is_empty()
+    }
+}
+
+/// How one node is controlled. Journals store it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum NodeControl {
+    Container(String),
+    Commands {
+        commands: BTreeMap<NodeAction, Vec<String>>,
+        /// The parts of the commands that must appear in no output.
+        secrets: Vec<String>,
+    },
+}
+
+/// An action on a node's process.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum NodeAction {
+    Kill,
+    Stop,
+    Start,
+    Pause,
+    Unpause,
+}
+
+impl NodeAction {
+    pub(crate) const ALL: [Self; 5] = [Self::Kill, Self::Stop, Self::Start, Self::Pause, Self::Unpause];
+
+    /// The name of its step, and of its key in `[[node]]`.
+    pub(crate) fn name(self) -> &'static str {
+        ["kill", "stop", "start", "pause", "unpause"][self as usize]
+    }
+
+    /// The action that undoes it; `None` if it is itself a repair.
+    pub(crate) fn repair(self) -> Option<Self> {
+        match self {
+            Self::Kill | Self::Stop => Some(Self::Start),
+            Self::Pause => Some(Self::Unpause),
+            Self::Start | Self::Unpause => None,
+        }
+    }
+}
+
+/// `[watch]`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct WatchSpec {
+    /// `None`: until the first signal.
+    pub(crate) lasts: Option<Duration>,
+}

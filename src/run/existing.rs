@@ -1,0 +1,195 @@
+//! Runs on a cluster that chaos did not start: what the user has allowed there, what a plan needs, and each run's prefix.
+
+use std::collections::BTreeSet;
+
+use super::conductor::{Source, run_on};
+use super::{Ended, Request, RunError, Stop, capabilities, scope};
+use crate::clock::Clock;
+use crate::cluster::existing::{self, Endpoint, ExistingRuntime, Needs, Survey};
+use crate::cluster::runtime::Capability;
+use crate::cluster::{ClusterError, RunId};
+use crate::engine::workload;
+use crate::ids::BrokerId;
+use crate::plan::Scenario;
+use crate::plan::existing::{Additions, with_prefix};
+use crate::plan::model::{EngineKind, NodeAction, NodeControl, Plan, Target};
+use crate::step::{Operation, StepKind, Work, flatten};
+use crate::ui::Screen;
+
+/// The cluster of `--bootstrap`. The permissions come from the command line, never from a plan.
+#[derive(Debug)]
+pub(crate) struct Existing {
+    pub(crate) endpoint: Endpoint,
+    pub(crate) survey: Survey,
+    /// What plans for this cluster get.
+    pub(crate) additions: Additions,
+    pub(crate) allows_faults: bool,
+    pub(crate) allows_exec: bool,
+}
+
+/// Runs a plan on the existing cluster, or else on one that it starts.
+pub(crate) async fn run_at(
+    existing: Option<&Existing>,
+    request: &Request,
+    screen: &Screen,
+    clock: &Clock,
+    stop: &Stop,
+) -> Result<Ended, RunError> {
+    let Some(existing) = existing else { return super::run(request, screen, clock, stop).await };
+    existing.permit(&request.plan)?;
+    let id = RunId::fresh(clock);
+    let prefix = existing::prefix_of(id.as_str());
+    let plan = with_prefix(&request.plan, &prefix).map_err(|problems| ClusterError::misuse(problems.to_string()))?;
+    let (scenario, topics) = (Scenario::of(&plan), Vec::from_iter(scope::topics(&plan)));
+    if scenario.prefix() != prefix || topics.iter().any(|topic| !topic.as_str().starts_with(&prefix)) {
+        return Err(
+            ClusterError::misuse("the plan's topics cannot be given the run's prefix; remove its [existing] table".to_owned()).into()
+        );
+    }
+    let needs = Needs {
+        faults: existing.faults(&scenario),
+        topics,
+        has_groups: !scenario.groups.is_empty() || !scenario.apps.is_empty(),
+        has_client_containers: workload::of(&plan).iter().flatten().any(|one| one.needs().contains(&Capability::ClientContainers)),
+    };
+    let journals = existing::journal_directory()?;
+    let mut warnings = request.warnings.clone();
+    warnings.extend(existing::unfinished(&journals, Some(&existing.survey.cluster_id))?);
+    let (endpoint, expected) = (&existing.endpoint, &existing.survey);
+    let runtime = ExistingRuntime { endpoint, expected, node_map: scenario.node_map, needs, journals };
+    let request = Request { plan, warnings, out: request.out.clone(), lent: None, ..*request };
+    run_on(Source::Runtime(&runtime), id, &request, screen, clock, stop).await
+}
+
+/// Rejects a plan that cannot run where it is meant to, or not with the permissions that were given.
+pub(crate) fn check(existing: Option<&Existing>, plan: &Plan) -> Result<(), ClusterError> {
+    match existing {
+        Some(existing) => existing.permit(plan),
+        None if Scenario::of(plan).needs_existing_cluster() => {
+            Err(ClusterError::misuse("the plan is for an existing cluster; add --bootstrap HOST:PORT".to_owned()))
+        }
+        None => Ok(()),
+    }
+}
+
+impl Existing {
+    /// Rejects a plan that cannot run on this cluster, whatever is allowed.
+    pub(crate) fn check(&self, plan: &Plan) -> Result<(), ClusterError> {
+        let scenario = Scenario::of(plan);
+        let planned = scenario.existing.as_ref().map(|planned| (&planned.cluster_id, &planned.brokers, planned.reads_log));
+        if planned != Some((&self.survey.cluster_id, &self.survey.broker_ids(), !self.endpoint.controllers.is_empty())) {
+            let reason = "the stored plan is not for this cluster; repeat the cluster options that it was started with, if any";
+            return Err(ClusterError::misuse(reason.to_owned()));
+        }
+        capabilities::check(plan, existing::supports)?;
+        let has_other_engine = !scenario.groups.is_empty() || plan.producers.iter().any(|group| group.engine != EngineKind::Native);
+        if has_other_engine && self.endpoint.security.uses_oauth() {
+            let reason = "the Java and librdkafka engines do not support OAUTHBEARER; use native producers, or another SASL mechanism";
+            return Err(ClusterError::misuse(reason.to_owned()));
+        }
+        existing::check_mapping(&self.faults(&scenario), &scenario.node_map, &self.survey.broker_ids())
+    }
+
+    fn permit(&self, plan: &Plan) -> Result<(), ClusterError> {
+        let scenario = Scenario::of(plan);
+        let (faults, steps) = (self.faults(&scenario), flatten(&scenario.steps));
+        let changes_broker = |operation: &Operation| operation.kind == StepKind::Config && matches!(operation.work, Work::EachNode(..));
+        let disturbing = steps.iter().find(|step| changes_broker(&step.operation) || !self.faults_of(&step.operation).is_empty());
+        // What cannot be done at all comes first: no permission would help.
+        capabilities::check(plan, existing::supports)?;
+        if let Some(step) = disturbing.filter(|_| !self.allows_faults) {
+            let (line, summary) = (step.line, &step.operation.summary);
+            let reason =
+                format!("the step on line {line} ({summary}) affects every user of the cluster; to allow that, add --allow-faults");
+            return Err(ClusterError::misuse(reason));
+        }
+        self.check(plan)?;
+        let has_commands = |(node, _): &(BrokerId, _)| matches!(scenario.node_map.nodes.get(node), Some(NodeControl::Commands { .. }));
+        if faults.iter().any(has_commands) && !self.allows_exec {
+            let reason = "[[node]] runs commands on this machine; review them with --dry-run, then add --allow-exec";
+            return Err(ClusterError::misuse(reason.to_owned()));
+        }
+        Ok(())
+    }
+
+    fn faults(&self, scenario: &Scenario) -> BTreeSet<(BrokerId, NodeAction)> {
+        flatten(&scenario.steps).into_iter().flat_map(|step| self.faults_of(&step.operation)).collect()
+    }
+
+    /// The node actions that an operation can perform. A role stands for every node that can have it.
+    fn faults_of(&self, operation: &Operation) -> Vec<(BrokerId, NodeAction)> {
+        let (brokers, voters) = (self.survey.broker_ids(), &self.survey.voters);
+        let (kinds, targets) = match &operation.work {
+            Work::Parts(parts) => return parts(brokers).iter().flat_map(|part| self.faults_of(&part.operation)).collect(),
+            Work::EachNode(target, _) => (std::slice::from_ref(&operation.kind), std::slice::from_ref(target)),
+            Work::Resolve { targets, .. } => (&operation.parts[..], &targets[..]),
+            _ => return Vec::new(),
+        };
+        let nodes = |target: &Target| match target {
+            Target::Node(node) => vec![*node],
+            Target::Controller if !voters.is_empty() => voters.clone(),
+            _ => brokers.clone(),
+        };
+        let actions = || NodeAction::ALL.into_iter().filter(|action| kinds.iter().any(|kind| kind.name() == action.name()));
+        targets.iter().flat_map(nodes).flat_map(|node| actions().map(move |action| (node, action))).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::ids::HostPort;
+    use crate::kafka::admin::BrokerView;
+    use crate::plan::model::ExistingSpec;
+
+    /// Brokers 0 and 1, and the dedicated controller 7.
+    fn cluster(allows_faults: bool, allows_exec: bool) -> Existing {
+        let broker = |id| BrokerView { id: BrokerId(id), listener: HostPort::new("127.0.0.1", 1), rack: None, is_fenced: false };
+        let survey =
+            Survey { cluster_id: "id".to_owned(), brokers: vec![broker(0), broker(1)], voters: vec![BrokerId(7)], config: [].into() };
+        let (cluster_id, brokers, controllers) = (survey.cluster_id.clone(), survey.broker_ids(), survey.voters.clone());
+        let additions =
+            Additions { cluster: ExistingSpec { cluster_id, brokers, controllers, ..Default::default() }, ..Default::default() };
+        let endpoint = Endpoint { bootstrap: Vec::new(), controllers: Vec::new(), security: Default::default(), clock: Clock::real() };
+        Existing { endpoint, survey, additions, allows_faults, allows_exec }
+    }
+
+    #[test]
+    fn a_step_needs_support_permission_and_a_way_to_its_nodes() {
+        const COMMANDS: &str = "[[node]]\nid = 0\nkill = ['k']\nstart = ['s']\n[[node]]\nid = 7\nkill = ['k']\nstart = ['s']";
+        const COMPOSE: &str = "[compose]\nproject = 'p'";
+        for (step, map, (faults, exec), expected) in [
+            ("add-partitions = { topic = 't', to = 2 }", "", (false, false), ""),
+            ("config = { topic = 't', set = { retention.ms = 9 } }", "", (false, false), ""),
+            ("link = { from = 'clients', to = 0, fault = 'reset' }", "", (false, false), ""),
+            ("config = { broker = 0, set = { num.io.threads = 9 } }", "", (false, true), "add --allow-faults"),
+            ("repeat = { times = 2, steps = [{ at = '0s', restart = { broker = 0 } }] }", COMPOSE, (false, true), "add --allow-faults"),
+            ("rolling = {}", COMPOSE, (false, true), "add --allow-faults"),
+            ("rolling = {}", COMPOSE, (true, false), ""),
+            ("rolling = {}", COMMANDS, (true, true), "may kill node 1, but it is not mapped"),
+            ("kill = { broker = 'leader-of(t/0)' }", COMMANDS, (true, true), "may kill node 1, but it is not mapped"),
+            ("restart = { broker = 0 }", COMMANDS, (true, true), ""),
+            ("restart = { broker = 0 }", COMMANDS, (true, false), "add --allow-exec"),
+            ("pause = { broker = 0 }", COMMANDS, (true, true), "may pause node 0, but its [[node]] has no such command"),
+            ("kill = { broker = 'controller' }", COMMANDS, (true, true), "cannot be confirmed"),
+            ("disconnect = { broker = 0 }", COMPOSE, (true, true), "does not support"),
+            ("limit = { broker = 0, cpus = 1 }", COMPOSE, (true, true), "does not support"),
+            ("add-broker = {}", COMPOSE, (true, true), "does not support"),
+            ("link = { from = 0, to = 1, fault = 'black-hole' }", COMPOSE, (true, true), "does not support"),
+        ] {
+            let text = format!(
+                "name = 'p'\n[[topic]]\nname = 't'\npartitions = 1\nreplication = 1\n[[producers]]\nname = 'g'\ntopics = ['t']\n\
+                 rate = '1/s'\n[[step]]\nat = '0s'\n{step}\n{map}"
+            );
+            let cluster = cluster(faults, exec);
+            let plan = crate::plan::parse("p.toml", &cluster.additions.apply(&text)).unwrap().plan;
+            let error =
+                check(Some(&cluster), &plan).err().inspect(|error| assert!(error.is_request_fault())).map(|error| error.to_string());
+            assert!(
+                error.as_ref().map_or(expected.is_empty(), |error| !expected.is_empty() && error.contains(expected)),
+                "{step}: {error:?}"
+            );
+            assert!(check(None, &plan).unwrap_err().to_string().contains("add --bootstrap"));
+        }
+    }
+}

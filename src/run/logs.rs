@@ -1,0 +1,75 @@
+//! Saves the brokers' logs after a run, and counts the requests in them.
+
+use super::requests::{self, REQUESTS};
+use super::{Request, Stop};
+use crate::clock::Clock;
+use crate::cluster::runtime::Deployment;
+use crate::cluster::{SavedLog, SavedLogs};
+use crate::record::folder::RunFolder;
+use crate::ui::Screen;
+use crate::ui::colour::Tone;
+
+/// Why there is no count of requests by a cluster that is used again.
+pub(super) const SERVED_BEFORE: &str = "the broker logs include requests from earlier runs; run without --reuse to count requests";
+
+/// Folder of the brokers' logs, in the run's folder.
+pub(super) const LOGS: &str = "logs";
+
+#[derive(Debug)]
+pub(super) struct Logs<'a> {
+    pub(super) request: &'a Request,
+    pub(super) screen: &'a Screen,
+    pub(super) clock: &'a Clock,
+    pub(super) stop: &'a Stop,
+    pub(super) folder: &'a RunFolder,
+}
+
+impl Logs<'_> {
+    pub(super) async fn save(&self, cluster: &dyn Deployment) {
+        let folder = self.folder.file(LOGS);
+        self.screen.stage("saving broker logs");
+        let enough = async {
+            // Without a stop before, the first request already means that nobody waits for logs.
+            if self.stop.cause().is_some() { self.stop.hurried().await } else { self.stop.requested().await }
+        };
+        let collect = async {
+            if !self.request.request_log {
+                return cluster.collect_logs(&folder).await;
+            }
+            let (saved, is_complete) = requests::collect(cluster, &self.request.plan.cluster, &folder, self.clock).await?;
+            if !is_complete {
+                self.screen.note(Tone::Warning, &format!("a broker's log is behind; {REQUESTS} may lack the last requests"));
+            }
+            Ok(saved)
+        };
+        tokio::select! {
+            () = enough => {}
+            saved = collect => match saved {
+                Ok(SavedLogs { logs, failed }) => {
+                    failed.iter().for_each(|error| self.screen.note(Tone::Warning, &format!("a node's log could not be saved: {error}")));
+                    if !logs.is_empty() {
+                        self.screen.note(Tone::Plain, &format!("broker logs are in {}", folder.display()));
+                    }
+                    self.count_requests(cluster, failed.is_empty().then_some(&logs));
+                }
+                Err(error) => self.screen.note(Tone::Warning, &format!("broker logs could not be saved: {error}")),
+            },
+        }
+    }
+
+    /// What the brokers' own logs count, if they were to log requests. `None`: not all of them are there.
+    fn count_requests(&self, cluster: &dyn Deployment, logs: Option<&Vec<SavedLog>>) {
+        if !self.request.request_log {
+            return;
+        }
+        let written = logs.map(|logs| requests::write(&self.folder.file(REQUESTS), logs)).transpose();
+        let remark = match written {
+            Ok(Some(true)) => return,
+            Ok(None) => "a node's log is missing".to_owned(),
+            Ok(Some(false)) if cluster.is_attached() => SERVED_BEFORE.to_owned(),
+            Ok(Some(false)) => "a node's log has lost its beginning or contains no requests, so they cannot be counted".to_owned(),
+            Err(error) => error.to_string(),
+        };
+        self.screen.note(Tone::Warning, &format!("{REQUESTS} was not written: {remark}"));
+    }
+}

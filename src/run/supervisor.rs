@@ -1,0 +1,43 @@
+//! What reacts to a run's events while it runs: `[[abort-if]]`, and the detection of a watch. Driven by `intake`.
+
+use crate::analyze::Analysis;
+use crate::analyze::live::Live;
+use crate::analyze::maintenance::Detector;
+use crate::clock::{Clock, Moment};
+use crate::plan::Scenario;
+use crate::plan::model::Expectation;
+use crate::record::fact::{Fact, Phase, Stamped};
+
+/// The pause after a check, as a multiple of its duration. The analysis of a large run is slow, and must not keep events waiting.
+const PAUSE_PER_CHECK: u32 = 4;
+
+#[derive(Debug)]
+pub(super) struct Supervisor {
+    clock: Clock,
+    abort_if: Vec<Expectation>,
+    /// `None` in the warm-up and after the load.
+    next_check: Option<Moment>,
+    detector: Option<Detector>,
+}
+
+impl Supervisor {
+    pub(super) fn new(scenario: Scenario, clock: Clock) -> Self {
+        Self { clock, abort_if: scenario.abort_if, next_check: None, detector: scenario.watch.map(|_| Detector::default()) }
+    }
+
+    /// Returns the events that the fact adds to the run.
+    pub(super) fn fold(&mut self, stamped: &Stamped) -> Vec<Stamped> {
+        if let Fact::PhaseStarted { phase } = stamped.fact {
+            self.next_check = (Phase::Steady..=Phase::Recovery).contains(&phase).then(|| self.clock.now());
+        }
+        self.detector.as_mut().map(|detector| detector.fold(stamped)).unwrap_or_default()
+    }
+
+    pub(super) fn abort_reason(&mut self, analysis: &Analysis, live: &Live) -> Option<String> {
+        let began = self.clock.now();
+        self.next_check.filter(|due| *due <= began && !self.abort_if.is_empty())?;
+        let (reason, now) = (analysis.abort_reason(&self.abort_if, live.groups()), self.clock.now());
+        self.next_check = Some(now + now.since(began) * PAUSE_PER_CHECK);
+        reason
+    }
+}

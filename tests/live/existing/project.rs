@@ -1,0 +1,186 @@
+//! A Compose project that `chaos` did not start: combined nodes with IDs from 0, `SASL_SSL` and ACLs.
+
+use std::collections::BTreeSet;
+use std::net::TcpListener;
+use std::process::Command;
+
+use kafka_chaos::clock::Clock;
+use kafka_chaos::cluster::owner::Owner;
+use kafka_chaos::cluster::{image, labels};
+use kafka_chaos::ids::{BrokerId, HostPort};
+use kafka_chaos::kafka::admin::{Admin, ConfigResource, NewTopic, Placement, Traffic};
+use kafka_chaos::kafka::net::rpc::Rpc;
+use kafka_protocol::messages::ListGroupsRequest;
+use tempfile::TempDir;
+
+use crate::plans::LIGHT_BROKER;
+use crate::program::{Running, chaos, text};
+use crate::results::Results;
+use crate::support::{KAFKA, TIMEOUT, eventually, run_id};
+
+const FIXTURES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/data/security");
+const LISTENERS: [&str; 3] = ["OPEN", "CLIENT", "CONTROLLER"];
+
+/// Removes its containers when dropped.
+pub(crate) struct Project {
+    pub(crate) name: String,
+    /// By node, in the order of [`LISTENERS`].
+    ports: Vec<[u16; 3]>,
+    /// Holds plans, results and journals.
+    pub(crate) folder: TempDir,
+}
+
+pub(crate) fn docker(arguments: &[&str]) -> String {
+    let output = Command::new("docker").args(arguments).output().unwrap();
+    assert!(output.status.success(), "{}", text(&output));
+    text(&output)
+}
+
+impl Project {
+    /// Its topic `orders` belongs to its owner.
+    pub(crate) async fn start(nodes: usize) -> Self {
+        let sockets: Vec<_> = (0..nodes).map(|_| LISTENERS.map(|_| TcpListener::bind("127.0.0.1:0").unwrap())).collect();
+        let ports = sockets.into_iter().map(|of_node| of_node.map(|socket| socket.local_addr().unwrap().port())).collect();
+        let project = Self { name: run_id("compose").to_string(), ports, folder: tempfile::tempdir().unwrap() };
+        (0..nodes).for_each(|node| project.create(node));
+        project.write("client.properties", &Self::properties("app", "pencil", "truststore.jks"));
+        let placement = Placement::Counted { partitions: 1, replication_factor: nodes as u16 };
+        let admin = project.admin();
+        eventually(async || admin.metadata(None).await.is_ok_and(|view| view.brokers.len() == nodes), |is_ready| *is_ready).await;
+        admin.create_topics(&[NewTopic { name: "orders".into(), placement, config: [].into() }]).await.unwrap();
+        project
+    }
+
+    fn create(&self, node: usize) {
+        let pem = |name: &str| std::fs::read_to_string(format!("{FIXTURES}/{name}")).unwrap().replace('\n', " ");
+        let listeners = LISTENERS.map(|name| format!("{name}://{}", self.listener(node, name))).join(",");
+        let voters: Vec<String> = (0..self.ports.len()).map(|voter| format!("{voter}@{}", self.listener(voter, "CONTROLLER"))).collect();
+        let users = "org.apache.kafka.common.security.plain.PlainLoginModule required username=app password=pencil user_app=pencil \
+                     user_stranger=pencil;";
+        let replicas = self.ports.len().to_string();
+        let properties = [
+            ("node.id", &*node.to_string()),
+            ("process.roles", "broker,controller"),
+            ("heap.opts", "-Xmx384m"),
+            ("listeners", &listeners),
+            ("advertised.listeners", &listeners),
+            ("controller.quorum.voters", &voters.join(",")),
+            ("controller.listener.names", "CONTROLLER"),
+            ("inter.broker.listener.name", "OPEN"),
+            ("listener.security.protocol.map", "OPEN:PLAINTEXT,CLIENT:SASL_SSL,CONTROLLER:SASL_SSL"),
+            ("sasl.enabled.mechanisms", "PLAIN"),
+            ("sasl.mechanism.controller.protocol", "PLAIN"),
+            ("listener.name.client.plain.sasl.jaas.config", users),
+            ("listener.name.controller.plain.sasl.jaas.config", users),
+            ("ssl.keystore.type", "PEM"),
+            ("ssl.keystore.certificate.chain", &pem("broker.pem")),
+            ("ssl.keystore.key", &pem("broker.key")),
+            ("ssl.truststore.type", "PEM"),
+            ("ssl.truststore.certificates", &pem("ca.pem")),
+            ("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
+            ("super.users", "User:ANONYMOUS;User:app"),
+            ("group.initial.rebalance.delay.ms", "0"),
+            ("offsets.topic.replication.factor", &replicas),
+            ("transaction.state.log.replication.factor", &replicas),
+            ("transaction.state.log.min.isr", "1"),
+            ("transaction.state.log.num.partitions", "1"),
+        ]
+        .into_iter()
+        .chain(LIGHT_BROKER)
+        .map(|(name, value)| format!("--env=KAFKA_{}={value}", name.to_uppercase().replace('.', "_")))
+        .collect::<Vec<_>>();
+        // The owner labels let a later run remove the containers of a killed test.
+        let owner = Owner::current();
+        let labels = [
+            ("com.docker.compose.project", self.name.clone()),
+            (labels::RUN, self.name.clone()),
+            (labels::OWNER_PID, owner.pid.to_string()),
+            (labels::OWNER_START, owner.start_ticks.to_string()),
+            (labels::OWNER_PLACE, owner.place.to_label()),
+        ]
+        .map(|(name, value)| format!("--label={name}={value}"));
+        let image = image::candidates(KAFKA).into_iter().find(|image| !docker(&["images", "--quiet", image]).is_empty()).unwrap();
+        let container = self.container(node);
+        let own = ["run", "--detach", "--network=host", "--env=CLUSTER_ID=4L6g3nShT-eMCtK--X86sw", "--name", &container];
+        docker(&own.into_iter().chain(properties.iter().chain(&labels).chain([&image]).map(String::as_str)).collect::<Vec<_>>());
+    }
+
+    pub(crate) fn container(&self, node: usize) -> String {
+        format!("{}-{node}", self.name)
+    }
+
+    pub(crate) fn listener(&self, node: usize, name: &str) -> HostPort {
+        HostPort::new("127.0.0.1", self.ports[node][LISTENERS.iter().position(|known| *known == name).unwrap()])
+    }
+
+    /// One kind of listener of all nodes, joined with commas.
+    pub(crate) fn all(&self, name: &str) -> String {
+        (0..self.ports.len()).map(|node| self.listener(node, name).to_string()).collect::<Vec<_>>().join(",")
+    }
+
+    pub(crate) fn admin(&self) -> Admin {
+        Admin::new((0..self.ports.len()).map(|node| self.listener(node, "OPEN")).collect(), "test", Clock::real()).with_patience(TIMEOUT)
+    }
+
+    pub(crate) fn properties(user: &str, password: &str, truststore: &str) -> String {
+        format!(
+            "security.protocol=SASL_SSL\nsasl.mechanism=PLAIN\nsasl.jaas.config=m required username={user} password={password};\n\
+             ssl.truststore.location={FIXTURES}/{truststore}\n"
+        )
+    }
+
+    pub(crate) fn write(&self, name: &str, text: &str) {
+        std::fs::write(self.folder.path().join(name), text).unwrap();
+    }
+
+    /// `chaos` in the project's folder. `words` are split at spaces, and the cluster's options are added to them.
+    pub(crate) fn chaos(&self, words: &str) -> Command {
+        let (own, application) = words.split_once(" -- ").map_or((words, None), |(own, command)| (own, Some(command)));
+        let mut command = chaos(&own.split(' ').collect::<Vec<_>>());
+        command.args(["--bootstrap", &self.all("CLIENT"), "--command-config", "client.properties"]);
+        command.args(application.iter().flat_map(|script| ["--", "sh", "-c", script]));
+        command.current_dir(self.folder.path()).env("XDG_STATE_HOME", self.folder.path());
+        command
+    }
+
+    pub(crate) fn spawn(&self, words: &str) -> Running {
+        Running::of(&mut self.chaos(words))
+    }
+
+    pub(crate) fn results(&self, mut running: Running, out: &str) -> Results {
+        running.results(&self.folder.path().join(out))
+    }
+
+    /// Its containers, topics, groups and dynamic broker properties, and the journals of runs.
+    pub(crate) async fn state(&self) -> BTreeSet<String> {
+        let (admin, filter) = (self.admin(), format!("label=com.docker.compose.project={}", self.name));
+        let containers = docker(&["ps", "--all", "--filter", &filter, "--format", "{{.ID}} {{.State}}"]);
+        let mut state: BTreeSet<String> = containers.lines().map(str::to_owned).collect();
+        let journals = std::fs::read_dir(self.folder.path().join("chaos/journal")).into_iter().flatten();
+        state.extend(journals.map(|journal| journal.unwrap().path().display().to_string()));
+        for node in 0..self.ports.len() {
+            let (listener, resource) = (self.listener(node, "OPEN"), ConfigResource::Broker(BrokerId(node as i32)));
+            let topics = admin.metadata_of(&listener, None).await.unwrap().topics.into_iter().filter(|topic| !topic.is_internal);
+            state.extend(topics.map(|topic| format!("topic {} {:?}", topic.name, topic.id)));
+            let own = admin.configs_of(&listener, &resource, None).await.unwrap().into_iter().filter(|(_, property)| property.is_own);
+            state.extend(own.map(|(name, property)| format!("broker {node} {name}={:?}", property.value)));
+            let mut rpc = Rpc::connect(&listener, &"test".into(), TIMEOUT, &Clock::real(), &Traffic::default()).await.unwrap();
+            let groups = rpc.call(&ListGroupsRequest::default(), TIMEOUT).await.unwrap().groups;
+            state.extend(groups.iter().map(|group| format!("group {}", group.group_id.as_str())));
+        }
+        state
+    }
+
+    /// Brokers apply a deletion or a change of properties a moment after the controller.
+    pub(crate) async fn assert_state(&self, expected: &BTreeSet<String>) {
+        assert_eq!(eventually(async || self.state().await, |state| state == expected).await, *expected);
+    }
+}
+
+impl Drop for Project {
+    fn drop(&mut self) {
+        let containers = (0..self.ports.len()).map(|node| self.container(node));
+        let _ = Command::new("docker").args(["rm", "--force", "--volumes"]).args(containers).output();
+        self.folder.disable_cleanup(std::thread::panicking());
+    }
+}

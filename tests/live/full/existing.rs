@@ -1,0 +1,67 @@
+//! Node faults and a watch on three nodes that `chaos` did not start.
+
+use kafka_chaos::clock::Clock;
+
+use crate::existing::project::{Project, docker};
+use crate::existing::{incidents, plan};
+use crate::program::text;
+use crate::results::number;
+use crate::support;
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_demo_has_three_incidents_and_interruptions_are_undone() {
+    let _turn = support::alone().await;
+    let project = Project::start(3).await;
+    let before = support::eventually(async || project.state().await, |state| state.len() == 4).await;
+    let demo = format!("run rolling-restart --out demo --allow-faults --compose {}", project.name);
+    let results = project.results(project.spawn(&demo), "demo");
+    results.assert_passed();
+    assert_eq!(incidents(&results), ["kill broker 0", "kill broker 1", "kill broker 2"].map(|name| (name, "session_timeout")));
+    project.assert_state(&before).await;
+
+    let command = |action: &str| format!("{action} = ['docker', '{action}', '{}']\n", project.container(1));
+    project.write("nodes.toml", &format!("[[node]]\nid = 1\n{}{}", command("stop"), command("start")));
+    project.write("stop.toml", &plan("[[step]]\nat = '0s'\nstop = { broker = 1 }\n[[step]]\nat = '0s'\nwait = { for = '10m' }"));
+    // Both signals arrive while the stop is in progress.
+    for signal in ["INT", "KILL"] {
+        let mut running = project.spawn("run stop.toml --allow-faults --allow-exec --nodes nodes.toml");
+        running.wait_for("stop node 1");
+        let is_journalled = |state: String| state.contains("\"stop\"");
+        let journals = || std::fs::read_dir(project.folder.path().join("chaos/journal")).unwrap().flatten();
+        support::until("the stop is journalled", || journals().any(|file| std::fs::read_to_string(file.path()).is_ok_and(is_journalled)))
+            .await;
+        running.signal(signal);
+        running.end();
+        let cleaned = text(&project.chaos("clean").output().unwrap());
+        assert!(cleaned.contains(if signal == "INT" { "nothing to clean" } else { "undoing the stop of node 1" }), "{cleaned}");
+        project.assert_state(&before).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_watch_names_the_broker_and_time_of_each_restart() {
+    let _turn = support::alone().await;
+    let (project, clock) = (Project::start(3).await, Clock::real());
+    let (mut watch, mut spans) = (project.spawn("watch --out watched"), Vec::new());
+    watch.wait_for("start the maintenance");
+    for (node, how) in [(2, "kill"), (0, "stop"), (1, "kill")] {
+        let began = clock.unix_time_of(clock.now());
+        docker(&[how, &project.container(node)]);
+        spans.push(began.as_secs_f64() - 2.0..clock.unix_time_of(clock.now()).as_secs_f64() + 1.0);
+        watch.wait_for(&format!("broker {node} is down"));
+        docker(&["start", &project.container(node)]);
+        watch.wait_for(&format!("broker {node} is back"));
+        let is_in_sync =
+            async || project.admin().metadata(None).await.unwrap().topics.iter().flat_map(|of| &of.partitions).all(|of| of.is_full());
+        assert!(support::eventually(is_in_sync, |is_in_sync| *is_in_sync).await);
+    }
+    watch.signal("INT");
+    let results = project.results(watch, "watched");
+    results.assert_passed();
+    let names: Vec<&str> = incidents(&results).iter().filter_map(|(name, _)| Some(name.split_once(" restart at ")?.0)).collect();
+    assert_eq!(names, ["broker 2", "broker 0", "broker 1"]);
+    let steady: jiff::Timestamp = results.run["steady_at"].as_str().unwrap().parse().unwrap();
+    for (step, span) in results.rows_with("steps.csv", "action", "down").iter().zip(spans) {
+        assert!(span.contains(&((steady.as_millisecond() as f64 + number(step, "requested_ms")) / 1e3)), "{step:?} {span:?}");
+    }
+}
