@@ -8,7 +8,7 @@ use crate::analyze::histograms::Histograms;
 use crate::analyze::known::Known;
 use crate::analyze::parts::{Part, Parts};
 use crate::analyze::settings::Settings;
-use crate::analyze::window::SECOND_US;
+use crate::analyze::window::{OPEN_SECONDS, SECOND_US};
 use crate::ids::ProducerIndex;
 use crate::record::fact::{Fact, GroupSecond, Phase, Stamped, Totals};
 use crate::record::histogram::{HistogramError, LatencyHistogram};
@@ -76,6 +76,12 @@ impl Loads {
             Fact::Second(second) => {
                 if let Some(requests) = &second.metadata_requests {
                     *self.metadata_requests.entry(second.second).or_default() += requests.values().sum::<u64>();
+                }
+                // Only the greatest value is needed, so the oldest second stands for all before it.
+                if self.metadata_requests.len() > OPEN_SECONDS
+                    && let Some((_, oldest)) = self.metadata_requests.pop_first()
+                {
+                    self.metadata_requests.values_mut().take(1).for_each(|next| *next = oldest.max(*next));
                 }
                 let group = self.groups.entry(second.group.clone()).or_default();
                 let is_unreadable = histograms.is_unreadable;

@@ -9,6 +9,10 @@ use crate::step::Effect;
 /// Microseconds in a second.
 pub(crate) const SECOND_US: i64 = 1_000_000;
 
+/// Every group has reported a second by the time that this many later ones are known. Folds may then forget its details, which keeps
+/// their memory independent of a run's length.
+pub(crate) const OPEN_SECONDS: usize = 600;
+
 /// Part of the load that has latency figures of its own.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Window {

@@ -1,15 +1,20 @@
 //! Where leaders' logs end, once a second: whether records reach a leader that acknowledges nothing.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 use super::index::{Index, Part, Room};
 use super::log::KEPT_MAX;
-use crate::analyze::window::SECOND_US;
+use crate::analyze::window::{OPEN_SECONDS, SECOND_US};
 use crate::ids::BrokerId;
 use crate::record::broker::BrokerSecond;
+use crate::record::fact::GroupSecond;
 
 /// A sample can show the state of up to this long after its time.
 const SAMPLE_TAKES_US: i64 = 300_000;
+
+/// Covers the time before a stall is reported as one, and the time in which its backlog clears.
+const STALL_MARGIN_US: i64 = 30 * SECOND_US;
 
 /// One look at a leader's log.
 #[derive(Clone, Copy, Debug)]
@@ -39,6 +44,8 @@ pub(crate) enum Flow {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Ends {
     ends: BTreeMap<Part, Vec<End>>,
+    /// When clients were stalled, or may have been, in order.
+    stalls: Vec<Range<i64>>,
     pub(crate) room: Room<KEPT_MAX>,
 }
 
@@ -53,6 +60,32 @@ impl Ends {
             }
             let end = End { time_us, leader: seen.node, high_watermark: log.high_watermark, end };
             self.ends.entry(index.part(&log.topic, log.partition)).or_default().push(end);
+        }
+        if seen.second % OPEN_SECONDS as i64 == 0 {
+            self.forget_before(time_us - OPEN_SECONDS as i64 * SECOND_US);
+        }
+    }
+
+    /// Notes the stalls that samples must be kept for.
+    pub(crate) fn fold_clients(&mut self, second: &GroupSecond) {
+        if second.stalled_pairs == Some(0) {
+            return;
+        }
+        let around = second.second * SECOND_US - STALL_MARGIN_US..second.second * SECOND_US + STALL_MARGIN_US;
+        match self.stalls.last_mut().filter(|last| last.end >= around.start) {
+            Some(last) => last.end = last.end.max(around.end),
+            None => self.stalls.push(around),
+        }
+    }
+
+    /// Old samples that no outage needs are dropped, so that a quiet run of any length needs the same memory.
+    fn forget_before(&mut self, before_us: i64) {
+        let stalls = &self.stalls;
+        let is_in_stall = |time_us| stalls.get(stalls.partition_point(|stall| stall.end <= time_us)).is_some_and(|of| of.start <= time_us);
+        for ends in self.ends.values_mut() {
+            let count = ends.len();
+            ends.retain(|end| end.time_us >= before_us || is_in_stall(end.time_us));
+            self.room.release(count - ends.len());
         }
     }
 
@@ -84,7 +117,11 @@ mod tests {
     type Look = (i64, i64, Option<i64>);
 
     fn ends(looks: &[Look]) -> Ends {
-        let (mut ends, mut index) = (Ends::default(), Index::default());
+        continued(Ends::default(), looks)
+    }
+
+    fn continued(mut ends: Ends, looks: &[Look]) -> Ends {
+        let mut index = Index::default();
         for (second, end, high_watermark) in looks {
             let (topic, partition) = (TopicName::from("orders"), PartitionIndex(0));
             let probed = vec![LogEnd {
@@ -100,6 +137,15 @@ mod tests {
             ends.fold(&seen, &mut index);
         }
         ends
+    }
+
+    #[test]
+    fn a_long_run_keeps_only_recent_samples_and_those_around_stalls() {
+        let mut stalled = Ends::default();
+        stalled.fold_clients(&GroupSecond { second: 1_000, stalled_pairs: Some(1), ..GroupSecond::default() });
+        let ends = continued(stalled, &Vec::from_iter((0..=86_400).map(|second| (second, 50, Some(40)))));
+        assert_eq!(ends.ends[&0].len(), 60 + 601);
+        assert_eq!(ends.flow(0, BrokerId(3), 998 * SECOND_US, 1_003 * SECOND_US), Flow::Filling);
     }
 
     #[test]

@@ -55,6 +55,10 @@ impl<const MAX: usize> Room<MAX> {
         self.refused += u64::from(!is_free);
         is_free
     }
+
+    pub(crate) fn release(&mut self, count: usize) {
+        self.kept -= count;
+    }
 }
 
 /// A partition by its number.

@@ -120,6 +120,7 @@ impl Layers {
             }
             Fact::RunStarted(run) => run.groups.iter().for_each(|group| _ = self.index.groups.number(&group.name)),
             Fact::App(fact) => self.interruptions.fold(stamped.time_us, fact),
+            Fact::Second(second) => self.ends.fold_clients(second),
             Fact::ProbeSecond(second) => self.cost.fold(second),
             _ => self.clients.fold(stamped, &mut self.index),
         }

@@ -8,6 +8,7 @@ use crate::analyze::known::Known;
 use crate::analyze::load::{merge, quantiles};
 use crate::analyze::parts::{Part, Parts};
 use crate::analyze::spread::Spread;
+use crate::analyze::window::OPEN_SECONDS;
 use crate::ids::ProducerIndex;
 use crate::record::fact::{GroupSecond, RequesterSecond, RunStarted, UNKNOWN_REASON};
 use crate::record::histogram::{HistogramError, LatencyHistogram};
@@ -17,7 +18,15 @@ use crate::record::histogram::{HistogramError, LatencyHistogram};
 pub(crate) struct Clients {
     pub(super) groups: Vec<Group>,
     /// Seconds that any group told.
-    seconds: BTreeMap<Part, BTreeMap<i64, Covered>>,
+    seconds: BTreeMap<Part, Seconds>,
+}
+
+/// The seconds of one part.
+#[derive(Clone, Debug, Default)]
+struct Seconds {
+    recent: BTreeMap<i64, Covered>,
+    /// The number and the sum of the earlier ones.
+    closed: (u64, Covered),
 }
 
 /// How much of a second was told: of the last one, less than a second.
@@ -26,6 +35,12 @@ pub(crate) struct Covered {
     pub(crate) told_us: i64,
     /// Before the load ended: records of the drain became due before.
     pub(crate) of_load_us: i64,
+}
+
+impl Covered {
+    fn plus(self, more: &Self) -> Self {
+        Self { told_us: self.told_us + more.told_us, of_load_us: self.of_load_us + more.of_load_us }
+    }
 }
 
 #[derive(Clone, Debug, Default)]
@@ -146,9 +161,15 @@ impl Clients {
 
     /// A second that some group told.
     pub(super) fn covered(&mut self, part: Part, second: i64, covered: Covered) {
-        let most = self.seconds.entry(part).or_default().entry(second).or_default();
+        let Seconds { recent, closed } = self.seconds.entry(part).or_default();
+        let most = recent.entry(second).or_default();
         most.told_us = most.told_us.max(covered.told_us);
         most.of_load_us = most.of_load_us.max(covered.of_load_us);
+        if recent.len() > OPEN_SECONDS
+            && let Some((_, oldest)) = recent.pop_first()
+        {
+            *closed = (closed.0 + 1, closed.1.plus(&oldest));
+        }
     }
 
     /// A producer's request, by the second in which it was sent.
@@ -173,16 +194,13 @@ impl Clients {
 
     /// How many seconds of a part were told.
     pub(crate) fn seconds(&self, part: Part) -> u64 {
-        self.seconds.get(&part).map_or(0, |seconds| seconds.len() as u64)
+        self.seconds.get(&part).map_or(0, |seconds| seconds.closed.0 + seconds.recent.len() as u64)
     }
 
     /// How much of these parts was told.
     pub(crate) fn covered_in(&self, is_in: impl Fn(Part) -> bool) -> Covered {
-        let of_parts = self.seconds.iter().filter(|(part, _)| is_in(**part)).flat_map(|(_, seconds)| seconds.values());
-        of_parts.fold(Covered::default(), |sum, more| Covered {
-            told_us: sum.told_us + more.told_us,
-            of_load_us: sum.of_load_us + more.of_load_us,
-        })
+        let of_parts = self.seconds.iter().filter(|(part, _)| is_in(**part));
+        of_parts.flat_map(|(_, seconds)| seconds.recent.values().chain([&seconds.closed.1])).fold(Covered::default(), Covered::plus)
     }
 
     /// The groups that told of this part.
