@@ -43,7 +43,7 @@ impl Watch {
         let (nodes, brokers) = members(self.cluster.nodes(), &states);
         let running = states.iter().filter(|(_, state)| *state == NodeState::Running).map(|(node, _)| *node);
         let up: Vec<_> = running.filter_map(|node| Some((node.id, node.client_listener.as_ref()?))).collect();
-        let needs_view = matches!(target, Target::LeaderOf(_) | Target::FollowerOf(_));
+        let needs_view = matches!(target, Target::LeaderOf(_) | Target::FollowerOf(_)) && !target.is_fixed();
         let bound = |is_needed| match (is_needed, is_fault) {
             (true, _) => NEEDED_WITHIN,
             (false, true) => NICE_TO_KNOW_WITHIN,

@@ -7,7 +7,7 @@ use rand_chacha::ChaCha12Rng;
 
 use crate::ids::{BrokerId, TopicPartition};
 use crate::kafka::admin::{ClusterView, PartitionView};
-use crate::plan::model::Target;
+use crate::plan::model::{Rack, Target};
 
 /// What is known of the cluster when a step is about to fire.
 #[derive(Clone, Debug, Default)]
@@ -69,6 +69,12 @@ pub enum TargetError {
     /// FindCoordinator fails for this group ID or transactional ID.
     #[error("no running broker reports a coordinator for `{0}`")]
     NoCoordinator(String),
+    /// No broker is in this rack.
+    #[error("rack `{0}` has no broker")]
+    EmptyRack(String),
+    /// The cluster and the plan disagree on whether this broker is in this rack.
+    #[error("the cluster and the plan's `racks` disagree on whether broker {0} is in rack `{1}`")]
+    WrongRack(BrokerId, String),
 }
 
 /// The nodes that `target` stands for; at least one.
@@ -76,6 +82,9 @@ pub enum TargetError {
 /// # Errors
 /// It stands for nobody.
 pub fn resolve(target: &Target, sight: &Sight, rng: &mut ChaCha12Rng) -> Result<Vec<ResolvedNode>, TargetError> {
+    if let Some(rack) = Rack::of(target) {
+        return Ok(brokers_in(rack, sight)?.into_iter().map(|id| describe(id, sight)).collect());
+    }
     let ids = match target {
         Target::Node(node) if sight.nodes.contains(node) => vec![*node],
         Target::Node(node) => return Err(TargetError::NoSuchNode(*node)),
@@ -97,6 +106,15 @@ pub fn resolve(target: &Target, sight: &Sight, rng: &mut ChaCha12Rng) -> Result<
     Ok(ids.into_iter().map(|id| describe(id, sight)).collect())
 }
 
+fn brokers_in(rack: Rack<'_>, sight: &Sight) -> Result<Vec<BrokerId>, TargetError> {
+    let ids = rack.select(&sight.brokers);
+    let mut listed = sight.view.iter().flat_map(|view| &view.brokers);
+    if let Some(broker) = listed.find(|broker| ids.contains(&broker.id) != (broker.rack.as_deref() == Some(rack.name))) {
+        return Err(TargetError::WrongRack(broker.id, rack.name.to_owned()));
+    }
+    if ids.is_empty() { Err(TargetError::EmptyRack(rack.name.to_owned())) } else { Ok(ids) }
+}
+
 fn partition_of<'a>(partition: &TopicPartition, sight: &'a Sight) -> Result<&'a PartitionView, TargetError> {
     let view = sight.view.as_ref().ok_or_else(|| TargetError::NobodyAnswered(partition.to_string()))?;
     view.partition(partition).ok_or_else(|| TargetError::NoSuchPartition(partition.clone()))
@@ -115,8 +133,8 @@ mod tests {
 
     use super::*;
     use crate::fault::inject::tests::ids;
-    use crate::ids::PartitionIndex;
-    use crate::kafka::admin::TopicView;
+    use crate::ids::{HostPort, PartitionIndex};
+    use crate::kafka::admin::{BrokerView, TopicView};
 
     fn orders(partition: i32) -> TopicPartition {
         TopicPartition { topic: "orders".into(), partition: PartitionIndex(partition) }
@@ -155,6 +173,19 @@ mod tests {
         ];
         for (target, nodes) in rows {
             assert_eq!(resolved(&target, &sight()), Ok(nodes), "{target:?}");
+        }
+    }
+
+    #[test]
+    fn a_rack_includes_its_stopped_brokers_and_must_match_the_cluster() {
+        let rack = |name| Rack { name, all: "a,b" }.target();
+        assert_eq!((resolved(&rack("a"), &sight()), resolved(&rack("b"), &sight())), (Ok(vec![1, 3]), Ok(vec![2])));
+        assert_eq!(resolved(&rack("c"), &sight()), Err(TargetError::EmptyRack("c".into())));
+        let mut sight = sight();
+        let broker = BrokerView { id: BrokerId(3), listener: HostPort::new("127.0.0.1", 1), rack: Some("b".into()), is_fenced: false };
+        sight.view.as_mut().unwrap().brokers.push(broker);
+        for name in ["a", "b"] {
+            assert_eq!(resolved(&rack(name), &sight), Err(TargetError::WrongRack(BrokerId(3), name.into())));
         }
     }
 

@@ -3,7 +3,8 @@
 use std::fmt;
 
 use super::model::{
-    Ceiling, ClientFault, Condition, Coordinator, Down, Layout, LimitChange, PropertyChange, Reassignment, Replication, Reshape, Target,
+    Ceiling, ClientFault, Condition, Coordinator, Down, Layout, LimitChange, PropertyChange, Rack, Reassignment, Replication, Reshape,
+    Target,
 };
 use super::secret::mask_properties;
 use super::units::{show_duration, show_size};
@@ -12,6 +13,9 @@ impl fmt::Display for Target {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if let Some(role) = Coordinator::of(self) {
             return role.fmt(f);
+        }
+        if let Some(rack) = Rack::of(self) {
+            return rack.fmt(f);
         }
         match self {
             Self::Node(id) => write!(f, "node {id}"),

@@ -10,6 +10,7 @@ mod expectation;
 mod groups;
 mod link;
 mod metric;
+mod rack;
 mod requesters;
 mod reserved;
 mod security;
@@ -27,6 +28,7 @@ pub(crate) use groups::{Commit, Coordinator, GroupSpec, MEMBERS_MAX, RACKS, Tran
 pub use link::{ClientFault, LinkAct, LinkNeeds, Pace};
 pub(crate) use metric::GroupMetric;
 pub use metric::{Asked, Asker, Audited, Fate, Groups, Metric, MetricInfo, Point, Quantile, Since, Stage, Unit, Windows};
+pub(crate) use rack::Rack;
 pub use requesters::{RequesterGroup, TopicList};
 pub use reserved::RESERVED_PROPERTIES;
 pub use security::{Login, NODE_USER, PasswordSource, SecuritySpec};

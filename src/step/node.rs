@@ -7,7 +7,8 @@ use super::prelude::*;
 use crate::cluster::ClusterError;
 
 /// `broker`, the usual spelling of a target.
-pub(super) const BROKER: Key = key("broker", Kind::Target, Optional, "broker = 2", "Target broker. A role is resolved when the step runs.");
+pub(super) const BROKER: Key =
+    key("broker", Kind::Target, Optional, "broker = 2", "Target broker, or `rack(NAME)`. A role is resolved when the step runs.");
 /// `node`, for nodes that are no brokers.
 pub(super) const NODE: Key = key("node", NODE_ID, Optional, "node = 4", "Node ID, for a dedicated controller.");
 /// One of both.
@@ -20,7 +21,7 @@ pub(super) fn read(arguments: &Fields<'_>, change: Change, scene: &mut Scene<'_>
         return None;
     };
     let place = arguments.span_of(if arguments.has("node") { "node" } else { "broker" });
-    if change.is_undoing() && !matches!(target, Target::Node(_) | Target::All) {
+    if change.is_undoing() && !target.is_fixed() {
         let message = "this step cannot target a role, because roles select only available nodes";
         let instead = if change == Change::Connect { "" } else { "; use `restart` to stop and start a node by role" };
         scene.report(Problem::error(place, message).hint(format!("use a node ID or \"all\"{instead}")));
@@ -31,16 +32,12 @@ pub(super) fn read(arguments: &Fields<'_>, change: Change, scene: &mut Scene<'_>
         scene.report(Problem::error(place.clone(), refusal.message).hint(refusal.hint));
     }
     if matches!(change, Change::TakeDown | Change::Pause | Change::Restart | Change::Disconnect) {
-        let also = match &target {
-            Target::Node(node) => Some(*node),
-            _ => None,
-        };
-        warn_of_lost_quorum(also, place, scene);
+        warn_of_lost_quorum(&scene.nodes.named(&target), place, scene);
     }
     Some(target)
 }
 
-pub(super) fn warn_of_lost_quorum(also: Option<BrokerId>, place: Range<usize>, scene: &Scene<'_>) {
+pub(super) fn warn_of_lost_quorum(also: &[BrokerId], place: Range<usize>, scene: &Scene<'_>) {
     if let Some((lost, total)) = scene.nodes.lost_quorum(also) {
         let names: Vec<String> = lost.iter().map(ToString::to_string).collect();
         let message = format!(

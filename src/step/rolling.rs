@@ -54,14 +54,14 @@ fn roll(brokers: &[BrokerId], place: Range<usize>, scene: &mut Scene<'_>) {
     let line = scene.line(&place);
     let mut risky = None;
     for broker in brokers {
-        risky = risky.or_else(|| scene.nodes.lost_quorum(Some(*broker)).map(|_| *broker));
+        risky = risky.or_else(|| scene.nodes.lost_quorum(&[*broker]).map(|_| *broker));
         if let Some(refusal) = scene.nodes.apply(Change::Restart, &Target::Node(*broker), line) {
             scene.report(Problem::error(place, refusal.message).hint(refusal.hint));
             return;
         }
     }
-    if risky.is_some() {
-        warn_of_lost_quorum(risky, place, scene);
+    if let Some(risky) = risky {
+        warn_of_lost_quorum(&[risky], place, scene);
     }
 }
 

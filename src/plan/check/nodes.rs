@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use crate::ids::BrokerId;
-use crate::plan::model::{Ceiling, Layout, LimitChange, Target};
+use crate::plan::model::{Ceiling, Layout, LimitChange, Rack, Target};
 
 /// What is known of a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -125,16 +125,26 @@ impl Nodes {
     /// Applies a step; answers why it cannot do anything, if that is sure.
     pub(crate) fn apply(&mut self, change: Change, target: &Target, line: usize) -> Option<NoEffect> {
         match target {
-            Target::Node(node) => self.apply_to_node(change, *node, line),
             Target::All => self.apply_to_all(change, line),
+            _ if target.is_fixed() => {
+                self.named(target).into_iter().fold(None, |first, node| first.or(self.apply_to_node(change, node, line)))
+            }
             Target::Controller => {
                 self.forget(&self.controllers.clone(), change);
                 None
             }
-            Target::LeaderOf(_) | Target::FollowerOf(_) | Target::Random => {
+            _ => {
                 self.forget(&self.brokers.clone(), change);
                 None
             }
+        }
+    }
+
+    /// The nodes of a target that is an ID or a rack; otherwise none.
+    pub(crate) fn named(&self, target: &Target) -> Vec<BrokerId> {
+        match target {
+            Target::Node(node) => vec![*node],
+            _ => Rack::of(target).map(|rack| rack.select(&self.brokers)).unwrap_or_default(),
         }
     }
 
@@ -179,9 +189,9 @@ impl Nodes {
         }
     }
 
-    /// The controllers that are surely out of the quorum, if the rest is no majority. `also`: one more that a step takes down for a while.
-    pub(crate) fn lost_quorum(&self, also: Option<BrokerId>) -> Option<(Vec<BrokerId>, usize)> {
-        let out = |node: &BrokerId| also == Some(*node) || self.states.get(node).is_some_and(|known| known.is_out());
+    /// The controllers that are surely out of the quorum, if the rest is no majority. `also`: more that a step takes down for a while.
+    pub(crate) fn lost_quorum(&self, also: &[BrokerId]) -> Option<(Vec<BrokerId>, usize)> {
+        let out = |node: &BrokerId| also.contains(node) || self.states.get(node).is_some_and(|known| known.is_out());
         let lost: Vec<BrokerId> = self.controllers.iter().copied().filter(out).collect();
         let total = self.controllers.len();
         // A cluster of one node loses its quorum with the node: nobody is surprised.
@@ -350,13 +360,13 @@ mod tests {
     fn two_of_three_take_the_quorum_with_them() {
         let mut nodes = three();
         nodes.apply(Change::TakeDown, &Target::Node(BrokerId(3)), 5);
-        assert_eq!(nodes.lost_quorum(None), None);
-        assert_eq!(nodes.lost_quorum(Some(BrokerId(2))), Some((vec![BrokerId(2), BrokerId(3)], 3)));
+        assert_eq!(nodes.lost_quorum(&[]), None);
+        assert_eq!(nodes.lost_quorum(&[BrokerId(2)]), Some((vec![BrokerId(2), BrokerId(3)], 3)));
         nodes.apply(Change::Pause, &Target::Node(BrokerId(1)), 6);
-        assert_eq!(nodes.lost_quorum(None), Some((vec![BrokerId(1), BrokerId(3)], 3)));
+        assert_eq!(nodes.lost_quorum(&[]), Some((vec![BrokerId(1), BrokerId(3)], 3)));
         nodes.apply(Change::Unpause, &Target::Node(BrokerId(1)), 7);
         nodes.apply(Change::Disconnect, &Target::Node(BrokerId(2)), 8);
-        assert_eq!(nodes.lost_quorum(None), Some((vec![BrokerId(2), BrokerId(3)], 3)));
-        assert_eq!(Nodes::new(None).lost_quorum(None), None);
+        assert_eq!(nodes.lost_quorum(&[]), Some((vec![BrokerId(2), BrokerId(3)], 3)));
+        assert_eq!(Nodes::new(None).lost_quorum(&[]), None);
     }
 }

@@ -7,7 +7,7 @@ use std::ops::Range;
 
 use crate::ids::BrokerId;
 use crate::plan::diagnostic::position;
-use crate::plan::model::{Layout, NetworkMode};
+use crate::plan::model::{Layout, NetworkMode, RACKS};
 use crate::plan::problem::{Collector, Problem};
 use crate::plan::raw::At;
 use crate::step::link::{clients::Clients, nodes::Links};
@@ -27,6 +27,8 @@ pub(crate) struct Scene<'p> {
     pub(crate) network: NetworkMode,
     /// The Kafka version. Empty if it is invalid.
     pub(crate) kafka: String,
+    /// `[cluster] racks`, joined with commas.
+    pub(crate) racks: Option<String>,
     /// JVM heap of each node.
     pub(crate) heap_bytes: u64,
     /// The brokers' own `min.insync.replicas`.
@@ -80,6 +82,7 @@ impl<'p> Scene<'p> {
             layout,
             network,
             kafka: cluster.spec.kafka.clone(),
+            racks: cluster.spec.config.get(RACKS).cloned(),
             heap_bytes,
             min_in_sync_replicas,
             topics,

@@ -1,7 +1,7 @@
 //! Targets: the nodes and partitions that a step names.
 
 use crate::ids::{PartitionIndex, TopicName, TopicPartition};
-use crate::plan::model::{Coordinator, Target};
+use crate::plan::model::{Coordinator, Rack, Target};
 use crate::plan::problem::Problem;
 use crate::plan::raw::{At, Fields, IdOrText};
 
@@ -12,7 +12,7 @@ use super::words;
 const PLAIN_ROLES: [(&str, Target); 3] = [("controller", Target::Controller), ("random", Target::Random), ("all", Target::All)];
 
 /// Roles as "did you mean" knows them.
-const ROLES: [&str; 7] = [
+const ROLES: [&str; 8] = [
     "controller",
     "random",
     "all",
@@ -20,6 +20,7 @@ const ROLES: [&str; 7] = [
     "follower-of(TOPIC/PARTITION)",
     "coordinator-of(GROUP)",
     "transaction-coordinator-of(GROUP/NUMBER)",
+    "rack(NAME)",
 ];
 
 /// A node or a role under `key`; nodes that are controllers only count too.
@@ -70,6 +71,9 @@ fn role(text: &At<&str>, scene: &Scene<'_>) -> Option<Target> {
     if let Some(role) = Coordinator::parse(text.value) {
         return scene.has_coordinator(role, text).then(|| role.target());
     }
+    if let Some(name) = Rack::parse(text.value) {
+        return rack(name, text, scene);
+    }
     match words::call(text.value) {
         Some(("leader-of", topic, partition)) => existing_partition(topic, partition, text, scene).map(Target::LeaderOf),
         Some(("follower-of", topic, partition)) => existing_partition(topic, partition, text, scene).map(Target::FollowerOf),
@@ -82,6 +86,24 @@ fn role(text: &At<&str>, scene: &Scene<'_>) -> Option<Target> {
             None
         }
     }
+}
+
+fn rack(name: &str, place: &At<&str>, scene: &Scene<'_>) -> Option<Target> {
+    let problem = |message| Problem::error(place.span.clone(), message);
+    let Some(all) = scene.racks.as_deref() else {
+        scene.report(problem("the cluster has no racks".to_owned()).hint("add `racks = [\"a\", \"b\", \"c\"]` to [cluster]"));
+        return None;
+    };
+    let rack = Rack { name, all };
+    if !all.split(',').any(|known| known == name) {
+        scene.report(problem(format!("unknown rack `{name}`")).did_you_mean(name, all.split(',')));
+        return None;
+    }
+    if scene.layout.is_some() && rack.select(scene.nodes.brokers()).is_empty() {
+        scene.report(problem(format!("rack `{name}` has no broker at this step")).hint("racks are assigned in turn; add more brokers"));
+        return None;
+    }
+    Some(rack.target())
 }
 
 pub(crate) fn existing_partition(topic: &str, partition: u32, place: &At<&str>, scene: &Scene<'_>) -> Option<TopicPartition> {

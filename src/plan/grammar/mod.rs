@@ -206,7 +206,7 @@ macro_rules! partition_pattern {
 }
 /// A role that stands for a node.
 pub(crate) const ROLE_PATTERN: &str =
-    concat!("^(controller|random|all|(leader|follower)-of", partition_pattern!(), r"|(transaction-)?coordinator-of\(.+\))$");
+    concat!("^(controller|random|all|(leader|follower)-of", partition_pattern!(), r"|((transaction-)?coordinator-of|rack)\(.+\))$");
 /// The same, or all clients.
 pub(crate) const SENDER_PATTERN: &str =
     concat!("^(clients|controller|random|(leader|follower)-of", partition_pattern!(), r"|(transaction-)?coordinator-of\(.+\))$");

@@ -136,7 +136,7 @@ pub(in super::super) static CLUSTER: Table = Table {
             Kind::List(&NAME),
             Optional,
             "racks = [\"a\", \"b\", \"c\"]",
-            "Racks, assigned to brokers in turn. Enables fetching from followers.",
+            "Racks, assigned to brokers in turn. Enables fetching from followers, and the target `rack(NAME)`.",
         ),
         key(
             "disk",

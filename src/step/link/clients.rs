@@ -53,7 +53,7 @@ pub(super) fn read(fault: Option<&str>, lasts: Option<Duration>, arguments: &Fie
         scene.client_links.forget_all();
         return None;
     };
-    if fault == ClientFault::None && !matches!(to, Target::Node(_) | Target::All) {
+    if fault == ClientFault::None && !to.is_fixed() {
         let problem =
             Problem::error(arguments.span_of("to"), "cannot restore a link by role, because the role may have moved to another node");
         scene.report(problem.hint("use a broker ID or \"all\", or give the fault a duration: `for = \"12s\"`"));
@@ -62,9 +62,8 @@ pub(super) fn read(fault: Option<&str>, lasts: Option<Duration>, arguments: &Fie
     }
     let all = scene.layout.map(Layout::brokers);
     let brokers = match &to {
-        Target::Node(node) => Some(vec![*node]),
         Target::All => all,
-        _ => None,
+        _ => to.is_fixed().then(|| scene.nodes.named(&to)),
     };
     let group = group.map(|group| group.value.to_owned());
     if scene.client_links.apply(brokers.as_deref(), group.as_deref(), fault, lasts.is_some()) {

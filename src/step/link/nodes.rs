@@ -108,6 +108,9 @@ fn ends_are_sound(from: &Target, to: &Target, act: LinkAct, arguments: &Fields<'
         scene.report(Problem::error(arguments.span_of(key), message).hint(hint));
         false
     };
+    if let Some((key, _)) = [("from", from), ("to", to)].iter().find(|(_, end)| Rack::of(end).is_some()) {
+        return refuse(key, "a link between nodes cannot name a rack".to_owned(), "use `disconnect` to isolate a rack");
+    }
     if *from == Target::All {
         return refuse(
             "from",
