@@ -5,6 +5,7 @@
 
 mod apart;
 mod apps;
+mod bootstrap;
 pub mod consumers;
 #[cfg(test)]
 pub(crate) mod fixtures;

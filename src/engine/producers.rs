@@ -6,7 +6,7 @@ use futures_util::future::BoxFuture;
 
 use super::wire::{self, Role, Wire};
 use super::workload::{Setting, Starting, Workload, Workloads};
-use super::{Engine, EngineContext, EngineError, Stage, registry};
+use super::{Engine, EngineContext, EngineError, Stage, bootstrap, registry};
 use crate::cluster::load_bootstrap;
 use crate::cluster::runtime::Capability;
 use crate::ids::{BrokerId, HostPort};
@@ -19,6 +19,8 @@ use crate::record::fact::{GroupInfo, RunStarted};
 struct Producers<'a> {
     plan: &'a Plan,
     group: &'a ProducerGroup,
+    /// The group with the addresses of the brokers in its own bootstrap list, once it is prepared.
+    resolved: OnceLock<ProducerGroup>,
     engine: Arc<dyn Engine>,
     is_observed: bool,
     wire: OnceLock<Wire>,
@@ -30,6 +32,7 @@ pub(super) fn workloads<'a>(plan: &'a Plan) -> Workloads<'a> {
     let workload = |group: &'a ProducerGroup, engine| Producers {
         plan,
         group,
+        resolved: OnceLock::new(),
         engine,
         is_observed: observed.contains(&group.name),
         wire: OnceLock::new(),
@@ -48,6 +51,9 @@ impl Workload for Producers<'_> {
 
     fn prepare<'a>(&'a self, Setting { cluster, clock, .. }: Setting<'a>) -> BoxFuture<'a, Result<(), EngineError>> {
         Box::pin(async move {
+            let own = self.group.bootstrap.as_deref().map(|list| bootstrap::resolve(list, cluster.nodes())).transpose();
+            let own = own.map_err(|error| EngineError::Config { group: self.group.name.clone(), source: error.into() })?;
+            let group = self.resolved.get_or_init(|| ProducerGroup { bootstrap: own, ..self.group.clone() });
             let (mut bootstrap, mut access, seed) = (load_bootstrap(cluster.nodes()), cluster.access(), self.plan.seed);
             if self.is_observed {
                 let role = if self.group.engine == EngineKind::Native { Role::Complete } else { Role::ForeignProducers };
@@ -57,7 +63,7 @@ impl Workload for Producers<'_> {
             // The public `Stage` requires a host for containers; `needs` has rejected the Java engine if there is none.
             let Some(guests) = cluster.guests() else { return Ok(()) };
             let stage = Stage { clock: clock.clone(), bootstrap, access, seed, kafka: self.plan.cluster.kafka.clone(), guests };
-            self.engine.prepare(self.group, &stage).await
+            self.engine.prepare(group, &stage).await
         })
     }
 
@@ -72,10 +78,11 @@ impl Workload for Producers<'_> {
     }
 
     fn start<'a>(&'a self, _: &'a [(BrokerId, HostPort)], context: &'a EngineContext) -> Starting<'a> {
-        let Some(wire) = self.wire.get() else { return self.engine.start(self.group, context) };
+        let group = self.resolved.get().unwrap_or(self.group);
+        let Some(wire) = self.wire.get() else { return self.engine.start(group, context) };
         Box::pin(async move {
             let context = EngineContext { bootstrap: wire.bootstrap(None)?, security: context.security.split().1, ..context.clone() };
-            Ok(wire::observed(self.engine.start(self.group, &context).await?, vec![wire.clone()], &context))
+            Ok(wire::observed(self.engine.start(group, &context).await?, vec![wire.clone()], &context))
         })
     }
 }

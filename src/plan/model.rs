@@ -3,6 +3,7 @@
 //! Made by `plan::check` alone; read by every later stage. Nothing here can be wrong in a way that `check` finds.
 
 mod apps;
+mod bootstrap;
 mod client_links;
 mod consumers;
 mod engine;
@@ -19,6 +20,7 @@ mod topic_change;
 mod window;
 
 pub(crate) use apps::AppSpec;
+pub(crate) use bootstrap::BootstrapBroker;
 pub use client_links::ClientLinks;
 pub use consumers::ConsumerGroup;
 pub use engine::EngineKind;
@@ -254,7 +256,7 @@ pub struct ProducerGroup {
     pub ramp: Duration,
     /// Producer properties, by the Java producer's names; values as text.
     pub config: BTreeMap<String, String>,
-    /// Bootstrap list to give instead of the cluster's own.
+    /// Bootstrap list to give instead of the cluster's own. An entry with port 0 is a placeholder for a broker, which a run resolves.
     pub bootstrap: Option<Vec<HostPort>>,
 }
 

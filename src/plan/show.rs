@@ -8,8 +8,8 @@ use std::time::Duration;
 use serde_json::{Value, json};
 
 use super::model::{
-    Action, Active, Arrivals, ConsumerGroup, Load, NetworkMode, Plan, ProducerGroup, Replication, RequesterGroup, SecuritySpec, Step,
-    TopicList, TopicSpec,
+    Action, Active, Arrivals, BootstrapBroker, ConsumerGroup, Load, NetworkMode, Plan, ProducerGroup, Replication, RequesterGroup,
+    SecuritySpec, Step, TopicList, TopicSpec,
 };
 use super::secret::mask_properties;
 use super::timeline::{Estimate, Timeline};
@@ -120,10 +120,7 @@ fn group(group: &ProducerGroup) -> Vec<String> {
     if !group.ramp.is_zero() {
         lines.push(format!("  ramps up over {}", show_duration(group.ramp)));
     }
-    if let Some(addresses) = &group.bootstrap {
-        let addresses: Vec<String> = addresses.iter().map(ToString::to_string).collect();
-        lines.push(format!("  bootstrap {}", addresses.join(", ")));
-    }
+    lines.extend(group.bootstrap.as_deref().map(show_groups::bootstrap));
     lines.extend(properties(&group.config).map(|config| format!("  {config}")));
     lines
 }
@@ -292,7 +289,7 @@ fn group_json(group: &ProducerGroup) -> Value {
         "active": { "from_ms": ms(group.active.from), "until_ms": group.active.until.map(ms) },
         "ramp_ms": ms(group.ramp),
         "config": mask_properties(&group.config),
-        "bootstrap": group.bootstrap.as_ref().map(|addresses| addresses.iter().map(ToString::to_string).collect::<Vec<_>>()),
+        "bootstrap": group.bootstrap.as_deref().map(BootstrapBroker::texts),
     });
     match group.load {
         Load::Open { rate_per_second, arrivals } => {

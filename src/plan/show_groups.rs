@@ -3,10 +3,11 @@
 use serde_json::{Value, json};
 
 use super::describe::join;
-use super::model::{AppSpec, GroupSpec, TransactionSpec};
+use super::model::{AppSpec, BootstrapBroker, GroupSpec, TransactionSpec};
 use super::secret::{mask_command, mask_properties};
 use super::show::{ms, properties};
 use super::units::show_duration;
+use crate::ids::HostPort;
 
 pub(crate) fn text(group: &GroupSpec) -> Vec<String> {
     let GroupSpec { name, count, engine, commit, .. } = group;
@@ -17,9 +18,14 @@ pub(crate) fn text(group: &GroupSpec) -> Vec<String> {
         format!("{name}: {count} {} member{}, reads {topics}{output}", engine.name(), if *count == 1 { "" } else { "s" }),
         format!("  {process} per record, {on_assign} per assignment, commit {}", commit.name()),
     ];
+    lines.extend(group.bootstrap.as_deref().map(bootstrap));
     lines.extend(group.transaction.as_ref().map(transaction));
     lines.extend(properties(&group.config).map(|config| format!("  {config}")));
     lines
+}
+
+pub(super) fn bootstrap(list: &[HostPort]) -> String {
+    format!("  bootstrap {}", BootstrapBroker::texts(list).join(", "))
 }
 
 pub(super) fn transaction(spec: &TransactionSpec) -> String {
@@ -37,6 +43,7 @@ pub(super) fn json(group: &GroupSpec) -> Value {
         "on_assign_ms": ms(group.on_assign),
         "commit": group.commit,
         "output": group.output,
+        "bootstrap": group.bootstrap.as_deref().map(BootstrapBroker::texts),
         "transaction": group.transaction.as_ref().map(transaction_json),
     })
 }

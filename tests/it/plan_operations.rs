@@ -48,3 +48,27 @@ fn a_rack_stands_for_its_brokers() {
     }
     assert_warns(&text("racks = ['a', 'b']", &["restart = { broker = 'rack(a)' }"]), "(nodes 1, 3), the metadata quorum has no majority");
 }
+
+#[test]
+fn a_bootstrap_list_mixes_brokers_and_dead_loopback_addresses() {
+    let producers = |list: &str| format!("{}bootstrap = {list}\n", text("brokers = 2\ncontrollers = 1", &["add-broker = {}"]));
+    let consumers = |list: &str| format!("{}[[consumer-groups]]\nname = 'c'\ntopics = ['orders']\nbootstrap = {list}\n", text("", &[]));
+    let mixed = "['127.0.0.1:9', 'broker(2)', '[::1]:9', 'localhost:9']";
+    for text in [producers(mixed), consumers(mixed)] {
+        let shown = plan::show::text(&valid(&text).plan);
+        assert!(shown.contains("bootstrap 127.0.0.1:9, broker(2), [::1]:9, localhost:9"), "{shown}");
+    }
+    valid(&producers("['broker(4)']"));
+    valid(&producers("['kafka.example:9092']"));
+    for (text, expected) in [
+        (producers("['kafka.example:9092', 'broker(1)']"), "\"kafka.example:9092\" is not a loopback address"),
+        (consumers("['192.0.2.1:9092']"), "is not a loopback address"),
+        (producers("['broker(3)']"), "node 3 is a dedicated controller"),
+        (producers("['broker(5)']"), "node 5 does not exist"),
+        (producers("['broker(x)']"), "is not a valid address"),
+        (producers("[1]"), "must be host:port or broker(ID) in quotes"),
+        (consumers("['broker(1)']\nobserve = 'wire'"), "`bootstrap` cannot be combined with `observe"),
+    ] {
+        assert_rejected(&text, expected);
+    }
+}

@@ -150,6 +150,9 @@ impl Groups<'_> {
             (Launcher::local(), AccessParts::librdkafka_properties)
         };
         let (mut bootstrap, mut access) = (load_bootstrap(cluster.nodes()), cluster.access());
+        if let Some(own) = &spec.bootstrap {
+            bootstrap = super::bootstrap::resolve(own, cluster.nodes()).map_err(|error| failed(spec, format!("`bootstrap`: {error}")))?;
+        }
         if self.observed.contains(&spec.name) {
             let wire = Wire::start(cluster, &spec.name, Role::Complete, self.plan.seed, clock)?;
             (bootstrap, access) = (wire.bootstrap(None)?, access.behind_proxy());

@@ -24,7 +24,7 @@ fn partition() -> TopicPartition {
 fn tracker() -> Tracker {
     let (config, process, on_assign, output, transaction) = Default::default();
     let (name, topics, engine, commit) = ("g".to_owned(), vec!["t".into()], EngineKind::Librdkafka, Commit::Auto);
-    let spec = GroupSpec { name, count: 2, topics, engine, config, process, on_assign, commit, output, transaction };
+    let spec = GroupSpec { name, count: 2, topics, engine, config, process, on_assign, commit, output, transaction, bootstrap: None };
     let mut tracker = Tracker::new(spec, &[partition()], Duration::from_millis(500));
     for member in 0..2 {
         let process = tracker.add_process(at(0), member);

@@ -46,12 +46,12 @@ pub(super) fn read(fields: &Fields<'_>, names: &mut GroupNames, scene: &Scene<'_
 /// The names of the groups that opt in to the proxy. It tells their clients apart by client ID.
 pub(super) fn observed(producers: &[Fields<'_>], groups: &[Fields<'_>]) -> Vec<String> {
     let opts_in = |fields: &&Fields<'_>| fields.choice("observe") == Some("wire");
-    let producers: Vec<_> = producers.iter().filter(opts_in).collect();
+    let observed: Vec<_> = producers.iter().chain(groups).filter(opts_in).collect();
     for (fields, key) in
-        producers.iter().flat_map(|fields| ["share", "bootstrap"].map(|key| (fields, key))).filter(|(fields, key)| fields.has(key))
+        observed.iter().flat_map(|fields| ["share", "bootstrap"].map(|key| (fields, key))).filter(|(fields, key)| fields.has(key))
     {
         let problem = Problem::error(fields.key_span(key), format!("`{key}` cannot be combined with `observe = \"wire\"`"));
         fields.problems.push(problem.hint("remove one of them"));
     }
-    producers.into_iter().chain(groups.iter().filter(opts_in)).filter_map(|fields| Some(fields.text("name")?.value.to_owned())).collect()
+    observed.into_iter().filter_map(|fields| Some(fields.text("name")?.value.to_owned())).collect()
 }

@@ -44,6 +44,7 @@ pub(super) fn read(
         on_assign: fields.duration("on-assign").unwrap_or_default(),
         output: output(fields, &topics, scene),
         transaction: (commit == Commit::Transaction).then(|| transaction(fields, cluster)),
+        bootstrap: super::bootstrap::read(fields, false, scene),
         topics,
         commit,
     };

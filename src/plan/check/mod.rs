@@ -4,6 +4,7 @@
 //! stays unknown to them, so that one mistake is reported once. Called by `plan::parse` alone.
 
 mod apps;
+mod bootstrap;
 mod cluster;
 mod consumers;
 mod expect;

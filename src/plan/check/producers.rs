@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::num::NonZeroU32;
 use std::time::Duration;
 
-use crate::ids::{HostPort, TopicName};
+use crate::ids::TopicName;
 use crate::plan::model::{Active, Arrivals, EngineKind, Load, ProducerGroup, RecordSpec};
 use crate::plan::problem::{Problem, Severity};
 use crate::plan::producer_config;
@@ -15,7 +15,7 @@ use crate::plan::units::{self, Rate};
 use super::group_names::GroupNames;
 use super::properties::{self, Context};
 use super::scene::Scene;
-use super::words;
+use super::{bootstrap, words};
 
 /// Reads all groups, and their names.
 pub(super) fn read(sections: &[Fields<'_>], context: Context<'_>, scene: &Scene<'_>) -> (Vec<ProducerGroup>, GroupNames) {
@@ -39,7 +39,7 @@ fn group(name: &str, fields: &Fields<'_>, context: Context<'_>, scene: &Scene<'_
         active,
         ramp: ramp(active, fields, scene),
         config: config(&properties::merged(fields, Scope::Producer(engine), context), engine, scene),
-        bootstrap: bootstrap(fields, scene),
+        bootstrap: bootstrap::read(fields, true, scene),
     }
 }
 
@@ -166,25 +166,4 @@ fn config(properties: &[Property], engine: EngineKind, scene: &Scene<'_>) -> BTr
         scene.report(problem.hint(finding.hint));
     }
     config
-}
-
-fn bootstrap(fields: &Fields<'_>, scene: &Scene<'_>) -> Option<Vec<HostPort>> {
-    let texts = fields.texts("bootstrap")?;
-    if texts.is_empty() {
-        scene.report(
-            Problem::error(fields.span_of("bootstrap"), "`bootstrap` must not be empty")
-                .hint("omit it to use the cluster's bootstrap servers"),
-        );
-    }
-    let mut addresses = Vec::new();
-    for text in texts {
-        match words::host_port(text.value) {
-            Some(address) => addresses.push(address),
-            None => {
-                let problem = Problem::error(text.span, format!("\"{}\" is not a valid address", text.value));
-                scene.report(problem.hint("write host:port, as in \"127.0.0.1:9092\" or \"[::1]:9092\""));
-            }
-        }
-    }
-    Some(addresses)
 }

@@ -25,10 +25,19 @@ pub(super) static GROUPS: Table = arguments(
             "When offsets are committed. Default: `auto`, or `transaction` if that table is present.",
         ),
         key("output", TOPIC_NAME, Optional, "output = \"invoices\"", "Topic to which each processed record is copied."),
+        BOOTSTRAP,
         TRANSACTION_KEY,
         super::apps::OBSERVE,
     ],
     &[],
+);
+
+pub(super) const BOOTSTRAP: Key = key(
+    "bootstrap",
+    Kind::List(&Kind::Text { what: "host:port or broker(ID) in quotes", pattern: r"^(.+:[0-9]{1,5}|broker\([0-9]+\))$" }),
+    Optional,
+    "bootstrap = [\"127.0.0.1:9\", \"broker(1)\"]",
+    "Overrides the bootstrap servers with brokers and dead loopback addresses.",
 );
 
 pub(super) const TRANSACTION_KEY: Key =

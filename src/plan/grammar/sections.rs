@@ -3,7 +3,7 @@
 use super::Need::{Default, Optional, Required};
 use super::apps::{APPS, OBSERVE};
 use super::consumers::CONSUMERS;
-use super::groups::{GROUPS, TRANSACTION_KEY};
+use super::groups::{BOOTSTRAP, GROUPS, TRANSACTION_KEY};
 use super::requesters::REQUESTERS;
 use super::security::SECURITY;
 use super::{ASSIGNMENT, Key, Kind, NAME, OneOf, PARTITIONS, PATH, REPLICATION, TOPIC_NAME, Table, arguments, config_file, key};
@@ -268,13 +268,7 @@ const PRODUCER_KEYS: &[Key] = &[
         "Producer configuration, using Java's or librdkafka's property names.",
     ),
     config_file("config-file = \"producer.properties\""),
-    key(
-        "bootstrap",
-        Kind::List(&Kind::Text { what: "host:port in quotes", pattern: r"^.+:[0-9]{1,5}$" }),
-        Optional,
-        "bootstrap = [\"127.0.0.1:9\"]",
-        "Overrides the bootstrap servers, for example to test a wrong address.",
-    ),
+    BOOTSTRAP,
     TRANSACTION_KEY,
     OBSERVE,
 ];

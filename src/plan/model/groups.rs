@@ -7,7 +7,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::{EngineKind, Target};
-use crate::ids::{PartitionIndex, TopicName, TopicPartition};
+use crate::ids::{HostPort, PartitionIndex, TopicName, TopicPartition};
 
 /// The most members of one group. Each is a process.
 pub(crate) const MEMBERS_MAX: u64 = 200;
@@ -31,6 +31,8 @@ pub(crate) struct GroupSpec {
     pub(crate) output: Option<TopicName>,
     /// Present exactly if `commit` is `Transaction`.
     pub(crate) transaction: Option<TransactionSpec>,
+    /// Replaces the cluster's bootstrap servers.
+    pub(crate) bootstrap: Option<Vec<HostPort>>,
 }
 
 impl GroupSpec {

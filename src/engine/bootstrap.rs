@@ -1,0 +1,30 @@
+//! Resolves the brokers in a group's own `bootstrap` list.
+
+use crate::cluster::{ClusterError, Node};
+use crate::ids::HostPort;
+use crate::plan::model::BootstrapBroker;
+
+/// The list in its order, with each broker replaced by the address at which the load's clients reach it.
+pub(super) fn resolve(list: &[HostPort], nodes: &[Node]) -> Result<Vec<HostPort>, ClusterError> {
+    let resolve = |address: &HostPort| {
+        let Some(BootstrapBroker(id)) = BootstrapBroker::of(address) else { return Ok(address.clone()) };
+        let node = nodes.iter().find(|node| node.id == id);
+        node.and_then(|node| node.relay_listener.clone().or_else(|| node.client_listener.clone())).ok_or(ClusterError::NoSuchNode(id))
+    };
+    list.iter().map(resolve).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::cluster::fixtures::node;
+    use crate::ids::BrokerId;
+
+    #[test]
+    fn brokers_become_their_advertised_addresses_and_the_order_is_kept() {
+        let (local, broker) = (|port| HostPort::new("127.0.0.1", port), |id| BootstrapBroker(BrokerId(id)).address());
+        let nodes = [node(1, Some(local(1))), Node { relay_listener: Some(local(22)), ..node(2, Some(local(2))) }];
+        assert_eq!(resolve(&[broker(2), local(9), broker(1)], &nodes).unwrap(), [22, 9, 1].map(local));
+        assert!(matches!(resolve(&[broker(3)], &nodes), Err(ClusterError::NoSuchNode(BrokerId(3)))));
+    }
+}
