@@ -10,7 +10,7 @@ pub(super) struct AppArgs {
     /// Also create this topic, with 6 partitions and up to 3 replicas; repeat for more
     #[arg(long = "topic", value_name = "NAME", value_parser = topic_name)]
     topics: Vec<String>,
-    /// Allow the plan's [[apps]] to run commands and images on this machine
+    /// Allow the plan to run its own commands and images on this machine
     #[arg(long)]
     allow_exec: bool,
     /// An application to test, named `app`; it gets KAFKA_BOOTSTRAP_SERVERS, and {bootstrap} in its arguments is replaced
@@ -39,7 +39,8 @@ impl AppArgs {
             text.extend(self.topics.iter().filter(|topic| known.insert(topic.as_str())).map(|topic| command_topic(topic, brokers)));
         }
         let checked = plan::parse(&name, &text)?;
-        if self.allow_exec || (!self.command.is_empty() && Scenario::of(&checked.plan).apps.len() == 1) {
+        let runs_only_the_command = || Scenario::of(&checked.plan).apps.len() == 1 && checked.plan.cluster.own_image().is_none();
+        if self.allow_exec || (!self.command.is_empty() && runs_only_the_command()) {
             crate::run::allow_exec();
         }
         Ok(checked)

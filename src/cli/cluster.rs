@@ -86,6 +86,9 @@ struct UpArgs {
     /// Set a Kafka property on every node; can be repeated
     #[arg(long = "set", value_name = "NAME=VALUE", value_parser = property, conflicts_with = "plan")]
     config: Vec<(String, String)>,
+    /// Allow the plan to run its own Kafka image on this machine
+    #[arg(long)]
+    allow_exec: bool,
 }
 
 #[derive(Clone, Copy, Debug, ValueEnum)]
@@ -122,6 +125,9 @@ async fn up(args: &UpArgs, out: &mut dyn Write, painter: Painter) -> anyhow::Res
             return Ok(Exit::Usage);
         }
     };
+    if !args.allow_exec {
+        crate::run::check_cluster_permission(&spec)?;
+    }
     let clock = Clock::real();
     let run = RunId::fresh(&clock);
     let (told, mut steps) = mpsc::channel(PROGRESS_MAX);

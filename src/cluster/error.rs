@@ -224,6 +224,25 @@ pub enum ClusterError {
     /// The plan needs something that its runtime or cluster cannot do. The plan's fault: exit code 2.
     #[error("the plan needs to {0}, which this cluster does not support; change the plan or use another cluster")]
     Unsupported(String),
+    /// The plan names a Kafka image, and the user has not allowed that. The caller's fault: exit code 2.
+    #[error("the plan runs the image {0} on this machine; review it with `chaos plan show`, then add --allow-exec")]
+    ImageNotAllowed(String),
+    /// An image that the plan names is neither here nor available from its registry.
+    #[error("the image {image} does not exist locally, and the pull failed ({reason})\n  check its name, or run: docker pull {image}")]
+    OwnImageMissing {
+        /// Its name.
+        image: String,
+        /// Why the pull failed.
+        reason: String,
+    },
+    /// An image holds another Kafka release than the plan says. The plan's fault: exit code 2.
+    #[error("the image {image} {reason}; set `kafka` to the image's version")]
+    WrongRelease {
+        /// Its name.
+        image: String,
+        /// What its nodes report, as it reads after the name.
+        reason: String,
+    },
 }
 
 /// What is at the root of an error: HTTP clients say no more than "client error" at the top.
@@ -248,6 +267,8 @@ impl ClusterError {
                 | Self::NotAsStarted(_)
                 | Self::SecuredCannotStay
                 | Self::Unsupported(_)
+                | Self::ImageNotAllowed(_)
+                | Self::WrongRelease { .. }
         )
     }
 }

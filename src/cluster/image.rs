@@ -1,12 +1,13 @@
-//! Which image a Kafka version runs from: the official one, or the one that this repository builds.
+//! Which image a Kafka version runs from: the official one, the one that this repository builds, or the plan's own.
 
 use std::time::Duration;
 
 use bollard::query_parameters::CreateImageOptionsBuilder;
 use futures_util::TryStreamExt;
 
-use super::ClusterError;
 use super::daemon::{Daemon, could_not, status_of};
+use super::{ClusterError, Progress, ProgressFn};
+use crate::plan::model::Release;
 
 /// Default limit for a pull.
 pub(crate) const PULL_WITHIN: Duration = Duration::from_secs(300);
@@ -23,13 +24,36 @@ pub fn candidates(version: &str) -> [String; 2] {
 /// If the engine does not answer.
 pub async fn find(daemon: &Daemon, version: &str) -> Result<Option<String>, ClusterError> {
     for image in candidates(version) {
-        match daemon.client().inspect_image(&image).await {
-            Ok(_) => return Ok(Some(image)),
-            Err(error) if status_of(&error) == Some(404) => {}
-            Err(error) => return Err(could_not(format!("look up the image {image}"))(error)),
+        if exists(daemon, &image).await? {
+            return Ok(Some(image));
         }
     }
     Ok(None)
+}
+
+async fn exists(daemon: &Daemon, image: &str) -> Result<bool, ClusterError> {
+    match daemon.client().inspect_image(image).await {
+        Ok(_) => Ok(true),
+        Err(error) if status_of(&error) == Some(404) => Ok(false),
+        Err(error) => Err(could_not(format!("look up the image {image}"))(error)),
+    }
+}
+
+/// The image of a release, which is pulled if it is not here.
+pub(super) async fn obtain(daemon: &Daemon, release: &Release, within: Duration, progress: &ProgressFn) -> Result<String, ClusterError> {
+    let Some(image) = release.image.clone() else {
+        if let Some(image) = find(daemon, &release.kafka).await? {
+            return Ok(image);
+        }
+        let [image, _] = candidates(&release.kafka);
+        progress(Progress::Pulling { image });
+        return pull(daemon, &release.kafka, within).await;
+    };
+    if !exists(daemon, &image).await? {
+        progress(Progress::Pulling { image: image.clone() });
+        download(daemon, &image, within).await.map_err(|reason| ClusterError::OwnImageMissing { image: image.clone(), reason })?;
+    }
+    Ok(image)
 }
 
 /// Pulls the official image.
@@ -38,20 +62,26 @@ pub async fn find(daemon: &Daemon, version: &str) -> Result<Option<String>, Clus
 /// [`ClusterError::ImageMissing`] if that fails or takes longer than `within`; the message names the command that builds one.
 pub async fn pull(daemon: &Daemon, version: &str, within: Duration) -> Result<String, ClusterError> {
     let [image, _] = candidates(version);
-    let missing = |reason: String| ClusterError::ImageMissing { version: version.to_owned(), reason };
-    let options = CreateImageOptionsBuilder::new().from_image("apache/kafka").tag(version).build();
+    download(daemon, &image, within).await.map_err(|reason| ClusterError::ImageMissing { version: version.to_owned(), reason })?;
+    Ok(image)
+}
+
+/// The error is the reason for the failure.
+async fn download(daemon: &Daemon, image: &str, within: Duration) -> Result<(), String> {
+    let (name, tag) = name_and_tag(image);
+    let options = CreateImageOptionsBuilder::new().from_image(name).tag(tag).build();
     let client = daemon.patient_client(within);
     let layers = client.create_image(Some(options), None, None).try_for_each(|_| std::future::ready(Ok(())));
-    match tokio::time::timeout(within, layers).await {
-        Ok(Ok(())) => {}
-        Ok(Err(error)) => return Err(missing(error.to_string())),
-        Err(_) => return Err(missing(format!("timed out after {} s", within.as_secs()))),
-    }
+    let pulled = tokio::time::timeout(within, layers).await.map_err(|_| format!("timed out after {} s", within.as_secs()))?;
+    pulled.map_err(|error| error.to_string())?;
     // The stream can end well although nothing came; only the image itself counts.
-    match find(daemon, version).await? {
-        Some(image) => Ok(image),
-        None => Err(missing(format!("the container engine reported no error, but {image} is still missing"))),
-    }
+    let is_here = exists(daemon, image).await.map_err(|error| error.to_string())?;
+    if is_here { Ok(()) } else { Err(format!("the container engine reported no error, but {image} is still missing")) }
+}
+
+/// The tag may be a digest. It is never empty, which would pull every tag.
+fn name_and_tag(image: &str) -> (&str, &str) {
+    image.split_once('@').or_else(|| image.rsplit_once(':').filter(|(_, tag)| !tag.contains('/'))).unwrap_or((image, "latest"))
 }
 
 #[cfg(test)]
@@ -92,6 +122,30 @@ mod tests {
             let daemon = Daemon::connect_to(&engine.address()).await.unwrap();
             let text = pull(&daemon, "4.3.0", Duration::from_secs(5)).await.unwrap_err().to_string();
             assert!(text.contains(reason) && text.contains("chaos setup --kafka 4.3.0"), "{text}");
+        }
+    }
+
+    #[tokio::test]
+    async fn an_own_image_is_never_replaced_by_the_default_one() {
+        let engine = FakeEngine::start(|path| has(path, &["apache/kafka:4.3.0", "own/kafka:1"]));
+        let daemon = Daemon::connect_to(&engine.address()).await.unwrap();
+        let obtain = async |image: &str| {
+            obtain(&daemon, &Release { kafka: "4.3.0".into(), image: Some(image.into()) }, Duration::from_secs(5), &|_| {}).await
+        };
+        assert_eq!(obtain("own/kafka:1").await.unwrap(), "own/kafka:1");
+        let error = obtain("own/kafka:2").await.unwrap_err().to_string();
+        assert!(error.contains("docker pull own/kafka:2"), "{error}");
+    }
+
+    #[test]
+    fn a_pull_always_names_one_tag() {
+        for (image, expected) in [
+            ("kafka", ("kafka", "latest")),
+            ("host:5000/kafka", ("host:5000/kafka", "latest")),
+            ("host:5000/kafka:4.3", ("host:5000/kafka", "4.3")),
+            ("kafka@sha256:0f", ("kafka", "sha256:0f")),
+        ] {
+            assert_eq!(name_and_tag(image), expected);
         }
     }
 }

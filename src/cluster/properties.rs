@@ -11,7 +11,7 @@ use sha2::{Digest, Sha256};
 use super::{ClusterError, Node, RunId};
 use crate::ids::{BrokerId, HostPort};
 use crate::kafka::net::security::property_line;
-use crate::plan::model::{ClusterSpec, NetworkMode, RACKS, RESERVED_PROPERTIES, SecuritySpec};
+use crate::plan::model::{ClusterSpec, NetworkMode, RACKS, RESERVED_PROPERTIES, SecuritySpec, is_broker_property};
 
 /// Port of the listener between brokers, inside the cluster's own network.
 pub(crate) const INTERNAL_PORT: u16 = 9092;
@@ -144,7 +144,7 @@ pub(crate) fn environment(
 
 /// The plan's properties, as lines of `server.properties`.
 pub(crate) fn file(spec: &ClusterSpec) -> String {
-    let properties = spec.config.iter().filter(|(name, _)| *name != RACKS && !is_script_setting(name));
+    let properties = spec.config.iter().filter(|(name, _)| is_broker_property(name) && !is_script_setting(name));
     properties.map(|(name, value)| property_line(&name.to_lowercase(), value)).collect()
 }
 

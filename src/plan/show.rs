@@ -8,8 +8,8 @@ use std::time::Duration;
 use serde_json::{Value, json};
 
 use super::model::{
-    Action, Active, Arrivals, BootstrapBroker, ConsumerGroup, Load, NetworkMode, Plan, ProducerGroup, Replication, RequesterGroup,
-    SecuritySpec, Step, TopicList, TopicSpec,
+    Action, Active, Arrivals, BootstrapBroker, ConsumerGroup, INTERNAL_PREFIX, Load, NetworkMode, Plan, ProducerGroup, Replication,
+    RequesterGroup, SecuritySpec, Step, TopicList, TopicSpec,
 };
 use super::secret::mask_properties;
 use super::timeline::{Estimate, Timeline};
@@ -58,12 +58,16 @@ fn cluster(plan: &Plan) -> Vec<String> {
         [only] => format!("; broker {only} is added"),
         several => format!("; brokers {} are added", several.join(", ")),
     };
-    let mut lines = vec![format!("Kafka {}: {}{joining}", cluster.kafka, cluster.layout)];
+    let mut lines = vec![format!("{}: {}{joining}", cluster.release(), cluster.layout)];
     let (memory, heap) = (show_size(cluster.memory_bytes), show_size(cluster.heap_bytes));
     lines.push(format!("{memory} memory and {heap} heap per node, {} network", network(cluster.network)));
     lines.extend(cluster.security.as_ref().map(security));
-    lines.extend(properties(&cluster.config));
+    lines.extend(properties(&written_config(plan)));
     lines
+}
+
+fn written_config(plan: &Plan) -> BTreeMap<String, String> {
+    plan.cluster.config.clone().into_iter().filter(|(name, _)| !name.starts_with(INTERNAL_PREFIX)).collect()
 }
 
 fn security(security: &SecuritySpec) -> String {
@@ -228,13 +232,14 @@ pub fn json(plan: &Plan) -> Value {
         "sha256": plan.source.sha256,
         "cluster": {
             "kafka": cluster.kafka,
+            "image": cluster.release().image,
             "brokers": nodes(cluster.layout.brokers()),
             "controllers": nodes(cluster.layout.controllers()),
             "joining": nodes(cluster.joiners()),
             "memory_bytes": cluster.memory_bytes,
             "heap_bytes": cluster.heap_bytes,
             "network": network(cluster.network),
-            "config": mask_properties(&cluster.config),
+            "config": mask_properties(&written_config(plan)),
             "security": cluster.security.as_ref().map(security_json),
         },
         "topics": plan.topics.iter().map(topic_json).collect::<Vec<_>>(),

@@ -39,6 +39,6 @@ pub(crate) use conductor::results_folder;
 pub use conductor::{Ended, Request, run};
 pub use error::RunError;
 pub use intake::Taken;
-pub(crate) use permission::{allow_exec, check as check_permission};
+pub(crate) use permission::{allow_exec, check as check_permission, check_cluster as check_cluster_permission};
 pub use started::remarks;
 pub use stop::{Stop, StopCause};

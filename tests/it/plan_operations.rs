@@ -2,6 +2,8 @@
 
 use kafka_chaos::plan::{self, Checked};
 
+use crate::program;
+
 const LOAD: &str =
     "[[topic]]\nname = 'orders'\npartitions = 1\nreplication = 1\n[[producers]]\nname = 'p'\ntopics = ['orders']\nrate = '1/s'\n";
 
@@ -71,4 +73,40 @@ fn a_bootstrap_list_mixes_brokers_and_dead_loopback_addresses() {
     ] {
         assert_rejected(&text, expected);
     }
+}
+
+/// The exit code and output of a command on a plan. No container engine is reachable, so a cluster that would start gives 3.
+fn outcome(plan: &str, command: &[&str], more: &[&str]) -> (Option<i32>, String) {
+    let folder = tempfile::tempdir().unwrap();
+    std::fs::write(folder.path().join("p.toml"), plan).unwrap();
+    let engine = format!("unix://{}", folder.path().join("none.sock").display());
+    let output = program::chaos(command).arg("p.toml").args(more).current_dir(folder.path()).env("DOCKER_HOST", engine).output().unwrap();
+    (output.status.code(), program::text(&output))
+}
+
+#[track_caller]
+fn assert_needs_permission(plan: &str) {
+    let rows: [(&[&str], &[&str], i32); 8] = [
+        (&["run"], &[], 2),
+        (&["run"], &["--", "sleep", "1"], 2),
+        (&["compare"], &["--vary", "seed=1,2"], 2),
+        (&["cluster", "up"], &[], 2),
+        (&["run"], &["--dry-run"], 0),
+        (&["plan", "show"], &[], 0),
+        (&["run"], &["--allow-exec"], 3),
+        (&["cluster", "up"], &["--allow-exec"], 3),
+    ];
+    for (command, more, code) in rows {
+        let (exit, output) = outcome(plan, command, more);
+        assert_eq!((exit, output.contains("--allow-exec")), (Some(code), code == 2), "{command:?} {more:?}: {output}");
+        assert!(code == 3 || output.contains("image own/kafka:1"), "{output}");
+        assert!(!output.contains("chaos:"), "{output}");
+    }
+}
+
+#[test]
+fn an_own_image_runs_only_with_permission() {
+    assert_needs_permission(&text("image = 'own/kafka:1'", &[]));
+    assert_rejected(&text("image = '-x y'", &[]), "is not a valid image name");
+    assert_rejected(&text("config = { 'chaos:image' = 'own/kafka:1' }", &[]), "`chaos:image` is not a broker property");
 }

@@ -53,7 +53,8 @@ fn additions(settings: &Settings, text: &str) -> String {
     let added = |key, mark| tables(key).split_at(tables(key).len().saturating_sub(text.lines().filter(|line| *line == mark).count()));
     let ((planned, typed), (_, topics)) = (added("apps", COMMAND_MARK), added("topic", TOPIC_MARK));
     let mut words: Vec<&str> = topics.iter().filter_map(|topic| Some(["--topic", topic.get("name")?.as_str()?])).flatten().collect();
-    words.extend((!planned.is_empty()).then_some("--allow-exec"));
+    let has_image = settings.plan.as_ref().is_some_and(|plan| plan.cluster.own_image().is_some());
+    words.extend((has_image || !planned.is_empty()).then_some("--allow-exec"));
     if let Some(command) = typed.last().and_then(|app| app.get("command")?.as_array()) {
         words.extend(std::iter::once("--").chain(command.iter().filter_map(toml::Value::as_str)));
     }

@@ -17,6 +17,7 @@ mod links;
 mod logs;
 mod network;
 mod process;
+mod release;
 mod requests;
 mod runtime;
 mod up;

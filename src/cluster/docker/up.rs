@@ -101,7 +101,7 @@ impl DockerCluster {
         if inventory::of_run(&daemon, run.as_str()).await? != RunObjects::default() {
             return Err(ClusterError::RunExists(run.to_string()));
         }
-        let image = image_for(&daemon, spec, options).await?;
+        let image = super::release::obtain_images(&daemon, spec, options).await?;
         let mut last = String::new();
         for attempt in 0..PORT_ATTEMPTS {
             let wirings = wired(&daemon, spec, &format!("{run} {attempt}")).await?;
@@ -179,6 +179,7 @@ impl DockerCluster {
             ready::enrol(self, credentials, &options.clock, options.ready_within).await?;
         }
         self.ready(options).await?;
+        self.verify_own_image(options).await?;
         (options.progress)(Progress::Ready { after: options.clock.now().since(began) });
         if options.keep { self.mark_as_kept(common.labels).await } else { Ok(()) }
     }
@@ -257,15 +258,6 @@ fn check(spec: &ClusterSpec, run: &RunId) -> Result<(), ClusterError> {
     }
     let wirings = properties::wire(spec, &vec![1; properties::ports_wanted(spec)]);
     properties::environment(spec, run, &wirings, &wirings[0], false).map(|_| ())
-}
-
-async fn image_for(daemon: &Daemon, spec: &ClusterSpec, options: &UpOptions) -> Result<String, ClusterError> {
-    if let Some(image) = image::find(daemon, &spec.kafka).await? {
-        return Ok(image);
-    }
-    let [image, _] = image::candidates(&spec.kafka);
-    (options.progress)(Progress::Pulling { image });
-    image::pull(daemon, &spec.kafka, options.pull_within).await
 }
 
 /// Nodes with ports that are free now and that no container of ours, running or not, counts on. Another `seed` finds other ones.

@@ -14,6 +14,7 @@ mod eligible;
 mod error;
 #[cfg(test)]
 pub(crate) mod fake;
+mod features;
 mod fetch;
 mod groups;
 mod offsets;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::plan::model::{ClusterSpec, Layout, LinkNeeds, NetworkMode, RACKS, SmallDisk};
+use crate::plan::model::{ClusterSpec, INTERNAL_PREFIX, Layout, LinkNeeds, NetworkMode, RACKS, SmallDisk};
 use crate::plan::problem::{Problem, Severity};
 use crate::plan::properties::Scope;
 use crate::plan::raw::Fields;
@@ -46,7 +46,7 @@ pub(super) fn read(fields: &Fields<'_>, files: &Files) -> Cluster {
         Some("host") => NetworkMode::Host,
         _ => NetworkMode::Bridge,
     };
-    let spec = ClusterSpec {
+    let mut spec = ClusterSpec {
         kafka,
         layout: layout.unwrap_or(Layout::Combined { nodes: NODES_DEFAULT }),
         config,
@@ -58,10 +58,24 @@ pub(super) fn read(fields: &Fields<'_>, files: &Files) -> Cluster {
         disk: layout.and_then(|layout| disk(fields, layout)),
         security,
     };
+    if let Some(image) = image(fields) {
+        spec.set_image(image);
+    }
     Cluster { spec, layout, min_in_sync_replicas }
 }
 
-fn kafka(fields: &Fields<'_>) -> Option<String> {
+pub(crate) fn image<'p>(fields: &Fields<'p>) -> Option<&'p str> {
+    let image = fields.text("image")?;
+    let is_allowed = |c: char| c.is_ascii_alphanumeric() || "._/:@-".contains(c);
+    if image.value.starts_with(|c: char| c.is_ascii_alphanumeric()) && image.value.chars().all(is_allowed) {
+        return Some(image.value);
+    }
+    let problem = Problem::error(image.span, format!("`image` = {:?} is not a valid image name", image.value));
+    fields.problems.push(problem.hint("use NAME:TAG or NAME@DIGEST, such as \"example/kafka:4.3.0\""));
+    None
+}
+
+pub(crate) fn kafka(fields: &Fields<'_>) -> Option<String> {
     let text = fields.text("kafka")?;
     let version = release_of(text.value);
     match kafka_version(&version) {
@@ -115,6 +129,11 @@ fn config(fields: &Fields<'_>, context: Context<'_>) -> BTreeMap<String, String>
     for property in secrets {
         let message = format!("`{}` is a secret and cannot be set in a plan", property.key);
         fields.problems.push(Problem::error(property.key_span, message).hint("configure TLS and SASL with `[cluster.security]`"));
+    }
+    let (internal, others): (Vec<_>, Vec<_>) = others.into_iter().partition(|property| property.key.starts_with(INTERNAL_PREFIX));
+    for property in internal {
+        let problem = Problem::error(property.key_span, format!("`{}` is not a broker property", property.key));
+        fields.problems.push(problem.hint(format!("remove it; names that begin with `{INTERNAL_PREFIX}` are reserved")));
     }
     properties::values(&properties::examined(fields, others, Scope::Broker, context.kafka, Severity::Error))
 }

@@ -5,7 +5,7 @@
 
 mod apps;
 mod bootstrap;
-mod cluster;
+pub(crate) mod cluster;
 mod consumers;
 mod expect;
 mod expect_windows;

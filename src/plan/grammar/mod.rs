@@ -243,6 +243,16 @@ pub(crate) const fn config_file(example: &'static str) -> Key {
     let about = "Java properties file, relative to the plan. `config` overrides it, and its secrets are not read.";
     key("config-file", PATH, Need::Optional, example, about)
 }
+/// A Kafka version.
+pub(crate) const KAFKA_VERSION: Kind = Kind::Text { what: "a version in quotes", pattern: r"^[0-9]+\.[0-9]+(\.[0-9]+)?$" };
+/// The image beside a `kafka` key.
+pub(crate) const KAFKA_IMAGE: Key = key(
+    "image",
+    Kind::Text { what: "an image name in quotes", pattern: "^[A-Za-z0-9][A-Za-z0-9._/:@-]*$" },
+    Need::Optional,
+    "image = \"example/kafka:4.3.0\"",
+    "Image of that version, derived from apache/kafka. Requires `--allow-exec`. Default: apache/kafka.",
+);
 /// A file's path.
 const PATH: Kind = Kind::Text { what: "a path in quotes", pattern: "" };
 /// Which existing topic.

@@ -6,7 +6,10 @@ use super::consumers::CONSUMERS;
 use super::groups::{BOOTSTRAP, GROUPS, TRANSACTION_KEY};
 use super::requesters::REQUESTERS;
 use super::security::SECURITY;
-use super::{ASSIGNMENT, Key, Kind, NAME, OneOf, PARTITIONS, PATH, REPLICATION, TOPIC_NAME, Table, arguments, config_file, key};
+use super::{
+    ASSIGNMENT, KAFKA_IMAGE, KAFKA_VERSION, Key, Kind, NAME, OneOf, PARTITIONS, PATH, REPLICATION, TOPIC_NAME, Table, arguments,
+    config_file, key,
+};
 use crate::step::STEP;
 
 /// The whole file.
@@ -81,12 +84,13 @@ pub(in super::super) static CLUSTER: Table = Table {
     keys: &[
         key(
             "kafka",
-            Kind::Text { what: "a version in quotes", pattern: r"^[0-9]+\.[0-9]+(\.[0-9]+)?$" },
+            KAFKA_VERSION,
             Default("4.3.0"),
             "kafka = \"4.3.0\"",
             "Kafka version, 3.9.0 or later. Selects the container image. \"3.9\" means 3.9.2, \"4.0\" 4.0.2, \
              and any other MAJOR.MINOR its first release.",
         ),
+        KAFKA_IMAGE,
         key(
             "nodes",
             Kind::Integer { min: 1, max: 100 },

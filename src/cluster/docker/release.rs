@@ -1,0 +1,23 @@
+//! The images of a cluster: obtained before it starts, and checked against the plan's version.
+
+use super::{DockerCluster, UpOptions};
+use crate::cluster::daemon::Daemon;
+use crate::cluster::{ClusterError, image};
+use crate::kafka::admin::Admin;
+use crate::plan::model::ClusterSpec;
+
+/// Returns the image that the nodes start from.
+pub(super) async fn obtain_images(daemon: &Daemon, spec: &ClusterSpec, options: &UpOptions) -> Result<String, ClusterError> {
+    image::obtain(daemon, &spec.release(), options.pull_within, &*options.progress).await
+}
+
+impl DockerCluster {
+    /// Results state the plan's version, and `--kafka` can change it without changing the plan's image.
+    pub(super) async fn verify_own_image(&self, options: &UpOptions) -> Result<(), ClusterError> {
+        let Some(image) = self.spec.release().image else { return Ok(()) };
+        let admin = Admin::new(self.bootstrap(), self.access.clients.named("chaos-admin"), options.clock.clone());
+        let features = admin.features().await.map_err(|error| format!("could not be verified: {error}"));
+        let checked = features.and_then(|features| features.check_release(&self.spec.kafka));
+        checked.map(drop).map_err(|reason| ClusterError::WrongRelease { image, reason })
+    }
+}

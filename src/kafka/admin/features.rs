@@ -1,0 +1,88 @@
+//! Feature levels (KIP-584): what a node supports, and what the cluster has finalized.
+
+use std::collections::BTreeMap;
+
+use kafka_protocol::messages::{ApiVersionsRequest, ApiVersionsResponse};
+use kafka_protocol::protocol::StrBytes;
+
+use super::{Admin, AdminError, ErrorCode, Failure};
+
+/// The feature that versions the metadata log and the protocol between nodes.
+pub(crate) const METADATA_VERSION: &str = "metadata.version";
+
+/// The highest stable `metadata.version` of each release series.
+const SERIES: [((u32, u32), i16); 5] = [((3, 9), 21), ((4, 0), 25), ((4, 1), 27), ((4, 2), 29), ((4, 3), 30)];
+
+/// One node's view of the features.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Features {
+    /// The highest level of each feature that the node supports.
+    pub(crate) supported: BTreeMap<String, i16>,
+    finalized: BTreeMap<String, i16>,
+}
+
+impl Features {
+    /// The cluster's level. Kafka omits a feature at level 0, which means disabled.
+    pub(crate) fn level(&self, feature: &str) -> i16 {
+        self.finalized.get(feature).copied().unwrap_or(0)
+    }
+
+    /// Whether the node can be of this Kafka version. Either text describes what it supports, as it reads after its name.
+    pub(crate) fn check_release(&self, kafka: &str) -> Result<String, String> {
+        let Some(&highest) = self.supported.get(METADATA_VERSION) else { return Ok(format!("reports no {METADATA_VERSION}")) };
+        let mut parts = kafka.split('.').map(|part| part.parse::<u32>().unwrap_or(0));
+        let series = (parts.next().unwrap_or(0), parts.next().unwrap_or(0));
+        // A node may also support unstable levels of the next series.
+        let fits = SERIES.iter().all(|(known, level)| (*known <= series) == (*level <= highest));
+        let seen = format!("supports {METADATA_VERSION} up to {highest}");
+        if fits { Ok(seen) } else { Err(format!("{seen}, so it is not Kafka {kafka}")) }
+    }
+}
+
+impl Admin {
+    /// The features of any broker.
+    pub(crate) async fn features(&self) -> Result<Features, AdminError> {
+        self.ask_any(&request(), read).await
+    }
+}
+
+fn request() -> ApiVersionsRequest {
+    ApiVersionsRequest::default()
+        .with_client_software_name(StrBytes::from_static_str(env!("CARGO_PKG_NAME")))
+        .with_client_software_version(StrBytes::from_static_str(env!("CARGO_PKG_VERSION")))
+}
+
+fn read(response: ApiVersionsResponse) -> Result<Features, Failure> {
+    Failure::check("ApiVersions", response.error_code, None)?;
+    Ok(Features {
+        supported: response.supported_features.iter().map(|feature| (feature.name.to_string(), feature.max_version)).collect(),
+        finalized: response.finalized_features.iter().map(|feature| (feature.name.to_string(), feature.max_version_level)).collect(),
+    })
+}
+
+impl Failure {
+    /// Fails if a response has an error code.
+    pub(super) fn check(asked: &'static str, code: i16, message: Option<&StrBytes>) -> Result<(), Self> {
+        let Some(code) = ErrorCode::from_wire(code) else { return Ok(()) };
+        let error = AdminError::Refused { asked, code, message: message.map(ToString::to_string) };
+        Err(if super::is_passing(code) { Self::Again(error) } else { Self::Final(error) })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_highest_metadata_version_identifies_the_release_series() {
+        let fits = |highest, kafka| {
+            Features { supported: [(METADATA_VERSION.to_owned(), highest)].into(), ..Features::default() }.check_release(kafka).is_ok()
+        };
+        for (highest, kafka) in [(21, "3.9.2"), (22, "3.9.0"), (25, "4.0.2"), (30, "4.3.0"), (33, "4.4.0"), (40, "5.0.0")] {
+            assert!(fits(highest, kafka), "{highest} {kafka}");
+        }
+        for (highest, kafka) in [(20, "3.9.2"), (30, "3.9.2"), (21, "4.3.0"), (29, "4.3.0"), (27, "4.0.2"), (29, "5.0.0")] {
+            assert!(!fits(highest, kafka), "{highest} {kafka}");
+        }
+    }
+}
