@@ -177,7 +177,7 @@ pub enum ClusterError {
     #[error("`{0}` is not a valid run id: use 1 to 40 characters from a-z, 0-9 and -, beginning and ending with a letter or digit")]
     BadRunId(String),
     /// A cluster that brokers may have joined was to serve one more run. The caller's fault: exit code 2.
-    #[error("cluster {0} cannot be reset because brokers may have been added to it; use a new cluster for each run")]
+    #[error("cluster {0} cannot be reset because brokers may have been added, upgraded or moved; use a new cluster for each run")]
     NotAsStarted(String),
     /// Certificates or a password that the cluster needs are not to be had.
     #[error("cannot set up the cluster's {what}: {reason}")]

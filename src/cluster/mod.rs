@@ -58,6 +58,7 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 
 use crate::ids::{BrokerId, HostPort};
+use crate::plan::model::Release;
 
 /// A node of a cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -70,7 +71,7 @@ pub struct Node {
     pub is_controller: bool,
     /// The listener that clients on this machine use; `None` for a dedicated controller.
     pub client_listener: Option<HostPort>,
-    /// Where the load's clients reach it, if the relay stands between: what the broker advertises.
+    /// Where the load's clients reach it, if the relay stands between: what the broker advertises at the start.
     pub relay_listener: Option<HostPort>,
     /// The controller's listener as published to this machine; `None` for a node that is broker only.
     pub controller_listener: Option<SocketAddr>,
@@ -128,6 +129,16 @@ pub struct NodeUsage {
     pub tx_bytes_total: Option<u64>,
 }
 
+/// How a node differs from the one that it replaces. It keeps its ID and properties.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Replacement {
+    /// `None`: the same image.
+    pub(crate) release: Option<Release>,
+    pub(crate) has_empty_disk: bool,
+    pub(crate) has_new_address: bool,
+}
+
 /// A cluster whose nodes can be hurt and healed one by one. Every action returns when the engine has acknowledged it; whether it took
 /// effect is asked with [`Cluster::state`].
 pub trait Cluster: Debug + Send + Sync {
@@ -139,6 +150,10 @@ pub trait Cluster: Debug + Send + Sync {
     fn stop(&self, node: BrokerId, grace: Duration) -> BoxFuture<'_, Result<(), ClusterError>>;
     /// Starts a node that has ended, or has never run.
     fn start(&self, node: BrokerId) -> BoxFuture<'_, Result<(), ClusterError>>;
+    /// Replaces a node that has ended. [`Cluster::start`] starts the replacement.
+    fn replace<'a>(&'a self, _node: BrokerId, _replacement: &'a Replacement) -> BoxFuture<'a, Result<(), ClusterError>> {
+        Box::pin(async { Err(ClusterError::Unsupported(runtime::Capability::Replace.to_string())) })
+    }
     /// Freezes a node's processes.
     fn pause(&self, node: BrokerId) -> BoxFuture<'_, Result<(), ClusterError>>;
     /// Thaws them.

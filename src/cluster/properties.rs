@@ -20,8 +20,8 @@ pub(crate) const CONTROLLER_PORT: u16 = 9093;
 /// Port of the clients' listener inside the container; it is advertised as the published one.
 pub(crate) const CLIENT_PORT: u16 = 9094;
 
-/// Where a node keeps its data: in the container's own layer, so that it comes back with the container and goes with it.
-pub(crate) const LOG_DIR: &str = "/tmp/kafka-data";
+/// Where a node keeps its data: in an anonymous volume, which a replacement can take over and which is removed with its last container.
+pub(crate) const LOG_DIR: &str = "/var/lib/kafka/data";
 /// Where a small disk is mounted. The controller's log, which lies in the first directory, is not on it.
 pub(crate) const SMALL_DISK: &str = "/tmp/kafka-small-disk";
 

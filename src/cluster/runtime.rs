@@ -35,6 +35,14 @@ pub(crate) enum Capability {
     ClientLinks,
     #[error("run clients in containers")]
     ClientContainers,
+    #[error("upgrade nodes")]
+    Upgrade,
+    #[error("change feature levels")]
+    Features,
+    #[error("replace brokers")]
+    Replace,
+    #[error("move brokers to new addresses")]
+    NewAddress,
 }
 
 /// A provider of clusters.

@@ -101,10 +101,11 @@ impl StepRunner {
             cluster.nodes().iter().filter(|node| !node.joins_later).filter_map(|node| node.client_listener.clone()).collect();
         let security = cluster.access().clients;
         let admin = Admin::new(listeners.clone(), security.named(ADMIN_CLIENT_ID), clock.clone()).with_patience(CHANGE_PATIENCE);
-        let probe = Admin::new(listeners, security.named(PROBE_CLIENT_ID), clock.clone())
-            .with_call_timeout(PROBE_TIMEOUT)
-            .with_patience(Duration::ZERO);
-        let watch = Watch { cluster: Arc::clone(&cluster), probe: Arc::new(probe), clock: clock.clone() };
+        let [probe, controller_probe] = [security, cluster.access().controllers].map(|security| {
+            let probe = Admin::new(listeners.clone(), security.named(PROBE_CLIENT_ID), clock.clone());
+            Arc::new(probe.with_call_timeout(PROBE_TIMEOUT).with_patience(Duration::ZERO))
+        });
+        let watch = Watch { cluster: Arc::clone(&cluster), probe, controller_probe, clock: clock.clone() };
         let ledger = Arc::new(Ledger::new(0));
         let hands = Hands {
             cluster,

@@ -47,6 +47,8 @@ pub(crate) struct Watch {
     pub(crate) cluster: Arc<dyn Cluster>,
     /// Asks once and gives up fast.
     pub(crate) probe: Arc<Admin>,
+    /// The same for the listeners of dedicated controllers.
+    pub(crate) controller_probe: Arc<Admin>,
     pub(crate) clock: Clock,
 }
 

@@ -12,6 +12,10 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     if scene.layout.is_some() {
         join(1, arguments.span.clone(), scene)?;
     }
+    if !scene.releases.installed.is_empty() {
+        let problem = Problem::warning(arguments.span.clone(), format!("the new broker runs {}", scene.releases.initial));
+        scene.report(problem.hint("an earlier `upgrade` does not apply to it; add the broker first"));
+    }
     Some(operation())
 }
 

@@ -10,6 +10,7 @@ mod create_topic;
 mod delete_records;
 mod delete_topic;
 mod elect_leaders;
+mod feature;
 mod kind;
 mod limit;
 pub(crate) mod link;
@@ -25,10 +26,12 @@ mod public;
 mod reassign;
 mod recreate_topic;
 mod repeat;
+mod replace;
 mod restart;
 mod rolling;
 mod scale;
 mod text;
+mod upgrade;
 mod wait;
 
 pub(crate) use crate::cluster::runtime::Capability;
@@ -36,6 +39,7 @@ pub(crate) use create_topic::new_topic;
 pub(crate) use kind::{Effect, NodeEffect};
 pub(crate) use operation::{Call, Operation, Part, Timed, Work, flatten, joining};
 pub(crate) use public::from_public;
+pub(crate) use upgrade::Releases;
 
 use prelude::*;
 
@@ -67,4 +71,7 @@ kind::table! {
     DeleteRecords = delete_records::KIND,
     Scale = scale::KIND,
     Protocol = protocol::KIND,
+    Upgrade = upgrade::KIND,
+    Feature = feature::KIND,
+    Replace = replace::KIND,
 }

@@ -5,6 +5,7 @@ use futures_util::future::BoxFuture;
 use super::operation::Shared;
 use super::prelude::*;
 use crate::cluster::ClusterError;
+use crate::kafka::admin::Features;
 
 /// `broker`, the usual spelling of a target.
 pub(super) const BROKER: Key =
@@ -53,20 +54,31 @@ pub(super) fn warn_of_lost_quorum(also: &[BrokerId], place: Range<usize>, scene:
 
 /// Brokers under `brokers`: some, and none twice.
 pub(super) fn listed_brokers(ids: &[At<u64>], arguments: &Fields<'_>, scene: &Scene<'_>) -> Vec<BrokerId> {
-    let mut brokers: Vec<BrokerId> = Vec::new();
+    listed("brokers", ids, Scene::broker, arguments, scene)
+}
+
+/// The same for `key`, which is "brokers" or "nodes".
+pub(super) fn listed<'p>(
+    key: &str,
+    ids: &[At<u64>],
+    find: fn(&Scene<'p>, &At<u64>) -> Option<BrokerId>,
+    arguments: &Fields<'_>,
+    scene: &Scene<'p>,
+) -> Vec<BrokerId> {
+    let (mut nodes, noun) = (Vec::new(), key.trim_end_matches('s'));
     for id in ids {
-        let Some(broker) = scene.broker(id) else { continue };
-        if brokers.contains(&broker) {
-            scene.report(Problem::error(id.span.clone(), format!("broker {broker} is listed twice")).hint("list each broker once"));
+        let Some(node) = find(scene, id) else { continue };
+        if nodes.contains(&node) {
+            scene.report(Problem::error(id.span.clone(), format!("{noun} {node} is listed twice")).hint(format!("list each {noun} once")));
         } else {
-            brokers.push(broker);
+            nodes.push(node);
         }
     }
     if ids.is_empty() {
-        let problem = Problem::error(arguments.span_of("brokers"), "`brokers` must not be empty");
-        scene.report(problem.hint("list broker IDs, or use \"all\""));
+        let problem = Problem::error(arguments.span_of(key), format!("`{key}` must not be empty"));
+        scene.report(problem.hint(format!("list {noun} IDs, or use \"all\"")));
     }
-    brokers
+    nodes
 }
 
 /// An operation that makes one call for each node of the target; `more` ends its summary.
@@ -123,8 +135,8 @@ pub(super) fn still(state: NodeState) -> Look<String> {
 impl Watch {
     /// The process has ended, or nobody reaches it; does its listener keep quiet too?
     pub(super) async fn is_silent(&self, node: BrokerId, detail: String) -> Look<String> {
-        let Some(listener) = self.listener_of(node) else { return Look::Seen(detail) };
-        match self.probe.api_versions(&listener).await {
+        let Some((listener, probe)) = self.listener_of(node) else { return Look::Seen(detail) };
+        match probe.api_versions(&listener).await {
             Ok(_) => Look::NotYet(format!("{listener} still responds")),
             Err(_) => Look::Seen(detail),
         }
@@ -133,8 +145,8 @@ impl Watch {
     /// Whether a node in this state is back in service.
     pub(super) async fn serves(&self, node: BrokerId, state: NodeState) -> Look<String> {
         match (state, self.listener_of(node)) {
-            (NodeState::Running, Some(listener)) => {
-                Look::after(self.probe.api_versions(&listener), |_| async { Look::Seen(format!("{listener} responds")) }).await
+            (NodeState::Running, Some((listener, probe))) => {
+                Look::after(probe.api_versions(&listener), |_| async { Look::Seen(format!("{listener} responds")) }).await
             }
             (NodeState::Running, None) => Look::Seen("the container is running".to_owned()),
             (NodeState::Disconnected, _) => Look::Seen("the container is running but disconnected".to_owned()),
@@ -142,10 +154,16 @@ impl Watch {
         }
     }
 
-    /// Where a node is asked whether it serves: its clients' listener, or a dedicated controller's own.
-    fn listener_of(&self, id: BrokerId) -> Option<HostPort> {
+    pub(super) async fn features_of(&self, node: BrokerId) -> Result<Features, String> {
+        let (listener, probe) = self.listener_of(node).ok_or_else(|| format!("node {node} has no listener"))?;
+        probe.features_of(&listener).await.map_err(|error| format!("node {node}: {error}"))
+    }
+
+    /// Where a node is asked whether it serves: its clients' listener, or a dedicated controller's own, which takes other credentials.
+    fn listener_of(&self, id: BrokerId) -> Option<(HostPort, &Admin)> {
         let node = self.cluster.nodes().iter().find(|node| node.id == id)?;
-        node.client_listener.clone().or_else(|| node.controller_listener.map(HostPort::from))
+        let of_broker = node.client_listener.clone().map(|listener| (listener, &*self.probe));
+        of_broker.or_else(|| Some((node.controller_listener?.into(), &*self.controller_probe)))
     }
 }
 

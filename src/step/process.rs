@@ -3,6 +3,7 @@
 use super::member::{self, MEMBER, NODE_OR_MEMBER};
 use super::node::{self, BROKER, NODE};
 use super::prelude::*;
+use crate::cluster::Replacement;
 use crate::member::control::Act;
 
 /// Time for a controlled shutdown.
@@ -75,9 +76,31 @@ async fn inject(step: Attempt, (node, how): (BrokerId, Down)) -> Confirmed {
 }
 
 async fn repair(step: Attempt, node: BrokerId) -> Confirmed {
+    start_as(&step, node, None, async |seen| Look::Seen(seen)).await
+}
+
+/// Starts a node that is down, or its replacement. Once it serves, `also` continues the confirmation.
+pub(super) async fn start_as<L: Future<Output = Look<String>>>(
+    step: &Attempt,
+    node: BrokerId,
+    replacement: Option<&Replacement>,
+    also: impl Fn(String) -> L,
+) -> Confirmed {
     step.require(node, NodeEffect::Exited).await?;
-    step.repair(step.cluster().start(node), undo(node)).await?;
-    let look = async |state| if let NodeState::Exited { code } = state { exited(code) } else { step.watch.serves(node, state).await };
+    let start = async {
+        if let Some(replacement) = replacement {
+            step.cluster().replace(node, replacement).await?;
+        }
+        step.cluster().start(node).await
+    };
+    step.repair(start.boxed(), undo(node)).await?;
+    let look = async |state| match state {
+        NodeState::Exited { code } => exited(code),
+        _ => match step.watch.serves(node, state).await {
+            Look::Seen(seen) => also(seen).await,
+            other => other,
+        },
+    };
     step.confirm_state(node, look).await
 }
 

@@ -26,7 +26,7 @@ pub(super) static KIND: Definition = define(&KEYS, Effect::Group, read, "rolling
 
 /// From a broker's return to full ISRs, after a kill (logs are recovered) and after a stop.
 const ISR_AFTER_KILL: Duration = Duration::from_secs(10);
-const ISR_AFTER_STOP: Duration = Duration::from_secs(4);
+pub(super) const ISR_AFTER_STOP: Duration = Duration::from_secs(4);
 
 fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     let how = down_by("restart", arguments, scene);
@@ -50,7 +50,7 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
 }
 
 /// What a roll does to the scene: each broker is down for a while, and must be up before.
-fn roll(brokers: &[BrokerId], place: Range<usize>, scene: &mut Scene<'_>) {
+pub(super) fn roll(brokers: &[BrokerId], place: Range<usize>, scene: &mut Scene<'_>) {
     let line = scene.line(&place);
     let mut risky = None;
     for broker in brokers {
@@ -65,12 +65,17 @@ fn roll(brokers: &[BrokerId], place: Range<usize>, scene: &mut Scene<'_>) {
     }
 }
 
-/// Empty `brokers` means all.
-pub(super) fn operation(brokers: Vec<BrokerId>, how: Down, down: Duration, then: Option<Until>, within: Duration) -> Operation {
+/// The waits after each broker's restart.
+pub(super) fn waits(then: Option<&Until>, within: Duration) -> Vec<Operation> {
     // Clients recover before the restarted broker is back, and taking the next one down then would leave two down.
     let rejoined = matches!(then, Some(Until::ClientsRecovered | Until::GroupsStable)).then_some(Until::Public(Condition::IsrFull));
-    let waits: Vec<Operation> = rejoined.iter().chain(&then).map(|until| wait::operation(until, within)).collect();
-    let (listed, longest_wait) = (brokers.clone(), if rejoined.is_some() { 2 * within } else { within });
+    rejoined.iter().chain(then).map(|until| wait::operation(until, within)).collect()
+}
+
+/// Empty `brokers` means all.
+pub(super) fn operation(brokers: Vec<BrokerId>, how: Down, down: Duration, then: Option<Until>, within: Duration) -> Operation {
+    let waits = waits(then.as_ref(), within);
+    let (listed, longest_wait) = (brokers.clone(), within * waits.len() as u32);
     let parts = Arc::new(move |all: Vec<BrokerId>| {
         let round = |(node, round): (&BrokerId, u32)| {
             let restart = [(None, take_down(Target::Node(*node), how)), (Some(down), start(Target::Node(*node)))];

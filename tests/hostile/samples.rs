@@ -40,7 +40,7 @@ use kafka_protocol::messages::{
     InitProducerIdResponse, ListOffsetsRequest, ListOffsetsResponse, ListPartitionReassignmentsRequest, ListPartitionReassignmentsResponse,
     MetadataRequest, MetadataResponse, OffsetCommitRequest, OffsetCommitResponse, OffsetFetchRequest, OffsetFetchResponse, ProduceRequest,
     ProduceResponse, ResponseHeader, SaslAuthenticateRequest, SaslAuthenticateResponse, SaslHandshakeRequest, SaslHandshakeResponse,
-    TopicName,
+    TopicName, UpdateFeaturesRequest, UpdateFeaturesResponse,
 };
 use kafka_protocol::protocol::{Encodable, HeaderVersion, Request, StrBytes};
 use uuid::Uuid;
@@ -239,6 +239,8 @@ pub(crate) fn all() -> Vec<Sample> {
         sample::<DescribeConfigsRequest>(4, &DescribeConfigsResponse::default().with_results(vec![properties])),
         sample::<IncrementalAlterConfigsRequest>(1, &IncrementalAlterConfigsResponse::default().with_responses(vec![altered])),
         sample::<AlterUserScramCredentialsRequest>(0, &AlterUserScramCredentialsResponse::default().with_results(vec![enrolled])),
+        sample::<UpdateFeaturesRequest>(1, &UpdateFeaturesResponse::default().with_results(vec![Default::default(); 2])),
+        sample::<UpdateFeaturesRequest>(2, &UpdateFeaturesResponse::default()),
         sample::<SaslHandshakeRequest>(1, &SaslHandshakeResponse::default().with_mechanisms(vec![text("PLAIN"), text("SCRAM-SHA-256")])),
         sample::<SaslAuthenticateRequest>(1, &logged_in),
         sample::<SaslAuthenticateRequest>(2, &logged_in),

@@ -110,3 +110,44 @@ fn an_own_image_runs_only_with_permission() {
     assert_rejected(&text("image = '-x y'", &[]), "is not a valid image name");
     assert_rejected(&text("config = { 'chaos:image' = 'own/kafka:1' }", &[]), "`chaos:image` is not a broker property");
 }
+
+#[test]
+fn an_upgrade_begins_with_the_controllers_and_skips_a_canary() {
+    let (old, upgrade) = ("kafka = '3.9'\nbrokers = 2\ncontrollers = 3", "upgrade = { kafka = '4.3' }");
+    let plan = valid(&text(old, &["upgrade = { kafka = '4.3', nodes = [2] }", upgrade, "feature = {}"])).plan;
+    let summaries: Vec<String> = plan.steps.iter().map(|step| step.action.to_string()).collect();
+    assert!(summaries[1].starts_with("upgrade nodes 3, 4, 5, 1 to Kafka 4.3.0: stop"), "{summaries:?}");
+    assert_eq!(summaries[2], "feature metadata.version to the highest level");
+    valid(&text(old, &[upgrade, "upgrade = { kafka = '3.9' }"]));
+    for (cluster, actions, expected) in [
+        ("", &[upgrade][..], "every node already runs Kafka 4.3.0"),
+        (old, &[upgrade, "upgrade = { kafka = '4.3.0', nodes = [4] }"], "node 4 already runs Kafka 4.3.0"),
+        (old, &["upgrade = { kafka = '3.8' }"], "Kafka 3.8.0 is too old"),
+        (old, &["upgrade = { kafka = '4.3', nodes = [1, 1] }"], "node 1 is listed twice"),
+        (old, &["upgrade = { kafka = '4.3', nodes = [] }"], "`nodes` must not be empty"),
+        (old, &["kill = { broker = 2 }", upgrade], "node 2 is already down"),
+        (old, &["feature = { level = 40000 }"], "`level` must be between 0 and 32767"),
+    ] {
+        assert_rejected(&text(cluster, actions), expected);
+    }
+    assert_warns(&text(old, &[upgrade, "add-broker = {}"]), "the new broker runs Kafka 3.9.2");
+    assert_warns(&text("kafka = '3.9'\nimage = 'own/kafka:1'", &[upgrade]), "replaces the plan's own image");
+    assert_needs_permission(&text(old, &["upgrade = { kafka = '4.3', image = 'own/kafka:1' }"]));
+}
+
+#[test]
+fn a_replacement_differs_in_its_disk_or_its_address() {
+    let (dedicated, moved) = ("brokers = 2\ncontrollers = 1", "replace = { broker = 2, address = 'new' }");
+    let has_proxy = |action| valid(&text(dedicated, &[action])).plan.cluster.links.clients;
+    assert!(has_proxy(moved) && !has_proxy("replace = { broker = 'leader-of(orders/0)' }"));
+    for (cluster, action, expected) in [
+        (dedicated, "replace = { broker = 2, disk = 'same' }", "the same disk and address"),
+        (dedicated, "replace = { broker = 3 }", "node 3 is a dedicated controller"),
+        (dedicated, "replace = {}", "`replace` requires `broker`"),
+        ("network = 'host'", moved, "not supported on the host network"),
+        ("security = { protocol = 'SSL' }", moved, "does not support TLS"),
+    ] {
+        assert_rejected(&text(cluster, &[action]), expected);
+    }
+    assert_warns(&text("", &["replace = { broker = 2 }"]), "loses its metadata log");
+}

@@ -57,7 +57,7 @@ async fn produce(bootstrap: Vec<HostPort>, topic: &TopicName, properties: &[(&st
 
 /// The segments of all topics as `kafka-dump-log.sh` prints them, every record decompressed.
 fn dumped(container: &str) -> String {
-    let script = "cd /tmp/kafka-data && \
+    let script = "cd /var/lib/kafka/data && \
          /opt/kafka/bin/kafka-dump-log.sh --deep-iteration --print-data-log --files $(ls [a-z]*-0/*.log | tr '\\n' ',')";
     let output = Command::new("docker").args(["exec", container, "/bin/sh", "-c", script]).output().unwrap();
     let text = String::from_utf8_lossy(&output.stdout).into_owned();

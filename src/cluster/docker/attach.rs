@@ -39,9 +39,9 @@ impl DockerCluster {
     /// Makes a cluster that a run has used as it was at its start, as [`Self::attach`] does with a kept one, and takes cut links away.
     ///
     /// # Errors
-    /// As [`Self::attach`]; a broker that has joined it cannot be taken out again, and is [`ClusterError::NotAsStarted`].
+    /// As [`Self::attach`]; an added, upgraded or moved broker cannot be undone, and is [`ClusterError::NotAsStarted`].
     pub async fn make_whole(&self, spec: &ClusterSpec, options: &UpOptions) -> Result<(), ClusterError> {
-        if spec.joining > 0 {
+        if !spec.is_reusable() {
             return Err(ClusterError::NotAsStarted(self.run.to_string()));
         }
         self.mend(&inventory::of_run(&self.daemon, self.run.as_str()).await?, options).await?;
@@ -66,7 +66,8 @@ impl DockerCluster {
         let relay = Relay::before(&nodes, &options.clock, options.seed).map_err(|source| ClusterError::Relay { source })?;
         let image = objects.label(labels::IMAGE).unwrap_or_default().to_owned();
         let network = RunNetwork::default();
-        Ok(Self { daemon, run, image, nodes, is_kept: true, is_reused: true, spec, network, relay, access: Access::default(), leash })
+        let (access, recreated) = Default::default();
+        Ok(Self { daemon, run, image, nodes, is_kept: true, is_reused: true, spec, network, recreated, relay, access, leash })
     }
 
     /// Lets every node run, be reached and use what it used to; what holds its address first.
@@ -94,10 +95,10 @@ impl DockerCluster {
     }
 }
 
-/// Whether a run's objects are a whole kept cluster of this spec that nobody works with. One that brokers have joined cannot be made as it was.
+/// Whether a run's objects are a whole kept cluster of this spec that nobody works with. One that steps have changed for good cannot be reset.
 fn fits(objects: &RunObjects, spec: &ClusterSpec, digest: &str) -> bool {
     let is_whole = objects.nodes().count() == spec.layout.nodes().len();
-    is_whole && spec.joining == 0 && objects.label(labels::SPEC) == Some(digest) && janitor::fate_of(objects) == Fate::Kept
+    is_whole && spec.is_reusable() && objects.label(labels::SPEC) == Some(digest) && janitor::fate_of(objects) == Fate::Kept
 }
 
 fn age_key(objects: &RunObjects) -> i64 {

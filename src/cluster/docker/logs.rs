@@ -114,13 +114,24 @@ impl DockerCluster {
     }
 
     pub(super) async fn read_log(&self, node: BrokerId, part: Part) -> Result<Log, ClusterError> {
+        Ok(self.read_end(node, part).await?.finish())
+    }
+
+    /// The part of a node's log that outlives its container.
+    pub(super) async fn log_to_keep(&self, node: BrokerId) -> Result<End, ClusterError> {
+        self.read_end(node, Part::Last { bytes: SAVED_BYTES_MAX }).await
+    }
+
+    async fn read_end(&self, node: BrokerId, part: Part) -> Result<End, ClusterError> {
         let container = self.container(node)?;
+        let earlier_logs = self.recreated.read().await;
         let (bytes_max, tail) = match part {
             Part::Last { bytes } => (bytes, "all".to_owned()),
             Part::Lines(lines) => (LOG_BYTES_MAX, lines.to_string()),
         };
         let options = LogsOptionsBuilder::new().stdout(true).stderr(true).tail(&tail).build();
-        let mut end = End::new(bytes_max);
+        let earlier = earlier_logs.get(&node).filter(|_| matches!(part, Part::Last { .. }));
+        let mut end = earlier.map_or_else(|| End::new(bytes_max), |earlier| End { bytes_max, ..earlier.clone() });
         let read = async {
             let mut pieces = std::pin::pin!(self.daemon.client().logs(&container, Some(options)));
             while let Some(piece) = pieces.try_next().await.map_err(could_not(format!("read the log of {container}")))? {
@@ -129,7 +140,7 @@ impl DockerCluster {
             Ok(())
         };
         bounded(READ_WITHIN, &format!("return the log of {container}"), read).await?;
-        Ok(end.finish())
+        Ok(end)
     }
 }
 
@@ -152,8 +163,8 @@ fn is_complaint(line: &str) -> bool {
 }
 
 /// The end of a stream: the last pieces that fit, and a count over all of it.
-#[derive(Debug)]
-struct End {
+#[derive(Clone, Debug)]
+pub(super) struct End {
     pieces: VecDeque<Bytes>,
     bytes: usize,
     bytes_max: usize,

@@ -17,12 +17,14 @@ mod links;
 mod logs;
 mod network;
 mod process;
+mod recreate;
 mod release;
 mod requests;
 mod runtime;
 mod up;
 mod usage;
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bollard::errors::Error;
@@ -30,11 +32,12 @@ use bollard::models::ContainerStateStatusEnum;
 use bollard::query_parameters::{InspectContainerOptions, KillContainerOptionsBuilder, StartContainerOptions, StopContainerOptionsBuilder};
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
+use tokio::sync::RwLock;
 
 use self::network::RunNetwork;
 use super::daemon::{Daemon, could_not, status_of};
 use super::remove::{self, Leash};
-use super::{Access, Cluster, ClusterError, GuestHost, Limits, Node, NodeState, NodeUsage, Relay, RunId};
+use super::{Access, Cluster, ClusterError, GuestHost, Limits, Node, NodeState, NodeUsage, Relay, Replacement, RunId};
 use crate::ids::{BrokerId, HostPort};
 use crate::plan::model::ClusterSpec;
 
@@ -59,6 +62,8 @@ pub struct DockerCluster {
     /// What it was started from.
     spec: ClusterSpec,
     network: RunNetwork,
+    /// The logs of the containers that nodes had before. Write-locked while a container's name passes to its replacement.
+    recreated: RwLock<BTreeMap<BrokerId, logs::End>>,
     relay: Option<Relay>,
     access: Access,
     leash: Leash,
@@ -218,6 +223,10 @@ impl Cluster for DockerCluster {
         .boxed()
     }
 
+    fn replace<'a>(&'a self, node: BrokerId, replacement: &'a Replacement) -> BoxFuture<'a, Result<(), ClusterError>> {
+        self.recreate(node, replacement).boxed()
+    }
+
     fn pause(&self, node: BrokerId) -> BoxFuture<'_, Result<(), ClusterError>> {
         async move {
             let container = self.container(node)?;
@@ -265,6 +274,7 @@ impl Cluster for DockerCluster {
     fn state(&self, node: BrokerId) -> BoxFuture<'_, Result<NodeState, ClusterError>> {
         async move {
             let container = self.container(node)?;
+            let _not_renaming = self.recreated.read().await;
             let state = match self.daemon.client().inspect_container(&container, None::<InspectContainerOptions>).await {
                 Ok(answer) => answer.state.unwrap_or_default(),
                 Err(error) if status_of(&error) == Some(404) => return Ok(NodeState::Absent),

@@ -6,8 +6,11 @@ use crate::cluster::{ClusterError, image};
 use crate::kafka::admin::Admin;
 use crate::plan::model::ClusterSpec;
 
-/// Returns the image that the nodes start from.
+/// Returns the image that the nodes start from. Those of upgrades are pulled now too, so that no node is down during a pull.
 pub(super) async fn obtain_images(daemon: &Daemon, spec: &ClusterSpec, options: &UpOptions) -> Result<String, ClusterError> {
+    for release in spec.upgrades() {
+        image::obtain(daemon, &release, options.pull_within, &*options.progress).await?;
+    }
     image::obtain(daemon, &spec.release(), options.pull_within, &*options.progress).await
 }
 

@@ -15,7 +15,7 @@ const LINE_BYTES_MAX: usize = 4096;
 pub type RequestCounts = BTreeMap<(String, String), u64>;
 
 /// Counts requests in a log that comes in pieces.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct RequestCounter {
     counts: RequestCounts,
     line: Vec<u8>,

@@ -15,6 +15,9 @@ impl Runtime for DockerRuntime {
     fn supports(&self, spec: &ClusterSpec, capability: Capability) -> bool {
         match capability {
             Capability::Restart | Capability::Pause | Capability::Limit | Capability::ClientContainers => true,
+            Capability::Replace => true,
+            Capability::Upgrade | Capability::Features => !spec.is_reusable(),
+            Capability::NewAddress => !spec.is_reusable() && spec.network == NetworkMode::Bridge && spec.links.clients,
             Capability::Disconnect => spec.network == NetworkMode::Bridge,
             Capability::AddBroker => spec.joining > 0,
             Capability::NodeLinks => spec.network == NetworkMode::Bridge && spec.links.nodes,

@@ -28,7 +28,7 @@ use crate::cluster::{ClusterError, Progress, ProgressFn, Relay, RunId, image, in
 use crate::plan::model::{ClusterSpec, NODES_MAX, NetworkMode};
 
 /// Files in this directory replace the image's default configuration.
-const CONFIG_DIR: &str = "mnt/shared/config";
+pub(super) const CONFIG_DIR: &str = "mnt/shared/config";
 /// How often other ports are tried.
 const PORT_ATTEMPTS: u32 = 5;
 
@@ -123,6 +123,7 @@ impl DockerCluster {
                 is_reused: false,
                 spec: spec.clone(),
                 network: RunNetwork::default(),
+                recreated: Default::default(),
                 relay,
                 access: secrets.as_ref().map(|secrets| secrets.access().clone()).unwrap_or_default(),
                 leash: Leash(LastResort::armed(daemon.address(), run)),
@@ -204,14 +205,14 @@ impl DockerCluster {
     }
 
     /// Returns the engine's warnings.
-    async fn make_container(&self, name: &str, request: ContainerCreateBody) -> Result<Vec<String>, ClusterError> {
+    pub(super) async fn make_container(&self, name: &str, request: ContainerCreateBody) -> Result<Vec<String>, ClusterError> {
         let named = CreateContainerOptionsBuilder::new().name(name).build();
         let made = self.daemon.client().create_container(Some(named), request).await;
         made.map(|response| response.warnings).map_err(could_not(format!("create the container {name}")))
     }
 
     /// Copies a configuration file into a container that has not run yet. Unlike the environment, files are hidden from `docker inspect`.
-    async fn upload(&self, name: &str, file_name: &str, content: &str) -> Result<(), ClusterError> {
+    pub(super) async fn upload(&self, name: &str, file_name: &str, content: &str) -> Result<(), ClusterError> {
         let into = UploadToContainerOptionsBuilder::new().path("/").build();
         let archive = tarball(&format!("{CONFIG_DIR}/{file_name}"), content.as_bytes()).map_err(Into::into);
         let archive = archive.map_err(could_not(format!("pack files for the container {name}")))?;

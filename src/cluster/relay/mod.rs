@@ -30,8 +30,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::rc::Rc;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
@@ -39,7 +39,7 @@ use rand_chacha::ChaCha12Rng;
 use rand_chacha::rand_core::SeedableRng;
 use socket2::{Domain, Socket, Type};
 use tokio::net::TcpListener;
-use tokio::sync::watch;
+use tokio::sync::{mpsc, watch};
 use tokio::task::{LocalSet, spawn_local};
 use tokio_util::sync::CancellationToken;
 
@@ -74,7 +74,9 @@ pub struct Leg {
 pub struct Relay {
     links: watch::Sender<Arc<ClientLinks>>,
     consumers: watch::Sender<BTreeSet<String>>,
-    listeners: BTreeMap<BrokerId, SocketAddr>,
+    listeners: Mutex<BTreeMap<BrokerId, SocketAddr>>,
+    /// Passes a broker's next listening socket to the relay's thread.
+    moves: BTreeMap<BrokerId, mpsc::Sender<std::net::TcpListener>>,
     refused: Arc<AtomicU64>,
     end: CancellationToken,
     thread: Option<JoinHandle<()>>,
@@ -94,12 +96,14 @@ impl Relay {
 
     /// The handle, and the function that serves its listeners on the calling thread.
     pub(crate) fn split(legs: &[Leg], clock: &Clock, seed: u64) -> io::Result<(Self, impl AsyncFnOnce() + use<>)> {
-        let mut listeners = BTreeMap::new();
+        let (mut listeners, mut moves) = (BTreeMap::new(), BTreeMap::new());
         let mut doors = Vec::with_capacity(legs.len());
         for leg in legs {
             let socket = listen(leg.port)?;
             listeners.insert(leg.broker, socket.local_addr()?);
-            doors.push((*leg, socket));
+            let (sender, next) = mpsc::channel(1);
+            moves.insert(leg.broker, sender);
+            doors.push((*leg, (socket, next)));
         }
         let (links, reader) = watch::channel(Arc::new(ClientLinks::default()));
         let (consumers, names) = watch::channel(BTreeSet::new());
@@ -113,7 +117,7 @@ impl Relay {
             }
             all.run_until(until.cancelled()).await;
         };
-        Ok((Self { links, consumers, listeners, refused, end, thread: None }, work))
+        Ok((Self { links, consumers, listeners: Mutex::new(listeners), moves, refused, end, thread: None }, work))
     }
 
     /// Starts the relay that these nodes advertise; `None`: they advertise none.
@@ -132,7 +136,17 @@ impl Relay {
     /// Where clients reach a broker.
     #[must_use]
     pub fn listener(&self, broker: BrokerId) -> Option<HostPort> {
-        self.listeners.get(&broker).copied().map(HostPort::from)
+        self.listeners.lock().unwrap_or_else(PoisonError::into_inner).get(&broker).copied().map(HostPort::from)
+    }
+
+    /// Moves a broker's listener to a new port. The old port refuses connections from then on.
+    pub(crate) fn move_listener(&self, broker: BrokerId) -> io::Result<HostPort> {
+        let socket = listen(0)?;
+        let address = socket.local_addr()?;
+        let sent = self.moves.get(&broker).and_then(|moves| moves.try_send(socket).ok());
+        sent.ok_or_else(|| io::Error::other(format!("the listener of broker {broker} is not running")))?;
+        self.listeners.lock().unwrap_or_else(PoisonError::into_inner).insert(broker, address);
+        Ok(address.into())
     }
 
     /// Names the run's consumers, before they connect. Their client ids lack the `-N` suffix that identifies members of other groups.
@@ -197,13 +211,27 @@ fn bind(port: u16) -> io::Result<Socket> {
     Ok(socket)
 }
 
+/// A broker's listening socket, and those that replace it.
+type Sockets = (std::net::TcpListener, mpsc::Receiver<std::net::TcpListener>);
+
 /// Takes connections for a broker.
-async fn attend(leg: Leg, socket: std::net::TcpListener, links: watch::Receiver<Arc<ClientLinks>>, thread: Rc<OfThread>, seed: u64) {
-    let Ok(listener) = TcpListener::from_std(socket) else { return };
+async fn attend(leg: Leg, (socket, mut next): Sockets, links: watch::Receiver<Arc<ClientLinks>>, thread: Rc<OfThread>, seed: u64) {
+    let Ok(mut listener) = TcpListener::from_std(socket) else { return };
+    // Clients keep trying an old port, so nothing else may get it.
+    let mut retired = Vec::new();
     // Each connection draws its own numbers, whatever the others do.
     let mut stream = u64::from(leg.broker.0.unsigned_abs()) << 40;
     loop {
-        match listener.accept().await {
+        let accepted = tokio::select! {
+            accepted = listener.accept() => accepted,
+            Some(socket) = next.recv() => {
+                let Ok(moved) = TcpListener::from_std(socket) else { return };
+                let old = std::mem::replace(&mut listener, moved).local_addr();
+                retired.extend(old.and_then(|old| bind(old.port())));
+                continue;
+            }
+        };
+        match accepted {
             Ok((client, _)) => {
                 let mut rng = ChaCha12Rng::seed_from_u64(seed);
                 rng.set_stream(stream);

@@ -30,7 +30,7 @@ impl Bench {
     }
 
     async fn connect(&self) -> TcpStream {
-        TcpStream::connect(self.relay.listeners[&ONE]).await.unwrap()
+        TcpStream::connect(address(&self.relay)).await.unwrap()
     }
 
     /// A client of a group that has sent its first request, and the broker's side of its connection, which has read it.
@@ -45,6 +45,10 @@ impl Bench {
     fn set(&self, group: Option<&str>, fault: ClientFault) {
         self.relay.set(&[ONE], group, fault);
     }
+}
+
+fn address(relay: &Relay) -> SocketAddr {
+    relay.listeners.lock().unwrap()[&ONE]
 }
 
 /// The first request of a client, as far as its client id.
@@ -129,7 +133,7 @@ async fn ends_and_resets_are_handed_on_in_both_directions() {
 async fn a_broker_that_refuses_ends_the_clients_connection_at_once() {
     let Bench { relay, broker } = Bench::new().await;
     drop(broker);
-    assert_eq!(end_of_new(relay.listeners[&ONE]).await, Some(Err(ErrorKind::ConnectionReset)));
+    assert_eq!(end_of_new(address(&relay)).await, Some(Err(ErrorKind::ConnectionReset)));
 }
 
 #[tokio::test]
@@ -188,7 +192,7 @@ async fn a_reset_is_for_connections_of_before_and_of_after() {
     assert!(matches!(end(&mut new_server).await, Some(Ok(0) | Err(_))), "without a byte of the request");
     passes(&mut other, &mut other_server).await;
     bench.set(None, ClientFault::Reset);
-    assert_eq!(end_of_new(bench.relay.listeners[&ONE]).await, reset);
+    assert_eq!(end_of_new(address(&bench.relay)).await, reset);
     bench.relay.heal();
     let (mut client, mut server) = bench.pair("a-2").await;
     passes(&mut client, &mut server).await;
@@ -285,4 +289,15 @@ async fn a_group_that_is_exempt_from_a_reset_reconnects() {
     let (mut server, _) = timeout(HANG, bench.broker.accept()).await.unwrap().unwrap();
     assert_eq!(read(&mut server, greeting("a-0").len()).await, greeting("a-0"));
     passes(&mut server, &mut client).await;
+}
+
+#[tokio::test]
+async fn a_moved_listener_serves_at_its_new_port_and_the_old_one_refuses() {
+    let bench = Bench::new().await;
+    let old = address(&bench.relay);
+    let new = bench.relay.move_listener(ONE).unwrap();
+    assert_eq!((bench.relay.listener(ONE), new.port == old.port()), (Some(new), false));
+    bench.pair("a-0").await;
+    assert_eq!(TcpStream::connect(old).await.unwrap_err().kind(), ErrorKind::ConnectionRefused);
+    assert!(bench.relay.move_listener(BrokerId(2)).is_err());
 }

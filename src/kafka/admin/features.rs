@@ -2,10 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use kafka_protocol::messages::{ApiVersionsRequest, ApiVersionsResponse};
+use kafka_protocol::messages::update_features_request::FeatureUpdateKey;
+use kafka_protocol::messages::{ApiVersionsRequest, ApiVersionsResponse, UpdateFeaturesRequest};
 use kafka_protocol::protocol::StrBytes;
 
 use super::{Admin, AdminError, ErrorCode, Failure};
+use crate::ids::HostPort;
 
 /// The feature that versions the metadata log and the protocol between nodes.
 pub(crate) const METADATA_VERSION: &str = "metadata.version";
@@ -13,12 +15,16 @@ pub(crate) const METADATA_VERSION: &str = "metadata.version";
 /// The highest stable `metadata.version` of each release series.
 const SERIES: [((u32, u32), i16); 5] = [((3, 9), 21), ((4, 0), 25), ((4, 1), 27), ((4, 2), 29), ((4, 3), 30)];
 
+/// Values of `UpgradeType`. A safe downgrade is one that loses no metadata.
+const UPGRADE: i8 = 1;
+const SAFE_DOWNGRADE: i8 = 2;
+
 /// One node's view of the features.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Features {
     /// The highest level of each feature that the node supports.
     pub(crate) supported: BTreeMap<String, i16>,
-    finalized: BTreeMap<String, i16>,
+    pub(crate) finalized: BTreeMap<String, i16>,
 }
 
 impl Features {
@@ -43,6 +49,25 @@ impl Admin {
     /// The features of any broker.
     pub(crate) async fn features(&self) -> Result<Features, AdminError> {
         self.ask_any(&request(), read).await
+    }
+
+    /// The features of one broker or controller.
+    pub(crate) async fn features_of(&self, listener: &HostPort) -> Result<Features, AdminError> {
+        read(self.ask(listener, &request()).await?).map_err(Failure::into_error)
+    }
+
+    /// Finalizes a level. The controller rejects one that a registered node does not support.
+    pub(crate) async fn update_feature(&self, feature: &str, level: i16, is_downgrade: bool) -> Result<(), AdminError> {
+        const ASKED: &str = "UpdateFeatures";
+        let update = FeatureUpdateKey::default()
+            .with_feature(StrBytes::from_string(feature.to_owned()))
+            .with_max_version_level(level)
+            .with_upgrade_type(if is_downgrade { SAFE_DOWNGRADE } else { UPGRADE });
+        self.ask_any(&UpdateFeaturesRequest::default().with_feature_updates(vec![update]), |response| {
+            Failure::check(ASKED, response.error_code, response.error_message.as_ref())?;
+            response.results.iter().try_for_each(|result| Failure::check(ASKED, result.error_code, result.error_message.as_ref()))
+        })
+        .await
     }
 }
 

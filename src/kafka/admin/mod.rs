@@ -36,6 +36,7 @@ use kafka_protocol::protocol::Request;
 pub use caller::{Caller, MetadataAnswer};
 pub use configs::{ConfigChange, ConfigResource, ConfigValue};
 pub use error::{AdminError, PartitionFailure, TopicFailure};
+pub(crate) use features::{Features, METADATA_VERSION};
 pub(crate) use fetch::{Divergence, FetchPosition};
 pub use fetch::{FetchBounds, FetchFrom, Fetched};
 pub(crate) use groups::{GroupView, KeyType};

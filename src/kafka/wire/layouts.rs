@@ -4,6 +4,7 @@
 
 use kafka_protocol::messages::ApiKey;
 
+use crate::kafka::wire::cluster_layouts::UPDATE_FEATURES;
 use crate::kafka::wire::group_layouts::{CONSUMER_GROUP_DESCRIBE, DESCRIBE_GROUPS, FIND_COORDINATOR, OFFSET_COMMIT, OFFSET_FETCH};
 use crate::kafka::wire::proxy_layouts::response_layout_of;
 use crate::kafka::wire::shape::Kind::{Array, Bytes, Fixed, Optional, Struct, Text};
@@ -39,6 +40,7 @@ pub(super) fn layout_of(api: ApiKey) -> Option<Layout> {
         ApiKey::ConsumerGroupDescribe => (0, CONSUMER_GROUP_DESCRIBE),
         ApiKey::OffsetFetch => (6, OFFSET_FETCH),
         ApiKey::OffsetCommit => (8, OFFSET_COMMIT),
+        ApiKey::UpdateFeatures => (0, UPDATE_FEATURES),
         _ => return response_layout_of(api),
     };
     Some(Layout { flexible_since, fields })

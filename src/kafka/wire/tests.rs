@@ -7,7 +7,7 @@ use kafka_protocol::messages::{
     DescribeConfigsRequest, DescribeGroupsRequest, DescribeQuorumRequest, DescribeTopicPartitionsRequest, ElectLeadersRequest,
     FetchRequest, FetchSnapshotRequest, FindCoordinatorRequest, IncrementalAlterConfigsRequest, InitProducerIdRequest, ListOffsetsRequest,
     ListPartitionReassignmentsRequest, MetadataRequest, OffsetCommitRequest, OffsetFetchRequest, ProduceRequest, ResponseHeader,
-    SaslAuthenticateRequest, SaslHandshakeRequest,
+    SaslAuthenticateRequest, SaslHandshakeRequest, UpdateFeaturesRequest,
 };
 use kafka_protocol::protocol::{Decodable, HeaderVersion, Message, Request};
 use proptest::prelude::*;
@@ -199,6 +199,7 @@ proptest! {
         reads_alike::<FetchRequest>(seed);
         reads_alike::<FetchSnapshotRequest>(seed);
         reads_alike::<AlterUserScramCredentialsRequest>(seed);
+        reads_alike::<UpdateFeaturesRequest>(seed);
         reads_alike::<SaslHandshakeRequest>(seed);
         reads_alike::<SaslAuthenticateRequest>(seed);
     }

@@ -8,6 +8,7 @@ use crate::plan::properties::Scope;
 use crate::plan::raw::Fields;
 use crate::plan::server_config::RELEASES;
 use crate::plan::units::show_size;
+use crate::step::Capability;
 
 use super::properties::{self, Context, Files};
 use super::{security, words};
@@ -62,6 +63,15 @@ pub(super) fn read(fields: &Fields<'_>, files: &Files) -> Cluster {
         spec.set_image(image);
     }
     Cluster { spec, layout, min_in_sync_replicas }
+}
+
+/// Prepares the cluster for what a step needs.
+pub(super) fn provide(need: Capability, spec: &mut ClusterSpec) {
+    spec.links.nodes |= need == Capability::NodeLinks;
+    spec.links.clients |= matches!(need, Capability::ClientLinks | Capability::NewAddress);
+    if matches!(need, Capability::Upgrade | Capability::Features | Capability::NewAddress) {
+        spec.set_single_use();
+    }
 }
 
 pub(crate) fn image<'p>(fields: &Fields<'p>) -> Option<&'p str> {

@@ -70,10 +70,8 @@ pub(super) fn check(root: &Fields<'_>, source: PlanSource) -> (Plan, Scenario) {
     scene.proxied = app_fields.iter().filter_map(|fields| Some(fields.text("name")?.value.to_owned())).chain(observed.clone()).collect();
     let step_fields = root.tables("step");
     let steps = steps::read(&step_fields, &mut scene);
-    for step in step::flatten(&steps) {
-        cluster.spec.links.nodes |= step.operation.needs == Some(step::Capability::NodeLinks);
-        cluster.spec.links.clients |= step.operation.needs == Some(step::Capability::ClientLinks);
-    }
+    step::flatten(&steps).iter().filter_map(|step| step.operation.needs).for_each(|need| cluster::provide(need, &mut cluster.spec));
+    cluster.spec.set_upgrades(&scene.releases.installed);
     // More than fit is a problem by now.
     cluster.spec.joining = u16::try_from(step::joining(&steps)).unwrap_or(u16::MAX);
     let context = properties::Context { files: &files, kafka: &cluster.spec.kafka, security: cluster.spec.security.as_ref() };

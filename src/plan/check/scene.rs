@@ -7,9 +7,10 @@ use std::ops::Range;
 
 use crate::ids::BrokerId;
 use crate::plan::diagnostic::position;
-use crate::plan::model::{Layout, NetworkMode, RACKS};
+use crate::plan::model::{Layout, NetworkMode, RACKS, SecuritySpec};
 use crate::plan::problem::{Collector, Problem};
 use crate::plan::raw::At;
+use crate::step::Releases;
 use crate::step::link::{clients::Clients, nodes::Links};
 
 use super::cluster::Cluster;
@@ -33,6 +34,8 @@ pub(crate) struct Scene<'p> {
     pub(crate) heap_bytes: u64,
     /// The brokers' own `min.insync.replicas`.
     pub(crate) min_in_sync_replicas: Option<u64>,
+    pub(crate) security: Option<SecuritySpec>,
+    pub(crate) releases: Releases,
     pub(crate) topics: Topics,
     pub(crate) nodes: Nodes,
     pub(crate) members: Members,
@@ -85,6 +88,8 @@ impl<'p> Scene<'p> {
             racks: cluster.spec.config.get(RACKS).cloned(),
             heap_bytes,
             min_in_sync_replicas,
+            security: cluster.spec.security.clone(),
+            releases: Releases::new(cluster.spec.release()),
             topics,
             nodes,
             members: Members::default(),

@@ -182,7 +182,8 @@ impl Watch {
 
     async fn look_through(&self, node: &Node, group: Option<&str>, fault: ClientFault) -> Look<String> {
         let id = node.id;
-        let Some(listener) = &node.relay_listener else { return Look::Never(format!("node {id} has no client proxy")) };
+        let listener = self.cluster.relay().and_then(|relay| relay.listener(id));
+        let Some(listener) = &listener else { return Look::Never(format!("node {id} has no client proxy")) };
         if !matches!(self.cluster.state(id).await, Ok(NodeState::Running)) {
             return Look::Seen(format!("confirmed only by the proxy, because broker {id} is not running"));
         }

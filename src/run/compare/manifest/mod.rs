@@ -204,7 +204,7 @@ impl Manifest {
 /// Whether one cluster can serve all cells, one after the other: it is the same for all, and no plan leaves it another.
 fn can_share(cells: &[Cell]) -> bool {
     let specs = cells.iter().map(|cell| &cell.checked.plan.cluster);
-    cells.first().is_some_and(|first| specs.into_iter().all(|spec| *spec == first.checked.plan.cluster && spec.joining == 0))
+    cells.first().is_some_and(|first| specs.into_iter().all(|spec| *spec == first.checked.plan.cluster && spec.is_reusable()))
 }
 
 /// Sorts in the order of the runs, tells the cell, and is a plain name on every file system.

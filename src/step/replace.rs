@@ -1,0 +1,94 @@
+//! `replace`: a broker goes down, and another with its ID starts with an empty disk or at a new address.
+
+use super::node::{self, BROKER};
+use super::prelude::*;
+use super::process::{GRACE, start_as, take_down};
+use super::restart::{DOWN, HOW, down_by, restarting};
+use crate::cluster::Replacement;
+
+const DISK: Kind = Kind::Choice { words: &["empty", "same"], later: &[] };
+const ADDRESS: Kind = Kind::Choice { words: &["same", "new"], later: &[] };
+static KEYS: Table = arguments(
+    "`replace`",
+    "replace",
+    "Replaces a broker by one with the same ID, and an empty disk or a new address. This is not undone.",
+    &[
+        Key { need: Required, about: "Target broker. A role is resolved when the step runs.", ..BROKER },
+        key("disk", DISK, Default("empty"), "disk = \"same\"", "Whether the replacement starts without data."),
+        key("address", ADDRESS, Default("same"), "address = \"new\"", "Whether the replacement advertises new listeners."),
+        key("how", HOW, Default("kill"), "how = \"stop\"", "Shutdown method."),
+        GRACE,
+        DOWN,
+    ],
+    &[],
+);
+
+pub(super) static KIND: Definition = define(&KEYS, Effect::Group, read, "replace = { broker = 2, address = \"new\" }");
+
+fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
+    let (how, down) = (down_by("how", arguments, scene), arguments.duration("down"));
+    let (disk, address) = (arguments.choice("disk"), arguments.choice("address"));
+    let target = node::read(arguments, Change::Restart, scene)?;
+    let replacement = Replacement { release: None, has_empty_disk: disk? == "empty", has_new_address: address? == "new" };
+    if let Some(problem) = obstacle(&replacement, arguments, scene) {
+        scene.report(problem);
+        return None;
+    }
+    if replacement.has_empty_disk && matches!(scene.layout, Some(Layout::Combined { .. })) {
+        let problem = Problem::warning(arguments.span.clone(), "a combined node loses its metadata log and its votes along with its disk");
+        scene.report(problem.hint("this can lose committed metadata; use dedicated controllers: `brokers = 3`, `controllers = 1`"));
+    }
+    if replacement.has_new_address && !scene.proxied.is_empty() {
+        let problem = Problem::warning(arguments.span_of("address"), "the old address keeps working for applications and observed groups");
+        scene.report(problem.hint("for those, use a `protocol` step with `fault = \"new-addresses\"`"));
+    }
+    Some(operation(target, replacement, how?, down?))
+}
+
+fn obstacle(replacement: &Replacement, arguments: &Fields<'_>, scene: &Scene<'_>) -> Option<Problem> {
+    let (message, hint) = if !replacement.has_new_address {
+        (!replacement.has_empty_disk)
+            .then_some(("the replacement has the same disk and address", "use `restart`, or `address = \"new\"`"))?
+    } else if scene.network == NetworkMode::Host {
+        ("a new address is not supported on the host network", "set `network = \"bridge\"` in [cluster]")
+    } else {
+        let has_tls = scene.security.as_ref().is_some_and(|security| security.tls);
+        has_tls.then_some(("a new address needs the client proxy, which does not support TLS", "use `protocol = \"SASL_PLAINTEXT\"`"))?
+    };
+    Some(Problem::error(arguments.span_of("address"), message).hint(hint))
+}
+
+fn operation(target: Target, replacement: Replacement, how: Down, down: Duration) -> Operation {
+    let needs = if replacement.has_new_address { Capability::NewAddress } else { Capability::Replace };
+    let changes = [(replacement.has_empty_disk, "empty disk"), (replacement.has_new_address, "new address")];
+    let changes = changes.iter().filter_map(|(applies, words)| applies.then_some(*words)).collect::<Vec<_>>().join(", ");
+    let summary = format!("{target}: {how}, {} down, {changes}", show_duration(down));
+    let (role, details) = (target.clone(), format!("({changes})"));
+    let then = Arc::new(move |nodes: Vec<BrokerId>| {
+        let (target, replacement) = (node::pinned(&role, &nodes), replacement.clone());
+        let start = node::each(StepKind::Start, &target, "", move |node| Call::new(perform, (node, replacement.clone())));
+        Ok(Work::temporary(take_down(target, how), down, start.details(&details)))
+    });
+    let work = Work::Resolve { targets: vec![target.clone()], is_fault: false, then };
+    restarting(Operation::new(StepKind::Replace, summary, work), how, down).on(text::target(&target)).needs(needs)
+}
+
+async fn perform(step: Attempt, (node, replacement): (BrokerId, Replacement)) -> Confirmed {
+    let advertised = || step.cluster().relay().and_then(|relay| relay.listener(node));
+    let old = advertised().filter(|_| replacement.has_new_address);
+    let has_moved = async |seen| {
+        let Some((old, new)) = old.as_ref().zip(advertised()) else { return Look::Seen(seen) };
+        if step.watch.probe.api_versions(old).await.is_ok() {
+            return Look::NotYet(format!("the old address {old} still responds"));
+        }
+        let lists = |_: &[BrokerId], view: &ClusterView| {
+            let is_listed = view.brokers.iter().any(|broker| broker.id == node && broker.listener == new);
+            if is_listed { Ok(()) } else { Err(format!("does not list broker {node} at {new}")) }
+        };
+        match step.watch.look_at_views(Some(&[]), lists).await {
+            Look::Seen(seen) => Look::Seen(format!("moved from {old} to {new}, {seen}")),
+            other => other,
+        }
+    };
+    start_as(&step, node, Some(&replacement), has_moved).await
+}
