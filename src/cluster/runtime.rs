@@ -43,6 +43,8 @@ pub(crate) enum Capability {
     Replace,
     #[error("move brokers to new addresses")]
     NewAddress,
+    #[error("change ACLs")]
+    Acls,
 }
 
 /// A provider of clusters.

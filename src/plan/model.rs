@@ -35,6 +35,7 @@ pub(crate) use rack::Rack;
 pub(crate) use release::{INTERNAL_PREFIX, Release, is_broker_property};
 pub use requesters::{RequesterGroup, TopicList};
 pub use reserved::RESERVED_PROPERTIES;
+pub(crate) use security::CLIENT_NAME;
 pub use security::{Login, NODE_USER, PasswordSource, SecuritySpec};
 pub use step::{Action, Ceiling, Condition, Down, LimitChange, Step, Target};
 pub use topic_change::{Election, PropertyChange, Reassignment, Reshape};

@@ -29,6 +29,7 @@ impl Effect {
     pub(crate) fn of(action: &str, target: &str) -> Self {
         match StepKind::named(action) {
             Some(StepKind::Link | StepKind::Protocol) if target.ends_with(" none") => Self::Repair(NodeEffect::Unchanged),
+            Some(StepKind::Acl) if target.ends_with(" granted") => Self::Repair(NodeEffect::Unchanged),
             Some(StepKind::Limit) if target.trim_end_matches(')').split(", ").all(|limit| limit.ends_with(" none")) => {
                 Self::Repair(NodeEffect::Unchanged)
             }

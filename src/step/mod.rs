@@ -3,6 +3,7 @@
 //! `plan` reads an [`Operation`] through the kind's [`Definition`], `fault` schedules and runs it, and analysis reads its [`StepKind`] and
 //! [`Effect`]. The table below is the only list of kinds.
 
+mod acl;
 mod add_broker;
 mod add_partitions;
 mod config;
@@ -74,4 +75,5 @@ kind::table! {
     Upgrade = upgrade::KIND,
     Feature = feature::KIND,
     Replace = replace::KIND,
+    Acl = acl::KIND,
 }

@@ -7,8 +7,10 @@ use kafka_protocol::messages::alter_user_scram_credentials_response::AlterUserSc
 use kafka_protocol::messages::api_versions_response::{ApiVersion, FinalizedFeatureKey, SupportedFeatureKey};
 use kafka_protocol::messages::create_partitions_response::CreatePartitionsTopicResult;
 use kafka_protocol::messages::create_topics_response::{CreatableTopicConfigs, CreatableTopicResult};
+use kafka_protocol::messages::delete_acls_response::DeleteAclsFilterResult;
 use kafka_protocol::messages::delete_records_response::{DeleteRecordsPartitionResult, DeleteRecordsTopicResult};
 use kafka_protocol::messages::delete_topics_response::DeletableTopicResult;
+use kafka_protocol::messages::describe_acls_response::DescribeAclsResource;
 use kafka_protocol::messages::describe_cluster_response::DescribeClusterBroker;
 use kafka_protocol::messages::describe_configs_response::{DescribeConfigsResourceResult, DescribeConfigsResult, DescribeConfigsSynonym};
 use kafka_protocol::messages::describe_quorum_response::{PartitionData, ReplicaState, TopicData};
@@ -31,16 +33,17 @@ use kafka_protocol::messages::produce_response::{
 use kafka_protocol::messages::{
     AlterPartitionReassignmentsRequest, AlterPartitionReassignmentsResponse, AlterUserScramCredentialsRequest,
     AlterUserScramCredentialsResponse, ApiVersionsRequest, ApiVersionsResponse, BrokerId, ConsumerGroupDescribeRequest,
-    ConsumerGroupDescribeResponse, CreatePartitionsRequest, CreatePartitionsResponse, CreateTopicsRequest, CreateTopicsResponse,
-    DeleteRecordsRequest, DeleteRecordsResponse, DeleteTopicsRequest, DeleteTopicsResponse, DescribeClusterRequest,
-    DescribeClusterResponse, DescribeConfigsRequest, DescribeConfigsResponse, DescribeGroupsRequest, DescribeGroupsResponse,
-    DescribeQuorumRequest, DescribeQuorumResponse, DescribeTopicPartitionsRequest, DescribeTopicPartitionsResponse, ElectLeadersRequest,
-    ElectLeadersResponse, FetchRequest, FetchResponse, FetchSnapshotRequest, FetchSnapshotResponse, FindCoordinatorRequest,
-    FindCoordinatorResponse, IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse, InitProducerIdRequest,
-    InitProducerIdResponse, ListOffsetsRequest, ListOffsetsResponse, ListPartitionReassignmentsRequest, ListPartitionReassignmentsResponse,
-    MetadataRequest, MetadataResponse, OffsetCommitRequest, OffsetCommitResponse, OffsetFetchRequest, OffsetFetchResponse, ProduceRequest,
-    ProduceResponse, ResponseHeader, SaslAuthenticateRequest, SaslAuthenticateResponse, SaslHandshakeRequest, SaslHandshakeResponse,
-    TopicName, UpdateFeaturesRequest, UpdateFeaturesResponse,
+    ConsumerGroupDescribeResponse, CreateAclsRequest, CreateAclsResponse, CreatePartitionsRequest, CreatePartitionsResponse,
+    CreateTopicsRequest, CreateTopicsResponse, DeleteAclsRequest, DeleteAclsResponse, DeleteRecordsRequest, DeleteRecordsResponse,
+    DeleteTopicsRequest, DeleteTopicsResponse, DescribeAclsRequest, DescribeAclsResponse, DescribeClusterRequest, DescribeClusterResponse,
+    DescribeConfigsRequest, DescribeConfigsResponse, DescribeGroupsRequest, DescribeGroupsResponse, DescribeQuorumRequest,
+    DescribeQuorumResponse, DescribeTopicPartitionsRequest, DescribeTopicPartitionsResponse, ElectLeadersRequest, ElectLeadersResponse,
+    FetchRequest, FetchResponse, FetchSnapshotRequest, FetchSnapshotResponse, FindCoordinatorRequest, FindCoordinatorResponse,
+    IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse, InitProducerIdRequest, InitProducerIdResponse, ListOffsetsRequest,
+    ListOffsetsResponse, ListPartitionReassignmentsRequest, ListPartitionReassignmentsResponse, MetadataRequest, MetadataResponse,
+    OffsetCommitRequest, OffsetCommitResponse, OffsetFetchRequest, OffsetFetchResponse, ProduceRequest, ProduceResponse, ResponseHeader,
+    SaslAuthenticateRequest, SaslAuthenticateResponse, SaslHandshakeRequest, SaslHandshakeResponse, TopicName, UpdateFeaturesRequest,
+    UpdateFeaturesResponse,
 };
 use kafka_protocol::protocol::{Encodable, HeaderVersion, Request, StrBytes};
 use uuid::Uuid;
@@ -199,6 +202,8 @@ pub(crate) fn all() -> Vec<Sample> {
     let altered =
         AlterConfigsResourceResponse::default().with_error_message(Some(text("no such property"))).with_resource_name(text("orders"));
     let enrolled = AlterUserScramCredentialsResult::default().with_user(text("chaos")).with_error_message(Some(text("no")));
+    let deleted_acls = DeleteAclsFilterResult::default().with_matching_acls(vec![Default::default(); 2]);
+    let acls = DescribeAclsResource::default().with_acls(vec![Default::default(); 2]);
     let logged_in = SaslAuthenticateResponse::default().with_error_message(Some(text("no"))).with_auth_bytes(Bytes::from_static(b"v=x"));
     vec![
         sample::<ApiVersionsRequest>(0, &api_versions(13)),
@@ -241,6 +246,9 @@ pub(crate) fn all() -> Vec<Sample> {
         sample::<AlterUserScramCredentialsRequest>(0, &AlterUserScramCredentialsResponse::default().with_results(vec![enrolled])),
         sample::<UpdateFeaturesRequest>(1, &UpdateFeaturesResponse::default().with_results(vec![Default::default(); 2])),
         sample::<UpdateFeaturesRequest>(2, &UpdateFeaturesResponse::default()),
+        sample::<CreateAclsRequest>(3, &CreateAclsResponse::default().with_results(vec![Default::default(); 2])),
+        sample::<DeleteAclsRequest>(3, &DeleteAclsResponse::default().with_filter_results(vec![deleted_acls])),
+        sample::<DescribeAclsRequest>(3, &DescribeAclsResponse::default().with_resources(vec![acls])),
         sample::<SaslHandshakeRequest>(1, &SaslHandshakeResponse::default().with_mechanisms(vec![text("PLAIN"), text("SCRAM-SHA-256")])),
         sample::<SaslAuthenticateRequest>(1, &logged_in),
         sample::<SaslAuthenticateRequest>(2, &logged_in),

@@ -151,3 +151,30 @@ fn a_replacement_differs_in_its_disk_or_its_address() {
     }
     assert_warns(&text("", &["replace = { broker = 2 }"]), "loses its metadata log");
 }
+
+#[test]
+fn an_acl_step_enables_the_authorizer_and_must_change_something() {
+    let secured = "security = { protocol = 'SASL_PLAINTEXT', mechanism = 'PLAIN' }";
+    let (revoke, grant) = ("acl = { revoke = 'write', topic = 'orders' }", "acl = { grant = 'write', topic = 'orders' }");
+    let brief = "acl = { revoke = 'write', topic = 'orders', for = '1s' }";
+    let config = |cluster: &str, actions: &[&str]| valid(&text(cluster, actions)).plan.cluster.config;
+    assert!(config(secured, &[]).is_empty());
+    assert!(config(secured, &[revoke, grant, brief, revoke])["authorizer.class.name"].ends_with("StandardAuthorizer"));
+    assert_eq!(config(&format!("{secured}\nconfig = {{ 'super.users' = 'User:a' }}"), &[revoke])["super.users"], "User:a");
+    for (cluster, actions, expected) in [
+        ("", &[revoke][..], "`acl` requires [cluster.security]"),
+        ("security = { protocol = 'SSL' }\nconfig = { 'super.users' = 'User:a;User:CN=chaos' }", &[revoke], "the super user User:CN=chaos"),
+        (secured, &[revoke, brief], "write on topic orders is already revoked"),
+        (secured, &[brief, grant], "write on topic orders is not revoked"),
+        (secured, &[revoke, "acl = { grant = 'read', topic = 'orders' }"], "read on topic orders is not revoked"),
+        (secured, &[revoke, "acl = { grant = 'write', topic = 'orders', for = '1s' }"], "`for` cannot be combined with `grant`"),
+        (secured, &["acl = { revoke = 'read', topic = 'oders' }"], "topic `oders` does not exist"),
+        (secured, &["acl = { revoke = 'read', group = 'c' }"], "unknown consumer group `c`"),
+        (secured, &["acl = { revoke = 'read' }"], "requires one of"),
+    ] {
+        assert_rejected(&text(cluster, actions), expected);
+    }
+    let group = "[[consumer-groups]]\nname = 'c'\ntopics = ['orders']\n";
+    valid(&(text(secured, &["acl = { revoke = 'read', group = 'c' }"]) + group));
+    assert_rejected(&(text(secured, &["acl = { revoke = 'write', group = 'c' }"]) + group), "a group has no `write` permission");
+}

@@ -93,6 +93,7 @@ fn repairs(step: &StepRecord, fault: &StepRecord) -> bool {
     let covers = |one: &StepRecord, other: &StepRecord| other.nodes.iter().all(|node| one.nodes.contains(node));
     let fits = match (restored, broken) {
         (NodeEffect::Running, NodeEffect::Exited | NodeEffect::Paused) | (NodeEffect::Connected, NodeEffect::Disconnected) => true,
+        _ if step.kind() == Some(StepKind::Acl) => fault.target.strip_suffix(" revoked") == step.target.strip_suffix(" granted"),
         (NodeEffect::Unchanged, NodeEffect::Unchanged) => {
             let (repaired, broken) = (step.linked_clients(), fault.linked_clients());
             step.action == fault.action && (repaired == broken || (repaired == Some(None) && broken.is_some()))

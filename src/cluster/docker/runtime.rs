@@ -18,6 +18,7 @@ impl Runtime for DockerRuntime {
             Capability::Replace => true,
             Capability::Upgrade | Capability::Features => !spec.is_reusable(),
             Capability::NewAddress => !spec.is_reusable() && spec.network == NetworkMode::Bridge && spec.links.clients,
+            Capability::Acls => spec.security.is_some(),
             Capability::Disconnect => spec.network == NetworkMode::Bridge,
             Capability::AddBroker => spec.joining > 0,
             Capability::NodeLinks => spec.network == NetworkMode::Bridge && spec.links.nodes,

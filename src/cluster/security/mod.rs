@@ -16,10 +16,7 @@ use self::certificates::Authority;
 use super::{ClusterError, RunId};
 use crate::ids::BrokerId;
 use crate::kafka::net::security::{self, ClientCertificate, Credentials, Mechanism, Secret, Security, TlsSettings};
-use crate::plan::model::{Login, PasswordSource, SecuritySpec};
-
-/// The name in the certificate that clients show.
-const CLIENT_NAME: &str = "chaos";
+use crate::plan::model::{CLIENT_NAME, Login, PasswordSource, SecuritySpec};
 
 /// How clients of this machine get in.
 #[derive(Clone, Debug, Default)]

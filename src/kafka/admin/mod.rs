@@ -7,6 +7,7 @@
 //!
 //! Not here: the producer's own metadata (`core`). Called by `cluster`, `fault`, `probe` and `run`.
 
+mod acls;
 mod caller;
 mod configs;
 mod describe;
@@ -33,6 +34,7 @@ use std::time::Duration;
 
 use kafka_protocol::protocol::Request;
 
+pub(crate) use acls::{Acl, AclOperation, AclPermission, AclResource, AclState};
 pub use caller::{Caller, MetadataAnswer};
 pub use configs::{ConfigChange, ConfigResource, ConfigValue};
 pub use error::{AdminError, PartitionFailure, TopicFailure};

@@ -4,7 +4,7 @@
 
 use kafka_protocol::messages::ApiKey;
 
-use crate::kafka::wire::cluster_layouts::UPDATE_FEATURES;
+use crate::kafka::wire::cluster_layouts::{CREATE_ACLS, DELETE_ACLS, DESCRIBE_ACLS, UPDATE_FEATURES};
 use crate::kafka::wire::group_layouts::{CONSUMER_GROUP_DESCRIBE, DESCRIBE_GROUPS, FIND_COORDINATOR, OFFSET_COMMIT, OFFSET_FETCH};
 use crate::kafka::wire::proxy_layouts::response_layout_of;
 use crate::kafka::wire::shape::Kind::{Array, Bytes, Fixed, Optional, Struct, Text};
@@ -41,6 +41,9 @@ pub(super) fn layout_of(api: ApiKey) -> Option<Layout> {
         ApiKey::OffsetFetch => (6, OFFSET_FETCH),
         ApiKey::OffsetCommit => (8, OFFSET_COMMIT),
         ApiKey::UpdateFeatures => (0, UPDATE_FEATURES),
+        ApiKey::CreateAcls => (2, CREATE_ACLS),
+        ApiKey::DeleteAcls => (2, DELETE_ACLS),
+        ApiKey::DescribeAcls => (2, DESCRIBE_ACLS),
         _ => return response_layout_of(api),
     };
     Some(Layout { flexible_since, fields })

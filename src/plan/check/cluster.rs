@@ -72,6 +72,9 @@ pub(super) fn provide(need: Capability, spec: &mut ClusterSpec) {
     if matches!(need, Capability::Upgrade | Capability::Features | Capability::NewAddress) {
         spec.set_single_use();
     }
+    if need == Capability::Acls {
+        security::enable_authorizer(spec);
+    }
 }
 
 pub(crate) fn image<'p>(fields: &Fields<'p>) -> Option<&'p str> {

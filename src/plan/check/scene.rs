@@ -35,6 +35,10 @@ pub(crate) struct Scene<'p> {
     /// The brokers' own `min.insync.replicas`.
     pub(crate) min_in_sync_replicas: Option<u64>,
     pub(crate) security: Option<SecuritySpec>,
+    /// The brokers' `super.users`, if the plan sets them.
+    pub(crate) super_users: Option<String>,
+    /// The permissions that `acl` steps have revoked.
+    pub(crate) revoked: BTreeSet<String>,
     pub(crate) releases: Releases,
     pub(crate) topics: Topics,
     pub(crate) nodes: Nodes,
@@ -89,6 +93,8 @@ impl<'p> Scene<'p> {
             heap_bytes,
             min_in_sync_replicas,
             security: cluster.spec.security.clone(),
+            super_users: cluster.spec.config.get("super.users").cloned(),
+            revoked: BTreeSet::new(),
             releases: Releases::new(cluster.spec.release()),
             topics,
             nodes,

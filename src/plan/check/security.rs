@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use crate::plan::model::{Login, NODE_USER, PasswordSource, Plan, SecuritySpec};
+use crate::plan::model::{ClusterSpec, Login, NODE_USER, PasswordSource, Plan, SecuritySpec};
 use crate::plan::problem::Problem;
 use crate::plan::raw::Fields;
 
@@ -60,6 +60,18 @@ fn login(fields: &Fields<'_>) -> Option<Login> {
         Some(source) => PasswordSource::File(PathBuf::from(source.text("file")?.value)),
     };
     Some(Login { mechanism, user: user.value.to_owned(), password })
+}
+
+/// Turns the authorizer on, so that a resource without ACLs stays open. The plan's own properties win.
+pub(super) fn enable_authorizer(spec: &mut ClusterSpec) {
+    for (name, value) in [
+        ("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer".to_owned()),
+        // Traffic between brokers is not authenticated.
+        ("super.users", format!("User:ANONYMOUS;User:{NODE_USER};User:CN={NODE_USER}")),
+        ("allow.everyone.if.no.acl.found", "true".to_owned()),
+    ] {
+        spec.config.entry(name.to_owned()).or_insert(value);
+    }
 }
 
 /// What a secured cluster cannot be used with.

@@ -6,6 +6,9 @@ use std::time::Duration;
 /// The user that nodes are to each other; no client can be it.
 pub const NODE_USER: &str = "chaos-node";
 
+/// The common name in the certificate of clients.
+pub(crate) const CLIENT_NAME: &str = "chaos";
+
 /// Security of the listeners of clients and controllers, and who all clients of the run are.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SecuritySpec {
@@ -40,6 +43,11 @@ pub enum PasswordSource {
 }
 
 impl SecuritySpec {
+    /// The clients' name in ACLs.
+    pub(crate) fn client_principal(&self) -> String {
+        self.login.as_ref().map_or_else(|| format!("User:CN={CLIENT_NAME}"), |login| format!("User:{}", login.user))
+    }
+
     /// Kafka's name of the protocol.
     #[must_use]
     pub fn protocol(&self) -> &'static str {

@@ -69,7 +69,7 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
 }
 
 /// How long the fault lasts; `None`: until a later step.
-fn duration(arguments: &Fields<'_>, scene: &Scene<'_>) -> Option<Duration> {
+pub(super) fn duration(arguments: &Fields<'_>, scene: &Scene<'_>) -> Option<Duration> {
     let lasts = arguments.has("for").then(|| arguments.duration("for")).flatten();
     if lasts == Some(Duration::ZERO) {
         let problem = Problem::error(arguments.span_of("for"), "`for` must be greater than 0");

@@ -1,0 +1,172 @@
+//! `acl`: revokes one permission of the run's clients, or grants it again.
+//!
+//! A revocation is a DENY entry, which overrides every ALLOW entry, including wildcards and prefixes.
+
+use super::prelude::*;
+use crate::clock::Clock;
+use crate::cluster::Cluster;
+use crate::fault::ADMIN_CLIENT_ID;
+use crate::kafka::admin::{Acl, AclOperation, AclPermission, AclResource, AclState};
+
+const OPERATION: Kind = Kind::Choice { words: &["write", "read"], later: &[] };
+static KEYS: Table = arguments(
+    "`acl`",
+    "acl",
+    "Revokes a permission of the run's clients, or grants it again. Requires [cluster.security].",
+    &[
+        key("revoke", OPERATION, Optional, "revoke = \"write\"", "Operation to deny."),
+        key("grant", OPERATION, Optional, "grant = \"write\"", "Operation to allow again."),
+        Key { need: Optional, ..TOPIC },
+        key("group", NAME, Optional, "group = \"billing\"", "Consumer group, which has only the operation `read`."),
+        key("for", Kind::Duration, Optional, "for = \"10s\"", "Duration of the revocation. Default: until a step grants the permission."),
+    ],
+    &[OneOf { keys: &["revoke", "grant"], required: true }, OneOf { keys: &["topic", "group"], required: true }],
+);
+
+pub(super) static KIND: Definition =
+    define(&KEYS, Effect::Fault(NodeEffect::Unchanged), read, "acl = { revoke = \"write\", topic = \"orders\", for = \"10s\" }");
+
+/// Bounds the undo, and the wait for a broker that has just started.
+const RETRY_FOR: Duration = Duration::from_secs(15);
+const RETRY_EVERY: Duration = Duration::from_millis(50);
+
+fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
+    let (revokes, lasts) = (arguments.has("revoke"), super::link::duration(arguments, scene));
+    let verb = if revokes { "revoke" } else { "grant" };
+    let (word, principal) = (arguments.choice(verb), principal(arguments, scene));
+    let (noun, resource) = if arguments.has("group") { ("group", AclResource::Group) } else { ("topic", AclResource::Topic) };
+    let name = arguments.text(noun)?;
+    let exists = if resource == AclResource::Group { scene.group(&name).is_some() } else { scene.topic(&name).is_some() };
+    let operation = if word.filter(|_| exists)? == "read" { AclOperation::Read } else { AclOperation::Write };
+    let permission = format!("{} on {noun} {}", word?, name.value);
+    let was_revoked =
+        if revokes && lasts.is_none() { !scene.revoked.insert(permission.clone()) } else { scene.revoked.remove(&permission) };
+    let (state, first) = if revokes { ("already", "grant") } else { ("not", "revoke") };
+    let problem = if (resource, operation) == (AclResource::Group, AclOperation::Write) {
+        Problem::error(arguments.span_of(verb), "a group has no `write` permission").hint("members need \"read\" to join and commit")
+    } else if !revokes && arguments.has("for") {
+        Problem::error(arguments.key_span("for"), "`for` cannot be combined with `grant`").hint("remove this key")
+    } else if was_revoked == revokes {
+        Problem::error(arguments.span.clone(), format!("{permission} is {state} revoked at this step"))
+            .hint(format!("{first} it first; a step that has no effect fails the run"))
+    } else {
+        let deny = Acl { resource, name: name.value.to_owned(), principal: principal?, operation, permission: AclPermission::Deny };
+        return Some(lasts.map_or_else(|| change(&permission, &deny, revokes), |lasts| temporary(&permission, &deny, lasts)));
+    };
+    scene.report(problem);
+    None
+}
+
+/// The clients' principal, if ACLs can restrict it.
+fn principal(arguments: &Fields<'_>, scene: &Scene<'_>) -> Option<String> {
+    let problem = |message| Problem::error(arguments.span.clone(), message);
+    let Some(principal) = scene.security.as_ref().map(SecuritySpec::client_principal) else {
+        let hint = "add `security = { protocol = \"SASL_PLAINTEXT\", mechanism = \"PLAIN\" }` to [cluster]";
+        scene
+            .report(problem("`acl` requires [cluster.security], because clients and brokers are otherwise one user".to_owned()).hint(hint));
+        return None;
+    };
+    if scene.super_users.iter().flat_map(|users| users.split(';')).any(|user| user.trim() == principal) {
+        scene.report(problem(format!("ACLs do not apply to the super user {principal}")).hint("remove it from `super.users`"));
+        return None;
+    }
+    Some(principal)
+}
+
+fn change(permission: &str, deny: &Acl, revokes: bool) -> Operation {
+    let (verb, state) = if revokes { ("revoke", "revoked") } else { ("grant", "granted") };
+    let work = Work::Call(Call::new(perform, (deny.clone(), revokes)));
+    let operation = Operation::new(StepKind::Acl, format!("{verb} {permission}"), work);
+    operation.on(permission).details(state).takes(Length::admin_change()).needs(Capability::Acls)
+}
+
+fn temporary(permission: &str, deny: &Acl, lasts: Duration) -> Operation {
+    let revoke = change(permission, deny, true);
+    let summary = format!("{} for {}", revoke.summary, show_duration(lasts));
+    let work = Work::temporary(revoke.clone(), lasts, change(permission, deny, false));
+    Operation { summary, work, ..revoke }.details(format!("(for {})", text::duration(lasts))).takes(Length::both(Estimate::exactly(lasts)))
+}
+
+/// Is acknowledged only once every broker enforces the change, so that the next `acl` step starts from a known state.
+async fn perform(step: Attempt, (mut deny, revokes): (Acl, bool)) -> Confirmed {
+    let Hands { admin, guards, members, .. } = &step.hands;
+    if let Some(group) = members.groups.get(&deny.name).filter(|_| deny.resource == AclResource::Group) {
+        deny.name = group.id().to_owned();
+    }
+    let query = || Look::after(states(&step.watch, &deny), async |states| Look::Seen(states));
+    let (_, before) = step.watch.until(RETRY_EVERY, RETRY_FOR, query).await.map_err(Outcome::Failed)?;
+    if before.iter().all(|(_, state)| state.exists == revokes) {
+        return Err(Outcome::NoOp(format!("the permission is {} revoked", if revokes { "already" } else { "not" })));
+    }
+    step.request();
+    if revokes {
+        let acls = to_create(&deny, before.iter().any(|(_, state)| state.is_restricted));
+        acls.iter().for_each(|acl| guards.hold(undo(acl)));
+        admin.create_acls(&acls).await?;
+    } else {
+        admin.delete_acl(&deny).await?;
+        guards.release(&undo(&deny));
+    }
+    let look = async |states: Vec<(BrokerId, AclState)>| match states.iter().find(|(_, state)| state.exists != revokes) {
+        Some((broker, _)) => Look::NotYet(format!("broker {broker} has not applied the change")),
+        None => Look::Seen(format!("all {} running brokers {} {}", states.len(), if revokes { "deny" } else { "allow" }, deny.principal)),
+    };
+    let confirmed = step.confirm(|| Look::after(states(&step.watch, &deny), look)).await;
+    step.acknowledge(confirmed.as_ref().map_or_else(|_| step.hands.clock.now(), |(at, _)| *at)).await;
+    confirmed
+}
+
+/// The first ACL on a resource ends `allow.everyone.if.no.acl.found`, so an ALLOW entry must then keep the other operations open.
+fn to_create(deny: &Acl, is_restricted: bool) -> Vec<Acl> {
+    let allow = (!is_restricted).then(|| Acl { operation: AclOperation::All, permission: AclPermission::Allow, ..deny.clone() });
+    allow.into_iter().chain([deny.clone()]).collect()
+}
+
+/// Of every running broker; never empty.
+async fn states(watch: &Watch, acl: &Acl) -> Result<Vec<(BrokerId, AclState)>, String> {
+    let mut states = Vec::new();
+    for (broker, listener) in watch.running_brokers().await.map_err(|error| error.to_string())? {
+        states.push((broker, watch.probe.acl_state(listener, acl).await.map_err(|error| format!("broker {broker}: {error}"))?));
+    }
+    if states.is_empty() { Err("no broker is running".to_owned()) } else { Ok(states) }
+}
+
+/// Also before teardown, because the audit reads as the same user.
+fn undo(acl: &Acl) -> Undo {
+    let own = acl.clone();
+    Undo::new(acl, move |cluster, clock| delete(cluster, clock, own.clone()).err_into().boxed()).before_teardown()
+}
+
+async fn delete(cluster: &dyn Cluster, clock: &Clock, acl: Acl) -> Result<(), AdminError> {
+    let brokers = crate::cluster::bootstrap(cluster.nodes());
+    let admin = Admin::new(brokers.clone(), cluster.access().clients.named(ADMIN_CLIENT_ID), clock.clone()).with_patience(RETRY_FOR);
+    admin.delete_acl(&acl).await?;
+    // Brokers apply the deletion a moment later. One that does not respond cannot be audited either.
+    let give_up_at = clock.now() + RETRY_FOR;
+    for broker in &brokers {
+        while clock.now() < give_up_at && admin.acl_state(broker, &acl).await.is_ok_and(|state| state.exists) {
+            tokio::time::sleep(RETRY_EVERY).await;
+        }
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_resource_without_acls_gets_an_allow_entry_and_it_comes_first() {
+        let (name, principal) = ("orders".to_owned(), "User:chaos".to_owned());
+        let deny = Acl { resource: AclResource::Topic, name, principal, operation: AclOperation::Write, permission: AclPermission::Deny };
+        let created = |is_restricted| to_create(&deny, is_restricted).iter().map(|acl| (acl.permission, acl.operation)).collect::<Vec<_>>();
+        assert_eq!(created(false), [(AclPermission::Allow, AclOperation::All), (AclPermission::Deny, AclOperation::Write)]);
+        assert_eq!(created(true), [(AclPermission::Deny, AclOperation::Write)]);
+        let effect = |revokes| {
+            let Operation { action, target, .. } = change("write on topic orders", &deny, revokes);
+            let (kind, details) = action.split_once(' ').unwrap();
+            Effect::of(kind, &format!("{target} {details}"))
+        };
+        assert_eq!([effect(true), effect(false)], [Effect::Fault(NodeEffect::Unchanged), Effect::Repair(NodeEffect::Unchanged)]);
+    }
+}
