@@ -28,6 +28,10 @@ pub(super) static KIND: Definition = define(&KEYS, Effect::Group, read, "replace
 fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     let (how, down) = (down_by("how", arguments, scene), arguments.duration("down"));
     let (disk, address) = (arguments.choice("disk"), arguments.choice("address"));
+    // The grammar has reported this key: only brokers can be replaced.
+    if arguments.has("node") {
+        return None;
+    }
     let target = node::read(arguments, Change::Restart, scene)?;
     let replacement = Replacement { release: None, has_empty_disk: disk? == "empty", has_new_address: address? == "new" };
     if let Some(problem) = obstacle(&replacement, arguments, scene) {
@@ -42,7 +46,7 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
         let problem = Problem::warning(arguments.span_of("address"), "the old address keeps working for applications and observed groups");
         scene.report(problem.hint("for those, use a `protocol` step with `fault = \"new-addresses\"`"));
     }
-    Some(operation(target, replacement, how?, down?))
+    Some(operation(&target, replacement, how?, down?))
 }
 
 fn obstacle(replacement: &Replacement, arguments: &Fields<'_>, scene: &Scene<'_>) -> Option<Problem> {
@@ -58,7 +62,7 @@ fn obstacle(replacement: &Replacement, arguments: &Fields<'_>, scene: &Scene<'_>
     Some(Problem::error(arguments.span_of("address"), message).hint(hint))
 }
 
-fn operation(target: Target, replacement: Replacement, how: Down, down: Duration) -> Operation {
+fn operation(target: &Target, replacement: Replacement, how: Down, down: Duration) -> Operation {
     let needs = if replacement.has_new_address { Capability::NewAddress } else { Capability::Replace };
     let changes = [(replacement.has_empty_disk, "empty disk"), (replacement.has_new_address, "new address")];
     let changes = changes.iter().filter_map(|(applies, words)| applies.then_some(*words)).collect::<Vec<_>>().join(", ");
@@ -70,7 +74,7 @@ fn operation(target: Target, replacement: Replacement, how: Down, down: Duration
         Ok(Work::temporary(take_down(target, how), down, start.details(&details)))
     });
     let work = Work::Resolve { targets: vec![target.clone()], is_fault: false, then };
-    restarting(Operation::new(StepKind::Replace, summary, work), how, down).on(text::target(&target)).needs(needs)
+    restarting(Operation::new(StepKind::Replace, summary, work), how, down).on(text::target(target)).needs(needs)
 }
 
 async fn perform(step: Attempt, (node, replacement): (BrokerId, Replacement)) -> Confirmed {

@@ -71,8 +71,8 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     if !scene.releases.installed.contains(&release) {
         scene.releases.installed.push(release.clone());
     }
-    let nodes = nodes.into_iter().map(|node| (node, scene.is_broker(node))).collect();
-    Some(operation(nodes, &release, (Down::Stop { grace: grace? }, down?), (&then?, within?)))
+    let nodes: Vec<_> = nodes.into_iter().map(|node| (node, scene.is_broker(node))).collect();
+    Some(operation(&nodes, &release, (Down::Stop { grace: grace? }, down?), (&then?, within?)))
 }
 
 fn all_nodes<'s>(scene: &'s Scene<'_>) -> impl Iterator<Item = BrokerId> + 's {
@@ -82,7 +82,7 @@ fn all_nodes<'s>(scene: &'s Scene<'_>) -> impl Iterator<Item = BrokerId> + 's {
 
 /// `nodes` also says whether each is a broker.
 fn operation(
-    nodes: Vec<(BrokerId, bool)>,
+    nodes: &[(BrokerId, bool)],
     release: &Release,
     (how, down): (Down, Duration),
     (then, within): (&Until, Duration),

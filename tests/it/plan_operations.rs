@@ -143,6 +143,7 @@ fn a_replacement_differs_in_its_disk_or_its_address() {
     for (cluster, action, expected) in [
         (dedicated, "replace = { broker = 2, disk = 'same' }", "the same disk and address"),
         (dedicated, "replace = { broker = 3 }", "node 3 is a dedicated controller"),
+        (dedicated, "replace = { node = 3 }", "`replace` has no key `node`"),
         (dedicated, "replace = {}", "`replace` requires `broker`"),
         ("network = 'host'", moved, "not supported on the host network"),
         ("security = { protocol = 'SSL' }", moved, "does not support TLS"),

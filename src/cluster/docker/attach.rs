@@ -9,7 +9,7 @@ use crate::cluster::daemon::Daemon;
 use crate::cluster::inventory::{self, Container, RunObjects};
 use crate::cluster::janitor::{self, Fate};
 use crate::cluster::remove::{LastResort, Leash};
-use crate::cluster::{Access, Cluster, ClusterError, Node, NodeState, Progress, Relay, RunId, labels};
+use crate::cluster::{Cluster, ClusterError, Node, NodeState, Progress, Relay, RunId, labels};
 use crate::ids::{BrokerId, HostPort};
 use crate::plan::model::ClusterSpec;
 

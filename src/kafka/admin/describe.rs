@@ -97,6 +97,11 @@ impl Failure {
         }
     }
 
+    /// Fails if a response has an error code.
+    pub(super) fn check(asked: &'static str, code: i16, message: Option<&StrBytes>) -> Result<(), Self> {
+        ErrorCode::from_wire(code).map_or(Ok(()), |code| Err(Self::refused(asked, code, message)))
+    }
+
     /// A broker's answer that is an error as a whole.
     pub(super) fn refused(asked: &'static str, code: ErrorCode, message: Option<&StrBytes>) -> Self {
         let error = AdminError::Refused { asked, code, message: message.map(ToString::to_string) };

@@ -6,7 +6,7 @@ use kafka_protocol::messages::update_features_request::FeatureUpdateKey;
 use kafka_protocol::messages::{ApiVersionsRequest, ApiVersionsResponse, UpdateFeaturesRequest};
 use kafka_protocol::protocol::StrBytes;
 
-use super::{Admin, AdminError, ErrorCode, Failure};
+use super::{Admin, AdminError, Failure};
 use crate::ids::HostPort;
 
 /// The feature that versions the metadata log and the protocol between nodes.
@@ -48,12 +48,12 @@ impl Features {
 impl Admin {
     /// The features of any broker.
     pub(crate) async fn features(&self) -> Result<Features, AdminError> {
-        self.ask_any(&request(), read).await
+        self.ask_any(&request(), |response| read(&response)).await
     }
 
     /// The features of one broker or controller.
     pub(crate) async fn features_of(&self, listener: &HostPort) -> Result<Features, AdminError> {
-        read(self.ask(listener, &request()).await?).map_err(Failure::into_error)
+        read(&self.ask(listener, &request()).await?).map_err(Failure::into_error)
     }
 
     /// Finalizes a level. The controller rejects one that a registered node does not support.
@@ -77,21 +77,12 @@ fn request() -> ApiVersionsRequest {
         .with_client_software_version(StrBytes::from_static_str(env!("CARGO_PKG_VERSION")))
 }
 
-fn read(response: ApiVersionsResponse) -> Result<Features, Failure> {
+fn read(response: &ApiVersionsResponse) -> Result<Features, Failure> {
     Failure::check("ApiVersions", response.error_code, None)?;
     Ok(Features {
         supported: response.supported_features.iter().map(|feature| (feature.name.to_string(), feature.max_version)).collect(),
         finalized: response.finalized_features.iter().map(|feature| (feature.name.to_string(), feature.max_version_level)).collect(),
     })
-}
-
-impl Failure {
-    /// Fails if a response has an error code.
-    pub(super) fn check(asked: &'static str, code: i16, message: Option<&StrBytes>) -> Result<(), Self> {
-        let Some(code) = ErrorCode::from_wire(code) else { return Ok(()) };
-        let error = AdminError::Refused { asked, code, message: message.map(ToString::to_string) };
-        Err(if super::is_passing(code) { Self::Again(error) } else { Self::Final(error) })
-    }
 }
 
 #[cfg(test)]

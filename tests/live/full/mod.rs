@@ -6,6 +6,7 @@ mod groups;
 mod idempotence;
 mod layouts;
 mod long_outage;
+mod operations;
 mod properties;
 mod security;
 mod shipped;
