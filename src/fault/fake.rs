@@ -9,7 +9,7 @@ use futures_util::future::BoxFuture;
 
 use crate::clock::Clock;
 use crate::cluster::relay::Leg;
-use crate::cluster::{Cluster, ClusterError, Limits, Node, NodeState, NodeUsage, Relay, fixtures};
+use crate::cluster::{Cluster, ClusterError, Limits, Node, NodeState, NodeUsage, Relay, Replacement, fixtures};
 use crate::ids::BrokerId;
 use crate::kafka::admin::fake::{FakeBroker, Shared, shared};
 
@@ -154,6 +154,15 @@ impl Cluster for FakeCluster {
             self.up.lock().unwrap().insert(node, Up::Running(broker));
             Ok(())
         })
+    }
+
+    /// Only the default image of Kafka 4.3 changes what the node supports.
+    fn replace<'a>(&'a self, node: BrokerId, replacement: &'a Replacement) -> BoxFuture<'a, Result<(), ClusterError>> {
+        drop(self.called(if replacement.has_empty_disk { "erase" } else { "replace" }, node));
+        if replacement.release.as_ref().is_some_and(|release| release.kafka == "4.3.0" && release.image.is_none()) {
+            self.state.lock().unwrap().supported.insert(node.0, 30);
+        }
+        Box::pin(async { Ok(()) })
     }
 
     fn pause(&self, node: BrokerId) -> BoxFuture<'_, Result<(), ClusterError>> {

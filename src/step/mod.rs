@@ -31,6 +31,8 @@ mod replace;
 mod restart;
 mod rolling;
 mod scale;
+#[cfg(test)]
+mod tests;
 mod text;
 mod upgrade;
 mod wait;

@@ -2,6 +2,7 @@
 //!
 //! Enough of Kafka to be asked and changed, and to fail on purpose. Not a model of it: nothing is elected by itself, or replicated.
 
+mod acls;
 mod changes;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -11,7 +12,8 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
-use kafka_protocol::messages::api_versions_response::ApiVersion;
+use kafka_protocol::messages::api_versions_response::{ApiVersion, FinalizedFeatureKey, SupportedFeatureKey};
+use kafka_protocol::messages::create_acls_request::AclCreation;
 use kafka_protocol::messages::create_partitions_response::CreatePartitionsTopicResult;
 use kafka_protocol::messages::create_topics_response::CreatableTopicResult;
 use kafka_protocol::messages::delete_topics_response::DeletableTopicResult;
@@ -26,7 +28,7 @@ use kafka_protocol::messages::{
     ApiKey, ApiVersionsRequest, ApiVersionsResponse, BrokerId, CreatePartitionsRequest, CreatePartitionsResponse, CreateTopicsRequest,
     CreateTopicsResponse, DeleteTopicsRequest, DeleteTopicsResponse, DescribeClusterRequest, DescribeClusterResponse,
     DescribeQuorumRequest, DescribeQuorumResponse, DescribeTopicPartitionsRequest, DescribeTopicPartitionsResponse, ListOffsetsRequest,
-    ListOffsetsResponse, MetadataRequest, MetadataResponse, ResponseHeader, TopicName,
+    ListOffsetsResponse, MetadataRequest, MetadataResponse, ResponseHeader, TopicName, UpdateFeaturesRequest,
 };
 use kafka_protocol::protocol::{Encodable, HeaderVersion, Request, StrBytes, decode_request_header_from_buffer};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -68,6 +70,11 @@ pub(crate) struct FakeState {
     pub(crate) blind: BTreeSet<i32>,
     /// The active controller, if any.
     pub(crate) controller: Option<i32>,
+    /// The highest `metadata.version` of each broker that has one.
+    pub(crate) supported: BTreeMap<i32, i16>,
+    /// The finalized `metadata.version`.
+    pub(crate) level: i16,
+    pub(crate) acls: Vec<AclCreation>,
     /// Codes that the next changes are refused with.
     pub(crate) refusals: VecDeque<i16>,
     /// Whether the next change is made but its response lost.
@@ -191,7 +198,7 @@ fn answer(id: i32, mut frame: Bytes, state: &mut FakeState) -> Option<BytesMut> 
             )]);
             encode::<ApiVersionsRequest>(correlation_id, 0, &refused)
         }
-        ApiKey::ApiVersions => call.respond::<ApiVersionsRequest>(|_| api_versions(state)),
+        ApiKey::ApiVersions => call.respond::<ApiVersionsRequest>(|_| with_features(api_versions(state), id, state)),
         ApiKey::Metadata => call.respond(|request| metadata(id, &request, state)),
         ApiKey::DescribeCluster => call.respond::<DescribeClusterRequest>(|_| describe_cluster(state)),
         ApiKey::DescribeQuorum => call.respond::<DescribeQuorumRequest>(|_| describe_quorum(state)),
@@ -205,6 +212,13 @@ fn answer(id: i32, mut frame: Bytes, state: &mut FakeState) -> Option<BytesMut> 
         ApiKey::ListPartitionReassignments => call.respond(|request| changes::ongoing(request, state)),
         ApiKey::DescribeConfigs => call.respond(|request| changes::describe_configs(id, request, state)),
         ApiKey::IncrementalAlterConfigs => call.respond(|request| changes::alter_configs(id, request, state)),
+        ApiKey::UpdateFeatures => call.respond(|request: UpdateFeaturesRequest| {
+            state.level = request.feature_updates[0].max_version_level;
+            Default::default()
+        }),
+        ApiKey::CreateAcls => call.respond(|request| acls::create(request, state)),
+        ApiKey::DeleteAcls => call.respond(|request| acls::delete(&request, state)),
+        ApiKey::DescribeAcls => call.respond(|request| acls::describe(&request, state)),
         other => panic!("nobody answers {other:?}"),
     };
     let is_lost =
@@ -254,7 +268,19 @@ fn api_versions(state: &FakeState) -> ApiVersionsResponse {
         range(ApiKey::ListPartitionReassignments, 0, 0),
         range(ApiKey::DescribeConfigs, 1, 4),
         range(ApiKey::IncrementalAlterConfigs, 0, 1),
+        range(ApiKey::UpdateFeatures, 0, 2),
+        range(ApiKey::CreateAcls, 1, 3),
+        range(ApiKey::DeleteAcls, 1, 3),
+        range(ApiKey::DescribeAcls, 1, 3),
     ])
+}
+
+fn with_features(response: ApiVersionsResponse, id: i32, state: &FakeState) -> ApiVersionsResponse {
+    let Some(highest) = state.supported.get(&id) else { return response };
+    let name = || text(super::METADATA_VERSION);
+    response
+        .with_supported_features(vec![SupportedFeatureKey::default().with_name(name()).with_max_version(*highest)])
+        .with_finalized_features(vec![FinalizedFeatureKey::default().with_name(name()).with_max_version_level(state.level)])
 }
 
 fn text(of: &str) -> StrBytes {
