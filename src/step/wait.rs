@@ -217,6 +217,9 @@ fn isr_full(running: &[BrokerId], view: &ClusterView) -> Result<(), String> {
         }
         for partition in &topic.partitions {
             let named = format_args!("{}/{}", topic.name, partition.partition).to_string();
+            if partition.leader.is_none() {
+                return Err(format!("{named} has no leader"));
+            }
             if !partition.is_full() {
                 return Err(format!("{named} has ISR [{}] of [{}]", text::nodes(&partition.isr), text::nodes(&partition.replicas)));
             }
@@ -272,6 +275,7 @@ mod tests {
             (&[1, 2], view(&[1, 2], &[1], false), "orders/0 has ISR [1] of [1, 2]"),
             // Offset commits and transactions depend on internal topics.
             (&[1, 2], view(&[1, 2], &[1], true), "orders/0 has ISR [1] of [1, 2]"),
+            (&[1, 2], view(&[1, 2], &[], false), "orders/0 has no leader"),
             (&[1, 2], view(&[1], &[1, 2], false), "does not list broker 2"),
             // Just killed: the controller has not noticed, and every view still says "full".
             (&[1], view(&[1, 2], &[1, 2], false), "orders/0 has a replica on broker 2, which is not running"),

@@ -52,6 +52,10 @@ async fn a_secured_cluster_is_rolled_back_upgraded_and_replaced() {
         &format!("upgrade = {{ kafka = '4.3.0', image = '{new}', down = '0s' }}"),
         "feature = {}",
         "replace = { broker = 2, address = 'new', how = 'stop', down = '0s' }",
+        // This holds once broker 2 responds. It then reports its new log directory, which no condition shows.
+        "wait = { for = 'leader-of(orders/0)' }",
+        "wait = { for = '5s' }",
+        "elect-leaders = { topic = 'unreplicated' }",
         "wait = { for = 'isr-full' }",
         "link = { from = 'clients', to = 2, delay = '5ms', for = '1s' }",
         "elect-leaders = { topic = 'orders' }",
