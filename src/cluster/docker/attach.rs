@@ -95,7 +95,7 @@ impl DockerCluster {
     }
 }
 
-/// Whether a run's objects are a whole kept cluster of this spec that nobody works with. One that steps have changed for good cannot be reset.
+/// Whether a run's objects are a whole kept cluster of this spec that is not in use and can be reset.
 fn fits(objects: &RunObjects, spec: &ClusterSpec, digest: &str) -> bool {
     let is_whole = objects.nodes().count() == spec.layout.nodes().len();
     is_whole && spec.is_reusable() && objects.label(labels::SPEC) == Some(digest) && janitor::fate_of(objects) == Fate::Kept
