@@ -108,6 +108,8 @@ async fn a_revoked_permission_fails_only_its_records_and_is_restored_for_the_aud
     assert_eq!(details(&results, "acl").iter().filter(|detail| detail.ends_with("deny User:CN=chaos")).count(), 3);
     let errors = results.rows_with("errors.csv", "kind", "TopicAuthorizationException");
     assert!(!errors.is_empty() && errors.iter().all(|row| row["group"] == "denied"), "{errors:?}");
+    let incident = &results.run["incidents"][0];
+    assert_eq!((incident["cause"].as_str(), incident["group"].as_str()), (Some("not_authorized"), Some("denied")), "{incident}");
     results.assert_all_acknowledged("other");
     results.assert_all_acknowledged("java");
     results.assert_passed();

@@ -25,6 +25,7 @@ pub(super) fn rejection(leader: BrokerId, code: i16) -> Reason {
     let cause = match ErrorCode(code).name().as_str() {
         "NOT_ENOUGH_REPLICAS" | "NOT_ENOUGH_REPLICAS_AFTER_APPEND" => Cause::NotEnoughReplicas,
         "KAFKA_STORAGE_ERROR" => Cause::StorageError,
+        "TOPIC_AUTHORIZATION_FAILED" => Cause::NotAuthorized,
         "NOT_LEADER_OR_FOLLOWER"
         | "LEADER_NOT_AVAILABLE"
         | "UNKNOWN_LEADER_EPOCH"
