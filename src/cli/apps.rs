@@ -11,7 +11,7 @@ pub(super) struct AppArgs {
     /// Also create this topic, with 6 partitions and up to 3 replicas; repeat for more
     #[arg(long = "topic", value_name = "NAME", value_parser = topic_name)]
     topics: Vec<String>,
-    /// Allow the plan's commands and images to run on this machine
+    /// Allow the plan to run its own commands and images on this machine
     #[arg(long)]
     pub(super) allow_exec: bool,
     /// An application to test, named `app`; it gets KAFKA_BOOTSTRAP_SERVERS, and {bootstrap} in its arguments is replaced
@@ -48,7 +48,8 @@ impl AppArgs {
 
     /// Allows the plan's applications if the user has. A command that the user has typed needs no permission, unlike one in a file.
     pub(super) fn permit_for(&self, plan: &Plan) {
-        if self.allow_exec || (!self.command.is_empty() && Scenario::of(plan).apps.len() == 1) {
+        let runs_only_the_command = || Scenario::of(plan).apps.len() == 1 && plan.cluster.own_image().is_none();
+        if self.allow_exec || (!self.command.is_empty() && runs_only_the_command()) {
             crate::run::allow_exec();
         }
     }

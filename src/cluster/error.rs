@@ -177,7 +177,7 @@ pub enum ClusterError {
     #[error("`{0}` is not a valid run id: use 1 to 40 characters from a-z, 0-9 and -, beginning and ending with a letter or digit")]
     BadRunId(String),
     /// A cluster that brokers may have joined was to serve one more run. The caller's fault: exit code 2.
-    #[error("cluster {0} cannot be reset because brokers may have been added to it; use a new cluster for each run")]
+    #[error("cluster {0} cannot be reset because brokers may have been added, upgraded or moved; use a new cluster for each run")]
     NotAsStarted(String),
     /// Certificates or a password that the cluster needs are not to be had.
     #[error("cannot set up the cluster's {what}: {reason}")]
@@ -233,6 +233,25 @@ pub enum ClusterError {
         /// Whether the plan or the command line must change (exit code 2).
         is_request_fault: bool,
     },
+    /// The plan names a Kafka image, and the user has not allowed that. The caller's fault: exit code 2.
+    #[error("the plan runs the image {0} on this machine; review it with `chaos plan show`, then add --allow-exec")]
+    ImageNotAllowed(String),
+    /// An image that the plan names is neither here nor available from its registry.
+    #[error("the image {image} does not exist locally, and the pull failed ({reason})\n  check its name, or run: docker pull {image}")]
+    OwnImageMissing {
+        /// Its name.
+        image: String,
+        /// Why the pull failed.
+        reason: String,
+    },
+    /// An image holds another Kafka release than the plan says. The plan's fault: exit code 2.
+    #[error("the image {image} {reason}; set `kafka` to the image's version")]
+    WrongRelease {
+        /// Its name.
+        image: String,
+        /// What its nodes report, as it reads after the name.
+        reason: String,
+    },
 }
 
 /// What is at the root of an error: HTTP clients say no more than "client error" at the top.
@@ -268,6 +287,8 @@ impl ClusterError {
                 | Self::SecuredCannotStay
                 | Self::Unsupported(_)
                 | Self::Existing { is_request_fault: true, .. }
+                | Self::ImageNotAllowed(_)
+                | Self::WrongRelease { .. }
         )
     }
 }

@@ -11,7 +11,7 @@ use sha2::{Digest, Sha256};
 use super::{ClusterError, Node, RunId};
 use crate::ids::{BrokerId, HostPort};
 use crate::kafka::net::security::property_line;
-use crate::plan::model::{ClusterSpec, NetworkMode, RACKS, RESERVED_PROPERTIES, SecuritySpec};
+use crate::plan::model::{ClusterSpec, NetworkMode, RACKS, RESERVED_PROPERTIES, SecuritySpec, is_broker_property};
 
 /// Port of the listener between brokers, inside the cluster's own network.
 pub(crate) const INTERNAL_PORT: u16 = 9092;
@@ -20,8 +20,8 @@ pub(crate) const CONTROLLER_PORT: u16 = 9093;
 /// Port of the clients' listener inside the container; it is advertised as the published one.
 pub(crate) const CLIENT_PORT: u16 = 9094;
 
-/// Where a node keeps its data: in the container's own layer, so that it comes back with the container and goes with it.
-pub(crate) const LOG_DIR: &str = "/tmp/kafka-data";
+/// Where a node keeps its data: in an anonymous volume, which a replacement can take over and which is removed with its last container.
+pub(crate) const LOG_DIR: &str = "/var/lib/kafka/data";
 /// Where a small disk is mounted. The controller's log, which lies in the first directory, is not on it.
 pub(crate) const SMALL_DISK: &str = "/tmp/kafka-small-disk";
 
@@ -144,7 +144,7 @@ pub(crate) fn environment(
 
 /// The plan's properties, as lines of `server.properties`.
 pub(crate) fn file(spec: &ClusterSpec) -> String {
-    let properties = spec.config.iter().filter(|(name, _)| *name != RACKS && !is_script_setting(name));
+    let properties = spec.config.iter().filter(|(name, _)| is_broker_property(name) && !is_script_setting(name));
     properties.map(|(name, value)| property_line(&name.to_lowercase(), value)).collect()
 }
 

@@ -6,7 +6,7 @@ use futures_util::future::BoxFuture;
 
 use super::wire::{self, Role, Wire};
 use super::workload::{Setting, Starting, Workload, Workloads};
-use super::{Engine, EngineContext, EngineError, Stage, registry};
+use super::{Engine, EngineContext, EngineError, Stage, bootstrap, registry};
 use crate::cluster::load_bootstrap;
 use crate::cluster::runtime::Capability;
 use crate::ids::{BrokerId, HostPort};
@@ -22,6 +22,8 @@ pub(super) const TRANSACTIONAL_PREFIX: &str = "transactional.id";
 struct Producers<'a> {
     plan: &'a Plan,
     group: ProducerGroup,
+    /// The group with the addresses of the brokers in its own bootstrap list, once it is prepared.
+    resolved: OnceLock<ProducerGroup>,
     engine: Arc<dyn Engine>,
     is_observed: bool,
     wire: OnceLock<Wire>,
@@ -36,7 +38,7 @@ pub(super) fn workloads(plan: &Plan) -> Workloads<'_> {
         if !prefix.is_empty() && transactions.contains_key(&group.name) {
             group.config.insert(TRANSACTIONAL_PREFIX.to_owned(), prefix.clone());
         }
-        Producers { plan, engine, is_observed: observed.contains(&group.name), group, wire: OnceLock::new() }
+        Producers { plan, engine, is_observed: observed.contains(&group.name), group, resolved: OnceLock::new(), wire: OnceLock::new() }
     };
     plan.producers.iter().map(|group| Ok(Box::new(workload(group, engine(group)?)) as _)).collect()
 }
@@ -52,6 +54,9 @@ impl Workload for Producers<'_> {
 
     fn prepare<'a>(&'a self, Setting { cluster, clock, .. }: Setting<'a>) -> BoxFuture<'a, Result<(), EngineError>> {
         Box::pin(async move {
+            let own = self.group.bootstrap.as_deref().map(|list| bootstrap::resolve(list, cluster.nodes())).transpose();
+            let own = own.map_err(|error| EngineError::Config { group: self.group.name.clone(), source: error.into() })?;
+            let group = self.resolved.get_or_init(|| ProducerGroup { bootstrap: own, ..self.group.clone() });
             let (mut bootstrap, mut access, seed) = (load_bootstrap(cluster.nodes()), cluster.access(), self.plan.seed);
             if self.is_observed {
                 let role = if self.group.engine == EngineKind::Native { Role::Complete } else { Role::ForeignProducers };
@@ -62,7 +67,7 @@ impl Workload for Producers<'_> {
             // The public `Stage` requires a host for containers; `needs` has rejected the Java engine if there is none.
             let Some(guests) = cluster.guests() else { return Ok(()) };
             let stage = Stage { clock: clock.clone(), bootstrap, access, seed, kafka: self.plan.cluster.kafka.clone(), guests };
-            self.engine.prepare(&self.group, &stage).await
+            self.engine.prepare(group, &stage).await
         })
     }
 
@@ -77,10 +82,11 @@ impl Workload for Producers<'_> {
     }
 
     fn start<'a>(&'a self, _: &'a [(BrokerId, HostPort)], context: &'a EngineContext) -> Starting<'a> {
-        let Some(wire) = self.wire.get() else { return self.engine.start(&self.group, context) };
+        let group = self.resolved.get().unwrap_or(&self.group);
+        let Some(wire) = self.wire.get() else { return self.engine.start(group, context) };
         Box::pin(async move {
             let context = EngineContext { bootstrap: wire.bootstrap(None)?, security: context.security.split().1, ..context.clone() };
-            Ok(wire::observed(self.engine.start(&self.group, &context).await?, vec![wire.clone()], &context))
+            Ok(wire::observed(self.engine.start(group, &context).await?, vec![wire.clone()], &context))
         })
     }
 }

@@ -3,6 +3,7 @@
 //! Made by `plan::check` alone; read by every later stage. Nothing here can be wrong in a way that `check` finds.
 
 mod apps;
+mod bootstrap;
 mod client_links;
 mod consumers;
 mod engine;
@@ -11,6 +12,8 @@ mod expectation;
 mod groups;
 mod link;
 mod metric;
+mod rack;
+mod release;
 mod requesters;
 mod reserved;
 mod security;
@@ -19,6 +22,7 @@ mod topic_change;
 mod window;
 
 pub(crate) use apps::AppSpec;
+pub(crate) use bootstrap::BootstrapBroker;
 pub use client_links::ClientLinks;
 pub use consumers::ConsumerGroup;
 pub use engine::EngineKind;
@@ -29,8 +33,11 @@ pub(crate) use groups::{Commit, Coordinator, GroupSpec, MEMBERS_MAX, RACKS, Tran
 pub use link::{ClientFault, LinkAct, LinkNeeds, Pace};
 pub(crate) use metric::GroupMetric;
 pub use metric::{Asked, Asker, Audited, Fate, Groups, Metric, MetricInfo, Point, Quantile, Since, Stage, Unit, Windows};
+pub(crate) use rack::Rack;
+pub(crate) use release::{INTERNAL_PREFIX, Release, is_broker_property};
 pub use requesters::{RequesterGroup, TopicList};
 pub use reserved::RESERVED_PROPERTIES;
+pub(crate) use security::CLIENT_NAME;
 pub use security::{Login, NODE_USER, PasswordSource, SecuritySpec};
 pub use step::{Action, Ceiling, Condition, Down, LimitChange, Step, Target};
 pub use topic_change::{Election, PropertyChange, Reassignment, Reshape};
@@ -254,7 +261,7 @@ pub struct ProducerGroup {
     pub ramp: Duration,
     /// Producer properties, by the Java producer's names; values as text.
     pub config: BTreeMap<String, String>,
-    /// Bootstrap list to give instead of the cluster's own.
+    /// Bootstrap list to give instead of the cluster's own. An entry with port 0 is a placeholder for a broker, which a run resolves.
     pub bootstrap: Option<Vec<HostPort>>,
 }
 

@@ -8,8 +8,8 @@ use std::time::Duration;
 use serde_json::{Value, json};
 
 use super::model::{
-    Action, Active, Arrivals, ConsumerGroup, Load, NetworkMode, Plan, ProducerGroup, Replication, RequesterGroup, SecuritySpec, Step,
-    TopicList, TopicSpec,
+    Action, Active, Arrivals, BootstrapBroker, ConsumerGroup, INTERNAL_PREFIX, Load, NetworkMode, Plan, ProducerGroup, Replication,
+    RequesterGroup, SecuritySpec, Step, TopicList, TopicSpec,
 };
 use super::secret::mask_properties;
 use super::timeline::{Estimate, Timeline};
@@ -58,12 +58,16 @@ fn cluster(plan: &Plan) -> Vec<String> {
         [only] => format!("; broker {only} is added"),
         several => format!("; brokers {} are added", several.join(", ")),
     };
-    let mut lines = vec![format!("Kafka {}: {}{joining}", cluster.kafka, cluster.layout)];
+    let mut lines = vec![format!("{}: {}{joining}", cluster.release(), cluster.layout)];
     let (memory, heap) = (show_size(cluster.memory_bytes), show_size(cluster.heap_bytes));
     lines.push(format!("{memory} memory and {heap} heap per node, {} network", network(cluster.network)));
     lines.extend(cluster.security.as_ref().map(security));
-    lines.extend(properties(&cluster.config));
+    lines.extend(properties(&written_config(plan)));
     lines
+}
+
+fn written_config(plan: &Plan) -> BTreeMap<String, String> {
+    plan.cluster.config.clone().into_iter().filter(|(name, _)| !name.starts_with(INTERNAL_PREFIX)).collect()
 }
 
 fn security(security: &SecuritySpec) -> String {
@@ -120,10 +124,7 @@ fn group(group: &ProducerGroup) -> Vec<String> {
     if !group.ramp.is_zero() {
         lines.push(format!("  ramps up over {}", show_duration(group.ramp)));
     }
-    if let Some(addresses) = &group.bootstrap {
-        let addresses: Vec<String> = addresses.iter().map(ToString::to_string).collect();
-        lines.push(format!("  bootstrap {}", addresses.join(", ")));
-    }
+    lines.extend(group.bootstrap.as_deref().map(show_groups::bootstrap));
     lines.extend(properties(&group.config).map(|config| format!("  {config}")));
     lines
 }
@@ -231,13 +232,14 @@ pub fn json(plan: &Plan) -> Value {
         "sha256": plan.source.sha256,
         "cluster": {
             "kafka": cluster.kafka,
+            "image": cluster.release().image,
             "brokers": nodes(cluster.layout.brokers()),
             "controllers": nodes(cluster.layout.controllers()),
             "joining": nodes(cluster.joiners()),
             "memory_bytes": cluster.memory_bytes,
             "heap_bytes": cluster.heap_bytes,
             "network": network(cluster.network),
-            "config": mask_properties(&cluster.config),
+            "config": mask_properties(&written_config(plan)),
             "security": cluster.security.as_ref().map(security_json),
         },
         "topics": plan.topics.iter().map(topic_json).collect::<Vec<_>>(),
@@ -292,7 +294,7 @@ fn group_json(group: &ProducerGroup) -> Value {
         "active": { "from_ms": ms(group.active.from), "until_ms": group.active.until.map(ms) },
         "ramp_ms": ms(group.ramp),
         "config": mask_properties(&group.config),
-        "bootstrap": group.bootstrap.as_ref().map(|addresses| addresses.iter().map(ToString::to_string).collect::<Vec<_>>()),
+        "bootstrap": group.bootstrap.as_deref().map(BootstrapBroker::texts),
     });
     match group.load {
         Load::Open { rate_per_second, arrivals } => {

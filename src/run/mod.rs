@@ -44,6 +44,6 @@ pub use conductor::{Ended, Request, run};
 pub use error::RunError;
 pub(crate) use existing::{Existing, check as check_cluster, run_at};
 pub use intake::Taken;
-pub(crate) use permission::{allow_exec, check as check_permission};
+pub(crate) use permission::{allow_exec, check as check_permission, check_cluster as check_cluster_permission};
 pub use started::remarks;
 pub use stop::{Stop, StopCause};

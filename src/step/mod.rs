@@ -3,6 +3,7 @@
 //! `plan` reads an [`Operation`] through the kind's [`Definition`], `fault` schedules and runs it, and analysis reads its [`StepKind`] and
 //! [`Effect`]. The table below is the only list of kinds.
 
+mod acl;
 mod add_broker;
 mod add_partitions;
 mod config;
@@ -11,6 +12,7 @@ mod delete_records;
 mod delete_topic;
 mod detected;
 mod elect_leaders;
+mod feature;
 mod kind;
 mod limit;
 pub(crate) mod link;
@@ -26,10 +28,14 @@ mod public;
 mod reassign;
 mod recreate_topic;
 mod repeat;
+mod replace;
 mod restart;
 mod rolling;
 mod scale;
+#[cfg(test)]
+mod tests;
 mod text;
+mod upgrade;
 mod wait;
 
 pub(crate) use crate::cluster::runtime::Capability;
@@ -38,6 +44,7 @@ pub(crate) use detected::Detected;
 pub(crate) use kind::{Effect, NodeEffect};
 pub(crate) use operation::{Call, Operation, Part, Timed, Work, flatten, joining};
 pub(crate) use public::from_public;
+pub(crate) use upgrade::Releases;
 
 use prelude::*;
 
@@ -69,4 +76,8 @@ kind::table! {
     DeleteRecords = delete_records::KIND,
     Scale = scale::KIND,
     Protocol = protocol::KIND,
+    Upgrade = upgrade::KIND,
+    Feature = feature::KIND,
+    Replace = replace::KIND,
+    Acl = acl::KIND,
 }

@@ -44,7 +44,7 @@ fn text(plan: &Plan, warnings: &[String], style: Style) -> String {
         let cluster = scenario.existing.as_ref().map(|of| format!(" {} with brokers {}", of.cluster_id, join(&of.brokers)));
         lines.push(format!("{}, seed {}, on an existing cluster{}", plan.source.path, plan.seed, cluster.unwrap_or_default()));
     } else {
-        lines.push(format!("{}, seed {}, Kafka {}: {}", plan.source.path, plan.seed, plan.cluster.kafka, plan.cluster.layout));
+        lines.push(format!("{}, seed {}, {}: {}", plan.source.path, plan.seed, plan.cluster.release(), plan.cluster.layout));
         lines.extend(wrapped(&needs(plan, &forecast), WIDTH));
     }
     part(&mut lines, "Nodes", show_groups::node_text(&scenario.node_map).iter().map(|line| format!("  {line}")).collect(), style);

@@ -18,21 +18,25 @@ mod links;
 mod logs;
 mod network;
 mod process;
+mod recreate;
+mod release;
 mod requests;
 mod runtime;
 mod up;
 mod usage;
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
+use tokio::sync::RwLock;
 
 use self::handle::acted;
 use self::network::RunNetwork;
 use super::daemon::Daemon;
 use super::remove::{self, Leash};
-use super::{Access, Cluster, ClusterError, GuestHost, Limits, Node, NodeState, NodeUsage, Relay, RunId};
+use super::{Access, Cluster, ClusterError, GuestHost, Limits, Node, NodeState, NodeUsage, Relay, Replacement, RunId};
 use crate::ids::{BrokerId, HostPort};
 use crate::plan::model::ClusterSpec;
 
@@ -54,6 +58,8 @@ pub struct DockerCluster {
     /// What it was started from.
     spec: ClusterSpec,
     network: RunNetwork,
+    /// The logs of the containers that nodes had before. Write-locked while a container's name passes to its replacement.
+    recreated: RwLock<BTreeMap<BrokerId, logs::End>>,
     relay: Option<Relay>,
     access: Access,
     leash: Leash,
@@ -157,6 +163,10 @@ impl Cluster for DockerCluster {
         async move { self.handle(node)?.start().await }.boxed()
     }
 
+    fn replace<'a>(&'a self, node: BrokerId, replacement: &'a Replacement) -> BoxFuture<'a, Result<(), ClusterError>> {
+        self.recreate(node, replacement).boxed()
+    }
+
     fn pause(&self, node: BrokerId) -> BoxFuture<'_, Result<(), ClusterError>> {
         async move { self.handle(node)?.pause().await }.boxed()
     }
@@ -191,6 +201,7 @@ impl Cluster for DockerCluster {
 
     fn state(&self, node: BrokerId) -> BoxFuture<'_, Result<NodeState, ClusterError>> {
         async move {
+            let _not_renaming = self.recreated.read().await;
             Ok(match self.handle(node)?.state().await? {
                 NodeState::Running if self.network.may_lack(node) && !self.is_on(node).await? => NodeState::Disconnected,
                 state => state,

@@ -28,7 +28,7 @@ use crate::cluster::{ClusterError, Progress, ProgressFn, Relay, RunId, image, in
 use crate::plan::model::{ClusterSpec, NODES_MAX, NetworkMode};
 
 /// Files in this directory replace the image's default configuration.
-const CONFIG_DIR: &str = "mnt/shared/config";
+pub(super) const CONFIG_DIR: &str = "mnt/shared/config";
 /// How often other ports are tried.
 const PORT_ATTEMPTS: u32 = 5;
 
@@ -101,7 +101,7 @@ impl DockerCluster {
         if inventory::of_run(&daemon, run.as_str()).await? != RunObjects::default() {
             return Err(ClusterError::RunExists(run.to_string()));
         }
-        let image = image_for(&daemon, spec, options).await?;
+        let image = super::release::obtain_images(&daemon, spec, options).await?;
         let mut last = String::new();
         for attempt in 0..PORT_ATTEMPTS {
             let wirings = wired(&daemon, spec, &format!("{run} {attempt}")).await?;
@@ -123,6 +123,7 @@ impl DockerCluster {
                 is_reused: false,
                 spec: spec.clone(),
                 network: RunNetwork::default(),
+                recreated: Default::default(),
                 relay,
                 access: secrets.as_ref().map(|secrets| secrets.access().clone()).unwrap_or_default(),
                 leash: Leash(LastResort::armed(daemon.address(), run)),
@@ -179,6 +180,7 @@ impl DockerCluster {
             ready::enrol(self, credentials, &options.clock, options.ready_within).await?;
         }
         self.ready(options).await?;
+        self.verify_own_image(options).await?;
         (options.progress)(Progress::Ready { after: options.clock.now().since(began) });
         if options.keep { self.mark_as_kept(common.labels).await } else { Ok(()) }
     }
@@ -203,14 +205,14 @@ impl DockerCluster {
     }
 
     /// Returns the engine's warnings.
-    async fn make_container(&self, name: &str, request: ContainerCreateBody) -> Result<Vec<String>, ClusterError> {
+    pub(super) async fn make_container(&self, name: &str, request: ContainerCreateBody) -> Result<Vec<String>, ClusterError> {
         let named = CreateContainerOptionsBuilder::new().name(name).build();
         let made = self.daemon.client().create_container(Some(named), request).await;
         made.map(|response| response.warnings).map_err(could_not(format!("create the container {name}")))
     }
 
     /// Copies a configuration file into a container that has not run yet. Unlike the environment, files are hidden from `docker inspect`.
-    async fn upload(&self, name: &str, file_name: &str, content: &str) -> Result<(), ClusterError> {
+    pub(super) async fn upload(&self, name: &str, file_name: &str, content: &str) -> Result<(), ClusterError> {
         let into = UploadToContainerOptionsBuilder::new().path("/").build();
         let archive = tarball(&format!("{CONFIG_DIR}/{file_name}"), content.as_bytes()).map_err(Into::into);
         let archive = archive.map_err(could_not(format!("pack files for the container {name}")))?;
@@ -257,15 +259,6 @@ fn check(spec: &ClusterSpec, run: &RunId) -> Result<(), ClusterError> {
     }
     let wirings = properties::wire(spec, &vec![1; properties::ports_wanted(spec)]);
     properties::environment(spec, run, &wirings, &wirings[0], false).map(|_| ())
-}
-
-async fn image_for(daemon: &Daemon, spec: &ClusterSpec, options: &UpOptions) -> Result<String, ClusterError> {
-    if let Some(image) = image::find(daemon, &spec.kafka).await? {
-        return Ok(image);
-    }
-    let [image, _] = image::candidates(&spec.kafka);
-    (options.progress)(Progress::Pulling { image });
-    image::pull(daemon, &spec.kafka, options.pull_within).await
 }
 
 /// Nodes with ports that are free now and that no container of ours, running or not, counts on. Another `seed` finds other ones.

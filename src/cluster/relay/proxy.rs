@@ -86,8 +86,8 @@ impl Relay {
         clock: &Clock,
     ) -> io::Result<(HostPort, Security, Option<Proxy>)> {
         let security = cluster.access().clients;
-        if let Some(listener) = &node.relay_listener {
-            return Ok((listener.clone(), security, None));
+        if let Some(listener) = cluster.relay().and_then(|relay| relay.listener(node.id)) {
+            return Ok((listener, security, None));
         }
         let mut config = ProxyConfig::of(cluster, group.unwrap_or_default(), 0);
         config.bootstrap.retain(|(id, _)| *id == node.id);

@@ -16,10 +16,7 @@ use self::certificates::Authority;
 use super::{ClusterError, RunId};
 use crate::ids::BrokerId;
 use crate::kafka::net::security::{self, ClientCertificate, Credentials, Mechanism, Secret, Security, TlsSettings};
-use crate::plan::model::{Login, PasswordSource, SecuritySpec};
-
-/// The name in the certificate that clients show.
-const CLIENT_NAME: &str = "chaos";
+use crate::plan::model::{CLIENT_NAME, Login, PasswordSource, SecuritySpec};
 
 /// Begins `AccessParts::authority` if host names are not verified. The released struct cannot gain a field, and PEM allows such a line.
 const ANY_HOST: &str = "# Host names are not verified.\n";

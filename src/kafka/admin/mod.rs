@@ -7,6 +7,7 @@
 //!
 //! Not here: the producer's own metadata (`core`). Called by `cluster`, `fault`, `probe` and `run`.
 
+mod acls;
 mod caller;
 mod configs;
 mod describe;
@@ -14,6 +15,7 @@ mod eligible;
 mod error;
 #[cfg(test)]
 pub(crate) mod fake;
+mod features;
 mod fetch;
 mod groups;
 mod offsets;
@@ -32,9 +34,11 @@ use std::time::Duration;
 
 use kafka_protocol::protocol::Request;
 
+pub(crate) use acls::{Acl, AclOperation, AclPermission, AclResource, AclState};
 pub use caller::{Caller, MetadataAnswer};
 pub use configs::{ConfigChange, ConfigResource, ConfigValue};
 pub use error::{AdminError, PartitionFailure, TopicFailure};
+pub(crate) use features::{Features, METADATA_VERSION};
 pub(crate) use fetch::{Divergence, FetchPosition};
 pub use fetch::{FetchBounds, FetchFrom, Fetched};
 pub(crate) use groups::{GroupView, KeyType};

@@ -8,9 +8,10 @@ use std::ops::Range;
 use crate::ids::BrokerId;
 use crate::plan::describe;
 use crate::plan::diagnostic::position;
-use crate::plan::model::{Layout, NetworkMode};
+use crate::plan::model::{Layout, NetworkMode, RACKS, SecuritySpec};
 use crate::plan::problem::{Collector, Problem};
 use crate::plan::raw::At;
+use crate::step::Releases;
 use crate::step::link::{clients::Clients, nodes::Links};
 
 use super::cluster::Cluster;
@@ -28,10 +29,18 @@ pub(crate) struct Scene<'p> {
     pub(crate) network: NetworkMode,
     /// The Kafka version. Empty if it is invalid.
     pub(crate) kafka: String,
+    /// `[cluster] racks`, joined with commas.
+    pub(crate) racks: Option<String>,
     /// JVM heap of each node.
     pub(crate) heap_bytes: u64,
     /// The brokers' own `min.insync.replicas`.
     pub(crate) min_in_sync_replicas: Option<u64>,
+    pub(crate) security: Option<SecuritySpec>,
+    /// The brokers' `super.users`, if the plan sets them.
+    pub(crate) super_users: Option<String>,
+    /// The permissions that `acl` steps have revoked.
+    pub(crate) revoked: BTreeSet<String>,
+    pub(crate) releases: Releases,
     pub(crate) topics: Topics,
     pub(crate) nodes: Nodes,
     pub(crate) members: Members,
@@ -81,8 +90,13 @@ impl<'p> Scene<'p> {
             layout,
             network,
             kafka: cluster.spec.kafka.clone(),
+            racks: cluster.spec.config.get(RACKS).cloned(),
             heap_bytes,
             min_in_sync_replicas,
+            security: cluster.spec.security.clone(),
+            super_users: cluster.spec.config.get("super.users").cloned(),
+            revoked: BTreeSet::new(),
+            releases: Releases::new(cluster.spec.release()),
             topics,
             nodes,
             members: Members::default(),

@@ -4,10 +4,13 @@ use super::Need::{Default, Optional, Required};
 use super::apps::{APPS, OBSERVE};
 use super::consumers::CONSUMERS;
 use super::existing::{ABORT_IF, COMPOSE_KEY, EXISTING, NODE_KEY, WATCH};
-use super::groups::{GROUPS, TRANSACTION_KEY};
+use super::groups::{BOOTSTRAP, GROUPS, TRANSACTION_KEY};
 use super::requesters::REQUESTERS;
 use super::security::SECURITY;
-use super::{ASSIGNMENT, Key, Kind, NAME, OneOf, PARTITIONS, PATH, REPLICATION, TOPIC_NAME, Table, arguments, config_file, key};
+use super::{
+    ASSIGNMENT, KAFKA_IMAGE, KAFKA_VERSION, Key, Kind, NAME, OneOf, PARTITIONS, PATH, REPLICATION, TOPIC_NAME, Table, arguments,
+    config_file, key,
+};
 use crate::step::STEP;
 
 /// The whole file.
@@ -87,12 +90,13 @@ pub(in super::super) static CLUSTER: Table = Table {
     keys: &[
         key(
             "kafka",
-            Kind::Text { what: "a version in quotes", pattern: r"^[0-9]+\.[0-9]+(\.[0-9]+)?$" },
+            KAFKA_VERSION,
             Default("4.3.0"),
             "kafka = \"4.3.0\"",
             "Kafka version, 3.9.0 or later. Selects the container image. \"3.9\" means 3.9.2, \"4.0\" 4.0.2, \
              and any other MAJOR.MINOR its first release.",
         ),
+        KAFKA_IMAGE,
         key(
             "nodes",
             Kind::Integer { min: 1, max: 100 },
@@ -142,7 +146,7 @@ pub(in super::super) static CLUSTER: Table = Table {
             Kind::List(&NAME),
             Optional,
             "racks = [\"a\", \"b\", \"c\"]",
-            "Racks, assigned to brokers in turn. Enables fetching from followers.",
+            "Racks, assigned to brokers in turn. Enables fetching from followers, and the target `rack(NAME)`.",
         ),
         key(
             "disk",
@@ -274,13 +278,7 @@ const PRODUCER_KEYS: &[Key] = &[
         "Producer configuration, using Java's or librdkafka's property names.",
     ),
     config_file("config-file = \"producer.properties\""),
-    key(
-        "bootstrap",
-        Kind::List(&Kind::Text { what: "host:port in quotes", pattern: r"^.+:[0-9]{1,5}$" }),
-        Optional,
-        "bootstrap = [\"127.0.0.1:9\"]",
-        "Overrides the bootstrap servers, for example to test a wrong address.",
-    ),
+    BOOTSTRAP,
     TRANSACTION_KEY,
     OBSERVE,
 ];
