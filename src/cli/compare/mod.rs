@@ -128,7 +128,11 @@ async fn of_plan(path: &Path, arguments: &Arguments, globals: Globals) -> anyhow
     // A variant may name another `config-file`. The stored plan must hold them all.
     let text = config_files::embed_for(path, &source.text, &vary::texts(&source.text, &changes)).map_err(PlanError::from)?;
     let base = plan::parse(&source.path, &text).map_err(PlanError::from)?.plan;
-    let cells = vary::cells(&base.source.path, &base.source.text, &changes)?;
+    let mut cells = vary::cells(&base.source.path, &base.source.text, &changes)?;
+    // An unreadable manifest is reported when the directory is opened.
+    if let Some(Ok(Some(begun))) = arguments.out.as_deref().map(Manifest::read) {
+        cells = begun.as_begun(&base, &changes, cells);
+    }
     let design = Design { plan: &base, changes: &changes, repeats: arguments.repeat.unwrap_or(REPEATS), seed: arguments.seed };
     let manifest = Manifest::new(design, &cells);
     if arguments.dry_run {

@@ -17,6 +17,7 @@ use std::fmt;
 
 use toml_edit::DocumentMut;
 
+use self::patch::Aliases;
 use self::path::KeyPath;
 pub(crate) use self::set::set;
 use self::value::KeyValue;
@@ -152,12 +153,21 @@ pub fn cells(plan_path: &str, text: &str, changes: &[Change]) -> Result<Vec<Cell
 
 /// The cells of a stored comparison. Format 1 allowed secrets to vary, and such a comparison must still resume.
 pub(crate) fn stored_cells(plan_path: &str, text: &str, changes: &[Change]) -> Result<Vec<Cell>, VaryError> {
+    cells_with(plan_path, text, changes, Aliases::Remove)
+}
+
+/// The cells with the texts that the first release gave them: it left other spellings of a varied property in place.
+pub(crate) fn released_cells(plan_path: &str, text: &str, changes: &[Change]) -> Result<Vec<Cell>, VaryError> {
+    cells_with(plan_path, text, changes, Aliases::Keep)
+}
+
+fn cells_with(plan_path: &str, text: &str, changes: &[Change], aliases: Aliases) -> Result<Vec<Cell>, VaryError> {
     let axes = axes(changes)?;
     let count = count(&axes)?;
     let (mut cells, mut misses, mut problems) = (Vec::new(), BTreeSet::new(), Vec::new());
     for combination in 0..count {
         let chosen = chosen(&axes, combination);
-        match patched(text, &axes, &chosen) {
+        match patched(text, &axes, &chosen, aliases) {
             Ok(varied) => match cell(plan_path, &varied, &axes, &chosen) {
                 Ok(cell) => cells.push(cell),
                 Err(found) => problems.push(found),
@@ -177,7 +187,9 @@ pub(crate) fn stored_cells(plan_path: &str, text: &str, changes: &[Change]) -> R
 /// The unchecked text of each variant. It has none for invalid changes, which [`cells`] reports.
 pub(crate) fn texts(text: &str, changes: &[Change]) -> Vec<String> {
     let axes = axes(changes).unwrap_or_default();
-    (0..count(&axes).unwrap_or(0)).filter_map(|combination| patched(text, &axes, &chosen(&axes, combination)).ok()).collect()
+    (0..count(&axes).unwrap_or(0))
+        .filter_map(|combination| patched(text, &axes, &chosen(&axes, combination), Aliases::Remove).ok())
+        .collect()
 }
 
 fn count(axes: &[Axis]) -> Result<usize, VaryError> {
@@ -272,10 +284,10 @@ fn settings<'a>(axes: &'a [Axis], chosen: &'a [usize]) -> impl Iterator<Item = (
 }
 
 /// The text of a combination; paths that lead nowhere, if there are any.
-fn patched(text: &str, axes: &[Axis], chosen: &[usize]) -> Result<String, Vec<String>> {
+fn patched(text: &str, axes: &[Axis], chosen: &[usize], aliases: Aliases) -> Result<String, Vec<String>> {
     let mut document = text.parse::<DocumentMut>().map_err(|error| vec![format!("cannot edit the plan: {}", error.message())])?;
     let set = |(path, value): (&KeyPath, &KeyValue)| {
-        patch::set(&mut document, path, value).err().map(|miss| format!("cannot vary `{path}`: {}", miss.words()))
+        patch::set(&mut document, path, value, aliases).err().map(|miss| format!("cannot vary `{path}`: {}", miss.words()))
     };
     let misses: Vec<String> = settings(axes, chosen).filter_map(set).collect();
     if misses.is_empty() { Ok(document.to_string()) } else { Err(misses) }

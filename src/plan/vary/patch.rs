@@ -32,12 +32,20 @@ impl Miss {
     }
 }
 
-/// Sets a key wherever the path leads.
-pub(super) fn set(document: &mut DocumentMut, path: &KeyPath, value: &KeyValue) -> Result<(), Miss> {
-    set_in(&grammar::PLAN, document.as_table_mut(), &path.0, value)
+/// What happens to other spellings of a property that is set, such as `KAFKA_LINGER_MS` for `linger.ms`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Aliases {
+    Remove,
+    /// As in the first release. Its stored comparisons identify each variant by the hash of that text.
+    Keep,
 }
 
-fn set_in(rules: &'static Table, table: &mut dyn TableLike, path: &[Segment], value: &KeyValue) -> Result<(), Miss> {
+/// Sets a key wherever the path leads.
+pub(super) fn set(document: &mut DocumentMut, path: &KeyPath, value: &KeyValue, aliases: Aliases) -> Result<(), Miss> {
+    set_in(&grammar::PLAN, document.as_table_mut(), &path.0, value, aliases)
+}
+
+fn set_in(rules: &'static Table, table: &mut dyn TableLike, path: &[Segment], value: &KeyValue, aliases: Aliases) -> Result<(), Miss> {
     let Some((first, rest)) = path.split_first() else {
         return Err(Miss::NoKey(format!("the path ends at {}; append one of its keys: {}", rules.name, names(&rules.names()))));
     };
@@ -51,7 +59,7 @@ fn set_in(rules: &'static Table, table: &mut dyn TableLike, path: &[Segment], va
         Kind::Config { .. } if !rest.is_empty() => {
             // Properties have dots in their names, with quotes around them or without.
             let property = rest.iter().map(Segment::text).collect::<Vec<_>>().join(".");
-            let scope = scope_of(rules, table);
+            let scope = scope_of(rules, table).filter(|_| aliases == Aliases::Remove);
             let properties = below(table, key.name)?;
             if let Some(scope) = scope {
                 let name = scope.canonical(&property, "").0;
@@ -60,8 +68,8 @@ fn set_in(rules: &'static Table, table: &mut dyn TableLike, path: &[Segment], va
             put(properties, &property, value.property(&property));
             Ok(())
         }
-        Kind::Table(inner) if !rest.is_empty() || !value.is_table() => set_in(inner, below(table, key.name)?, rest, value),
-        Kind::Tables(inner) => set_in_list(inner, key.name, table.get_mut(key.name), rest, value),
+        Kind::Table(inner) if !rest.is_empty() || !value.is_table() => set_in(inner, below(table, key.name)?, rest, value, aliases),
+        Kind::Tables(inner) => set_in_list(inner, key.name, table.get_mut(key.name), rest, value, aliases),
         _ if rest.is_empty() => {
             put(table, key.name, if matches!(key.kind, Kind::Text { .. }) { value.string() } else { value.plain() });
             Ok(())
@@ -126,7 +134,14 @@ fn put(table: &mut dyn TableLike, key: &str, mut value: Value) {
     }
 }
 
-fn set_in_list(rules: &'static Table, key: &str, list: Option<&mut Item>, path: &[Segment], value: &KeyValue) -> Result<(), Miss> {
+fn set_in_list(
+    rules: &'static Table,
+    key: &str,
+    list: Option<&mut Item>,
+    path: &[Segment],
+    value: &KeyValue,
+    aliases: Aliases,
+) -> Result<(), Miss> {
     let mut entries = list.map(entries).unwrap_or_default();
     let known: Vec<String> = entries.iter().enumerate().map(|(index, entry)| name_of(*entry, index)).collect();
     let known: Vec<&str> = known.iter().map(String::as_str).collect();
@@ -145,7 +160,7 @@ fn set_in_list(rules: &'static Table, key: &str, list: Option<&mut Item>, path: 
         }
     };
     for index in chosen {
-        set_in(rules, &mut *entries[index], rest, value)?;
+        set_in(rules, &mut *entries[index], rest, value, aliases)?;
     }
     Ok(())
 }
@@ -219,7 +234,7 @@ repeat = { times = 2, steps = [{ at = "0s", start = { broker = 2 } }] }
 
     fn set_to(path: &str, value: &str) -> Result<String, Miss> {
         let mut document: DocumentMut = PLAN.parse().unwrap();
-        set(&mut document, &path::read(path).unwrap(), &value::list(value).unwrap()[0])?;
+        set(&mut document, &path::read(path).unwrap(), &value::list(value).unwrap()[0], Aliases::Remove)?;
         Ok(document.to_string())
     }
 

@@ -173,11 +173,22 @@ impl Manifest {
             }
             return Err(CompareError::Flawed { path: folder.join(MANIFEST), what: "the text of its plan was changed".to_owned() });
         }
+        let cells = self.as_begun(&base, &self.changes, cells);
         let design = Design { plan: &base, changes: &self.changes, repeats: self.repeats, seed: Some(self.seed) };
         match Self::new(design, &cells).differs(self) {
             Some(_) => Err(CompareError::MadeOtherwise { folder: folder.to_owned(), chaos: self.chaos.clone() }),
             None => Ok(cells),
         }
+    }
+
+    /// The cells to resume with: those of the first release if this comparison has their texts, otherwise `cells`.
+    pub(crate) fn as_begun(&self, plan: &Plan, changes: &[Change], cells: Vec<Cell>) -> Vec<Cell> {
+        let hashes = || self.cells.iter().map(|cell| &cell.plan_sha256);
+        let are_stored = |cells: &Vec<Cell>| hashes().eq(cells.iter().map(|cell| &cell.checked.plan.source.sha256));
+        if are_stored(&cells) {
+            return cells;
+        }
+        vary::released_cells(&plan.source.path, &plan.source.text, changes).ok().filter(are_stored).unwrap_or(cells)
     }
 
     /// What is another in a comparison that was begun, in words; `None`: it is the same one, and can be resumed.

@@ -49,6 +49,29 @@ fn a_stored_comparison_that_varied_a_secret_still_resumes() {
 }
 
 #[test]
+fn a_released_comparison_that_varied_another_spelling_of_a_property_still_resumes() {
+    let text = |more: &str| plan_text(&format!("[cluster.config]\nKAFKA_NUM_IO_THREADS = 3\n{more}"));
+    let changes = [Change::Vary("cluster.config.num.io.threads=4,5".to_owned())];
+    let (plan, current) = cells(&text(""), &changes);
+    assert!(current.iter().all(|cell| !cell.checked.plan.source.text.contains("KAFKA_")));
+    let mut stored = Manifest::new(Design { plan: &plan, changes: &changes, repeats: 1, seed: None }, &current);
+    assert_eq!(stored.cells_of(Path::new("stored")).unwrap()[0].checked.plan.source.text, current[0].checked.plan.source.text);
+
+    // The release appended the property and kept the variable.
+    let released = [4, 5].map(|threads| text(&format!("\"num.io.threads\" = {threads}\n")));
+    for (cell, text) in stored.cells.iter_mut().zip(&released) {
+        cell.plan_sha256 = plan::parse("p.toml", text).unwrap().plan.source.sha256;
+    }
+    for resumed in [stored.cells_of(Path::new("stored")).unwrap(), stored.as_begun(&plan, &changes, current)] {
+        let plans: Vec<&Plan> = resumed.iter().map(|cell| &cell.checked.plan).collect();
+        assert_eq!([&plans[0].source.text, &plans[1].source.text], [&released[0], &released[1]]);
+        assert_eq!([&plans[0].cluster.config["num.io.threads"], &plans[1].cluster.config["num.io.threads"]], ["4", "5"]);
+    }
+    stored.cells[1].plan_sha256 = "0".repeat(64);
+    assert!(matches!(stored.cells_of(Path::new("stored")), Err(CompareError::MadeOtherwise { .. })));
+}
+
+#[test]
 fn a_damaged_manifest_is_told_as_such() {
     let folder = tempfile::tempdir().unwrap();
     let whole = manifest(&["topic.a.partitions=1,2"], 2, "");
