@@ -26,10 +26,15 @@ pub(super) const SET_FOR_CLIENTS: [(&[&str], &str); 7] = [
     (&["debug", "log_level", "statistics.interval.ms", "delivery.report.only.error"], "chaos sets it to measure the client"),
 ];
 
+/// Whether a name is written as an environment variable, such as `KAFKA_NUM_IO_THREADS`.
+pub(super) fn is_variable(name: &str) -> bool {
+    !name.contains(|c: char| c == '.' || c.is_lowercase())
+}
+
 /// The name in lower case with dots. An environment variable is translated as Kafka's container images do.
 pub(super) fn dotted(name: &str) -> String {
     let name = name.trim();
-    if name.contains(|c: char| c == '.' || c.is_lowercase()) {
+    if !is_variable(name) {
         return name.to_lowercase();
     }
     let name = name.strip_prefix("KAFKA_CFG_").or_else(|| name.strip_prefix("KAFKA_")).unwrap_or(name);

@@ -47,6 +47,16 @@ fn a_plan_is_accepted_as_typed() {
 }
 
 #[test]
+fn an_invalid_value_under_a_variable_name_is_ignored_as_in_the_release() {
+    let text = |config: &str| format!("name = 'p'\nproducers = []\ncluster.config = {{ {config}, KAFKA_NUM_PARTITIONS = 2 }}");
+    let Checked { plan, warnings } = checked(&text("KAFKA_NUM_IO_THREADS = 'many'"));
+    assert_eq!(joined(&plan.cluster.config), "num.partitions=2");
+    let warning = "`KAFKA_NUM_IO_THREADS` is ignored: `num.io.threads` must be a 32-bit integer of at least 1";
+    assert!(warnings.iter().any(|problem| problem.severity == Severity::Warning && problem.message == warning), "{warnings}");
+    assert!(plan::parse("plan.toml", &text("'num.io.threads' = 'many'")).is_err());
+}
+
+#[test]
 fn broker_and_topic_properties_are_checked() {
     let text = include_str!("../data/properties/broker-properties.toml");
     insta::assert_snapshot!(messages(text).join("\n"), @r"

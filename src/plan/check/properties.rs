@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use crate::plan::model::SecuritySpec;
 use crate::plan::problem::{Origin, Problem, Severity};
-use crate::plan::properties::{Scope, is_security};
+use crate::plan::properties::{Scope, is_security, is_variable};
 use crate::plan::raw::{Fields, Property};
 use crate::plan::{producer_config, secret, server_config};
 
@@ -67,7 +67,11 @@ pub(super) struct Context<'a> {
 pub(super) fn merged(fields: &Fields<'_>, scope: Scope, context: Context<'_>) -> Vec<Property> {
     let mut by_name: BTreeMap<String, (Property, Source)> = BTreeMap::new();
     let of_file = context.files.of(fields, scope).into_iter().map(|(property, has_value)| (property, Source::File { has_value }));
-    for (property, source) in of_file.chain(inline(fields, "config", scope).into_iter().map(|property| (property, Source::Plan))) {
+    let of_plan = with_spellings(fields, "config", scope).into_iter().filter(|(property, written)| {
+        let problem = invalid_variable(property, written, scope, context.kafka);
+        problem.map(|problem| fields.problems.push(problem)).is_none()
+    });
+    for (property, source) in of_file.chain(of_plan.map(|(property, _)| (property, Source::Plan))) {
         by_name.insert(property.key.clone(), (property, source));
     }
     // The `commit` key is the plan's way to set this property, so it overrides the file too.
@@ -92,6 +96,11 @@ enum Source {
 
 /// A table of properties in the plan, under their Java names.
 pub(crate) fn inline(fields: &Fields<'_>, key: &str, scope: Scope) -> Vec<Property> {
+    with_spellings(fields, key, scope).into_iter().map(|(property, _)| property).collect()
+}
+
+/// The same, each with its name as written.
+fn with_spellings(fields: &Fields<'_>, key: &str, scope: Scope) -> Vec<(Property, String)> {
     let mut properties: Vec<(Property, String)> = Vec::new();
     for written in fields.config(key) {
         let (key, value) = scope.canonical(&written.key, &written.value);
@@ -109,7 +118,17 @@ pub(crate) fn inline(fields: &Fields<'_>, key: &str, scope: Scope) -> Vec<Proper
             fields.problems.push(Problem::warning(new.0.key_span, message).hint("remove one of them"));
         }
     }
-    properties.into_iter().map(|(property, _)| property).collect()
+    properties
+}
+
+/// A warning if a broker property that is written as an environment variable has a value that Kafka rejects. Such names had no effect in
+/// the first release, so its plans must still run, without the property.
+fn invalid_variable(property: &Property, written: &str, scope: Scope, kafka: &str) -> Option<Problem> {
+    if scope != Scope::Broker || kafka.is_empty() || !is_variable(written) {
+        return None;
+    }
+    let (_, message, hint) = server_config::invalid(scope, &property.key, &property.value, kafka)?;
+    Some(Problem::warning(property.value_span.clone(), format!("`{written}` is ignored: {message}")).hint(hint))
 }
 
 /// The value that `[cluster.security]` gives this client property.
