@@ -10,8 +10,8 @@ use sha2::{Digest, Sha256};
 
 use super::{ClusterError, Node, RunId};
 use crate::ids::{BrokerId, HostPort};
-use crate::kafka::net::security::property_line;
-use crate::plan::model::{ClusterSpec, NetworkMode, RACKS, RESERVED_PROPERTIES, SecuritySpec};
+use crate::kafka::properties::property_line;
+use crate::plan::model::{ClusterSpec, NetworkMode, RACKS, RESERVED_PROPERTIES, SecuritySpec, is_script_setting};
 
 /// Port of the listener between brokers, inside the cluster's own network.
 pub(crate) const INTERNAL_PORT: u16 = 9092;
@@ -146,12 +146,6 @@ pub(crate) fn environment(
 pub(crate) fn file(spec: &ClusterSpec) -> String {
     let properties = spec.config.iter().filter(|(name, _)| *name != RACKS && !is_script_setting(name));
     properties.map(|(name, value)| property_line(&name.to_lowercase(), value)).collect()
-}
-
-/// Whether the image's start scripts read this setting from the environment, as `opts` from `KAFKA_OPTS`.
-fn is_script_setting(name: &str) -> bool {
-    let name = name.to_lowercase();
-    name == "opts" || name.ends_with(".opts") || ["log4j.", "tools.log4j.", "jmx."].iter().any(|prefix| name.starts_with(prefix))
 }
 
 /// Name and content of the logging configuration. The image's own keeps controller, authorizer and request logs inside the container.

@@ -1,4 +1,4 @@
-//! Parses Java properties files, such as `client.properties`. Pure, and independent of the rest of `kafka`.
+//! Parses and writes Java properties files, such as `client.properties`. Pure, and independent of the rest of `kafka`.
 
 /// One property. It has no `Debug`, because the value may be a password.
 pub(crate) struct Entry {
@@ -85,9 +85,32 @@ fn unescaped(text: &str) -> String {
     String::from_utf16_lossy(&units)
 }
 
+/// One line of a properties file, in ASCII. The `java-properties` crate is not used: it writes malformed `\u` escapes, and cannot read
+/// surrogate pairs.
+pub(crate) fn property_line(name: &str, value: &str) -> String {
+    let escaped = |text: &str, reserved: &[u8]| -> String {
+        let escape = |(index, unit): (usize, u16)| match u8::try_from(unit) {
+            Ok(b'\\') => "\\\\".to_owned(),
+            Ok(b'\n') => "\\n".to_owned(),
+            Ok(byte @ b' '..=b'~') if !reserved.contains(&byte) && (index, byte) != (0, b' ') => char::from(byte).to_string(),
+            _ => format!("\\u{unit:04x}"),
+        };
+        text.encode_utf16().enumerate().map(escape).collect()
+    };
+    format!("{}={}\n", escaped(name, b" =:#!"), escaped(value, b""))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn written_properties_are_read_back() {
+        for text in ["", " a = b: c ", "#!", "\\u\\", "\r\n\t\u{1}", "äЖ€😀"] {
+            let line = property_line(text, text);
+            assert!(line.is_ascii() && matches!(&parse(&line)[..], [entry] if entry.name == text && entry.value == text), "{line}");
+        }
+    }
 
     #[test]
     fn properties_are_read_as_java_reads_them() {

@@ -1,6 +1,7 @@
 //! A node's properties that hold secrets, as a file of Java's properties. Pure.
 
-use crate::kafka::net::security::{ClientCertificate, Credentials, Mechanism, Secret, property_line};
+use crate::kafka::net::security::{ClientCertificate, Credentials, Mechanism, Secret};
+use crate::kafka::properties::property_line;
 use crate::plan::model::{NODE_USER, SecuritySpec};
 
 /// What Kafka's modules for logins are called.

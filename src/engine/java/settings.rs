@@ -3,7 +3,8 @@
 use crate::cluster::AccessParts;
 use crate::engine::schedule;
 use crate::ids::HostPort;
-use crate::kafka::net::security::{Secret, property_line};
+use crate::kafka::net::security::Secret;
+use crate::kafka::properties::property_line;
 use crate::member::protocol::java_transaction;
 use crate::plan::model::{Arrivals, Load, ProducerGroup, TransactionSpec};
 

@@ -4,6 +4,7 @@
 
 use std::sync::LazyLock;
 
+use super::model::is_script_setting;
 use super::problem::{Severity, nearest};
 use super::properties::Scope;
 
@@ -12,19 +13,6 @@ pub(super) const RELEASES: [&str; 3] = ["3.9.2", "4.0.2", "4.3.0"];
 
 /// Read by the standard authorizer, so the broker does not define them.
 pub(super) const OF_AUTHORIZER: [&str; 2] = ["super.users", "allow.everyone.if.no.acl.found"];
-
-/// Read by the container's start script, such as `KAFKA_OPTS`.
-const OF_IMAGE: [&str; 9] = [
-    "opts",
-    "gc.log.opts",
-    "jmx.hostname",
-    "jmx.opts",
-    "jmx.port",
-    "log4j.loggers",
-    "log4j.opts",
-    "log4j.root.loglevel",
-    "tools.log4j.loglevel",
-];
 
 #[derive(Debug)]
 struct Row {
@@ -95,7 +83,7 @@ fn rows(scope: Scope, name: &str) -> impl Iterator<Item = &'static Row> {
 
 /// Whether something other than the broker's own configuration reads this name, so that no definition of it exists.
 pub(crate) fn is_external(name: &str) -> bool {
-    OF_IMAGE.contains(&name) || OF_AUTHORIZER.contains(&name) || name.starts_with("listener.name.") || name.starts_with("config.providers")
+    is_script_setting(name) || OF_AUTHORIZER.contains(&name) || name.starts_with("listener.name.") || name.starts_with("config.providers")
 }
 
 /// Whether some release has this broker property and does not treat it as a password.

@@ -31,7 +31,6 @@ use tokio_rustls::rustls::pki_types::ServerName;
 pub use error::{HandshakeError, SecurityError};
 pub use identity::Identity;
 pub use java::PropertiesError;
-pub(crate) use java::property_line;
 pub use sasl::{Credentials, Mechanism};
 pub use scram::{ScramError, ScramVerifier};
 pub use secret::Secret;

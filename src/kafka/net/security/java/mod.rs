@@ -119,31 +119,3 @@ impl Properties {
         }
     }
 }
-
-/// One line of a properties file, in ASCII. The `java-properties` crate is not used: it writes malformed `\u` escapes, and cannot read
-/// surrogate pairs.
-pub(crate) fn property_line(name: &str, value: &str) -> String {
-    let escaped = |text: &str, reserved: &[u8]| -> String {
-        let escape = |(index, unit): (usize, u16)| match u8::try_from(unit) {
-            Ok(b'\\') => "\\\\".to_owned(),
-            Ok(b'\n') => "\\n".to_owned(),
-            Ok(byte @ b' '..=b'~') if !reserved.contains(&byte) && (index, byte) != (0, b' ') => char::from(byte).to_string(),
-            _ => format!("\\u{unit:04x}"),
-        };
-        text.encode_utf16().enumerate().map(escape).collect()
-    };
-    format!("{}={}\n", escaped(name, b" =:#!"), escaped(value, b""))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn written_properties_are_read_back() {
-        for text in ["", " a = b: c ", "#!", "\\u\\", "\r\n\t\u{1}", "äЖ€😀"] {
-            let line = property_line(text, text);
-            assert!(line.is_ascii() && matches!(&parse(&line)[..], [entry] if entry.name == text && entry.value == text), "{line}");
-        }
-    }
-}
