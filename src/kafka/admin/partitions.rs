@@ -106,7 +106,9 @@ impl Admin {
             let (index, broker) = self.bootstrap_at(turn).ok_or(AdminError::NoBootstrap)?;
             let failure = match self.ask_fresh(broker, &change.request(topic, &pending, timeout_ms)).await {
                 Ok(response) => {
+                    // Turns count from the preferred broker.
                     self.prefer(index);
+                    turn = 0;
                     match C::results(response) {
                         Ok(results) => settled.take::<C>(topic, results, &mut pending),
                         Err((code, message)) => {

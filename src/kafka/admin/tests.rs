@@ -156,6 +156,18 @@ async fn only_what_is_still_passing_is_asked_again() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_change_reaches_the_only_broker_that_is_the_controller() {
+    let states = [shared(3), shared(3), shared(3)];
+    states[..2].iter().for_each(|state| state.lock().unwrap().refusals.extend([41; 200]));
+    let (one, two) = (FakeBroker::start(1, 0, &states[0]).await, FakeBroker::start(2, 0, &states[1]).await);
+    let controller = FakeBroker::start(3, 0, &states[2]).await;
+    admin(&[&one, &two, &controller]).create_topics(&[topic("orders", 1)]).await.unwrap();
+    assert!(states[2].lock().unwrap().topics.contains_key("orders"));
+    admin(&[&one, &two, &controller]).reassign(&"orders".into(), &[(PartitionIndex(0), vec![BrokerId(3)])]).await.unwrap();
+    assert_eq!(asked(&states[2].lock().unwrap(), ApiKey::AlterPartitionReassignments).len(), 1);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_topic_that_an_answer_leaves_out_is_asked_for_again() {
     let state = shared(1);
     let broker = FakeBroker::start(1, 0, &state).await;

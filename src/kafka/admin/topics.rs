@@ -127,7 +127,9 @@ impl Admin {
             let (index, broker) = self.bootstrap_at(turn).ok_or(AdminError::NoBootstrap)?;
             let failure = match self.ask_fresh(broker, &C::request(&pending, timeout_ms)).await {
                 Ok(response) => {
+                    // Turns count from the preferred broker.
                     self.prefer(index);
+                    turn = 0;
                     let results = C::results(response);
                     ids.extend(results.iter().filter(|result| !result.id.is_nil()).map(|result| TopicId(result.id)));
                     let passing = settle(results, &mut pending, sent_before, &mut refused);
