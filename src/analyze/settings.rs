@@ -17,7 +17,8 @@ pub(crate) const fn property(name: &'static str, default: i64) -> Property {
     Property { name, default }
 }
 
-pub(crate) const SESSION_TIMEOUT: Property = property("broker.session.timeout.ms", 9_000);
+const SESSION_TIMEOUT: Property = property("broker.session.timeout.ms", 9_000);
+const ZOOKEEPER_SESSION_TIMEOUT: Property = property("zookeeper.session.timeout.ms", 18_000);
 pub(crate) const HEARTBEAT_INTERVAL: Property = property("broker.heartbeat.interval.ms", 2_000);
 pub(crate) const QUORUM_FETCH_TIMEOUT: Property = property("controller.quorum.fetch.timeout.ms", 2_000);
 pub(crate) const REPLICA_LAG: Property = property("replica.lag.time.max.ms", 30_000);
@@ -43,6 +44,20 @@ impl Settings {
         let plan = crate::plan::parse(&run.plan_path, &run.plan_text).ok().map(|checked| Box::new(checked.plan));
         let Scenario { groups: consumer_groups, transactions, .. } = plan.as_deref().map(Scenario::of).unwrap_or_default();
         Self { plan, written: run.plan_text.parse().unwrap_or_default(), consumer_groups, transactions }
+    }
+
+    pub(crate) fn uses_zookeeper(&self) -> bool {
+        self.plan.as_ref().is_some_and(|plan| plan.cluster.uses_zookeeper())
+    }
+
+    /// The timeout after which the cluster gives up on a silent broker.
+    pub(crate) fn session_timeout(&self) -> Property {
+        if self.uses_zookeeper() { ZOOKEEPER_SESSION_TIMEOUT } else { SESSION_TIMEOUT }
+    }
+
+    /// Whether the plan has `brokers` and `controllers`. In ZooKeeper mode, `nodes` gives a dedicated layout too.
+    pub(crate) fn counts_roles(&self) -> bool {
+        self.written.get("cluster").is_some_and(|cluster| cluster.get("brokers").is_some())
     }
 
     pub(crate) fn consumer_group(&self, name: &str) -> Option<&GroupSpec> {

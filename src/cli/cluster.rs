@@ -156,7 +156,8 @@ fn show_started(cluster: &DockerCluster, out: &mut dyn Write) -> anyhow::Result<
     let controllers = cluster.nodes().iter().filter_map(|node| node.controller_listener);
     writeln!(out, "cluster      {} ({})", cluster.run_id(), cluster.image())?;
     writeln!(out, "bootstrap    {bootstrap}")?;
-    writeln!(out, "controllers  {}", joined(controllers.map(|address| address.to_string()).collect()))?;
+    let label = if cluster.zookeeper().is_empty() { "controllers" } else { "zookeeper" };
+    writeln!(out, "{label:<12} {}", joined(controllers.map(|address| address.to_string()).collect()))?;
     if cluster.relay().is_some() {
         writeln!(out, "the brokers advertise a proxy that is only available while `chaos run --reuse` is using the cluster")?;
     }

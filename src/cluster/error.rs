@@ -224,6 +224,9 @@ pub enum ClusterError {
     /// The plan needs something that its runtime or cluster cannot do. The plan's fault: exit code 2.
     #[error("the plan needs to {0}, which this cluster does not support; change the plan or use another cluster")]
     Unsupported(String),
+    /// ZooKeeper mode was asked of a version without it, for example through `--kafka`. The caller's fault: exit code 2.
+    #[error("Kafka {0} has no ZooKeeper mode; use Kafka 3.9, or remove `metadata` from [cluster]")]
+    NoZooKeeperMode(String),
 }
 
 /// What is at the root of an error: HTTP clients say no more than "client error" at the top.
@@ -248,6 +251,7 @@ impl ClusterError {
                 | Self::NotAsStarted(_)
                 | Self::SecuredCannotStay
                 | Self::Unsupported(_)
+                | Self::NoZooKeeperMode(_)
         )
     }
 }

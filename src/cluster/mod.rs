@@ -40,6 +40,7 @@ pub(crate) mod runtime;
 mod security;
 pub(crate) mod sources;
 mod subnet;
+mod zookeeper;
 
 pub use docker::{DockerCluster, RequestCounts, SavedLog, SavedLogs, UpOptions};
 pub use error::ClusterError;
@@ -168,6 +169,10 @@ pub trait Cluster: Debug + Send + Sync {
     /// How clients of this machine get in.
     fn access(&self) -> Access {
         Access::default()
+    }
+    /// The client ports of its ZooKeeper servers, which are the `controller_listener`s of their nodes. Empty in KRaft mode.
+    fn zookeeper(&self) -> Vec<HostPort> {
+        Vec::new()
     }
     /// What a node has used so far.
     fn usage(&self, node: BrokerId) -> BoxFuture<'_, Result<NodeUsage, ClusterError>>;

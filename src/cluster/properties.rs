@@ -11,7 +11,7 @@ use sha2::{Digest, Sha256};
 use super::{ClusterError, Node, RunId};
 use crate::ids::{BrokerId, HostPort};
 use crate::kafka::properties::property_line;
-use crate::plan::model::{ClusterSpec, NetworkMode, RACKS, RESERVED_PROPERTIES, SecuritySpec, is_script_setting};
+use crate::plan::model::{ClusterSpec, METADATA, NetworkMode, RACKS, RESERVED_PROPERTIES, SecuritySpec, is_script_setting};
 
 /// Port of the listener between brokers, inside the cluster's own network.
 pub(crate) const INTERNAL_PORT: u16 = 9092;
@@ -103,10 +103,27 @@ pub(crate) fn wire(spec: &ClusterSpec, ports: &[u16]) -> Vec<Wiring> {
         .collect()
 }
 
-/// The environment of one node's container.
+/// The generated properties of a node that the plan does not override.
 ///
 /// # Errors
 /// [`ClusterError::ReservedProperty`] if the plan sets a property that the wiring depends on.
+pub(super) fn generated(spec: &ClusterSpec, run: &RunId, all: &[Wiring], node: &Wiring) -> Result<BTreeMap<String, String>, ClusterError> {
+    let mut properties = own_properties(spec, run, all, node);
+    for name in spec.config.keys() {
+        if RESERVED_PROPERTIES.contains(&name.as_str()) {
+            return Err(ClusterError::ReservedProperty { name: name.clone() });
+        }
+        // The environment would override the file.
+        properties.remove(&name.to_lowercase());
+    }
+    if let Some(racks) = spec.config.get(RACKS) {
+        let mut brokers = all.iter().filter(|other| other.client.is_some()).zip(racks.split(',').cycle());
+        properties.extend(brokers.find(|(broker, _)| broker.id == node.id).map(|(_, rack)| ("broker.rack".into(), rack.into())));
+    }
+    Ok(properties)
+}
+
+/// The environment of one node's container in KRaft mode. It fails as [`generated`] does.
 pub(crate) fn environment(
     spec: &ClusterSpec,
     run: &RunId,
@@ -114,37 +131,30 @@ pub(crate) fn environment(
     node: &Wiring,
     request_log: bool,
 ) -> Result<BTreeMap<String, String>, ClusterError> {
-    let mut properties = own_properties(spec, run, all, node);
-    for (name, value) in &spec.config {
-        if RESERVED_PROPERTIES.contains(&name.as_str()) {
-            return Err(ClusterError::ReservedProperty { name: name.clone() });
-        }
-        // The environment would override the file.
-        properties.remove(&name.to_lowercase());
-        if is_script_setting(name) {
-            properties.insert(name.clone(), value.clone());
-        }
-    }
-    if let Some(racks) = spec.config.get(RACKS) {
-        let mut brokers = all.iter().filter(|other| other.client.is_some()).zip(racks.split(',').cycle());
-        properties.extend(brokers.find(|(broker, _)| broker.id == node.id).map(|(_, rack)| ("broker.rack".into(), rack.into())));
-    }
-    let mut environment: BTreeMap<String, String> = properties.into_iter().map(|(name, value)| (variable_of(&name), value)).collect();
+    let mut environment = script_environment(spec, request_log);
+    environment.extend(generated(spec, run, all, node)?.into_iter().map(|(name, value)| (variable_of(&name), value)));
+    environment.insert("CLUSTER_ID".into(), cluster_id(run));
+    Ok(environment)
+}
+
+/// The variables that configure the JVM and logging.
+pub(super) fn script_environment(spec: &ClusterSpec, request_log: bool) -> BTreeMap<String, String> {
+    let settings = spec.config.iter().filter(|(name, _)| is_script_setting(name));
+    let mut environment: BTreeMap<String, String> = settings.map(|(name, value)| (variable_of(name), value.clone())).collect();
     let heap_mib = spec.heap_bytes >> 20;
     // The serial collector: with several nodes on few cores, parallel collectors fight over them and take memory of their own.
     let jvm = "-server -XX:+UseSerialGC -Djava.awt.headless=true";
     environment.insert("KAFKA_HEAP_OPTS".into(), format!("-Xms{heap_mib}m -Xmx{heap_mib}m"));
     environment.insert("KAFKA_JVM_PERFORMANCE_OPTS".into(), jvm.into());
-    environment.insert("CLUSTER_ID".into(), cluster_id(run));
     if request_log {
         environment.insert("KAFKA_LOG4J_LOGGERS".into(), "kafka.request.logger=DEBUG".into());
     }
-    Ok(environment)
+    environment
 }
 
 /// The plan's properties, as lines of `server.properties`.
 pub(crate) fn file(spec: &ClusterSpec) -> String {
-    let properties = spec.config.iter().filter(|(name, _)| *name != RACKS && !is_script_setting(name));
+    let properties = spec.config.iter().filter(|(name, _)| ![RACKS, METADATA].contains(&name.as_str()) && !is_script_setting(name));
     properties.map(|(name, value)| property_line(&name.to_lowercase(), value)).collect()
 }
 
@@ -228,7 +238,7 @@ fn listeners(network: NetworkMode, run: &RunId, node: &Wiring, side: Side) -> St
 }
 
 /// Where the other nodes reach a controller.
-fn controller_address(network: NetworkMode, run: &RunId, node: &Wiring) -> Option<String> {
+pub(super) fn controller_address(network: NetworkMode, run: &RunId, node: &Wiring) -> Option<String> {
     let port = node.controller?;
     Some(match network {
         NetworkMode::Host => format!("127.0.0.1:{port}"),

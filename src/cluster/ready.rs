@@ -14,6 +14,7 @@ use crate::clock::Clock;
 use crate::ids::{BrokerId, HostPort};
 use crate::kafka::admin::{Admin, ClusterView, QuorumView};
 use crate::kafka::net::security::Credentials;
+use crate::kafka::zookeeper::{self, Status};
 
 /// Pause between two rounds of questions.
 const ROUND: Duration = Duration::from_millis(200);
@@ -72,7 +73,10 @@ pub(crate) async fn wait(cluster: &DockerCluster, clock: &Clock, within: Duratio
         }
         let round = ask(&admin, &members).await;
         target = target.or_else(|| end_offset(&members, round.quorum.as_ref()));
-        let Some(missing) = missing(&members, target, &round) else { return Ok(()) };
+        let servers = join_all(cluster.zookeeper().iter().map(zookeeper::status)).await;
+        let missing =
+            if servers.is_empty() { missing(&members, target, &round) } else { missing_with_zookeeper(&members, &servers, &round) };
+        let Some(missing) = missing else { return Ok(()) };
         if clock.now() >= give_up_at {
             return Err(ClusterError::NotReady { within, missing, log: all_telling_lines(cluster).await });
         }
@@ -102,9 +106,8 @@ fn end_offset(nodes: &[&Node], quorum: Option<&QuorumView>) -> Option<i64> {
 
 /// The first thing that is still missing, in words; `None`: the cluster is ready.
 fn missing(nodes: &[&Node], target: Option<i64>, round: &Round) -> Option<String> {
-    let silent: Vec<BrokerId> = round.views.iter().filter(|(_, view)| view.is_none()).map(|(id, _)| *id).collect();
-    if !silent.is_empty() {
-        return Some(format!("no response from broker {}", join(&silent)));
+    if let Some(silent) = silent(round) {
+        return Some(silent);
     }
     let Some(quorum) = &round.quorum else { return Some("no active controller".into()) };
     let Some(target) = target else {
@@ -117,6 +120,26 @@ fn missing(nodes: &[&Node], target: Option<i64>, round: &Round) -> Option<String
         return Some(format!("node {} has not reached offset {target} of the metadata log", join(&behind)));
     }
     round.views.iter().find_map(|(broker, view)| view.as_ref().and_then(|view| missing_in(nodes, *broker, view)))
+}
+
+/// The same in ZooKeeper mode, which has no metadata log: all servers serve, and all brokers name the same controller.
+fn missing_with_zookeeper(nodes: &[&Node], servers: &[Result<Status, String>], round: &Round) -> Option<String> {
+    let ids = nodes.iter().filter(|node| !node.is_broker).map(|node| node.id);
+    let down: Vec<BrokerId> = ids.zip(servers).filter(|(_, status)| **status != Ok(Status::Serving)).map(|(id, _)| id).collect();
+    if !down.is_empty() {
+        return Some(format!("ZooKeeper server {} is not serving", join(&down)));
+    }
+    let views = || round.views.iter().filter_map(|(broker, view)| Some((*broker, view.as_ref()?)));
+    let controller = views().find_map(|(_, view)| view.controller);
+    let has_controller = views().all(|(_, view)| view.controller.is_some() && view.controller == controller);
+    (silent(round))
+        .or_else(|| (!has_controller).then(|| "no active controller".to_owned()))
+        .or_else(|| views().find_map(|(broker, view)| missing_in(nodes, broker, view)))
+}
+
+fn silent(round: &Round) -> Option<String> {
+    let silent: Vec<BrokerId> = round.views.iter().filter(|(_, view)| view.is_none()).map(|(id, _)| *id).collect();
+    (!silent.is_empty()).then(|| format!("no response from broker {}", join(&silent)))
 }
 
 /// What is missing in one broker's own view.
@@ -195,6 +218,21 @@ mod tests {
         for (name, target, quorum, first, second, expected) in cases {
             let round = Round { quorum, views: vec![(BrokerId(1), first), (BrokerId(2), second)] };
             assert_eq!(missing(&nodes().iter().collect::<Vec<_>>(), target, &round).as_deref(), expected, "{name}");
+        }
+    }
+
+    #[test]
+    fn in_zookeeper_mode_the_brokers_must_agree_on_a_controller() {
+        let cases = [
+            (Ok(Status::NotServing), [Some(1), Some(1)], Some("ZooKeeper server 3 is not serving")),
+            (Ok(Status::Serving), [None, None], Some("no active controller")),
+            (Ok(Status::Serving), [Some(1), Some(2)], Some("no active controller")),
+            (Ok(Status::Serving), [Some(2), Some(2)], None),
+        ];
+        for (server, controllers, expected) in cases {
+            let views = controllers.map(|controller| Some(ClusterView { controller: controller.map(BrokerId), ..view(&[1, 2], &[1, 2]) }));
+            let round = Round { quorum: None, views: [BrokerId(1), BrokerId(2)].into_iter().zip(views).collect() };
+            assert_eq!(missing_with_zookeeper(&nodes().iter().collect::<Vec<_>>(), &[server], &round).as_deref(), expected);
         }
     }
 

@@ -50,15 +50,17 @@ impl Watch {
             (false, false) => Duration::ZERO,
         };
         let until = |span| self.clock.instant_of(self.clock.now() + span);
-        let (view, quorum) = tokio::join!(
+        let controllers = up.iter().map(|(_, listener)| Box::pin(self.probe.controller_of(listener)) as _);
+        let controller = first_answer(controllers.collect::<Vec<_>>().into_iter());
+        let (view, controller) = tokio::join!(
             timeout_at(until(bound(needs_view)), self.any_view(&up)),
-            timeout_at(until(bound(*target == Target::Controller)), self.any_quorum(&up)),
+            timeout_at(until(bound(*target == Target::Controller)), controller),
         );
         Sight {
             nodes,
             brokers,
             running: up.iter().map(|(id, _)| *id).collect(),
-            controller: quorum.ok().flatten().map(|quorum| quorum.leader),
+            controller: controller.ok().flatten(),
             view: view.ok().flatten(),
         }
     }

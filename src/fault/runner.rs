@@ -97,8 +97,14 @@ impl StepRunner {
     /// A runner for this cluster; `seed` is the plan's.
     #[must_use]
     pub fn new(cluster: Arc<dyn Cluster>, clock: Clock, seed: u64, guards: Arc<Guards>, sink: Arc<dyn StepSink>) -> Self {
-        let listeners: Vec<HostPort> =
-            cluster.nodes().iter().filter(|node| !node.joins_later).filter_map(|node| node.client_listener.clone()).collect();
+        // In ZooKeeper mode only the controller accepts changes, and an added broker can become the controller.
+        let are_forwarded = cluster.zookeeper().is_empty();
+        let listeners: Vec<HostPort> = cluster
+            .nodes()
+            .iter()
+            .filter(|node| !(node.joins_later && are_forwarded))
+            .filter_map(|node| node.client_listener.clone())
+            .collect();
         let security = cluster.access().clients;
         let admin = Admin::new(listeners.clone(), security.named(ADMIN_CLIENT_ID), clock.clone()).with_patience(CHANGE_PATIENCE);
         let probe = Admin::new(listeners, security.named(PROBE_CLIENT_ID), clock.clone())

@@ -60,6 +60,18 @@ impl fmt::Display for LimitChange {
     }
 }
 
+impl Layout {
+    /// The nodes in words. In ZooKeeper mode, the layout's controllers are ZooKeeper servers.
+    pub(crate) fn describe(self, uses_zookeeper: bool) -> String {
+        match self {
+            Self::Dedicated { brokers, controllers } if uses_zookeeper => {
+                format!("{} and {}", range("broker", 1, brokers), range("ZooKeeper server", brokers + 1, brokers + controllers))
+            }
+            _ => self.to_string(),
+        }
+    }
+}
+
 impl fmt::Display for Layout {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {

@@ -16,6 +16,7 @@ mod security;
 mod step;
 mod topic_change;
 mod window;
+mod zookeeper;
 
 pub(crate) use apps::AppSpec;
 pub use client_links::ClientLinks;
@@ -34,6 +35,7 @@ pub use security::{Login, NODE_USER, PasswordSource, SecuritySpec};
 pub use step::{Action, Ceiling, Condition, Down, LimitChange, Step, Target};
 pub use topic_change::{Election, PropertyChange, Reassignment, Reshape};
 pub use window::Window;
+pub(crate) use zookeeper::{METADATA, ZOOKEEPER, supports_zookeeper};
 
 use std::collections::BTreeMap;
 use std::num::NonZeroU32;

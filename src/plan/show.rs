@@ -58,7 +58,7 @@ fn cluster(plan: &Plan) -> Vec<String> {
         [only] => format!("; broker {only} is added"),
         several => format!("; brokers {} are added", several.join(", ")),
     };
-    let mut lines = vec![format!("Kafka {}: {}{joining}", cluster.kafka, cluster.layout)];
+    let mut lines = vec![format!("Kafka {}: {}{joining}", cluster.kafka, cluster.layout.describe(cluster.uses_zookeeper()))];
     let (memory, heap) = (show_size(cluster.memory_bytes), show_size(cluster.heap_bytes));
     lines.push(format!("{memory} memory and {heap} heap per node, {} network", network(cluster.network)));
     lines.extend(cluster.security.as_ref().map(security));

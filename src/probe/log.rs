@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 
 use super::board::Board;
 use crate::clock::{Clock, Moment};
-use crate::ids::TopicName;
+use crate::ids::{BrokerId, LeaderEpoch, TopicName};
 use crate::kafka::raft::image::{Broker, Change, ConfigKind, ConfigResource, Image, Partition, PartitionKey};
-use crate::kafka::raft::{ImageReason, TailEvent, TailObserver, TailRecord};
+use crate::kafka::raft::{ImageReason, TailEvent, TailObserver};
 use crate::record::fact::Fact;
 use crate::record::layer::{BrokerState, ControllerChange, ControllerImage, ControllerRecord, PartitionState};
 
@@ -17,41 +17,44 @@ impl TailObserver for Board {
                 let image = ControllerImage { offset: *offset, controller: Some(*controller), ..image_of(image, &self.watched) };
                 self.image(at, image, *why);
             }
-            TailEvent::Record(record) => self.record(at, record),
+            TailEvent::Record(record) => {
+                let written_us = us_from(&self.clock, record.timestamp_ms, self.facts.origin());
+                self.record(at, (record.offset, record.controller_epoch), written_us, &record.change);
+            }
             TailEvent::Committed { high_watermark, not_before } => self.committed(at, *high_watermark, *not_before),
             TailEvent::Truncated { to_offset, records } => {
                 self.facts.emit(at, Fact::ControllerTruncated { end_offset: *to_offset, records: *records });
                 self.state().picture.truncated(*to_offset);
             }
-            TailEvent::Followed { controller, epoch, detail } => {
-                self.facts.emit(at, Fact::ControllerFollowed { node: *controller, epoch: *epoch, detail: (*detail).to_owned() });
-                let mut state = self.state();
-                state.controller = *controller;
-                state.cadence.changed(at);
-                state.compare(at);
-            }
+            TailEvent::Followed { controller, epoch, detail } => self.followed(at, *controller, *epoch, detail),
         }
         self.stirred.notify_waiters();
     }
 }
 
 impl Board {
-    fn image(&self, at: Moment, image: ControllerImage, why: ImageReason) {
+    pub(super) fn followed(&self, at: Moment, controller: Option<BrokerId>, epoch: Option<LeaderEpoch>, detail: &str) {
+        self.facts.emit(at, Fact::ControllerFollowed { node: controller, epoch, detail: detail.to_owned() });
+        let mut state = self.state();
+        state.controller = controller;
+        state.cadence.changed(at);
+        state.compare(at);
+    }
+
+    pub(super) fn image(&self, at: Moment, image: ControllerImage, why: ImageReason) {
         let mut state = self.state();
         state.picture.load(&image, why != ImageReason::Truncated);
         state.compare(at);
         self.facts.emit(at, Fact::ControllerImage(Box::new(image)));
     }
 
-    fn record(&self, at: Moment, record: &TailRecord) {
-        let changes = changes_of(&record.change, &self.watched);
+    pub(super) fn record(&self, at: Moment, (offset, controller_epoch): (i64, LeaderEpoch), controller_time_us: i64, change: &Change) {
+        let changes = changes_of(change, &self.watched);
         if changes.is_empty() {
             return;
         }
-        let controller_time_us = us_from(&self.clock, record.timestamp_ms, self.facts.origin());
         let mut state = self.state();
         for change in changes {
-            let (offset, controller_epoch) = (record.offset, record.controller_epoch);
             let told = ControllerRecord { offset, controller_epoch, controller_time_us, change };
             if !matches!(told.change, ControllerChange::NotTakenIn { .. }) {
                 state.picture.apply(&told);
@@ -62,7 +65,7 @@ impl Board {
         state.compare(at);
     }
 
-    fn committed(&self, at: Moment, high_watermark: i64, not_before: Option<Moment>) {
+    pub(super) fn committed(&self, at: Moment, high_watermark: i64, not_before: Option<Moment>) {
         let mut state = self.state();
         if state.picture.committed(high_watermark) {
             let not_before_us = not_before.map(|moment| self.facts.time_us(moment));
@@ -73,12 +76,12 @@ impl Board {
 }
 
 /// A controller's wall-clock time as facts have it.
-fn us_from(clock: &Clock, unix_ms: i64, origin: Moment) -> i64 {
+pub(super) fn us_from(clock: &Clock, unix_ms: i64, origin: Moment) -> i64 {
     let origin_us = i64::try_from(clock.unix_time_of(origin).as_micros()).unwrap_or(i64::MAX);
     unix_ms.saturating_mul(1_000).saturating_sub(origin_us)
 }
 
-fn image_of(image: &Image, watched: &BTreeSet<TopicName>) -> ControllerImage {
+pub(super) fn image_of(image: &Image, watched: &BTreeSet<TopicName>) -> ControllerImage {
     let partitions = watched.iter().filter_map(|name| Some((name, image.topic(name)?))).flat_map(|(name, (topic_id, topic))| {
         topic.partitions.iter().map(move |(index, partition)| {
             let key = PartitionKey { topic: name.clone(), topic_id, partition: *index };
@@ -165,10 +168,10 @@ mod tests {
     use uuid::Uuid;
 
     use super::*;
-    use crate::ids::{BrokerId, LeaderEpoch, PartitionIndex};
-    use crate::kafka::raft::LogEntry;
+    use crate::ids::PartitionIndex;
     use crate::kafka::raft::image::PartitionStep;
     use crate::kafka::raft::record::{MetadataRecord, PartitionRecord};
+    use crate::kafka::raft::{LogEntry, TailRecord};
     use crate::probe::sample::topic_id;
     use crate::record::sink::{self, FactSource};
 

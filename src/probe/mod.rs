@@ -7,6 +7,8 @@
 //!                                                       cadence <- picture <- fetched, shown, serving     (pure)
 //! ```
 //!
+//! In ZooKeeper mode, `zookeeper` replaces the first two.
+//!
 //! [`BrokerProbe`] is apart: it asks one broker what it leads and where those logs end, whenever `run` wants to know. So is [`trace`], which
 //! looks at a live cluster without a run. Every question has a bound, so that a silent node delays nobody. Not here: what the container
 //! engine says of a node (`run`), what an answer means (`analyze`).
@@ -28,6 +30,7 @@ mod shown;
 #[cfg(test)]
 mod tests;
 pub mod trace;
+mod zookeeper;
 
 pub use led::{BrokerProbe, WatchedTopic};
 pub use prober::{ProbeConfig, ProbedNode, Prober, StepNudge};

@@ -14,7 +14,7 @@ use tokio::time::timeout;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
 use super::board::Board;
-use super::{CLIENT_ID, broker, cost, quorum};
+use super::{CLIENT_ID, broker, cost, quorum, zookeeper};
 use crate::clock::Clock;
 use crate::ids::{BrokerId, HostPort, TopicName};
 use crate::kafka::admin::{Identity, Security, Traffic};
@@ -83,14 +83,19 @@ impl Prober {
     /// # Errors
     /// The system gives none.
     pub fn start(config: ProbeConfig, clock: &Clock) -> io::Result<Self> {
+        Self::start_with_zookeeper(config, Vec::new(), clock)
+    }
+
+    /// The same. If there are ZooKeeper servers, the controller's layers are read from them, and controller listeners are ignored.
+    pub(crate) fn start_with_zookeeper(config: ProbeConfig, zookeeper: Vec<HostPort>, clock: &Clock) -> io::Result<Self> {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-        let (prober, work) = Self::split(config, clock);
+        let (prober, work) = Self::split(config, zookeeper, clock);
         thread::Builder::new().name("chaos-probes".to_owned()).spawn(move || runtime.block_on(work))?;
         Ok(prober)
     }
 
     /// The handle, and the future that runs the probes.
-    pub(super) fn split(config: ProbeConfig, clock: &Clock) -> (Self, impl Future<Output = ()> + use<>) {
+    pub(super) fn split(config: ProbeConfig, zookeeper: Vec<HostPort>, clock: &Clock) -> (Self, impl Future<Output = ()> + use<>) {
         let board = Arc::new(Board::new(config.topics, clock.clone(), config.facts));
         let stop = CancellationToken::new();
         let (tx, ended) = oneshot::channel();
@@ -98,6 +103,7 @@ impl Prober {
         let probes = Probes {
             board: Arc::clone(&board),
             nodes: config.nodes,
+            zookeeper,
             to_brokers: config.clients.named(CLIENT_ID),
             to_controllers: config.controllers.named(CLIENT_ID),
             traffic: traffic.clone(),
@@ -134,6 +140,7 @@ impl Prober {
 struct Probes {
     board: Arc<Board>,
     nodes: Vec<ProbedNode>,
+    zookeeper: Vec<HostPort>,
     to_brokers: Identity,
     to_controllers: Identity,
     traffic: Traffic,
@@ -153,7 +160,11 @@ impl Probes {
                 ));
             }
         }
-        let in_reach = |node: &ProbedNode| Some((node.id, node.controller_listener.clone()?));
+        let uses_kraft = self.zookeeper.is_empty();
+        if !uses_kraft {
+            tasks.spawn(zookeeper::watch(Arc::clone(&self.board), self.zookeeper.clone()));
+        }
+        let in_reach = |node: &ProbedNode| Some((node.id, node.controller_listener.clone().filter(|_| uses_kraft)?));
         let controllers: BTreeMap<BrokerId, HostPort> = self.nodes.iter().filter_map(in_reach).collect();
         let tail = (!controllers.is_empty()).then(|| {
             let config = TailConfig {

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use crate::cluster::Node;
 use crate::kafka::admin::{Admin, ConfigResource, ConfigValue};
-use crate::plan::model::{ClusterSpec, RACKS};
+use crate::plan::model::{ClusterSpec, METADATA, RACKS};
 use crate::plan::{secret, server_config};
 
 /// A warning for each unknown property that `earlier` warnings do not name.
@@ -28,7 +28,8 @@ pub(super) async fn warnings(admin: &Admin, nodes: &[Node], spec: &ClusterSpec, 
 /// A broker hides the values of secrets, so they cannot be verified.
 fn unverified<'s>(spec: &'s ClusterSpec, earlier: &[String]) -> Vec<&'s str> {
     let is_reported = |name: &str| earlier.iter().any(|warning| warning.contains(&format!("property `{name}`")));
-    let is_skipped = |name: &str| name == RACKS || secret::is_secret(name) || server_config::is_external(name) || is_reported(name);
+    let is_skipped =
+        |name: &str| [RACKS, METADATA].contains(&name) || secret::is_secret(name) || server_config::is_external(name) || is_reported(name);
     spec.config.keys().map(String::as_str).filter(|name| !is_skipped(name)).collect()
 }
 

@@ -23,7 +23,7 @@ pub(super) fn look(cluster: &dyn Cluster, topics: Vec<TopicName>, clock: &Clock,
     };
     let Access { clients, controllers, .. } = cluster.access();
     let config = ProbeConfig { nodes: cluster.nodes().iter().map(probed).collect(), topics, clients, controllers, facts };
-    Prober::start(config, clock).map_err(RunError::Thread)
+    Prober::start_with_zookeeper(config, cluster.zookeeper(), clock).map_err(RunError::Thread)
 }
 
 /// Makes the probes look closely from the request of each step that may change something, and passes all that is told on to the facts.

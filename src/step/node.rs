@@ -5,6 +5,7 @@ use futures_util::future::BoxFuture;
 use super::operation::Shared;
 use super::prelude::*;
 use crate::cluster::ClusterError;
+use crate::kafka::zookeeper;
 
 /// `broker`, the usual spelling of a target.
 pub(super) const BROKER: Key = key("broker", Kind::Target, Optional, "broker = 2", "Target broker. A role is resolved when the step runs.");
@@ -43,6 +44,11 @@ pub(super) fn read(arguments: &Fields<'_>, change: Change, scene: &mut Scene<'_>
 pub(super) fn warn_of_lost_quorum(also: Option<BrokerId>, place: Range<usize>, scene: &Scene<'_>) {
     if let Some((lost, total)) = scene.nodes.lost_quorum(also) {
         let names: Vec<String> = lost.iter().map(ToString::to_string).collect();
+        if scene.nodes.uses_zookeeper {
+            let message =
+                format!("with {} of {total} servers down or cut off (nodes {}), ZooKeeper has no majority", lost.len(), names.join(", "));
+            return scene.report(Problem::warning(place, message).hint("no leader can be elected until ZooKeeper recovers"));
+        }
         let message = format!(
             "with {} of {total} controllers down or cut off (nodes {}), the metadata quorum has no majority",
             lost.len(),
@@ -127,8 +133,8 @@ impl Watch {
     /// The process has ended, or nobody reaches it; does its listener keep quiet too?
     pub(super) async fn is_silent(&self, node: BrokerId, detail: String) -> Look<String> {
         let Some(listener) = self.listener_of(node) else { return Look::Seen(detail) };
-        match self.probe.api_versions(&listener).await {
-            Ok(_) => Look::NotYet(format!("{listener} still responds")),
+        match self.responds(&listener).await {
+            Ok(()) => Look::NotYet(format!("{listener} still responds")),
             Err(_) => Look::Seen(detail),
         }
     }
@@ -137,12 +143,20 @@ impl Watch {
     pub(super) async fn serves(&self, node: BrokerId, state: NodeState) -> Look<String> {
         match (state, self.listener_of(node)) {
             (NodeState::Running, Some(listener)) => {
-                Look::after(self.probe.api_versions(&listener), |_| async { Look::Seen(format!("{listener} responds")) }).await
+                Look::after(self.responds(&listener), |()| async { Look::Seen(format!("{listener} responds")) }).await
             }
             (NodeState::Running, None) => Look::Seen("the container is running".to_owned()),
             (NodeState::Disconnected, _) => Look::Seen("the container is running but disconnected".to_owned()),
             _ => still(state),
         }
+    }
+
+    /// Whether a Kafka listener or a ZooKeeper server responds, and otherwise why not.
+    async fn responds(&self, listener: &HostPort) -> Result<(), String> {
+        if self.cluster.zookeeper().contains(listener) {
+            return zookeeper::status(listener).await.map(drop);
+        }
+        self.probe.api_versions(listener).await.map(drop).map_err(|error| error.to_string())
     }
 
     /// Where a node is asked whether it serves: its clients' listener, or a dedicated controller's own.

@@ -146,12 +146,16 @@ async fn look_at_moving(watch: &Watch, topic: &TopicName, moving: &[Replicas]) -
     };
     let partitions: Vec<PartitionIndex> = moving.iter().map(|(partition, _)| *partition).collect();
     let brokers = watch.running_brokers().await.unwrap_or_default();
-    let Some((_, broker)) = brokers.first() else { return Look::NotYet("no broker is running".to_owned()) };
-    match watch.probe.reassigning(broker, topic, &partitions).await {
-        Ok(ongoing) if ongoing.is_empty() => Look::Seen(seen),
-        Ok(ongoing) => Look::NotYet(format!("the controller is still reassigning {} partitions of {topic}", ongoing.len())),
-        Err(error) => Look::NotYet(error.to_string()),
+    let mut why = "no broker is running".to_owned();
+    // In ZooKeeper mode, only the controller responds without an error.
+    for (_, broker) in brokers {
+        match watch.probe.reassigning(broker, topic, &partitions).await {
+            Ok(ongoing) if ongoing.is_empty() => return Look::Seen(seen),
+            Ok(ongoing) => return Look::NotYet(format!("the controller is still reassigning {} partitions of {topic}", ongoing.len())),
+            Err(error) => why = error.to_string(),
+        }
     }
+    Look::NotYet(why)
 }
 
 fn are_there(name: &TopicName, moving: &[Replicas], view: &ClusterView) -> Result<(), String> {

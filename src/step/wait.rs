@@ -92,7 +92,10 @@ pub(super) fn condition(key: &str, fields: &Fields<'_>, scene: &Scene<'_>) -> Op
     let text = fields.text(key)?;
     match text.value {
         "isr-full" => return Some(Until::Public(Condition::IsrFull)),
-        "caught-up" => return Some(Until::Public(Condition::CaughtUp)),
+        "caught-up" => {
+            scene.require_kraft(text.span, "`caught-up`", "there is no metadata log; wait for \"isr-full\"");
+            return Some(Until::Public(Condition::CaughtUp));
+        }
         GROUPS_STABLE => {
             if scene.members.groups.is_empty() {
                 let problem = Problem::error(text.span, "`groups-stable` requires a consumer group, but the plan has none");

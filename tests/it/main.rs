@@ -26,6 +26,7 @@ mod plan_properties;
 mod plan_secrets;
 mod plan_security;
 mod plan_steps;
+mod plan_zookeeper;
 mod producer_config;
 mod program;
 mod released;

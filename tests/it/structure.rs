@@ -20,7 +20,7 @@ const ALLOWED: [(&str, &[&str]); 22] = [
     ("digits", &[]),
     ("record", &["step::Effect", "step::StepKind"]),
     ("plan", &["step", "kafka::properties"]),
-    ("step", &["plan", "fault", "cluster", "kafka::admin", "kafka::proxy", "member::control"]),
+    ("step", &["plan", "fault", "cluster", "kafka::admin", "kafka::proxy", "kafka::zookeeper", "member::control"]),
     ("member", &["cluster", "load::payload", "plan::model", "record::groups"]),
     ("kafka", &[]),
     ("cluster", &["kafka", "plan::model"]),
@@ -86,7 +86,7 @@ const ALLOWED: [(&str, &[&str]); 22] = [
 ];
 
 /// The same inside `kafka`: the wire knows nobody, the core no sockets.
-const ALLOWED_IN_KAFKA: [(&str, &[&str]); 10] = [
+const ALLOWED_IN_KAFKA: [(&str, &[&str]); 11] = [
     ("wire", &[]),
     ("properties", &[]),
     ("event", &["wire"]),
@@ -96,6 +96,7 @@ const ALLOWED_IN_KAFKA: [(&str, &[&str]); 10] = [
     ("admin", &["wire", "metadata", "net"]),
     ("proxy", &["wire"]),
     ("raft", &["wire", "net", "admin"]),
+    ("zookeeper", &["raft"]),
     ("mod", &["wire", "event", "metadata", "core", "net", "admin", "proxy", "raft"]),
 ];
 

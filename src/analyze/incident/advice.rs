@@ -6,7 +6,7 @@ use super::model::{Advice, Cause, Incident};
 use crate::analyze::layers::path::Why;
 use crate::analyze::settings::{
     HEARTBEAT_INTERVAL, MAX_AGE, MAX_IN_FLIGHT, MIN_ISR, Property, QUORUM_FETCH_TIMEOUT, REPLICA_BACKOFF, REPLICA_LAG, REQUEST_TIMEOUT,
-    SESSION_TIMEOUT, Settings,
+    Settings,
 };
 use crate::ids::{BrokerId, StepNumber};
 use crate::plan::command::{COMMAND_MARK, SET_MARK, TOPIC_MARK};
@@ -90,6 +90,13 @@ pub(super) fn of(subject: &Subject<'_>) -> Vec<Advice> {
             });
             [timeout].into_iter().chain(procedure).collect()
         }
+        // In ZooKeeper mode no setting governs it: the first broker to create `/controller` wins.
+        (Cause::ControllerElection, _) if subject.settings.uses_zookeeper() => Vec::new(),
+        (Cause::NoQuorum, Why::NoZooKeeper) => one(
+            subject.more_controllers(),
+            "Keep a majority running: two more ZooKeeper servers tolerate one more failure.",
+            "Every metadata change waits for more servers.",
+        ),
         (Cause::ControllerElection, _) => one(
             subject.on_brokers(QUORUM_FETCH_TIMEOUT, |now| (now / 2).max(1_000)),
             "Lower it to start the election sooner.",
@@ -187,8 +194,10 @@ impl Subject<'_> {
     /// A session must hold at least two heartbeats.
     fn session_timeout(&self) -> Trial {
         let halved = |now: i64| (now / 2).max(2_000);
-        let mut trial = self.on_brokers(SESSION_TIMEOUT, halved);
-        if let Some(session) = self.settings.of_brokers(SESSION_TIMEOUT).filter(|_| !trial.changes.is_empty()).map(halved) {
+        let timeout = self.settings.session_timeout();
+        let mut trial = self.on_brokers(timeout, halved);
+        let has_heartbeats = !self.settings.uses_zookeeper();
+        if let Some(session) = self.settings.of_brokers(timeout).filter(|_| has_heartbeats && !trial.changes.is_empty()).map(halved) {
             trial.changes.extend(self.on_brokers(HEARTBEAT_INTERVAL, |now| if 2 * now > session { session / 4 } else { now }).changes);
         }
         trial
@@ -224,7 +233,9 @@ impl Subject<'_> {
             Layout::Combined { nodes } => ("cluster.nodes", nodes),
             Layout::Dedicated { controllers, .. } => ("cluster.controllers", controllers),
         });
-        let changes = layout.map(|(path, count)| change(path, count, count + 2)).into_iter().collect();
+        // With `nodes`, the number of ZooKeeper servers is fixed.
+        let is_variable = self.settings.counts_roles() || !self.settings.uses_zookeeper();
+        let changes = layout.filter(|_| is_variable).map(|(path, count)| change(path, count, count + 2)).into_iter().collect();
         Trial { setting: "controllers", value: layout.map(|(_, count)| count.to_string()), changes }
     }
 
@@ -246,6 +257,7 @@ impl Subject<'_> {
         trial.changes.extend((factor >= brokers).then(|| match plan.cluster.layout {
             // Two more, so that the quorum also survives one more failure.
             Layout::Combined { .. } => change("cluster.nodes", brokers, brokers + 2),
+            Layout::Dedicated { .. } if !self.settings.counts_roles() => change("cluster.nodes", brokers, brokers + 1),
             Layout::Dedicated { .. } => change("cluster.brokers", brokers, brokers + 1),
         }));
         trial
@@ -283,7 +295,7 @@ mod tests {
     fn a_suggested_comparison_repeats_the_overrides_that_it_does_not_vary() {
         let text = format!("name = 'p'\nproducers = []\n{SET_MARK}cluster.nodes=5\n{SET_MARK}cluster.config.broker.session.timeout.ms=6s");
         let settings = Settings { plan: Some(Box::new(crate::plan::parse("p.toml", &text).unwrap().plan)), ..Settings::default() };
-        let advice = lowered("cluster", SESSION_TIMEOUT, Some(6_000), |now| now / 2).advice(&settings, "", "");
+        let advice = lowered("cluster", settings.session_timeout(), Some(6_000), |now| now / 2).advice(&settings, "", "");
         let expected = "chaos compare p.toml --vary cluster.nodes=5 --vary 'cluster.config.\"broker.session.timeout.ms\"=6000,3000'";
         assert_eq!(advice.command.as_deref(), Some(expected));
     }

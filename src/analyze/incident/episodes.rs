@@ -44,7 +44,7 @@ impl Episode {
         if self.nodes.is_empty() || self.first.kind() == Some(StepKind::Link) || self.first.effect() == Effect::AdminChange {
             return format!("{action} {target}").trim_end().to_owned();
         }
-        let role = if self.nodes.iter().all(|node| layers.is_controller_only(*node)) { "controller" } else { "broker" };
+        let role = if self.nodes.iter().all(|node| layers.is_controller_only(*node)) { layers.controller_role() } else { "broker" };
         let nodes: Vec<String> = self.nodes.iter().map(ToString::to_string).collect();
         format!("{action} {role}{} {}", if nodes.len() > 1 { "s" } else { "" }, nodes.join(", "))
     }

@@ -33,6 +33,7 @@ pub(crate) mod stuck;
 pub(crate) mod words;
 
 use crate::analyze::outage::{GroupBasis, Hit, Stretches};
+use crate::analyze::settings::Settings;
 use crate::analyze::window::StepWindow;
 use crate::ids::{BrokerId, PartitionIndex, TopicName};
 use crate::record::fact::{Fact, Stamped};
@@ -68,6 +69,8 @@ pub(crate) struct Layers {
     ends: ends::Ends,
     cost: cost::Cost,
     interruptions: interruptions::Interruptions,
+    /// Then the log holds the observed changes of znodes, and no node fetches it.
+    uses_zookeeper: bool,
 }
 
 /// What else an analysis knows.
@@ -89,7 +92,8 @@ impl Layers {
         match &stamped.fact {
             Fact::ControllerImage(image) => self.log.image(stamped.time_us, image, &mut self.index),
             Fact::ControllerRecord(record) => {
-                if let ControllerChange::BrokerChanged(state) = &record.change
+                // Only in ZooKeeper mode is a broker in service as soon as it registers.
+                if let ControllerChange::BrokerChanged(state) | ControllerChange::BrokerRegistered(state) = &record.change
                     && !state.is_fenced
                 {
                     self.nodes.unfenced(state.broker, stamped.time_us);
@@ -113,7 +117,10 @@ impl Layers {
                 self.nodes.fold(stamped);
                 self.clients.fold(stamped, &mut self.index);
             }
-            Fact::RunStarted(run) => run.groups.iter().for_each(|group| _ = self.index.groups.number(&group.name)),
+            Fact::RunStarted(run) => {
+                run.groups.iter().for_each(|group| _ = self.index.groups.number(&group.name));
+                self.uses_zookeeper = Settings::of(run).uses_zookeeper();
+            }
             Fact::App(fact) => self.interruptions.fold(stamped.time_us, fact),
             Fact::ProbeSecond(second) => self.cost.fold(second),
             _ => self.clients.fold(stamped, &mut self.index),
@@ -145,6 +152,11 @@ impl Layers {
     /// Whether the metadata log lists other brokers but not this node.
     pub(crate) fn is_controller_only(&self, node: BrokerId) -> bool {
         self.log.is_seen && !self.log.brokers.contains_key(&node)
+    }
+
+    /// What such a node is.
+    pub(crate) fn controller_role(&self) -> &'static str {
+        if self.uses_zookeeper { "ZooKeeper server" } else { "controller" }
     }
 
     /// What the probes have cost; `None`: nothing looked.

@@ -36,6 +36,7 @@ pub(crate) enum Why {
     /// The broker was down, and came back or the run ended before it was fenced.
     NotFenced,
     NoController,
+    NoZooKeeper,
     NoLeader,
     /// The topic was deleted.
     Gone,

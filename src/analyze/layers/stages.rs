@@ -116,7 +116,7 @@ pub(crate) fn of_events(layers: &Layers, step: &Step<'_>) -> Option<(String, i64
         last = step.causes(layers, last.offset, last.made).last().copied()?;
     }
     if last.node.is_none() {
-        record = Some(stages.put(Some(stage(Layer::Detected, None, words::noticed(last))), Some(last.made), record.as_slice()));
+        record = Some(stages.put(Some(stage(Layer::Detected, None, words::noticed(layers, last))), Some(last.made), record.as_slice()));
     }
     let (committed, fetched) = log_stages(&mut stages, layers, last.offset, last.made, record?);
     if let Noticed::TopicRemoved { topic, topic_id } = &last.noticed
@@ -125,7 +125,7 @@ pub(crate) fn of_events(layers: &Layers, step: &Step<'_>) -> Option<(String, i64
         topic::removed(&mut stages, layers, step, topic, *topic_id, last.made, committed, &fetched);
     }
     stages.placed = place(&stages.graph);
-    Some((words::noticed(last), last.offset, stages))
+    Some((words::noticed(layers, last), last.offset, stages))
 }
 
 /// What the controller noticed, one after the other; a broker that has registered has to catch up before it is unfenced.
@@ -137,7 +137,7 @@ fn causes(stages: &mut Stages, layers: &Layers, step: &Step<'_>, offset: i64, ma
             let what = "caught up to its registration".to_owned();
             last = Some(stages.put(Some(stage(Layer::Detected, Some(node), what)), Some(sight), last.as_slice()));
         }
-        last = Some(stages.put(Some(stage(Layer::Detected, event.node, words::noticed(event))), Some(event.made), last.as_slice()));
+        last = Some(stages.put(Some(stage(Layer::Detected, event.node, words::noticed(layers, event))), Some(event.made), last.as_slice()));
     }
     last
 }
@@ -152,7 +152,7 @@ fn caught_up(layers: &Layers, before: &[&Event], event: &Event) -> Option<(Broke
 /// Committed, and fetched by each node.
 fn log_stages(stages: &mut Stages, layers: &Layers, offset: i64, made: Sight, record: usize) -> (usize, BTreeMap<BrokerId, usize>) {
     let made_us = made.earliest_us();
-    let what = || format!("offset {offset}");
+    let what = || if layers.uses_zookeeper { "visible in ZooKeeper".to_owned() } else { format!("offset {offset}") };
     let committed = layers.quorum.committed(offset, made_us);
     let committed = stages.put(Some(stage(Layer::Committed, None, what())), committed, &[record]);
     let mut of_node = |node: BrokerId| {

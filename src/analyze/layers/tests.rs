@@ -30,6 +30,7 @@ fn answer(held: &Held) -> (Layer, Option<i32>, Option<&str>, bool, &str) {
 }
 
 mod rounds;
+mod zookeeper;
 
 #[test]
 fn a_kill_is_held_up_by_the_session() {

@@ -65,8 +65,9 @@ pub(super) fn change(layers: &Layers, change: &Change) -> String {
 }
 
 /// What the controller noticed, without of whom.
-pub(super) fn noticed(event: &Event) -> String {
+pub(super) fn noticed(layers: &Layers, event: &Event) -> String {
     match &event.noticed {
+        Noticed::Fenced if layers.uses_zookeeper => "ZooKeeper session ended".to_owned(),
         Noticed::Fenced => "fenced".to_owned(),
         Noticed::Unfenced => "unfenced".to_owned(),
         Noticed::Stopping => "in controlled shutdown".to_owned(),
@@ -111,6 +112,7 @@ pub(crate) fn because(reason: Reason, group: &str) -> String {
             "the controllers had no quorum, so no leader or ISR could change".to_owned()
         }
         Why::NoController => "no leader or ISR could change until a new controller was elected".to_owned(),
+        Why::NoZooKeeper => "ZooKeeper was unavailable, so no leader or ISR could change".to_owned(),
         Why::NoLeader => format!("{broker} was down and no other in-sync replica could lead"),
         Why::Gone => "the partition had been deleted".to_owned(),
         Why::BelowMinIsr => "fewer replicas were in sync than min.insync.replicas requires".to_owned(),
@@ -119,7 +121,7 @@ pub(crate) fn because(reason: Reason, group: &str) -> String {
         Why::Unresponsive => format!("{broker} was running but took over a second to respond"),
         Why::Uncommitted => "the change was not yet committed to the metadata log".to_owned(),
         Why::StaleLeader => format!("{broker} had stale metadata and still acted as the leader"),
-        Why::NotApplied => format!("{broker} had not applied the change from the metadata log"),
+        Why::NotApplied => format!("{broker} had not applied the controller's change"),
         Why::NotRefreshed => format!("`{group}` had not refreshed its metadata"),
         Why::RefreshedOnTimeout => format!("`{group}` kept using the former leader until a request timed out"),
         Why::Unanswered => format!("`{group}` waited for metadata from {broker}, which did not respond"),
@@ -155,6 +157,7 @@ pub(super) fn late(layers: &Layers, step: &Step<'_>, late: &Late<'_>) -> String 
         (Layer::Fetched, Some(_)) => format!("node {node} took {took} to fetch offset {offset} of the metadata log"),
         (Layer::BrokerCache, None) => match silent {
             Some(why) => format!("broker {node} did not respond to Metadata requests ({why})"),
+            None if layers.uses_zookeeper => format!("broker {node} never applied the change written at {since} s{still}"),
             None => format!("broker {node} fetched offset {offset} at {since} s but never applied it{still}"),
         },
         (Layer::BrokerCache, Some(_)) => format!("broker {node} took {took} to update its metadata for {part}"),
@@ -163,7 +166,8 @@ pub(super) fn late(layers: &Layers, step: &Step<'_>, late: &Late<'_>) -> String 
         (Layer::ClientCache, None) => format!("{missing} of {all} producers of `{group}` had not discovered {part} after {took}"),
         (Layer::ClientCache, Some(_)) => format!("the producers of `{group}` took up to {took} to discover {part}"),
         (Layer::Detected | Layer::Route | Layer::Delivery, _) => {
-            format!("the request at {since} s left no record in the metadata log: {}", step.record.detail)
+            let store = if layers.uses_zookeeper { "ZooKeeper" } else { "the metadata log" };
+            format!("the request at {since} s left no record in {store}: {}", step.record.detail)
         }
     }
 }

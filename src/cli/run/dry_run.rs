@@ -38,7 +38,8 @@ pub(super) fn run(plan: &Plan, warnings: &[String], json: bool, out: &mut dyn Wr
 fn text(plan: &Plan, warnings: &[String], style: Style) -> String {
     let forecast = Forecast::of(plan);
     let mut lines = vec![style.heading(&format!("{}: dry run; nothing is started or written", plan.name))];
-    lines.push(format!("{}, seed {}, Kafka {}: {}", plan.source.path, plan.seed, plan.cluster.kafka, plan.cluster.layout));
+    let nodes = plan.cluster.layout.describe(plan.cluster.uses_zookeeper());
+    lines.push(format!("{}, seed {}, Kafka {}: {nodes}", plan.source.path, plan.seed, plan.cluster.kafka));
     lines.extend(wrapped(&needs(plan, &forecast), WIDTH));
     part(&mut lines, "Timeline from the start of the load", time_line(plan).lines(style), style);
     part(&mut lines, "Load", load(&forecast).lines(style), style);

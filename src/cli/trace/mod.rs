@@ -20,8 +20,9 @@ use tokio::sync::oneshot;
 use super::{Exit, Output, command_config};
 use crate::clock::{Clock, Moment};
 use crate::ids::{HostPort, PartitionIndex, TopicName};
+use crate::kafka::zookeeper::Ensemble;
 use crate::plan::units;
-use crate::probe::trace::{Change, Diagnosis, Outcome, Picture, Scope, Sighting, Subject, Tracer, changes, diagnose};
+use crate::probe::trace::{Change, Diagnosis, Observation, Outcome, Report, Scope, Subject, Tracer};
 use crate::ui::colour::{Painter, Tone};
 
 /// Names that are looked up at the same time: each holds a thread, also while a name server is silent.
@@ -48,6 +49,7 @@ Examples:
   chaos trace --bootstrap 10.0.0.1:9092,10.0.0.2:9092
   chaos trace --bootstrap 10.0.0.1:9092 --topic orders --partition 3
   chaos trace --bootstrap 10.0.0.1:9092 --controller 10.0.0.11:9093,10.0.0.12:9093,10.0.0.13:9093
+  chaos trace --bootstrap 10.0.0.1:9092 --zookeeper 10.0.0.11:2181,10.0.0.12:2181/kafka
   chaos trace --bootstrap 10.0.0.1:9093 --command-config client.properties
   chaos trace --bootstrap 10.0.0.1:9092 --watch
   chaos trace --bootstrap 10.0.0.1:9092 --json | jq -r .sentence
@@ -63,6 +65,9 @@ pub(super) struct TraceArgs {
     /// Controller listeners to query for the quorum state and the KRaft metadata log
     #[arg(long, value_name = "HOST:PORT", value_delimiter = ',', value_parser = super::host_port)]
     controller: Vec<HostPort>,
+    /// ZooKeeper servers of a cluster in ZooKeeper mode, with an optional chroot path, as in zookeeper.connect
+    #[arg(long, value_name = "HOST:PORT", conflicts_with = "controller", value_parser = ensemble)]
+    zookeeper: Option<Ensemble>,
     /// Client properties file with TLS and SASL settings, as for Kafka's tools
     #[arg(long, value_name = "FILE")]
     command_config: Option<PathBuf>,
@@ -87,6 +92,15 @@ fn timeout(text: &str) -> Result<Duration, &'static str> {
     units::duration(text).ok().filter(|timeout| TIMEOUTS.contains(timeout)).ok_or("expected a duration from 1s to 5m, such as 20s")
 }
 
+fn ensemble(text: &str) -> Result<Ensemble, String> {
+    let (servers, chroot) = text.split_at(text.find('/').unwrap_or(text.len()));
+    let chroot = chroot.trim_end().trim_end_matches('/');
+    let servers: Option<Vec<HostPort>> = servers.split(',').map(|server| super::host_port(server.trim()).ok()).collect();
+    let is_valid = !chroot.contains(char::is_control) && chroot.split('/').skip(1).all(|name| !matches!(name, "" | "." | ".."));
+    let ensemble = servers.filter(|_| is_valid).map(|servers| Ensemble { servers, chroot: chroot.to_owned() });
+    ensemble.ok_or_else(|| "write HOST:PORT[,HOST:PORT][/CHROOT], such as zk1:2181,zk2:2181/kafka".to_owned())
+}
+
 /// Runs the command.
 ///
 /// # Errors
@@ -95,16 +109,16 @@ pub(super) async fn run(args: TraceArgs, out: &mut Output<Stdout>, colour: bool)
     let clock = Clock::real();
     let scope = Scope { topic: args.topic.as_deref().map(TopicName::from), partition: args.partition.map(PartitionIndex) };
     let security = args.command_config.as_deref().map(command_config::read).transpose()?.unwrap_or_default();
-    let mut tracer = Tracer::new(args.bootstrap, args.controller, scope, security, clock.clone());
+    let mut tracer = Tracer::new(args.bootstrap, args.controller, scope, security, clock.clone()).with_zookeeper(args.zookeeper);
     let view = Shown { as_json: args.json, painter: Painter { enabled: colour } };
     if args.watch {
         return watch(&mut tracer, &clock, args.timeout * WATCH_PERCENT / 100, view).await;
     }
-    let (sighting, diagnosis) = look(&mut tracer, &clock, args.timeout * QUERY_PERCENT / 100).await;
-    let picture = Picture::of(&sighting, &diagnosis);
+    let (observation, diagnosis) = look(&mut tracer, &clock, args.timeout * QUERY_PERCENT / 100).await;
+    let report = observation.report(&diagnosis);
     match args.json {
-        true => writeln!(out, "{}", serde_json::to_string_pretty(&picture)?)?,
-        false => write!(out, "{}", page::render(&picture, colour))?,
+        true => writeln!(out, "{}", serde_json::to_string_pretty(&report)?)?,
+        false => write!(out, "{}", page::render(&report, colour))?,
     }
     Ok(exit_of(diagnosis.outcome))
 }
@@ -119,18 +133,18 @@ fn exit_of(outcome: Outcome) -> Exit {
 }
 
 /// One look; a second one where the first saw what a passing change looks like, if there is time.
-async fn look(tracer: &mut Tracer, clock: &Clock, within: Duration) -> (Sighting, Diagnosis) {
+async fn look(tracer: &mut Tracer, clock: &Clock, within: Duration) -> (Observation, Diagnosis) {
     tracer.prefetch_token().await;
     let began = clock.now();
-    let first = tracer.look(within).await;
-    let diagnosis = diagnose(&first);
-    if !diagnosis.may_pass() || first.took > FIRST_LOOK_MAX || within < 2 * SECOND_LOOK_AT {
+    let first = tracer.observe(within).await;
+    let diagnosis = first.diagnose();
+    if !diagnosis.may_pass() || first.sighting.took > FIRST_LOOK_MAX || within < 2 * SECOND_LOOK_AT {
         return (first, diagnosis);
     }
     pause(clock, began + SECOND_LOOK_AT).await;
     let left = within.saturating_sub(clock.now().since(began));
-    let second = tracer.look(left).await;
-    let diagnosis = diagnose(&second);
+    let second = tracer.observe(left).await;
+    let diagnosis = second.diagnose();
     (second, diagnosis)
 }
 
@@ -145,7 +159,7 @@ struct Shown {
 #[derive(Serialize)]
 #[serde(tag = "kind", rename_all = "snake_case")]
 enum Line<'a> {
-    Picture(&'a Picture),
+    Picture(&'a Report),
     Change {
         time_ms: u64,
         #[serde(flatten)]
@@ -158,24 +172,24 @@ async fn watch(tracer: &mut Tracer, clock: &Clock, within: Duration, shown: Show
     let (mut interrupt, mut terminate) = (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
     let mut out = Output::stdout();
     let reader = reader();
-    let mut before: Option<(Sighting, Diagnosis)> = None;
+    let mut before: Option<(Observation, Diagnosis)> = None;
     loop {
         let began = clock.now();
         let round = async {
             tracer.prefetch_token().await;
-            tracer.look(within).await
+            tracer.observe(within).await
         };
-        let sighting = tokio::select! {
-            sighting = round => sighting,
+        let observation = tokio::select! {
+            observation = round => observation,
             () = ended(&mut interrupt, &mut terminate) => return Ok(Exit::Interrupted),
         };
-        let diagnosis = diagnose(&sighting);
+        let diagnosis = observation.diagnose();
         let mut text = Vec::new();
         match &before {
-            None => shown.first(&Picture::of(&sighting, &diagnosis), &mut text)?,
+            None => shown.first(&observation.report(&diagnosis), &mut text)?,
             Some((was, was_diagnosed)) => {
-                let changed = changes((was, was_diagnosed), (&sighting, &diagnosis));
-                shown.changed(&changed, &sighting, &diagnosis, &mut text)?;
+                let changed = observation.changes(&diagnosis, (was, was_diagnosed));
+                shown.changed(&changed, &observation, &diagnosis, &mut text)?;
             }
         }
         out = tokio::select! {
@@ -185,7 +199,7 @@ async fn watch(tracer: &mut Tracer, clock: &Clock, within: Duration, shown: Show
         if out.is_closed() {
             return Ok(Exit::Success);
         }
-        before = Some((sighting, diagnosis));
+        before = Some((observation, diagnosis));
         tokio::select! {
             () = pause(clock, began + WATCH_EVERY) => {}
             () = ended(&mut interrupt, &mut terminate) => return Ok(Exit::Interrupted),
@@ -236,16 +250,17 @@ async fn ended(interrupt: &mut Signal, terminate: &mut Signal) {
 }
 
 impl Shown {
-    fn first(self, picture: &Picture, out: &mut impl Write) -> anyhow::Result<()> {
+    fn first(self, report: &Report, out: &mut impl Write) -> anyhow::Result<()> {
         match self.as_json {
-            true => writeln!(out, "{}", serde_json::to_string(&Line::Picture(picture))?)?,
-            false => writeln!(out, "{}\nWatching for changes; press Ctrl-C to stop.", page::render(picture, self.painter.enabled))?,
+            true => writeln!(out, "{}", serde_json::to_string(&Line::Picture(report))?)?,
+            false => writeln!(out, "{}\nWatching for changes; press Ctrl-C to stop.", page::render(report, self.painter.enabled))?,
         }
         Ok(())
     }
 
     /// A line per change; as JSON the whole picture again where it has another meaning now.
-    fn changed(self, changed: &[Change], sighting: &Sighting, diagnosis: &Diagnosis, out: &mut impl Write) -> anyhow::Result<()> {
+    fn changed(self, changed: &[Change], observation: &Observation, diagnosis: &Diagnosis, out: &mut impl Write) -> anyhow::Result<()> {
+        let sighting = &observation.sighting;
         let wall_time = jiff::Timestamp::try_from(std::time::UNIX_EPOCH + sighting.ended_at).unwrap_or_default();
         let stamp = self.painter.paint(Tone::Faint, &wall_time.strftime("%H:%M:%S%.3f").to_string());
         for change in changed {
@@ -262,8 +277,23 @@ impl Shown {
             }
         }
         if self.as_json && changed.iter().any(|change| change.about == Subject::Diagnosis) {
-            writeln!(out, "{}", serde_json::to_string(&Line::Picture(&Picture::of(sighting, diagnosis)))?)?;
+            writeln!(out, "{}", serde_json::to_string(&Line::Picture(&observation.report(diagnosis)))?)?;
         }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn zookeeper_takes_a_connect_string() {
+        for (text, expected) in [("a:1", "a:1"), ("a:1/", "a:1"), ("a:1, [::1]:2/kafka/prod/", "a:1,[::1]:2/kafka/prod")] {
+            assert_eq!(ensemble(text).unwrap().to_string(), expected);
+        }
+        for text in ["", "a", "/kafka", "a:1,", "a:1//kafka", "a:1/..", "zk://a:1"] {
+            assert!(ensemble(text).unwrap_err().starts_with("write HOST:PORT"), "{text}");
+        }
     }
 }

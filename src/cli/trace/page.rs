@@ -6,7 +6,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::digits::grouped;
 use crate::ids::{BrokerId, TopicId};
-use crate::probe::trace::{AddressRow, ControllerRow, LoggedRow, NodeRow, Outcome, PartitionRow, Picture, Role, Speaker, VersionRow};
+use crate::probe::trace::{
+    AddressRow, ControllerRow, LoggedRow, NodeRow, Outcome, PartitionRow, Picture, Report, Role, Speaker, VersionRow, ZooKeeperRow,
+};
 use crate::report::text::format::{span_ms, wrapped};
 use crate::report::text::style::Style;
 use crate::report::text::table::{Table, WIDTH};
@@ -16,14 +18,18 @@ use crate::ui::colour::{Painter, Tone};
 const PARTITIONS_MAX: usize = 30;
 
 /// The page.
-pub(super) fn render(picture: &Picture, colour: bool) -> String {
+pub(super) fn render(Report { picture, zookeeper }: &Report, colour: bool) -> String {
     let mut page = Page { style: Style { colour }, painter: Painter { enabled: colour }, lines: Vec::new() };
     page.head(picture);
-    page.cluster(picture);
-    page.nodes(&picture.nodes);
+    if let Some(zookeeper) = zookeeper {
+        page.zookeeper(picture, zookeeper);
+    } else {
+        page.cluster(picture);
+        page.nodes(&picture.nodes);
+    }
     page.addresses(&picture.addresses);
     page.controllers(&picture.controllers);
-    page.partitions(picture);
+    page.partitions(picture, if zookeeper.is_some() { "ZooKeeper" } else { "metadata log" });
     page.lines.join("\n") + "\n"
 }
 
@@ -118,6 +124,36 @@ impl Page {
         self.table("Nodes", &table, nodes.iter().map(|node| node.is_marked));
     }
 
+    /// The cluster and its brokers in ZooKeeper mode, which has no quorum to show.
+    fn zookeeper(&mut self, picture: &Picture, zookeeper: &ZooKeeperRow) {
+        let (id, took) = (picture.cluster_id.as_deref().unwrap_or("unknown"), span_ms(i64::try_from(picture.took_ms).unwrap_or(i64::MAX)));
+        self.lines.push(String::new());
+        self.lines.push(format!(
+            "Cluster {id}: active controller {}, ZooKeeper {}; took {took}",
+            zookeeper.controller_state(),
+            zookeeper.address
+        ));
+        let mut table = Table::new(&["<", "node", "<address", "<responds", "<listed by", "<registered", "partitions", "leads"]);
+        for node in &picture.nodes {
+            let registered = match (&zookeeper.why, node.broker_epoch) {
+                (Some(_), _) => "unknown",
+                (None, Some(_)) => "yes",
+                (None, None) => "no",
+            };
+            table.row([
+                mark(node.is_marked),
+                node.node.to_string(),
+                node.address.clone().unwrap_or_else(|| "-".to_owned()),
+                answers(node),
+                listed_by(node),
+                registered.to_owned(),
+                count(node.partitions.and_then(|partitions| u64::try_from(partitions).ok())),
+                count(u64::try_from(node.leads).ok()),
+            ]);
+        }
+        self.table("Nodes", &table, picture.nodes.iter().map(|node| node.is_marked));
+    }
+
     fn addresses(&mut self, rows: &[AddressRow]) {
         let mut table = Table::new(&["<", "<address", "<"]);
         for row in rows {
@@ -139,7 +175,7 @@ impl Page {
         self.table("Controller listeners (--controller)", &table, rows.iter().map(|row| row.active.is_none()));
     }
 
-    fn partitions(&mut self, picture: &Picture) {
+    fn partitions(&mut self, picture: &Picture, store: &str) {
         let mut table =
             Table::new(&["<", "<partition", "<reported by", "leader", "epoch", "<replicas", "<ISR", "<ELR", "<offline", "<serves"]);
         let mut marks = Vec::new();
@@ -147,7 +183,7 @@ impl Page {
         for partition in picture.partitions.iter().take(most) {
             if let Some(logged) = partition.logged.as_ref().filter(|logged| logged.is_newer) {
                 marks.push(true);
-                table.row(logged_cells(partition, logged));
+                table.row(logged_cells(partition, logged, store));
             }
             for (at, version) in partition.versions.iter().enumerate() {
                 marks.push(partition.is_marked);
@@ -220,11 +256,11 @@ fn partition_cells(partition: &PartitionRow, version: &VersionRow, is_newest: bo
     cells
 }
 
-fn logged_cells(partition: &PartitionRow, logged: &LoggedRow) -> Vec<String> {
+fn logged_cells(partition: &PartitionRow, logged: &LoggedRow, store: &str) -> Vec<String> {
     vec![
         mark(true),
         format!("{}/{}", partition.topic, partition.partition),
-        "metadata log".to_owned(),
+        store.to_owned(),
         leader(logged.leader),
         logged.leader_epoch.to_string(),
         ids(&logged.replicas),
@@ -319,11 +355,31 @@ fn count(value: Option<u64>) -> String {
 mod tests {
     use super::*;
     use crate::ids::LeaderEpoch;
-    use crate::probe::trace::tests::world;
+    use crate::kafka::zookeeper::Metadata;
+    use crate::probe::trace::tests::{world, zookeeper};
     use crate::probe::trace::{Sighting, Silence, diagnose};
 
     fn page(sighting: &Sighting) -> String {
-        render(&Picture::of(sighting, &diagnose(sighting)), false)
+        render(&report(sighting), false)
+    }
+
+    fn report(sighting: &Sighting) -> Report {
+        Report { picture: Picture::of(sighting, &diagnose(sighting)), zookeeper: None }
+    }
+
+    #[test]
+    fn zookeeper_mode_shows_registrations_instead_of_the_quorum() {
+        let observation = zookeeper::observed(Ok(Metadata::sample().delete("/brokers/ids/3").state(30, 2, (1, 5), &[1, 2])), |_| {});
+        let text = render(&observation.report(&observation.diagnose()), false);
+        let has_row = |words: &str| text.lines().any(|line| line.split_whitespace().collect::<Vec<_>>().join(" ").starts_with(words));
+        for row in [
+            "Cluster prod: active controller 1 in epoch 7, ZooKeeper zk:2181/kafka",
+            "! 3 b3:9092 yes all 3 no",
+            "! orders/2 ZooKeeper 1 5",
+        ] {
+            assert!(has_row(row), "{row}: {text}");
+        }
+        assert!(!text.contains("quorum") && !text.contains("metadata log"), "{text}");
     }
 
     #[test]
@@ -405,7 +461,7 @@ mod tests {
         let text = page(&sighting);
         assert!(text.lines().count() < 60 && text.contains("  and 470 more\n"), "{text}");
         assert!(text.lines().all(|line| line.chars().count() <= WIDTH), "{text}");
-        let coloured = render(&Picture::of(&sighting, &diagnose(&sighting)), true);
+        let coloured = render(&report(&sighting), true);
         let line = |start: &str| coloured.lines().find(|line| line.contains(start)).unwrap();
         assert!(line("!  many/0 ").starts_with('\u{1b}') && !line("b1:9092").starts_with('\u{1b}'), "{coloured}");
     }

@@ -292,6 +292,11 @@ impl Cluster for DockerCluster {
         self.access.clone()
     }
 
+    fn zookeeper(&self) -> Vec<HostPort> {
+        let servers = self.nodes.iter().filter(|_| self.spec.uses_zookeeper());
+        servers.filter_map(|node| node.controller_listener).map(HostPort::from).collect()
+    }
+
     fn cut_links<'a>(&'a self, from: BrokerId, to: &'a [BrokerId]) -> BoxFuture<'a, Result<(), ClusterError>> {
         self.add_black_holes(from, to).boxed()
     }

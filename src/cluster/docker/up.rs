@@ -24,8 +24,8 @@ use crate::cluster::properties::{self, Wiring};
 use crate::cluster::remove::{self, LastResort, Leash};
 use crate::cluster::security::{Secrets, tarball};
 use crate::cluster::subnet::Subnet;
-use crate::cluster::{ClusterError, Progress, ProgressFn, Relay, RunId, image, inventory, janitor, labels, ports, ready};
-use crate::plan::model::{ClusterSpec, NODES_MAX, NetworkMode};
+use crate::cluster::{ClusterError, Progress, ProgressFn, Relay, RunId, image, inventory, janitor, labels, ports, ready, zookeeper};
+use crate::plan::model::{ClusterSpec, NODES_MAX, NetworkMode, ZOOKEEPER, supports_zookeeper};
 
 /// Files in this directory replace the image's default configuration.
 const CONFIG_DIR: &str = "mnt/shared/config";
@@ -159,12 +159,14 @@ impl DockerCluster {
         let nodes: Vec<String> = wirings.iter().map(|node| self.run.container_name(node.id)).collect();
         let mut warnings = BTreeSet::new();
         for (node, name) in wirings.iter().zip(&nodes) {
-            let environment = properties::environment(spec, &self.run, wirings, node, options.request_log)?;
-            warnings.extend(self.make_container(name, container::node(&common, node, environment)).await?);
+            let (request, properties, logging) = node_container(&common, wirings, node, options.request_log)?;
+            warnings.extend(self.make_container(name, request).await?);
+            // A ZooKeeper server would log the properties that it does not know.
+            let secrets = secrets.filter(|_| node.client.is_some() || !spec.uses_zookeeper());
             let security = secrets.map(|secrets| secrets.server_properties(&self.run, node.id)).transpose()?;
             // The plan's properties come last, and so override the generated ones.
-            let file = [security.as_ref().map_or("", |lines| lines.expose()), &properties::file(spec)].concat();
-            for (file_name, content) in [("server.properties", file.as_str()), properties::logging(&spec.kafka)] {
+            let file = [security.as_ref().map_or("", |lines| lines.expose()), &properties].concat();
+            for (file_name, content) in [("server.properties", &file), (properties::logging(&spec.kafka).0, &logging)] {
                 self.upload(name, file_name, content).await?;
             }
         }
@@ -249,11 +251,38 @@ impl DockerCluster {
     }
 }
 
+/// The request that creates a node's container, its `server.properties` without secrets, and its logging configuration.
+fn node_container(
+    common: &Common<'_>,
+    all: &[Wiring],
+    node: &Wiring,
+    request_log: bool,
+) -> Result<(ContainerCreateBody, String, String), ClusterError> {
+    let Common { spec, run, .. } = common;
+    if !spec.uses_zookeeper() {
+        let request = container::node(common, node, properties::environment(spec, run, all, node, request_log)?);
+        return Ok((request, properties::file(spec), properties::logging(&spec.kafka).1.to_owned()));
+    }
+    let launch = zookeeper::launch(spec, run, all, node, request_log)?;
+    let mut request = ContainerCreateBody { cmd: Some(launch.command), ..container::node(common, node, launch.environment) };
+    if node.client.is_none() {
+        request.labels.get_or_insert_default().insert(labels::ROLES.to_owned(), ZOOKEEPER.to_owned());
+    }
+    Ok((request, launch.properties, launch.logging))
+}
+
 /// What can be known to be wrong before the engine is asked.
 fn check(spec: &ClusterSpec, run: &RunId) -> Result<(), ClusterError> {
     let (brokers, controllers) = (spec.layout.brokers().len(), spec.layout.controllers().len());
     if brokers == 0 || controllers == 0 || spec.layout.nodes().len() + usize::from(spec.joining) > NODES_MAX {
         return Err(ClusterError::BadLayout { brokers, controllers, max: NODES_MAX });
+    }
+    if spec.uses_zookeeper() && !supports_zookeeper(&spec.kafka) {
+        return Err(ClusterError::NoZooKeeperMode(spec.kafka.clone()));
+    }
+    // A plan's check ensures this, but `chaos cluster up --set` can also select the mode.
+    if spec.uses_zookeeper() && spec.layout.brokers() == spec.layout.controllers() {
+        return Err(ClusterError::Unsupported("run ZooKeeper on combined nodes".to_owned()));
     }
     let wirings = properties::wire(spec, &vec![1; properties::ports_wanted(spec)]);
     properties::environment(spec, run, &wirings, &wirings[0], false).map(|_| ())
@@ -329,5 +358,15 @@ mod tests {
             assert!(matches!(error, ClusterError::BadLayout { .. }) && error.is_request_fault(), "{layout:?}: {error}");
         }
         assert!(check(&spec(Layout::Combined { nodes: 1 }), &run).is_ok());
+    }
+
+    #[test]
+    fn an_overridden_version_must_have_zookeeper_mode() {
+        let mut spec = crate::cluster::fixtures::spec(Layout::Dedicated { brokers: 1, controllers: 1 }, NetworkMode::Bridge);
+        spec.config.insert(crate::plan::model::METADATA.into(), ZOOKEEPER.into());
+        let checked = |kafka: &str| check(&ClusterSpec { kafka: kafka.into(), ..spec.clone() }, &RunId::new("r1").unwrap());
+        assert!(checked("3.9.2").is_ok());
+        let error = checked("4.3.0").unwrap_err();
+        assert!(error.is_request_fault() && error.to_string().starts_with("Kafka 4.3.0 has no ZooKeeper mode"), "{error}");
     }
 }

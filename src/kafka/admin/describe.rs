@@ -80,6 +80,20 @@ impl Admin {
         read_quorum(self.ask(listener, &quorum_request()).await?).map_err(Failure::into_error)
     }
 
+    /// The active controller according to one broker.
+    ///
+    /// A KRaft broker names a random broker as the controller in Metadata, so that is used only if DescribeQuorum is unsupported, as in
+    /// ZooKeeper mode.
+    pub(crate) async fn controller_of(&self, listener: &HostPort) -> Result<BrokerId, AdminError> {
+        match self.quorum_of(listener).await {
+            Err(AdminError::Rpc(RpcError::Unsupported { .. })) => {
+                let controller = self.metadata_of(listener, Some(&[])).await?.controller;
+                controller.ok_or(AdminError::Incomplete { asked: "Metadata", missing: "controller" })
+            }
+            quorum => Ok(quorum?.leader),
+        }
+    }
+
     /// Whether a listener serves: a new connection that answers `ApiVersions`. Returns what it speaks.
     ///
     /// # Errors

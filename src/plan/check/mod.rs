@@ -23,6 +23,7 @@ pub(crate) mod steps;
 pub(crate) mod targets;
 pub(crate) mod topics;
 pub(crate) mod words;
+mod zookeeper;
 
 use std::time::Duration;
 
@@ -50,6 +51,7 @@ pub(super) fn check(root: &Fields<'_>, source: PlanSource) -> (Plan, Scenario) {
     let cluster_fields = root.table("cluster").unwrap_or_else(|| Fields::new(&CLUSTER, &empty, 0..0, root.problems));
     let files = properties::Files::read(root);
     let mut cluster = cluster::read(&cluster_fields, &files);
+    zookeeper::apply(&cluster_fields, &mut cluster);
     let layout = cluster.layout.filter(|_| root.table("cluster").is_some() || !root.has("cluster"));
     let phase_fields = root.table("phases").unwrap_or_else(|| Fields::new(&PHASES, &empty, 0..0, root.problems));
     let audit_fields = root.table("audit").unwrap_or_else(|| Fields::new(&AUDIT, &empty, 0..0, root.problems));

@@ -76,6 +76,8 @@ pub(crate) struct Nodes {
     states: BTreeMap<BrokerId, Known>,
     brokers: Vec<BrokerId>,
     controllers: Vec<BrokerId>,
+    /// Then `controllers` are ZooKeeper servers, and the active controller is a broker.
+    pub(crate) uses_zookeeper: bool,
     /// Whether every step so far could be read: else any node may be in any state.
     certain: bool,
 }
@@ -91,7 +93,16 @@ impl Nodes {
     pub(super) fn new(layout: Option<Layout>) -> Self {
         let ids = |of: fn(Layout) -> Vec<BrokerId>| layout.map(of).unwrap_or_default();
         let states = ids(Layout::nodes).into_iter().map(|node| (node, WELL)).collect();
-        Self { states, brokers: ids(Layout::brokers), controllers: ids(Layout::controllers), certain: true }
+        Self { states, brokers: ids(Layout::brokers), controllers: ids(Layout::controllers), uses_zookeeper: false, certain: true }
+    }
+
+    pub(super) fn with_zookeeper(self, uses_zookeeper: bool) -> Self {
+        Self { uses_zookeeper, ..self }
+    }
+
+    /// What a node is that is not a broker.
+    pub(crate) fn dedicated_role(&self) -> &'static str {
+        if self.uses_zookeeper { "ZooKeeper server" } else { "dedicated controller" }
     }
 
     /// Whether there is such a node by now. Without a layout every id passes.
@@ -127,11 +138,11 @@ impl Nodes {
         match target {
             Target::Node(node) => self.apply_to_node(change, *node, line),
             Target::All => self.apply_to_all(change, line),
-            Target::Controller => {
+            Target::Controller if !self.uses_zookeeper => {
                 self.forget(&self.controllers.clone(), change);
                 None
             }
-            Target::LeaderOf(_) | Target::FollowerOf(_) | Target::Random => {
+            Target::Controller | Target::LeaderOf(_) | Target::FollowerOf(_) | Target::Random => {
                 self.forget(&self.brokers.clone(), change);
                 None
             }

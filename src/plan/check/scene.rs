@@ -73,7 +73,8 @@ impl<'p> Scene<'p> {
         };
         let (network, min_in_sync_replicas) = (cluster.spec.network, cluster.min_in_sync_replicas);
         let heap_bytes = cluster.spec.heap_bytes;
-        let (nodes, links, client_links) = (Nodes::new(layout), Links::new(layout), Clients::default());
+        let (nodes, links, client_links) =
+            (Nodes::new(layout).with_zookeeper(cluster.spec.uses_zookeeper()), Links::new(layout), Clients::default());
         Self {
             problems,
             text,
@@ -95,6 +96,13 @@ impl<'p> Scene<'p> {
 
     pub(crate) fn report(&self, problem: Problem) {
         self.problems.push(problem);
+    }
+
+    /// Rejects something that needs KRaft, if the cluster runs in ZooKeeper mode. `what` is the subject of the message.
+    pub(crate) fn require_kraft(&self, place: Range<usize>, what: &str, hint: &str) {
+        if self.nodes.uses_zookeeper {
+            self.report(Problem::error(place, format!("{what} requires KRaft, but the cluster uses ZooKeeper")).hint(hint));
+        }
     }
 
     /// Line of a place, from 1.
@@ -119,7 +127,7 @@ impl<'p> Scene<'p> {
         if self.is_broker(node) {
             return Some(node);
         }
-        let problem = Problem::error(id.span.clone(), format!("node {node} is a dedicated controller, not a broker"));
+        let problem = Problem::error(id.span.clone(), format!("node {node} is a {}, not a broker", self.nodes.dedicated_role()));
         self.report(problem.hint(self.describe_nodes()));
         None
     }
@@ -135,7 +143,7 @@ impl<'p> Scene<'p> {
         let first = layout.first_free();
         let added: Vec<String> = self.nodes.brokers().iter().filter(|broker| **broker >= first).map(ToString::to_string).collect();
         let added = if added.is_empty() { String::new() } else { format!("; `add-broker` adds {}", added.join(", ")) };
-        format!("the cluster has {layout}{added}")
+        format!("the cluster has {}{added}", layout.describe(self.nodes.uses_zookeeper))
     }
 
     /// A topic that exists now. `Some(None)`: it does, but its number of partitions is unknown.

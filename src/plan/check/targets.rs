@@ -56,8 +56,9 @@ pub(crate) fn read(fields: &Fields<'_>, scene: &Scene<'_>) -> Option<Target> {
 fn broker(id: &At<u64>, scene: &Scene<'_>) -> Option<Target> {
     let node = scene.node(id)?;
     if !scene.is_broker(node) {
-        let problem = Problem::error(id.span.clone(), format!("node {node} is a dedicated controller, not a broker"));
-        scene.report(problem.hint(format!("to target the controller, use `node = {node}`")));
+        let problem = Problem::error(id.span.clone(), format!("node {node} is a {}, not a broker", scene.nodes.dedicated_role()));
+        let it = if scene.nodes.uses_zookeeper { "server" } else { "controller" };
+        scene.report(problem.hint(format!("to target the {it}, use `node = {node}`")));
         return None;
     }
     Some(Target::Node(node))

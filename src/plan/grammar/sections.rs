@@ -88,6 +88,14 @@ pub(in super::super) static CLUSTER: Table = Table {
              and any other MAJOR.MINOR its first release.",
         ),
         key(
+            "metadata",
+            Kind::Choice { words: &["kraft", "zookeeper"], later: &[] },
+            Default("kraft"),
+            "metadata = \"kraft\"",
+            "Where Kafka stores its metadata. `zookeeper` requires Kafka 3.9: `nodes` then counts brokers and adds one ZooKeeper server, \
+             and `controllers` counts ZooKeeper servers.",
+        ),
+        key(
             "nodes",
             Kind::Integer { min: 1, max: 100 },
             Optional,

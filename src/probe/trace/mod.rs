@@ -21,6 +21,7 @@ mod survey;
 pub(crate) mod tests;
 mod tracer;
 mod words;
+mod zookeeper;
 
 pub use changes::{Change, Subject, changes};
 pub use diagnose::diagnose;
@@ -30,3 +31,4 @@ pub use roll::{Role, Speaker};
 pub use rows::{AddressRow, ControllerRow, FindingRow, LoggedRow, NodeRow, PartitionRow, QuorumRow, VersionRow};
 pub use sighting::{ControllerLog, Heard, Scope, Served, Sighting, Silence, Unheard, View, Voice};
 pub use tracer::Tracer;
+pub(crate) use zookeeper::{Observation, Report, ZooKeeperRow};

@@ -4,6 +4,7 @@
 //! twice: who is silent is told as silent.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
@@ -15,9 +16,11 @@ use super::round::{ADDRESSES_MAX, Round};
 use super::share::SharedTopics;
 use super::sighting::{Scope, Sighting};
 use super::survey;
+use super::zookeeper::{Observation, Reader, Znodes};
 use crate::clock::Clock;
 use crate::ids::{BrokerId, HostPort, TopicName};
 use crate::kafka::admin::{InEpoch, Security};
+use crate::kafka::zookeeper::Ensemble;
 
 /// Partitions that one leader is asked about.
 const SERVED_MAX: usize = 10_000;
@@ -37,6 +40,7 @@ pub struct Tracer {
     topics: SharedTopics,
     /// Reads the controllers' log, from the first round on; `None`: no controller's listener was given.
     log: Option<LogReader>,
+    zookeeper: Option<Reader>,
 }
 
 impl Tracer {
@@ -44,7 +48,22 @@ impl Tracer {
     #[must_use]
     pub fn new(bootstrap: Vec<HostPort>, controllers: Vec<HostPort>, scope: Scope, security: Security, clock: Clock) -> Self {
         let asker = Asker::new(scope, &security, clock);
-        Self { asker, bootstrap, controllers, security, known: BTreeSet::new(), topics: SharedTopics::default(), log: None }
+        Self {
+            asker,
+            bootstrap,
+            controllers,
+            security,
+            known: BTreeSet::new(),
+            topics: SharedTopics::default(),
+            log: None,
+            zookeeper: None,
+        }
+    }
+
+    /// Starts to read the controller's layers from ZooKeeper. Must be called on a Tokio runtime.
+    pub(crate) fn with_zookeeper(mut self, ensemble: Option<Ensemble>) -> Self {
+        self.zookeeper = ensemble.map(|ensemble| Reader::start(ensemble, &self.asker.scope));
+        self
     }
 
     /// Renews the OAuth token, if necessary, outside the time limit of a round.
@@ -54,7 +73,13 @@ impl Tracer {
 
     /// One round; ends within the time given, whoever is silent.
     pub async fn look(&mut self, within: Duration) -> Sighting {
-        let Self { asker, bootstrap, controllers, security, known, topics, log } = self;
+        self.observe(within).await.sighting
+    }
+
+    /// The same, with the znodes.
+    pub(crate) async fn observe(&mut self, within: Duration) -> Observation {
+        let Self { asker, bootstrap, controllers, security, known, topics, log, zookeeper } = self;
+        let read_znodes = async |until| Some(zookeeper.as_ref()?.current(&asker.clock, until).await);
         let began = asker.clock.now();
         let bounds = Bounds::of(began, within);
         if log.is_none() && !controllers.is_empty() {
@@ -62,6 +87,8 @@ impl Tracer {
         }
         // First: read later, it may have what was committed after a broker has answered, and that broker would be called behind.
         let log_before = asker.log(log.as_ref(), bounds.log_before).await.ok().map(|log| log.image);
+        let before = read_znodes(bounds.log_before).await.and_then(Result::ok);
+        let log_before = log_before.or_else(|| before.as_ref().map(|metadata| Arc::new(metadata.image())));
         let mut round = Round::new(asker, log_before.as_deref(), bounds);
         round.ask_all(bootstrap.iter().chain(known.iter()).cloned());
         let told_by_controllers = join_all(controllers.iter().map(|address| asker.quorum(address.clone(), bounds.question, bounds.views)));
@@ -71,16 +98,19 @@ impl Tracer {
         let mut sighting = round.sighting(bootstrap);
         round.ask_again_behind(&sighting);
         let (questions, partitions_left_out) = questions(&sighting);
-        let (worth, topics_left_out) = topics_worth(&sighting);
+        // ZooKeeper mode has no eligible leader replicas.
+        let (worth, topics_left_out) = if zookeeper.is_some() { (Vec::new(), 0) } else { topics_worth(&sighting) };
         let (served, eligible, ()) =
             tokio::join!(asker.served(&sighting, questions, bounds), asker.eligible(&sighting, &worth, bounds), round.hear_quorums());
         // Last: a log that was read before a broker has answered may be the older of the two.
         let log = asker.log(log.as_ref(), bounds.quorum).await;
+        let znodes = zookeeper.as_ref().zip(read_znodes(bounds.quorum).await);
+        let znodes = znodes.map(|(reader, after)| Znodes { ensemble: reader.ensemble.clone(), before, after });
         round.add_quorums(&mut sighting);
         let room = ADDRESSES_MAX.saturating_sub(known.len());
         known.extend(round.asked.into_iter().take(room));
         let ended = asker.clock.now();
-        Sighting {
+        let sighting = Sighting {
             ended_at: asker.clock.unix_time_of(ended),
             took: ended.since(began),
             controllers: told_by_controllers,
@@ -91,7 +121,8 @@ impl Tracer {
             topics_left_out,
             partitions_left_out,
             ..sighting
-        }
+        };
+        Observation::new(sighting, znodes)
     }
 }
 

@@ -51,7 +51,8 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     }
     let target = targets::read(arguments, scene)?;
     let place = arguments.span_of("broker");
-    if target == Target::Controller && scene.layout.is_some_and(|layout| layout.brokers() != layout.controllers()) {
+    let is_dedicated = !scene.nodes.uses_zookeeper && scene.layout.is_some_and(|layout| layout.brokers() != layout.controllers());
+    if target == Target::Controller && is_dedicated {
         let problem = Problem::error(place, "the active controller is not a broker in this cluster");
         scene.report(problem.hint("this step can only reconfigure brokers; use `config` of [cluster] to configure all nodes"));
         return None;

@@ -12,6 +12,7 @@ mod shipped;
 mod surviving;
 mod torture;
 mod versions;
+mod zookeeper;
 
 use crate::examples::{self, Rule};
 use crate::runs::interrupt_at;

@@ -84,7 +84,7 @@ impl Partition<'_> {
         failed.retain(matters);
         let latest = failed.iter().max_by_key(|failure| failure.during.start).map(|failure| failure.origin());
         if let Some((vacancy, origin)) = vacancy.zip(latest) {
-            return Some((reason(vacancy.cause, Layer::Committed, None, Why::NoController), origin));
+            return Some((reason(vacancy.cause, Layer::Committed, None, vacancy.why), origin));
         }
         let live = isr.iter().filter(|node| !failed.iter().any(|failure| failure.node == **node)).count();
         if let Some(origin) = self.below_min_isr(live, latest, time_us) {

@@ -3,12 +3,12 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-use super::{Explainer, Origin};
+use super::{Explainer, Origin, Why};
 use crate::analyze::incident::model::Cause;
 use crate::analyze::layers::Layers;
 use crate::analyze::layers::index::Part;
 use crate::analyze::layers::log::{Change, Kind, Noticed};
-use crate::analyze::settings::{QUORUM_FETCH_TIMEOUT, REPLICA_LAG, SESSION_TIMEOUT, Settings};
+use crate::analyze::settings::{QUORUM_FETCH_TIMEOUT, REPLICA_LAG, Settings};
 use crate::analyze::window::SECOND_US;
 use crate::ids::BrokerId;
 use crate::record::step::StepLedger;
@@ -24,6 +24,7 @@ pub(super) const DIRECTORY_REPORTED_US: i64 = 3 * SECOND_US;
 pub(super) struct Vacancy {
     pub(super) during: Range<i64>,
     pub(super) cause: Cause,
+    pub(super) why: Why,
 }
 
 /// How a replica's failure was established, the most specific first.
@@ -61,7 +62,9 @@ fn onset(steps: &StepLedger, node: BrokerId, around: Range<i64>) -> Option<i64> 
 }
 
 pub(super) fn vacancies(layers: &Layers, settings: &Settings, steps: &StepLedger, end_us: i64) -> Vec<Vacancy> {
-    let (voters, fetch_timeout_us) = (layers.quorum.voters(), settings.timeout_us(QUORUM_FETCH_TIMEOUT));
+    let servers = settings.plan.iter().filter(|_| layers.uses_zookeeper).flat_map(|plan| plan.cluster.layout.controllers());
+    let voters: BTreeSet<BrokerId> = servers.chain(layers.quorum.voters().iter().copied()).collect();
+    let fetch_timeout_us = settings.timeout_us(QUORUM_FETCH_TIMEOUT);
     let vacancy = |(lost_us, found_us): (i64, i64)| {
         let former = layers.quorum.active_before(lost_us);
         let from_us = former.and_then(|former| onset(steps, former, lost_us - 2 * SECOND_US..lost_us)).unwrap_or(lost_us);
@@ -70,7 +73,8 @@ pub(super) fn vacancies(layers: &Layers, settings: &Settings, steps: &StepLedger
         let has_no_majority = down > 0 && 2 * down >= voters.len();
         let is_too_long = found_us - lost_us > ELECTION_MAX_US + 2 * fetch_timeout_us;
         let cause = if has_no_majority || is_too_long { Cause::NoQuorum } else { Cause::ControllerElection };
-        Vacancy { during: from_us..elected.map_or(found_us, |event| event.made.time_us), cause }
+        let why = if layers.uses_zookeeper && cause == Cause::NoQuorum { Why::NoZooKeeper } else { Why::NoController };
+        Vacancy { during: from_us..elected.map_or(found_us, |event| event.made.time_us), cause, why }
     };
     layers.quorum.without_controller(0, end_us).into_iter().map(vacancy).collect()
 }
@@ -105,8 +109,9 @@ fn before_removal(explainer: &Explainer<'_>, change: &Change, node: BrokerId, si
     }
     let is_registered =
         layers.log.events_near(made_us).any(|event| event.node == Some(node) && matches!(event.noticed, Noticed::Registered { .. }));
-    let (evidence, timeout_us) = if noticed(Noticed::Fenced) || is_registered {
-        (Evidence::Fenced, settings.timeout_us(SESSION_TIMEOUT))
+    let is_fenced = if layers.uses_zookeeper { had_no_session(layers, node, change) } else { noticed(Noticed::Fenced) };
+    let (evidence, timeout_us) = if is_fenced || is_registered {
+        (Evidence::Fenced, settings.timeout_us(settings.session_timeout()))
     } else if change.kind == Kind::Shrunk && change.made.not_before_us.is_some() {
         // The leader checks its followers every half period.
         (Evidence::RemovedByLeader, settings.timeout_us(REPLICA_LAG) * 3 / 2)
@@ -123,4 +128,11 @@ fn before_removal(explainer: &Explainer<'_>, change: &Change, node: BrokerId, si
     }
     let during = down.map_or(earliest_us, |down| down.during.start)..made_us;
     Some(Failure { node, during, evidence, is_down: down.is_some(), left_no_leader: change.after.leader.is_none() })
+}
+
+/// Whether a broker's ZooKeeper session had ended before a change. In a controlled shutdown it ends afterwards, and after a failure
+/// a new controller may need seconds for the change.
+fn had_no_session(layers: &Layers, node: BrokerId, change: &Change) -> bool {
+    let mut earlier = layers.log.events().iter().filter(|event| event.node == Some(node) && event.offset < change.offset);
+    earlier.rfind(|event| event.noticed != Noticed::Elected).is_some_and(|event| event.noticed == Noticed::Fenced)
 }

@@ -67,7 +67,7 @@ impl<'a> Walk<'a> {
         let vacancy =
             self.explainer.vacancies.iter().find(|vacancy| vacancy.during.start < during.end && during.start < vacancy.during.end);
         let (cause, why) = match vacancy {
-            Some(vacancy) => (vacancy.cause, Why::NoController),
+            Some(vacancy) => (vacancy.cause, vacancy.why),
             None if seen_us.is_some() => (Cause::LeaderNotReady, Why::Uncommitted),
             None => return,
         };
@@ -85,8 +85,14 @@ impl<'a> Walk<'a> {
         )
     }
 
+    /// When a change had reached a broker. In ZooKeeper mode the controller sends it, which shows only in the broker's responses.
+    fn received_us(&self, broker: BrokerId, update: Update<'_>) -> i64 {
+        let (fetched_us, shown_us) = self.applied_us(broker, update);
+        if self.layers.uses_zookeeper { shown_us } else { fetched_us }
+    }
+
     fn is_stale(&self, broker: BrokerId, update: Update<'_>) -> bool {
-        self.applied_us(broker, update).0 > update.made_us() + STALE_AFTER_US
+        self.received_us(broker, update) > update.made_us() + STALE_AFTER_US
     }
 
     /// Up to the time at which a broker had applied a change or went down, but not past `to_us`.
@@ -117,7 +123,7 @@ impl<'a> Walk<'a> {
     fn until_client_moved(&mut self, update: Update<'_>, leader: BrokerId) {
         let Some(client) = self.client else {
             // Without the client's view, the former leader explains an outage only if the outage ended when that broker caught up.
-            let applied_us = update.former_leader().map(|former| self.applied_us(former, update).0);
+            let applied_us = update.former_leader().map(|former| self.received_us(former, update));
             if applied_us.is_some_and(|applied_us| applied_us.abs_diff(self.end_us) < STALE_AFTER_US.unsigned_abs()) {
                 self.until_former_leader_applied(update, self.end_us);
             }

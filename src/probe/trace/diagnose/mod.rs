@@ -7,12 +7,14 @@ mod controller;
 mod nodes;
 mod partitions;
 mod reach;
+mod zookeeper;
 
 use super::diagnosis::{Cause, Diagnosis, Finding, Outcome};
 use super::roll::{Node, Roll};
 use super::sighting::{Sighting, Silence};
 use super::survey::{hidden_topics, topic_refusal};
 use super::words::{brokers, counted};
+use super::zookeeper::Znodes;
 use crate::ids::BrokerId;
 use crate::kafka::admin::{ErrorCode, QuorumView};
 
@@ -21,6 +23,15 @@ struct Case<'a> {
     sighting: &'a Sighting,
     roll: Roll<'a>,
     quorum: Option<&'a QuorumView>,
+    /// `None`: the cluster is taken to run in KRaft mode.
+    znodes: Option<&'a Znodes>,
+}
+
+impl Case<'_> {
+    /// Where the controller keeps the metadata.
+    fn store(&self) -> &'static str {
+        if self.znodes.is_some() { "ZooKeeper" } else { "the metadata log" }
+    }
 }
 
 /// What the partitions come to, besides findings.
@@ -37,19 +48,28 @@ struct Counts {
 /// What a sighting means.
 #[must_use]
 pub fn diagnose(sighting: &Sighting) -> Diagnosis {
-    let case = Case { sighting, roll: Roll::of(sighting), quorum: sighting.quorum() };
+    diagnose_with(sighting, None)
+}
+
+pub(super) fn diagnose_with(sighting: &Sighting, znodes: Option<&Znodes>) -> Diagnosis {
+    let case = Case { sighting, roll: Roll::of(sighting), quorum: sighting.quorum(), znodes };
     let mut findings = reach::findings(&case);
-    findings.extend(controller::findings(&case));
+    findings.extend(znodes.map_or_else(|| controller::findings(&case), |znodes| zookeeper::findings(&case, znodes)));
     findings.extend(nodes::findings(&case));
     let (of_partitions, counts) = partitions::findings(&case);
     findings.extend(of_partitions);
+    if let Some(znodes) = znodes {
+        findings.iter_mut().for_each(|finding| zookeeper::adapt(finding, znodes));
+    }
     findings.sort_by_key(|finding| finding.cause);
     conclude(&case, findings, &counts)
 }
 
 fn conclude(case: &Case<'_>, findings: Vec<Finding>, counts: &Counts) -> Diagnosis {
     let (mut deciding, besides) = unknown(case, counts);
-    if case.quorum.is_none() && !findings.iter().any(|finding| finding.cause == Cause::NoActiveController) {
+    if let Some(znodes) = case.znodes {
+        deciding.extend(znodes.after.as_ref().err().map(|why| format!("ZooKeeper at {} ({why})", znodes.ensemble)));
+    } else if case.quorum.is_none() && !findings.iter().any(|finding| finding.cause == Cause::NoActiveController) {
         deciding.extend(unknown_quorum(case));
     }
     let is_nobody = findings.first().is_some_and(|finding| finding.cause == Cause::NobodyAnswers);
@@ -77,12 +97,13 @@ fn how_to_check(case: &Case<'_>) -> String {
         (quorum_is(Silence::Denied), "Grant this user the Describe ACL on the cluster."),
         (is_topic_denied, "Grant this user the Describe ACL on the topics."),
         (
-            quorum_is(Silence::Unsupported) || quorum_is(Silence::Closed),
-            "The cluster does not serve DescribeQuorum, as with ZooKeeper mode, Redpanda and some gateways, so only brokers and \
-             partitions can be checked.",
+            case.znodes.is_none() && (quorum_is(Silence::Unsupported) || quorum_is(Silence::Closed)),
+            "The cluster does not serve DescribeQuorum, as with Redpanda and some gateways, so only brokers and partitions can be \
+             checked. If it runs in ZooKeeper mode, add --zookeeper with the value of zookeeper.connect.",
         ),
     ];
-    let advice: Vec<&str> = advice.into_iter().filter(|(applies, _)| *applies).map(|(_, text)| text).collect();
+    let advice = advice.into_iter().filter(|(applies, _)| *applies).map(|(_, text)| text);
+    let advice: Vec<&str> = case.znodes.and_then(zookeeper::how_to_read).into_iter().chain(advice).collect();
     if advice.is_empty() { "Retry with a longer --timeout, or narrow the query with --topic.".to_owned() } else { advice.join(" ") }
 }
 
@@ -94,7 +115,8 @@ const LOOK_AT_THE_CLIENT: &str = "If a client still fails, run this command on t
 
 fn agreement(case: &Case<'_>, counts: &Counts) -> String {
     let heard: Vec<BrokerId> = case.roll.nodes().iter().filter(|node| node.is_heard()).map(|node| node.id).collect();
-    let controller = case.quorum.map_or_else(String::new, |quorum| format!(", controller {} is active", quorum.leader));
+    let controller = case.quorum.map(|quorum| quorum.leader).or_else(|| case.znodes?.controller());
+    let controller = controller.map_or_else(String::new, |controller| format!(", controller {controller} is active"));
     let who = if heard.is_empty() { counted(case.sighting.views().count(), "address") } else { brokers(&heard) };
     let (partitions, topics) = (counted(counts.partitions, "partition"), counted(counts.topics, "topic"));
     let served =
@@ -150,10 +172,10 @@ fn unknown(case: &Case<'_>, counts: &Counts) -> (Vec<String>, Vec<String>) {
     }
     let only_logged = nodes::only_logged(case);
     if !only_logged.is_empty() {
-        deciding.push(format!("{} (found only in the metadata log)", brokers(&only_logged)));
+        deciding.push(format!("{} (found only in {})", brokers(&only_logged), case.store()));
     }
     let tells_fenced = sighting.voices.iter().filter_map(|voice| voice.cluster.as_ref().ok()).any(|cluster| cluster.includes_fenced);
-    if !tells_fenced && sighting.log.is_err() {
+    if !tells_fenced && sighting.log.is_err() && case.znodes.is_none() {
         besides.push("which brokers are fenced (requires Kafka 4.0 or later)".to_owned());
     }
     if let Err(unheard) = &sighting.log
@@ -163,7 +185,7 @@ fn unknown(case: &Case<'_>, counts: &Counts) -> (Vec<String>, Vec<String>) {
         besides.push(format!("the metadata log ({unheard})"));
     }
     if sighting.log.is_ok() && sighting.log_before.is_none() {
-        besides.push("whether brokers lag behind the metadata log (it was read after they were queried)".to_owned());
+        besides.push(format!("whether brokers lag behind {} (it was read after they were queried)", case.store()));
     }
     if let Err(unheard) = &sighting.eligible
         && unheard.why != Silence::NotAsked

@@ -83,7 +83,16 @@ fn finding(case: &Case<'_>, cause: Cause, nodes: &[&Node<'_>]) -> Finding {
     let who = brokers(&ids);
     let subject = capitalised(&who);
     let details = described(cause, nodes, case.quorum.is_some());
+    let is_registration_known = case.znodes.is_some_and(|znodes| znodes.after.is_ok());
     let (sentence, next) = match cause {
+        Cause::Fenced if is_registration_known => (
+            format!("{subject} {is} running but not registered in ZooKeeper. Clients that still use {it} may receive stale metadata."),
+            format!("Check connectivity from {who} to ZooKeeper, and check the broker log for an expired session."),
+        ),
+        Cause::Down if is_registration_known => (
+            format!("{subject} {is} down or cut off from ZooKeeper; the cluster is operating without {it}."),
+            format!("Start {who} if stopped. Otherwise, check connectivity to ZooKeeper, and check the broker log for an expired session."),
+        ),
         Cause::Undetected if case.quorum.is_none() => (
             format!("{subject} {is} not responding to this host{details}, and clients are still routed to {it}."),
             format!(

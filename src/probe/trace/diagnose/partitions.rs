@@ -147,7 +147,8 @@ fn behind_log(case: &Case<'_>, surveyed: &Surveyed<'_>) -> String {
         offline: shown.view.map(|view| view.offline.clone()).unwrap_or_default(),
     };
     let of_log = Version { speakers: [].into(), topic_id: Some(id), view: Some(&of_log) };
-    format!("the log has {}; brokers report {}", words::version(&of_log, shown), words::version(shown, &of_log))
+    let store = if case.znodes.is_some() { "ZooKeeper" } else { "the log" };
+    format!("{store} has {}; brokers report {}", words::version(&of_log, shown), words::version(shown, &of_log))
 }
 
 const BEHIND_NEXT: &str = "Retry in a second, because brokers apply metadata shortly after fetching it. If this persists, compare the \
@@ -216,7 +217,7 @@ fn finding(case: &Case<'_>, cause: Cause, trouble: Trouble) -> Finding {
     let (has, is) = if count == 1 { ("has", "is") } else { ("have", "are") };
     let (sentence, next) = match cause {
         Cause::BrokersDisagree => (format!("Brokers disagree about {which}: {example}."), DISAGREE_NEXT.to_owned()),
-        Cause::BrokersBehind => (format!("All brokers lag behind the metadata log for {which}: {example}."), BEHIND_NEXT.to_owned()),
+        Cause::BrokersBehind => (format!("All brokers lag behind {} for {which}: {example}.", case.store()), BEHIND_NEXT.to_owned()),
         Cause::NoLeader(why) => no_leader(why, &which, &nodes, has, &example),
         Cause::ListenerNotFound => (
             format!(
@@ -252,7 +253,10 @@ fn finding(case: &Case<'_>, cause: Cause, trouble: Trouble) -> Finding {
              ISR."
                 .to_owned(),
         ),
-        Cause::OutOfSync => (format!("{which} {is} under-replicated: {example}."), out_of_sync_next(&who, case.sighting.log.is_ok())),
+        Cause::OutOfSync => (
+            format!("{which} {is} under-replicated: {example}."),
+            out_of_sync_next(&who, case.sighting.log.is_ok() || case.znodes.is_some()),
+        ),
         _ => (format!("{which} {is} unavailable: {example}."), format!("Check the server log of {who} for this error.")),
     };
     Finding { cause, nodes, partitions: first, partition_count: count, sentence, next }

@@ -8,6 +8,7 @@ mod live;
 mod log;
 mod partitions;
 pub(crate) mod world;
+pub(crate) mod zookeeper;
 
 use super::diagnosis::{Cause, Outcome};
 use super::sighting::Sighting;

@@ -1,0 +1,73 @@
+//! The difference between two readings, as the changes that a metadata log would hold. Pure.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use super::metadata::{Metadata, Topic, Write};
+use crate::ids::TopicName;
+use crate::kafka::raft::image::{Broker, Change, PartitionKey, PartitionStep};
+
+/// A change and its write. A deleted znode leaves no record of when it was deleted.
+pub(crate) type Written = (Option<Write>, Change);
+
+/// The changes in the order of their writes. Deletions come first, because an expired session causes the elections.
+pub(crate) fn changes(before: &Metadata, after: &Metadata) -> Vec<Written> {
+    let mut changes = of_brokers(before, after);
+    if let Some((node, write)) = after.controller.filter(|_| after.controller != before.controller) {
+        changes.push((Some(write), Change::ControllerElected { node }));
+    }
+    for name in before.topics.keys().chain(after.topics.keys()).collect::<BTreeSet<_>>() {
+        match (before.topics.get(name), after.topics.get(name)) {
+            (Some(was), Some(is)) if Arc::ptr_eq(was, is) => {}
+            (was, is) => changes.extend(of_topic(name, was.map(Arc::as_ref), is.map(Arc::as_ref))),
+        }
+    }
+    changes.extend(of_configs(before, after));
+    changes.sort_by_key(|(write, _)| *write);
+    changes
+}
+
+fn of_brokers(before: &Metadata, after: &Metadata) -> Vec<Written> {
+    let has = |metadata: &Metadata, broker: &Broker| metadata.brokers.get(&broker.id).is_some_and(|(known, _)| known.epoch == broker.epoch);
+    let ended = before.brokers.values().filter(|(broker, _)| !has(after, broker));
+    let fenced = |broker: &Broker| Change::BrokerChanged { before: broker.clone(), after: Broker { is_fenced: true, ..broker.clone() } };
+    let started = after.brokers.values().filter(|(broker, _)| !has(before, broker));
+    let started = started.map(|(broker, write)| (Some(*write), Change::BrokerRegistered { before: None, after: broker.clone() }));
+    ended.map(|(broker, _)| (None, fenced(broker))).chain(started).collect()
+}
+
+fn of_topic(name: &TopicName, before: Option<&Topic>, after: Option<&Topic>) -> Vec<Written> {
+    let id_of = |topic: Option<&Topic>| topic.and_then(Topic::id).map(|(id, _)| id);
+    let is_same = id_of(before) == id_of(after);
+    let mut changes = Vec::new();
+    if let Some(topic_id) = id_of(before).filter(|_| !is_same) {
+        changes.push((after.and_then(|topic| topic.deletion), Change::TopicRemoved { topic: name.clone(), topic_id }));
+    }
+    let Some((after, (topic_id, assigned))) = after.and_then(|topic| Some((topic, topic.id()?))) else { return changes };
+    if !is_same {
+        changes.push((Some(assigned), Change::TopicMade { topic: name.clone(), topic_id }));
+    }
+    for (partition, (is, write)) in after.indexes().filter_map(|index| Some((index, after.partition(index)?))) {
+        let key = PartitionKey { topic: name.clone(), topic_id, partition };
+        match before.filter(|_| is_same).and_then(|topic| topic.partition(partition)) {
+            None => changes.push((Some(write), Change::PartitionMade { key, after: is })),
+            Some((was, _)) if was == is => {}
+            Some((was, _)) => changes.push((Some(write), Change::PartitionChanged(PartitionStep { key, before: was, after: is }))),
+        }
+    }
+    changes
+}
+
+fn of_configs(before: &Metadata, after: &Metadata) -> Vec<Written> {
+    let mut changes = Vec::new();
+    for (resource, config) in &after.configs {
+        let ((is, write), was) = (config.as_ref(), before.configs.get(resource).map(|config| &config.0));
+        for key in was.into_iter().flat_map(BTreeMap::keys).chain(is.keys()).collect::<BTreeSet<_>>() {
+            let (before, after) = (was.and_then(|was| was.get(key)).cloned(), is.get(key).cloned());
+            if before != after {
+                changes.push((Some(*write), Change::Config { resource: resource.clone(), key: key.clone(), before, after }));
+            }
+        }
+    }
+    changes
+}

@@ -1,0 +1,60 @@
+//! Reads the metadata of a cluster in ZooKeeper mode from its znodes. It never writes.
+//!
+//! ```text
+//! follow (session, watch) -> path -> metadata (pure: the decoded znodes) -> changes (pure: the difference of two readings)
+//! ```
+//!
+//! Results have the types of `raft::image`, so that callers treat both modes alike. A broker without its ephemeral znode counts as
+//! fenced. Called by `probe`; `cluster` uses only [`status`].
+
+mod changes;
+mod follow;
+mod metadata;
+mod path;
+#[cfg(test)]
+pub(crate) mod sample;
+mod status;
+#[cfg(test)]
+mod tests;
+
+use std::fmt;
+
+pub(crate) use changes::changes;
+pub(crate) use follow::{Scope, follow};
+pub(crate) use metadata::Metadata;
+pub(crate) use status::{Status, status};
+
+use crate::ids::HostPort;
+
+/// An ensemble, as in `zookeeper.connect`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Ensemble {
+    pub(crate) servers: Vec<HostPort>,
+    /// Empty, or a path such as `/kafka`.
+    pub(crate) chroot: String,
+}
+
+impl fmt::Display for Ensemble {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}{}", self.servers.iter().map(ToString::to_string).collect::<Vec<_>>().join(","), self.chroot)
+    }
+}
+
+/// Why the znodes cannot be read.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum ReadError {
+    #[error("no server accepts a session: {0}")]
+    Unreachable(String),
+    #[error("the servers are running but have no quorum")]
+    NoQuorum,
+    #[error("the connection was lost")]
+    Disconnected,
+    #[error("/brokers/ids does not exist")]
+    NoKafka,
+    #[error("an ACL denies reading {0}")]
+    Denied(String),
+    #[error("{path} is not in Kafka's format: {reason}")]
+    Malformed { path: String, reason: String },
+    #[error("cannot read {path}: {reason}")]
+    Failed { path: String, reason: String },
+}

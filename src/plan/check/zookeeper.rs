@@ -1,0 +1,58 @@
+//! `metadata = "zookeeper"` in `[cluster]`, and what cannot be combined with it.
+
+use super::cluster::Cluster;
+use crate::plan::model::{ClusterSpec, Layout, METADATA, NetworkMode, ZOOKEEPER, supports_zookeeper};
+use crate::plan::problem::Problem;
+use crate::plan::raw::Fields;
+
+/// Prefixes of the properties that describe the connection to another ensemble, as a production `server.properties` does.
+const SET_BY_RUN: [&str; 4] = ["zookeeper.ssl.", "zookeeper.set.acl", "zookeeper.clientcnxnsocket", "zookeeper.metadata.migration."];
+const CONNECT: &str = "zookeeper.connect";
+
+/// Switches the cluster to ZooKeeper mode if the section asks for it.
+pub(super) fn apply(fields: &Fields<'_>, cluster: &mut Cluster) {
+    let spec = &mut cluster.spec;
+    // A broker property of this name does not exist, and has been reported.
+    spec.config.remove(METADATA);
+    if fields.choice("metadata") != Some(ZOOKEEPER) {
+        return;
+    }
+    if let Layout::Combined { nodes } = spec.layout {
+        spec.layout = Layout::Dedicated { brokers: nodes, controllers: 1 };
+        cluster.layout = cluster.layout.map(|_| spec.layout);
+    }
+    reject_unsupported(fields, spec);
+    check_properties(fields, spec);
+    spec.config.insert(METADATA.to_owned(), ZOOKEEPER.to_owned());
+}
+
+fn reject_unsupported(fields: &Fields<'_>, spec: &ClusterSpec) {
+    let reject = |key, message: String, hint: &str| fields.problems.push(Problem::error(fields.span_of(key), message).hint(hint));
+    // An invalid version is empty, and has been reported.
+    if !spec.kafka.is_empty() && !supports_zookeeper(&spec.kafka) {
+        reject("metadata", format!("Kafka {} has no ZooKeeper mode", spec.kafka), "set `kafka = \"3.9\"`, or remove `metadata`");
+    }
+    if spec.network == NetworkMode::Host && spec.layout.controllers().len() > 1 {
+        let message = "several ZooKeeper servers cannot run on the host network".to_owned();
+        reject("controllers", message, "set `controllers = 1`, or remove `network`");
+    }
+    if spec.security.as_ref().and_then(|security| security.login.as_ref()).is_some_and(|login| login.mechanism != "PLAIN") {
+        let message = "SCRAM users cannot be created in ZooKeeper mode".to_owned();
+        reject("metadata", message, "set `mechanism = \"PLAIN\"` in [cluster.security], or remove `metadata`");
+    }
+}
+
+fn check_properties(fields: &Fields<'_>, spec: &mut ClusterSpec) {
+    let place = fields.span_of("metadata");
+    spec.config.retain(|name, _| {
+        let is_set_by_run = name == CONNECT || SET_BY_RUN.iter().any(|prefix| name.starts_with(prefix));
+        if is_set_by_run {
+            fields.problems.push(Problem::note(place.clone(), format!("`{name}` is ignored: brokers connect to the run's ZooKeeper")));
+        }
+        !is_set_by_run
+    });
+    if spec.config.contains_key("broker.session.timeout.ms") && !spec.config.contains_key("zookeeper.session.timeout.ms") {
+        let message = "`broker.session.timeout.ms` has no effect in ZooKeeper mode; sessions expire after `zookeeper.session.timeout.ms`";
+        fields.problems.push(Problem::warning(place, message).hint("set that property in `config`; its default is 18000"));
+    }
+}

@@ -1,0 +1,93 @@
+//! Findings and advice for ZooKeeper mode, where a broker is the controller and sends its changes to the others.
+
+use super::Case;
+use super::controller::capitalised;
+use crate::ids::BrokerId;
+use crate::kafka::zookeeper::{Metadata, ReadError};
+use crate::probe::trace::diagnosis::{Cause, Finding};
+use crate::probe::trace::roll::Node;
+use crate::probe::trace::words::brokers;
+use crate::probe::trace::zookeeper::{Unusable, Znodes};
+
+const BLOCKED: &str = "Running leaders keep serving clients, but leader elections, ISR changes and topic changes are blocked.";
+
+const STALE_NEXT: &str = "Retry in a second, because the controller sends a change to the brokers after writing it to ZooKeeper. If this \
+     persists, check controller.log and state-change.log on the controller, and its connectivity to each broker's inter-broker listener.";
+
+pub(super) fn findings(case: &Case<'_>, znodes: &Znodes) -> Vec<Finding> {
+    let ensemble = &znodes.ensemble;
+    let found = match &znodes.after {
+        Err(Unusable::OtherCluster(id)) => Some(finding(
+            Cause::TwoClusters,
+            format!("ZooKeeper at {ensemble} holds the cluster {id}, but the brokers belong to another."),
+            "Give --zookeeper the brokers' value of zookeeper.connect, including its chroot path.",
+        )),
+        Err(Unusable::Read(ReadError::NoQuorum)) => Some(finding(
+            Cause::NoMajority,
+            format!("ZooKeeper at {ensemble} is running but has no quorum. {BLOCKED}"),
+            "Start the ZooKeeper servers that are down, or restore the network between them. If only some servers were given, the \
+             others may have a quorum.",
+        )),
+        Err(_) => None,
+        Ok(after) => of_controller(case, znodes.before.as_deref(), after),
+    };
+    found.into_iter().collect()
+}
+
+fn finding(cause: Cause, sentence: String, next: &str) -> Finding {
+    Finding { cause, nodes: Vec::new(), partitions: Vec::new(), partition_count: 0, sentence, next: next.to_owned() }
+}
+
+fn of_controller(case: &Case<'_>, before: Option<&Metadata>, after: &Metadata) -> Option<Finding> {
+    let Some(controller) = after.controller() else {
+        let sentence = format!("There is no active controller: no broker has created /controller in ZooKeeper. {BLOCKED}");
+        let next = "Check that brokers are running and can reach ZooKeeper, then check their controller.log for a failed election.";
+        return Some(finding(Cause::NoActiveController, sentence, next));
+    };
+    // Brokers cannot know of an election that took place while they were queried.
+    before.filter(|before| (before.controller(), before.controller_epoch) == (Some(controller), after.controller_epoch))?;
+    // During a migration the controller is a KRaft node, and brokers name a random broker instead.
+    let names_another = |node: &&Node<'_>| {
+        let cluster = node.voice.and_then(|voice| voice.cluster.as_ref().ok());
+        after.is_registered(controller) && cluster.is_some_and(|cluster| cluster.controller != Some(controller))
+    };
+    let nodes: Vec<BrokerId> = case.roll.nodes().iter().filter(names_another).map(|node| node.id).collect();
+    let (subject, verb) = (capitalised(&brokers(&nodes)), if nodes.len() == 1 { "does" } else { "do" });
+    let sentence = format!("{subject} {verb} not know that broker {controller} is the controller.");
+    (!nodes.is_empty()).then(|| Finding { nodes, ..finding(Cause::BrokersDisagree, sentence, STALE_NEXT) })
+}
+
+/// Replaces the advice that assumes KRaft.
+pub(super) fn adapt(finding: &mut Finding, znodes: &Znodes) {
+    let who = brokers(&finding.nodes);
+    match finding.cause {
+        Cause::Undetected => {
+            if let Some(controller) = znodes.controller().filter(|controller| finding.nodes.contains(controller)) {
+                finding.sentence += &format!(" Broker {controller} is also the controller.");
+            }
+            finding.next = format!(
+                "Check the process, host and disk of {who}. If it has failed, leaders are elected when its ZooKeeper session expires \
+                 (zookeeper.session.timeout.ms, default 18 s). If this lasts longer, check advertised.listeners, DNS and firewalls."
+            );
+        }
+        Cause::BrokersBehind | Cause::BrokersDisagree | Cause::NotLeader | Cause::FencedEpoch | Cause::UnknownEpoch => {
+            STALE_NEXT.clone_into(&mut finding.next);
+        }
+        _ => {}
+    }
+}
+
+/// What would let the next attempt read the znodes.
+pub(super) fn how_to_read(znodes: &Znodes) -> Option<&'static str> {
+    Some(match znodes.after.as_ref().err()? {
+        Unusable::Read(ReadError::NoKafka | ReadError::Malformed { .. }) => {
+            "Give --zookeeper the brokers' value of zookeeper.connect, including its chroot path, such as HOST:2181/kafka."
+        }
+        Unusable::Read(ReadError::Denied(_)) => "chaos does not authenticate to ZooKeeper, so Kafka's znodes must be world-readable.",
+        Unusable::Read(_) => {
+            "Check that --zookeeper names a plaintext client port of ZooKeeper 3.6 or later. If ZooKeeper is down, leader elections are \
+             blocked until it returns."
+        }
+        Unusable::Incomplete | Unusable::OtherCluster(_) | Unusable::KRaft => return None,
+    })
+}

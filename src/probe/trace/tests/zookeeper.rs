@@ -1,0 +1,89 @@
+//! The same cluster in ZooKeeper mode, with broker 1 as its controller.
+
+use std::sync::Arc;
+
+use super::world::{edit, forget, healthy, ids, no_quorum, silence};
+use crate::ids::{BrokerId, HostPort, LeaderEpoch};
+use crate::kafka::zookeeper::{Ensemble, Metadata, ReadError};
+use crate::probe::trace::diagnosis::{Cause, Outcome};
+use crate::probe::trace::sighting::{Sighting, Silence};
+use crate::probe::trace::zookeeper::{Observation, Unusable, Znodes};
+
+fn with_znodes(sighting: Sighting, reading: Result<Metadata, ReadError>) -> Observation {
+    let after = reading.map(Arc::new).map_err(Unusable::Read);
+    let ensemble = Ensemble { servers: vec![HostPort::new("zk", 2181)], chroot: "/kafka".to_owned() };
+    Observation::new(sighting, Some(Znodes { ensemble, before: after.clone().ok(), after }))
+}
+
+pub(crate) fn observed(reading: Result<Metadata, ReadError>, spoil: fn(&mut Sighting)) -> Observation {
+    let mut sighting = healthy();
+    no_quorum(&mut sighting, &[1, 2, 3], Silence::Unsupported);
+    for cluster in sighting.voices.iter_mut().flat_map(|voice| &mut voice.cluster) {
+        (cluster.controller, cluster.includes_fenced) = (Some(BrokerId(1)), false);
+    }
+    spoil(&mut sighting);
+    with_znodes(sighting, reading)
+}
+
+#[test]
+fn a_healthy_cluster_names_its_controller() {
+    let observation = observed(Ok(Metadata::sample()), |_| {});
+    let diagnosis = observation.diagnose();
+    assert_eq!((diagnosis.outcome, &diagnosis.unknown[..]), (Outcome::Healthy, &[][..]), "{}", diagnosis.sentence);
+    assert!(diagnosis.sentence.contains("controller 1 is active"), "{}", diagnosis.sentence);
+    let json = serde_json::to_value(observation.report(&diagnosis)).unwrap();
+    assert_eq!(json["zookeeper"], serde_json::json!({ "address": "zk:2181/kafka", "controller": 1, "controller_epoch": 7, "why": null }));
+    assert!(json["controller_log_offset"].is_null() && json["quorum"].is_null() && json["nodes"][1]["broker_epoch"] == 12, "{json}");
+}
+
+#[test]
+fn faults_are_named_without_kraft_advice() {
+    type Row = (Result<Metadata, ReadError>, fn(&mut Sighting), Cause, &'static [i32], &'static str);
+    let sample = Metadata::sample;
+    let without_3 = || Ok(sample().delete("/brokers/ids/3").state(30, 2, (1, 5), &[1, 2, 3]));
+    let moved: fn(&mut Sighting) = |sighting| {
+        forget(sighting, &[1, 2], 3);
+        edit(sighting, &[1, 2], 2, |view| (view.leader, view.leader_epoch) = (Some(BrokerId(1)), Some(LeaderEpoch(5))));
+    };
+    let rows: [Row; 7] = [
+        (Ok(sample()), |sighting| silence(sighting, &[1]), Cause::Undetected, &[1], "Broker 1 is also the controller."),
+        (Ok(sample().delete("/controller")), |_| {}, Cause::NoActiveController, &[], "no broker has created /controller"),
+        (Err(ReadError::NoQuorum), |_| {}, Cause::NoMajority, &[], "zk:2181/kafka is running but has no quorum"),
+        (Ok(sample().write(30, "/cluster/id", r#"{"id":"test"}"#)), |_| {}, Cause::TwoClusters, &[], "holds the cluster test"),
+        (Ok(sample().state(30, 0, (2, 5), &[2, 3])), |_| {}, Cause::BrokersBehind, &[], "All brokers lag behind ZooKeeper for orders/0"),
+        (Ok(sample().elect(30, 2, 8)), |_| {}, Cause::BrokersDisagree, &[1, 2, 3], "do not know that broker 2 is the controller"),
+        (without_3(), moved, Cause::Fenced, &[3], "Broker 3 is running but not registered in ZooKeeper"),
+    ];
+    for (reading, spoil, cause, nodes, words) in rows {
+        let diagnosis = observed(reading, spoil).diagnose();
+        let finding = diagnosis.findings.iter().find(|finding| finding.cause == cause).unwrap_or_else(|| panic!("{diagnosis:#?}"));
+        assert!(finding.nodes == ids(nodes) && finding.sentence.contains(words), "{finding:#?}");
+        let text = format!("{diagnosis:#?}");
+        assert!(!["metadata log", "DescribeQuorum", "--controller", "heartbeat"].iter().any(|term| text.contains(term)), "{text}");
+    }
+}
+
+#[test]
+fn unread_znodes_are_unknown() {
+    for (error, advice) in [(ReadError::NoKafka, "chroot"), (ReadError::Unreachable("refused".to_owned()), "plaintext client port")] {
+        let diagnosis = observed(Err(error.clone()), |_| {}).diagnose();
+        assert_eq!((diagnosis.outcome, diagnosis.unknown), (Outcome::Unknown, vec![format!("ZooKeeper at zk:2181/kafka ({error})")]));
+        assert!(diagnosis.next.contains(advice), "{}", diagnosis.next);
+    }
+}
+
+#[test]
+fn the_znodes_of_a_migrated_cluster_are_ignored() {
+    let observation = with_znodes(healthy(), Ok(Metadata::sample().delete("/brokers/ids/1")));
+    let diagnosis = observation.diagnose();
+    assert_eq!(diagnosis.outcome, Outcome::Healthy);
+    assert_eq!(diagnosis.unknown, ["ZooKeeper (not used, because the brokers run in KRaft mode)"]);
+    assert_eq!(observation.report(&diagnosis).zookeeper, None);
+}
+
+#[test]
+fn a_watch_reports_a_new_controller() {
+    let [before, after] = [Metadata::sample(), Metadata::sample().elect(30, 2, 8)].map(|metadata| observed(Ok(metadata), |_| {}));
+    let changes = after.changes(&after.diagnose(), (&before, &before.diagnose()));
+    assert_eq!(changes[0].line(), "active controller 1 in epoch 7 -> 2 in epoch 8");
+}

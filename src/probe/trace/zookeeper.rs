@@ -1,0 +1,177 @@
+//! A trace of a cluster in ZooKeeper mode: the znodes take the place of the metadata log.
+//!
+//! The public [`Sighting`] and [`Picture`] cannot gain fields, so [`Observation`] and [`Report`] hold what has no place in them.
+
+use std::sync::Arc;
+
+use serde::Serialize;
+use tokio::sync::watch;
+use tokio::time::timeout_at;
+use tokio_util::task::AbortOnDropHandle;
+
+use super::changes::{Change, Subject, changes};
+use super::diagnose::diagnose_with;
+use super::diagnosis::Diagnosis;
+use super::picture::Picture;
+use super::sighting::{ControllerLog, Scope, Sighting};
+use crate::clock::{Clock, Moment};
+use crate::ids::BrokerId;
+use crate::kafka::zookeeper::{self, Ensemble, Metadata, ReadError};
+
+pub(super) type Reading = Result<Arc<Metadata>, Unusable>;
+
+/// Why the znodes say nothing about the cluster.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub(super) enum Unusable {
+    #[error(transparent)]
+    Read(#[from] ReadError),
+    #[error("not fully read within the time limit")]
+    Incomplete,
+    #[error("it holds the cluster {0}")]
+    OtherCluster(String),
+    /// A migration leaves the old znodes behind.
+    #[error("not used, because the brokers run in KRaft mode")]
+    KRaft,
+}
+
+/// Follows the znodes until it is dropped.
+#[derive(Debug)]
+pub(super) struct Reader {
+    pub(super) ensemble: Ensemble,
+    latest: watch::Receiver<Reading>,
+    _task: AbortOnDropHandle<()>,
+}
+
+impl Reader {
+    pub(super) fn start(ensemble: Ensemble, scope: &Scope) -> Self {
+        let (sender, latest) = watch::channel(Err(Unusable::Incomplete));
+        let scope = zookeeper::Scope { topics: scope.topic.clone().map(|topic| [topic].into()), configs: false };
+        let task = tokio::spawn(zookeeper::follow(ensemble.clone(), scope, move |reading| {
+            drop(sender.send_replace(reading.map(|metadata| Arc::new(metadata.clone())).map_err(Unusable::Read)));
+        }));
+        Self { ensemble, latest, _task: AbortOnDropHandle::new(task) }
+    }
+
+    /// The latest reading. Waits for the first one until the deadline.
+    pub(super) async fn current(&self, clock: &Clock, until: Moment) -> Reading {
+        let mut latest = self.latest.clone();
+        let _ = timeout_at(clock.instant_of(until), latest.wait_for(|reading| !matches!(reading, Err(Unusable::Incomplete)))).await;
+        latest.borrow().clone()
+    }
+}
+
+/// The znodes before and after the brokers were queried.
+#[derive(Clone, Debug)]
+pub(super) struct Znodes {
+    pub(super) ensemble: Ensemble,
+    pub(super) before: Option<Arc<Metadata>>,
+    pub(super) after: Reading,
+}
+
+impl Znodes {
+    pub(super) fn controller(&self) -> Option<BrokerId> {
+        self.after.as_ref().ok()?.controller()
+    }
+}
+
+/// One round of queries.
+#[derive(Clone, Debug)]
+pub(crate) struct Observation {
+    pub(crate) sighting: Sighting,
+    znodes: Option<Znodes>,
+}
+
+/// What is printed.
+#[derive(Clone, Debug, Serialize)]
+pub(crate) struct Report {
+    #[serde(flatten)]
+    pub(crate) picture: Picture,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) zookeeper: Option<ZooKeeperRow>,
+}
+
+/// The field names are an interface (docs/trace.md).
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub(crate) struct ZooKeeperRow {
+    pub(crate) address: String,
+    pub(crate) controller: Option<BrokerId>,
+    pub(crate) controller_epoch: Option<i32>,
+    /// Why it was not read.
+    pub(crate) why: Option<String>,
+}
+
+impl Observation {
+    /// Makes the znodes the sighting's log, unless they describe another cluster or a former state of this one.
+    pub(super) fn new(mut sighting: Sighting, mut znodes: Option<Znodes>) -> Self {
+        if let Some(Znodes { before, after, .. }) = &mut znodes {
+            let id = after.as_ref().ok().and_then(|metadata| metadata.cluster_id.clone());
+            let ids: Vec<&String> = sighting.views().filter_map(|(_, view)| view.cluster_id.as_ref()).collect();
+            if let Some(id) = id.filter(|id| !ids.is_empty() && !ids.contains(&id)) {
+                *after = Err(Unusable::OtherCluster(id));
+            } else if sighting.quorum().is_some() {
+                *after = Err(Unusable::KRaft);
+            }
+            sighting.log_before = before.as_ref().filter(|_| after.is_ok()).map(|metadata| Arc::new(metadata.image()));
+            if let Ok(metadata) = after {
+                let controller = metadata.controller().unwrap_or(BrokerId(-1));
+                sighting.log = Ok(ControllerLog { image: Arc::new(metadata.image()), offset: -1, controller, pending: 0 });
+            }
+        }
+        Self { sighting, znodes }
+    }
+
+    /// The znodes, unless the brokers turned out to run in KRaft mode.
+    fn znodes(&self) -> Option<&Znodes> {
+        self.znodes.as_ref().filter(|znodes| !matches!(znodes.after, Err(Unusable::KRaft)))
+    }
+
+    pub(crate) fn diagnose(&self) -> Diagnosis {
+        let mut diagnosis = diagnose_with(&self.sighting, self.znodes());
+        if self.znodes.is_some() && self.znodes().is_none() {
+            diagnosis.unknown.push(format!("ZooKeeper ({})", Unusable::KRaft));
+        }
+        diagnosis
+    }
+
+    fn row(&self) -> Option<ZooKeeperRow> {
+        let znodes = self.znodes()?;
+        Some(ZooKeeperRow {
+            address: znodes.ensemble.to_string(),
+            controller: znodes.controller(),
+            controller_epoch: znodes.after.as_ref().ok().and_then(|metadata| metadata.controller_epoch).map(|epoch| epoch.0),
+            why: znodes.after.as_ref().err().map(ToString::to_string),
+        })
+    }
+
+    pub(crate) fn report(&self, diagnosis: &Diagnosis) -> Report {
+        let (mut picture, zookeeper) = (Picture::of(&self.sighting, diagnosis), self.row());
+        if zookeeper.is_some() {
+            // ZooKeeper has no log offset, no record of a controlled shutdown, and no epoch for a broker without a session.
+            picture.controller_log_offset = None;
+            for node in &mut picture.nodes {
+                (node.stopping, node.broker_epoch) = (None, node.broker_epoch.filter(|_| node.fenced == Some(false)));
+            }
+        }
+        Report { picture, zookeeper }
+    }
+
+    /// What has changed since an earlier round.
+    pub(crate) fn changes(&self, diagnosis: &Diagnosis, (before, diagnosed): (&Self, &Diagnosis)) -> Vec<Change> {
+        let [was, is] = [before, self].map(|observation| observation.row().map(|row| row.controller_state()));
+        let text = was.zip(is).filter(|(was, is)| was != is).map(|(was, is)| format!("active controller {was} -> {is}"));
+        let controller = text.map(|text| Change { about: Subject::Quorum, shown_by: Vec::new(), text });
+        controller.into_iter().chain(changes((&before.sighting, diagnosed), (&self.sighting, diagnosis))).collect()
+    }
+}
+
+impl ZooKeeperRow {
+    /// `2 in epoch 5`, `none` or `unknown`.
+    pub(crate) fn controller_state(&self) -> String {
+        match (self.controller, self.controller_epoch, &self.why) {
+            (Some(controller), Some(epoch), _) => format!("{controller} in epoch {epoch}"),
+            (Some(controller), None, _) => controller.to_string(),
+            (None, _, None) => "none".to_owned(),
+            (None, _, Some(_)) => "unknown".to_owned(),
+        }
+    }
+}

@@ -1,0 +1,116 @@
+//! The controller's layers in ZooKeeper mode, as the same events that the metadata log gives.
+//!
+//! Offsets count the observed changes. A znode is visible only once its write is committed, and brokers fetch nothing: the controller
+//! sends them its changes.
+
+use std::sync::Arc;
+
+use super::board::Board;
+use super::log::{image_of, us_from};
+use crate::ids::{BrokerId, HostPort, LeaderEpoch};
+use crate::kafka::raft::ImageReason;
+use crate::kafka::zookeeper::{self, Ensemble, Metadata, ReadError, Scope};
+use crate::record::layer::ControllerImage;
+
+/// Follows the znodes until it is dropped.
+pub(super) async fn watch(board: Arc<Board>, servers: Vec<HostPort>) {
+    let scope = Scope { topics: Some(board.watched.clone()), configs: true };
+    let mut recorder = Recorder::default();
+    zookeeper::follow(Ensemble { servers, chroot: String::new() }, scope, move |reading| recorder.observe(&board, reading.as_deref()))
+        .await;
+}
+
+#[derive(Default)]
+struct Recorder {
+    last: Option<Metadata>,
+    offset: i64,
+    /// The controller and epoch that were reported last; the outer `None`: none was reported yet.
+    reported: Option<Option<(BrokerId, Option<LeaderEpoch>)>>,
+}
+
+impl Recorder {
+    fn observe(&mut self, board: &Board, reading: Result<&Metadata, &ReadError>) {
+        let at = board.clock.now();
+        let controller = reading.ok().and_then(|metadata| Some((metadata.controller()?, metadata.controller_epoch)));
+        if self.reported.replace(controller) != Some(controller) {
+            let detail = match (reading, controller) {
+                (Err(error), _) => format!("ZooKeeper cannot be read: {error}"),
+                (Ok(_), None) => "/controller does not exist".to_owned(),
+                (Ok(_), Some(_)) => "owns /controller".to_owned(),
+            };
+            board.followed(at, controller.map(|(node, _)| node), controller.and_then(|(_, epoch)| epoch), &detail);
+        }
+        if let Ok(metadata) = reading {
+            match self.last.replace(metadata.clone()) {
+                Some(before) => self.record(board, &before, metadata),
+                None => {
+                    let image = ControllerImage { controller: metadata.controller(), ..image_of(&metadata.image(), &board.watched) };
+                    board.image(at, image, ImageReason::First);
+                }
+            }
+        }
+        board.stirred.notify_waiters();
+    }
+
+    fn record(&mut self, board: &Board, before: &Metadata, after: &Metadata) {
+        let (at, epoch) = (board.clock.now(), after.controller_epoch.unwrap_or(LeaderEpoch(0)));
+        for (write, change) in zookeeper::changes(before, after) {
+            self.offset += 1;
+            let written_us = write.map_or(board.facts.time_us(at), |write| us_from(&board.clock, write.unix_ms, board.facts.origin()));
+            board.record(at, (self.offset, epoch), written_us, &change);
+        }
+        board.committed(at, self.offset + 1, None);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::clock::Clock;
+    use crate::record::fact::Fact;
+    use crate::record::layer::ControllerChange;
+    use crate::record::sink;
+
+    fn summary(fact: Fact) -> String {
+        match fact {
+            Fact::ControllerFollowed { node, detail, .. } => format!("{:?}: {detail}", node.map(|node| node.0)),
+            Fact::ControllerImage(image) => format!("{} brokers, {} partitions", image.brokers.len(), image.partitions.len()),
+            Fact::ControllerCommitted { high_watermark, .. } => format!("committed below {high_watermark}"),
+            Fact::ControllerRecord(record) => match record.change {
+                ControllerChange::BrokerChanged(state) if state.is_fenced => format!("{}: {} is fenced", record.offset, state.broker),
+                ControllerChange::ControllerElected { node } => format!("{}: {node} in epoch {}", record.offset, record.controller_epoch.0),
+                ControllerChange::PartitionChanged(state) => format!("{}: leader epoch {}", record.offset, state.leader_epoch.0),
+                other => panic!("{other:?}"),
+            },
+            other => panic!("{other:?}"),
+        }
+    }
+
+    #[test]
+    fn a_failover_and_an_outage_become_the_events_of_a_metadata_log() {
+        let clock = Clock::manual();
+        let (facts, mut source) = sink::channel(clock.now(), 0, 64);
+        let (board, mut recorder) = (Board::new(vec!["orders".into()], clock, facts), Recorder::default());
+        let healthy = Metadata::sample();
+        let expired = healthy.clone().delete("/brokers/ids/1").delete("/controller");
+        let elected = expired.clone().elect(30, 2, 8).state(31, 0, (2, 5), &[2, 3]);
+        for reading in [Ok(&healthy), Ok(&expired), Ok(&elected), Err(&ReadError::Disconnected), Err(&ReadError::NoQuorum), Ok(&elected)] {
+            recorder.observe(&board, reading);
+        }
+        let events: Vec<String> = std::iter::from_fn(|| source.try_next()).map(|stamped| summary(stamped.fact)).collect();
+        let expected = [
+            "Some(1): owns /controller",
+            "3 brokers, 3 partitions",
+            "None: /controller does not exist",
+            "1: 1 is fenced",
+            "committed below 2",
+            "Some(2): owns /controller",
+            "2: 2 in epoch 8",
+            "3: leader epoch 5",
+            "committed below 4",
+            "None: ZooKeeper cannot be read: the connection was lost",
+            "Some(2): owns /controller",
+        ];
+        assert_eq!(events, expected);
+    }
+}
