@@ -163,13 +163,16 @@ fn settle<C: Change>(
 ) -> Vec<TopicFailure> {
     let mut passing = Vec::new();
     for Outcome { name, code, message, .. } in results {
-        let failure = ErrorCode::from_wire(code).filter(|code| !(sent_before && *code == C::ALREADY)).map(|code| TopicFailure {
+        // In ZooKeeper mode a deleted topic keeps its name until its replicas are gone. Only the message says so.
+        let is_being_deleted = code == NewTopic::ALREADY.0 && message.as_ref().is_some_and(|text| text.contains("marked for deletion"));
+        let is_done = |code: &ErrorCode| sent_before && *code == C::ALREADY && !is_being_deleted;
+        let failure = ErrorCode::from_wire(code).filter(|code| !is_done(code)).map(|code| TopicFailure {
             topic: TopicName::from(name.as_str()),
             code,
             message: message.map(|text| text.to_string()),
         });
         match failure {
-            Some(failure) if is_passing(failure.code) => {
+            Some(failure) if is_passing(failure.code) || is_being_deleted => {
                 passing.push(failure);
                 continue;
             }
@@ -286,4 +289,21 @@ impl Change for Growth {
 /// The broker's own bound, below ours so that its answer arrives before we stop waiting.
 pub(super) fn to_wire_ms(call_timeout: Duration) -> i32 {
     i32::try_from((call_timeout * 4 / 5).as_millis()).unwrap_or(i32::MAX)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn creation_is_retried_while_the_name_is_marked_for_deletion() {
+        let topic = NewTopic { name: "a".into(), placement: Placement::Assigned(Vec::new()), config: BTreeMap::new() };
+        for sent_before in [false, true] {
+            let message = Some(StrBytes::from_static_str("Topic 'a' is marked for deletion."));
+            let outcome = Outcome { name: wire_name(&topic.name), code: NewTopic::ALREADY.0, message, id: Uuid::nil() };
+            let (mut pending, mut refused) = (vec![&topic], Vec::new());
+            let passing = settle(vec![outcome], &mut pending, sent_before, &mut refused);
+            assert_eq!((passing.len(), pending.len(), refused.len()), (1, 1, 0));
+        }
+    }
 }
