@@ -37,6 +37,8 @@ pub(crate) enum Why {
     NotFenced,
     NoController,
     NoZooKeeper,
+    /// A new controller in ZooKeeper mode first removes a failed leader, and then elects another.
+    Electing,
     NoLeader,
     /// The topic was deleted.
     Gone,

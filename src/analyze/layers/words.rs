@@ -113,6 +113,7 @@ pub(crate) fn because(reason: Reason, group: &str) -> String {
         }
         Why::NoController => "no leader or ISR could change until a new controller was elected".to_owned(),
         Why::NoZooKeeper => "ZooKeeper was unavailable, so no leader or ISR could change".to_owned(),
+        Why::Electing => "the new controller had removed the failed leader but not yet elected another".to_owned(),
         Why::NoLeader => format!("{broker} was down and no other in-sync replica could lead"),
         Why::Gone => "the partition had been deleted".to_owned(),
         Why::BelowMinIsr => "fewer replicas were in sync than min.insync.replicas requires".to_owned(),

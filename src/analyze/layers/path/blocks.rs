@@ -96,11 +96,16 @@ impl Partition<'_> {
 
     /// The partition has no leader, or its leader has failed and no replica can take over.
     fn without_replica(&self, state: State, failed: &[&Failure], time_us: i64) -> Option<(Reason, Origin)> {
+        let layers = self.explainer.layers;
+        let has_candidate = layers.index.nodes(state.isr).iter().any(|node| failed.iter().all(|failure| failure.node != *node));
         let origin = match state.leader {
+            None if layers.uses_zookeeper && has_candidate => {
+                return Some((reason(Cause::ControllerElection, Layer::Committed, None, Why::Electing), self.last_removal(time_us)));
+            }
             None => self.last_removal(time_us),
             Some(leader) => {
                 let of_leader = failed.iter().find(|failure| failure.node == leader)?;
-                let isr = self.explainer.layers.index.nodes(state.isr);
+                let isr = layers.index.nodes(state.isr);
                 let is_lost = |failure: &Failure| failure.is_down || of_leader.left_no_leader;
                 let are_all_lost = isr.iter().all(|node| failed.iter().any(|failure| failure.node == *node && is_lost(failure)));
                 let is_replaced_uncleanly = isr.len() == 1 && of_leader.evidence == Evidence::Fenced && !of_leader.left_no_leader;

@@ -48,3 +48,12 @@ fn a_failure_during_a_zookeeper_outage_waits_for_zookeeper() {
     assert_eq!(held.layer, Layer::Committed);
     assert!(held.in_words.ends_with("because ZooKeeper was unavailable, so no leader or ISR could change"), "{}", held.in_words);
 }
+
+#[test]
+fn a_partition_with_live_replicas_but_no_leader_waits_for_the_election() {
+    let leaderless = crate::record::layer::PartitionState { leader: None, ..MOVED.state() };
+    let stream = with_zookeeper().step(1, "kill", "2", 10_000).silent(2, 10_050).record(501, fenced(2), 12_000);
+    let stream = stream.record(502, ControllerChange::PartitionChanged(leaderless), 12_100);
+    let held = held(&moved(stream, 503, 10_020, 30_000).end(40_000), 1);
+    assert!(held.in_words.ends_with("had removed the failed leader but not yet elected another"), "{}", held.in_words);
+}
