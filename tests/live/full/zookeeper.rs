@@ -16,7 +16,8 @@ kafka = "3.9.2"
 metadata = "zookeeper"
 brokers = 2
 controllers = 3
-config = { "zookeeper.session.timeout.ms" = 8000 }
+# A new controller would otherwise elect preferred leaders after 5 s.
+config = { "zookeeper.session.timeout.ms" = 8000, "auto.leader.rebalance.enable" = false }
 
 [[topic]]
 name = "orders"
