@@ -252,6 +252,9 @@ pub enum ClusterError {
         /// What its nodes report, as it reads after the name.
         reason: String,
     },
+    /// ZooKeeper mode was asked of a version without it, for example through `--kafka`. The caller's fault: exit code 2.
+    #[error("Kafka {0} has no ZooKeeper mode; use Kafka 3.9, or remove `metadata` from [cluster]")]
+    NoZooKeeperMode(String),
 }
 
 /// What is at the root of an error: HTTP clients say no more than "client error" at the top.
@@ -289,6 +292,7 @@ impl ClusterError {
                 | Self::Existing { is_request_fault: true, .. }
                 | Self::ImageNotAllowed(_)
                 | Self::WrongRelease { .. }
+                | Self::NoZooKeeperMode(_)
         )
     }
 }

@@ -42,6 +42,7 @@ pub(crate) mod runtime;
 mod security;
 pub(crate) mod sources;
 mod subnet;
+mod zookeeper;
 
 pub use docker::{DockerCluster, RequestCounts, SavedLog, SavedLogs, UpOptions};
 pub use error::ClusterError;
@@ -197,6 +198,10 @@ pub trait Cluster: Debug + Send + Sync {
     /// If that cannot be recorded. The properties must then stay as they are.
     fn before_config_change(&self, _broker: BrokerId, _restore: &ConfigChange) -> Result<(), ClusterError> {
         Ok(())
+    }
+    /// The client ports of its ZooKeeper servers, which are the `controller_listener`s of their nodes. Empty in KRaft mode.
+    fn zookeeper(&self) -> Vec<HostPort> {
+        Vec::new()
     }
     /// What a node has used so far.
     fn usage(&self, node: BrokerId) -> BoxFuture<'_, Result<NodeUsage, ClusterError>>;

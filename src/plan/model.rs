@@ -20,6 +20,7 @@ mod security;
 mod step;
 mod topic_change;
 mod window;
+mod zookeeper;
 
 pub(crate) use apps::AppSpec;
 pub(crate) use bootstrap::BootstrapBroker;
@@ -37,11 +38,13 @@ pub(crate) use rack::Rack;
 pub(crate) use release::{INTERNAL_PREFIX, Release, is_broker_property};
 pub use requesters::{RequesterGroup, TopicList};
 pub use reserved::RESERVED_PROPERTIES;
+pub(crate) use reserved::is_script_setting;
 pub(crate) use security::CLIENT_NAME;
 pub use security::{Login, NODE_USER, PasswordSource, SecuritySpec};
 pub use step::{Action, Ceiling, Condition, Down, LimitChange, Step, Target};
 pub use topic_change::{Election, PropertyChange, Reassignment, Reshape};
 pub use window::Window;
+pub(crate) use zookeeper::{METADATA, ZOOKEEPER, supports_zookeeper};
 
 use std::collections::BTreeMap;
 use std::num::NonZeroU32;

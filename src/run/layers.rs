@@ -30,7 +30,7 @@ pub(super) fn look(cluster: &dyn Deployment, topics: Vec<TopicName>, clock: &Clo
     };
     let nodes = cluster.nodes().iter().map(probed).chain(cluster.other_controllers().iter().zip(1..).map(unknown)).collect();
     let config = ProbeConfig { nodes, topics, clients, controllers, facts };
-    Prober::start(config, clock).map_err(RunError::Thread)
+    Prober::start_with_zookeeper(config, cluster.zookeeper(), clock).map_err(RunError::Thread)
 }
 
 /// Makes the probes look closely from the request of each step that may change something, and passes all that is told on to the facts.

@@ -6,6 +6,7 @@ use super::operation::Shared;
 use super::prelude::*;
 use crate::cluster::ClusterError;
 use crate::kafka::admin::Features;
+use crate::kafka::zookeeper;
 
 /// `broker`, the usual spelling of a target.
 pub(super) const BROKER: Key =
@@ -44,6 +45,11 @@ pub(super) fn read(arguments: &Fields<'_>, change: Change, scene: &mut Scene<'_>
 pub(super) fn warn_of_lost_quorum(also: &[BrokerId], place: Range<usize>, scene: &Scene<'_>) {
     if let Some((lost, total)) = scene.nodes.lost_quorum(also) {
         let names: Vec<String> = lost.iter().map(ToString::to_string).collect();
+        if scene.nodes.uses_zookeeper {
+            let message =
+                format!("with {} of {total} servers down or cut off (nodes {}), ZooKeeper has no majority", lost.len(), names.join(", "));
+            return scene.report(Problem::warning(place, message).hint("no leader can be elected until ZooKeeper recovers"));
+        }
         let message = format!(
             "with {} of {total} controllers down or cut off (nodes {}), the metadata quorum has no majority",
             lost.len(),
@@ -139,8 +145,8 @@ impl Watch {
     /// The process has ended, or nobody reaches it; does its listener keep quiet too?
     pub(super) async fn is_silent(&self, node: BrokerId, detail: String) -> Look<String> {
         let Some((listener, probe)) = self.listener_of(node) else { return Look::Seen(detail) };
-        match probe.api_versions(&listener).await {
-            Ok(_) => Look::NotYet(format!("{listener} still responds")),
+        match self.responds(&listener, probe).await {
+            Ok(()) => Look::NotYet(format!("{listener} still responds")),
             Err(_) => Look::Seen(detail),
         }
     }
@@ -149,12 +155,20 @@ impl Watch {
     pub(super) async fn serves(&self, node: BrokerId, state: NodeState) -> Look<String> {
         match (state, self.listener_of(node)) {
             (NodeState::Running, Some((listener, probe))) => {
-                Look::after(probe.api_versions(&listener), |_| async { Look::Seen(format!("{listener} responds")) }).await
+                Look::after(self.responds(&listener, probe), |()| async { Look::Seen(format!("{listener} responds")) }).await
             }
             (NodeState::Running, None) => Look::Seen("the container is running".to_owned()),
             (NodeState::Disconnected, _) => Look::Seen("the container is running but disconnected".to_owned()),
             _ => still(state),
         }
+    }
+
+    /// Whether a Kafka listener or a ZooKeeper server responds, and otherwise why not.
+    async fn responds(&self, listener: &HostPort, probe: &Admin) -> Result<(), String> {
+        if self.cluster.zookeeper().contains(listener) {
+            return zookeeper::status(listener).await.map(drop);
+        }
+        probe.api_versions(listener).await.map(drop).map_err(|error| error.to_string())
     }
 
     pub(super) async fn features_of(&self, node: BrokerId) -> Result<Features, String> {

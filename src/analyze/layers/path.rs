@@ -36,6 +36,9 @@ pub(crate) enum Why {
     /// The broker was down, and came back or the run ended before it was fenced.
     NotFenced,
     NoController,
+    NoZooKeeper,
+    /// A new controller in ZooKeeper mode first removes a failed leader, and then elects another.
+    Electing,
     NoLeader,
     /// The topic was deleted.
     Gone,

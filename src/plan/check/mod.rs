@@ -25,6 +25,7 @@ pub(crate) mod steps;
 pub(crate) mod targets;
 pub(crate) mod topics;
 pub(crate) mod words;
+mod zookeeper;
 
 use std::time::Duration;
 
@@ -52,6 +53,7 @@ pub(super) fn check(root: &Fields<'_>, source: PlanSource) -> (Plan, Scenario) {
     let cluster_fields = root.table("cluster").unwrap_or_else(|| Fields::new(&CLUSTER, &empty, 0..0, root.problems));
     let files = properties::Files::read(root);
     let mut cluster = cluster::read(&cluster_fields, &files);
+    zookeeper::apply(&cluster_fields, &mut cluster);
     let existing = existing::read(root, &mut cluster);
     let (node_map, watch) = (existing::node_map(root, existing.as_ref()), existing::watch(root));
     // The node IDs of an existing cluster follow no layout.

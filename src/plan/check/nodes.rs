@@ -76,6 +76,8 @@ pub(crate) struct Nodes {
     states: BTreeMap<BrokerId, Known>,
     brokers: Vec<BrokerId>,
     controllers: Vec<BrokerId>,
+    /// Then `controllers` are ZooKeeper servers, and the active controller is a broker.
+    pub(crate) uses_zookeeper: bool,
     /// Whether every step so far could be read: else any node may be in any state.
     certain: bool,
 }
@@ -95,7 +97,16 @@ impl Nodes {
 
     pub(super) fn of(brokers: Vec<BrokerId>, controllers: Vec<BrokerId>) -> Self {
         let states = brokers.iter().chain(&controllers).map(|node| (*node, WELL)).collect();
-        Self { states, brokers, controllers, certain: true }
+        Self { states, brokers, controllers, uses_zookeeper: false, certain: true }
+    }
+
+    pub(super) fn with_zookeeper(self, uses_zookeeper: bool) -> Self {
+        Self { uses_zookeeper, ..self }
+    }
+
+    /// What a node is that is not a broker.
+    pub(crate) fn dedicated_role(&self) -> &'static str {
+        if self.uses_zookeeper { "ZooKeeper server" } else { "dedicated controller" }
     }
 
     /// Whether there is such a node by now. Without a layout every id passes.
@@ -133,7 +144,7 @@ impl Nodes {
             _ if target.is_fixed() => {
                 self.named(target).into_iter().fold(None, |first, node| first.or(self.apply_to_node(change, node, line)))
             }
-            Target::Controller => {
+            Target::Controller if !self.uses_zookeeper => {
                 self.forget(&self.controllers.clone(), change);
                 None
             }
