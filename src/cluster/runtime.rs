@@ -48,6 +48,12 @@ pub(crate) enum Capability {
     Acls,
 }
 
+impl Capability {
+    pub(crate) fn requires_kraft(self) -> bool {
+        matches!(self, Self::Upgrade | Self::Features | Self::Replace | Self::NewAddress | Self::Acls)
+    }
+}
+
 /// A provider of clusters.
 pub(crate) trait Runtime: Send + Sync {
     /// Whether its cluster for `spec` would have a capability. Does no I/O.

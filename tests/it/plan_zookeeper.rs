@@ -28,13 +28,16 @@ fn zookeeper_servers_are_numbered_after_the_brokers() {
 #[test]
 fn what_cannot_work_is_a_plan_error() {
     let scram = "kafka = '3.9'\nsecurity = { protocol = 'SASL_SSL', mechanism = 'SCRAM-SHA-256' }";
-    let rows: [(&str, &[&str], &str); 7] = [
+    let rows: [(&str, &[&str], &str); 10] = [
         ("", &[], "Kafka 4.3.0 has no ZooKeeper mode"),
         ("kafka = '4.0'", &[], "Kafka 4.0.2 has no ZooKeeper mode"),
         (scram, &[], "SCRAM users cannot be created in ZooKeeper mode"),
         ("kafka = '3.9'\nbrokers = 1\ncontrollers = 3\nnetwork = 'host'", &[], "several ZooKeeper servers cannot run on the host network"),
         ("kafka = '3.9'", &["wait = { for = 'caught-up' }"], "`caught-up` requires KRaft, but the cluster uses ZooKeeper"),
         ("kafka = '3.9'", &["rolling = { then = 'caught-up' }"], "`caught-up` requires KRaft, but the cluster uses ZooKeeper"),
+        ("kafka = '3.9'", &["upgrade = { kafka = '4.3', nodes = [1] }"], "`upgrade` requires KRaft, but the cluster uses ZooKeeper"),
+        ("kafka = '3.9'", &["feature = {}"], "`feature` requires KRaft, but the cluster uses ZooKeeper"),
+        ("kafka = '3.9'", &["replace = { broker = 2 }"], "`replace` requires KRaft, but the cluster uses ZooKeeper"),
         ("kafka = '3.9'", &["kill = { broker = 4 }"], "node 4 is a ZooKeeper server, not a broker"),
     ];
     for (cluster, steps, expected) in rows {

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::scene::Scene;
 use crate::plan::raw::Fields;
-use crate::step::{Operation, StepKind, Timed};
+use crate::step::{Capability, Operation, StepKind, Timed};
 
 /// Reads the steps of the plan, or of a `repeat`.
 pub(crate) fn read(steps: &[Fields<'_>], scene: &mut Scene<'_>) -> Vec<Timed> {
@@ -31,5 +31,9 @@ fn operation(step: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
         scene.client_links.forget_all();
         return None;
     };
-    (kind.definition().read)(&arguments, scene)
+    let operation = (kind.definition().read)(&arguments, scene)?;
+    if operation.needs.is_some_and(Capability::requires_kraft) {
+        scene.require_kraft(step.key_span(kind.name()), &format!("`{}`", kind.name()), "remove the step, or use KRaft");
+    }
+    Some(operation)
 }
