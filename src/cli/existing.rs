@@ -78,7 +78,9 @@ impl ObservedArgs {
         ]);
         let (cluster_id, brokers, controllers) = (survey.cluster_id.clone(), survey.broker_ids(), survey.voters.clone());
         let cluster = ExistingSpec { cluster_id, brokers, controllers, options, ..ExistingSpec::default() };
-        let racks: Option<Vec<&str>> = survey.brokers.iter().map(|broker| broker.rack.as_deref()).collect();
+        // A comma would shift the list, and `rack(NAME)` would then select the wrong brokers.
+        let racks: Option<Vec<&str>> =
+            survey.brokers.iter().map(|broker| broker.rack.as_deref().filter(|rack| !rack.contains(','))).collect();
         let config = survey.config.clone().into_iter().chain(racks.map(|racks| (RACKS.to_owned(), racks.join(",")))).collect();
         let additions = Additions { cluster, config, compose: None, nodes: None };
         Ok(Some(Existing { endpoint, survey, additions, allows_faults: false, allows_exec: false }))

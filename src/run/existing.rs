@@ -12,7 +12,7 @@ use crate::engine::workload;
 use crate::ids::BrokerId;
 use crate::plan::Scenario;
 use crate::plan::existing::{Additions, with_prefix};
-use crate::plan::model::{EngineKind, NodeAction, NodeControl, Plan, Target};
+use crate::plan::model::{EngineKind, NodeAction, NodeControl, Plan, Rack, Target};
 use crate::step::{Operation, StepKind, Work, flatten};
 use crate::ui::Screen;
 
@@ -128,7 +128,7 @@ impl Existing {
         let nodes = |target: &Target| match target {
             Target::Node(node) => vec![*node],
             Target::Controller if !voters.is_empty() => voters.clone(),
-            _ => brokers.clone(),
+            _ => Rack::of(target).map_or_else(|| brokers.clone(), |rack| rack.select(&brokers)),
         };
         let actions = || NodeAction::ALL.into_iter().filter(|action| kinds.iter().any(|kind| kind.name() == action.name()));
         targets.iter().flat_map(nodes).flat_map(|node| actions().map(move |action| (node, action))).collect()
@@ -174,6 +174,9 @@ mod tests {
             ("kill = { broker = 'controller' }", COMMANDS, (true, true), "cannot be confirmed"),
             ("disconnect = { broker = 0 }", COMPOSE, (true, true), "does not support"),
             ("limit = { broker = 0, cpus = 1 }", COMPOSE, (true, true), "does not support"),
+            ("upgrade = { kafka = '4.0', nodes = [0] }", COMPOSE, (true, true), "does not support"),
+            ("replace = { broker = 0 }", COMPOSE, (true, true), "does not support"),
+            ("feature = {}", COMPOSE, (true, true), "does not support"),
             ("add-broker = {}", COMPOSE, (true, true), "does not support"),
             ("link = { from = 0, to = 1, fault = 'black-hole' }", COMPOSE, (true, true), "does not support"),
         ] {

@@ -61,7 +61,7 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
 fn principal(arguments: &Fields<'_>, scene: &Scene<'_>) -> Option<String> {
     let problem = |message| Problem::error(arguments.span.clone(), message);
     let Some(principal) = scene.security.as_ref().map(SecuritySpec::client_principal) else {
-        let hint = "add `security = { protocol = \"SASL_PLAINTEXT\", mechanism = \"PLAIN\" }` to [cluster]";
+        let hint = "add `security = { protocol = \"SASL_PLAINTEXT\", mechanism = \"PLAIN\" }` to [cluster], and omit --bootstrap";
         scene
             .report(problem("`acl` requires [cluster.security], because clients and brokers are otherwise one user".to_owned()).hint(hint));
         return None;

@@ -13,6 +13,7 @@ use crate::clock::Clock;
 use crate::cluster::{ClusterError, Node};
 use crate::ids::{BrokerId, HostPort, TopicName};
 use crate::kafka::admin::{Admin, AdminError, BrokerView, ClusterView, ConfigResource, RpcError, Security};
+use crate::plan::model::{METADATA, ZOOKEEPER};
 
 const RESPONSE_WITHIN: Duration = Duration::from_secs(4);
 
@@ -28,6 +29,9 @@ const BROKER_PROPERTIES: [&str; 6] = [
 /// Their values on a node that is only a broker say nothing about the controllers.
 const CONTROLLER_PROPERTIES: [&str; 3] =
     ["broker.session.timeout.ms", "broker.heartbeat.interval.ms", "controller.quorum.fetch.timeout.ms"];
+
+/// The first is set only in ZooKeeper mode.
+const ZOOKEEPER_PROPERTIES: [&str; 2] = ["zookeeper.connect", "zookeeper.session.timeout.ms"];
 
 /// The operations that a run needs on its topics, with their bits. Create can also be granted on the cluster, so Kafka checks that one.
 const OPERATIONS: [(&str, u8); 4] = [("Describe", 8), ("Write", 4), ("Read", 3), ("Delete", 6)];
@@ -114,9 +118,16 @@ async fn settings(admin: &Admin, server: &HostPort, brokers: &[BrokerView]) -> (
     let voters: Vec<BrokerId> = admin.quorum_of(server).await.iter().flat_map(|quorum| &quorum.voters).map(|voter| voter.id).collect();
     let voter = brokers.iter().find(|broker| voters.contains(&broker.id));
     let Some(broker) = voter.or(brokers.first()) else { return (voters, BTreeMap::new()) };
-    let names = [&BROKER_PROPERTIES[..], if voter.is_some() { &CONTROLLER_PROPERTIES } else { &[] }].concat();
+    let names = [&BROKER_PROPERTIES[..], if voter.is_some() { &CONTROLLER_PROPERTIES } else { &ZOOKEEPER_PROPERTIES }].concat();
     let reported = admin.configs_of(&broker.listener, &ConfigResource::Broker(broker.id), Some(&names)).await.unwrap_or_default();
-    (voters, reported.into_iter().filter_map(|(name, property)| Some((name, property.value?))).collect())
+    let mut config: BTreeMap<_, _> = reported.into_iter().filter_map(|(name, property)| Some((name, property.value?))).collect();
+    let [connect, session_timeout] = ZOOKEEPER_PROPERTIES;
+    if config.remove(connect).is_some_and(|servers| !servers.is_empty()) && voters.is_empty() {
+        config.insert(METADATA.to_owned(), ZOOKEEPER.to_owned());
+    } else {
+        config.remove(session_timeout);
+    }
+    (voters, config)
 }
 
 impl Survey {

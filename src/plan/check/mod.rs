@@ -33,7 +33,7 @@ use toml::de::DeTable;
 
 use super::Scenario;
 use super::grammar::{AUDIT, CLUSTER, NAME_BYTES_MAX, NODES_FILE, PHASES};
-use super::model::{AuditSpec, Phases, Plan, PlanSource};
+use super::model::{AuditSpec, ExistingSpec, Phases, Plan, PlanSource};
 use super::problem::{Collector, Problem};
 use super::raw::Fields;
 use super::secret::mask_text;
@@ -69,7 +69,9 @@ pub(super) fn check(root: &Fields<'_>, source: PlanSource) -> (Plan, Scenario) {
         root.require("producers");
     }
     let mut scene = Scene::new(root.problems, &source.text, layout, &cluster, !producer_fields.is_empty() || !app_fields.is_empty());
-    existing.iter().for_each(|existing| scene.nodes = nodes::Nodes::of(existing.brokers.clone(), existing.controllers.clone()));
+    if let Some(ExistingSpec { brokers, controllers, .. }) = existing.clone() {
+        scene.nodes = nodes::Nodes::of(brokers, controllers).with_zookeeper(cluster.spec.uses_zookeeper());
+    }
     let topics = topics::read(&root.tables("topic"), &mut scene);
     scene.topics.complete &= root.has("topic") == root.is_list("topic");
     let group_fields = root.tables("consumer-groups");

@@ -74,6 +74,23 @@ async fn traced(kept: &Kept, cause: Option<&str>) -> Value {
     json
 }
 
+/// Advice for such a cluster must name ZooKeeper's session timeout, not KRaft's.
+fn is_recognised_as_an_existing_cluster(kept: &Kept) {
+    let folder = tempfile::tempdir().unwrap();
+    std::fs::write(folder.path().join("p.toml"), crate::existing::plan("")).unwrap();
+    let bootstrap = kept.listener(1, "9094/tcp").to_string();
+    let mut command = chaos(&["run", "p.toml", "--bootstrap", &bootstrap, "--out", "out"]);
+    let output = command.current_dir(&folder).env("XDG_STATE_HOME", folder.path()).output().unwrap();
+    assert!(output.status.success(), "{output:?}");
+    let plan: toml::Table = crate::results::run_json(&folder.path().join("out"))["plan_text"].as_str().unwrap().parse().unwrap();
+    let config = &plan["existing"]["config"];
+    assert_eq!(
+        [&config["chaos:metadata"], &config["zookeeper.session.timeout.ms"]].map(toml::Value::as_str),
+        [Some("zookeeper"), Some("8000")]
+    );
+    assert!(config.get("zookeeper.connect").is_none(), "{config}");
+}
+
 fn kill(kept: &Kept, node: i64) {
     assert!(Command::new("docker").args(["kill", &format!("chaos-{}-{node}", kept.0)]).output().unwrap().status.success());
 }
@@ -92,6 +109,8 @@ async fn steps_layers_and_trace() {
     }
     let causes: Vec<&Value> = results.run["incidents"].as_array().unwrap().iter().map(|incident| &incident["cause"]).collect();
     assert!(causes.contains(&&Value::from("session_timeout")), "{causes:?}");
+
+    is_recognised_as_an_existing_cluster(&kept);
 
     let controller = traced(&kept, None).await["zookeeper"]["controller"].as_i64().unwrap();
     kill(&kept, controller);
