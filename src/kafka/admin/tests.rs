@@ -163,8 +163,9 @@ async fn a_change_reaches_the_only_broker_that_is_the_controller() {
     let controller = FakeBroker::start(3, 0, &states[2]).await;
     admin(&[&one, &two, &controller]).create_topics(&[topic("orders", 1)]).await.unwrap();
     assert!(states[2].lock().unwrap().topics.contains_key("orders"));
-    admin(&[&one, &two, &controller]).reassign(&"orders".into(), &[(PartitionIndex(0), vec![BrokerId(3)])]).await.unwrap();
-    assert_eq!(asked(&states[2].lock().unwrap(), ApiKey::AlterPartitionReassignments).len(), 1);
+    states[2].lock().unwrap().topics.insert("orders".to_owned(), vec![vec![3]]);
+    admin(&[&one, &two, &controller]).elect_leaders(Election::Preferred, &"orders".into(), &[PartitionIndex(0)]).await.unwrap();
+    assert_eq!(asked(&states[2].lock().unwrap(), ApiKey::ElectLeaders).len(), 1);
 }
 
 #[tokio::test(start_paused = true)]
