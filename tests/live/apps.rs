@@ -53,44 +53,6 @@ fn outages(gaps: impl Iterator<Item = Value>) -> BTreeMap<String, i64> {
 }
 
 #[tokio::test]
-async fn the_wire_agrees_with_the_clients_through_a_broker_kill() {
-    let _turn = support::turn(5).await;
-    let results = run_text(&include_str!("../data/apps/kill.toml").replace("chaos-kafka:4.3.0", &image()), &["--allow-exec"]);
-    results.assert_passed();
-    let run = &results.run;
-    for name in ["native", "foreign"] {
-        assert_eq!(app(run, name)["acknowledged"], results.group(name)["totals"]["ok"], "{name}");
-        assert_eq!(impact(run, name, "kill")["cause"], "session_timeout", "{name}");
-    }
-    assert_eq!(app(run, "native")["metadata_requests"], results.group("native")["metadata_requests"]["total"]);
-    let wire = outages(results.facts(&["app"]).into_iter().map(|mut fact| fact["observed"].take()));
-    let own = outages(results.facts(&["gap"]).into_iter());
-    // How closely they agree depends on the machine's load, so it is only shown.
-    support::progress(&format!("outages in ms by the wire {wire:?}, by the producer {own:?}"));
-    assert_eq!(Vec::from_iter(wire.keys()), Vec::from_iter(own.keys()));
-    let replayed = by_wire_alone(&results, "native");
-    for field in ["cause", "stalled_pairs"] {
-        assert_eq!(impact(&replayed, "native", "kill")[field], impact(run, "native", "kill")[field], "{field}");
-    }
-    assert!(results.facts(&["route_changed"]).iter().any(|fact| fact["group"] == "foreign" && fact["from"] == 2 && fact["to"] == 1));
-
-    let (producer, consumer) = (app(run, "producer"), app(run, "consumer"));
-    assert_eq!(json!([producer["clients"][0]["software"], producer["clients"][0]["version"]]), json!(["apache-kafka-java", KAFKA]));
-    assert!(producer["acknowledged"].as_u64() > Some(0) && producer["acknowledged"] == producer["found"], "{producer}");
-    assert_eq!(["lost", "duplicated", "out_of_order"].map(|field| &producer[field]), [0; 3], "{producer}");
-    assert!(consumer["commits"].as_u64() > Some(0) && consumer["skipped"] == 0, "{consumer}");
-    for name in ["producer", "consumer"] {
-        assert_eq!(json!([impact(run, name, "kill")["cause"], app(run, name)["bugs"]]), json!(["session_timeout", []]), "{name}");
-        let fetched =
-            results.rows_with("app-seconds.csv", "app", name).iter().map(|row| row["fetched"].parse::<u64>().unwrap()).sum::<u64>();
-        assert_eq!(app(run, name)["fetched"], fetched);
-    }
-    // Kafka's verifiable producer does not retry.
-    assert_eq!(producer["failed"], results.text("apps/producer-0.log").matches("producer_send_error").count());
-    assert_eq!(left_of(run), Vec::<String>::new());
-}
-
-#[tokio::test]
 async fn protocol_faults_apply_on_a_secured_broker_and_failed_applications_are_named() {
     let _turn = support::turn(1).await;
     let results = run_text(include_str!("../data/apps/faults.toml"), &["--allow-exec"]);
@@ -114,4 +76,46 @@ async fn protocol_faults_apply_on_a_secured_broker_and_failed_applications_are_n
     ["idempotent", "plain"]
         .into_iter()
         .for_each(|name| assert_eq!(app(run, name)["acknowledged"], results.group(name)["totals"]["ok"], "{name}"));
+}
+
+mod full {
+    use super::*;
+
+    #[tokio::test]
+    async fn the_wire_agrees_with_the_clients_through_a_broker_kill() {
+        let _turn = support::turn(5).await;
+        let results = run_text(&include_str!("../data/apps/kill.toml").replace("chaos-kafka:4.3.0", &image()), &["--allow-exec"]);
+        results.assert_passed();
+        let run = &results.run;
+        for name in ["native", "foreign"] {
+            assert_eq!(app(run, name)["acknowledged"], results.group(name)["totals"]["ok"], "{name}");
+            assert_eq!(impact(run, name, "kill")["cause"], "session_timeout", "{name}");
+        }
+        assert_eq!(app(run, "native")["metadata_requests"], results.group("native")["metadata_requests"]["total"]);
+        let wire = outages(results.facts(&["app"]).into_iter().map(|mut fact| fact["observed"].take()));
+        let own = outages(results.facts(&["gap"]).into_iter());
+        // How closely they agree depends on the machine's load, so it is only shown.
+        support::progress(&format!("outages in ms by the wire {wire:?}, by the producer {own:?}"));
+        assert_eq!(Vec::from_iter(wire.keys()), Vec::from_iter(own.keys()));
+        let replayed = by_wire_alone(&results, "native");
+        for field in ["cause", "stalled_pairs"] {
+            assert_eq!(impact(&replayed, "native", "kill")[field], impact(run, "native", "kill")[field], "{field}");
+        }
+        assert!(results.facts(&["route_changed"]).iter().any(|fact| fact["group"] == "foreign" && fact["from"] == 2 && fact["to"] == 1));
+
+        let (producer, consumer) = (app(run, "producer"), app(run, "consumer"));
+        assert_eq!(json!([producer["clients"][0]["software"], producer["clients"][0]["version"]]), json!(["apache-kafka-java", KAFKA]));
+        assert!(producer["acknowledged"].as_u64() > Some(0) && producer["acknowledged"] == producer["found"], "{producer}");
+        assert_eq!(["lost", "duplicated", "out_of_order"].map(|field| &producer[field]), [0; 3], "{producer}");
+        assert!(consumer["commits"].as_u64() > Some(0) && consumer["skipped"] == 0, "{consumer}");
+        for name in ["producer", "consumer"] {
+            assert_eq!(json!([impact(run, name, "kill")["cause"], app(run, name)["bugs"]]), json!(["session_timeout", []]), "{name}");
+            let fetched =
+                results.rows_with("app-seconds.csv", "app", name).iter().map(|row| row["fetched"].parse::<u64>().unwrap()).sum::<u64>();
+            assert_eq!(app(run, name)["fetched"], fetched);
+        }
+        // Kafka's verifiable producer does not retry.
+        assert_eq!(producer["failed"], results.text("apps/producer-0.log").matches("producer_send_error").count());
+        assert_eq!(left_of(run), Vec::<String>::new());
+    }
 }

@@ -114,31 +114,35 @@ async fn transactions_of_both_engines_are_atomic_and_exactly_once() {
     assert_eq!(left_of(run), [""; 0]);
 }
 
-#[tokio::test]
-async fn members_that_crash_hang_or_print_garbage_are_named_and_results_are_kept() {
-    let _turn = support::turn(1).await;
-    let folder = tempfile::tempdir().unwrap();
-    let plan = one_node("0s", "[[consumer-groups]]\nname = \"g\"\ncount = 3\ntopics = [\"orders\"]").replace("\"1s\"", "\"6s\"");
-    let (mut command, out) = run_command(folder.path(), &plan);
-    let mut running = Running::of(&mut command);
-    running.wait_for("warm-up");
-    let [crashed, hung, noisy] = ["g/0", "g/1", "g/2"].map(|name| members(&running, name).remove(0));
-    std::fs::write(format!("/proc/{crashed}/fd/2"), "out of <memory>\n").unwrap();
-    std::fs::write(format!("/proc/{noisy}/fd/1"), "not an event\n").unwrap();
-    for (signal, pid) in [("-KILL", &crashed), ("-STOP", &hung)] {
-        assert!(Command::new("kill").args([signal, pid]).status().unwrap().success());
+mod full {
+    use super::*;
+
+    #[tokio::test]
+    async fn members_that_crash_hang_or_print_garbage_are_named_and_results_are_kept() {
+        let _turn = support::turn(1).await;
+        let folder = tempfile::tempdir().unwrap();
+        let plan = one_node("0s", "[[consumer-groups]]\nname = \"g\"\ncount = 3\ntopics = [\"orders\"]").replace("\"1s\"", "\"6s\"");
+        let (mut command, out) = run_command(folder.path(), &plan);
+        let mut running = Running::of(&mut command);
+        running.wait_for("warm-up");
+        let [crashed, hung, noisy] = ["g/0", "g/1", "g/2"].map(|name| members(&running, name).remove(0));
+        std::fs::write(format!("/proc/{crashed}/fd/2"), "out of <memory>\n").unwrap();
+        std::fs::write(format!("/proc/{noisy}/fd/1"), "not an event\n").unwrap();
+        for (signal, pid) in [("-KILL", &crashed), ("-STOP", &hung)] {
+            assert!(Command::new("kill").args([signal, pid]).status().unwrap().success());
+        }
+        let results = running.results(&out);
+        results.assert_verdict("UNKNOWN", 4);
+        for (code, parts) in [
+            ("member_crashed", ["`g/0` exited with code 137", "out of <memory>"]),
+            ("member_unresponsive", ["`g/1` reported nothing", "last output: {"]),
+            ("member_invalid_output", ["`g/2` wrote an invalid line", "not an event"]),
+        ] {
+            let at = results.run["reason_codes"].as_array().unwrap().iter().position(|found| found == code).expect(code);
+            assert!(parts.iter().all(|part| results.run["reasons"][at].as_str().unwrap().contains(part)), "{}", results.run["reasons"]);
+        }
+        results.assert_all_acknowledged("lone");
+        assert!(number(results.rows("group-lag.csv").last().unwrap(), "lag") > 0.0);
+        assert!(results.text("report.html").contains("out of &lt;memory&gt;"));
     }
-    let results = running.results(&out);
-    results.assert_verdict("UNKNOWN", 4);
-    for (code, parts) in [
-        ("member_crashed", ["`g/0` exited with code 137", "out of <memory>"]),
-        ("member_unresponsive", ["`g/1` reported nothing", "last output: {"]),
-        ("member_invalid_output", ["`g/2` wrote an invalid line", "not an event"]),
-    ] {
-        let at = results.run["reason_codes"].as_array().unwrap().iter().position(|found| found == code).expect(code);
-        assert!(parts.iter().all(|part| results.run["reasons"][at].as_str().unwrap().contains(part)), "{}", results.run["reasons"]);
-    }
-    results.assert_all_acknowledged("lone");
-    assert!(number(results.rows("group-lag.csv").last().unwrap(), "lag") > 0.0);
-    assert!(results.text("report.html").contains("out of &lt;memory&gt;"));
 }

@@ -88,22 +88,6 @@ steady = "0s"
 recovery = "10s"
 "#;
 
-#[tokio::test]
-async fn a_full_log_directory_loses_nothing_and_stalls_what_it_only_follows() {
-    let _turn = support::turn(2).await;
-    let folder = tempfile::tempdir().unwrap();
-    let (mut command, out) = run_command(folder.path(), DISK_FULL);
-    let mut running = Running::of(&mut command);
-    running.wait_for("recovery");
-    let node = format!("chaos-{}-2", run_json(&out)["run_id"].as_str().unwrap());
-    let fill = ["exec", &node, "dd", "if=/dev/zero", "of=/tmp/kafka-small-disk/filler", "bs=1M", "count=17"];
-    let filled = text(&Command::new("docker").args(fill).output().unwrap());
-    assert!(filled.contains("No space left"), "{filled}");
-    let results = running.results(&out).owning(folder);
-    results.assert_passed();
-    assert_stalled_by_a_full_disk(&results, 4e3, 6e3);
-}
-
 const DISK_RESTART: &str = r#"
 name = "disk-restart"
 cluster = { nodes = 2, disk = { broker = 2, size = "16 MiB" } }
@@ -190,5 +174,21 @@ mod full {
         results.assert_passed();
         results.assert_all_acknowledged("steady");
         audit::nothing_is_lost(&results);
+    }
+
+    #[tokio::test]
+    async fn a_full_log_directory_loses_nothing_and_stalls_what_it_only_follows() {
+        let _turn = support::turn(2).await;
+        let folder = tempfile::tempdir().unwrap();
+        let (mut command, out) = run_command(folder.path(), DISK_FULL);
+        let mut running = Running::of(&mut command);
+        running.wait_for("recovery");
+        let node = format!("chaos-{}-2", run_json(&out)["run_id"].as_str().unwrap());
+        let fill = ["exec", &node, "dd", "if=/dev/zero", "of=/tmp/kafka-small-disk/filler", "bs=1M", "count=17"];
+        let filled = text(&Command::new("docker").args(fill).output().unwrap());
+        assert!(filled.contains("No space left"), "{filled}");
+        let results = running.results(&out).owning(folder);
+        results.assert_passed();
+        assert_stalled_by_a_full_disk(&results, 4e3, 6e3);
     }
 }

@@ -48,14 +48,6 @@ async fn mutual_tls() {
     refusals::of_certificates(&run_and_trace("protocol = \"SSL\"", "", true).await).await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn sasl_plain_with_acls() {
-    let _turn = support::turn(1).await;
-    let secured = run_and_trace("protocol = \"SASL_PLAINTEXT\"\nmechanism = \"PLAIN\"\nuser = \"load\"", acl::AUTHORIZER, true).await;
-    refusals::of_passwords(&secured).await;
-    acl::a_right_that_is_taken_away_in_mid_run_ends_in_clear_errors(&secured).await;
-}
-
 /// SCRAM over TLS, with the right password and a wrong one.
 pub(crate) async fn scram(mechanism: &str) {
     refusals::of_either(&run_and_trace(&format!("protocol = \"SASL_SSL\"\nmechanism = \"{mechanism}\""), "", false).await).await;
@@ -69,5 +61,13 @@ mod full {
     async fn scram_sha_256() {
         let _turn = support::turn(1).await;
         scram("SCRAM-SHA-256").await;
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn sasl_plain_with_acls() {
+        let _turn = support::turn(1).await;
+        let secured = run_and_trace("protocol = \"SASL_PLAINTEXT\"\nmechanism = \"PLAIN\"\nuser = \"load\"", acl::AUTHORIZER, true).await;
+        refusals::of_passwords(&secured).await;
+        acl::a_right_that_is_taken_away_in_mid_run_ends_in_clear_errors(&secured).await;
     }
 }

@@ -29,32 +29,6 @@ fn thief(stolen: &Arc<Mutex<Option<TcpListener>>>) -> UpOptions {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_start_that_is_broken_off_leaves_nothing() {
-    let _turn = support::turn(1).await;
-    let (spec, run) = (cluster_spec(KAFKA, THREE_NODES), run_id("cancelled"));
-    let stages: [fn(&Progress) -> bool; 3] = [
-        |progress| matches!(progress, Progress::PortsChosen { .. }),
-        |progress| matches!(progress, Progress::Started { .. }),
-        |progress| matches!(progress, Progress::Waiting { .. }),
-    ];
-    for is_stage in stages {
-        let reached = Arc::new(Notify::new());
-        let notify = Arc::clone(&reached);
-        let progress = move |progress: Progress| {
-            if is_stage(&progress) {
-                notify.notify_one();
-            }
-        };
-        let options = UpOptions { progress: Arc::new(progress), ..up_options() };
-        tokio::select! {
-            () = reached.notified() => {}
-            ended = DockerCluster::up(&spec, &run, &options) => panic!("the start skipped a stage: {ended:?}"),
-        }
-        assert_nothing_left(run.as_str()).await;
-    }
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn a_node_that_ends_while_starting_is_told_with_its_last_words() {
     let _turn = support::turn(1).await;
     let mut spec = cluster_spec(KAFKA, ONE_NODE);
@@ -118,6 +92,32 @@ mod full {
             let taken = stolen.lock().unwrap().as_ref().unwrap().local_addr().unwrap().port();
             assert_ne!(cluster.bootstrap()[0].port, taken, "{network:?}");
             down(&cluster).await;
+        }
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_start_that_is_broken_off_leaves_nothing() {
+        let _turn = support::turn(1).await;
+        let (spec, run) = (cluster_spec(KAFKA, THREE_NODES), run_id("cancelled"));
+        let stages: [fn(&Progress) -> bool; 3] = [
+            |progress| matches!(progress, Progress::PortsChosen { .. }),
+            |progress| matches!(progress, Progress::Started { .. }),
+            |progress| matches!(progress, Progress::Waiting { .. }),
+        ];
+        for is_stage in stages {
+            let reached = Arc::new(Notify::new());
+            let notify = Arc::clone(&reached);
+            let progress = move |progress: Progress| {
+                if is_stage(&progress) {
+                    notify.notify_one();
+                }
+            };
+            let options = UpOptions { progress: Arc::new(progress), ..up_options() };
+            tokio::select! {
+                () = reached.notified() => {}
+                ended = DockerCluster::up(&spec, &run, &options) => panic!("the start skipped a stage: {ended:?}"),
+            }
+            assert_nothing_left(run.as_str()).await;
         }
     }
 }
