@@ -87,10 +87,11 @@ fn mistakes_are_named(project: &Project) {
 
 fn clients_use_only_prefixed_names(project: &Project) {
     let clients = "[[producers]]\nname = 'atomic'\nengine = 'librdkafka'\ntopics = ['orders']\nrate = '10/s'\ntransaction = {}\n\
-                   [[consumer-groups]]\nname = 'billing'\ntopics = ['orders']\n\
-                   [[step]]\nat = '0s'\nadd-partitions = { topic = 'orders', to = 3 }\n\
-                   [[step]]\nat = '0s'\nlink = { from = 'clients', to = 0, group = 'steady', fault = 'black-hole', for = '2s' }\n\
-                   [[step]]\nat = '0s'\nwait = { for = 'clients-recovered' }\n";
+                   [[consumer-groups]]\nname = 'billing'\ntopics = ['orders']\nconfig = { metadata.max.age.ms = 1000 }\n\
+                   [[step]]\nat = '0s'\nwait = { for = 'clients-recovered' }\n\
+                   [[step]]\nat = '0s'\nlink = { from = 'clients', to = 0, group = 'steady', fault = 'black-hole', for = '6s' }\n\
+                   [[step]]\nat = '0s'\nwait = { for = 'clients-recovered' }\n\
+                   [[step]]\nat = '0s'\nadd-partitions = { topic = 'orders', to = 3 }\n";
     project.write("clients.toml", &plan(clients));
     let controller = project.all("CONTROLLER");
     let results = project.results(project.spawn(&format!("run clients.toml --out clients --controller {controller}")), "clients");

@@ -14,6 +14,7 @@ use kafka_protocol::messages::ListGroupsRequest;
 use tempfile::TempDir;
 
 use crate::plans::LIGHT_BROKER;
+use crate::priority;
 use crate::program::{Running, chaos, text};
 use crate::results::Results;
 use crate::support::{KAFKA, TIMEOUT, eventually, run_id};
@@ -48,6 +49,7 @@ impl Project {
         let admin = project.admin();
         eventually(async || admin.metadata(None).await.is_ok_and(|view| view.brokers.len() == nodes), |is_ready| *is_ready).await;
         admin.create_topics(&[NewTopic { name: "orders".into(), placement, config: [].into() }]).await.unwrap();
+        priority::raise_containers(&format!("run={}", project.name));
         project
     }
 
