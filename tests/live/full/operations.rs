@@ -84,6 +84,8 @@ producers = [
 consumer-groups = [{ name = "billing", topics = ["other"], bootstrap = ["127.0.0.1:9", "broker(1)"] }]
 phases = { warmup = "3s", steady = "2s", recovery = "1s" }
 step = [
+    # The Java client may still be starting.
+    { at = "0s", wait = { for = "clients-recovered" } },
     { at = "0s", acl = { revoke = "write", topic = "orders", for = "2s" } },
     { at = "0s", wait = { for = "clients-recovered" } },
     { at = "0s", acl = { revoke = "read", group = "billing" } },
@@ -108,7 +110,12 @@ async fn a_revoked_permission_fails_only_its_records_and_is_restored_for_the_aud
     assert_eq!(details(&results, "acl").iter().filter(|detail| detail.ends_with("deny User:CN=chaos")).count(), 3);
     let errors = results.rows_with("errors.csv", "kind", "TopicAuthorizationException");
     assert!(!errors.is_empty() && errors.iter().all(|row| row["group"] == "denied"), "{errors:?}");
-    let incident = &results.run["incidents"][0];
+    let incident = results.run["incidents"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .find(|incident| incident["name"] == "acl write on topic orders revoked")
+        .unwrap();
     assert_eq!((incident["cause"].as_str(), incident["group"].as_str()), (Some("not_authorized"), Some("denied")), "{incident}");
     results.assert_all_acknowledged("other");
     results.assert_all_acknowledged("java");
