@@ -1,4 +1,4 @@
-//! The process of one node's container, whoever created it: its state, and the actions that steps apply to it.
+//! The process of one node's container, ours or the user's: its state, and the actions that steps apply to it.
 
 use std::time::Duration;
 
