@@ -65,3 +65,22 @@ async fn a_watch_names_the_broker_and_time_of_each_restart() {
         assert!(span.contains(&((steady.as_millisecond() as f64 + number(step, "requested_ms")) / 1e3)), "{step:?} {span:?}");
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn java_clients_readers_and_requesters_work_and_leave_nothing() {
+    let _turn = support::turn(3).await;
+    let project = Project::start(1).await;
+    let before = support::eventually(async || project.state().await, |state| state.len() == 2).await;
+    let clients = "[[producers]]\nname = 'atomic'\nengine = 'java'\ntopics = ['orders']\nrate = '10/s'\ntransaction = {}\n\
+                   [[consumer-groups]]\nname = 'billing'\nengine = 'java'\ntopics = ['orders']\n\
+                   [[consumers]]\nname = 'reader'\ntopics = ['orders']\n\
+                   [[requesters]]\nname = 'requester'\nrate = '1/s'\nlist = 'all'\n\
+                   [[step]]\nat = '0s'\nwait = { for = 'clients-recovered' }\n";
+    project.write("clients.toml", &plan(clients));
+    let results = project.results(project.spawn("run clients.toml --out clients"), "clients");
+    assert_eq!(results.rows("steps.csv")[0]["outcome"], "done", "{}", results.stdout);
+    ["steady", "atomic"].into_iter().for_each(|group| results.assert_all_acknowledged(group));
+    assert_eq!(results.run["audit"]["totals"]["lost"], 0);
+    assert!(crate::groups::group(&results.run, "billing")["processed"].as_u64().unwrap() > 0, "{}", results.stdout);
+    project.assert_state(&before).await;
+}

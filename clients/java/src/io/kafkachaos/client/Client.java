@@ -84,9 +84,7 @@ final class Client {
                 Transactions transactions = group.settings.transactions;
                 Properties more = new Properties();
                 if (transactions != null) {
-                    // The group's own value is the prefix of its clients' IDs.
-                    String prefix = group.settings.config.getProperty("transactional.id", "");
-                    more.setProperty("transactional.id", prefix + group.clientId(index));
+                    more.setProperty("transactional.id", group.settings.transactionalPrefix + group.clientId(index));
                     more.setProperty("transaction.timeout.ms", transactions.timeoutMillis());
                 }
                 KafkaProducer<byte[], byte[]> made = make(group.settings, group.clientId(index), more);

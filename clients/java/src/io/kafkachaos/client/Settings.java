@@ -31,6 +31,8 @@ final class Settings {
     final int keys;
     /** {@code null} without transactions. */
     final Transactions transactions;
+    /** Begins each client's transactional ID. It arrives as the group's {@code transactional.id}. */
+    final String transactionalPrefix;
     /** The clients' properties. */
     final Properties config = new Properties();
 
@@ -56,6 +58,8 @@ final class Settings {
                 config.setProperty(name.substring(CONFIG.length()), lines.getProperty(name));
             }
         }
+        transactionalPrefix = config.getProperty("transactional.id", "");
+        config.remove("transactional.id");
     }
 
     static Settings read(BufferedReader from) throws IOException {
