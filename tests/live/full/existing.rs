@@ -1,6 +1,7 @@
 //! Node faults and a watch on three nodes that `chaos` did not start.
 
 use kafka_chaos::clock::Clock;
+use kafka_chaos::kafka::admin::PartitionView;
 
 use crate::existing::project::{Project, docker};
 use crate::existing::{incidents, plan};
@@ -52,7 +53,7 @@ async fn a_watch_names_the_broker_and_time_of_each_restart() {
         docker(&["start", &project.container(node)]);
         watch.wait_for(&format!("broker {node} is back"));
         let is_in_sync =
-            async || project.admin().metadata(None).await.unwrap().topics.iter().flat_map(|of| &of.partitions).all(|of| of.is_full());
+            async || project.admin().metadata(None).await.unwrap().topics.iter().flat_map(|of| &of.partitions).all(PartitionView::is_full);
         assert!(support::eventually(is_in_sync, |is_in_sync| *is_in_sync).await);
     }
     watch.signal("INT");
