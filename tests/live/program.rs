@@ -163,9 +163,12 @@ pub(crate) fn run_text(plan: &str, more: &[&str]) -> Results {
 pub(crate) fn run_plan(plan: &Path, more: &[&str]) -> Results {
     let is_kept = more.contains(&"--keep") || more.contains(&"--reuse");
     let attempt = |attempt| {
-        let folder = tempfile::tempdir().unwrap();
+        let mut folder = tempfile::tempdir().unwrap();
         let out = folder.path().join("out");
+        // A run that fails before its load has broker logs, but no results.
+        folder.disable_cleanup(true);
         let results = Running::of(chaos(&["run", plan.to_str().unwrap(), "--out", out.to_str().unwrap()]).args(more)).results(&out);
+        folder.disable_cleanup(false);
         (is_kept || !priority::must_repeat(&results, attempt)).then(|| results.owning(folder))
     };
     (1..).find_map(attempt).unwrap()
