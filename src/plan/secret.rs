@@ -43,7 +43,8 @@ pub(super) fn has_secret_ending(name: &str) -> bool {
 
 /// Whether the value of this property or dotted key is a secret. `password.env` and `password.file` only locate one.
 pub(crate) fn is_secret(name: &str) -> bool {
-    has_secret_ending(name) || holds_secret(name) && !name.ends_with("password.env") && !name.ends_with("password.file")
+    let dotted = if name.contains("KAFKA_") { &name.replace('_', ".") } else { name };
+    has_secret_ending(name) || holds_secret(dotted) && !name.ends_with("password.env") && !name.ends_with("password.file")
 }
 
 /// Whether the next argument of a command is a secret, as after `--password`.

@@ -57,6 +57,17 @@ fn an_invalid_value_under_a_variable_name_is_ignored_as_in_the_release() {
 }
 
 #[test]
+fn a_secret_under_a_variable_name_is_ignored_as_in_the_release_and_never_shown() {
+    for name in
+        ["KAFKA_SASL_JAAS_CONFIG", "KAFKA_LISTENER_NAME_A_PLAIN_SASL_JAAS_CONFIG", "KAFKA_SSL_KEYSTORE_KEY", "KAFKA_A_CLIENT_SECRET_B"]
+    {
+        let checked = checked(&format!("name = 'p'\nproducers = []\ncluster.config = {{ {name} = 'made-up' }}"));
+        let shown = format!("{} {:?} {}", checked.warnings, checked.plan.cluster.config, plan::show::json(&checked.plan));
+        assert!(shown.contains(&format!("`{name}` is ignored: a plan cannot set secrets")) && !shown.contains("made-up"), "{shown}");
+    }
+}
+
+#[test]
 fn broker_and_topic_properties_are_checked() {
     let text = include_str!("../data/properties/broker-properties.toml");
     insta::assert_snapshot!(messages(text).join("\n"), @r"

@@ -4,6 +4,7 @@
 
 use std::collections::BTreeMap;
 
+use super::security::holds_secret;
 use crate::plan::model::SecuritySpec;
 use crate::plan::problem::{Origin, Problem, Severity};
 use crate::plan::properties::{Scope, is_security, is_variable};
@@ -121,11 +122,15 @@ fn with_spellings(fields: &Fields<'_>, key: &str, scope: Scope) -> Vec<(Property
     properties
 }
 
-/// A warning if a broker property that is written as an environment variable has a value that Kafka rejects. Such names had no effect in
-/// the first release, so its plans must still run, without the property.
+/// A warning if a broker property that is written as an environment variable is a secret, or has a value that Kafka rejects. Such names
+/// had no effect in the first release, so its plans must still run, without the property.
 fn invalid_variable(property: &Property, written: &str, scope: Scope, kafka: &str) -> Option<Problem> {
     if scope != Scope::Broker || kafka.is_empty() || !is_variable(written) {
         return None;
+    }
+    if holds_secret(&property.key) {
+        let problem = Problem::warning(property.key_span.clone(), format!("`{written}` is ignored: a plan cannot set secrets"));
+        return Some(problem.hint("configure TLS and SASL with `[cluster.security]`"));
     }
     let (_, message, hint) = server_config::invalid(scope, &property.key, &property.value, kafka)?;
     Some(Problem::warning(property.value_span.clone(), format!("`{written}` is ignored: {message}")).hint(hint))
