@@ -22,6 +22,8 @@ pub(crate) const CLIENT_PORT: u16 = 9094;
 
 /// Where a node keeps its data: in an anonymous volume, which a replacement can take over and which is removed with its last container.
 pub(crate) const LOG_DIR: &str = "/var/lib/kafka/data";
+/// Where the image reads configuration files.
+pub(super) const CONFIG_DIR: &str = "/mnt/shared/config";
 /// Where a small disk is mounted. The controller's log, which lies in the first directory, is not on it.
 pub(crate) const SMALL_DISK: &str = "/tmp/kafka-small-disk";
 

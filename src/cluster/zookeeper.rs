@@ -5,13 +5,13 @@
 
 use std::collections::BTreeMap;
 
+use super::properties::CONFIG_DIR;
 use super::properties::{self, CONTROLLER_PORT, LOG_DIR, Wiring};
 use super::{ClusterError, RunId};
 use crate::kafka::properties::property_line;
 use crate::plan::model::{ClusterSpec, NetworkMode};
 
 /// Where the nodes' files are uploaded to.
-const CONFIG_DIR: &str = "/mnt/shared/config";
 const RUN_CLASS: &str = "exec /opt/kafka/bin/kafka-run-class.sh";
 const KRAFT_ONLY: [&str; 4] = ["node.id", "process.roles", "controller.quorum.voters", "controller.listener.names"];
 

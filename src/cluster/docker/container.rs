@@ -11,7 +11,6 @@ use bollard::models::{
     ContainerCreateBody, EndpointIpamConfig, EndpointSettings, HostConfig, HostConfigLogConfig, NetworkingConfig, PortBinding,
 };
 
-use super::up::CONFIG_DIR;
 use crate::cluster::properties::{self, Wiring};
 use crate::cluster::subnet::Subnet;
 use crate::cluster::{RunId, labels};
@@ -91,7 +90,7 @@ pub(super) fn node(common: &Common<'_>, node: &Wiring, environment: BTreeMap<Str
         env: Some(environment.into_iter().map(|(name, value)| format!("{name}={value}")).collect()),
         labels: Some(with(common.labels.clone(), labels_of(node))),
         // A replacement takes these over, also from an image that does not declare them.
-        volumes: Some(vec![properties::LOG_DIR.to_owned(), format!("/{CONFIG_DIR}")]),
+        volumes: Some(vec![properties::LOG_DIR.to_owned(), properties::CONFIG_DIR.to_owned()]),
         host_config: Some(HostConfig {
             memory: Some(memory),
             // No swap: a node that swaps measures the disk.

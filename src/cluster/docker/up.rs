@@ -20,6 +20,7 @@ use crate::clock::Clock;
 use crate::cluster::daemon::{Daemon, could_not};
 use crate::cluster::inventory::RunObjects;
 use crate::cluster::owner::Owner;
+use crate::cluster::properties::CONFIG_DIR;
 use crate::cluster::properties::{self, Wiring};
 use crate::cluster::remove::{self, LastResort, Leash};
 use crate::cluster::security::{Secrets, tarball};
@@ -27,8 +28,6 @@ use crate::cluster::subnet::Subnet;
 use crate::cluster::{ClusterError, Progress, ProgressFn, Relay, RunId, image, inventory, janitor, labels, ports, ready, zookeeper};
 use crate::plan::model::{ClusterSpec, NODES_MAX, NetworkMode, ZOOKEEPER, supports_zookeeper};
 
-/// Files in this directory replace the image's default configuration.
-pub(super) const CONFIG_DIR: &str = "mnt/shared/config";
 /// How often other ports are tried.
 const PORT_ATTEMPTS: u32 = 5;
 
@@ -216,7 +215,7 @@ impl DockerCluster {
     /// Copies a configuration file into a container that has not run yet. Unlike the environment, files are hidden from `docker inspect`.
     pub(super) async fn upload(&self, name: &str, file_name: &str, content: &str) -> Result<(), ClusterError> {
         let into = UploadToContainerOptionsBuilder::new().path("/").build();
-        let archive = tarball(&format!("{CONFIG_DIR}/{file_name}"), content.as_bytes()).map_err(Into::into);
+        let archive = tarball(&format!("{}/{file_name}", CONFIG_DIR.trim_start_matches('/')), content.as_bytes()).map_err(Into::into);
         let archive = archive.map_err(could_not(format!("pack files for the container {name}")))?;
         // As a stream: the engine's client traces bodies that it has in whole, and this one nobody may see.
         let archive = body_stream(stream::iter([Bytes::from(archive)]));
