@@ -159,7 +159,9 @@ impl Clients {
                     let topic_id = topic_id.as_ref().map(|id| index.topic_ids.number(id));
                     let version = update_version.0;
                     let seen = Seen { time_us, topic_id, leader: *to, epoch: *epoch, node: *node, version };
-                    self.parts.entry(index.part(topic, *partition)).or_default().seen.entry(who).or_default().push(seen);
+                    // There is a list for each producer and partition, and most stay short.
+                    let of_part = self.parts.entry(index.part(topic, *partition)).or_default();
+                    of_part.seen.entry(who).or_insert_with(|| Vec::with_capacity(1)).push(seen);
                 }
             }
             Fact::MetadataRequest { outcome, .. } if !self.has_begun && outcome == "updated" => {}

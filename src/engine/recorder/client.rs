@@ -334,11 +334,13 @@ impl ClientRecorder {
             let mut figures = self.group.shards.mine();
             figures.count(fate, records.len() as u64);
             let (response, service) = figures.latencies(fate);
-            for record in records {
-                let since = mark::due(record.mark).max(record.sent_at);
-                early += u64::from(at < since);
-                response.record(at.0.saturating_sub(mark::due(record.mark).0));
-                service.record(at.0.saturating_sub(record.sent_at.0));
+            // At high rates, consecutive records have the same times.
+            let times = |record: &RecordTag| (mark::due(record.mark), record.sent_at);
+            for same in records.chunk_by(|left, right| times(left) == times(right)) {
+                let ((due, sent_at), count) = (times(&same[0]), same.len() as u32);
+                early += if at < due.max(sent_at) { u64::from(count) } else { 0 };
+                response.record_n(at.0.saturating_sub(due.0), count);
+                service.record_n(at.0.saturating_sub(sent_at.0), count);
             }
         }
         if early > 0 {
@@ -388,8 +390,9 @@ impl ClientRecorder {
     fn note_change(&self, state: &mut State, partition: &TopicPartition, route: Option<BrokerId>) {
         let Some(topic) = self.group.topic_index(&partition.topic) else { return };
         for sender in &mut state.senders {
-            if let Some(pair) = sender.known_pair_mut(topic, partition.partition) {
-                pair.changed(route);
+            // A partition has a route only once the client sends to it.
+            if route.is_some() || sender.known_pair(topic, partition.partition).is_some() {
+                sender.pair(topic, partition.partition).changed(route);
             }
         }
     }

@@ -127,7 +127,7 @@ impl Pair {
 
     /// The client's cache shows another leader or epoch, or (`route`) its requests go to another node.
     pub(crate) fn changed(&mut self, route: Option<BrokerId>) {
-        self.is_changed = true;
+        self.is_changed = self.is_used();
         self.route = route.or(self.route);
     }
 
@@ -199,7 +199,7 @@ impl Pair {
     }
 
     fn open_stretch(&mut self, stretch: Open, facts: &mut Vec<PairFact>) {
-        let open = self.open.get_or_insert_with(Box::default);
+        let open = self.open.get_or_insert_with(|| Box::new(VecDeque::with_capacity(1)));
         open.push_back(stretch);
         if open.len() > MAX_OPEN {
             self.settle_oldest(facts);

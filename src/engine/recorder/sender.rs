@@ -18,8 +18,8 @@ pub(crate) use crate::audit::ledger::NO_PARTITION;
 #[derive(Debug, Default)]
 pub(crate) struct SenderState {
     pub(crate) totals: Totals,
-    /// By topic (position in the group's list), then by partition index plus one: place 0 is [`NO_PARTITION`].
-    pairs: Vec<Vec<Pair>>,
+    /// By topic (position in the group's list), then by partition index plus one: place 0 is [`NO_PARTITION`]. Unused pairs are absent.
+    pairs: Vec<Vec<Option<Box<Pair>>>>,
     pub(crate) waiting: Option<Box<Waiting>>,
     /// Records for which the client has reported an outcome.
     completed: u64,
@@ -53,34 +53,31 @@ impl SenderState {
         let pairs = &mut self.pairs[topic];
         let place = place_of(partition);
         if pairs.len() <= place {
-            pairs.resize_with(place + 1, Pair::default);
+            pairs.resize_with(place + 1, || None);
         }
-        &mut pairs[place]
-    }
-
-    /// The pair to change, if there is one.
-    pub(crate) fn known_pair_mut(&mut self, topic: usize, partition: PartitionIndex) -> Option<&mut Pair> {
-        self.pairs.get_mut(topic)?.get_mut(place_of(partition))
+        pairs[place].get_or_insert_default()
     }
 
     /// The pair, if there is one.
     pub(crate) fn known_pair(&self, topic: usize, partition: PartitionIndex) -> Option<&Pair> {
-        self.pairs.get(topic)?.get(place_of(partition))
+        self.pairs.get(topic)?.get(place_of(partition))?.as_deref()
     }
 
     /// All pairs with their topics and partitions.
     pub(crate) fn pairs_mut(&mut self) -> impl Iterator<Item = (usize, PartitionIndex, &mut Pair)> {
         self.pairs.iter_mut().enumerate().flat_map(|(topic, pairs)| {
-            pairs.iter_mut().enumerate().map(move |(place, pair)| (topic, PartitionIndex(place as i32 - 1), pair))
+            pairs
+                .iter_mut()
+                .enumerate()
+                .filter_map(move |(place, pair)| Some((topic, PartitionIndex(place as i32 - 1), pair.as_deref_mut()?)))
         })
     }
 
     /// All pairs with their topics and partitions.
     pub(crate) fn pairs(&self) -> impl Iterator<Item = (usize, PartitionIndex, &Pair)> {
-        self.pairs
-            .iter()
-            .enumerate()
-            .flat_map(|(topic, pairs)| pairs.iter().enumerate().map(move |(place, pair)| (topic, PartitionIndex(place as i32 - 1), pair)))
+        self.pairs.iter().enumerate().flat_map(|(topic, pairs)| {
+            pairs.iter().enumerate().filter_map(move |(place, pair)| Some((topic, PartitionIndex(place as i32 - 1), pair.as_deref()?)))
+        })
     }
 
     /// Records of a partition were acknowledged. An ok on any partition of a topic also ends the wait of records that had got none.
@@ -94,7 +91,7 @@ impl SenderState {
     ) {
         let mut own = Vec::new();
         if self.known_pair(topic, NO_PARTITION).is_some_and(|pair| pair.unserved().is_some()) {
-            let last_ok = self.pairs[topic].iter().filter_map(Pair::last_ok).max();
+            let last_ok = self.pairs[topic].iter().flatten().filter_map(|pair| pair.last_ok()).max();
             self.pair(topic, NO_PARTITION).served(at, last_ok, &mut own);
             facts.extend(own.drain(..).map(|fact| (NO_PARTITION, fact)));
         }

@@ -12,7 +12,7 @@ use rand::seq::SliceRandom;
 use rustc_hash::FxHashMap;
 
 use crate::clock::Moment;
-use crate::ids::{BrokerId, HostPort, LeaderEpoch, TopicId, TopicName, TopicPartition, UpdateVersion};
+use crate::ids::{BrokerId, HostPort, LeaderEpoch, PartitionIndex, TopicId, TopicName, TopicPartition, UpdateVersion};
 use crate::kafka::core::backoff::ExponentialBackoff;
 use crate::kafka::core::config::ProducerConfig;
 use crate::kafka::core::interest::TopicInterest;
@@ -44,7 +44,7 @@ pub struct MetadataMachine {
     need_full: Option<UpdateReason>,
     need_partial: bool,
     /// Highest accepted epoch per partition; outlives the snapshot.
-    seen_epochs: FxHashMap<TopicPartition, LeaderEpoch>,
+    seen_epochs: FxHashMap<TopicName, FxHashMap<PartitionIndex, LeaderEpoch>>,
     /// Topic-level errors of the last answer.
     errors: FxHashMap<TopicName, ErrorCode>,
     /// Topics that cannot be used (17, 29). Part of what is believed of the cluster: a partial answer that does not name them leaves them here.
@@ -307,17 +307,17 @@ impl MetadataMachine {
         id_changed: bool,
         trusted_epochs: bool,
     ) -> Option<PartitionView> {
-        let key = TopicPartition { topic: topic.clone(), partition: answer.index };
+        let seen_epochs = self.seen_epochs.entry(topic.clone()).or_default();
         let Some(epoch) = answer.epoch.filter(|_| trusted_epochs) else {
-            self.seen_epochs.remove(&key);
+            seen_epochs.remove(&answer.index);
             self.equivalent_responses = 0;
             return Some(view_of(answer, None));
         };
-        match self.seen_epochs.get(&key) {
+        match seen_epochs.get(&answer.index) {
             Some(seen) if !id_changed && epoch < *seen => return cached.cloned(),
             Some(seen) if !id_changed && epoch == *seen => {}
             _ => {
-                self.seen_epochs.insert(key, epoch);
+                seen_epochs.insert(answer.index, epoch);
                 self.equivalent_responses = 0;
             }
         }
@@ -341,7 +341,7 @@ impl MetadataMachine {
         refused.retain(|topic, _| !full && !named.contains(topic) && interest.retain(topic, now));
         refused.extend(errors.iter().filter(|(_, error)| is_refusal(**error)).map(|(name, error)| (name.clone(), *error)));
         self.recoverable = refused.clone();
-        seen_epochs.retain(|partition, _| interest.retain(&partition.topic, now));
+        seen_epochs.retain(|topic, _| interest.retain(topic, now));
         for topic in named {
             self.interest.answered(topic);
         }
@@ -369,12 +369,14 @@ impl MetadataMachine {
     /// The leader's epoch of a partition as far as this client knows: the highest one accepted, else that of the snapshot.
     pub(super) fn known_epoch(&self, at: &TopicPartition) -> Option<LeaderEpoch> {
         let cached = || self.snapshot.topic(&at.topic)?.partition(at.partition)?.epoch;
-        self.seen_epochs.get(at).copied().or_else(cached)
+        self.seen_epochs.get(&at.topic).and_then(|epochs| epochs.get(&at.partition)).copied().or_else(cached)
     }
 
     /// Puts another snapshot of the same version in place, and remembers its epochs. Returns the one before.
     pub(super) fn replace_silently(&mut self, next: Arc<Snapshot>, leaders: Vec<(TopicPartition, BrokerId, LeaderEpoch)>) -> Arc<Snapshot> {
-        self.seen_epochs.extend(leaders.into_iter().map(|(at, _, epoch)| (at, epoch)));
+        for (at, _, epoch) in leaders {
+            self.seen_epochs.entry(at.topic).or_default().insert(at.partition, epoch);
+        }
         std::mem::replace(&mut self.snapshot, next)
     }
 
@@ -386,13 +388,15 @@ impl MetadataMachine {
 }
 
 fn view_of(answer: PartitionAnswer, epoch: Option<LeaderEpoch>) -> PartitionView {
+    // A healthy partition needs one allocation instead of three.
+    let replicas: Arc<[BrokerId]> = answer.replicas.into();
     PartitionView {
         index: answer.index,
         error: answer.error,
         named_leader: answer.leader,
         epoch,
-        replicas: answer.replicas.into(),
-        isr: answer.isr.into(),
-        offline: answer.offline.into(),
+        isr: if *answer.isr == *replicas { Arc::clone(&replicas) } else { answer.isr.into() },
+        offline: if answer.offline.is_empty() { Arc::default() } else { answer.offline.into() },
+        replicas,
     }
 }

@@ -94,6 +94,7 @@ impl Sequences {
         let ticket = self.ticket();
         let numbered = Numbered { ticket, base: self.next, records: signed(records), is_renumbered: false };
         self.next = advanced(self.next, numbered.records);
+        self.in_flight.reserve_exact(1);
         self.in_flight.push(numbered);
         ticket
     }

@@ -45,6 +45,7 @@ impl TopicQueues {
     }
 
     /// The partition for a record without a key: another one, if the one before has had its bytes.
+    #[inline]
     pub(super) fn sticky_partition(&mut self, view: &TopicView, batch_bytes: usize, random: &mut impl Rng) -> PartitionIndex {
         if let Some(sticky) = self.sticky
             && !self.is_spent(sticky, batch_bytes)
@@ -62,6 +63,7 @@ impl TopicQueues {
 
     /// Appends to the last batch of a partition; returns by how much that grew, and whether it is full now. `None`: there is none, or it had no
     /// room and is closed now.
+    #[inline]
     pub(super) fn join(&mut self, partition: PartitionIndex, record: &Append<'_>) -> Option<(usize, bool)> {
         let last = self.partitions.get_mut(&partition)?.batches.back_mut()?;
         let before = last.bytes();
@@ -75,7 +77,9 @@ impl TopicQueues {
     /// Puts a new batch behind the others of its partition; returns its bytes.
     pub(super) fn begin(&mut self, batch: Batch) -> usize {
         let bytes = batch.bytes();
-        self.partitions.entry(batch.partition).or_default().batches.push_back(batch);
+        // Most queues of a large fleet never hold a second batch.
+        let new = || Queue { batches: VecDeque::with_capacity(1), ..Queue::default() };
+        self.partitions.entry(batch.partition).or_insert_with(new).batches.push_back(batch);
         bytes
     }
 
@@ -84,6 +88,7 @@ impl TopicQueues {
         self.partitions.get(&partition).and_then(|queue| queue.batches.back()).is_none_or(Batch::is_full)
     }
 
+    #[inline]
     pub(super) fn produced(&mut self, bytes: usize, view: &TopicView, batch_bytes: usize, random: &mut impl Rng) {
         let Some(sticky) = &mut self.sticky else { return };
         sticky.produced_bytes += bytes;
@@ -94,6 +99,7 @@ impl TopicQueues {
     }
 
     /// Looks into the queue only once the bytes alone don't decide.
+    #[inline]
     fn is_spent(&self, sticky: Sticky, batch_bytes: usize) -> bool {
         sticky.produced_bytes >= batch_bytes && sticky.is_spent(batch_bytes, self.is_last_full(sticky.partition))
     }
