@@ -142,8 +142,13 @@ impl Snapshot {
 
     /// A topic, if it is known.
     #[must_use]
+    #[inline]
     pub fn topic(&self, name: &TopicName) -> Option<&Arc<TopicView>> {
-        self.topics.get(name)
+        // Most producers have one topic and pass the same name for every record, which then needs no hashing.
+        match self.topics.iter().next() {
+            Some((first, view)) if Arc::ptr_eq(&first.0, &name.0) => Some(view),
+            _ => self.topics.get(name),
+        }
     }
 
     /// All topics.

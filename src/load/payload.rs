@@ -81,14 +81,16 @@ const GOLDEN: u64 = 0x9e37_79b9_7f4a_7c15;
 
 /// SplitMix64, eight bytes at a step: about 1 ns each.
 fn fill(bytes: &mut [u8], mut state: u64) {
-    for chunk in bytes.chunks_mut(8) {
+    let mut next = || {
         state = state.wrapping_add(GOLDEN);
         let mut word = state;
         word = (word ^ (word >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
         word = (word ^ (word >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        word ^= word >> 31;
-        chunk.copy_from_slice(&word.to_le_bytes()[..chunk.len()]);
-    }
+        (word ^ (word >> 31)).to_le_bytes()
+    };
+    let (words, rest) = bytes.as_chunks_mut::<8>();
+    words.fill_with(&mut next);
+    rest.iter_mut().zip(next()).for_each(|(byte, value)| *byte = value);
 }
 
 /// What a value says of its record; fields that it is too short for are `None`.

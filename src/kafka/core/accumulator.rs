@@ -123,6 +123,7 @@ impl Accumulator {
         }
     }
 
+    #[inline]
     fn slot_of(&mut self, topic: &TopicName) -> usize {
         // A sender hands in the same name again and again: no need to hash it for every record.
         if self.topics.get(self.latest_slot).is_some_and(|latest| Arc::ptr_eq(&latest.name.0, &topic.0)) {

@@ -89,6 +89,7 @@ impl Batch {
     }
 
     /// Appends a record unless the batch is closed or has no room.
+    #[inline]
     pub fn try_append(&mut self, timestamp_ms: i64, key: Option<&[u8]>, value: &[u8], tag: RecordTag) -> bool {
         let Content::Open(builder) = &mut self.content else { return false };
         let taken = builder.try_append(timestamp_ms, key, value);
@@ -123,6 +124,7 @@ impl Batch {
 
     /// Its encoded bytes (so far); an estimate until it is compressed.
     #[must_use]
+    #[inline]
     pub fn bytes(&self) -> usize {
         match &self.content {
             Content::Open(builder) => builder.bytes(),
@@ -138,6 +140,7 @@ impl Batch {
 
     /// Whether nothing more goes in.
     #[must_use]
+    #[inline]
     pub fn is_full(&self) -> bool {
         match &self.content {
             Content::Open(builder) => builder.is_full(),

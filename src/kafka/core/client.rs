@@ -102,6 +102,7 @@ impl ProducerCore {
     }
 
     /// Appends a record to a topic that the caller found in a snapshot.
+    #[inline]
     pub fn append(&mut self, record: &Append<'_>, view: &TopicView, granted_bytes: Option<usize>, now: Moment) -> Appended {
         self.use_topic(record.topic, now);
         let appended = self.accumulator.append(record, view, granted_bytes, now, &mut self.random);
@@ -112,6 +113,7 @@ impl ProducerCore {
     }
 
     /// Notes the use of a topic; a new one is asked for.
+    #[inline]
     pub fn use_topic(&mut self, topic: &TopicName, now: Moment) {
         if self.machine.add_topic(topic, now) {
             self.tell(now, ClientEvent::UpdateRequested { reason: UpdateReason::NewTopic });

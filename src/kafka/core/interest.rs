@@ -29,6 +29,7 @@ impl TopicInterest {
     }
 
     /// Notes a use. Returns whether the topic was not there before.
+    #[inline]
     pub fn add(&mut self, topic: &TopicName, now: Moment) -> bool {
         if let Some((latest, at)) = &mut self.latest
             && Arc::ptr_eq(&latest.0, &topic.0)

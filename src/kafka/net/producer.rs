@@ -168,6 +168,7 @@ impl Producer {
     }
 
     /// What no waiting can mend.
+    #[inline]
     fn refuse_at_once(&self, record: &Record<'_>) -> Result<(), Failure> {
         match record.partition {
             _ if self.shared.is_closing() => Err(failure::used_after_close()),
@@ -344,6 +345,7 @@ impl Producer {
 }
 
 /// The record's topic, if the snapshot holds it with enough partitions.
+#[inline]
 fn known_topic<'a>(snapshot: &'a Snapshot, record: &Record<'_>) -> Option<&'a Arc<TopicView>> {
     // Without partitions a topic is as good as unknown.
     let view = snapshot.topic(record.topic).filter(|view| view.partition_count() > 0)?;

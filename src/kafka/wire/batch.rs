@@ -66,6 +66,7 @@ fn write_crc(batch: &mut [u8]) {
 
 /// Upper bound of a batch that holds one such record: what `buffer.memory` and `max.request.size` are compared with.
 #[must_use]
+#[inline]
 pub fn single_record_bytes_max(key: Option<&[u8]>, value: &[u8]) -> usize {
     let key_bytes = key.map_or(1, |key| varint_bytes(key.len()) + key.len());
     HEADER_BYTES + RECORD_OVERHEAD_BYTES_MAX + key_bytes + varint_bytes(value.len()) + value.len() + 1
@@ -123,6 +124,7 @@ impl BatchBuilder {
 
     /// Bytes of the batch so far, header included; an estimate if it will be compressed.
     #[must_use]
+    #[inline]
     pub fn bytes(&self) -> usize {
         self.packing.map_or(self.buffer.len(), |packing| packing.estimate(self.buffer.len()))
     }
@@ -135,6 +137,7 @@ impl BatchBuilder {
 
     /// Whether nothing more fits.
     #[must_use]
+    #[inline]
     pub fn is_full(&self) -> bool {
         self.count > 0 && self.bytes() >= self.limit_bytes
     }
@@ -243,10 +246,12 @@ fn zigzag(value: i64) -> u64 {
 }
 
 /// Bytes of a length as a zigzag varint.
+#[inline]
 fn varint_bytes(length: usize) -> usize {
     varint_u64_bytes((length as u64) << 1)
 }
 
+#[inline]
 fn varint_u64_bytes(value: u64) -> usize {
     let bits = 64 - (value | 1).leading_zeros() as usize;
     bits.div_ceil(7)
@@ -268,6 +273,7 @@ impl Default for Head {
 }
 
 impl Head {
+    #[inline]
     fn put(&mut self, mut value: u64) {
         while value >= 0x80 {
             self.bytes[self.length] = (value as u8 & 0x7f) | 0x80;
@@ -278,6 +284,7 @@ impl Head {
         self.length += 1;
     }
 
+    #[inline]
     fn append_to(&self, buffer: &mut Vec<u8>) {
         let end = buffer.len() + self.length;
         buffer.extend_from_slice(&self.bytes);
