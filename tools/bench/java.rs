@@ -58,7 +58,13 @@ pub(crate) async fn run(job: Job<'_>) -> anyhow::Result<Measured> {
     command.args(["--entrypoint", "sh", job.cluster.image(), "-c", &format!("{WRITE_RECORD}{RUN_TOOL}"), "sh"]);
     command.args([&job.record_bytes.to_string(), RECORD_FILE]);
     command.args(["--topic", job.topic, "--num-records", &job.records.to_string()]);
-    command.args(["--payload-file", RECORD_FILE, "--throughput", "-1", "--producer-props"]);
+    command.args([
+        "--payload-file",
+        RECORD_FILE,
+        "--throughput",
+        &job.rate.map_or_else(|| "-1".to_owned(), |rate| rate.to_string()),
+        "--producer-props",
+    ]);
     command.arg(format!("bootstrap.servers={}", job.cluster.bootstrap()));
     command.args(job.setting.properties(Subject::Java));
     let output = command.stdin(Stdio::null()).stderr(Stdio::piped()).kill_on_drop(true).output().await.context("cannot run docker")?;

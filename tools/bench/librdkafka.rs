@@ -79,6 +79,10 @@ pub(crate) fn run(load: &LoadArgs) -> anyhow::Result<Measured> {
     let started = clock.now();
     let mut sent = 0;
     while sent < load.records {
+        if load.rate.is_some() && load.wait(sent, clock.now().since(started)).is_some() {
+            wait_and_poll(&producer);
+            continue;
+        }
         let burst = RECORDS_PER_LOOK.min(load.records - sent);
         send(&producer, &clock, load, &mut value, sent, burst)?;
         poll(&producer);

@@ -1,6 +1,7 @@
-//! What every subject is asked to do: so many records of one size to one topic, as fast as it takes them.
+//! What every subject is asked to do: so many records of one size to one topic, as fast as it takes them or at a fixed rate.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use clap::Args;
 
@@ -22,6 +23,9 @@ pub(crate) struct LoadArgs {
     /// Size of a record's value
     #[arg(long, value_name = "BYTES", default_value_t = 100, value_parser = clap::value_parser!(u64).range(8..=1_000_000))]
     pub(crate) record_bytes: u64,
+    /// Records per second [default: as fast as possible]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
+    pub(crate) rate: Option<u64>,
     /// Client property, using the client's own name; repeatable
     #[arg(long = "set", value_name = "NAME=VALUE", value_parser = property)]
     pub(crate) properties: Vec<(String, String)>,
@@ -31,6 +35,11 @@ impl LoadArgs {
     /// The properties by name; of a name that was given twice, the last.
     pub(crate) fn properties(&self) -> BTreeMap<String, String> {
         self.properties.iter().cloned().collect()
+    }
+
+    /// How long to wait before the next record, if that is not due yet.
+    pub(crate) fn wait(&self, sent: u64, elapsed: Duration) -> Option<Duration> {
+        Duration::from_micros(sent * 1_000_000 / self.rate?).checked_sub(elapsed)
     }
 
     /// A record's value; the caller writes each record's number into it.

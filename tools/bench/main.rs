@@ -1,7 +1,7 @@
-//! Compares this project's producer with librdkafka and Kafka's own Java producer on one real cluster, and writes `results/bench/`.
+//! Compares this project's producer with librdkafka, franz-go and Kafka's Java producer on one real cluster, and writes `results/bench/`.
 //!
 //! Each subject is measured in a process of its own, so that CPU time and memory are its alone: this program starts itself again as `native` and
-//! as `librdkafka` (a feature), and Kafka's `ProducerPerformance` in a container. Not part of the product; `make bench` is its caller.
+//! as `librdkafka` (a feature), a Go program, and Kafka's `ProducerPerformance` in a container. `make bench` is its caller.
 
 mod about;
 mod bars;

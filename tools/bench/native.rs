@@ -46,7 +46,7 @@ async fn measure(load: LoadArgs) -> anyhow::Result<Measured> {
     first_acknowledged(&group, &clock).await?;
 
     let started = clock.now();
-    sender.send_all(load.records).await?;
+    sender.send_all(&load).await?;
     let threads = own_threads();
     producer.close(PATIENCE).await;
     let seconds = clock.now().since(started).as_secs_f64();
@@ -112,12 +112,16 @@ struct Sender<'a> {
 }
 
 impl Sender<'_> {
-    async fn send_all(&mut self, records: u64) -> anyhow::Result<()> {
-        let mut sent = 0;
+    async fn send_all(&mut self, load: &LoadArgs) -> anyhow::Result<()> {
+        let (records, started, mut sent) = (load.records, self.clock.now(), 0);
         let mut bursts = 0_usize;
         while sent < records {
             let burst = RECORDS_PER_LOOK.min(records - sent);
             let now = self.clock.now();
+            if let Some(wait) = load.wait(sent, now.since(started)) {
+                tokio::time::sleep(wait).await;
+                continue;
+            }
             self.send_some(sent, burst, now).await?;
             sent += burst;
             bursts += 1;

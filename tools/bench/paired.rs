@@ -23,7 +23,7 @@ const SHORT_PART: u64 = 4;
 #[derive(Args, Clone, Debug)]
 pub(crate) struct PairedArgs {
     /// Rounds
-    #[arg(long, value_name = "N", default_value_t = 6)]
+    #[arg(long, value_name = "N", default_value_t = 8)]
     pub(crate) rounds: u32,
     /// Records per run
     #[arg(long, value_name = "N", default_value_t = 2_000_000)]
@@ -36,10 +36,10 @@ pub(crate) struct PairedArgs {
     #[arg(long, value_name = "BYTES", default_value_t = 100)]
     pub(crate) record_bytes: u64,
     /// Clients to measure
-    #[arg(long, value_delimiter = ',', default_values = ["native", "librdkafka", "java"])]
+    #[arg(long, value_delimiter = ',', default_values = ["native", "librdkafka", "franz-go", "java"])]
     pub(crate) subjects: Vec<Subject>,
     /// Property sets to use
-    #[arg(long, value_delimiter = ',', default_values = ["same", "defaults"])]
+    #[arg(long, value_delimiter = ',', default_values = ["same", "small", "paced", "defaults"])]
     pub(crate) settings: Vec<Setting>,
     /// Kafka's version
     #[arg(long, value_name = "VERSION", default_value = "4.3.0")]
@@ -59,6 +59,9 @@ impl PairedArgs {
     pub(crate) fn check(&self) -> anyhow::Result<()> {
         ensure!(self.rounds > 0 && self.records > 0, "at least one round and one record are needed");
         ensure!(self.short_records() < self.records, "--short-records must be less than --records ({}), or 0", self.records);
+        let position = |wanted| self.settings.iter().position(|setting| *setting == wanted);
+        let has_top_rates = position(Setting::Paced).is_none_or(|paced| position(Setting::Same).is_some_and(|same| same < paced));
+        ensure!(has_top_rates, "--settings must list `same` before `paced`, which takes its rate from it");
         Ok(())
     }
 }
@@ -125,12 +128,15 @@ pub(crate) async fn run(args: &PairedArgs, out: &mut impl Write) -> anyhow::Resu
     let mut rows = Vec::new();
     for round in 1..=args.rounds {
         for setting in &args.settings {
+            let top_rates = rows.iter().filter(|row: &&Row| row.round == round && row.setting == Setting::Same.name());
+            let slowest = top_rates.map(|row| row.records_per_second as u64).min().filter(|_| *setting == Setting::Paced);
+            let load = (*setting, slowest.map(|rate| rate.div_ceil(2)));
             for (place, subject) in order(&args.subjects, round).into_iter().enumerate() {
                 let short = match args.short_records() {
-                    0 => None,
-                    records => Some(measure(&mut cluster, args, *setting, subject, records).await?),
+                    records @ 1.. if *setting != Setting::Paced => Some(measure(&mut cluster, args, load, subject, records).await?),
+                    _ => None,
                 };
-                let long = measure(&mut cluster, args, *setting, subject, args.records).await?;
+                let long = measure(&mut cluster, args, load, subject, args.records).await?;
                 let row = Row::new(*setting, round, place, long, short.as_ref());
                 show(&row, out)?;
                 rows.push(row);
@@ -151,19 +157,19 @@ pub(crate) async fn run(args: &PairedArgs, out: &mut impl Write) -> anyhow::Resu
 async fn measure(
     cluster: &mut BenchCluster,
     args: &PairedArgs,
-    setting: Setting,
+    (setting, rate): (Setting, Option<u64>),
     subject: Subject,
     records: u64,
 ) -> anyhow::Result<Measured> {
     let topic = cluster.fresh_topic().await?;
-    let job = Job { cluster, topic: topic.as_str(), records, record_bytes: args.record_bytes, setting };
+    let job = Job { cluster, topic: topic.as_str(), records, record_bytes: args.record_bytes, setting, rate };
     let measured = subject::measure(subject, job).await?;
     cluster.delete_topic(topic).await?;
     Ok(measured)
 }
 
-/// Each round begins with another subject, and every other cycle of rounds goes backwards: of three subjects all six orders in six rounds, so
-/// that nobody always follows the same one.
+/// Each round begins with another subject, and every other cycle of rounds goes backwards, so that nobody always follows the same
+/// one.
 fn order(subjects: &[Subject], round: u32) -> Vec<Subject> {
     let mut order = subjects.to_vec();
     let count = order.len().max(1);
@@ -198,7 +204,8 @@ fn show(row: &Row, out: &mut impl Write) -> anyhow::Result<()> {
 fn show_ratios(rows: &[Row], setting: Setting, other: Subject, out: &mut impl Write) -> anyhow::Result<()> {
     let rate = ratios(rows, setting, other, |row| Some(row.records_per_second));
     let cpu = ratios(rows, setting, other, |row| row.cpu_seconds_per_million);
-    for (what, spread) in [("records/s", rate), ("CPU per record", cpu)] {
+    let latency = ratios(rows, setting, other, |row| row.latency_p99_us.map(|us| us as f64));
+    for (what, spread) in [("records/s", rate), ("CPU per record", cpu), ("p99 latency", latency)] {
         let Some(spread) = spread else { continue };
         let (subject, setting) = (other.name(), setting.name());
         writeln!(out, "{setting}: {what}, native / {subject}: {:.2} ({:.2} to {:.2})", spread.median, spread.min, spread.max)?;
@@ -253,6 +260,7 @@ mod tests {
         args(&["--records", "1"]).check().unwrap();
         args(&["--short-records", "0"]).check().unwrap();
         args(&["--records", "10", "--short-records", "10"]).check().unwrap_err();
+        args(&["--settings", "paced,same"]).check().unwrap_err();
         args(&["--rounds", "0"]).check().unwrap_err();
     }
 
@@ -273,10 +281,10 @@ mod tests {
     #[test]
     fn six_rounds_have_all_six_orders_and_three_begin_with_each() {
         for first in 1..=6 {
-            let orders: std::collections::BTreeSet<_> = (first..first + 6).map(|round| order(&Subject::ALL, round)).collect();
+            let orders: std::collections::BTreeSet<_> = (first..first + 6).map(|round| order(&Subject::ALL[..3], round)).collect();
             assert_eq!(orders.len(), 6);
         }
-        let begin: std::collections::BTreeSet<_> = (1..=3).map(|round| order(&Subject::ALL, round)[0]).collect();
+        let begin: std::collections::BTreeSet<_> = (1..=3).map(|round| order(&Subject::ALL[..3], round)[0]).collect();
         assert_eq!(begin.len(), 3);
         assert_eq!([order(&[], 1), order(&[Subject::Java], 2)], [vec![], vec![Subject::Java]]);
     }

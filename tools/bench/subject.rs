@@ -1,5 +1,6 @@
 //! Who is measured, with which properties, and how its process is started.
 
+use std::path::Path;
 use std::process::Stdio;
 
 use anyhow::{Context, bail, ensure};
@@ -10,6 +11,8 @@ use crate::cluster::BenchCluster;
 use crate::java;
 use crate::measured::Measured;
 
+const FRANZ_GO: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/examples/out/franz-go-bench");
+
 /// A client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
 pub(crate) enum Subject {
@@ -17,19 +20,22 @@ pub(crate) enum Subject {
     Native,
     /// The C client, through the `rdkafka` crate.
     Librdkafka,
+    /// The Go client, through `examples/franz-go/bench`.
+    FranzGo,
     /// Kafka's own `kafka-producer-perf-test`.
     Java,
 }
 
 impl Subject {
     /// All, in the order of the page.
-    pub(crate) const ALL: [Self; 3] = [Self::Native, Self::Librdkafka, Self::Java];
+    pub(crate) const ALL: [Self; 4] = [Self::Native, Self::Librdkafka, Self::FranzGo, Self::Java];
 
     /// Its name in files.
     pub(crate) fn name(self) -> &'static str {
         match self {
             Self::Native => "native",
             Self::Librdkafka => "librdkafka",
+            Self::FranzGo => "franz-go",
             Self::Java => "java",
         }
     }
@@ -39,6 +45,7 @@ impl Subject {
         match self {
             Self::Native => "chaos",
             Self::Librdkafka => "librdkafka",
+            Self::FranzGo => "franz-go",
             Self::Java => "Java",
         }
     }
@@ -49,53 +56,62 @@ impl Subject {
 pub(crate) enum Setting {
     /// The same for all: see [`Setting::properties`].
     Same,
+    /// The same with Java's default batch size.
+    Small,
+    /// The same as `same`, at half the top rate of the round's slowest client.
+    Paced,
     /// Each one's own defaults.
     Defaults,
 }
 
 impl Setting {
+    pub(crate) const ALL: [Self; 4] = [Self::Same, Self::Small, Self::Paced, Self::Defaults];
+
     /// Its name in files.
     pub(crate) fn name(self) -> &'static str {
         match self {
             Self::Same => "same",
+            Self::Small => "small",
+            Self::Paced => "paced",
             Self::Defaults => "defaults",
         }
     }
 
-    /// Properties of all three, by names that they share. The batch size is librdkafka's default.
-    pub(crate) fn shared_properties(self) -> &'static [(&'static str, &'static str)] {
-        match self {
-            Self::Same => &[
-                ("acks", "all"),
-                ("linger.ms", "5"),
-                ("batch.size", "1000000"),
-                ("enable.idempotence", "false"),
-                ("max.in.flight.requests.per.connection", "5"),
-            ],
-            Self::Defaults => &[],
-        }
+    /// Properties of all clients, by names that they share. The large batch size is librdkafka's default.
+    pub(crate) fn shared_properties(self) -> Vec<(&'static str, &'static str)> {
+        let batch_size = match self {
+            Self::Same | Self::Paced => "1000000",
+            Self::Small => "16384",
+            Self::Defaults => return Vec::new(),
+        };
+        let in_flight = ("max.in.flight.requests.per.connection", "5");
+        vec![("acks", "all"), ("linger.ms", "5"), ("batch.size", batch_size), ("enable.idempotence", "false"), in_flight]
     }
 
     /// Properties that say the same in each one's own words: 64 MiB for records that wait, and the operating system's own socket buffers, which
     /// are librdkafka's default.
     pub(crate) fn own_properties(self, subject: Subject) -> &'static [(&'static str, &'static str)] {
-        match (self, subject) {
-            (Self::Same, Subject::Native | Subject::Java) => {
+        match subject {
+            _ if self == Self::Defaults => &[],
+            Subject::Native | Subject::Java => {
                 &[("buffer.memory", "67108864"), ("send.buffer.bytes", "-1"), ("receive.buffer.bytes", "-1")]
             }
-            (Self::Same, Subject::Librdkafka) => &[
+            Subject::Librdkafka => &[
                 ("queue.buffering.max.kbytes", "65536"),
                 ("queue.buffering.max.messages", "0"),
                 ("socket.send.buffer.bytes", "0"),
                 ("socket.receive.buffer.bytes", "0"),
             ],
-            (Self::Defaults, _) => &[],
+            Subject::FranzGo => &[("buffer.memory", "67108864"), ("max.buffered.records", "100000000"), ("compression.type", "none")],
         }
     }
 
     /// All that a subject is given.
     pub(crate) fn properties(self, subject: Subject) -> impl Iterator<Item = String> {
-        self.shared_properties().iter().chain(self.own_properties(subject)).map(|(name, value)| format!("{name}={value}"))
+        self.shared_properties()
+            .into_iter()
+            .chain(self.own_properties(subject).iter().copied())
+            .map(|(name, value)| format!("{name}={value}"))
     }
 }
 
@@ -107,12 +123,14 @@ pub(crate) struct Job<'a> {
     pub(crate) records: u64,
     pub(crate) record_bytes: u64,
     pub(crate) setting: Setting,
+    /// Records per second; `None`: as fast as possible.
+    pub(crate) rate: Option<u64>,
 }
 
 /// Runs a subject in a process of its own.
 pub(crate) async fn measure(subject: Subject, job: Job<'_>) -> anyhow::Result<Measured> {
     let measured = match subject {
-        Subject::Native | Subject::Librdkafka => run_myself(subject, job).await?,
+        Subject::Native | Subject::Librdkafka | Subject::FranzGo => run_process(subject, job).await?,
         Subject::Java => java::run(job).await?,
     };
     let lost = job.records - measured.records.min(job.records);
@@ -120,12 +138,15 @@ pub(crate) async fn measure(subject: Subject, job: Job<'_>) -> anyhow::Result<Me
     Ok(measured)
 }
 
-async fn run_myself(subject: Subject, job: Job<'_>) -> anyhow::Result<Measured> {
+async fn run_process(subject: Subject, job: Job<'_>) -> anyhow::Result<Measured> {
     if subject == Subject::Librdkafka && !cfg!(feature = "librdkafka") {
         bail!("this program was built without librdkafka: build it with --features librdkafka");
     }
-    let mut command = Command::new(std::env::current_exe()?);
-    command.arg(subject.name()).args(["--bootstrap", &job.cluster.bootstrap(), "--topic", job.topic]);
+    let is_go = subject == Subject::FranzGo;
+    ensure!(!is_go || Path::new(FRANZ_GO).exists(), "franz-go is not built: run examples/build franz-go-bench");
+    let mut command = Command::new(if is_go { FRANZ_GO.into() } else { std::env::current_exe()? });
+    command.args((!is_go).then(|| subject.name())).args(job.rate.map(|rate| format!("--rate={rate}")));
+    command.args(["--bootstrap", &job.cluster.bootstrap(), "--topic", job.topic]);
     command.args(["--records", &job.records.to_string(), "--record-bytes", &job.record_bytes.to_string()]);
     for property in job.setting.properties(subject) {
         command.args(["--set", &property]);
@@ -143,7 +164,7 @@ mod tests {
 
     #[test]
     fn ours_takes_every_property_that_it_is_given() {
-        for setting in [Setting::Same, Setting::Defaults] {
+        for setting in Setting::ALL {
             let split = |text: String| text.split_once('=').map(|(name, value)| (name.to_owned(), value.to_owned()));
             let properties = setting.properties(Subject::Native).filter_map(split).collect();
             ProducerConfig::from_properties(&properties).unwrap();

@@ -117,7 +117,7 @@ mod tests {
         write(folder.path()).unwrap();
         let page = fs::read_to_string(folder.path().join("README.md")).unwrap();
         let bars = page.lines().filter(|line| line.ends_with("| - | not measured |")).count();
-        assert_eq!(bars, 9, "every bar is shown:\n{page}");
+        assert_eq!(bars, 12, "every bar is shown:\n{page}");
         assert!(!page.contains("| met |"), "{page}");
     }
 }

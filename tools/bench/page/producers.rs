@@ -13,7 +13,7 @@ use crate::stats::Spread;
 use crate::subject::{Setting, Subject};
 
 const PICTURE: &str = "producers.svg";
-const OTHERS: [Subject; 2] = [Subject::Librdkafka, Subject::Java];
+const OTHERS: [Subject; 3] = [Subject::Librdkafka, Subject::FranzGo, Subject::Java];
 const MIB: f64 = 1_048_576.0;
 
 /// A figure of a row.
@@ -21,6 +21,7 @@ type Figure = fn(&Row) -> Option<f64>;
 
 const RATE: Figure = |row| Some(row.records_per_second);
 const CPU: Figure = |row| row.cpu_seconds_per_million;
+const P99: Figure = |row| row.latency_p99_us.map(|us| us as f64 / 1e3);
 const FURTHER_CPU: Figure = |row| row.further_cpu_seconds_per_million;
 
 /// The section, with its picture beside it.
@@ -38,10 +39,10 @@ pub(super) fn section(folder: &Path) -> anyhow::Result<Section> {
         "{records} records per run, {rounds} rounds, three brokers, 6 partitions, 3 replicas. CPU time covers the whole process,\n\
          including JVM startup and JIT compilation. *Marginal* CPU time subtracts a run of {short} records, which removes startup\n\
          but not ongoing compilation. Java's tool reports latency in whole milliseconds, and samples it in runs of a million\n\
-         records or more.\n\n![Records per second and CPU time of three \
+         records or more.\n\n![Records per second and CPU time of four \
          producers]({PICTURE})\n\n"
     ));
-    for setting in [Setting::Same, Setting::Defaults] {
+    for setting in Setting::ALL {
         text.push_str(&of_setting(&measured, setting));
     }
     Ok(Section { text, bars: bars(&measured) })
@@ -55,7 +56,7 @@ fn of_setting(measured: &[Row], setting: Setting) -> String {
         ("peak memory MiB", |row| row.memory_bytes_max.map(|bytes| bytes as f64 / MIB)),
         ("threads", |row| row.threads.map(|threads| threads as f64)),
         ("latency p50 ms", |row| row.latency_p50_us.map(|us| us as f64 / 1e3)),
-        ("latency p99 ms", |row| row.latency_p99_us.map(|us| us as f64 / 1e3)),
+        ("latency p99 ms", P99),
     ];
     let of_subject = |subject: Subject| {
         let version = measured.iter().find(|row| row.subject == subject.name()).map(|row| row.version.as_str());
@@ -79,12 +80,13 @@ fn of_setting(measured: &[Row], setting: Setting) -> String {
 fn with(setting: Setting) -> String {
     let text =
         |properties: &[(&str, &str)]| properties.iter().map(|(name, value)| format!("`{name}={value}`")).collect::<Vec<_>>().join(", ");
-    let shared = text(setting.shared_properties());
+    let shared = text(&setting.shared_properties());
     if shared.is_empty() {
         return "each client's defaults".to_owned();
     }
-    let [ours, theirs] = [Subject::Native, Subject::Librdkafka].map(|subject| text(setting.own_properties(subject)));
-    format!("{shared}; chaos and Java {ours}; librdkafka {theirs}")
+    let [ours, c, go] = [Subject::Native, Subject::Librdkafka, Subject::FranzGo].map(|subject| text(setting.own_properties(subject)));
+    let rate = if setting == Setting::Paced { "half the top rate of the round's slowest client, and " } else { "" };
+    format!("{rate}{shared}; chaos and Java {ours}; librdkafka {c}; franz-go {go}")
 }
 
 fn spread(measured: &[Row], setting: Setting, subject: Subject, figure: Figure) -> Option<Spread> {
@@ -94,9 +96,16 @@ fn spread(measured: &[Row], setting: Setting, subject: Subject, figure: Figure) 
 fn bars(measured: &[Row]) -> Vec<Bar> {
     let ratio = |other, figure: Figure| ratios(measured, Setting::Same, other, figure).map(|spread| spread.median);
     let bar = |what: &str, limit, measured| Bar { what: what.to_owned(), limit, unit: "x", measured };
+    let to_best = |setting, figure: Figure, worst: fn(f64, f64) -> f64| {
+        let medians: Option<Vec<f64>> = OTHERS.iter().map(|other| Some(ratios(measured, setting, *other, figure)?.median)).collect();
+        medians?.into_iter().reduce(worst)
+    };
     vec![
-        bar("CPU per record relative to librdkafka", Limit::AtMost(0.7), ratio(Subject::Librdkafka, CPU)),
-        bar("records/s relative to librdkafka", Limit::AtLeast(1.0), ratio(Subject::Librdkafka, RATE)),
+        bar("CPU per record relative to librdkafka", Limit::AtMost(0.33), ratio(Subject::Librdkafka, CPU)),
+        bar("CPU per record relative to franz-go", Limit::AtMost(1.0), ratio(Subject::FranzGo, CPU)),
+        bar("records/s relative to the fastest peer, 1 MB batches", Limit::AtLeast(1.2), to_best(Setting::Same, RATE, f64::min)),
+        bar("records/s relative to the fastest peer, 16 KiB batches", Limit::AtLeast(1.2), to_best(Setting::Small, RATE, f64::min)),
+        bar("p99 latency relative to the best peer, at a fixed rate", Limit::AtMost(1.0), to_best(Setting::Paced, P99, f64::max)),
         bar("CPU per record relative to Java", Limit::AtMost(0.1), ratio(Subject::Java, CPU)),
         bar("marginal CPU per record relative to Java", Limit::AtMost(0.1), ratio(Subject::Java, FURTHER_CPU)),
     ]
@@ -114,7 +123,7 @@ fn picture(measured: &[Row]) -> String {
         .flat_map(|setting| [panel(*setting, "Records per second", RATE), panel(*setting, "CPU seconds per million records", CPU)])
         .filter(|panel| !panel.bars.is_empty())
         .collect();
-    bars::draw("Records per second and CPU time of three producers", &panels)
+    bars::draw("Records per second and CPU time of four producers", &panels)
 }
 
 fn bar(measured: &[Row], setting: Setting, subject: Subject, figure: Figure) -> Option<bars::Bar> {

@@ -1,0 +1,134 @@
+// Command bench is franz-go's side of the paired benchmark. It takes the arguments of the other clients in tools/bench, and prints
+// the same line of JSON.
+package main
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"encoding/json"
+	"flag"
+	"fmt"
+	"log"
+	"os"
+	"runtime/debug"
+	"runtime/pprof"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// The clock is read once per burst, as for the other clients.
+const burst = 16
+
+// option translates a Java property.
+func option(property string) (kgo.Opt, error) {
+	name, value, _ := strings.Cut(property, "=")
+	switch property {
+	case "acks=all":
+		return kgo.RequiredAcks(kgo.AllISRAcks()), nil
+	case "enable.idempotence=false":
+		return kgo.DisableIdempotentWrite(), nil
+	case "compression.type=none":
+		return kgo.ProducerBatchCompression(kgo.NoCompression()), nil
+	}
+	number, err := strconv.Atoi(value)
+	options := map[string]kgo.Opt{
+		"linger.ms":                             kgo.ProducerLinger(time.Duration(number) * time.Millisecond),
+		"batch.size":                            kgo.ProducerBatchMaxBytes(int32(number)),
+		"max.in.flight.requests.per.connection": kgo.MaxProduceRequestsInflightPerBroker(number),
+		"buffer.memory":                         kgo.MaxBufferedBytes(number),
+		"max.buffered.records":                  kgo.MaxBufferedRecords(number),
+	}
+	if err != nil || options[name] == nil {
+		return nil, fmt.Errorf("unsupported property %s", property)
+	}
+	return options[name], nil
+}
+
+func version() string {
+	if info, ok := debug.ReadBuildInfo(); ok {
+		for _, module := range info.Deps {
+			if module.Path == "github.com/twmb/franz-go" {
+				return strings.TrimPrefix(module.Version, "v")
+			}
+		}
+	}
+	return "unknown"
+}
+
+func check(err error) {
+	if err != nil {
+		log.Fatal(err)
+	}
+}
+
+func main() {
+	bootstrap := flag.String("bootstrap", "", "listeners of the cluster, comma-separated")
+	topic := flag.String("topic", "", "an existing topic")
+	records := flag.Int("records", 1_000_000, "how many records")
+	size := flag.Int("record-bytes", 100, "size of a record's value, at least 8")
+	rate := flag.Int64("rate", 0, "records per second; 0 is as fast as possible")
+	var options []kgo.Opt
+	flag.Func("set", "a client property as NAME=VALUE; repeatable", func(property string) error {
+		translated, err := option(property)
+		options = append(options, translated)
+		return err
+	})
+	flag.Parse()
+	client, err := kgo.NewClient(append(options, kgo.SeedBrokers(strings.Split(*bootstrap, ",")...), kgo.DefaultProduceTopic(*topic))...)
+	check(err)
+	ctx := context.Background()
+	pool := sync.Pool{New: func() any { return kgo.SliceRecord(bytes.Repeat([]byte{'x'}, *size)) }}
+	check(client.ProduceSync(ctx, pool.Get().(*kgo.Record)).FirstErr())
+
+	// The client calls promises one at a time. Reading the clock costs little beside its other work per record.
+	latencies, failed, started := make([]uint32, 0, *records), 0, time.Now()
+	promise := func(record *kgo.Record, err error) {
+		if err != nil {
+			failed++
+		} else {
+			latencies = append(latencies, uint32(time.Since(started).Microseconds()-int64(binary.BigEndian.Uint64(record.Value))))
+		}
+		pool.Put(record)
+	}
+	for sent := 0; sent < *records; sent += burst {
+		if *rate > 0 {
+			time.Sleep(time.Duration(int64(sent)*int64(time.Second) / *rate) - time.Since(started))
+		}
+		now := time.Now()
+		for range min(burst, *records-sent) {
+			record := pool.Get().(*kgo.Record)
+			binary.BigEndian.PutUint64(record.Value, uint64(now.Sub(started).Microseconds()))
+			record.Timestamp = now
+			client.Produce(ctx, record, promise)
+		}
+	}
+	check(client.Flush(ctx))
+	seconds := time.Since(started).Seconds()
+	client.Close()
+
+	var usage syscall.Rusage
+	check(syscall.Getrusage(syscall.RUSAGE_SELF, &usage))
+	if len(latencies) == 0 {
+		log.Fatal("no record was acknowledged")
+	}
+	slices.Sort(latencies)
+	count := len(latencies)
+	check(json.NewEncoder(os.Stdout).Encode(map[string]any{
+		"subject":          "franz-go",
+		"version":          version(),
+		"records":          count,
+		"failed":           failed,
+		"seconds":          seconds,
+		"cpu_seconds":      time.Duration(usage.Utime.Nano() + usage.Stime.Nano()).Seconds(),
+		"memory_bytes_max": usage.Maxrss * 1024,
+		"threads":          pprof.Lookup("threadcreate").Count(),
+		"latency_us":       map[string]any{"count": count, "p50": latencies[count/2], "p99": latencies[count*99/100], "max": latencies[count-1]},
+	}))
+}
