@@ -42,12 +42,14 @@ OPTIMISED := RUSTC_WORKSPACE_WRAPPER='$(CURDIR)/scripts/$(if $(CLIPPY),clippy-an
 LIVE := $(OPTIMISED) cargo test $(LOCKED) --all-features --test live -- --test-threads 64 $(SKIP_ROOT)
 TARGET := $(or $(CARGO_TARGET_DIR),target)
 CHAOS := $(TARGET)/release/chaos
+# Where the programs of a private Kubernetes are installed, unless they are on the path.
+KUBERNETES := $(abspath $(TARGET))/kubernetes
 BENCH := $(TARGET)/release/examples/bench
 # Runs of "make results" per setting, and where they are kept: the same command goes on there after an interruption.
 RESULTS_REPEAT ?= 6
 RESULTS_WORK ?= $(TARGET)/results
 
-BASH_SCRIPTS := scripts/optimise-library scripts/clippy-and-compile .ci/run scripts/setup images/kafka/build clients/java/build examples/build
+BASH_SCRIPTS := scripts/optimise-library scripts/clippy-and-compile .ci/run scripts/setup scripts/kubernetes images/kafka/build clients/java/build examples/build
 SH_SCRIPTS := clients/java/run $(addprefix images/kafka/root/, etc/kafka/docker/run \
   $(addprefix opt/kafka/bin/, kafka-run-class.sh log-options make-class-archive tool))
 
@@ -69,11 +71,18 @@ test: ## test every feature and the demo, including on real brokers (14 minutes 
 
 .PHONY: test-live
 test-live: live-setup ## run the part of "make test" that starts brokers
-	$(LIVE) --skip full:: $(ONLY)
+	$(LIVE) --skip full:: --skip kubernetes:: $(ONLY)
 
 .PHONY: test-full
-test-full: lint test ## run "make lint", "make test" and "make test-long"
+test-full: lint test ## run "make lint", "make test", "make test-kubernetes" and "make test-long"
+	$(MAKE) --no-print-directory test-kubernetes
 	$(MAKE) --no-print-directory test-long
+
+.PHONY: test-kubernetes
+test-kubernetes: live-setup test-build ## test workers and brokers in pods, on a private Kubernetes or on CHAOS_TEST_CONTEXT
+	scripts/setup clock
+	scripts/setup kubernetes $(KUBERNETES)
+	PATH='$(KUBERNETES)/bin':"$$PATH" scripts/kubernetes $(TARGET)/debug/chaos env $(LIVE) kubernetes::
 
 .PHONY: test-long
 test-long: live-setup ## test every shipped plan and older Kafka versions; run the torture and blind tests (over an hour)
@@ -124,7 +133,9 @@ dist: build ## pack the release binary and its licences into target/dist
 	tar -czf "$(TARGET)/dist/$$($(CHAOS) --version | tr ' ' -)-$$(uname -m)-linux.tar.gz" LICENSE-APACHE LICENSE-MIT -C $(dir $(CHAOS)) chaos
 
 .PHONY: bench
-bench: setup c-toolchain java ## run all benchmarks, including Java and librdkafka; rewrites results/bench (25 minutes)
+bench: setup c-toolchain java ## run all benchmarks, including Java, librdkafka and franz-go; rewrites results/bench (35 minutes)
+	scripts/setup examples
+	examples/build franz-go-bench
 	cargo build --release $(LOCKED) --all-features --bin chaos --example bench
 	$(BENCH) about --command 'make bench' --out $(BENCH_OUT)
 	$(BENCH) paired --kafka $(KAFKA) --out $(BENCH_OUT) $(BENCH_PAIRED_FLAGS)

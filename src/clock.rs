@@ -129,4 +129,9 @@ impl Clock {
     pub fn unix_time_of(&self, moment: Moment) -> Duration {
         self.wall_time_of(moment).duration_since(UNIX_EPOCH).unwrap_or_default()
     }
+
+    /// [`Self::unix_time_of`] in microseconds.
+    pub(crate) fn unix_us_of(&self, moment: Moment) -> i64 {
+        i64::try_from(self.unix_time_of(moment).as_micros()).unwrap_or(0)
+    }
 }

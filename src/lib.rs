@@ -15,6 +15,7 @@
 //! | [`load`] | due times, keys and payloads (pure) |
 //! | [`audit`] | whether topics hold what clients were told, record by record |
 //! | [`engine`] | which client makes a group's load, and its figures |
+//! | `worker` | runs clients in other processes or in Kubernetes pods |
 //! | [`probe`] | asks brokers what they believe, each for itself |
 //! | [`record`] | facts, histograms, the run's folder and files |
 //! | [`analyze`] | incremental folds over facts: outages, counts, verdict |
@@ -42,3 +43,4 @@ pub mod report;
 pub mod run;
 mod step;
 pub mod ui;
+mod worker;

@@ -18,6 +18,13 @@ pub fn expectation_fact(expectation: &Expectation) -> Fact {
     }
 }
 
+const NOT_MEASURED: &str = "not measured";
+
+/// Makes an expectation unknown, whatever was measured of a part of the clients.
+pub(super) fn void(finding: &mut ExpectationFinding, why: String) {
+    (finding.value, finding.met, finding.value_in_words, finding.unknown) = (None, None, NOT_MEASURED.to_owned(), Some(why));
+}
+
 /// An expectation as it came from a fact.
 #[derive(Clone, Debug)]
 pub(crate) struct Expected {
@@ -87,7 +94,7 @@ impl Expected {
             text: self.text(),
             value,
             met: self.comparison().zip(value).map(|(comparison, value)| comparison.holds(value, self.value)),
-            value_in_words: value.map_or_else(|| "not measured".to_owned(), |value| format!("{}{unit}", plain(value))),
+            value_in_words: value.map_or_else(|| NOT_MEASURED.to_owned(), |value| format!("{}{unit}", plain(value))),
             unknown: figure.err().map(|unknown| unknown.to_string()),
         }
     }

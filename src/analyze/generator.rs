@@ -6,12 +6,13 @@ use crate::analyze::findings::GeneratorFinding;
 use crate::analyze::histograms::Histograms;
 use crate::analyze::load::{add, quantiles};
 use crate::analyze::window::{SECOND_US, Window};
+use crate::analyze::workers::Usage;
 use crate::plan::model::Window as NamedWindow;
 use crate::record::fact::{Fact, GeneratorSecond, Stamped};
 use crate::record::histogram::LatencyHistogram;
 
 /// What one worker has told.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Debug, Default)]
 struct Worker {
     /// Greatest total of its CPU time.
     cpu_us: u64,
@@ -23,6 +24,9 @@ struct Worker {
     wall_set_by_us: Option<i64>,
     /// Connections that it could not make.
     refused: u64,
+    rss_bytes_max: u64,
+    baseline: Option<LatencyHistogram>,
+    lateness_max_us: Option<u64>,
 }
 
 /// All workers' health.
@@ -36,7 +40,6 @@ pub(crate) struct Generator {
     standstill_max_us: u64,
     /// The greatest step between two seconds.
     pub(crate) clock_step_max_us: u64,
-    rss_bytes_max: u64,
     threads_max: u64,
     /// Histograms that could not be read.
     pub(crate) unreadable: u64,
@@ -53,11 +56,11 @@ impl Generator {
     }
 
     fn second(&mut self, worker: u32, second: &GeneratorSecond, histograms: &Histograms) {
-        self.rss_bytes_max = self.rss_bytes_max.max(second.rss_bytes);
         self.threads_max = self.threads_max.max(second.threads);
         let window = Window::of(second.second, self.steady_us);
         let worker = self.workers.entry(worker).or_default();
         worker.cpu_us = worker.cpu_us.max(second.cpu_us_total);
+        worker.rss_bytes_max = worker.rss_bytes_max.max(second.rss_bytes);
         worker.refused = worker.refused.max(second.refused_connections);
         self.standstill_max_us = self.standstill_max_us.max(stood_still_us(second));
         if let Some(before) = worker.wall_set_by_us.replace(second.wall_set_by_us) {
@@ -76,8 +79,9 @@ impl Generator {
             self.unreadable += 1;
         }
         let Some(lateness) = &histograms.lateness else { return };
+        worker.lateness_max_us = worker.lateness_max_us.max(Some(lateness.max_us()).filter(|_| window != Window::Warmup));
         let of_window = match window {
-            Window::Baseline => add(&mut self.baseline, lateness),
+            Window::Baseline => add(&mut self.baseline, lateness).and_then(|()| add(&mut worker.baseline, lateness)),
             Window::After => add(&mut self.after, lateness),
             Window::Warmup => Ok(()),
         };
@@ -101,6 +105,15 @@ impl Generator {
         }
     }
 
+    pub(super) fn usage_of(&self, worker: u32) -> Usage {
+        self.workers.get(&worker).map_or_else(Usage::default, |worker| Usage {
+            baseline_cpu_percent: worker.baseline_percent(),
+            rss_bytes_max: Some(worker.rss_bytes_max),
+            baseline_lateness_p99_us: worker.baseline.as_ref().and_then(|lateness| lateness.quantile_us(0.99)),
+            lateness_max_us: worker.lateness_max_us,
+        })
+    }
+
     pub(crate) fn finding(&self) -> GeneratorFinding {
         let all = quantiles(self.all.as_ref());
         let percents: Vec<f64> = self.workers.values().filter_map(Worker::baseline_percent).collect();
@@ -109,7 +122,7 @@ impl Generator {
             lateness_p99_us: all.map(|q| q.p99_us),
             lateness_max_us: all.map(|q| q.max_us),
             cpu_seconds: self.workers.values().map(|worker| seconds(worker.cpu_us)).sum(),
-            rss_bytes_max: self.rss_bytes_max,
+            rss_bytes_max: self.workers.values().map(|worker| worker.rss_bytes_max).max().unwrap_or(0),
             threads_max: self.threads_max,
             baseline_lateness: quantiles(self.baseline.as_ref()),
             after_lateness: quantiles(self.after.as_ref()),

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use crate::analyze::outage::ABOVE_BASELINE_US;
 use crate::ids::StepNumber;
 use crate::record::fact::{Fact, GroupSecond, Stamped, Totals};
+use crate::record::workers::WorkerEvent;
 use crate::step::Effect;
 
 /// Live figures of all groups.
@@ -91,6 +92,9 @@ impl Live {
                 stall.ended += 1;
                 stall.longest_us = stall.longest_us.max(ok_us - first_due_us);
                 stall.last_ok_us = stall.last_ok_us.max(*ok_us);
+            }
+            Fact::Worker(fact) if matches!(fact.event, WorkerEvent::Lost { .. }) => {
+                self.groups.iter_mut().for_each(|group| _ = group.workers.remove(&stamped.worker));
             }
             Fact::Second(second) => return self.second(stamped.worker, second),
             _ => {}

@@ -7,8 +7,9 @@ use crate::analyze::findings::{LatencyFinding, Quantiles, WindowFinding};
 use crate::analyze::histograms::Histograms;
 use crate::analyze::known::Known;
 use crate::analyze::parts::{Part, Parts};
+use crate::analyze::peak::PeakSecond;
 use crate::analyze::settings::Settings;
-use crate::analyze::window::{OPEN_SECONDS, SECOND_US};
+use crate::analyze::window::SECOND_US;
 use crate::ids::ProducerIndex;
 use crate::record::fact::{Fact, GroupSecond, Phase, Stamped, Totals};
 use crate::record::histogram::{HistogramError, LatencyHistogram};
@@ -59,7 +60,7 @@ pub(crate) struct Traffic {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Loads {
     groups: BTreeMap<String, GroupLoad>,
-    metadata_requests: BTreeMap<i64, u64>,
+    metadata_requests: PeakSecond,
     drain_us: Option<i64>,
     /// Histograms that could not be read: a damaged or foreign file.
     pub(crate) unreadable: u64,
@@ -75,13 +76,7 @@ impl Loads {
             Fact::PhaseStarted { phase: Phase::Drain } => self.drain_us = Some(stamped.time_us),
             Fact::Second(second) => {
                 if let Some(requests) = &second.metadata_requests {
-                    *self.metadata_requests.entry(second.second).or_default() += requests.values().sum::<u64>();
-                }
-                // Only the greatest value is needed, so the oldest second stands for all before it.
-                if self.metadata_requests.len() > OPEN_SECONDS
-                    && let Some((_, oldest)) = self.metadata_requests.pop_first()
-                {
-                    self.metadata_requests.values_mut().take(1).for_each(|next| *next = oldest.max(*next));
+                    self.metadata_requests.add(second.second, requests.values().sum());
                 }
                 let group = self.groups.entry(second.group.clone()).or_default();
                 let is_unreadable = histograms.is_unreadable;
@@ -127,7 +122,7 @@ impl Loads {
             latency: latency(|part| part != Part::Warmup),
             baseline_latency: latency(|part| part == Part::Baseline),
             after_latency: latency(Part::is_after),
-            metadata_requests_per_second_max: self.metadata_requests.values().copied().max(),
+            metadata_requests_per_second_max: self.metadata_requests.get(),
         }
     }
 

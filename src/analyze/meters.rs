@@ -176,8 +176,8 @@ impl Meters {
                 self.steps.open.remove(step);
             }
             Fact::Second(second) => self.second(second),
-            Fact::RequesterSecond(second) => self.requester_second(second),
-            Fact::Generator(second) => self.generator_second(second),
+            Fact::RequesterSecond(second) => self.requester_second(stamped.worker, second),
+            Fact::Generator(second) => self.generator_second(stamped.worker, second),
             Fact::FactsLost { count } => self.facts_lost += count,
             _ => {}
         }
@@ -199,17 +199,20 @@ impl Meters {
         self.unreadable += unreadable;
     }
 
-    fn requester_second(&mut self, second: &RequesterSecond) {
+    fn requester_second(&mut self, worker: u32, second: &RequesterSecond) {
         let Some(group) = self.requester(&second.group) else { return };
         group.due += second.due;
         group.sent += second.sent;
         group.ok += second.ok;
         group.failed += second.failed;
-        group.in_flight = second.in_flight;
+        // A worker knows only its own.
+        group.in_flight = if worker == 0 { second.in_flight } else { group.sent.saturating_sub(group.ok + group.failed) };
     }
 
-    fn generator_second(&mut self, second: &GeneratorSecond) {
-        self.generator.process = Some((second.cpu_us_total, second.rss_bytes, second.threads));
+    fn generator_second(&mut self, worker: u32, second: &GeneratorSecond) {
+        if worker == 0 {
+            self.generator.process = Some((second.cpu_us_total, second.rss_bytes, second.threads));
+        }
         match second.lateness.as_ref().map(|text| LatencyHistogram::decode(text, None)) {
             Some(Ok(lateness)) => self.generator.lateness.add(&lateness),
             Some(Err(_)) => self.unreadable += 1,

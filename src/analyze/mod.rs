@@ -14,12 +14,14 @@
 mod abort;
 pub(crate) mod apps;
 pub mod audit;
+pub(crate) mod capacity;
 pub mod compare;
 pub(crate) mod consumers;
 mod expect;
 pub mod figures;
 pub mod findings;
 mod first_ack;
+pub(crate) mod forecast;
 mod generator;
 pub(crate) mod groups;
 mod growth;
@@ -34,6 +36,7 @@ pub mod meters;
 mod names;
 mod outage;
 mod parts;
+mod peak;
 mod processes;
 mod requesters;
 mod requests;
@@ -46,6 +49,7 @@ mod unplanned;
 mod verdict;
 mod warnings;
 mod window;
+pub(crate) mod workers;
 
 pub use expect::expectation_fact;
 pub use outage::ABOVE_BASELINE_US;
@@ -92,6 +96,7 @@ pub struct Analysis {
     growth: growth::Growth,
     first_acks: first_ack::FirstAcks,
     generator: generator::Generator,
+    workers: workers::Workers,
     processes: processes::Processes,
     layers: layers::Layers,
     audit: audit::Audit,
@@ -140,6 +145,7 @@ impl Analysis {
         self.storm.fold(stamped, &self.parts);
         self.growth.fold(stamped);
         self.first_acks.fold(stamped);
+        self.workers.fold(stamped);
         self.processes.fold(stamped);
         self.layers.fold(stamped);
         self.audit.fold(stamped);
@@ -239,7 +245,12 @@ impl Analysis {
         };
         let measured = Measured::of(self, &findings);
         findings.expectations = self.expected.iter().map(|expected| expected.check(&measured)).collect();
-        let reason_codes = self.reasons(&findings, &outages).decide(&mut findings);
+        if let Some(worker) = self.workers.incomplete() {
+            findings.expectations.iter_mut().for_each(|of| expect::void(of, format!("the results of {} are incomplete", worker.title())));
+        }
+        let workers = self.workers.findings(&self.generator);
+        findings.warnings.extend(warnings::of_clocks(&workers));
+        let reason_codes = self.reasons(&findings, &outages, &workers).decide(&mut findings);
         let incidents = incident::incidents(self, &explainer, &findings.layers);
         let diagnosis = Diagnosis {
             reason_codes,
@@ -249,6 +260,7 @@ impl Analysis {
             consumer_errors: self.consumers.errors(),
             consumer_groups: self.consumer_groups().to_vec(),
             transactions: self.groups.transactions.clone(),
+            workers,
         };
         findings.summary = summary::sentences(&findings, &diagnosis);
         (findings, diagnosis)
@@ -268,12 +280,13 @@ impl Analysis {
         &self.errors
     }
 
-    fn reasons(&self, findings: &Findings, outages: &OutageReport) -> Reasons {
+    fn reasons(&self, findings: &Findings, outages: &OutageReport, workers: &[workers::Worker]) -> Reasons {
         let mut reasons = Reasons::default();
         reasons.interruption(self.ended.is_some(), self.ended.as_ref().and_then(|(_, by)| by.as_deref()));
         let groups = self.loads.unreadable + self.requesters.unreadable + self.consumers.unreadable;
         let unreadable = groups + self.storm.unreadable + self.generator.unreadable;
         let needs_baseline = !self.steps.is_empty() && self.loads.iter().any(|(_, load)| load.counts(Part::Baseline).due > 0);
+        reasons.workers(workers);
         reasons.trust(findings, unreadable, needs_baseline);
         for group in &findings.groups {
             let numbers = self.stretches.groups.iter().filter(|(_, name)| owner_of(name) == group.name);

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use crate::analyze::findings::RequesterFinding;
 use crate::analyze::load::{merge, quantiles};
+use crate::analyze::peak::PeakSecond;
 use crate::analyze::window::Window;
 use crate::record::fact::{Fact, RequesterInfo, RequesterSecond, Stamped};
 use crate::record::histogram::{HistogramError, LatencyHistogram};
@@ -23,6 +24,7 @@ struct Group {
     /// Warm-up, baseline and after.
     round_trips: [Option<LatencyHistogram>; 3],
     response: Option<LatencyHistogram>,
+    sent: PeakSecond,
 }
 
 impl Requesters {
@@ -54,7 +56,7 @@ impl Group {
     fn new(info: &RequesterInfo) -> Self {
         let RequesterInfo { name, requesters, list } = info.clone();
         let finding = RequesterFinding { name, requesters, list, ..RequesterFinding::default() };
-        Self { finding, round_trips: [None, None, None], response: None }
+        Self { finding, round_trips: [None, None, None], response: None, sent: PeakSecond::default() }
     }
 
     fn add(&mut self, second: &RequesterSecond, steady_us: i64) -> Result<(), HistogramError> {
@@ -63,7 +65,7 @@ impl Group {
         finding.sent += second.sent;
         finding.ok += second.ok;
         finding.failed += second.failed;
-        finding.sent_per_second_max = finding.sent_per_second_max.max(second.sent);
+        self.sent.add(second.second, second.sent);
         finding.request_bytes += second.request_bytes;
         finding.response_bytes += second.response_bytes;
         finding.topics_max = finding.topics_max.max(second.topics_max);
@@ -78,6 +80,7 @@ impl Group {
         let [warmup, baseline, after] = self.round_trips.each_ref().map(|histogram| quantiles(histogram.as_ref()));
         RequesterFinding {
             response_bytes_per_answer: self.finding.response_bytes.checked_div(self.finding.ok),
+            sent_per_second_max: self.sent.max(),
             warmup_round_trip: warmup,
             baseline_round_trip: baseline,
             after_round_trip: after,

@@ -9,6 +9,7 @@ use crate::analyze::findings::{Check, CheckFinding, ExpectationFinding, Findings
 use crate::analyze::groups::model::{ConsumerGroup, Failure};
 use crate::analyze::outage::ABOVE_BASELINE_US;
 use crate::analyze::summary::pairs;
+use crate::analyze::workers::Worker;
 use crate::record::apps::APP_ENGINE;
 use crate::record::fact::StepOutcome;
 use crate::record::files::millis;
@@ -111,6 +112,29 @@ impl Reasons {
         if needs_baseline && !has_baseline {
             let text = "no record was acknowledged in the baseline: outages cannot be distinguished from normal latency";
             self.add(Weight::Distrust, "no_baseline", text.to_owned());
+        }
+    }
+
+    /// The pooled send delay would hide one late worker among many.
+    pub(crate) fn workers(&mut self, workers: &[Worker]) {
+        if !workers.is_empty() {
+            self.begin(Check::Trust, "every worker finished on time".to_owned());
+        }
+        for worker in workers {
+            let title = worker.title();
+            if let Some((at_ms, reason)) = worker.lost_at_ms.zip(worker.lost_reason.as_ref()) {
+                let text = format!("{title} was lost at {:.1} s: {reason}; its records are not audited", at_ms as f64 / 1e3);
+                self.add(Weight::Distrust, "worker_lost", text);
+            }
+            if let Some(late_us) = worker.usage.baseline_lateness_p99_us.filter(|late_us| *late_us > LATENESS_P99_MAX_US) {
+                let text = format!("the load generator was late on {title}: p99 {} ms in the baseline; add workers or CPU", late_us / 1000);
+                self.add(Weight::Distrust, "generator_late", text);
+            }
+            if worker.clock_error_us > LATENESS_MAX_US {
+                let text =
+                    format!("the times of {title} can be off by {} ms, too much to match outages to causes", worker.clock_error_us / 1000);
+                self.add(Weight::Distrust, "worker_clock", text);
+            }
         }
     }
 

@@ -3,10 +3,13 @@
 use super::layers::words::span;
 use super::load::GroupLoad;
 use super::verdict::LATENESS_P99_MAX_US;
+use super::workers::Worker;
 use super::{ABOVE_BASELINE_US, Analysis};
 
 /// Time synchronisation adjusts the wall clock by less than this.
 const CLOCK_STEP_MAX_US: u64 = 200_000;
+
+const CLOCK_ERROR_MAX_US: u64 = 50_000;
 
 pub(super) fn of(analysis: &Analysis) -> Vec<String> {
     let Analysis { generator, layers, .. } = analysis;
@@ -49,6 +52,15 @@ pub(super) fn of(analysis: &Analysis) -> Vec<String> {
         warnings.push("recovery.csv holds outages only: a row for every pair and step would be too many".to_owned());
     }
     warnings
+}
+
+/// The length of an outage comes from one clock, but its causes compare a worker's times with the coordinator's.
+pub(super) fn of_clocks(workers: &[Worker]) -> Option<String> {
+    let worst = workers.iter().max_by_key(|worker| worker.clock_error_us).filter(|worst| worst.clock_error_us > CLOCK_ERROR_MAX_US)?;
+    let (title, error) = (worst.title(), span(worst.clock_error_us.cast_signed()));
+    Some(format!(
+        "the clock of {title} is known only to {error}, and so are causes and end-to-end latency; run the coordinator closer to it"
+    ))
 }
 
 /// The default outage threshold follows the baseline, so a missing or slow one changes what counts as an outage.

@@ -156,12 +156,21 @@ impl Ledger {
         }
     }
 
+    /// Adds a producer whose outcomes were lost with its worker, so that the audit still recognises its records.
+    pub(crate) fn enter_unknown(&self, group: &str, producer: ProducerIndex) {
+        let unknown = || ProducerEntry { group: group.to_owned(), producer, sent: 0, pairs: Vec::new() };
+        self.producers.lock().unwrap_or_else(PoisonError::into_inner).entry((group.to_owned(), producer)).or_insert_with(unknown);
+    }
+
+    pub(crate) fn take_producers(&self) -> impl Iterator<Item = ProducerEntry> + use<> {
+        std::mem::take(&mut *self.producers.lock().unwrap_or_else(PoisonError::into_inner)).into_values()
+    }
+
     /// All that was entered, ready to be asked; the ledger is empty afterwards.
     #[must_use]
     pub fn take(&self) -> Index {
-        let producers = std::mem::take(&mut *self.producers.lock().unwrap_or_else(PoisonError::into_inner));
         let deleted = self.deleted.lock().unwrap_or_else(PoisonError::into_inner).clone();
-        Index { deleted, claims: std::mem::take(&mut self.claims()), ..Index::new(producers.into_values()) }
+        Index { deleted, claims: std::mem::take(&mut self.claims()), ..Index::new(self.take_producers()) }
     }
 
     /// What consumer groups and transactional producers have entered.

@@ -2,8 +2,10 @@
 //!
 //! At most 16 bits a number, however a producer's records are spread over partitions, and next to nothing where they are not. Pure.
 
+use std::io;
 use std::ops::{Bound, RangeInclusive};
 
+use base64::prelude::{BASE64_STANDARD, Engine as _};
 use roaring::RoaringBitmap;
 
 /// Consecutive numbers from so many on are entered as one range: below it, one by one is quicker.
@@ -79,6 +81,19 @@ impl Sequences {
     #[must_use]
     pub fn count_between(&self, after: u32, before: u32) -> u64 {
         self.0.range_cardinality((Bound::Excluded(after), Bound::Excluded(before)))
+    }
+
+    /// Roaring's portable format in Base64. An empty set is an empty text.
+    pub(crate) fn encode(&self) -> String {
+        let mut bytes = Vec::new();
+        // Writing to memory cannot fail.
+        let _ = (!self.is_empty()).then(|| self.0.serialize_into(&mut bytes));
+        BASE64_STANDARD.encode(bytes)
+    }
+
+    pub(crate) fn decode(text: &str) -> io::Result<Self> {
+        let bytes = BASE64_STANDARD.decode(text).map_err(io::Error::other)?;
+        if bytes.is_empty() { Ok(Self::default()) } else { RoaringBitmap::deserialize_from(&bytes[..]).map(Self) }
     }
 
     /// Its numbers as ranges, in order.

@@ -1,13 +1,15 @@
 //! Whether the producers are being served right now. Each group reports once a second; `wait` for `clients-recovered` reads the reports.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use crate::clock::Moment;
 
-/// The latest report of every producer group.
+/// The latest report of every producer group, by its name and the process that runs it.
 #[derive(Debug, Default)]
-pub(crate) struct Service(Mutex<BTreeMap<String, GroupService>>);
+pub(crate) struct Service(Mutex<Reports>);
+
+type Reports = BTreeMap<(String, u32), GroupService>;
 
 /// A group's report. The default means that nothing is known.
 #[derive(Clone, Copy, Debug, Default)]
@@ -23,19 +25,38 @@ pub(crate) struct GroupService {
 }
 
 impl Service {
+    fn reports(&self) -> MutexGuard<'_, Reports> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     pub(crate) fn report(&self, group: &str, report: GroupService) {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).insert(group.to_owned(), report);
+        self.report_of(0, group, report);
+    }
+
+    pub(crate) fn report_of(&self, worker: u32, group: &str, report: GroupService) {
+        self.reports().insert((group.to_owned(), worker), report);
+    }
+
+    /// This process's own report.
+    pub(crate) fn of(&self, group: &str) -> GroupService {
+        self.reports().get(&(group.to_owned(), 0)).copied().unwrap_or_default()
+    }
+
+    /// A lost worker must not keep a wait from ending.
+    pub(crate) fn forget(&self, worker: u32) {
+        self.reports().retain(|(_, of), _| *of != worker);
     }
 
     pub(crate) fn has_overdue_records(&self) -> bool {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).values().any(|group| group.overdue > 0)
+        self.reports().values().any(|group| group.overdue > 0)
     }
 
     /// The groups that are served, if every active one is, judged by records sent after `since`. Otherwise which groups are not, and why.
     pub(crate) fn served_since(&self, since: Moment) -> Result<String, String> {
         let (mut served, mut unserved) = (Vec::new(), Vec::new());
-        for (name, group) in self.0.lock().unwrap_or_else(PoisonError::into_inner).iter() {
-            let mut reject = |why: &str| unserved.push(format!("group `{name}` {why}"));
+        for ((name, worker), group) in self.reports().iter() {
+            let place = if *worker == 0 { String::new() } else { format!(" on worker {worker}") };
+            let mut reject = |why: &str| unserved.push(format!("group `{name}`{place} {why}"));
             match *group {
                 GroupService { at, .. } if at < Some(since) => reject("has not reported"),
                 GroupService { stalled_pairs: n @ 1.., is_idle: false, .. } => reject(&format!("has {n} stalled producer-partition pairs")),
@@ -45,6 +66,7 @@ impl Service {
                 _ => reject("has no result for a record sent during the wait"),
             }
         }
+        served.dedup();
         if served.is_empty() && unserved.is_empty() {
             return Err("no producer group is sending".to_owned());
         }

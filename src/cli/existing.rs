@@ -4,12 +4,14 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context;
 
+use super::kubernetes::{self, KUBERNETES, KubernetesArgs};
 use super::{UsageError, command_config};
 use crate::clock::Clock;
 use crate::cluster::existing::Endpoint;
+use crate::cluster::kubernetes::Target;
 use crate::ids::HostPort;
 use crate::plan::existing::{Additions, node_tables};
-use crate::plan::model::{ExistingSpec, RACKS};
+use crate::plan::model::{ExistingSpec, PodSelector, RACKS};
 use crate::plan::{self, PlanError};
 use crate::run::Existing;
 
@@ -51,6 +53,14 @@ pub(super) struct ExistingArgs {
     /// Apply node faults through the [[node]] tables in this TOML file
     #[arg(long, value_name = "FILE", requires = "bootstrap", help_heading = HEADING)]
     nodes: Option<PathBuf>,
+    /// Apply node faults to the Kubernetes pods that match this label selector
+    #[arg(long, value_name = "SELECTOR", requires = "bootstrap", conflicts_with_all = ["compose", "nodes"], help_heading = KUBERNETES)]
+    broker_pods: Option<String>,
+    /// The namespace of those pods [default: --namespace]
+    #[arg(long, value_name = "NAME", requires = "broker_pods", value_parser = kubernetes::name, help_heading = KUBERNETES)]
+    broker_namespace: Option<String>,
+    #[command(flatten)]
+    pub(super) kubernetes: KubernetesArgs,
 }
 
 impl BootstrapArgs {
@@ -82,8 +92,8 @@ impl ObservedArgs {
         let racks: Option<Vec<&str>> =
             survey.brokers.iter().map(|broker| broker.rack.as_deref().filter(|rack| !rack.contains(','))).collect();
         let config = survey.config.clone().into_iter().chain(racks.map(|racks| (RACKS.to_owned(), racks.join(",")))).collect();
-        let additions = Additions { cluster, config, compose: None, nodes: None };
-        Ok(Some(Existing { endpoint, survey, additions, allows_faults: false, allows_exec: false }))
+        let additions = Additions { cluster, config, ..Additions::default() };
+        Ok(Some(Existing { endpoint, survey, additions, allows_faults: false, allows_exec: false, kubernetes: Target::default() }))
     }
 }
 
@@ -97,9 +107,19 @@ impl ExistingArgs {
         let nodes = self.nodes.as_deref().map(read_nodes).transpose()?;
         let Some(mut existing) = self.observed.connect().await? else { return Ok(None) };
         let options = &mut existing.additions.cluster.options;
-        options.extend(words([("--compose", self.compose.clone()), ("--nodes", self.nodes.as_deref().map(shown))]));
-        let additions = Additions { compose: self.compose.clone(), nodes, ..existing.additions };
-        Ok(Some(Existing { additions, allows_faults: self.allow_faults, allows_exec, ..existing }))
+        let kubernetes = self.kubernetes.target();
+        options.extend(words([
+            ("--compose", self.compose.clone()),
+            ("--nodes", self.nodes.as_deref().map(shown)),
+            ("--broker-pods", self.broker_pods.clone()),
+            ("--broker-namespace", self.broker_namespace.clone()),
+            ("--kubeconfig", kubernetes.kubeconfig.as_deref().map(shown)),
+            ("--context", kubernetes.context.clone()),
+            ("--namespace", kubernetes.namespace.clone()),
+        ]));
+        let pods = self.broker_pods.clone().map(|selector| PodSelector { selector, namespace: self.broker_namespace.clone() });
+        let additions = Additions { compose: self.compose.clone(), pods, nodes, ..existing.additions };
+        Ok(Some(Existing { additions, allows_faults: self.allow_faults, allows_exec, kubernetes, ..existing }))
     }
 }
 

@@ -4,6 +4,7 @@
 //! its arguments and showing what came of them.
 
 mod apps;
+mod capacity;
 mod clean;
 mod cluster;
 mod command_config;
@@ -12,11 +13,14 @@ mod completions;
 mod doctor;
 mod existing;
 mod exit;
+mod forecast;
 mod junit;
+mod kubernetes;
 mod man;
 mod open_files;
 mod output;
 pub mod plan;
+mod plan_args;
 mod report;
 mod run;
 mod setup;
@@ -49,11 +53,15 @@ pub fn main() -> ExitCode {
     // Not a clap command: it is internal, and must stay out of help, completions and suggestions.
     #[cfg(feature = "librdkafka")]
     if std::env::args_os().skip(1).take(2).eq(["member", "--"]) {
-        let failed = crate::member::program::run().map_err(|error| writeln!(std::io::stderr(), "error: {error}"));
-        return if failed.is_ok() { ExitCode::SUCCESS } else { ExitCode::FAILURE };
+        return exit_of_internal(crate::member::program::run());
     }
     if let Ok(program) = std::env::current_exe() {
         crate::member::launch::OWN_PROGRAM.get_or_init(|| program);
+    }
+    if let [command, separator, place] = &std::env::args_os().skip(1).take(4).collect::<Vec<_>>()[..]
+        && (command, separator) == (&"worker".into(), &"--".into())
+    {
+        return worker(&place.to_string_lossy());
     }
     // clap prints its own errors, with exit code 2, and help, with 0.
     let arguments = Arguments::parse();
@@ -122,6 +130,10 @@ enum Command {
     Suite(suite::Arguments),
     /// Run and compare variants of a plan, or compare recorded runs
     Compare(compare::Arguments),
+    /// Raise a plan's rate or client count until an expectation fails
+    Capacity(capacity::Arguments),
+    /// Project the Metadata load of a larger fleet from runs at several client counts
+    Forecast(forecast::Arguments),
     /// Observe an existing cluster during maintenance, and report what clients lose
     Watch(watch::Arguments),
     /// Create, check, show and list plans
@@ -182,21 +194,43 @@ impl Globals {
     }
 }
 
-fn execute(command: Command, globals: Globals) -> anyhow::Result<Exit> {
-    // A worker per core and little else: the program must not take from what it measures. Name look-ups are the only blocking work.
-    let is_trace = matches!(command, Command::Trace(_));
-    let runtime = tokio::runtime::Builder::new_multi_thread()
+/// A thread per core and little else: the program must not take from what it measures. Name look-ups are the only blocking work.
+fn runtime(blocking_threads: usize) -> std::io::Result<tokio::runtime::Runtime> {
+    tokio::runtime::Builder::new_multi_thread()
         .worker_threads(available_parallelism().map_or(1, usize::from))
-        .max_blocking_threads(if is_trace { trace::LOOKUPS_MAX } else { 2 })
+        .max_blocking_threads(blocking_threads)
         .thread_name("chaos")
         .enable_all()
-        .build()?;
+        .build()
+}
+
+/// Internal, like `member`.
+fn worker(place: &str) -> ExitCode {
+    open_files::raise();
+    let outcome = runtime(2).and_then(|runtime| {
+        let outcome = runtime.block_on(crate::worker::program::run(place));
+        runtime.shutdown_background();
+        outcome
+    });
+    exit_of_internal(outcome)
+}
+
+fn exit_of_internal(outcome: Result<(), impl std::fmt::Display>) -> ExitCode {
+    let failed = outcome.map_err(|error| writeln!(std::io::stderr(), "error: {error}"));
+    if failed.is_ok() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+}
+
+fn execute(command: Command, globals: Globals) -> anyhow::Result<Exit> {
+    let is_trace = matches!(command, Command::Trace(_));
+    let runtime = runtime(if is_trace { trace::LOOKUPS_MAX } else { 2 })?;
     let (mut output, colours) = (Output::stdout(), globals.colours_on(&std::io::stdout()));
     let exit = runtime.block_on(async {
         match command {
             Command::Run(arguments) => run::run(arguments, globals).await,
             Command::Suite(arguments) => suite::run(arguments, globals).await,
             Command::Compare(arguments) => compare::run(arguments, globals).await,
+            Command::Capacity(arguments) => capacity::run(arguments, globals).await,
+            Command::Forecast(arguments) => forecast::run(&arguments, &mut output, colours),
             Command::Watch(arguments) => watch::run(arguments, globals).await,
             Command::Plan(arguments) => plan::run(arguments, &mut output, colours),
             Command::Report(arguments) => report::run(&arguments, &mut output, &mut std::io::stderr(), colours),
@@ -223,7 +257,8 @@ fn host_port(text: &str) -> Result<HostPort, String> {
 
 /// A version of Kafka on the command line.
 fn kafka_version(text: &str) -> Result<String, String> {
-    crate::plan::check_kafka_version(text).map(|()| text.to_owned())
+    let version = crate::plan::check::cluster::release_of(text);
+    crate::plan::check_kafka_version(&version).map(|()| version)
 }
 
 /// The exit code of an error, by its kind.

@@ -1,21 +1,22 @@
 //! `chaos run`: a plan from start to end.
 
+mod dry_fleet;
 mod dry_run;
 
 use std::io::{IsTerminal, Write};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::{Component, Path, PathBuf};
 
-use super::apps::{AppArgs, planned_brokers};
-use super::existing::ExistingArgs;
+use super::plan_args::PlanArgs;
 use super::view::ViewArgs;
 use super::{Exit, Globals, Output, UsageError, junit};
 use crate::clock::Clock;
-use crate::plan::{self, Checked, PlanError, config_files, vary};
+use crate::plan::Checked;
 use crate::report::junit::{document, unfinished};
-use crate::run::{Ended, Existing, Request, Stop, run_at};
+use crate::run::{Ended, Existing, Request, Site, Stop, run_at};
 use crate::ui::colour::Tone;
 use crate::ui::{Screen, Style};
+use crate::worker::Workers;
 
 /// Arguments of `chaos run`.
 #[derive(Debug, clap::Args)]
@@ -24,6 +25,7 @@ Examples:
   chaos run rolling-restart
   chaos run rolling-restart -- python my_service.py
   chaos run rolling-restart --bootstrap 127.0.0.1:9092 --compose kafka --allow-faults
+  chaos run metadata-storm --bootstrap kafka:9092 --workers 8 --on kubernetes --worker-image IMAGE
   chaos run broker-kill --kafka 3.9.2 --out /tmp/kill-on-3.9
   chaos run broker-kill --set cluster.config.broker.session.timeout.ms=6s --dry-run
   chaos run refresh-rate --quiet --json | jq .verdict
@@ -33,17 +35,8 @@ Examples:
 
 Ctrl-C stops the run, writes the results so far, removes or restores the cluster and exits with code 130.")]
 pub(super) struct Arguments {
-    /// The plan (TOML)
-    plan: PathBuf,
-    /// Override a key of the plan, such as producers.*.config.linger.ms=20; repeat for more
-    #[arg(long, value_name = "PATH=VALUE")]
-    set: Vec<String>,
-    /// Override the plan's random seed
-    #[arg(long)]
-    seed: Option<u64>,
-    /// Override the plan's Kafka version
-    #[arg(long, value_name = "VERSION", env = "CHAOS_KAFKA", value_parser = super::kafka_version)]
-    kafka: Option<String>,
+    #[command(flatten)]
+    plan: PlanArgs,
     /// Leave the cluster running at the end
     #[arg(long, conflicts_with = "bootstrap")]
     keep: bool,
@@ -58,10 +51,6 @@ pub(super) struct Arguments {
     dry_run: bool,
     #[command(flatten)]
     output: OutputArgs,
-    #[command(flatten)]
-    apps: AppArgs,
-    #[command(flatten)]
-    cluster: ExistingArgs,
 }
 
 /// Where the results of a run go, and how it is shown.
@@ -91,18 +80,20 @@ pub(super) struct OutputArgs {
 /// # Errors
 /// A bad plan, or an environment in which it cannot run.
 pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Result<Exit> {
-    let Arguments { keep, reuse, request_log, output, .. } = &arguments;
+    let Arguments { plan, keep, reuse, request_log, output, .. } = &arguments;
+    let workers = plan.workers(arguments.dry_run)?;
     if !arguments.dry_run {
         let adjust = |request| Request { keep: *keep, reuse: *reuse, request_log: *request_log, ..request };
-        return carry_out(&arguments.plan.display().to_string(), load(&arguments), output, adjust, globals).await;
+        return carry_out(&plan.plan.display().to_string(), plan.load(&[]), output, workers.as_ref(), adjust, globals).await;
     }
-    let (checked, existing) = load(&arguments).await?;
+    let (checked, existing) = plan.load(&[]).await?;
     if !output.quiet {
         super::plan::print_notes(&checked.warnings);
     }
     existing.map_or(Ok(()), |existing| existing.check(&checked.plan))?;
     let warnings = [checked.warnings.lines(), crate::run::remarks(&checked.plan)?].concat();
-    dry_run::run(&checked.plan, &warnings, output.json, &mut Output::stdout(), globals.colours_on(&std::io::stdout()))
+    let fleet = dry_fleet::Preview::of(&checked.plan, workers.as_ref(), &plan.cluster.kubernetes.target())?;
+    dry_run::run(&checked.plan, &warnings, &fleet, output.json, &mut Output::stdout(), globals.colours_on(&std::io::stdout()))
 }
 
 /// Runs the plan that `prepare` returns, on its existing cluster if it has one, and prints the result.
@@ -110,6 +101,7 @@ pub(super) async fn carry_out(
     name: &str,
     prepare: impl Future<Output = anyhow::Result<(Checked, Option<Existing>)>>,
     output: &OutputArgs,
+    workers: Option<&Workers>,
     adjust: impl FnOnce(Request) -> Request,
     globals: Globals,
 ) -> anyhow::Result<Exit> {
@@ -129,48 +121,12 @@ pub(super) async fn carry_out(
     stop.listen_to_signals()?;
     let (plan, warnings, out, metrics) = (checked.plan, checked.warnings.lines(), output.out.clone(), output.metrics);
     let request = adjust(Request { plan, warnings, out, keep: false, reuse: false, lent: None, request_log: false, metrics });
-    let ended = run_at(existing.as_ref(), &request, &screen, &clock, &stop).await;
+    let ended = run_at(Site { existing: existing.as_ref(), workers }, &request, &screen, &clock, &stop).await;
     let ended = ended.inspect_err(|error| record(&request.plan.name, error.to_string()))?;
     // What came of the run is told in any case.
     let exit = show(&ended, output.json, output.view, globals)?;
     file.map_or(Ok(()), |file| junit::write(file, &document([ended.taken.suite().told()])))?;
     Ok(exit)
-}
-
-/// The plan with the command line's overrides. `--set` wins over `--seed`, `--kafka` and `CHAOS_KAFKA`.
-async fn load(arguments: &Arguments) -> anyhow::Result<(Checked, Option<Existing>)> {
-    let (path, name) = (&arguments.plan, arguments.plan.display().to_string());
-    let with_overrides = |brokers| -> anyhow::Result<(String, Vec<String>)> {
-        let text = arguments.apps.text(path, brokers)?;
-        if arguments.set.is_empty() {
-            return Ok((text, Vec::new()));
-        }
-        // A syntax error is best reported with its place.
-        if text.parse::<toml::Table>().is_err() {
-            plan::parse(&name, &text).map_err(PlanError::from)?;
-        }
-        Ok(vary::set(&text, &arguments.set)?)
-    };
-    // The replication factor of `--topic` depends on the final number of brokers.
-    let planned = planned_brokers(&with_overrides(None)?.0.parse().unwrap_or_default());
-    let existing = arguments.cluster.connect(arguments.apps.allow_exec).await?;
-    let (mut text, set) = with_overrides(Some(existing.as_ref().map_or(planned, |existing| existing.survey.brokers.len())))?;
-    if !set.is_empty() {
-        text = config_files::embed(path, &text).map_err(PlanError::from)?;
-    }
-    let text = existing.iter().fold(text, |text, existing| existing.additions.apply(&text));
-    let mut checked =
-        plan::parse(&if set.is_empty() { name.clone() } else { format!("{name} with --set") }, &text).map_err(PlanError::from)?;
-    checked.plan.source.path = name;
-    arguments.apps.permit_for(&checked.plan);
-    let is_open = |key: &str| !set.iter().any(|path| path == key);
-    if let Some(seed) = arguments.seed.filter(|_| is_open("seed")) {
-        checked.plan.seed = seed;
-    }
-    if let Some(kafka) = arguments.kafka.clone().filter(|_| is_open("cluster.kafka")) {
-        checked.plan.cluster.kafka = kafka;
-    }
-    Ok((checked, existing))
 }
 
 /// A run takes its folder only if it is empty, and the file is there from the start.

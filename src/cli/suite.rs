@@ -14,7 +14,7 @@ use crate::plan::suite::{AppsFile, Options, build};
 use crate::plan::{Checked, PlanError};
 use crate::report::junit::unfinished;
 use crate::report::scorecard::{Run, Scorecard};
-use crate::run::{Existing, Request, RunError, Stop, results_folder, run_at};
+use crate::run::{Existing, Request, RunError, Site, Stop, results_folder, run_at};
 use crate::ui::colour::Tone;
 use crate::ui::{Screen, Style};
 
@@ -169,7 +169,7 @@ async fn run_all(
         let out = Some(folder.join(Run::folder(number)));
         let warnings = checked.warnings.lines();
         let request = Request { plan, warnings, out, keep: false, reuse: false, lent: None, request_log: false, metrics: None };
-        let ended = run_at(existing, &request, &screen, clock, &stop).await?;
+        let ended = run_at(Site { existing, workers: None }, &request, &screen, clock, &stop).await?;
         runs.push(match ended.interrupted {
             Some(_) => Run::missing(number),
             None => Run::parse(number, &ended.taken.json()?)?,

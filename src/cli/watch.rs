@@ -43,5 +43,5 @@ pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Resul
         let checked = plan::parse(NAME, &existing.additions.apply(&canary::text(&brokers, arguments.lasts))).map_err(PlanError::from)?;
         Ok((checked, Some(existing)))
     };
-    carry_out(NAME, prepare, &arguments.output, |request| request, globals).await
+    carry_out(NAME, prepare, &arguments.output, None, |request| request, globals).await
 }

@@ -28,6 +28,7 @@ pub mod image;
 pub mod inventory;
 pub mod janitor;
 pub mod java_image;
+pub(crate) mod kubernetes;
 pub mod labels;
 mod limits;
 pub mod owner;
@@ -83,9 +84,22 @@ pub struct Node {
     pub joins_later: bool,
 }
 
-/// The listeners for the load's clients, by initial broker: the relay's if there is one, else the broker's own.
+impl Node {
+    /// A broker that is known only by its listener.
+    pub(crate) fn broker(id: BrokerId, listener: HostPort) -> Self {
+        let (client_listener, relay_listener, controller_listener) = (Some(listener), None, None);
+        Self { id, is_broker: true, is_controller: false, client_listener, relay_listener, controller_listener, joins_later: false }
+    }
+
+    /// The listener for the load's clients: the relay's if there is one, else the broker's own.
+    pub(crate) fn load_listener(&self) -> Option<HostPort> {
+        self.relay_listener.clone().or_else(|| self.client_listener.clone())
+    }
+}
+
+/// [`Node::load_listener`] of each initial broker.
 pub(crate) fn load_listeners(nodes: &[Node]) -> Vec<(BrokerId, HostPort)> {
-    let listener = |node: &Node| Some((node.id, node.relay_listener.clone().or_else(|| node.client_listener.clone())?));
+    let listener = |node: &Node| Some((node.id, node.load_listener()?));
     nodes.iter().filter(|node| !node.joins_later).filter_map(listener).collect()
 }
 
@@ -154,6 +168,10 @@ pub trait Cluster: Debug + Send + Sync {
     fn stop(&self, node: BrokerId, grace: Duration) -> BoxFuture<'_, Result<(), ClusterError>>;
     /// Starts a node that has ended, or has never run.
     fn start(&self, node: BrokerId) -> BoxFuture<'_, Result<(), ClusterError>>;
+    /// How much longer than other calls [`Cluster::start`] may take, where it waits for an orchestrator.
+    fn restart_time(&self) -> Duration {
+        Duration::ZERO
+    }
     /// Replaces a node that has ended. [`Cluster::start`] starts the replacement.
     fn replace<'a>(&'a self, _node: BrokerId, _replacement: &'a Replacement) -> BoxFuture<'a, Result<(), ClusterError>> {
         Box::pin(async { Err(ClusterError::Unsupported(runtime::Capability::Replace.to_string())) })

@@ -70,6 +70,10 @@ pub(crate) trait Deployment: Cluster {
     fn supports(&self, capability: Capability) -> bool;
     /// Its entries for `versions` in `run.json`.
     fn versions(&self) -> Vec<(String, String)>;
+    /// What the reader of the results must know about it.
+    fn warnings(&self) -> Vec<String> {
+        Vec::new()
+    }
     /// Where client containers run; `None` without [`Capability::ClientContainers`].
     fn guests(&self) -> Option<GuestHost>;
     /// The id under which it outlives this process, if it does.

@@ -9,7 +9,7 @@ pub(super) fn resolve(list: &[HostPort], nodes: &[Node]) -> Result<Vec<HostPort>
     let resolve = |address: &HostPort| {
         let Some(BootstrapBroker(id)) = BootstrapBroker::of(address) else { return Ok(address.clone()) };
         let node = nodes.iter().find(|node| node.id == id);
-        node.and_then(|node| node.relay_listener.clone().or_else(|| node.client_listener.clone())).ok_or(ClusterError::NoSuchNode(id))
+        node.and_then(Node::load_listener).ok_or(ClusterError::NoSuchNode(id))
     };
     list.iter().map(resolve).collect()
 }

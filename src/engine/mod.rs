@@ -19,8 +19,10 @@ pub mod native;
 mod producers;
 pub mod recorder;
 pub mod registry;
+pub(crate) mod remote;
 pub mod requesters;
 mod schedule;
+pub(crate) mod share;
 pub mod wire;
 pub(crate) mod workload;
 
@@ -65,7 +67,7 @@ pub struct EngineContext {
     pub facts: FactSink,
     /// Where each record's outcome goes when its producer has ended.
     pub ledger: Arc<Ledger>,
-    /// Which load-generating process this is; 0 for the only one.
+    /// Which load-generating process this is: 0 for the coordinator, and workers from 1.
     pub worker: u32,
     /// Where senders tell how late they were; one for all groups.
     pub generator: Arc<Generator>,

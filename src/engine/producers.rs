@@ -1,14 +1,16 @@
 //! `[[producers]]` as workloads: one per group, on the [`Engine`] that the group names.
 
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 
 use super::wire::{self, Role, Wire};
 use super::workload::{Setting, Starting, Workload, Workloads};
-use super::{Engine, EngineContext, EngineError, Stage, bootstrap, registry};
-use crate::cluster::load_bootstrap;
+use super::{Engine, EngineContext, EngineError, GroupHandle, Stage, bootstrap, registry};
+use crate::clock::Moment;
 use crate::cluster::runtime::Capability;
+use crate::cluster::{Access, Node, load_bootstrap};
 use crate::ids::{BrokerId, HostPort};
 use crate::member::control::Control;
 use crate::plan::Scenario;
@@ -19,7 +21,7 @@ use crate::record::fact::{GroupInfo, RunStarted};
 pub(super) const TRANSACTIONAL_PREFIX: &str = "transactional.id";
 
 #[derive(Debug)]
-struct Producers<'a> {
+pub(super) struct Producers<'a> {
     plan: &'a Plan,
     group: ProducerGroup,
     /// The group with the addresses of the brokers in its own bootstrap list, once it is prepared.
@@ -30,6 +32,10 @@ struct Producers<'a> {
 }
 
 pub(super) fn workloads(plan: &Plan) -> Workloads<'_> {
+    groups(plan, |_| true).into_iter().map(|group| Ok(Box::new(group?) as _)).collect()
+}
+
+pub(super) fn groups(plan: &Plan, is_wanted: impl Fn(&str) -> bool) -> Vec<Result<Producers<'_>, EngineError>> {
     let scenario = Scenario::of(plan);
     let (prefix, Scenario { transactions, observed, .. }) = (scenario.prefix(), scenario);
     let engine = |group: &ProducerGroup| registry::with_transactions(group.engine, transactions.get(&group.name).copied());
@@ -40,7 +46,29 @@ pub(super) fn workloads(plan: &Plan) -> Workloads<'_> {
         }
         Producers { plan, engine, is_observed: observed.contains(&group.name), group, resolved: OnceLock::new(), wire: OnceLock::new() }
     };
-    plan.producers.iter().map(|group| Ok(Box::new(workload(group, engine(group)?)) as _)).collect()
+    plan.producers.iter().filter(|group| is_wanted(&group.name)).map(|group| Ok(workload(group, engine(group)?))).collect()
+}
+
+impl Producers<'_> {
+    /// Gives the group its addresses and credentials.
+    pub(super) fn connect(&self, nodes: &[Node], access: &Access) -> Result<&ProducerGroup, EngineError> {
+        let own = self.group.bootstrap.as_deref().map(|list| bootstrap::resolve(list, nodes)).transpose();
+        let own = own.map_err(|error| EngineError::Config { group: self.group.name.clone(), source: error.into() })?;
+        self.engine.set_access(access);
+        Ok(self.resolved.get_or_init(|| ProducerGroup { bootstrap: own, ..self.group.clone() }))
+    }
+}
+
+/// A group whose producers all run in other processes.
+#[derive(Debug)]
+struct Elsewhere;
+
+impl GroupHandle for Elsewhere {
+    fn stop_sending(&self, _: Moment) {}
+
+    fn finish(self: Box<Self>, _: Duration) -> BoxFuture<'static, ()> {
+        Box::pin(async {})
+    }
 }
 
 impl Workload for Producers<'_> {
@@ -54,16 +82,13 @@ impl Workload for Producers<'_> {
 
     fn prepare<'a>(&'a self, Setting { cluster, clock, .. }: Setting<'a>) -> BoxFuture<'a, Result<(), EngineError>> {
         Box::pin(async move {
-            let own = self.group.bootstrap.as_deref().map(|list| bootstrap::resolve(list, cluster.nodes())).transpose();
-            let own = own.map_err(|error| EngineError::Config { group: self.group.name.clone(), source: error.into() })?;
-            let group = self.resolved.get_or_init(|| ProducerGroup { bootstrap: own, ..self.group.clone() });
             let (mut bootstrap, mut access, seed) = (load_bootstrap(cluster.nodes()), cluster.access(), self.plan.seed);
             if self.is_observed {
                 let role = if self.group.engine == EngineKind::Native { Role::Complete } else { Role::ForeignProducers };
                 let wire = Wire::start(cluster, &self.group.name, role, seed, clock)?;
                 (bootstrap, access) = (self.wire.get_or_init(|| wire).bootstrap(None)?, access.behind_proxy());
             }
-            self.engine.set_access(&access);
+            let group = self.connect(cluster.nodes(), &access)?;
             // The public `Stage` requires a host for containers; `needs` has rejected the Java engine if there is none.
             let Some(guests) = cluster.guests() else { return Ok(()) };
             let stage = Stage { clock: clock.clone(), bootstrap, access, seed, kafka: self.plan.cluster.kafka.clone(), guests };
@@ -83,6 +108,9 @@ impl Workload for Producers<'_> {
 
     fn start<'a>(&'a self, _: &'a [(BrokerId, HostPort)], context: &'a EngineContext) -> Starting<'a> {
         let group = self.resolved.get().unwrap_or(&self.group);
+        if context.generator.share.divided(&group.name).is_some_and(|range| range.is_empty()) {
+            return Box::pin(async { Ok(Box::new(Elsewhere) as _) });
+        }
         let Some(wire) = self.wire.get() else { return self.engine.start(group, context) };
         Box::pin(async move {
             let context = EngineContext { bootstrap: wire.bootstrap(None)?, security: context.security.split().1, ..context.clone() };

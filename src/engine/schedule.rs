@@ -2,6 +2,7 @@
 //!
 //! Called by groups of this process (`group`) and of another one (`java`).
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use crate::engine::recorder::second::DueCount;
@@ -21,12 +22,10 @@ pub(super) fn clients(group: &ProducerGroup) -> u32 {
     group.count.div_ceil(senders_per_client(group))
 }
 
-/// The group's senders, before they have sent anything.
-pub(super) fn senders(group: &ProducerGroup) -> Arc<[Arc<SenderProgress>]> {
+/// The senders of some of the group's producers, before they have sent anything.
+pub(super) fn senders(group: &ProducerGroup, producers: Range<u32>) -> Arc<[Arc<SenderProgress>]> {
     let per_client = senders_per_client(group);
-    (0..group.count)
-        .map(|index| Arc::new(SenderProgress::new(ProducerIndex(index), (index / per_client) as usize, index % per_client)))
-        .collect()
+    producers.map(|index| Arc::new(SenderProgress::new(ProducerIndex(index), (index / per_client) as usize, index % per_client))).collect()
 }
 
 /// From the moment at which the group becomes active until this producer starts: its place in the group's ramp, in microseconds.
@@ -45,9 +44,9 @@ pub(super) fn due_times(group: &ProducerGroup, seed: u64, producer: ProducerInde
     Some(times.starting_at(start_us(group, producer)))
 }
 
-/// How what is due is counted, per producer.
-pub(super) fn due_counts(group: &ProducerGroup, seed: u64) -> Vec<DueCount> {
-    (0..group.count).map(|index| due_times(group, seed, ProducerIndex(index)).map_or(DueCount::AsSent, DueCount::Schedule)).collect()
+/// How what is due is counted, per sender.
+pub(super) fn due_counts(group: &ProducerGroup, seed: u64, senders: &[Arc<SenderProgress>]) -> Vec<DueCount> {
+    senders.iter().map(|sender| due_times(group, seed, sender.producer).map_or(DueCount::AsSent, DueCount::Schedule)).collect()
 }
 
 #[cfg(test)]
@@ -61,7 +60,7 @@ mod tests {
     fn clients_are_shared_in_order_and_the_last_one_has_fewer_senders() {
         let mut group = group(Load::Max);
         (group.count, group.share) = (5, NonZeroU32::new(2));
-        let places: Vec<(usize, u32)> = senders(&group).iter().map(|sender| (sender.client, sender.slot)).collect();
+        let places: Vec<(usize, u32)> = senders(&group, 0..5).iter().map(|sender| (sender.client, sender.slot)).collect();
         assert_eq!(places, [(0, 0), (0, 1), (1, 0), (1, 1), (2, 0)]);
         assert_eq!(clients(&group), 3);
         group.share = None;
@@ -70,8 +69,9 @@ mod tests {
 
     #[test]
     fn only_an_open_load_has_a_schedule() {
-        assert!(matches!(due_counts(&group(Load::Max), 7)[..], [DueCount::AsSent, DueCount::AsSent]));
+        let senders = senders(&group(Load::Max), 0..2);
+        assert!(matches!(due_counts(&group(Load::Max), 7, &senders)[..], [DueCount::AsSent, DueCount::AsSent]));
         let open = group(Load::Open { rate_per_second: 10.0, arrivals: Arrivals::Constant });
-        assert!(matches!(due_counts(&open, 7)[..], [DueCount::Schedule(_), DueCount::Schedule(_)]));
+        assert!(matches!(due_counts(&open, 7, &senders)[..], [DueCount::Schedule(_), DueCount::Schedule(_)]));
     }
 }

@@ -4,6 +4,7 @@
 
 use std::fmt::Debug;
 use std::path::Path;
+use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
 
@@ -13,6 +14,7 @@ use crate::cluster::RunId;
 use crate::cluster::runtime::{Capability, Deployment};
 use crate::ids::{BrokerId, HostPort};
 use crate::member::control::Control;
+use crate::member::launch::Remote;
 use crate::plan::model::Plan;
 use crate::record::fact::RunStarted;
 
@@ -34,6 +36,8 @@ pub(crate) struct Setting<'a> {
     pub(crate) run: &'a RunId,
     /// The run's directory.
     pub(crate) folder: &'a Path,
+    /// Runs group members, if the run has workers.
+    pub(crate) workers: Option<&'a Arc<dyn Remote>>,
 }
 
 /// Clients that start and stop together.

@@ -1,20 +1,22 @@
-//! Starts and signals a member: a child process for librdkafka, or a container for Java.
+//! Starts and signals a member: a child process for librdkafka, here or on a worker, or a container for Java.
 //!
 //! Neither outlives chaos, even while paused. The child asks the kernel for SIGKILL when its parent thread ends. In the container, a shell
 //! (`clients/java/run`) forwards signals and kills the JVM when its input closes.
 
+use std::fmt::Debug;
 use std::io;
 use std::os::unix::process::ExitStatusExt;
 use std::path::PathBuf;
 use std::pin::Pin;
 use std::process::Stdio;
-use std::sync::OnceLock;
+use std::sync::{Arc, OnceLock};
 
 use futures_util::stream::{BoxStream, select};
 use futures_util::{StreamExt, TryStreamExt};
 use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process, waitid};
 use tokio::io::{AsyncWrite, AsyncWriteExt};
 use tokio::process::{Child, Command};
+use tokio::sync::oneshot;
 use tokio_util::io::ReaderStream;
 
 use super::protocol::Settings;
@@ -36,7 +38,29 @@ const READ_BYTES: usize = 32 << 10;
 pub(crate) enum Launcher {
     Local(PathBuf),
     Container { host: Box<GuestHost>, image: String },
+    Remote(Arc<dyn Remote>),
 }
+
+/// Runs members on workers.
+pub(crate) trait Remote: Debug + Send + Sync {
+    fn runs(&self, group: &str) -> bool;
+    fn launch(&self, settings: &Settings, member: u32) -> io::Result<Process>;
+}
+
+/// Signals travel by name, because their numbers differ between systems. Any other name stands for SIGKILL.
+const SIGNALS: [(Signal, &str); 3] = [(Signal::TERM, "TERM"), (Signal::STOP, "STOP"), (Signal::CONT, "CONT")];
+
+pub(crate) fn signal_named(name: &str) -> Signal {
+    SIGNALS.iter().find(|(_, known)| *known == name).map_or(Signal::KILL, |(signal, _)| *signal)
+}
+
+/// The program that has the internal `member` and `worker` commands.
+pub(crate) fn own_program() -> PathBuf {
+    let named = std::env::var_os("CHAOS_MEMBER_PROGRAM").map(PathBuf::from);
+    named.or_else(|| OWN_PROGRAM.get().cloned()).unwrap_or_else(|| "chaos".into())
+}
+
+type SendSignal = Box<dyn Fn(&str) + Send + Sync>;
 
 pub(crate) struct Process {
     pub(crate) output: BoxStream<'static, io::Result<GuestOutput>>,
@@ -47,17 +71,18 @@ pub(crate) struct Process {
 enum Handle {
     Local(Child),
     Container(GuestEnd),
+    Remote(SendSignal, oneshot::Receiver<Option<i64>>),
 }
 
 impl Launcher {
     pub(crate) fn local() -> Self {
-        let named = std::env::var_os("CHAOS_MEMBER_PROGRAM").map(PathBuf::from);
-        Self::Local(named.or_else(|| OWN_PROGRAM.get().cloned()).unwrap_or_else(|| "chaos".into()))
+        Self::Local(own_program())
     }
 
     /// `process` is unique in the group, so that a new container need not wait for the removal of its predecessor.
     pub(crate) async fn launch(&self, settings: &Settings, member: u32, process: usize) -> io::Result<Process> {
         let (mut launched, line) = match self {
+            Self::Remote(workers) => return workers.launch(settings, member),
             Self::Local(program) => {
                 let mut command = Command::new(program);
                 // Its own process group keeps the terminal's Ctrl-C from it.
@@ -94,6 +119,15 @@ pub(crate) fn has_changed_state(child: &Child) -> bool {
 }
 
 impl Process {
+    /// A process on a worker, which confirms signals as a container does.
+    pub(crate) fn remote(
+        output: BoxStream<'static, io::Result<GuestOutput>>,
+        signal: SendSignal,
+        exit: oneshot::Receiver<Option<i64>>,
+    ) -> Self {
+        Self { output, input: Box::pin(tokio::io::sink()), handle: Handle::Remote(signal, exit) }
+    }
+
     async fn write(&mut self, line: &str) -> io::Result<()> {
         self.input.write_all(format!("{line}\n").as_bytes()).await?;
         self.input.flush().await
@@ -101,12 +135,11 @@ impl Process {
 
     /// Signalling fails only if the process has exited, which its output shows.
     pub(crate) async fn signal(&mut self, signal: Signal) {
+        let name = SIGNALS.iter().find(|(known, _)| *known == signal).map_or("KILL", |(_, name)| name);
         match &self.handle {
             Handle::Local(child) => _ = pid_of(child).map(|pid| kill_process(pid, signal)),
-            Handle::Container(_) => {
-                let names = [(Signal::TERM, "TERM"), (Signal::STOP, "STOP"), (Signal::CONT, "CONT")];
-                let _ = self.write(names.iter().find(|(known, _)| *known == signal).map_or("KILL", |(_, name)| name)).await;
-            }
+            Handle::Container(_) => _ = self.write(name).await,
+            Handle::Remote(send, _) => send(name),
         }
     }
 
@@ -122,6 +155,7 @@ impl Process {
                 child.wait().await.ok().and_then(|status| status.code().or(status.signal().map(|n| 128 + n))).map(i64::from)
             }
             Handle::Container(end) => end.exit_code().await,
+            Handle::Remote(_, exit) => exit.await.ok().flatten(),
         }
     }
 }

@@ -11,7 +11,7 @@ use crate::plan::model::{Commit, TransactionSpec};
 use crate::record::groups::TransactionOutcome;
 
 /// The first line of a member's standard input. It holds credentials, so it has no `Debug`.
-#[derive(Serialize, Deserialize)]
+#[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct Settings {
     pub(crate) group: String,
     pub(crate) topics: Vec<TopicName>,

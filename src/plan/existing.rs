@@ -10,7 +10,7 @@ use toml_edit::DocumentMut;
 
 use super::Problems;
 use super::grammar::{CONDITION_PATTERN, Kind, PLAN, TOPIC_NAME, Table};
-use super::model::{ExistingSpec, Plan};
+use super::model::{ExistingSpec, Plan, PodSelector};
 use crate::ids::BrokerId;
 
 const HEADER: &str = "\n[existing]\n";
@@ -23,6 +23,8 @@ pub(crate) struct Additions {
     pub(crate) config: BTreeMap<String, String>,
     /// Replaces the plan's `[compose]`.
     pub(crate) compose: Option<String>,
+    /// Replaces every mapping of the plan.
+    pub(crate) pods: Option<PodSelector>,
     /// `[[node]]` tables, which replace the plan's.
     pub(crate) nodes: Option<String>,
 }
@@ -30,13 +32,18 @@ pub(crate) struct Additions {
 impl Additions {
     /// The text with the additions. An `[existing]` table that it already has is dropped, since a plan must not choose its prefix.
     pub(crate) fn apply(&self, text: &str) -> String {
-        let replaced = [("existing", true), ("compose", self.compose.is_some()), ("node", self.nodes.is_some())];
+        let [compose, pods, nodes] = [self.compose.is_some(), self.pods.is_some(), self.nodes.is_some()];
+        let replaced = [("existing", true), ("compose", compose || pods), ("node", nodes || pods), ("pods", compose || pods || nodes)];
         // Syntax errors are reported when the result is parsed.
         let mut document: DocumentMut = text.parse().unwrap_or_default();
         let removed = replaced.iter().filter(|(key, is_replaced)| *is_replaced && document.remove(key).is_some()).count();
         let mut text = if removed > 0 { document.to_string() } else { text.to_owned() };
         text.extend(self.nodes.iter().map(|nodes| format!("\n\n{nodes}\n")));
         text.extend(self.compose.iter().map(|project| format!("\n\n[compose]\nproject = {}\n", toml::Value::from(project.as_str()))));
+        if let Some(PodSelector { selector, namespace }) = &self.pods {
+            text += &format!("\n\n[pods]\nselector = {}\n", toml::Value::from(selector.as_str()));
+            text.extend(namespace.iter().map(|namespace| format!("namespace = {}\n", toml::Value::from(namespace.as_str()))));
+        }
         let ids = |ids: &[BrokerId]| toml::Value::from(ids.iter().map(|id| id.0).collect::<Vec<_>>());
         let ExistingSpec { cluster_id, brokers, controllers, options, .. } = &self.cluster;
         let values = [

@@ -24,6 +24,7 @@ pub mod producer_config;
 pub(crate) mod properties;
 pub(crate) mod raw;
 pub mod reference;
+pub(crate) mod scaling;
 mod scenario;
 pub mod schema;
 pub(crate) mod secret;

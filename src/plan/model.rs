@@ -27,7 +27,7 @@ pub(crate) use bootstrap::BootstrapBroker;
 pub use client_links::ClientLinks;
 pub use consumers::ConsumerGroup;
 pub use engine::EngineKind;
-pub(crate) use existing::{ExistingSpec, NodeAction, NodeControl, NodeMap, WatchSpec};
+pub(crate) use existing::{ExistingSpec, NodeAction, NodeControl, NodeMap, PodSelector, WatchSpec, check_kubernetes_name};
 pub(crate) use expectation::plain;
 pub use expectation::{Comparison, Expectation, ExpectationText};
 pub(crate) use groups::{Commit, Coordinator, GroupSpec, MEMBERS_MAX, RACKS, TransactionSpec};

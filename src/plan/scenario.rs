@@ -18,6 +18,7 @@ pub(crate) struct Scenario {
     /// By the name of the producer group.
     pub(crate) transactions: BTreeMap<String, TransactionSpec>,
     pub(crate) outage_threshold: Option<Duration>,
+    pub(crate) gzip_events: bool,
     /// Conditions that abort the run when they hold.
     pub(crate) abort_if: Vec<Expectation>,
     pub(crate) existing: Option<ExistingSpec>,

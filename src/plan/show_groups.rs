@@ -75,9 +75,10 @@ pub(super) fn app_json(app: &AppSpec) -> Value {
 /// How faults reach the nodes of an existing cluster: a line for each container or command.
 pub(crate) fn node_text(map: &NodeMap) -> Vec<String> {
     let mut lines = Vec::from_iter(map.compose.iter().map(|project| format!("the containers of the Compose project {project}")));
+    lines.extend(map.pods.iter().map(|pods| format!("the pods that match {}", pods.selector)));
     for (node, control) in &map.nodes {
         match control {
-            NodeControl::Container(name) => lines.push(format!("node {node}: the container {name}")),
+            NodeControl::Container(name) | NodeControl::Pod(name) => lines.push(format!("node {node}: the container {name}")),
             NodeControl::Commands { commands, .. } => {
                 lines.extend(commands.iter().map(|(action, words)| format!("node {node}, {}: {:?}", action.name(), mask_command(words))));
             }

@@ -14,18 +14,20 @@ use crate::record::broker::BrokerSecond;
 pub use crate::record::consumers::{ConsumerInfo, ConsumerSecond};
 pub use crate::record::groups::GroupFact;
 use crate::record::layer::{BrokerShows, ControllerImage, ControllerRecord, ProbeSecond};
+pub use crate::record::phase::Phase;
 pub use crate::record::process::{ClientProcess, GeneratorSecond};
 pub use crate::record::requesters::{RequesterInfo, RequesterSecond};
 pub use crate::record::run::{GroupInfo, RunStarted};
 pub use crate::record::second::{GroupSecond, Totals};
 pub use crate::record::step::StepOutcome;
+pub use crate::record::workers::WorkerFact;
 
 /// A fact with its time and the process that saw it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Stamped {
     /// Microseconds since the start of `steady`; negative before it.
     pub time_us: i64,
-    /// Which load-generating process; 0 for the only one.
+    /// Which process: 0 for the coordinator, and workers from 1.
     pub worker: u32,
     /// What was seen.
     #[serde(flatten)]
@@ -472,6 +474,8 @@ pub enum Fact {
         /// Whether it was interrupted, and by what.
         interrupted: Option<String>,
     },
+    /// An observation of a worker process.
+    Worker(Box<WorkerFact>),
 }
 
 /// Stands for the reason of a Metadata request that a client counts without saying why it was sent.
@@ -479,21 +483,3 @@ pub const UNKNOWN_REASON: &str = "unknown";
 
 /// Shortest stretch without service that is written as a [`Fact::Gap`].
 pub const GAP_MIN_US: i64 = 100_000;
-
-/// A phase of a run.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum Phase {
-    /// Load outside the baseline.
-    Warmup,
-    /// The baseline.
-    Steady,
-    /// From the first step's time base until the last step is over.
-    Steps,
-    /// After the last step.
-    Recovery,
-    /// No record is due any more; outstanding ones are waited for.
-    Drain,
-    /// The end of the load.
-    End,
-}

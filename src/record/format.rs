@@ -1,11 +1,12 @@
 //! The format version of stored runs and comparisons. Readers check it before they parse anything else.
 
-use std::fs::{self, File};
-use std::io::{BufRead, BufReader};
+use std::fs;
+use std::io::BufRead;
 use std::path::Path;
 
 use crate::record::error::{RecordError, Result};
-use crate::record::files::{FACTS, RUN};
+use crate::record::files::RUN;
+use crate::record::read::open_events;
 
 /// The format that this version writes, and the newest that it reads.
 pub(crate) const FORMAT: u32 = 1;
@@ -24,10 +25,11 @@ pub(crate) fn unversioned() -> u32 {
 
 /// Rejects a run of a newer format. Missing and damaged files pass: their readers report them.
 pub(crate) fn check_run(folder: &Path) -> Result<()> {
-    let first_fact = File::open(folder.join(FACTS)).ok().and_then(|file| BufReader::new(file).lines().next()?.ok());
-    for (name, json) in [(FACTS, first_fact), (RUN, fs::read_to_string(folder.join(RUN)).ok())] {
-        match json.and_then(|json| serde_json::from_str(&json).ok()) {
-            Some(Versioned { format }) if format > FORMAT => return Err(RecordError::Format { path: folder.join(name), found: format }),
+    let first_event = open_events(folder).ok().and_then(|(path, events)| Some((path, events.lines().next()?.ok()?)));
+    let run = fs::read_to_string(folder.join(RUN)).ok().map(|json| (folder.join(RUN), json));
+    for (path, json) in first_event.into_iter().chain(run) {
+        match serde_json::from_str(&json) {
+            Ok(Versioned { format }) if format > FORMAT => return Err(RecordError::Format { path, found: format }),
             _ => {}
         }
     }

@@ -21,6 +21,7 @@ pub(crate) mod groups;
 pub mod histogram;
 pub mod last;
 pub mod layer;
+mod phase;
 pub mod process;
 pub mod read;
 pub mod requesters;
@@ -28,6 +29,7 @@ pub mod run;
 pub mod second;
 pub mod sink;
 pub mod step;
+pub(crate) mod workers;
 
 #[cfg(test)]
 pub(crate) mod sample;

@@ -1,18 +1,44 @@
 //! Reads `facts.jsonl` back, also one whose writer was killed in the middle of its last line.
 
 use std::fs::File;
-use std::io::{BufRead, BufReader};
+use std::io::{self, BufRead, BufReader, Read};
 use std::path::{Path, PathBuf};
+
+use flate2::read::MultiGzDecoder;
 
 use crate::record::error::{RecordError, Result};
 use crate::record::fact::Stamped;
-use crate::record::files::FACTS;
+use crate::record::files::{FACTS, FACTS_GZIP};
+
+/// The decompressed text of a run's events.
+#[derive(Debug)]
+pub(super) enum Text {
+    Plain(File),
+    Gzip(Box<MultiGzDecoder<File>>),
+}
+
+impl Read for Text {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        match self {
+            Self::Plain(file) => file.read(buffer),
+            Self::Gzip(decoder) => decoder.read(buffer),
+        }
+    }
+}
+
+/// Opens `facts.jsonl`, or `facts.jsonl.gz` if only that exists.
+pub(super) fn open_events(folder: &Path) -> Result<(PathBuf, BufReader<Text>)> {
+    let gzip = !folder.join(FACTS).exists() && folder.join(FACTS_GZIP).exists();
+    let path = folder.join(if gzip { FACTS_GZIP } else { FACTS });
+    let file = File::open(&path).map_err(RecordError::io("open", &path))?;
+    Ok((path, BufReader::new(if gzip { Text::Gzip(Box::new(MultiGzDecoder::new(file))) } else { Text::Plain(file) })))
+}
 
 /// The facts of a run, one at a time, in the order in which they were written.
 #[derive(Debug)]
 pub struct FactReader {
     path: PathBuf,
-    lines: BufReader<File>,
+    lines: BufReader<Text>,
     line: usize,
     cut: bool,
 }
@@ -24,9 +50,8 @@ impl FactReader {
     /// If there is no such file, or the run has a newer format.
     pub fn open(folder: &Path) -> Result<Self> {
         super::format::check_run(folder)?;
-        let path = folder.join(FACTS);
-        let file = File::open(&path).map_err(RecordError::io("open", &path))?;
-        Ok(Self { path, lines: BufReader::new(file), line: 0, cut: false })
+        let (path, lines) = open_events(folder)?;
+        Ok(Self { path, lines, line: 0, cut: false })
     }
 
     /// Whether the last line was cut off; known once the facts are read.
@@ -37,9 +62,15 @@ impl FactReader {
 
     fn read(&mut self) -> Result<Option<Stamped>> {
         let mut text = Vec::new();
-        let length = self.lines.read_until(b'\n', &mut text).map_err(RecordError::io("read", &self.path))?;
-        if length == 0 {
-            return Ok(None);
+        match self.lines.read_until(b'\n', &mut text) {
+            Ok(0) => return Ok(None),
+            Ok(_) => {}
+            // The last gzip member is incomplete.
+            Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => {
+                self.cut = true;
+                return Ok(None);
+            }
+            Err(error) => return Err(RecordError::io("read", &self.path)(error)),
         }
         self.line += 1;
         match serde_json::from_slice(&text) {
@@ -80,6 +111,27 @@ mod tests {
         assert_eq!((facts.len(), cut), (2, true));
         let (facts, cut) = read(&format!("{LINE}\n"));
         assert_eq!((facts.len(), cut), (1, false));
+    }
+
+    #[test]
+    fn compressed_events_are_readable_after_every_flush_and_when_truncated() {
+        use crate::record::{files::Files, folder::RunFolder};
+        let folder = tempfile::tempdir().unwrap();
+        let mut files = Files::with_compression(&RunFolder::exactly(folder.path()).unwrap(), true).unwrap();
+        let read = || {
+            let mut reader = FactReader::open(folder.path()).unwrap();
+            (reader.by_ref().map(Result::unwrap).count(), reader.was_cut())
+        };
+        let (path, mut sizes) = (folder.path().join(FACTS_GZIP), Vec::new());
+        for total in [1_000, 2_000] {
+            (0..1_000).for_each(|_| files.write(&serde_json::from_str(LINE).unwrap()).unwrap());
+            files.tick().unwrap();
+            assert_eq!(read(), (total, false));
+            sizes.push(path.metadata().unwrap().len());
+        }
+        assert!(sizes[0] < 1_000 && !folder.path().join(FACTS).exists(), "{sizes:?}");
+        File::options().write(true).open(&path).unwrap().set_len(sizes[0] + 12).unwrap();
+        assert_eq!(read(), (1_000, true));
     }
 
     #[test]

@@ -5,6 +5,7 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
+use std::time::Duration;
 
 use tokio::sync::mpsc;
 
@@ -63,6 +64,20 @@ impl FactSink {
         }
     }
 
+    /// The same stream, for events about a worker.
+    pub(crate) fn of_worker(&self, worker: u32) -> Self {
+        Self { worker, ..self.clone() }
+    }
+
+    /// Passes on a worker's event. It waits while the stream is half full, which leaves room for the writers that never wait.
+    pub(crate) async fn forward(&self, event: Stamped) {
+        while self.tx.capacity() < self.tx.max_capacity() / 2 && !self.tx.is_closed() {
+            tokio::time::sleep(Duration::from_millis(2)).await;
+        }
+        // The reader stops only when the run is over.
+        let _ = self.tx.send(event).await;
+    }
+
     /// A moment as facts have it: microseconds since the start of `steady`, negative before it.
     #[must_use]
     pub fn time_us(&self, at: Moment) -> i64 {
@@ -102,8 +117,6 @@ impl FactSource {
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
-
     use super::*;
     use crate::record::fact::Phase;
 

@@ -5,11 +5,12 @@ use crate::analyze::findings::{Findings, GroupFinding};
 use crate::analyze::groups::model::ConsumerGroup;
 use crate::analyze::incident::model::Diagnosis;
 use crate::analyze::summary;
+use crate::analyze::workers::State;
 use crate::digits::{bytes, grouped};
 use crate::record::apps::APP_ENGINE;
 use crate::record::groups::TransactionCounts;
-use crate::report::text::apps;
 use crate::report::text::format::{span_ms, span_us};
+use crate::report::text::{apps, workers};
 
 /// A record is worth a line if it waited twice as long as any outage, and this much more.
 const SLOWEST_MARGIN_MS: i64 = 2_000;
@@ -38,7 +39,9 @@ impl Headline {
         let is_damaged = |counts: crate::record::fact::AuditCounts| counts.lost + counts.duplicated + counts.out_of_order > 0;
         let is_incomplete = findings.groups.iter().any(|group| group.engine != APP_ENGINE && group.totals.ok < group.totals.due);
         let is_alarming = is_incomplete || findings.audit.as_ref().is_some_and(|audit| is_damaged(audit.totals));
-        let records = (!summary::has_only_apps(findings)).then(|| Row { label: "Records", text: summary::records(findings), is_alarming });
+        let has_partial_counts = diagnosis.workers.iter().any(|worker| worker.state != State::Finished);
+        let text = summary::records(findings) + if has_partial_counts { "; the audit covers only the workers that finished" } else { "" };
+        let records = (!summary::has_only_apps(findings)).then_some(Row { label: "Records", text, is_alarming });
         let rows = [
             groups(&diagnosis.consumer_groups),
             transactions(diagnosis),
@@ -46,6 +49,7 @@ impl Headline {
             throughput(findings, diagnosis),
             Some(metadata(findings, diagnosis)),
             consumers(findings, diagnosis),
+            workers::sentence(&diagnosis.workers).map(|text| Row { label: "Workers", text, is_alarming: has_partial_counts }),
         ];
         Self { qualifier, rows: records.into_iter().chain(diagnosis.apps.iter().flat_map(app)).chain(rows.into_iter().flatten()).collect() }
     }

@@ -5,8 +5,10 @@
 //! Nothing is computed here that `analyze` could compute. Used by `run/` (live) and by `chaos report` (from the file).
 
 mod app_files;
+pub(crate) mod capacity;
 pub mod compare;
 pub mod exposition;
+pub(crate) mod forecast;
 mod group_files;
 pub(crate) mod headline;
 pub mod html;

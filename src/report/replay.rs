@@ -102,6 +102,10 @@ impl Replay {
         &self.findings
     }
 
+    pub(crate) fn analysis(&self) -> &Analysis {
+        &self.analysis
+    }
+
     /// The folder that it was read from.
     #[must_use]
     pub fn folder(&self) -> &Path {

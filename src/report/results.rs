@@ -35,7 +35,11 @@ impl Results {
     /// # Errors
     /// If a file cannot be made.
     pub fn create(folder: RunFolder) -> Result<Self> {
-        let files = Files::create(&folder)?;
+        Self::with_compression(folder, false)
+    }
+
+    pub(crate) fn with_compression(folder: RunFolder, gzip_events: bool) -> Result<Self> {
+        let files = Files::with_compression(&folder, gzip_events)?;
         write_recovery(&folder.file(RECOVERY), &[])?;
         Ok(Self { folder, files, analysis: Analysis::new(), stretches: 0 })
     }

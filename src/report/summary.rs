@@ -181,12 +181,17 @@ fn sentences(advice: &Advice) -> String {
     format!("{}{value}: {} {}", advice.setting, advice.change, advice.trade_off)
 }
 
-/// A command that can be pasted. A long one is continued before each option.
+/// A command that can be pasted. A long one is continued before its changes, and before the options that select a cluster.
 fn command_lines(command: &str) -> Vec<String> {
     let line = format!("{:LABEL_WIDTH$}{command}", "Try");
     let Some((start, changes)) = line.rsplit_once(" --vary ").filter(|_| line.chars().count() > WIDTH) else { return vec![line] };
+    // An application's arguments stay as they are.
+    let (options, application) = changes.split_at(changes.find(" -- ").unwrap_or(changes.len()));
     let next = format!(" \\\n{:LABEL_WIDTH$}  ", "");
-    format!("{start}{next}--vary {}", changes.replace(" --along ", &format!("{next}--along "))).lines().map(str::to_owned).collect()
+    let continued = |text: String, option: &&str| text.replace(&format!(" {option} "), &format!("{next}{option} "));
+    let options =
+        ["--along", "--bootstrap", "--controller", "--compose", "--nodes", "--broker-pods"].iter().fold(options.to_owned(), continued);
+    format!("{start}{next}--vary {options}{application}").lines().map(str::to_owned).collect()
 }
 
 fn table(incidents: &[&Incident], style: Style) -> Vec<String> {

@@ -6,6 +6,7 @@
 //!
 //! Whatever happens on the way, the cluster goes down at the end: in order here, by its own guard if this future is dropped or panics.
 
+mod loading;
 #[cfg(test)]
 mod tests;
 
@@ -20,36 +21,31 @@ use futures_util::FutureExt;
 use futures_util::future::try_join_all;
 
 use super::intake::{Intake, Taken};
-use super::layers::NudgingSteps;
-use super::load::Load;
 use super::logs::{LOGS, Logs, SERVED_BEFORE};
 use super::metrics::Endpoint;
 use super::phases::Phases;
 use super::requests::REQUESTS;
-use super::steps::StepFacts;
 use super::stop::{Stop, StopCause};
 use super::supervisor::Supervisor;
-use super::{RunError, audit, broker_config, brokers, capabilities, existing, layers, permission, scope, started, topics};
+use super::{RunError, Site, audit, broker_config, capabilities, permission, run_at, started, topics, workers};
+use crate::analyze::compare::words::counted;
 use crate::analyze::expectation_fact;
 use crate::audit::Ledger;
 use crate::audit::ledger::RECORDS_MAX;
 use crate::clock::{Clock, Moment};
-use crate::cluster::runtime::{self, Deployment, Runtime};
-use crate::cluster::{self, ClusterError, Progress, Relay, RunId, UpOptions};
-use crate::engine::EngineContext;
-use crate::engine::generator::Generator;
+use crate::cluster::runtime::{Deployment, Runtime};
+use crate::cluster::{self, ClusterError, Progress, RunId, UpOptions};
 use crate::engine::workload::{Setting, Workload};
-use crate::fault::{Guards, StepRunner};
 use crate::kafka::admin::Admin;
-use crate::member::control::Control;
 use crate::plan::Scenario;
-use crate::plan::model::{Plan, WatchSpec};
-use crate::probe::BrokerProbe;
+use crate::plan::model::Plan;
 use crate::record::fact::Fact;
 use crate::record::folder::RunFolder;
 use crate::record::sink::{self, FactSink};
+use crate::report::results::Results;
 use crate::ui::Screen;
 use crate::ui::colour::Tone;
+use crate::worker::{Fleet, Workers};
 
 /// From the decision to start the load until its first record may be due: time to make every client.
 const LOAD_LEAD: Duration = Duration::from_millis(300);
@@ -93,9 +89,7 @@ pub struct Ended {
 /// # Errors
 /// The environment or the plan does not allow it, or results could not be written. What was measured until then is in the folder.
 pub async fn run(request: &Request, screen: &Screen, clock: &Clock, stop: &Stop) -> Result<Ended, RunError> {
-    let source = request.lent.clone().map_or(Source::Runtime(runtime::DEFAULT), |cluster| Source::Lent(cluster));
-    existing::check(None, &request.plan)?;
-    run_on(source, RunId::fresh(clock), request, screen, clock, stop).await
+    run_at(Site::default(), request, screen, clock, stop).await
 }
 
 /// Where a run gets its cluster.
@@ -117,6 +111,7 @@ pub(crate) fn results_folder(out: Option<&std::path::Path>, name: &str, clock: &
 /// [`run`] on any runtime: `source` takes the place of [`Request::lent`].
 pub(super) async fn run_on(
     source: Source<'_>,
+    workers: Option<&Workers>,
     id: RunId,
     request: &Request,
     screen: &Screen,
@@ -130,6 +125,8 @@ pub(super) async fn run_on(
         Source::Runtime(runtime) => runtime.supports(&request.plan.cluster, capability),
         Source::Lent(cluster) => cluster.supports(capability),
     })?;
+    let fleet = workers.map(|workers| Fleet::new(workers, &request.plan, &id, clock)).transpose()?;
+    warnings.extend(fleet.as_ref().and_then(Fleet::warning));
     for warning in &warnings {
         screen.note(Tone::Warning, warning);
     }
@@ -145,7 +142,7 @@ pub(super) async fn run_on(
     let folder = results_folder(request.out.as_deref(), &request.plan.name, clock)?;
     stop.catch_panics();
     let (is_existing, is_healed) = (Scenario::of(&request.plan).existing.is_some(), AtomicBool::new(true));
-    let run = Run { source, request, screen, clock, stop, workloads, warnings, metrics, folder, id, is_existing, is_healed };
+    let run = Run { source, request, screen, clock, stop, workloads, fleet, warnings, metrics, folder, id, is_existing, is_healed };
     tracing::info!(run = %run.id, folder = %run.folder.path().display(), "run started");
     let outcome = run.carry_out().await;
     if outcome.is_err() {
@@ -180,6 +177,7 @@ struct Run<'a> {
     clock: &'a Clock,
     stop: &'a Stop,
     workloads: Vec<Box<dyn Workload + 'a>>,
+    fleet: Option<Fleet>,
     warnings: Vec<String>,
     /// Where live figures can be had, if they are wanted.
     metrics: Option<Endpoint>,
@@ -200,6 +198,7 @@ impl Run<'_> {
         let measured = AssertUnwindSafe(self.measure(&cluster)).catch_unwind().await;
         // The panic hook has kept the words.
         let measured = measured.unwrap_or_else(|_| Err(RunError::Panicked("the run's main task panicked".to_owned())));
+        let left_workers = workers::remove(self.fleet.as_ref(), self.screen).await;
         let is_panic = matches!(self.stop.cause(), Some(StopCause::Panic(_)));
         let is_failure = is_panic || measured.as_ref().map_or(true, Taken::is_failure);
         if (is_failure || self.request.request_log) && !self.stop.is_hurried() && !self.is_existing {
@@ -208,7 +207,7 @@ impl Run<'_> {
                 .await;
         }
         if matches!(self.source, Source::Lent(_)) {
-            return self.ended(measured, None);
+            return self.ended(measured, left_workers);
         }
         if let Some(id) = cluster.kept_as() {
             self.screen.note(Tone::Plain, &format!("the cluster stays up; remove it with: chaos cluster down {id}"));
@@ -216,7 +215,9 @@ impl Run<'_> {
             self.screen.stage(if self.is_existing { "restoring the cluster" } else { "removing the cluster" });
         }
         let down = cluster.teardown().await.err();
-        self.ended(measured, down)
+        // Only one error can be returned.
+        left_workers.iter().filter(|_| down.is_some()).for_each(|error| self.screen.note(Tone::Bad, &error.to_string()));
+        self.ended(measured, down.or(left_workers))
     }
 
     /// What the run came to. A signal is asked for here and not before: one that came while the cluster was removed counts too.
@@ -275,7 +276,7 @@ impl Run<'_> {
             Some(prepared) => prepared?,
             None => return self.nothing_measured(Some(&**cluster)).await,
         };
-        let load_start = self.clock.now() + LOAD_LEAD;
+        let load_start = self.clock.now() + if self.fleet.is_some() { Fleet::LEAD } else { LOAD_LEAD };
         let plan = &self.request.plan;
         let phases = Phases::start(plan.phases, !plan.steps.is_empty() || Scenario::of(plan).watch.is_some(), load_start);
         let (facts, intake) = self.open(phases.steady_at(), Some(&**cluster), &warnings)?;
@@ -294,6 +295,10 @@ impl Run<'_> {
     /// Creates the topics and prepares the workloads, before the start time of the load is fixed. Returns all warnings so far.
     async fn prepare(&self, cluster: &dyn Deployment) -> Result<Vec<String>, RunError> {
         let plan = &self.request.plan;
+        if let Some(fleet) = &self.fleet {
+            self.screen.stage(&format!("starting {}", counted(fleet.len(), "worker")));
+            fleet.launch(plan, cluster).await?;
+        }
         self.screen.stage("creating topics");
         let admin = Admin::new(cluster::bootstrap(cluster.nodes()), cluster.access().clients.named("chaos-admin"), self.clock.clone());
         if matches!(self.source, Source::Lent(_)) {
@@ -302,101 +307,21 @@ impl Run<'_> {
             topics::delete_left_over(&admin, cluster.nodes(), plan).await?;
         }
         topics::create(&admin, cluster.nodes(), &plan.topics).await?;
-        let mut unknown = Vec::new();
+        let mut found = cluster.warnings();
         if self.is_existing {
             self.screen.note(Tone::Plain, &format!("the run's topics and groups begin with {}", Scenario::of(plan).prefix()));
         } else {
-            unknown = broker_config::warnings(&admin, cluster.nodes(), &plan.cluster, &self.warnings).await;
+            found.extend(broker_config::warnings(&admin, cluster.nodes(), &plan.cluster, &self.warnings).await);
         }
-        unknown.iter().for_each(|warning| self.screen.note(Tone::Warning, warning));
+        found.iter().for_each(|warning| self.screen.note(Tone::Warning, warning));
         self.screen.stage("preparing clients");
         if let Some(relay) = cluster.relay() {
             relay.set_consumers(plan.consumers.iter().map(|consumer| consumer.name.clone()));
         }
-        let setting = Setting { cluster, clock: self.clock, run: &self.id, folder: self.folder.path() };
+        let members = self.fleet.as_ref().map(Fleet::members);
+        let setting = Setting { cluster, clock: self.clock, run: &self.id, folder: self.folder.path(), workers: members.as_ref() };
         try_join_all(self.workloads.iter().map(|workload| workload.prepare(setting))).await?;
-        Ok([&self.warnings[..], &unknown].concat())
-    }
-
-    async fn load(
-        &self,
-        cluster: &Arc<dyn Deployment>,
-        load_start: Moment,
-        phases: Phases,
-        ledger: &Arc<Ledger>,
-        facts: FactSink,
-    ) -> Result<(), RunError> {
-        let plan = &self.request.plan;
-        let security = cluster.access().clients;
-        let context = EngineContext {
-            clock: self.clock.clone(),
-            bootstrap: cluster::load_bootstrap(cluster.nodes()),
-            security: security.clone(),
-            load_start,
-            steady: phases.steady_at(),
-            seed: plan.seed,
-            facts: facts.clone(),
-            ledger: Arc::clone(ledger),
-            worker: 0,
-            generator: Arc::new(Generator::new()),
-        };
-        let guards = Arc::new(Guards::default());
-        let step_facts = Arc::new(StepFacts::new(facts.clone()));
-        let prober = layers::look(&**cluster, scope::followed(plan).0, self.clock, facts.clone())?;
-        let steps_at = phases.steps_at();
-        // The relay of a lent cluster has served others.
-        let refused_before = cluster.relay().map_or(0, Relay::refused);
-        let runner = StepRunner::new(
-            Arc::clone(cluster) as _,
-            self.clock.clone(),
-            plan.seed,
-            Arc::clone(&guards),
-            Arc::new(NudgingSteps::new(Arc::clone(&step_facts), &prober)),
-        );
-        let scenario = Scenario::of(plan);
-        let mut members = Control { prefix: scenario.prefix(), ..Control::default() };
-        self.workloads.iter().for_each(|workload| workload.register(&mut members));
-        let runner = runner.with_members(members);
-        let steps = async {
-            match scenario.watch {
-                Some(watch) => self.watch(watch).await,
-                // What failed is in the facts, and with them in the verdict.
-                None => _ = runner.with_ledger(Arc::clone(ledger)).run_timed(&scenario.steps, steps_at).await,
-            }
-        };
-        let led = BrokerProbe::new(scope::watched(plan).0, brokers::WITHIN, &security, self.clock.clone(), prober.traffic());
-        let looking = brokers::watch(Arc::clone(cluster) as _, led, self.clock.clone(), facts.clone());
-        let watch = context.generator.watch(self.clock.clone(), facts.clone());
-        let brokers = cluster::load_listeners(cluster.nodes());
-        let load = Load { screen: self.screen, stop: self.stop, phases, workloads: &self.workloads, brokers, context: &context };
-        let outcome = load.run(steps).await;
-        watch.finish().await;
-        looking.abort();
-        // Waited for, so that no fact of it comes after the last one.
-        let _ = looking.await;
-        prober.finish().await;
-        step_facts.cancel_open(self.clock.now());
-        let connections = cluster.relay().map_or(0, Relay::refused).saturating_sub(refused_before);
-        if connections > 0 {
-            facts.emit(self.clock.now(), Fact::RelayRefused { connections });
-        }
-        // After a stop a lent cluster serves no other run.
-        let stays = cluster.outlives_run() || (matches!(self.source, Source::Lent(_)) && self.stop.cause().is_none());
-        for (undo, failure) in guards.undo_all(cluster.as_ref(), self.clock, stays).await {
-            self.is_healed.store(false, Ordering::Relaxed);
-            self.screen.note(Tone::Warning, &format!("{undo:?} failed: {failure}"));
-        }
-        outcome
-    }
-
-    /// Waits for the end of a watch. `Supervisor` detects what happens meanwhile.
-    async fn watch(&self, WatchSpec { lasts }: WatchSpec) {
-        self.screen.note(Tone::Plain, "watching; start the maintenance now, and press Ctrl-C to finish");
-        self.screen.phase("watching", lasts);
-        match lasts {
-            Some(lasts) => _ = tokio::time::timeout(lasts, self.stop.next_signal()).await,
-            None => self.stop.next_signal().await,
-        }
+        Ok([&self.warnings[..], &found].concat())
     }
 
     /// Reads the topics back, unless the run is to end.
@@ -421,8 +346,10 @@ impl Run<'_> {
     fn open(&self, steady: Moment, cluster: Option<&dyn Deployment>, warnings: &[String]) -> Result<(FactSink, Intake), RunError> {
         let (facts, source) = sink::channel(steady, 0, sink::CAPACITY);
         let page = self.metrics.as_ref().map(Endpoint::page);
-        let supervisor = Supervisor::new(Scenario::of(&self.request.plan), self.clock.clone());
-        let intake = Intake::start(self.folder.clone(), source, self.screen.clone(), self.stop.clone(), page, supervisor)?;
+        let scenario = Scenario::of(&self.request.plan);
+        let results = Results::with_compression(self.folder.clone(), scenario.gzip_events)?;
+        let supervisor = Supervisor::new(scenario, self.clock.clone());
+        let intake = Intake::start(results, source, self.screen.clone(), self.stop.clone(), page, supervisor)?;
         let now = self.clock.now();
         let run = started::fact(&self.request.plan, &self.workloads, &self.id, cluster, warnings, self.clock.wall_time_of(steady));
         facts.emit(now, Fact::RunStarted(Box::new(run)));

@@ -6,8 +6,8 @@ use super::conductor::{Source, run_on};
 use super::{Ended, Request, RunError, Stop, capabilities, scope};
 use crate::clock::Clock;
 use crate::cluster::existing::{self, Endpoint, ExistingRuntime, Needs, Survey};
-use crate::cluster::runtime::Capability;
-use crate::cluster::{ClusterError, RunId};
+use crate::cluster::runtime::{self, Capability};
+use crate::cluster::{ClusterError, RunId, kubernetes};
 use crate::engine::workload;
 use crate::ids::BrokerId;
 use crate::plan::Scenario;
@@ -15,6 +15,7 @@ use crate::plan::existing::{Additions, with_prefix};
 use crate::plan::model::{EngineKind, NodeAction, NodeControl, Plan, Rack, Target};
 use crate::step::{Operation, StepKind, Work, flatten};
 use crate::ui::Screen;
+use crate::worker::Workers;
 
 /// The cluster of `--bootstrap`. The permissions come from the command line, never from a plan.
 #[derive(Debug)]
@@ -25,19 +26,31 @@ pub(crate) struct Existing {
     pub(crate) additions: Additions,
     pub(crate) allows_faults: bool,
     pub(crate) allows_exec: bool,
+    /// Where the plan's `[pods]` are.
+    pub(crate) kubernetes: kubernetes::Target,
+}
+
+/// Where a run happens. By default, this process starts a cluster and runs all clients.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Site<'a> {
+    pub(crate) existing: Option<&'a Existing>,
+    pub(crate) workers: Option<&'a Workers>,
 }
 
 /// Runs a plan on the existing cluster, or else on one that it starts.
 pub(crate) async fn run_at(
-    existing: Option<&Existing>,
+    Site { existing, workers }: Site<'_>,
     request: &Request,
     screen: &Screen,
     clock: &Clock,
     stop: &Stop,
 ) -> Result<Ended, RunError> {
-    let Some(existing) = existing else { return super::run(request, screen, clock, stop).await };
-    existing.permit(&request.plan)?;
+    check(existing, &request.plan)?;
     let id = RunId::fresh(clock);
+    let Some(existing) = existing else {
+        let source = request.lent.clone().map_or(Source::Runtime(runtime::DEFAULT), |cluster| Source::Lent(cluster));
+        return run_on(source, workers, id, request, screen, clock, stop).await;
+    };
     let prefix = existing::prefix_of(id.as_str());
     let plan = with_prefix(&request.plan, &prefix).map_err(|problems| ClusterError::misuse(problems.to_string()))?;
     let (scenario, topics) = (Scenario::of(&plan), Vec::from_iter(scope::topics(&plan)));
@@ -56,9 +69,9 @@ pub(crate) async fn run_at(
     let mut warnings = request.warnings.clone();
     warnings.extend(existing::unfinished(&journals, Some(&existing.survey.cluster_id))?);
     let (endpoint, expected) = (&existing.endpoint, &existing.survey);
-    let runtime = ExistingRuntime { endpoint, expected, node_map: scenario.node_map, needs, journals };
+    let runtime = ExistingRuntime { endpoint, expected, node_map: scenario.node_map, kubernetes: &existing.kubernetes, needs, journals };
     let request = Request { plan, warnings, out: request.out.clone(), lent: None, ..*request };
-    run_on(Source::Runtime(&runtime), id, &request, screen, clock, stop).await
+    run_on(Source::Runtime(&runtime), workers, id, &request, screen, clock, stop).await
 }
 
 /// Rejects a plan that cannot run where it is meant to, or not with the permissions that were given.
@@ -151,12 +164,13 @@ mod tests {
         let additions =
             Additions { cluster: ExistingSpec { cluster_id, brokers, controllers, ..Default::default() }, ..Default::default() };
         let endpoint = Endpoint { bootstrap: Vec::new(), controllers: Vec::new(), security: Default::default(), clock: Clock::real() };
-        Existing { endpoint, survey, additions, allows_faults, allows_exec }
+        Existing { endpoint, survey, additions, allows_faults, allows_exec, kubernetes: Default::default() }
     }
 
     #[test]
     fn a_step_needs_support_permission_and_a_way_to_its_nodes() {
         const COMMANDS: &str = "[[node]]\nid = 0\nkill = ['k']\nstart = ['s']\n[[node]]\nid = 7\nkill = ['k']\nstart = ['s']";
+        const PODS: &str = "[pods]\nselector = 'app=kafka'";
         const COMPOSE: &str = "[compose]\nproject = 'p'";
         for (step, map, (faults, exec), expected) in [
             ("add-partitions = { topic = 't', to = 2 }", "", (false, false), ""),
@@ -172,6 +186,9 @@ mod tests {
             ("restart = { broker = 0 }", COMMANDS, (true, false), "add --allow-exec"),
             ("pause = { broker = 0 }", COMMANDS, (true, true), "may pause node 0, but its [[node]] has no such command"),
             ("kill = { broker = 'controller' }", COMMANDS, (true, true), "cannot be confirmed"),
+            ("rolling = { restart = 'stop' }", PODS, (true, false), ""),
+            ("kill = { broker = 0 }", PODS, (false, false), "add --allow-faults"),
+            ("pause = { broker = 0 }", PODS, (true, true), "Kubernetes cannot pause a pod"),
             ("disconnect = { broker = 0 }", COMPOSE, (true, true), "does not support"),
             ("limit = { broker = 0, cpus = 1 }", COMPOSE, (true, true), "does not support"),
             ("upgrade = { kafka = '4.0', nodes = [0] }", COMPOSE, (true, true), "does not support"),

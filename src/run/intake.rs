@@ -17,6 +17,7 @@ use super::stop::{Stop, StopCause};
 use super::supervisor::Supervisor;
 use crate::analyze::Analysis;
 use crate::analyze::findings::{Findings, Verdict};
+use crate::analyze::incident::model::Diagnosis;
 use crate::analyze::live::Live;
 use crate::analyze::meters::Meters;
 use crate::record::error::RecordError;
@@ -69,6 +70,10 @@ impl Taken {
         Summary { run: self.analysis.run(), findings: &self.findings, diagnosis: self.analysis.diagnosis(), place, view }.render(colours)
     }
 
+    pub(crate) fn diagnosis(&self) -> &Diagnosis {
+        self.analysis.diagnosis()
+    }
+
     /// The run as a suite of JUnit's.
     #[must_use]
     pub fn suite(&self) -> Suite<'_> {
@@ -90,19 +95,15 @@ impl Taken {
 }
 
 impl Intake {
-    /// Starts the reader; files are made at once.
-    ///
-    /// # Errors
-    /// The files or the thread cannot be made.
+    /// Starts the reader's thread.
     pub(super) fn start(
-        folder: RunFolder,
+        results: Results,
         source: FactSource,
         screen: Screen,
         stop: Stop,
         page: Option<Page>,
         supervisor: Supervisor,
     ) -> Result<Self, RunError> {
-        let results = Results::create(folder)?;
         let ended = CancellationToken::new();
         let (tx, outcome) = oneshot::channel();
         let metrics = page.map(|page| (page, Meters::default(), GroupPage::default()));

@@ -3,6 +3,7 @@
 //! ```text
 //! cli -> conductor -> load (phases) -> workloads
 //!            |   \-> steps -> fault
+//!            |-> workers -> worker::Fleet              with --workers
 //!            |-> capabilities, topics, broker_config, started   before the load
 //!            |-> layers -> probe (a thread)            what controller and brokers believe
 //!            |-> brokers -> cluster, probe             once a second
@@ -38,11 +39,12 @@ mod steps;
 mod stop;
 mod supervisor;
 mod topics;
+mod workers;
 
 pub(crate) use conductor::results_folder;
 pub use conductor::{Ended, Request, run};
 pub use error::RunError;
-pub(crate) use existing::{Existing, check as check_cluster, run_at};
+pub(crate) use existing::{Existing, Site, check as check_cluster, run_at};
 pub use intake::Taken;
 pub(crate) use permission::{allow_exec, check as check_permission, check_cluster as check_cluster_permission};
 pub use started::remarks;

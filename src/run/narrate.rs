@@ -8,6 +8,7 @@ use crate::analyze::live::Recovered;
 use crate::ids::{BrokerId, StepNumber};
 use crate::record::fact::{Fact, Stamped, StepOutcome};
 use crate::record::groups::GroupEvent;
+use crate::record::workers::WorkerEvent;
 use crate::step::Detected;
 use crate::ui::colour::Tone;
 
@@ -73,6 +74,10 @@ impl Narrator {
                 GroupEvent::Coordinator { view: Some(view), .. } if time_us >= 0 && view.state == "Stable" => {
                     Some((Tone::Faint, at(time_us, &format!("{}: stable, members: {}", fact.group, view.processes.len()))))
                 }
+                _ => None,
+            },
+            Fact::Worker(fact) => match &fact.event {
+                WorkerEvent::Lost { reason } => Some((Tone::Bad, at(time_us, &format!("worker {} was lost: {reason}", stamped.worker)))),
                 _ => None,
             },
             Fact::FactsLost { count } => {

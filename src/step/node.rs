@@ -116,7 +116,7 @@ impl Attempt {
 
     /// Repairs a fault and drops its undo.
     pub(super) async fn repair(&self, call: NodeCall<'_>, undo: Undo) -> Result<(), Outcome> {
-        self.inject(self.hands.answer(call.inspect_ok(|()| self.hands.guards.release(&undo)))).await
+        self.inject(self.hands.answer_after(self.cluster().restart_time(), call.inspect_ok(|()| self.hands.guards.release(&undo)))).await
     }
 
     /// Confirms a step by the node's state.

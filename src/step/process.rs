@@ -26,7 +26,7 @@ fn read_kill(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation>
     if arguments.has("member") {
         return member::read(arguments, Act::Kill, scene);
     }
-    Some(take_down(node::read(arguments, Change::TakeDown, scene)?, Down::Kill))
+    read_fault(arguments, Some(Down::Kill), scene)
 }
 
 fn read_stop(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
@@ -34,12 +34,23 @@ fn read_stop(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation>
     if arguments.has("member") {
         return member::read(arguments, Act::Stop(grace?), scene);
     }
-    Some(take_down(node::read(arguments, Change::TakeDown, scene)?, Down::Stop { grace: grace? }))
+    read_fault(arguments, grace.map(|grace| Down::Stop { grace }), scene)
+}
+
+/// A pod does not stay down, so its fault is a restart.
+fn read_fault(arguments: &Fields<'_>, how: Option<Down>, scene: &mut Scene<'_>) -> Option<Operation> {
+    let target = node::read(arguments, if scene.has_pods { Change::Restart } else { Change::TakeDown }, scene)?;
+    Some(if scene.has_pods { super::restart::operation(target, how?, Duration::ZERO) } else { take_down(target, how?) })
 }
 
 fn read_start(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     if arguments.has("member") {
         return member::read(arguments, Act::Start, scene);
+    }
+    if scene.has_pods {
+        let problem = Problem::error(arguments.span.clone(), "Kubernetes restarts a pod by itself, so it cannot be started later");
+        scene.report(problem.hint("remove this step; `kill` and `stop` wait for the pod's return"));
+        return None;
     }
     node::read(arguments, Change::Start, scene).map(start)
 }

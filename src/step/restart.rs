@@ -20,15 +20,26 @@ static KEYS: Table = arguments(
 pub(super) static KIND: Definition = define(&KEYS, Effect::Group, read, "restart = { broker = 2, down = \"4s\" }");
 
 fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
-    let (how, down) = (down_by("how", arguments, scene), arguments.duration("down"));
+    let how = down_by("how", arguments, scene);
     if arguments.has("member") {
-        return member::read_restart(arguments, how?, down?, scene);
+        return member::read_restart(arguments, how?, arguments.duration("down")?, scene);
     }
+    let down = downtime(arguments, scene);
     let target = node::read(arguments, Change::Restart, scene)?;
     if target == Target::All {
         warn_if_all_restart(arguments.span_of("broker"), scene);
     }
     Some(operation(target, how?, down?))
+}
+
+/// How long nodes stay down. Kubernetes restarts a pod as soon as it can.
+pub(super) fn downtime(arguments: &Fields<'_>, scene: &Scene<'_>) -> Option<Duration> {
+    let down = arguments.duration("down")?;
+    if scene.has_pods && arguments.has("down") && !down.is_zero() {
+        let problem = Problem::error(arguments.span_of("down"), "Kubernetes restarts a pod by itself, so its downtime cannot be chosen");
+        scene.report(problem.hint("remove `down`, or set it to \"0s\", for example with --set 'step.*.rolling.down=0s'"));
+    }
+    Some(if scene.has_pods { Duration::ZERO } else { down })
 }
 
 /// How nodes go down: `kill`, or `stop` with its grace.

@@ -3,7 +3,7 @@
 use super::node::{listed_brokers, warn_of_lost_quorum};
 use super::prelude::*;
 use super::process::{GRACE, start, take_down};
-use super::restart::{DOWN, HOW, down_by, restarting};
+use super::restart::{DOWN, HOW, down_by, downtime, restarting};
 use super::wait::{self, CONDITION, Until, WITHIN};
 
 static KEYS: Table = arguments(
@@ -30,7 +30,8 @@ pub(super) const ISR_AFTER_STOP: Duration = Duration::from_secs(4);
 
 fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     let how = down_by("restart", arguments, scene);
-    let (down, within) = (arguments.duration("down"), arguments.duration("within"));
+    let (down, within) =
+        (if arguments.has("group") { arguments.duration("down") } else { downtime(arguments, scene) }, arguments.duration("within"));
     let then = wait::condition("then", arguments, scene);
     let listed = arguments.ids_or_all("brokers");
     let brokers = listed.as_ref().map(|ids| listed_brokers(ids, arguments, scene));

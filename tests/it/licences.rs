@@ -6,7 +6,8 @@ use std::process::Command;
 use serde_json::Value;
 
 /// Licences that may be in the program.
-const ALLOWED: [&str; 8] = ["Apache-2.0", "BSD-2-Clause", "BSD-3-Clause", "ISC", "MIT", "MIT-0", "Unicode-3.0", "Zlib"];
+const ALLOWED: [&str; 9] =
+    ["Apache-2.0", "Apache-2.0 WITH LLVM-exception", "BSD-2-Clause", "BSD-3-Clause", "ISC", "MIT", "MIT-0", "Unicode-3.0", "Zlib"];
 
 /// Whether an expression of SPDX can be kept to with these licences. `AND` binds closer than `OR`; a slash is an old `OR`.
 fn is_allowed(expression: &str, allowed: &[&str]) -> bool {

@@ -10,6 +10,7 @@ mod blind;
 mod command_line;
 mod compare;
 mod documents;
+mod fleet;
 mod groups;
 mod installed;
 mod licences;

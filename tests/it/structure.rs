@@ -14,7 +14,7 @@ const LINES_MAX: usize = 500;
 const COMMON: [&str; 3] = ["clock", "ids", "digits"];
 
 /// Module -> paths that it may use besides its own and [`COMMON`]. An entry allows everything below it.
-const ALLOWED: [(&str, &[&str]); 22] = [
+const ALLOWED: [(&str, &[&str]); 23] = [
     ("clock", &[]),
     ("ids", &[]),
     ("digits", &[]),
@@ -42,6 +42,7 @@ const ALLOWED: [(&str, &[&str]); 22] = [
             "member",
         ],
     ),
+    ("worker", &["audit", "cluster", "engine", "kafka", "member", "plan", "record"]),
     ("probe", &["kafka", "record"]),
     (
         "analyze",
@@ -78,9 +79,10 @@ const ALLOWED: [(&str, &[&str]); 22] = [
             "report",
             "ui",
             "member::control",
+            "worker",
         ],
     ),
-    ("cli", &["run", "plan", "analyze", "report", "ui", "cluster", "probe", "kafka", "member"]),
+    ("cli", &["run", "plan", "analyze", "report", "ui", "cluster", "probe", "kafka", "member", "worker"]),
     ("main", &["cli"]),
     ("lib", &[]),
     ("docs", &[]),

@@ -1,4 +1,5 @@
 //! Tests on real brokers. `cargo test` leaves this binary out; `make test` skips modules named `full`, and `make test-full` adds them.
+//! `make test-kubernetes` runs the module `kubernetes`.
 //!
 //! Tests run in parallel (see [`support::turn`]). They assert counts, order and cause, and wait on conditions. None of them skips itself.
 
@@ -23,6 +24,7 @@ mod full;
 mod groups;
 mod java;
 mod kill;
+mod kubernetes;
 mod layers;
 mod librdkafka;
 mod losses;
@@ -36,3 +38,4 @@ mod security;
 mod support;
 mod tail;
 mod trace;
+mod workers;

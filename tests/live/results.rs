@@ -21,7 +21,8 @@ pub(crate) fn time_ms(fact: &Value) -> f64 {
 
 /// `run.json` of a run, which may still go on.
 pub(crate) fn run_json(folder: &Path) -> Value {
-    serde_json::from_str(&std::fs::read_to_string(folder.join("run.json")).unwrap()).unwrap()
+    let text = std::fs::read_to_string(folder.join("run.json"));
+    serde_json::from_str(&text.unwrap_or_else(|error| panic!("no run.json in {}: {error}", folder.display()))).unwrap()
 }
 
 /// The facts of these kinds that a run has written so far, in order.

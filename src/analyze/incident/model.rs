@@ -11,6 +11,7 @@ use crate::analyze::apps::model::App;
 use crate::analyze::consumers::ConsumerError;
 use crate::analyze::groups::model::{ConsumerGroup, Totals};
 use crate::analyze::load::Traffic;
+use crate::analyze::workers::Worker;
 use crate::record::groups::TransactionCounts;
 
 /// Why records were not acknowledged, or not processed.
@@ -106,6 +107,8 @@ pub(crate) struct Diagnosis {
     pub(crate) apps: Vec<App>,
     /// By producer group or consumer group.
     pub(crate) transactions: BTreeMap<String, TransactionCounts>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) workers: Vec<Worker>,
 }
 
 impl Diagnosis {

@@ -7,6 +7,7 @@ use super::sums::Peak;
 use crate::analyze::known::Known;
 use crate::analyze::load::{merge, quantiles};
 use crate::analyze::parts::{Part, Parts};
+use crate::analyze::peak::PeakSecond;
 use crate::analyze::spread::Spread;
 use crate::analyze::window::OPEN_SECONDS;
 use crate::ids::ProducerIndex;
@@ -58,10 +59,10 @@ pub(super) struct Group {
 /// One group in one part.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Sums {
-    pub(super) requests: Known<(u64, Peak)>,
+    pub(super) requests: Known<(u64, PeakSecond)>,
     pub(super) by_reason: Known<BTreeMap<String, u64>>,
     pub(super) request_bytes: Known<u64>,
-    pub(super) response_bytes: Known<(u64, Peak)>,
+    pub(super) response_bytes: Known<(u64, PeakSecond)>,
     pub(super) round_trips: Option<LatencyHistogram>,
     /// Of producers that sent any and tell each.
     pub(super) by_client: BTreeMap<ProducerIndex, Sent>,
@@ -147,7 +148,7 @@ impl Clients {
     ) -> Result<(), HistogramError> {
         let Some(group) = self.group(name, is_requesters) else { return Ok(()) };
         let sums = group.parts.entry(part).or_default();
-        let count = |(sum, peak): &mut (u64, Peak), count| {
+        let count = |(sum, peak): &mut (u64, PeakSecond), count| {
             *sum += count;
             peak.add(more.second, count);
         };

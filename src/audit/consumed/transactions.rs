@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 
 use super::shape::{LogShape, Numbers};
 use crate::ids::{ProducerIndex, TopicPartition};
@@ -11,7 +11,7 @@ use crate::record::fact::Fact;
 use crate::record::groups::{GroupEvent, TransactionCounts, TransactionOutcome};
 
 /// The Java driver sends the fields as an array, in this order.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Transaction {
     /// The numbers of its first and last record.
     pub(crate) first: u32,
@@ -24,7 +24,7 @@ pub(crate) struct Transaction {
 
 type Logs<'a> = (&'a BTreeMap<TopicPartition, LogShape>, bool);
 
-#[derive(Debug, Default)]
+#[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Transactions(BTreeMap<String, BTreeMap<ProducerIndex, Vec<Transaction>>>);
 
 impl Transactions {
@@ -33,6 +33,11 @@ impl Transactions {
         let known = self.0.entry(group.to_owned()).or_default().entry(producer).or_default();
         known.pop_if(|last| last.first == transaction.first);
         known.push(transaction);
+    }
+
+    /// Adds those of other producers.
+    pub(crate) fn merge(&mut self, more: Self) {
+        more.0.into_iter().for_each(|(group, producers)| self.0.entry(group).or_default().extend(producers));
     }
 
     pub(super) fn is_empty(&self) -> bool {

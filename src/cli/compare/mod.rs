@@ -17,15 +17,17 @@ use self::kafka::Kafka;
 use self::told::{Files, Format, Shown, tell};
 use super::apps::AppArgs;
 use super::existing::ExistingArgs;
+use super::kubernetes::WorkerArgs;
 use super::{Exit, Globals, Output, UsageError};
 use crate::analyze::compare::model::CellRuns;
 use crate::clock::Clock;
 use crate::plan::vary::{self, Cell, Change};
 use crate::plan::{self, PlanError, config_files};
 use crate::run::compare::{self, CellOfFolders, CompareError, Design, Manifest, Opened, Series, State};
-use crate::run::{Existing, Stop};
+use crate::run::{Existing, Site, Stop};
 use crate::ui::colour::Tone;
 use crate::ui::{Screen, Style};
+use crate::worker::Workers;
 
 /// Arguments of `chaos compare`.
 #[derive(Debug, clap::Args)]
@@ -86,6 +88,14 @@ pub(super) struct Arguments {
     apps: AppArgs,
     #[command(flatten)]
     cluster: ExistingArgs,
+    #[command(flatten)]
+    workers: WorkerArgs,
+}
+
+impl Arguments {
+    fn workers(&self) -> Result<Option<Workers>, UsageError> {
+        self.workers.workers(self.cluster.kubernetes.target(), self.cluster.is_given())
+    }
 }
 
 /// How often a cell is run if nobody says.
@@ -111,6 +121,10 @@ pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Resul
     if let Some(folder) = stored.filter(|_| arguments.cluster.is_given() && arguments.resume.is_none()) {
         return Err(ArgumentsError::NeedsPlan { option: "--bootstrap", folder: folder.display().to_string() }.into());
     }
+    if let Some(folder) = stored.filter(|_| arguments.workers.is_given() && arguments.resume.is_none()) {
+        return Err(ArgumentsError::NeedsPlan { option: "--workers", folder: folder.display().to_string() }.into());
+    }
+    arguments.workers()?;
     if arguments.again && arguments.resume.is_none() {
         // Not clap's `requires`: what conflicts with `--resume` would lift it.
         return Err(ArgumentsError::NeedsResume { option: "--again" }.into());
@@ -203,7 +217,7 @@ async fn carry_out(
     }
     let Opened { path, manifest, .. } = &opened;
     let series = Series { folder: path, manifest, cells, again: arguments.again, screen: &screen, clock, stop: &stop };
-    let carried = series.carry_out_at(existing.as_ref()).await;
+    let carried = series.carry_out_at(Site { existing: existing.as_ref(), workers: arguments.workers()?.as_ref() }).await;
     if let Err(error) = carried {
         // Whether anything is left the error says.
         let _ = opened.remove_if_empty();

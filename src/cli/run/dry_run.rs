@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
+use super::dry_fleet::Preview;
 use crate::cli::Exit;
 use crate::cluster::ports_wanted;
 use crate::digits::{bytes, grouped};
@@ -27,11 +28,18 @@ const IN_PEACE: &str = "Metadata requests are steady-state estimates: one per to
 ///
 /// # Errors
 /// If `out` cannot be written to.
-pub(super) fn run(plan: &Plan, warnings: &[String], json: bool, out: &mut dyn Write, colour: bool) -> anyhow::Result<Exit> {
+pub(super) fn run(
+    plan: &Plan,
+    warnings: &[String],
+    fleet: &Preview,
+    json: bool,
+    out: &mut dyn Write,
+    colour: bool,
+) -> anyhow::Result<Exit> {
     if json {
-        writeln!(out, "{:#}", value(plan, warnings))?;
+        writeln!(out, "{:#}", fleet.added_to(value(plan, warnings)))?;
     } else {
-        write!(out, "{}", text(plan, warnings, Style { colour }))?;
+        write!(out, "{}{}", text(plan, warnings, Style { colour }), fleet.text(Style { colour }))?;
     }
     Ok(Exit::Success)
 }
@@ -68,7 +76,7 @@ fn text(plan: &Plan, warnings: &[String], style: Style) -> String {
 }
 
 /// A part of the page; nothing if it has no lines.
-fn part(lines: &mut Vec<String>, title: &str, body: Vec<String>, style: Style) {
+pub(super) fn part(lines: &mut Vec<String>, title: &str, body: Vec<String>, style: Style) {
     if !body.is_empty() {
         lines.extend([String::new(), style.heading(title)]);
         lines.extend(body);

@@ -1,4 +1,4 @@
-//! Acts on the nodes of an existing cluster: through their containers, or through the user's commands.
+//! Acts on the nodes of an existing cluster: through their containers or pods, or through the user's commands.
 
 use std::collections::{BTreeMap, HashMap};
 use std::io::{Read, Seek, SeekFrom};
@@ -12,6 +12,7 @@ use tokio::process::Command;
 
 use crate::cluster::daemon::{Daemon, could_not, status_of};
 use crate::cluster::docker::Handle;
+use crate::cluster::kubernetes::brokers::BrokerPods;
 use crate::cluster::{ClusterError, NodeState};
 use crate::ids::BrokerId;
 use crate::plan::model::{NodeAction, NodeControl, NodeMap};
@@ -93,19 +94,26 @@ fn usable(node: BrokerId, name: &str, container: Option<ContainerInspectResponse
     }
 }
 
+/// The connections through which a run acts on nodes. A cleanup after the run has none.
+#[derive(Debug, Default)]
+pub(super) struct Clients {
+    pub(super) daemon: Option<Daemon>,
+    pub(super) pods: Option<BrokerPods>,
+}
+
 /// One node, ready to be acted on.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Controlled<'a> {
     pub(super) node: BrokerId,
     pub(super) control: &'a NodeControl,
-    pub(super) daemon: Option<&'a Daemon>,
+    pub(super) clients: &'a Clients,
     /// The working directory of commands.
     pub(super) directory: &'a Path,
 }
 
 impl Controlled<'_> {
     async fn handle(&self, container: &str) -> Result<Handle, ClusterError> {
-        let daemon = if let Some(daemon) = self.daemon { daemon.clone() } else { Daemon::connect().await? };
+        let daemon = if let Some(daemon) = &self.clients.daemon { daemon.clone() } else { Daemon::connect().await? };
         Ok(Handle { daemon, container: container.to_owned(), node: self.node })
     }
 
@@ -119,6 +127,11 @@ impl Controlled<'_> {
     pub(super) async fn perform(&self, action: NodeAction, grace: Duration) -> Result<(), ClusterError> {
         let (commands, secrets) = match self.control {
             NodeControl::Commands { commands, secrets } => (commands, secrets),
+            // Kubernetes repairs a pod without a connection to it.
+            NodeControl::Pod(name) => {
+                let Some(pods) = &self.clients.pods else { return Ok(()) };
+                return pods.perform(name, action, grace).await;
+            }
             NodeControl::Container(container) => {
                 let handle = self.handle(container).await?;
                 return match action {

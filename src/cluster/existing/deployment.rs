@@ -8,11 +8,11 @@ use std::time::Duration;
 use futures_util::FutureExt;
 use futures_util::future::ready;
 
-use super::control::Controlled;
+use super::control::{Clients, Controlled};
 use super::journal::{ConfigRestore, Journal, NodeFault, Stage};
 use super::restore::{Restorer, repair_nodes};
 use super::survey::{Endpoint, Survey};
-use crate::cluster::daemon::Daemon;
+use crate::cluster::kubernetes::brokers::{BrokerPods, RESTART_WITHIN};
 use crate::cluster::runtime::{Capability, Deployment, Operation};
 use crate::cluster::{
     Access, Cluster, ClusterError, GuestHost, Limits, Node, NodeState, NodeUsage, Relay, RunId, SavedLogs, UpOptions, bootstrap, remove,
@@ -37,7 +37,7 @@ pub(super) struct ExistingCluster {
 #[derive(Debug)]
 struct Shared {
     controls: BTreeMap<BrokerId, NodeControl>,
-    daemon: Option<Daemon>,
+    clients: Clients,
     journal: Mutex<Journal>,
 }
 
@@ -47,7 +47,7 @@ impl Shared {
     }
 
     fn controlled(&self, node: BrokerId) -> Option<Controlled<'_>> {
-        Some(Controlled { node, control: self.controls.get(&node)?, daemon: self.daemon.as_ref(), directory: Path::new(".") })
+        Some(Controlled { node, control: self.controls.get(&node)?, clients: &self.clients, directory: Path::new(".") })
     }
 
     async fn perform(&self, node: BrokerId, is_broker: bool, action: NodeAction, grace: Duration) -> Result<(), ClusterError> {
@@ -80,12 +80,12 @@ impl ExistingCluster {
         survey: &Survey,
         run: RunId,
         controls: BTreeMap<BrokerId, NodeControl>,
-        daemon: Option<Daemon>,
+        clients: Clients,
         relay: Option<Relay>,
         journal: Journal,
     ) -> Self {
         let turns = controls.keys().map(|node| (*node, Arc::default())).collect();
-        let shared = Arc::new(Shared { controls, daemon, journal: Mutex::new(journal) });
+        let shared = Arc::new(Shared { controls, clients, journal: Mutex::new(journal) });
         Self { endpoint, run, nodes: survey.nodes(), relay, turns, shared }
     }
 
@@ -106,7 +106,8 @@ impl ExistingCluster {
         let mut journal = self.shared.journal().clone();
         let repaired = repair_nodes(&mut journal).await;
         // The run's client containers carry its label; the nodes' containers do not.
-        let removed = if let Some(daemon) = &self.shared.daemon { remove::run(daemon, self.run.as_str()).await.map(drop) } else { Ok(()) };
+        let removed =
+            if let Some(daemon) = &self.shared.clients.daemon { remove::run(daemon, self.run.as_str()).await.map(drop) } else { Ok(()) };
         let restored = Restorer::new(&self.endpoint, &bootstrap(&self.nodes)).finish(&mut journal).await;
         *self.shared.journal() = journal;
         repaired.and(restored).and(removed)
@@ -132,6 +133,10 @@ impl Cluster for ExistingCluster {
 
     fn start(&self, node: BrokerId) -> Operation<'_, ()> {
         self.act(node, NodeAction::Start, Duration::ZERO)
+    }
+
+    fn restart_time(&self) -> Duration {
+        if self.shared.clients.pods.is_some() { RESTART_WITHIN } else { Duration::ZERO }
     }
 
     fn pause(&self, node: BrokerId) -> Operation<'_, ()> {
@@ -226,11 +231,15 @@ impl Deployment for ExistingCluster {
     }
 
     fn versions(&self) -> Vec<(String, String)> {
-        self.shared.daemon.iter().map(|daemon| ("docker".to_owned(), daemon.version().to_owned())).collect()
+        self.shared.clients.daemon.iter().map(|daemon| ("docker".to_owned(), daemon.version().to_owned())).collect()
+    }
+
+    fn warnings(&self) -> Vec<String> {
+        self.shared.clients.pods.iter().filter_map(BrokerPods::warning).collect()
     }
 
     fn guests(&self) -> Option<GuestHost> {
-        self.shared.daemon.clone().map(|daemon| GuestHost::new(daemon, self.run.clone()))
+        self.shared.clients.daemon.clone().map(|daemon| GuestHost::new(daemon, self.run.clone()))
     }
 
     fn kept_as(&self) -> Option<&RunId> {

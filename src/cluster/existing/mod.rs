@@ -20,11 +20,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 pub(crate) use self::clean::{Scope, clean, unfinished};
+use self::control::Clients;
 use self::deployment::ExistingCluster;
 use self::journal::Journal;
 pub(crate) use self::journal::directory as journal_directory;
 pub(crate) use self::survey::{Endpoint, Survey};
 use super::daemon::Daemon;
+use super::kubernetes::{self, brokers::BrokerPods};
 use super::runtime::{Capability, Deployment, Operation, Runtime};
 use super::{ClusterError, Progress, Relay, RunId, UpOptions};
 use crate::ids::{BrokerId, TopicName};
@@ -66,6 +68,7 @@ pub(crate) struct ExistingRuntime<'a> {
     /// The cluster that the plan was checked against.
     pub(crate) expected: &'a Survey,
     pub(crate) node_map: NodeMap,
+    pub(crate) kubernetes: &'a kubernetes::Target,
     pub(crate) needs: Needs,
     pub(crate) journals: PathBuf,
 }
@@ -93,8 +96,9 @@ pub(crate) fn supports(capability: Capability) -> bool {
 pub(crate) fn check_mapping(faults: &BTreeSet<(BrokerId, NodeAction)>, map: &NodeMap, brokers: &[BrokerId]) -> Result<(), ClusterError> {
     for (node, action) in faults {
         let why = match map.nodes.get(node) {
-            None if map.compose.is_none() => {
-                "it is not mapped; use --compose PROJECT, or map it with [[node]] in the plan or in --nodes FILE"
+            _ if map.pods.is_some() && matches!(action, NodeAction::Pause | NodeAction::Unpause) => "Kubernetes cannot pause a pod",
+            None if map.compose.is_none() && map.pods.is_none() => {
+                "it is not mapped; use --compose PROJECT or --broker-pods SELECTOR, or map it with [[node]] in the plan or in --nodes FILE"
             }
             Some(NodeControl::Commands { commands, .. }) if !commands.contains_key(action) => "its [[node]] has no such command; add one",
             Some(NodeControl::Commands { .. }) if !brokers.contains(node) => {
@@ -110,15 +114,21 @@ pub(crate) fn check_mapping(faults: &BTreeSet<(BrokerId, NodeAction)>, map: &Nod
 impl ExistingRuntime<'_> {
     /// Changes nothing in the cluster.
     async fn connect(&self, spec: &ClusterSpec, run: &RunId, options: &UpOptions) -> Result<ExistingCluster, ClusterError> {
-        let Self { endpoint, expected, node_map, needs, journals } = self;
+        let Self { endpoint, expected, node_map, kubernetes, needs, journals } = self;
         let survey = endpoint.survey().await?;
         if (&survey.cluster_id, survey.broker_ids()) != (&expected.cluster_id, expected.broker_ids()) {
             return Err(ClusterError::unusable("the cluster's brokers have changed since the plan was checked; run it again".to_owned()));
         }
         let has_containers = control::has_containers(node_map);
         let daemon = if has_containers || needs.has_client_containers { Some(Daemon::connect().await?) } else { None };
-        let nodes = if let Some(daemon) = &daemon { control::resolve(node_map, daemon).await? } else { node_map.nodes.clone() };
-        let resolved = NodeMap { compose: None, nodes };
+        let mut nodes = if let Some(daemon) = &daemon { control::resolve(node_map, daemon).await? } else { node_map.nodes.clone() };
+        let kills = needs.faults.iter().any(|(_, action)| *action == NodeAction::Kill);
+        let pods = match node_map.pods.as_ref().filter(|_| !needs.faults.is_empty()) {
+            Some(selector) => Some(BrokerPods::find(kubernetes, selector, &survey.nodes(), kills).await?),
+            None => None,
+        };
+        nodes.extend(pods.iter().flat_map(|pods| &pods.names).map(|(node, name)| (*node, NodeControl::Pod(name.clone()))));
+        let resolved = NodeMap { nodes, ..NodeMap::default() };
         check_mapping(&needs.faults, &resolved, &survey.broker_ids())?;
         let admin = endpoint.admin(survey.listeners());
         survey::check_acls(&admin, &needs.topics).await?;
@@ -129,7 +139,7 @@ impl ExistingRuntime<'_> {
         let relay = relay.map_err(|source| ClusterError::Relay { source })?;
         let addresses = [endpoint.bootstrap.clone(), survey.listeners()].concat();
         let journal = Journal::begin(journals, run, &survey.cluster_id, &addresses, needs.has_groups)?;
-        Ok(ExistingCluster::new((*endpoint).clone(), &survey, run.clone(), resolved.nodes, daemon, relay, journal))
+        Ok(ExistingCluster::new((*endpoint).clone(), &survey, run.clone(), resolved.nodes, Clients { daemon, pods }, relay, journal))
     }
 
     async fn until_in_sync(&self, admin: &Admin, options: &UpOptions) -> Result<(), ClusterError> {

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use super::control::Controlled;
+use super::control::{Clients, Controlled};
 use super::journal::{ConfigRestore, Journal, NodeFault, Stage};
 use super::survey::Endpoint;
 use super::{prefix_of, run_of};
@@ -20,7 +20,7 @@ pub(super) async fn repair_nodes(journal: &mut Journal) -> Result<(), ClusterErr
     let mut outcome = Ok(());
     for at in (0..journal.faults.len()).rev() {
         let NodeFault { node, action, grace, control, stage } = &journal.faults[at];
-        let controlled = Controlled { node: *node, control, daemon: None, directory: &journal.directory };
+        let controlled = Controlled { node: *node, control, clients: &Clients::default(), directory: &journal.directory };
         if *stage == Stage::Begun {
             // A stop that is still in progress would take the node down after its repair. Repeating it waits for its end; it fails if the
             // node is down already.

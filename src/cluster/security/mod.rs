@@ -15,7 +15,8 @@ pub(super) use tarball::tarball;
 use self::certificates::Authority;
 use super::{ClusterError, RunId};
 use crate::ids::BrokerId;
-use crate::kafka::net::security::{self, ClientCertificate, Credentials, Mechanism, Secret, Security, TlsSettings};
+use crate::kafka::net::security::{self, ClientCertificate, ClientFiles, Credentials, Mechanism, Secret, Security, TlsSettings};
+use crate::kafka::properties::property_line;
 use crate::plan::model::{CLIENT_NAME, Login, PasswordSource, SecuritySpec};
 
 /// Begins `AccessParts::authority` if host names are not verified. The released struct cannot gain a field, and PEM allows such a line.
@@ -45,11 +46,17 @@ pub struct AccessParts {
 
 impl Access {
     /// To a cluster that has these client settings.
-    pub(super) fn of(security: &Security) -> Self {
+    pub(crate) fn of(security: &Security) -> Self {
         let (stores, credentials) = (security.stores(), security.credentials().cloned());
         let authority = stores.map(|stores| [if stores.verifies_host { "" } else { ANY_HOST }, &stores.authorities].concat());
         let parts = AccessParts { authority, certificate: stores.and_then(|stores| stores.client.clone()), credentials };
         Self { clients: security.clone(), controllers: security.clone(), parts: Some(parts) }
+    }
+
+    /// The clients' access, for a worker.
+    pub(crate) fn client_files(&self) -> ClientFiles {
+        let properties = self.parts.iter().flat_map(AccessParts::java_properties).map(|(name, value)| property_line(name, value.expose()));
+        self.clients.source().cloned().unwrap_or_else(|| ClientFiles::inline(properties.collect()))
     }
 
     /// For clients of the proxy, which adds TLS itself.

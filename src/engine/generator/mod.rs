@@ -12,6 +12,7 @@ use crate::clock::{Clock, Moment};
 use crate::cluster::process_usage::ProcessUsage;
 use crate::engine::recorder::figures::{shard_count, thread_number};
 use crate::engine::recorder::lock;
+use crate::engine::share::Share;
 use crate::kafka::net::exhausted;
 use crate::record::fact::{Fact, GeneratorSecond};
 use crate::record::histogram::LatencyHistogram;
@@ -25,6 +26,8 @@ pub struct Generator {
     lateness: Box<[Mutex<LatencyHistogram>]>,
     /// Connections that could not be made before.
     refused_before: u64,
+    /// The clients that this process runs.
+    pub(crate) share: Share,
 }
 
 impl Default for Generator {
@@ -44,7 +47,11 @@ impl Generator {
     /// A generator that has sent nothing yet.
     #[must_use]
     pub fn new() -> Self {
-        Self { lateness: (0..shard_count()).map(|_| Mutex::default()).collect(), refused_before: exhausted::refused() }
+        Self::of(Share::default())
+    }
+
+    pub(crate) fn of(share: Share) -> Self {
+        Self { lateness: (0..shard_count()).map(|_| Mutex::default()).collect(), refused_before: exhausted::refused(), share }
     }
 
     /// Records were handed over so many microseconds after they were due. Only for sends that did not wait behind a blocked one: what a

@@ -233,7 +233,7 @@ impl Content {
             payload: Payload::new(group.spec.record.size_bytes, &group.spec.name, producer, seed),
             keys: group.spec.record.keys.map(|count| Keys::new(count, seed)),
             steady,
-            steady_wall_us: i64::try_from(group.clock.unix_time_of(steady).as_micros()).unwrap_or(0),
+            steady_wall_us: group.clock.unix_us_of(steady),
         }
     }
 

@@ -75,6 +75,7 @@ impl<M: MakeClient> Group<M> {
     pub(crate) fn new(spec: &ProducerGroup, frame: RunFrame, recorder: Arc<GroupRecorder>, make: M) -> Self {
         let end = spec.active.until.map_or(Moment(u64::MAX), |until| frame.load_start + until);
         let (stop, _) = watch::channel(Stop { end, give_up: false });
+        let senders = schedule::senders(spec, frame.generator.share.of(&spec.name, spec.count));
         Self {
             spec: spec.clone(),
             clock: frame.clock,
@@ -83,7 +84,7 @@ impl<M: MakeClient> Group<M> {
             seed: frame.seed,
             active_from: frame.load_start + spec.active.from,
             stop,
-            senders: schedule::senders(spec),
+            senders,
             make,
             clients: (0..schedule::clients(spec)).map(|_| Mutex::new(None)).collect(),
             is_closed: AtomicBool::new(false),
@@ -102,7 +103,7 @@ impl<M: MakeClient> Group<M> {
 
     /// How what is due is counted, per sender.
     pub(crate) fn due_counts(&self) -> Vec<DueCount> {
-        schedule::due_counts(&self.spec, self.seed)
+        schedule::due_counts(&self.spec, self.seed, &self.senders)
     }
 
     /// The client of a sender; made now if this is the first of its senders whose record is due.

@@ -168,9 +168,9 @@ fn start(program: Program, group: &ProducerGroup, context: &EngineContext) -> Ja
     context.facts.emit(context.clock.now(), Fact::GroupStarted { group: group.name.clone(), warnings: vec![remark] });
     let recorder =
         Arc::new(GroupRecorder::new(group, context.facts.clone(), Arc::clone(&context.ledger), tells(group, program.tells_waits)));
-    let senders = schedule::senders(group);
+    let senders = schedule::senders(group, 0..group.count);
     let active_from = context.load_start + group.active.from;
-    let due_counts = schedule::due_counts(group, context.seed);
+    let due_counts = schedule::due_counts(group, context.seed, &senders);
     let teller = SecondTeller::new(Arc::clone(&recorder), Arc::clone(&senders), due_counts, active_from);
     let steady = context.facts.origin();
     let end = group.active.until.map(|until| context.load_start + until);

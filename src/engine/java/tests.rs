@@ -26,8 +26,8 @@ fn book_with(load: Load, ledger: Arc<Ledger>) -> (Book, FactSource) {
     let group = group(load);
     let (facts, source) = sink::channel(START, 0, 256);
     let recorder = Arc::new(GroupRecorder::new(&group, facts, ledger, tells(&group, (true, true))));
-    let senders = schedule::senders(&group);
-    let due_counts = schedule::due_counts(&group, 7);
+    let senders = schedule::senders(&group, 0..group.count);
+    let due_counts = schedule::due_counts(&group, 7, &senders);
     let teller = SecondTeller::new(Arc::clone(&recorder), Arc::clone(&senders), due_counts, START);
     let schedule = Schedule { active_from: START, end: Moment(u64::MAX), next_second: 0 };
     (Book::new(recorder, senders, Arc::new(Generator::new()), schedule, teller), source)

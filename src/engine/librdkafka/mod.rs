@@ -91,7 +91,8 @@ impl Engine for Configured {
 
     fn start<'a>(&'a self, group: &'a ProducerGroup, context: &'a EngineContext) -> Starting<'a> {
         let bootstrap = group.bootstrap.as_deref().unwrap_or(&context.bootstrap);
-        let started = Pollers::start(&group.name, schedule::clients(group) as usize, &context.clock).map(|pollers| {
+        let clients = context.generator.share.of(&group.name, group.count).len().div_ceil(schedule::senders_per_client(group) as usize);
+        let started = Pollers::start(&group.name, clients, &context.clock).map(|pollers| {
             let make = MakeLibrdkafka {
                 settings: self.settings(group, bootstrap),
                 transaction: self.transaction,

@@ -30,8 +30,7 @@ use super::recorder::lock;
 use super::wire::{self, Role, Wire};
 use super::workload::{Setting, Starting, Workload, Workloads};
 use super::{EngineContext, EngineError, java, registry};
-use crate::clock::Clock;
-use crate::cluster::runtime::{Capability, Deployment};
+use crate::cluster::runtime::Capability;
 use crate::cluster::{AccessParts, load_bootstrap};
 use crate::ids::{BrokerId, HostPort, PartitionIndex, TopicName, TopicPartition};
 use crate::kafka::net::security::Secret;
@@ -103,11 +102,11 @@ impl Workload for Groups<'_> {
         if self.specs.iter().any(|spec| spec.engine == EngineKind::Java) { &[Capability::ClientContainers] } else { &[] }
     }
 
-    fn prepare<'a>(&'a self, Setting { cluster, clock, .. }: Setting<'a>) -> BoxFuture<'a, Result<(), EngineError>> {
+    fn prepare<'a>(&'a self, setting @ Setting { cluster, clock, .. }: Setting<'a>) -> BoxFuture<'a, Result<(), EngineError>> {
         Box::pin(async move {
             let thread =
                 Thread::start("chaos-members").map_err(|error| failed(&self.specs[0], format!("cannot start a thread: {error}")))?;
-            let groups = try_join_all(self.specs.iter().map(|spec| self.form(spec, cluster, clock, &thread))).await?;
+            let groups = try_join_all(self.specs.iter().map(|spec| self.form(spec, setting, &thread))).await?;
             for broker in cluster.nodes().iter().filter(|node| node.client_listener.is_some()) {
                 thread.runtime.spawn(Witness::new(cluster, clock).follow_leader(broker.id, groups.clone()));
             }
@@ -143,11 +142,15 @@ impl Groups<'_> {
         self.formed.get().map_or(&[], Vec::as_slice)
     }
 
-    async fn form(&self, spec: &GroupSpec, cluster: &dyn Deployment, clock: &Clock, thread: &Thread) -> Result<Arc<Group>, EngineError> {
+    async fn form(&self, spec: &GroupSpec, setting: Setting<'_>, thread: &Thread) -> Result<Arc<Group>, EngineError> {
+        let Setting { cluster, clock, workers, .. } = setting;
         let (launcher, security): (_, fn(&AccessParts) -> _) = if spec.engine == EngineKind::Java {
             let host = cluster.guests().ok_or_else(|| failed(spec, "this cluster cannot run client containers".to_owned()))?;
             let image = java::image(&spec.name, &host, &self.plan.cluster.kafka).await?;
             (Launcher::Container { host: Box::new(host), image }, AccessParts::java_properties)
+        } else if let Some(workers) = workers.filter(|workers| workers.runs(&spec.name)) {
+            // A worker adds its own credentials.
+            (Launcher::Remote(Arc::clone(workers)), |_| Vec::new())
         } else {
             (Launcher::local(), AccessParts::librdkafka_properties)
         };

@@ -16,6 +16,7 @@ mod second;
 #[cfg(test)]
 mod tests;
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use tokio::sync::watch;
@@ -48,6 +49,11 @@ struct Shared {
 }
 
 impl Shared {
+    /// The requesters that this process runs.
+    fn indexes(&self) -> Range<u32> {
+        self.context.generator.share.of(&self.spec.name, self.spec.count)
+    }
+
     fn due_times(&self, index: u32) -> DueTimes {
         DueTimes::constant(self.spec.rate_per_second, ProducerIndex(index), self.spec.count)
     }
@@ -94,7 +100,10 @@ fn work(groups: &[RequesterGroup], brokers: &[(BrokerId, HostPort)], context: &E
     let mut work = Work::new();
     for group in groups {
         let group = shared(group, brokers, context, &work.end.subscribe());
-        work.clients.extend((0..group.spec.count).map(|index| Box::pin(Requester::new(Arc::clone(&group), index).run()) as _));
+        if group.indexes().is_empty() {
+            continue;
+        }
+        work.clients.extend(group.indexes().map(|index| Box::pin(Requester::new(Arc::clone(&group), index).run()) as _));
         work.reporters.push(second::reporter(group));
     }
     work

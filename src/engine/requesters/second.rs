@@ -10,7 +10,7 @@ use crate::record::fact::Fact;
 
 /// Emits the group's metrics for each second.
 pub(super) fn reporter(group: Arc<Shared>) -> Reporter {
-    let mut due_times: Vec<DueTimes> = (0..group.spec.count).map(|index| group.due_times(index)).collect();
+    let mut due_times: Vec<DueTimes> = group.indexes().map(|index| group.due_times(index)).collect();
     Box::new(move |second, at: Moment, is_last| {
         let mut told = {
             let mut figures = group.gathered.lock();

@@ -101,7 +101,7 @@ pub(crate) fn kafka(fields: &Fields<'_>) -> Option<String> {
 }
 
 /// `MAJOR.MINOR` means the tested release of that series, or else its first. Any other text is unchanged.
-fn release_of(version: &str) -> String {
+pub(crate) fn release_of(version: &str) -> String {
     if !version.split_once('.').is_some_and(|parts| <[&str; 2]>::from(parts).iter().all(|part| part.parse::<u32>().is_ok())) {
         return version.to_owned();
     }

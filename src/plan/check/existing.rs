@@ -1,11 +1,13 @@
-//! `[existing]`, `[compose]`, `[[node]]` and `[watch]`.
+//! `[existing]`, `[compose]`, `[pods]`, `[[node]]` and `[watch]`.
 
 use std::collections::BTreeMap;
 
 use super::cluster::Cluster;
 use super::properties;
 use crate::ids::BrokerId;
-use crate::plan::model::{ExistingSpec, Layout, NetworkMode, NodeAction, NodeControl, NodeMap, WatchSpec};
+use crate::plan::model::{
+    ExistingSpec, Layout, NetworkMode, NodeAction, NodeControl, NodeMap, PodSelector, WatchSpec, check_kubernetes_name,
+};
 use crate::plan::problem::Problem;
 use crate::plan::raw::Fields;
 use crate::plan::secret;
@@ -51,7 +53,23 @@ pub(super) fn node_map(root: &Fields<'_>, existing: Option<&ExistingSpec>) -> No
             fields.problems.push(problem.hint("check that the node is running, and that --bootstrap names the intended cluster"));
         }
     }
-    NodeMap { compose: root.table("compose").and_then(|fields| object_name(&fields, "project")), nodes }
+    NodeMap { compose: root.table("compose").and_then(|fields| object_name(&fields, "project")), pods: pods(root), nodes }
+}
+
+fn pods(root: &Fields<'_>) -> Option<PodSelector> {
+    let fields = root.table("pods")?;
+    let report = |span, message: &str, hint: &str| root.problems.push(Problem::error(span, message.to_owned()).hint(hint.to_owned()));
+    if root.has("compose") || root.has("node") {
+        report(root.key_span("pods"), "[pods] excludes [compose] and [[node]]", "map the nodes in one way");
+    }
+    let (selector, namespace) = (fields.text("selector"), fields.text("namespace"));
+    if let Some(empty) = selector.as_ref().filter(|selector| selector.value.trim().is_empty()) {
+        report(empty.span.clone(), "an empty `selector` would select every pod", "for example `selector = \"app=kafka\"`");
+    }
+    if let Some((name, Err(hint))) = namespace.as_ref().map(|name| (name, check_kubernetes_name(name.value))) {
+        report(name.span.clone(), "`namespace` is not a valid name", hint);
+    }
+    Some(PodSelector { selector: selector?.value.to_owned(), namespace: namespace.map(|name| name.value.to_owned()) })
 }
 
 /// The name of a container or project, which becomes part of a request to the container engine.

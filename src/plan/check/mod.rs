@@ -72,6 +72,7 @@ pub(super) fn check(root: &Fields<'_>, source: PlanSource) -> (Plan, Scenario) {
     if let Some(ExistingSpec { brokers, controllers, .. }) = existing.clone() {
         scene.nodes = nodes::Nodes::of(brokers, controllers).with_zookeeper(cluster.spec.uses_zookeeper());
     }
+    scene.has_pods = node_map.pods.is_some();
     let topics = topics::read(&root.tables("topic"), &mut scene);
     scene.topics.complete &= root.has("topic") == root.is_list("topic");
     let group_fields = root.tables("consumer-groups");
@@ -127,7 +128,9 @@ pub(super) fn check(root: &Fields<'_>, source: PlanSource) -> (Plan, Scenario) {
     };
     security::check(&plan, &cluster_fields);
     let outage_threshold = root.duration("outage-threshold");
-    let scenario = Scenario { steps, groups, apps, observed, transactions, outage_threshold, abort_if, existing, node_map, watch };
+    let gzip_events = root.choice("event-compression") == Some("gzip");
+    let scenario =
+        Scenario { steps, groups, apps, observed, transactions, outage_threshold, gzip_events, abort_if, existing, node_map, watch };
     ramps::check(&plan, &scenario, &producer_fields, root.problems);
     (plan, scenario)
 }

@@ -43,6 +43,8 @@ pub(crate) struct Scene<'p> {
     pub(crate) releases: Releases,
     pub(crate) topics: Topics,
     pub(crate) nodes: Nodes,
+    /// Whether the nodes are pods, which Kubernetes restarts by itself.
+    pub(crate) has_pods: bool,
     pub(crate) members: Members,
     pub(crate) links: Links,
     pub(crate) client_links: Clients,
@@ -100,6 +102,7 @@ impl<'p> Scene<'p> {
             releases: Releases::new(cluster.spec.release()),
             topics,
             nodes,
+            has_pods: false,
             members: Members::default(),
             links,
             client_links,

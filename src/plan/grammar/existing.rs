@@ -11,11 +11,12 @@ const fn command(name: &'static str, example: &'static str, about: &'static str)
 
 pub(super) const COMPOSE_KEY: Key =
     key("compose", Kind::Table(&COMPOSE), Optional, "[compose]", "The Compose project of an existing cluster.");
+pub(super) const PODS_KEY: Key = key("pods", Kind::Table(&PODS), Optional, "[pods]", "The Kubernetes pods of an existing cluster.");
 pub(super) const NODE_KEY: Key =
     key("node", Kind::Tables(&NODE), Optional, "[[node]]", "Containers or commands for the nodes of an existing cluster.");
 
 /// The file of `--nodes`.
-pub(in super::super) static NODES_FILE: Table = arguments("the file", "nodes", "", &[COMPOSE_KEY, NODE_KEY], &[]);
+pub(in super::super) static NODES_FILE: Table = arguments("the file", "nodes", "", &[COMPOSE_KEY, PODS_KEY, NODE_KEY], &[]);
 
 static NODE: Table = arguments(
     "[[node]]",
@@ -38,6 +39,17 @@ static COMPOSE: Table = arguments(
     "compose",
     "Maps the nodes of an existing cluster to the containers of a Compose project, by the node ID in their environment.",
     &[key("project", TEXT, Required, "project = \"kafka\"", "Project name, as `docker compose ls` shows it.")],
+    &[],
+);
+
+static PODS: Table = arguments(
+    "[pods]",
+    "pods",
+    "Maps the nodes of an existing cluster to the pods of a StatefulSet or StrimziPodSet. Excludes `[compose]` and `[[node]]`.",
+    &[
+        key("selector", TEXT, Required, "selector = \"app=kafka\"", "Label selector, as for `kubectl get pods -l`."),
+        key("namespace", TEXT, Optional, "namespace = \"kafka\"", "Their namespace. Default: `--namespace`, or the context's."),
+    ],
     &[],
 );
 

@@ -3,7 +3,7 @@
 use super::Need::{Default, Optional, Required};
 use super::apps::{APPS, OBSERVE};
 use super::consumers::CONSUMERS;
-use super::existing::{ABORT_IF, COMPOSE_KEY, EXISTING, NODE_KEY, WATCH};
+use super::existing::{ABORT_IF, COMPOSE_KEY, EXISTING, NODE_KEY, PODS_KEY, WATCH};
 use super::groups::{BOOTSTRAP, GROUPS, TRANSACTION_KEY};
 use super::requesters::REQUESTERS;
 use super::security::SECURITY;
@@ -11,6 +11,7 @@ use super::{
     ASSIGNMENT, KAFKA_IMAGE, KAFKA_VERSION, Key, Kind, NAME, OneOf, PARTITIONS, PATH, REPLICATION, TOPIC_NAME, Table, arguments,
     config_file, key,
 };
+use crate::plan::scaling::PRODUCERS_MAX;
 use crate::step::STEP;
 
 /// The whole file.
@@ -42,6 +43,13 @@ pub(in super::super) static PLAN: Table = Table {
             "A producer-partition pair that waits longer than this for an acknowledgement has an outage. Minimum: 100ms. \
              Default: 500ms above the group's baseline p99 latency.",
         ),
+        key(
+            "event-compression",
+            Kind::Choice { words: &["none", "gzip"], later: &[] },
+            Default("none"),
+            "event-compression = \"gzip\"",
+            "`gzip` writes `facts.jsonl.gz` instead of `facts.jsonl`. Use it with thousands of clients.",
+        ),
         key("cluster", Kind::Table(&CLUSTER), Optional, "[cluster]", "The cluster to start."),
         key("topic", Kind::Tables(&TOPIC), Optional, "[[topic]]", "Topics to create before the load starts."),
         key("producers", Kind::Tables(&PRODUCERS), Optional, "[[producers]]", "Producer groups. Required unless there is an application."),
@@ -55,6 +63,7 @@ pub(in super::super) static PLAN: Table = Table {
         key("expect", Kind::Tables(&EXPECT), Optional, "[[expect]]", "Conditions that determine the verdict."),
         key("abort-if", Kind::Tables(&ABORT_IF), Optional, "[[abort-if]]", "Conditions that stop the run early."),
         COMPOSE_KEY,
+        PODS_KEY,
         NODE_KEY,
         key("watch", Kind::Table(&WATCH), Optional, "[watch]", "Observes maintenance on an existing cluster."),
         key("existing", Kind::Table(&EXISTING), Optional, "[existing]", "Added by chaos to a plan that runs with `--bootstrap`."),
@@ -224,7 +233,7 @@ static PRODUCERS: Table = Table {
 /// Keys of `[[producers]]`.
 const PRODUCER_KEYS: &[Key] = &[
     key("name", NAME, Required, "name = \"steady\"", "Group name. Client IDs are NAME-0, NAME-1 and so on."),
-    key("count", Kind::Integer { min: 1, max: 100_000 }, Default("1"), "count = 50", "Number of producers."),
+    key("count", Kind::Integer { min: 1, max: PRODUCERS_MAX }, Default("1"), "count = 50", "Number of producers."),
     key(
         "engine",
         Kind::Choice { words: &["native", "librdkafka", "java"], later: &[] },

@@ -22,17 +22,32 @@ pub(crate) struct ExistingSpec {
     pub(crate) prefix: String,
 }
 
-/// `[compose]` and `[[node]]`: how faults reach the nodes.
+/// `[compose]`, `[pods]` and `[[node]]`: how faults reach the nodes.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct NodeMap {
     /// The Compose project in which the remaining nodes are looked up.
     pub(crate) compose: Option<String>,
+    pub(crate) pods: Option<PodSelector>,
     pub(crate) nodes: BTreeMap<BrokerId, NodeControl>,
+}
+
+/// `[pods]`.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct PodSelector {
+    pub(crate) selector: String,
+    pub(crate) namespace: Option<String>,
+}
+
+/// A namespace becomes part of the path of a request.
+pub(crate) fn check_kubernetes_name(name: &str) -> Result<(), &'static str> {
+    let is_allowed = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-';
+    let is_valid = (1..=63).contains(&name.len()) && name.bytes().all(is_allowed) && name.trim_matches('-') == name;
+    is_valid.then_some(()).ok_or("use up to 63 lower-case letters, digits and inner hyphens")
 }
 
 impl NodeMap {
     pub(crate) fn is_empty(&self) -> bool {
-        self.compose.is_none() && self.nodes.is_empty()
+        self.compose.is_none() && self.pods.is_none() && self.nodes.is_empty()
     }
 }
 
@@ -41,6 +56,7 @@ impl NodeMap {
 #[serde(rename_all = "snake_case")]
 pub(crate) enum NodeControl {
     Container(String),
+    Pod(String),
     Commands {
         commands: BTreeMap<NodeAction, Vec<String>>,
         /// The parts of the commands that must appear in no output.

@@ -1,8 +1,11 @@
 //! `facts.jsonl`: the stream itself, from which everything else can be made again.
 
 use std::fs::File;
-use std::io::{BufWriter, Write};
+use std::io::{self, BufWriter, Write};
 use std::path::PathBuf;
+
+use flate2::Compression;
+use flate2::write::GzEncoder;
 
 use crate::record::error::{RecordError, Result};
 use crate::record::fact::{Fact, Stamped};
@@ -20,10 +23,33 @@ struct Line<'a> {
     format: Option<u32>,
 }
 
+/// With `gzip`, each write becomes a complete gzip member, so the file of a killed run is still valid.
+#[derive(Debug)]
+struct Destination {
+    file: File,
+    gzip: bool,
+}
+
+impl Write for Destination {
+    fn write(&mut self, lines: &[u8]) -> io::Result<usize> {
+        if !self.gzip {
+            return self.file.write(lines);
+        }
+        let mut member = GzEncoder::new(Vec::new(), Compression::new(3));
+        member.write_all(lines)?;
+        self.file.write_all(&member.finish()?)?;
+        Ok(lines.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.file.flush()
+    }
+}
+
 #[derive(Debug)]
 pub(super) struct FactsFile {
     path: PathBuf,
-    writer: BufWriter<File>,
+    writer: BufWriter<Destination>,
     /// The present line.
     line: Vec<u8>,
     /// Bytes that still fit.
@@ -31,9 +57,9 @@ pub(super) struct FactsFile {
 }
 
 impl FactsFile {
-    pub(super) fn create(path: PathBuf) -> Result<Self> {
+    pub(super) fn create(path: PathBuf, gzip: bool) -> Result<Self> {
         let file = File::create(&path).map_err(RecordError::io("create", &path))?;
-        Ok(Self { path, writer: BufWriter::with_capacity(256 * 1024, file), line: Vec::new(), room: BYTES_MAX })
+        Ok(Self { path, writer: BufWriter::with_capacity(256 * 1024, Destination { file, gzip }), line: Vec::new(), room: BYTES_MAX })
     }
 
     pub(super) fn write(&mut self, stamped: &Stamped) -> Result<()> {
@@ -61,7 +87,7 @@ mod tests {
     fn a_line_that_would_be_too_much_is_refused_whole() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("facts.jsonl");
-        let mut file = FactsFile::create(path.clone()).unwrap();
+        let mut file = FactsFile::create(path.clone(), false).unwrap();
         let fact = Stamped { time_us: 1, worker: 0, fact: Fact::FactsLost { count: 7 } };
         file.room = 120;
         file.write(&fact).unwrap();

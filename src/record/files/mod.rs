@@ -33,6 +33,8 @@ use crate::record::folder::RunFolder;
 
 /// Name of the stream of facts.
 pub const FACTS: &str = "facts.jsonl";
+/// Its name with `event-compression = "gzip"`.
+pub(crate) const FACTS_GZIP: &str = "facts.jsonl.gz";
 /// Name of the table of seconds.
 pub const SECONDS: &str = "seconds.csv";
 /// Name of the table of steps.
@@ -78,8 +80,12 @@ impl Files {
     /// # Errors
     /// If one cannot be made.
     pub fn create(folder: &RunFolder) -> Result<Self> {
+        Self::with_compression(folder, false)
+    }
+
+    pub(crate) fn with_compression(folder: &RunFolder, gzip_events: bool) -> Result<Self> {
         Ok(Self {
-            facts: facts::FactsFile::create(folder.file(FACTS))?,
+            facts: facts::FactsFile::create(folder.file(if gzip_events { FACTS_GZIP } else { FACTS }), gzip_events)?,
             seconds: seconds::SecondsFile::create(folder.file(SECONDS))?,
             steps: steps::StepsFile::create(folder.file(STEPS))?,
             metadata: metadata::MetadataFile::create(folder.file(METADATA))?,

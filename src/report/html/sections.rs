@@ -17,7 +17,7 @@ use crate::report::headline::Headline;
 use crate::report::text::format::moment_ms;
 use crate::report::text::head::all_warnings;
 use crate::report::text::table::{Table, Titled};
-use crate::report::text::{audit as audits, consumers, groups, layers as probes, requesters, storm};
+use crate::report::text::{audit as audits, consumers, groups, layers as probes, requesters, storm, workers};
 
 fn section(id: &'static str, title: &'static str, body: Markup) -> Section {
     Section { id, title, body }
@@ -52,7 +52,7 @@ pub(super) fn folded(content: Content<'_>, diagnosis: Option<&Diagnosis>) -> Vec
         section("cluster", "Partitions and brokers", cluster(content)),
         section("clients", "Client metadata", clients(content)),
         section("errors", "Errors", errors(content, diagnosis)),
-        section("generator", "Load generator and probes", generator(content)),
+        section("generator", "Load generator and probes", generator(content, diagnosis)),
         section("about", "Plan and environment", about::section(content)),
     ]
 }
@@ -149,7 +149,7 @@ fn errors(content: Content<'_>, diagnosis: Option<&Diagnosis>) -> Markup {
     }
 }
 
-fn generator(content: Content<'_>) -> Markup {
+fn generator(content: Content<'_>, diagnosis: Option<&Diagnosis>) -> Markup {
     let findings = content.findings;
     let has_lines = content.series.timeline.generator.rss_bytes.iter().any(Option::is_some);
     html! {
@@ -157,6 +157,7 @@ fn generator(content: Content<'_>) -> Markup {
             (figure("generator", "Send delay, CPU and memory", "facts.jsonl"))
         }
         (lines("Load generator", &groups::generator(findings)))
+        @if let Some(diagnosis) = diagnosis { (table(&workers::table(&diagnosis.workers), Look::plain("table-workers"))) }
         (lines("External client processes", &groups::processes(findings)))
         (lines("Probes", &probe_lines(findings)))
     }

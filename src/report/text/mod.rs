@@ -17,6 +17,7 @@ pub(crate) mod steps;
 pub(crate) mod storm;
 pub(crate) mod style;
 pub(crate) mod table;
+pub(crate) mod workers;
 
 use std::path::Path;
 
@@ -73,6 +74,7 @@ fn tables(page: &mut Page, run: Option<&RunStarted>, findings: &Findings, diagno
     page.table(&groups::growth(findings));
     page.table(&groups::first_ack(findings));
     page.part("Load generator", groups::generator(findings).iter().map(|line| format!("  {line}")));
+    page.table(&workers::table(&diagnosis.workers));
     page.part("Client processes", groups::processes(findings).iter().map(|line| format!("  {line}")));
     layers::probes(page, findings);
 }

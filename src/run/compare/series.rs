@@ -22,9 +22,10 @@ use crate::cluster::RunId;
 use crate::cluster::runtime::{self, Deployment, Runtime};
 use crate::plan::vary::Cell;
 use crate::run::conductor::{Source, run_on, up_options};
-use crate::run::{Ended, Existing, Request, RunError, Stop, capabilities, existing};
+use crate::run::{Ended, Existing, Request, RunError, Site, Stop, capabilities, existing};
 use crate::ui::Screen;
 use crate::ui::colour::Tone;
+use crate::worker::Workers;
 
 /// How often a run is tried.
 const ATTEMPTS: u32 = 2;
@@ -53,6 +54,7 @@ struct Shared<'a> {
     runtime: &'a dyn Runtime,
     /// Used instead of the runtime.
     existing: Option<&'a Existing>,
+    workers: Option<&'a Workers>,
     cluster: Option<Arc<dyn Deployment>>,
 }
 
@@ -62,12 +64,12 @@ impl Series<'_> {
     /// # Errors
     /// A run could not be carried out, or the cluster not be removed.
     pub async fn carry_out(&self) -> Result<(), CompareError> {
-        self.carry_out_at(None).await
+        self.carry_out_at(Site::default()).await
     }
 
-    /// The same on an existing cluster, if one is given. Each run restores it.
-    pub(crate) async fn carry_out_at(&self, existing: Option<&Existing>) -> Result<(), CompareError> {
-        let mut shared = Shared { runtime: runtime::DEFAULT, existing, cluster: None };
+    /// The same at any site. Each run restores an existing cluster, and has its own workers.
+    pub(crate) async fn carry_out_at(&self, Site { existing, workers }: Site<'_>) -> Result<(), CompareError> {
+        let mut shared = Shared { runtime: runtime::DEFAULT, existing, workers, cluster: None };
         let outcome = self.runs(&mut shared).await;
         let down = match shared.cluster.take() {
             Some(cluster) => {
@@ -91,6 +93,7 @@ impl Series<'_> {
     async fn runs(&self, shared: &mut Shared<'_>) -> Result<(), CompareError> {
         for plan in self.cells.iter().map(|cell| &cell.checked.plan) {
             existing::check(shared.existing, plan)?;
+            shared.workers.map(|workers| workers.divide(plan)).transpose()?;
             if shared.existing.is_none() {
                 capabilities::check(plan, |capability| shared.runtime.supports(&plan.cluster, capability))?;
             }
@@ -180,9 +183,10 @@ impl Series<'_> {
         };
         let began = self.clock.now();
         let screen = self.screen.of_a_part();
-        let ended = match shared.existing {
-            Some(_) => existing::run_at(shared.existing, &request, &screen, self.clock, self.stop).await?,
-            None => run_on(source, RunId::fresh(self.clock), &request, &screen, self.clock, self.stop).await?,
+        let Shared { existing, workers, .. } = *shared;
+        let ended = match existing {
+            Some(_) => existing::run_at(Site { existing, workers }, &request, &screen, self.clock, self.stop).await?,
+            None => run_on(source, workers, RunId::fresh(self.clock), &request, &screen, self.clock, self.stop).await?,
         };
         Ok(Some((ended, self.clock.now().since(began))))
     }

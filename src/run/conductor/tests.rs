@@ -77,7 +77,8 @@ async fn a_run_starts_only_what_is_supported_and_tears_down_only_what_it_started
         let request = Request { plan, warnings: Vec::new(), out, keep: false, reuse: true, lent: None, request_log: false, metrics: None };
         let runtime = FakeRuntime(Arc::default(), &|| stops.iter().for_each(|cause| stop.request(cause.clone())));
         let source = if is_lent { Source::Lent(Arc::clone(&runtime.0) as _) } else { Source::Runtime(&runtime) };
-        let outcome = run_on(source, RunId::fresh(&clock), &request, &Screen::new(Style::Quiet, false, clock.clone()), &clock, &stop).await;
+        let outcome =
+            run_on(source, None, RunId::fresh(&clock), &request, &Screen::new(Style::Quiet, false, clock.clone()), &clock, &stop).await;
         assert_eq!(outcome.as_ref().is_err_and(RunError::is_request_fault), calls.is_empty(), "{outcome:?}");
         let outcome = outcome.map_or_else(|error| error.to_string(), |ended| ended.interrupted.unwrap().to_owned());
         assert!(outcome.contains(end), "{outcome}");

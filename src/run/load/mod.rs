@@ -33,7 +33,7 @@ pub(super) struct Load<'a> {
     pub(super) screen: &'a Screen,
     pub(super) stop: &'a Stop,
     pub(super) phases: Phases,
-    pub(super) workloads: &'a [Box<dyn Workload + 'a>],
+    pub(super) workloads: &'a [&'a dyn Workload],
     /// The listeners that clients use, by broker.
     pub(super) brokers: Vec<(BrokerId, HostPort)>,
     pub(super) context: &'a EngineContext,

@@ -89,7 +89,7 @@ async fn outcome(steps_s: Option<u64>, outstanding_s: u64, stop_after_s: Option<
     let (facts, mut source) = sink::channel(load_start, 0, 64);
     let asked = Asked::default();
     let (outstanding, fails_after) = (Duration::from_secs(outstanding_s), fails_after_s.map(Duration::from_secs));
-    let workloads = [Box::new(FakeGroup { asked: Arc::clone(&asked), outstanding, fails_after, clock: clock.clone(), load_start }) as _];
+    let workloads = [&FakeGroup { asked: Arc::clone(&asked), outstanding, fails_after, clock: clock.clone(), load_start } as _];
     let context = fixtures::context(&clock, load_start, facts);
     let screen = Screen::new(Style::Quiet, false, clock);
     let load = Load { screen: &screen, stop: &stop, phases, workloads: &workloads, brokers: vec![], context: &context };

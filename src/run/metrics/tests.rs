@@ -201,7 +201,8 @@ async fn the_reader_of_the_facts_sets_the_page() {
     let (facts, source) = sink::channel(Moment(0), 0, sink::CAPACITY);
     let screen = Screen::new(Style::Quiet, false, Clock::real());
     let supervisor = crate::run::supervisor::Supervisor::new(Default::default(), Clock::real());
-    let intake = Intake::start(folder, source, screen, Stop::default(), Some(endpoint.page()), supervisor).unwrap();
+    let results = crate::report::results::Results::create(folder).unwrap();
+    let intake = Intake::start(results, source, screen, Stop::default(), Some(endpoint.page()), supervisor).unwrap();
     for stamped in Sample::new(&[("steady", 1)]).load("steady", 0, 3).facts {
         facts.emit_us(stamped.time_us, stamped.fact);
     }

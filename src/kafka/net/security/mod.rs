@@ -5,6 +5,7 @@
 
 mod client_keys;
 mod error;
+mod files;
 mod identity;
 mod java;
 mod oauth;
@@ -29,6 +30,7 @@ use tokio_rustls::rustls::ClientConfig;
 use tokio_rustls::rustls::pki_types::ServerName;
 
 pub use error::{HandshakeError, SecurityError};
+pub(crate) use files::ClientFiles;
 pub use identity::Identity;
 pub use java::PropertiesError;
 pub use sasl::{Credentials, Mechanism};
@@ -49,6 +51,8 @@ pub struct Security {
     sasl: Option<Arc<Sasl>>,
     /// The stores of a properties file, as PEM.
     stores: Option<Arc<TlsSettings>>,
+    /// What it was read from.
+    source: Option<Arc<ClientFiles>>,
 }
 
 /// Kafka's name of a protocol (`security.protocol`).
@@ -84,7 +88,7 @@ impl Security {
     /// What is wrong with the certificates or the key.
     pub fn new(tls: Option<&TlsSettings>, credentials: Option<Credentials>) -> Result<Self, SecurityError> {
         let tls = tls.map(|settings| Tls::of(settings)?.into_config()).transpose()?;
-        Ok(Self { tls, sasl: credentials.map(|credentials| Arc::new(Sasl::password(credentials))), stores: None })
+        Ok(Self { tls, sasl: credentials.map(|credentials| Arc::new(Sasl::password(credentials))), ..Self::default() })
     }
 
     /// The two layers apart: TLS, and SASL. The proxy speaks the first and its clients the second.
@@ -95,6 +99,11 @@ impl Security {
     /// The TLS settings of a properties file, in a form that other Kafka clients accept.
     pub(crate) fn stores(&self) -> Option<&TlsSettings> {
         self.stores.as_deref()
+    }
+
+    /// The files that it was read from, if it was.
+    pub(crate) fn source(&self) -> Option<&ClientFiles> {
+        self.source.as_deref()
     }
 
     /// The user and password, unless there is no SASL or it uses OAuth.

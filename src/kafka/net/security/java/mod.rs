@@ -6,13 +6,14 @@ mod jaas;
 mod sasl;
 mod ssl;
 
+use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
 
 use super::secret::Secret;
 use super::tls::Tls;
-use super::{Security, SecurityError};
+use super::{ClientFiles, Security, SecurityError};
 use crate::kafka::properties::parse;
 
 /// Why such a file cannot be followed. No message shows a value that may be secret.
@@ -86,10 +87,12 @@ impl Security {
             _ => return Err(properties.invalid(PROTOCOL, "must be PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL")),
         };
         properties.check_names("security.", &[PROTOCOL], &IRRELEVANT)?;
+        let source = RefCell::new(ClientFiles::inline(text.to_owned()));
+        let read = &|path: &str| read(path).inspect(|content| source.borrow_mut().add(path, content));
         let sasl = has_sasl.then(|| sasl::read(&properties, read)).transpose()?;
         let tls = has_tls.then(|| ssl::read(&properties, read)).transpose()?;
         let stores = tls.as_ref().map(|tls| Arc::new(tls.to_pem()));
-        Ok(Self { tls: tls.map(Tls::into_config).transpose()?, sasl: sasl.map(Arc::new), stores })
+        Ok(Self { tls: tls.map(Tls::into_config).transpose()?, sasl: sasl.map(Arc::new), stores, source: Some(Arc::new(source.take())) })
     }
 }
 

@@ -1,0 +1,232 @@
+//! The search for the highest load at which a plan passes. Pure.
+//!
+//! The load is doubled until a run does not pass, and the remaining interval is then bisected. An inconclusive run is repeated once.
+
+use serde::Serialize;
+
+use super::findings::{ExpectationFinding, Findings, Verdict};
+use super::incident::model::Diagnosis;
+use crate::digits::grouped;
+use crate::record::apps::APP_ENGINE;
+
+/// The reason codes of a run in which chaos itself could not keep up.
+const GENERATOR_LIMITS: [&str; 6] =
+    ["generator_late", "generator_stalled", "client_file_limit", "proxy_file_limit", "events_lost", "tracking_limit"];
+
+/// The search goes down to this fraction of its first load.
+const LOWEST_DIVISOR: u64 = 16;
+
+/// What is raised.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Axis {
+    Rate,
+    Clients,
+}
+
+impl Axis {
+    pub(crate) fn unit(self) -> &'static str {
+        if self == Self::Rate { "records/s" } else { "producers" }
+    }
+
+    pub(crate) fn words(self, load: u64) -> String {
+        format!("{} {}", grouped(load), self.unit())
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Outcome {
+    Passed,
+    Failed,
+    GeneratorLimit,
+    Unknown,
+}
+
+/// One run of the search.
+#[derive(Clone, Debug, Serialize)]
+pub(crate) struct Point {
+    /// Its directory, relative to that of the search.
+    pub(crate) run: String,
+    pub(crate) load: u64,
+    pub(crate) outcome: Outcome,
+    /// Why it did not pass.
+    pub(crate) reason: Option<String>,
+    pub(crate) records_per_second: Option<f64>,
+    pub(crate) latency_p99_us: Option<u64>,
+    pub(crate) longest_outage_ms: i64,
+    pub(crate) expectations: Vec<ExpectationFinding>,
+}
+
+impl Point {
+    pub(crate) fn of(run: String, load: u64, findings: &Findings, diagnosis: &Diagnosis) -> Self {
+        let own = findings.groups.iter().filter(|group| group.engine != APP_ENGINE);
+        let unsent: u64 = own.map(|group| group.totals.due.saturating_sub(group.totals.sent)).sum();
+        let limit = diagnosis.reason_codes.iter().position(|code| GENERATOR_LIMITS.contains(code));
+        let reason = |at: usize| findings.reasons.get(at).cloned();
+        let (outcome, reason) = match findings.verdict {
+            // The plan may expect nothing about that, but the cluster has not taken this load.
+            Verdict::Pass if unsent > 0 => (Outcome::Failed, Some(format!("{} records were due but never sent", grouped(unsent)))),
+            Verdict::Pass => (Outcome::Passed, None),
+            Verdict::Fail | Verdict::Hang => (Outcome::Failed, reason(0)),
+            Verdict::Unknown | Verdict::Interrupted => {
+                limit.map_or((Outcome::Unknown, reason(0)), |at| (Outcome::GeneratorLimit, reason(at)))
+            }
+        };
+        Self {
+            run,
+            load,
+            outcome,
+            reason,
+            records_per_second: diagnosis.traffic.records_per_second,
+            latency_p99_us: diagnosis.traffic.baseline_latency.map(|latency| latency.p99_us),
+            longest_outage_ms: diagnosis.incidents.iter().map(|incident| incident.longest_outage_ms).max().unwrap_or(0),
+            expectations: findings.expectations.clone(),
+        }
+    }
+
+    fn is_conclusive(&self) -> bool {
+        matches!(self.outcome, Outcome::Passed | Outcome::Failed)
+    }
+}
+
+#[derive(Clone, Debug, Serialize)]
+pub(crate) struct Search {
+    pub(crate) plan: String,
+    pub(crate) raised: Axis,
+    pub(crate) from: u64,
+    pub(crate) to: u64,
+    /// It ends when the first load that does not pass is at most this much above the last that does.
+    pub(crate) precision_percent: u64,
+    /// The value that each expectation is compared with.
+    #[serde(skip)]
+    pub(crate) thresholds: Vec<f64>,
+    /// In the order in which they ran.
+    pub(crate) runs: Vec<Point>,
+}
+
+impl Search {
+    /// The last run at each load.
+    pub(crate) fn settled(&self) -> Vec<&Point> {
+        let by_load: std::collections::BTreeMap<u64, &Point> = self.runs.iter().map(|point| (point.load, point)).collect();
+        by_load.into_values().collect()
+    }
+
+    /// The highest load that passed below the lowest that did not, and the run at that one.
+    pub(crate) fn bounds(&self) -> (Option<u64>, Option<&Point>) {
+        let settled = self.settled();
+        let passed = settled.iter().take_while(|point| point.outcome == Outcome::Passed).count();
+        (settled[..passed].last().map(|point| point.load), settled.get(passed).copied())
+    }
+
+    /// The load of the next run, or `None` if the search is complete.
+    pub(crate) fn next(&self) -> Option<u64> {
+        let Some(last) = self.runs.last() else { return Some(self.from) };
+        if !last.is_conclusive() && self.runs.iter().filter(|point| point.load == last.load).count() == 1 {
+            return Some(last.load);
+        }
+        match self.bounds() {
+            (passed, None) => passed.filter(|passed| *passed < self.to).map(|passed| passed.saturating_mul(2).min(self.to)),
+            // The load is not what keeps this plan from being measured.
+            (None, Some(limit)) if limit.outcome == Outcome::Unknown => None,
+            (None, Some(limit)) => Some(limit.load / 2).filter(|load| *load >= (self.from / LOWEST_DIVISOR).max(1)),
+            (Some(passed), Some(limit)) => {
+                (limit.load - passed > (passed * self.precision_percent / 100).max(1)).then(|| passed.midpoint(limit.load))
+            }
+        }
+    }
+
+    /// The answer, and what limits it.
+    pub(crate) fn conclusion(&self) -> [String; 2] {
+        let ((passed, limit), words) = (self.bounds(), |load| self.raised.words(load));
+        let answer = match (passed, limit.map(|limit| limit.outcome)) {
+            (None, _) => "no load passed".to_owned(),
+            (Some(passed), Some(Outcome::Failed)) if self.next().is_none() => words(passed),
+            (Some(passed), _) => format!("at least {}", words(passed)),
+        };
+        let why = limit.map(|limit| (limit.outcome, words(limit.load), limit.reason.as_deref().unwrap_or_default()));
+        let mut detail = match why {
+            None if self.next().is_none() => "Every load passed; raise --to to go further.".to_owned(),
+            None => String::new(),
+            Some((Outcome::GeneratorLimit, load, reason)) => {
+                format!("At {load} the load generator was the limit, not the cluster: {reason}. Use more --workers, or other machines.")
+            }
+            Some((Outcome::Unknown, load, reason)) => format!("At {load} the result was unknown: {reason}."),
+            Some((_, load, reason)) => format!("At {load} the plan failed: {reason}."),
+        };
+        detail.extend(self.next().map(|_| " The search is incomplete."));
+        [answer, detail.trim_start().to_owned()]
+    }
+}
+
+#[cfg(test)]
+pub(crate) mod tests {
+    use super::*;
+    use crate::analyze::Analysis;
+    use crate::record::sample::Sample;
+
+    /// A whole search from 100 to 3,000, with these outcomes by load and number of the run.
+    pub(crate) fn searched(outcome: impl Fn(u64, usize) -> Outcome) -> Search {
+        let (plan, thresholds) = ("<p>".to_owned(), vec![15_000.0]);
+        let mut search = Search { plan, raised: Axis::Rate, from: 100, to: 3_000, precision_percent: 10, thresholds, runs: Vec::new() };
+        while let Some(load) = search.next() {
+            let (outcome, value) = (outcome(load, search.runs.len()), Some(load as f64 * 30.0));
+            let (text, value_in_words) = ("outage.max <= 15000 ms".to_owned(), format!("{} ms", load * 30));
+            search.runs.push(Point {
+                run: format!("runs/{}", search.runs.len()),
+                load,
+                outcome,
+                reason: (outcome != Outcome::Passed).then(|| "why".to_owned()),
+                records_per_second: Some(load as f64),
+                latency_p99_us: None,
+                longest_outage_ms: 0,
+                expectations: vec![ExpectationFinding { text, value, met: Some(load <= 500), value_in_words, unknown: None }],
+            });
+        }
+        search
+    }
+
+    fn up_to(limit: u64, above: Outcome) -> impl Fn(u64, usize) -> Outcome {
+        move |load, _| if load <= limit { Outcome::Passed } else { above }
+    }
+
+    #[test]
+    fn the_load_is_doubled_and_bisected_and_the_limit_is_named() {
+        use Outcome::*;
+        let hiccup = |load, run| if run == 1 { GeneratorLimit } else { up_to(500, Failed)(load, run) };
+        for (search, loads, answer, detail) in [
+            (
+                searched(up_to(500, Failed)),
+                &[100, 200, 400, 800, 600, 500, 550][..],
+                "500 records/s",
+                "At 550 records/s the plan failed: why.",
+            ),
+            (searched(hiccup), &[100, 200, 200, 400, 800, 600, 500, 550], "500 records/s", "At 550"),
+            (
+                searched(up_to(110, GeneratorLimit)),
+                &[100, 200, 200, 150, 150, 125, 125, 112, 112, 106],
+                "at least 106 records/s",
+                "generator was the limit",
+            ),
+            (searched(up_to(9_000, Failed)), &[100, 200, 400, 800, 1_600, 3_000], "at least 3,000 records/s", "raise --to"),
+            (searched(up_to(30, Failed)), &[100, 50, 25, 37, 31, 28, 29], "29 records/s", "At 31"),
+            (searched(up_to(0, Failed)), &[100, 50, 25, 12, 6], "no load passed", "At 6"),
+            (searched(up_to(0, Unknown)), &[100, 100], "no load passed", "was unknown"),
+        ] {
+            assert_eq!(search.runs.iter().map(|point| point.load).collect::<Vec<_>>(), loads);
+            let [found, why] = search.conclusion();
+            assert!(found == answer && why.contains(detail), "{found}. {why}");
+        }
+    }
+
+    #[test]
+    fn a_late_generator_and_a_backlog_are_told_apart_from_a_pass() {
+        let outcome = |lateness_us, unsent| {
+            let load = Sample::new(&[("g", 1)]).load("g", -2, 19).second("g", 19, |second| second.counts.due += unsent);
+            let mut analysis = Analysis::new();
+            load.generator(-2, 20, lateness_us).end(20_000).facts.iter().for_each(|fact| analysis.fold(fact));
+            Point::of(String::new(), 1, &analysis.finish(), analysis.diagnosis()).outcome
+        };
+        assert_eq!([outcome(1_000, 0), outcome(30_000, 0), outcome(1_000, 5)], [Outcome::Passed, Outcome::GeneratorLimit, Outcome::Failed]);
+    }
+}

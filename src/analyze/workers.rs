@@ -1,0 +1,130 @@
+//! The health of each worker, and what the loss of one means for the run.
+
+use std::collections::BTreeMap;
+
+use serde::Serialize;
+
+use super::generator::Generator;
+use crate::record::fact::{Fact, Stamped, Totals};
+use crate::record::files::millis;
+use crate::record::workers::WorkerEvent;
+
+/// An entry of `workers` in `run.json`.
+#[derive(Clone, Debug, Default, PartialEq, Serialize)]
+pub(crate) struct Worker {
+    pub(crate) worker: u32,
+    pub(crate) name: String,
+    pub(crate) state: State,
+    pub(crate) lost_at_ms: Option<i64>,
+    pub(crate) lost_reason: Option<String>,
+    pub(crate) producers: u32,
+    pub(crate) requesters: u32,
+    pub(crate) members: u32,
+    /// As far as it has reported them.
+    pub(crate) totals: Totals,
+    pub(crate) clock_error_us: u64,
+    pub(crate) system_clock_offset_us: i64,
+    #[serde(flatten)]
+    pub(crate) usage: Usage,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum State {
+    /// The run ended before its results arrived.
+    #[default]
+    Unfinished,
+    Finished,
+    Lost,
+}
+
+/// What one process has used, and how late it sent. `None`: it has not reported that.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize)]
+pub(crate) struct Usage {
+    pub(crate) baseline_cpu_percent: Option<f64>,
+    pub(crate) rss_bytes_max: Option<u64>,
+    pub(crate) baseline_lateness_p99_us: Option<u64>,
+    pub(crate) lateness_max_us: Option<u64>,
+}
+
+impl Worker {
+    /// `worker 2 (pod NAME)`.
+    pub(crate) fn title(&self) -> String {
+        format!("worker {} ({})", self.worker, self.name)
+    }
+}
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Workers(BTreeMap<u32, Worker>);
+
+impl Workers {
+    pub(super) fn fold(&mut self, Stamped { time_us, worker, fact }: &Stamped) {
+        match fact {
+            Fact::Second(second) => self.0.get_mut(worker).into_iter().for_each(|known| known.totals.add(&second.counts)),
+            Fact::Worker(fact) => {
+                let known = self.0.entry(*worker).or_default();
+                (known.worker, known.clock_error_us) = (*worker, fact.clock_error_us);
+                match fact.event.clone() {
+                    WorkerEvent::Started { name, producers, requesters, members, system_clock_offset_us } => {
+                        *known = Worker { name, producers, requesters, members, system_clock_offset_us, ..known.clone() };
+                    }
+                    WorkerEvent::Finished => known.state = State::Finished,
+                    WorkerEvent::Lost { reason } => {
+                        (known.state, known.lost_at_ms, known.lost_reason) = (State::Lost, Some(millis(*time_us)), Some(reason));
+                    }
+                }
+            }
+            _ => {}
+        }
+    }
+
+    /// The first worker whose results are incomplete. No figure over all clients is known then.
+    pub(super) fn incomplete(&self) -> Option<&Worker> {
+        self.0.values().find(|worker| worker.state != State::Finished)
+    }
+
+    pub(super) fn findings(&self, generator: &Generator) -> Vec<Worker> {
+        self.0.values().map(|worker| Worker { usage: generator.usage_of(worker.worker), ..worker.clone() }).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::analyze::Analysis;
+    use crate::analyze::findings::Verdict;
+    use crate::record::sample::Sample;
+    use crate::record::workers::WorkerFact;
+
+    /// A quiet run whose only worker ends like this.
+    fn analysed(end: WorkerEvent, clock_error_us: u64) -> Analysis {
+        let started = WorkerEvent::Started { name: "pod w".to_owned(), producers: 2, requesters: 0, members: 0, system_clock_offset_us: 0 };
+        let of_worker =
+            |event| Stamped { time_us: 4_200_000, worker: 1, fact: Fact::Worker(Box::new(WorkerFact { event, clock_error_us })) };
+        let run = Sample::new(&[("g", 1)]).expect("records.failed", "==", 0.0).load("g", -2, 20).generator(-2, 20, 1_000);
+        let (mut analysis, mut facts) = (Analysis::new(), run.end(20_000).facts);
+        facts.splice(1..1, [of_worker(started), of_worker(end)]);
+        facts.iter().for_each(|fact| analysis.fold(fact));
+        analysis
+    }
+
+    #[test]
+    fn a_lost_worker_is_named_and_no_expectation_counts_as_met() {
+        let finished = analysed(WorkerEvent::Finished, 300).finish();
+        assert_eq!((finished.verdict, finished.expectations[0].met), (Verdict::Pass, Some(true)), "{:?}", finished.reasons);
+        let analysis = analysed(WorkerEvent::Lost { reason: "the pod was deleted".to_owned() }, 300);
+        let lost = analysis.finish();
+        assert_eq!((lost.verdict, lost.expectations[0].met), (Verdict::Unknown, None));
+        assert_eq!(analysis.diagnosis().reason_codes, ["worker_lost", "expectation_not_measured"]);
+        assert!(lost.reasons[0].starts_with("worker 1 (pod w) was lost at 4.2 s: the pod was deleted"), "{:?}", lost.reasons);
+    }
+
+    #[test]
+    fn a_clock_error_first_warns_and_then_voids_the_run() {
+        let outcome = |error_us| {
+            let findings = analysed(WorkerEvent::Finished, error_us).finish();
+            (findings.verdict, findings.warnings.iter().any(|warning| warning.contains("clock")))
+        };
+        assert_eq!([50_000, 50_001, 500_001].map(outcome), [(Verdict::Pass, false), (Verdict::Pass, true), (Verdict::Unknown, true)]);
+    }
+}

@@ -1,0 +1,163 @@
+//! `chaos capacity`: runs a plan at rising loads until it no longer passes.
+
+use std::io::{IsTerminal, Write};
+use std::path::{Path, PathBuf};
+
+use super::plan_args::PlanArgs;
+use super::{Exit, Globals, Output, UsageError};
+use crate::analyze::capacity::{Axis, Outcome, Point, Search};
+use crate::analyze::findings::Verdict;
+use crate::clock::Clock;
+use crate::plan::model::Plan;
+use crate::plan::scaling::Scaling;
+use crate::report::capacity as report;
+use crate::report::text::style::Style as TextStyle;
+use crate::run::compare::RUNS;
+use crate::run::{self, Request, Site, Stop, results_folder, run_at};
+use crate::ui::colour::Tone;
+use crate::ui::{Screen, Style};
+use crate::worker::Workers;
+
+/// Without `--to`, the load is doubled at most ten times.
+const GROWTH_MAX: u64 = 1_024;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
+enum Raise {
+    /// The total records per second
+    Rate,
+    /// The number of producers, each at its planned rate
+    Clients,
+}
+
+/// Arguments of `chaos capacity`.
+#[derive(Debug, clap::Args)]
+#[command(after_help = "\
+Examples:
+  chaos capacity broker-kill
+  chaos capacity my-plan.toml --raise clients --from 500 --to 20000 --workers 4
+
+Each load is a whole run of the plan, with its steps. The load is doubled until a run does not pass, and then bisected.
+Exit codes: 0 a load passed, and the limit is the cluster's or --to; 1 no load passed; 2 invalid arguments; 3 environment error;
+4 the load generator was the limit, or the result is unknown; 130 interrupted.")]
+pub(super) struct Arguments {
+    /// What to raise
+    #[arg(long, value_enum, default_value = "rate")]
+    raise: Raise,
+    /// Raise only this producer group; repeat for more [default: all, in proportion]
+    #[arg(long = "group", value_name = "NAME")]
+    groups: Vec<String>,
+    /// The first load [default: the plan's]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
+    from: Option<u64>,
+    /// The highest load [default: 1,024 times the first]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
+    to: Option<u64>,
+    /// Stop when the limit is known to this many percent
+    #[arg(long, value_name = "PERCENT", default_value = "15", value_parser = clap::value_parser!(u64).range(1..=100))]
+    precision: u64,
+    /// Directory for the results, new or empty [default: results/<UTC time>-capacity-<plan>]
+    #[arg(long, value_name = "DIR")]
+    out: Option<PathBuf>,
+    /// Print capacity.json on standard output instead of the summary
+    #[arg(long)]
+    json: bool,
+    /// Show no progress
+    #[arg(long, short)]
+    quiet: bool,
+    #[command(flatten)]
+    plan: PlanArgs,
+}
+
+impl Arguments {
+    fn search(&self, plan: &Plan, scaling: &Scaling) -> Result<Search, UsageError> {
+        if plan.expectations.is_empty() {
+            return Err(UsageError(
+                "the plan has no [[expect]]; add what must hold, such as `outage.max` with `is = \"<= 15s\"`".to_owned(),
+            ));
+        }
+        let raised = if self.raise == Raise::Rate { Axis::Rate } else { Axis::Clients };
+        let from = self.from.unwrap_or_else(|| (scaling.planned().round() as u64).max(1));
+        let to = self.to.unwrap_or_else(|| from.saturating_mul(GROWTH_MAX).min(scaling.highest()));
+        if from.max(to) > scaling.highest() {
+            return Err(UsageError(format!("this plan can be raised to at most {}", raised.words(scaling.highest()))));
+        }
+        if from > to {
+            return Err(UsageError(format!("--to is below the first load, {}; lower --from", raised.words(from))));
+        }
+        let thresholds = plan.expectations.iter().map(|expectation| expectation.value).collect();
+        Ok(Search { plan: plan.name.clone(), raised, from, to, precision_percent: self.precision, thresholds, runs: Vec::new() })
+    }
+}
+
+/// Runs the command.
+///
+/// # Errors
+/// A bad plan, or an environment in which it cannot run. The runs so far are reported first.
+pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Result<Exit> {
+    let workers = arguments.plan.workers(false)?;
+    let (checked, existing) = arguments.plan.load(&[]).await?;
+    let scaling = Scaling::of(&checked.plan, arguments.raise == Raise::Rate, &arguments.groups).map_err(UsageError)?;
+    let mut search = arguments.search(&checked.plan, &scaling)?;
+    run::check_permission(&checked.plan)?;
+    run::check_cluster(existing.as_ref(), &checked.plan)?;
+    let (clock, stderr, stop) = (Clock::real(), std::io::stderr(), Stop::default());
+    let style = Style::suiting(arguments.quiet, stderr.is_terminal() && !globals.is_verbose());
+    let screen = Screen::new(style, globals.colours_on(&stderr), clock.clone());
+    stop.listen_to_signals()?;
+    let folder = results_folder(arguments.out.as_deref(), &format!("capacity-{}", search.plan), &clock)?.path().to_owned();
+    let runs = Runs { plan: &arguments.plan, scaling, workers, folder: &folder, screen: &screen, clock: &clock, stop: &stop };
+    let outcome = runs.until_found(&mut search).await;
+    screen.clear();
+    if search.runs.is_empty() {
+        // Only empty directories can be removed like this.
+        let _ = [folder.join(RUNS), folder].map(std::fs::remove_dir);
+    } else if arguments.json {
+        write!(Output::stdout(), "{}", report::json(&search))?;
+    } else {
+        write!(Output::stdout(), "{}", report::text(&search, &folder, TextStyle { colour: globals.colours_on(&std::io::stdout()) }))?;
+    }
+    outcome?;
+    let (passed, limit) = search.bounds();
+    Ok(match limit.map(|limit| limit.outcome) {
+        _ if stop.cause().is_some_and(|cause| cause.signal().is_some()) => Exit::Interrupted,
+        Some(Outcome::GeneratorLimit | Outcome::Unknown) => Exit::Unknown,
+        _ if passed.is_none() => Exit::Failed,
+        _ => Exit::Success,
+    })
+}
+
+struct Runs<'a> {
+    plan: &'a PlanArgs,
+    scaling: Scaling,
+    workers: Option<Workers>,
+    folder: &'a Path,
+    screen: &'a Screen,
+    clock: &'a Clock,
+    stop: &'a Stop,
+}
+
+impl Runs<'_> {
+    /// The files are rewritten after every run. A signal or an `[[abort-if]]` ends the search.
+    async fn until_found(&self, search: &mut Search) -> anyhow::Result<()> {
+        while let Some(load) = search.next().filter(|_| self.stop.cause().is_none()) {
+            let number = search.runs.len() + 1;
+            let (head, name) = (format!("run {number} ({})", search.raised.words(load)), format!("{RUNS}/{number:02}-{load}"));
+            self.screen.note(Tone::Plain, &format!("{head}: starting"));
+            let (checked, existing) = self.plan.load(&self.scaling.assignments(load)).await?;
+            let (plan, warnings, out) = (checked.plan, checked.warnings.lines(), Some(self.folder.join(&name)));
+            let request = Request { plan, warnings, out, keep: false, reuse: false, lent: None, request_log: false, metrics: None };
+            let site = Site { existing: existing.as_ref(), workers: self.workers.as_ref() };
+            let ended = run_at(site, &request, &self.screen.of_a_part(), self.clock, self.stop).await?;
+            if ended.taken.findings.verdict != Verdict::Interrupted {
+                let point = Point::of(name, load, &ended.taken.findings, ended.taken.diagnosis());
+                let (tone, reason) =
+                    point.reason.as_ref().map_or((Tone::Good, String::new()), |reason| (Tone::Warning, format!(": {reason}")));
+                self.screen.note(tone, &format!("{head}: {}{reason}", report::label(point.outcome)));
+                search.runs.push(point);
+                report::write(search, self.folder)?;
+            }
+            ended.left_behind.map_or(Ok(()), Err)?;
+        }
+        Ok(())
+    }
+}

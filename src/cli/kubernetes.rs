@@ -1,0 +1,123 @@
+//! The options that select a Kubernetes cluster, and those that move the load to workers.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use super::UsageError;
+use crate::cluster::kubernetes::Target;
+use crate::plan::model::check_kubernetes_name;
+use crate::plan::units;
+use crate::worker::{JobSettings, Workers};
+
+const WORKERS: &str = "Workers";
+pub(super) const KUBERNETES: &str = "Kubernetes";
+const WORKERS_MAX: i64 = 1_000;
+
+#[derive(Debug, clap::Args)]
+pub(super) struct KubernetesArgs {
+    /// The kubeconfig file [default: $KUBECONFIG, ~/.kube/config, or the pod's service account]
+    #[arg(long, value_name = "FILE", help_heading = KUBERNETES)]
+    kubeconfig: Option<PathBuf>,
+    /// The kubeconfig context [default: the current one]
+    #[arg(long, value_name = "NAME", help_heading = KUBERNETES)]
+    context: Option<String>,
+    /// The namespace [default: the context's]
+    #[arg(long, value_name = "NAME", value_parser = name, help_heading = KUBERNETES)]
+    namespace: Option<String>,
+}
+
+impl KubernetesArgs {
+    pub(super) fn target(&self) -> Target {
+        Target { kubeconfig: self.kubeconfig.clone(), context: self.context.clone(), namespace: self.namespace.clone() }
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
+enum Place {
+    Local,
+    Kubernetes,
+}
+
+#[derive(Debug, clap::Args)]
+pub(super) struct WorkerArgs {
+    /// Divide the producers, requesters and group members among N worker processes
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=WORKERS_MAX), help_heading = WORKERS)]
+    workers: Option<u32>,
+    /// Where the workers run [default: local]
+    #[arg(long, value_name = "PLACE", value_enum, requires = "workers", help_heading = WORKERS)]
+    on: Option<Place>,
+    /// The pods' image: this version of chaos, with chaos as its entry point
+    #[arg(long, value_name = "IMAGE", env = "CHAOS_WORKER_IMAGE", help_heading = WORKERS)]
+    worker_image: Option<String>,
+    /// Each pod's CPU request [default: 1]
+    #[arg(long, value_name = "QUANTITY", value_parser = quantity, help_heading = WORKERS)]
+    worker_cpu: Option<String>,
+    /// Each pod's memory request and limit [default: 1Gi]
+    #[arg(long, value_name = "QUANTITY", value_parser = quantity, help_heading = WORKERS)]
+    worker_memory: Option<String>,
+    /// Run the pods on nodes with this label; repeat for more
+    #[arg(long, value_name = "KEY=VALUE", value_delimiter = ',', value_parser = label, help_heading = WORKERS)]
+    node_selector: Vec<(String, String)>,
+    /// A Secret for pulling the image; repeat for more
+    #[arg(long, value_name = "NAME", help_heading = WORKERS)]
+    image_pull_secret: Vec<String>,
+    /// How long a pod may be unschedulable, such as 5m with an autoscaler [default: 10s]
+    #[arg(long, value_name = "DURATION", value_parser = units::duration, help_heading = WORKERS)]
+    schedule_within: Option<Duration>,
+}
+
+impl WorkerArgs {
+    /// `has_cluster`: pods can reach the brokers, or nothing is started.
+    pub(super) fn workers(&self, target: Target, has_cluster: bool) -> Result<Option<Workers>, UsageError> {
+        let usage = |text: &str| UsageError(text.to_owned());
+        if self.on != Some(Place::Kubernetes) {
+            let options = [
+                ("--worker-cpu", self.worker_cpu.is_some()),
+                ("--worker-memory", self.worker_memory.is_some()),
+                ("--node-selector", !self.node_selector.is_empty()),
+                ("--image-pull-secret", !self.image_pull_secret.is_empty()),
+                ("--schedule-within", self.schedule_within.is_some()),
+                ("--worker-image", self.worker_image.is_some() && std::env::var("CHAOS_WORKER_IMAGE").ok() != self.worker_image),
+            ];
+            return match options.iter().find(|(_, is_given)| *is_given) {
+                Some((option, _)) => Err(UsageError(format!("{option} applies to pods; add --workers N --on kubernetes"))),
+                None => Ok(self.workers.map(|count| Workers { count, job: None })),
+            };
+        }
+        if !has_cluster {
+            return Err(usage("--on kubernetes requires --bootstrap: pods cannot reach a cluster that chaos starts on this machine"));
+        }
+        let image = self.worker_image.clone().filter(|image| !image.trim().is_empty());
+        let job = JobSettings {
+            target,
+            image: image
+                .ok_or_else(|| usage("--on kubernetes requires --worker-image: build the Dockerfile of chaos, and push the image"))?,
+            pull_secrets: self.image_pull_secret.clone(),
+            cpu: self.worker_cpu.clone().unwrap_or_else(|| "1".to_owned()),
+            memory: self.worker_memory.clone().unwrap_or_else(|| "1Gi".to_owned()),
+            node_selector: self.node_selector.iter().cloned().collect(),
+            schedule_within: self.schedule_within.unwrap_or(Duration::from_secs(10)),
+        };
+        Ok(self.workers.map(|count| Workers { count, job: Some(job) }))
+    }
+
+    pub(super) fn is_given(&self) -> bool {
+        self.workers.is_some()
+    }
+}
+
+pub(super) fn name(text: &str) -> Result<String, &'static str> {
+    check_kubernetes_name(text).map(|()| text.to_owned())
+}
+
+fn quantity(text: &str) -> Result<String, &'static str> {
+    let number = text.trim_end_matches(|one: char| one.is_ascii_alphabetic());
+    let is_unit = ["", "m", "k", "M", "G", "T", "Ki", "Mi", "Gi", "Ti"].contains(&&text[number.len()..]);
+    let is_valid = is_unit && number.parse().is_ok_and(|number: f64| number > 0.0);
+    is_valid.then(|| text.to_owned()).ok_or("expected a Kubernetes quantity, such as 2, 500m, 512Mi or 2Gi")
+}
+
+fn label(text: &str) -> Result<(String, String), &'static str> {
+    let (key, value) = text.split_once('=').filter(|(key, _)| !key.trim().is_empty()).ok_or("expected KEY=VALUE, such as pool=load")?;
+    Ok((key.trim().to_owned(), value.trim().to_owned()))
+}

@@ -1,0 +1,76 @@
+//! The options of `run` and `capacity` that name a plan, change it, and say where it runs.
+
+use std::path::PathBuf;
+
+use super::UsageError;
+use super::apps::{AppArgs, planned_brokers};
+use super::existing::ExistingArgs;
+use super::kubernetes::WorkerArgs;
+use crate::plan::{self, Checked, PlanError, config_files, vary};
+use crate::run::Existing;
+use crate::worker::Workers;
+
+#[derive(Debug, clap::Args)]
+pub(super) struct PlanArgs {
+    /// The plan (TOML)
+    pub(super) plan: PathBuf,
+    /// Override a key of the plan, such as producers.*.config.linger.ms=20; repeat for more
+    #[arg(long, value_name = "PATH=VALUE")]
+    set: Vec<String>,
+    /// Override the plan's random seed
+    #[arg(long)]
+    seed: Option<u64>,
+    /// Override the plan's Kafka version
+    #[arg(long, value_name = "VERSION", env = "CHAOS_KAFKA", value_parser = super::kafka_version)]
+    kafka: Option<String>,
+    #[command(flatten)]
+    apps: AppArgs,
+    #[command(flatten)]
+    pub(super) cluster: ExistingArgs,
+    #[command(flatten)]
+    workers: WorkerArgs,
+}
+
+impl PlanArgs {
+    /// A dry run needs no cluster that pods can reach.
+    pub(super) fn workers(&self, is_dry: bool) -> Result<Option<Workers>, UsageError> {
+        self.workers.workers(self.cluster.kubernetes.target(), self.cluster.is_given() || is_dry)
+    }
+
+    /// The plan with the command line's overrides, and `more` of them. `--set` wins over `--seed`, `--kafka` and `CHAOS_KAFKA`.
+    pub(super) async fn load(&self, more: &[String]) -> anyhow::Result<(Checked, Option<Existing>)> {
+        let sets = [&self.set, more].concat();
+        let (path, name) = (&self.plan, self.plan.display().to_string());
+        let with_overrides = |brokers| -> anyhow::Result<(String, Vec<String>)> {
+            let text = self.apps.text(path, brokers)?;
+            if sets.is_empty() {
+                return Ok((text, Vec::new()));
+            }
+            // A syntax error is best reported with its place.
+            if text.parse::<toml::Table>().is_err() {
+                plan::parse(&name, &text).map_err(PlanError::from)?;
+            }
+            Ok(vary::set(&text, &sets)?)
+        };
+        // The replication factor of `--topic` depends on the final number of brokers.
+        let planned = planned_brokers(&with_overrides(None)?.0.parse().unwrap_or_default());
+        let existing = self.cluster.connect(self.apps.allow_exec).await?;
+        let (mut text, set) = with_overrides(Some(existing.as_ref().map_or(planned, |existing| existing.survey.brokers.len())))?;
+        if !set.is_empty() {
+            text = config_files::embed(path, &text).map_err(PlanError::from)?;
+        }
+        let text = existing.iter().fold(text, |text, existing| existing.additions.apply(&text));
+        let mut checked =
+            plan::parse(&if set.is_empty() { name.clone() } else { format!("{name} with --set") }, &text).map_err(PlanError::from)?;
+        checked.plan.source.path = name;
+        self.apps.permit_for(&checked.plan);
+        let is_open = |key: &str| !set.iter().any(|path| path == key);
+        if let Some(seed) = self.seed.filter(|_| is_open("seed")) {
+            checked.plan.seed = seed;
+        }
+        if let Some(kafka) = self.kafka.clone().filter(|_| is_open("cluster.kafka")) {
+            checked.plan.cluster.kafka = kafka;
+        }
+        Ok((checked, existing))
+    }
+}

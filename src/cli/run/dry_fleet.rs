@@ -1,0 +1,62 @@
+//! The part of a dry run that shows each worker's clients and the Kubernetes manifests.
+
+use serde_json::{Value, json};
+
+use super::dry_run::part;
+use crate::cluster::ClusterError;
+use crate::cluster::kubernetes::{self, Target, brokers};
+use crate::digits::grouped;
+use crate::plan::Scenario;
+use crate::plan::model::Plan;
+use crate::report::text::style::Style;
+use crate::report::text::table::Table;
+use crate::worker::Workers;
+
+#[derive(Debug, Default)]
+pub(super) struct Preview {
+    /// The producers, requesters and members of each worker.
+    workers: Vec<[u32; 3]>,
+    /// The groups that the coordinator runs.
+    undivided: Vec<String>,
+    manifests: Vec<Value>,
+}
+
+impl Preview {
+    pub(super) fn of(plan: &Plan, workers: Option<&Workers>, target: &Target) -> Result<Self, ClusterError> {
+        let mut preview = Self::default();
+        if let Some(pods) = Scenario::of(plan).node_map.pods {
+            let namespace = pods.namespace.as_ref().or(target.namespace.as_ref());
+            preview.manifests.push(kubernetes::role("chaos-faults", namespace.map(String::as_str), &brokers::rules(true)));
+        }
+        if let Some(workers) = workers {
+            let division = workers.divide(plan)?;
+            (preview.workers, preview.undivided) = (division.counts(), division.undivided);
+            preview.manifests.extend(workers.job.iter().flat_map(|job| job.preview(workers.count, plan)));
+        }
+        Ok(preview)
+    }
+
+    pub(super) fn text(&self, style: Style) -> String {
+        let (mut lines, mut table) = (Vec::new(), Table::new(&["worker", "producers", "requesters", "members"]));
+        for (counts, worker) in self.workers.iter().zip(1..) {
+            table.row([worker].into_iter().chain(*counts).map(|count| grouped(count.into())));
+        }
+        let undivided = (!self.undivided.is_empty()).then(|| format!("  The coordinator runs {}.", self.undivided.join(", ")));
+        part(&mut lines, "Workers", table.lines(style).into_iter().chain(undivided).collect(), style);
+        let manifests = self.manifests.iter().map(|manifest| format!("---\n{manifest:#}")).collect();
+        part(&mut lines, "Kubernetes manifests: chaos needs each Role, and creates the rest itself", manifests, style);
+        lines.iter().map(|line| format!("{line}\n")).collect()
+    }
+
+    pub(super) fn added_to(&self, mut document: Value) -> Value {
+        let worker =
+            |[producers, requesters, members]: &[u32; 3]| json!({ "producers": producers, "requesters": requesters, "members": members });
+        if !self.workers.is_empty() {
+            document["workers"] = self.workers.iter().map(worker).collect();
+        }
+        if !self.manifests.is_empty() {
+            document["manifests"] = self.manifests.clone().into();
+        }
+        document
+    }
+}

@@ -1,0 +1,207 @@
+//! A Kubernetes API client for one namespace, used for worker Jobs and for brokers in pods.
+//!
+//! Objects are plain JSON. The generated types would add megabytes to the binary for the few fields that are read.
+
+pub(crate) mod brokers;
+
+use std::fmt::{self, Display};
+use std::path::PathBuf;
+use std::time::Duration;
+
+use futures_util::future::try_join_all;
+use hyper::{Method, Request};
+use kube_client::api::AttachParams;
+use kube_client::config::{KubeConfigOptions, Kubeconfig, KubeconfigError};
+use kube_client::{Api, Client, Config};
+use serde_json::{Value, json};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite};
+use tokio::time::timeout;
+
+use super::ClusterError;
+
+const RESPONSE_WITHIN: Duration = Duration::from_secs(15);
+const CONNECT_WITHIN: Duration = Duration::from_secs(8);
+
+/// `--kubeconfig`, `--context` and `--namespace`. What is unset is found as `kubectl` finds it.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Target {
+    pub(crate) kubeconfig: Option<PathBuf>,
+    pub(crate) context: Option<String>,
+    pub(crate) namespace: Option<String>,
+}
+
+/// A rule of a Role: API group, resource and verbs.
+pub(crate) type Rule = (&'static str, &'static str, &'static [&'static str]);
+
+/// A WebSocket is authorised as `get`, and since Kubernetes 1.35 also as `create`.
+pub(crate) const STREAM_VERBS: &[&str] = &["create", "get"];
+
+pub(crate) fn role(name: &str, namespace: Option<&str>, rules: &[Rule]) -> Value {
+    let rules: Vec<Value> =
+        rules.iter().map(|(group, resource, verbs)| json!({ "apiGroups": [group], "resources": [resource], "verbs": verbs })).collect();
+    json!({ "apiVersion": "rbac.authorization.k8s.io/v1", "kind": "Role", "metadata": metadata(name, namespace), "rules": rules })
+}
+
+pub(crate) fn metadata(name: &str, namespace: Option<&str>) -> Value {
+    namespace.map_or_else(|| json!({ "name": name }), |namespace| json!({ "name": name, "namespace": namespace }))
+}
+
+/// A string of an object, or an empty one.
+pub(crate) fn text(value: &Value) -> &str {
+    value.as_str().unwrap_or_default()
+}
+
+/// The elements of a list, or none.
+pub(crate) fn items(value: &Value) -> &[Value] {
+    value.as_array().map_or(&[], Vec::as_slice)
+}
+
+pub(crate) fn name_of(pod: &Value) -> &str {
+    text(&pod["metadata"]["name"])
+}
+
+pub(crate) fn is_deleted(pod: &Value) -> bool {
+    !pod["metadata"]["deletionTimestamp"].is_null()
+}
+
+#[derive(Clone)]
+pub(crate) struct Kube {
+    client: Client,
+    server: String,
+    pub(crate) namespace: String,
+}
+
+impl fmt::Debug for Kube {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Kube").field("namespace", &self.namespace).finish_non_exhaustive()
+    }
+}
+
+/// The parsers' own messages can quote a token or a key.
+fn unusable_config(error: &KubeconfigError) -> ClusterError {
+    let why = match error {
+        KubeconfigError::Parse(_) | KubeconfigError::InvalidStructure(_) => "it is not a valid kubeconfig file".to_owned(),
+        other => other.to_string(),
+    };
+    ClusterError::misuse(format!("cannot use the kubeconfig: {why}; check --kubeconfig, KUBECONFIG and --context"))
+}
+
+fn describe(error: &kube_client::Error) -> String {
+    match error {
+        kube_client::Error::Api(status) => status.message.clone(),
+        // The output of a credential plugin can hold a token.
+        kube_client::Error::Auth(_) => "the kubeconfig's credentials cannot be obtained; check them with `kubectl auth whoami`".to_owned(),
+        other => std::iter::successors(Some(other as &dyn std::error::Error), |error| error.source()).last().unwrap_or(other).to_string(),
+    }
+}
+
+impl Kube {
+    /// Connects, and names every one of `rules` that the user lacks.
+    pub(crate) async fn connect(target: &Target, rules: &[Rule]) -> Result<Self, ClusterError> {
+        let mut config = Self::config(target).await.map_err(|error| unusable_config(&error))?;
+        // A stream may be idle for longer than any request.
+        (config.connect_timeout, config.read_timeout) = (Some(CONNECT_WITHIN), None);
+        let (server, namespace) =
+            (config.cluster_url.to_string(), target.namespace.clone().unwrap_or_else(|| config.default_namespace.clone()));
+        let client =
+            Client::try_from(config).map_err(|error| ClusterError::misuse(format!("cannot use the kubeconfig: {}", describe(&error))))?;
+        let kube = Self { client, server, namespace };
+        let wanted = rules.iter().flat_map(|(group, resource, verbs)| verbs.iter().map(move |verb| (*group, *resource, *verb)));
+        let missing: Vec<String> = try_join_all(wanted.map(|wanted| kube.lacks(wanted))).await?.into_iter().flatten().collect();
+        if missing.is_empty() {
+            return Ok(kube);
+        }
+        let (namespace, missing) = (&kube.namespace, missing.join(", "));
+        let hint = "`chaos run --dry-run` prints the Role that is needed";
+        Err(ClusterError::unusable(format!("missing RBAC permissions in the namespace `{namespace}`: {missing}\n  {hint}")))
+    }
+
+    async fn config(Target { kubeconfig, context, .. }: &Target) -> Result<Config, KubeconfigError> {
+        let read = kubeconfig.as_ref().map_or_else(Kubeconfig::read, Kubeconfig::read_from);
+        let is_default = kubeconfig.is_none() && context.is_none() && std::env::var_os("KUBECONFIG").is_none_or(|paths| paths.is_empty());
+        match read {
+            Err(error @ (KubeconfigError::ReadConfig(..) | KubeconfigError::FindPath)) if is_default => {
+                Config::incluster().map_err(|_| error)
+            }
+            read => Config::from_custom_kubeconfig(read?, &KubeConfigOptions { context: context.clone(), ..Default::default() }).await,
+        }
+    }
+
+    async fn lacks(&self, (group, resource, verb): (&str, &str, &str)) -> Result<Option<String>, ClusterError> {
+        let (name, subresource) = resource.split_once('/').unwrap_or((resource, ""));
+        let attributes = json!({ "namespace": self.namespace, "group": group, "resource": name, "subresource": subresource, "verb": verb });
+        let review = json!({ "spec": { "resourceAttributes": attributes } });
+        let path = "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews".to_owned();
+        let response = self.send(Method::POST, path, Some(&review), "check permissions").await?;
+        Ok((response["status"]["allowed"] != true).then(|| format!("{verb} {resource}")))
+    }
+
+    async fn within<T>(&self, doing: impl Display, call: impl Future<Output = kube_client::Result<T>>) -> Result<T, ClusterError> {
+        let why = match timeout(RESPONSE_WITHIN, call).await {
+            Ok(Ok(response)) => return Ok(response),
+            Ok(Err(error)) => describe(&error),
+            Err(_) => format!("no response within {} s", RESPONSE_WITHIN.as_secs()),
+        };
+        Err(ClusterError::unusable(format!("cannot {doing} at the Kubernetes API server {}: {why}", self.server)))
+    }
+
+    /// An object that does not exist is `null`, unless it is to be created.
+    async fn send(&self, method: Method, path: String, body: Option<&Value>, doing: &str) -> Result<Value, ClusterError> {
+        let call = async {
+            let request = Request::builder().method(method.clone()).uri(path).header("content-type", "application/json");
+            let request =
+                request.body(body.map(Value::to_string).unwrap_or_default().into_bytes()).map_err(kube_client::Error::HttpError)?;
+            match self.client.request_text(request).await {
+                Err(kube_client::Error::Api(status)) if status.code == 404 && method != Method::POST => Ok(Value::Null),
+                response => serde_json::from_str(&response?).map_err(kube_client::Error::SerdeError),
+            }
+        };
+        self.within(doing, call).await
+    }
+
+    fn path(&self, resource: &str) -> String {
+        format!("/{}/namespaces/{}/{resource}", if resource == "jobs" { "apis/batch/v1" } else { "api/v1" }, self.namespace)
+    }
+
+    pub(crate) async fn create(&self, resource: &str, object: &Value) -> Result<Value, ClusterError> {
+        self.send(Method::POST, self.path(resource), Some(object), &format!("create {resource}")).await
+    }
+
+    async fn get(&self, resource: &str, name: &str) -> Result<Value, ClusterError> {
+        self.send(Method::GET, format!("{}/{name}", self.path(resource)), None, &format!("get {resource}/{name}")).await
+    }
+
+    /// `selector` is a query parameter with its value.
+    pub(crate) async fn list(&self, resource: &str, selector: (&str, &str)) -> Result<Vec<Value>, ClusterError> {
+        let query = form_urlencoded::Serializer::new(String::new()).append_pair(selector.0, selector.1).finish();
+        let list = self.send(Method::GET, format!("{}?{query}", self.path(resource)), None, &format!("list {resource}")).await?;
+        Ok(items(&list["items"]).to_vec())
+    }
+
+    /// `options` are `DeleteOptions`.
+    pub(crate) async fn delete(&self, resource: &str, name: &str, options: &Value) -> Result<(), ClusterError> {
+        let path = format!("{}/{name}", self.path(resource));
+        self.send(Method::DELETE, path, Some(options), &format!("delete {resource}/{name}")).await.map(drop)
+    }
+
+    fn pods(&self) -> Api<k8s_openapi::api::core::v1::Pod> {
+        Api::namespaced(self.client.clone(), &self.namespace)
+    }
+
+    /// A connection to a port on the pod's loopback interface.
+    pub(crate) async fn forward(&self, pod: &str, port: u16) -> Result<impl AsyncRead + AsyncWrite + Send + Unpin + use<>, ClusterError> {
+        let mut forwarder = self.within(format!("connect to the pod {pod}"), self.pods().portforward(pod, &[port])).await?;
+        forwarder.take_stream(port).ok_or_else(|| ClusterError::unusable(format!("the pod {pod} has no stream for port {port}")))
+    }
+
+    /// The standard output of a shell script, as far as it came. It is empty if the container has no shell.
+    async fn shell(&self, pod: &str, container: &str, script: &str) -> Result<String, ClusterError> {
+        let (pods, parameters) = (self.pods(), AttachParams::default().container(container).stderr(false));
+        let mut process = self.within(format!("run a command in the pod {pod}"), pods.exec(pod, ["sh", "-c", script], &parameters)).await?;
+        let mut output = Vec::new();
+        if let Some(stdout) = process.stdout() {
+            let _ = timeout(RESPONSE_WITHIN, stdout.take(1 << 16).read_to_end(&mut output)).await;
+        }
+        Ok(String::from_utf8_lossy(&output).into_owned())
+    }
+}

@@ -1,0 +1,96 @@
+//! Which process runs which clients. Pure.
+//!
+//! A client keeps its index in its group wherever it runs. Its seed, client ID and records therefore do not depend on the worker count.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+use serde::{Deserialize, Serialize};
+
+use super::schedule;
+use crate::plan::Scenario;
+use crate::plan::model::{EngineKind, Plan};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Kind {
+    Producers,
+    Requesters,
+    Members,
+}
+
+/// One process's part of each group that is divided among workers. The default divides nothing.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Share(BTreeMap<String, (Kind, Range<u32>)>);
+
+impl Share {
+    /// The indexes that this process runs, of a group with `count` of them.
+    pub(crate) fn of(&self, group: &str, count: u32) -> Range<u32> {
+        self.divided(group).unwrap_or(0..count)
+    }
+
+    /// The same, or `None` if the whole group runs in the coordinator.
+    pub(crate) fn divided(&self, group: &str) -> Option<Range<u32>> {
+        self.0.get(group).map(|(_, range)| range.clone())
+    }
+
+    /// The groups of a kind that this process has a part of.
+    pub(crate) fn groups(&self, kind: Kind) -> impl Iterator<Item = (&str, Range<u32>)> {
+        let parts = self.0.iter().filter(move |(_, (of, range))| *of == kind && !range.is_empty());
+        parts.map(|(name, (_, range))| (name.as_str(), range.clone()))
+    }
+
+    /// Its producers, requesters and members.
+    pub(crate) fn counts(&self) -> [u32; 3] {
+        [Kind::Producers, Kind::Requesters, Kind::Members].map(|kind| self.groups(kind).map(|(_, range)| range.end - range.start).sum())
+    }
+}
+
+/// A plan's clients, divided among workers.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Division {
+    /// Has none of the divided groups.
+    pub(crate) coordinator: Share,
+    pub(crate) workers: Vec<Share>,
+    /// The groups that stay in the coordinator, because they need its containers or its proxy.
+    pub(crate) undivided: Vec<String>,
+}
+
+impl Division {
+    /// [`Share::counts`] of each worker.
+    pub(crate) fn counts(&self) -> Vec<[u32; 3]> {
+        self.workers.iter().map(Share::counts).collect()
+    }
+
+    /// Each worker gets a contiguous range of each group. The remainders are dealt in turn, so that small groups spread too.
+    pub(crate) fn of(plan: &Plan, workers: u32) -> Result<Self, String> {
+        let Scenario { groups, apps, observed, .. } = Scenario::of(plan);
+        let producers = plan.producers.iter().map(|of| (&of.name, Kind::Producers, of.engine, of.count, schedule::senders_per_client(of)));
+        let requesters = plan.requesters.iter().map(|of| (&of.name, Kind::Requesters, EngineKind::Native, of.count, 1));
+        let members = groups.iter().map(|of| (&of.name, Kind::Members, of.engine, of.count, 1));
+        let mut division = Self { workers: vec![Share::default(); workers as usize], ..Self::default() };
+        let mut dealt = 0;
+        for (name, kind, engine, count, per_client) in producers.chain(requesters).chain(members) {
+            if engine == EngineKind::Java || observed.contains(name) {
+                division.undivided.push(name.clone());
+                continue;
+            }
+            let (clients, mut next) = (count.div_ceil(per_client), 0);
+            for (share, worker) in division.workers.iter_mut().zip(0..) {
+                let turn = (worker + workers - dealt % workers) % workers;
+                let end = count.min(next + per_client * (clients / workers + u32::from(turn < clients % workers)));
+                share.0.insert(name.clone(), (kind, next..end));
+                next = end;
+            }
+            division.coordinator.0.insert(name.clone(), (kind, 0..0));
+            dealt += clients;
+        }
+        division.undivided.extend(apps.into_iter().map(|app| app.name).chain(plan.consumers.iter().map(|reader| reader.name.clone())));
+        match dealt {
+            0 => Err("--workers needs native or librdkafka clients that are not behind the proxy, and the plan has none".to_owned()),
+            _ if dealt < workers => {
+                Err(format!("--workers {workers} exceeds the number of clients that workers can run; use at most {dealt}"))
+            }
+            _ => Ok(division),
+        }
+    }
+}

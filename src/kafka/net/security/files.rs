@@ -1,0 +1,39 @@
+//! Security settings in a form that another process can use: a client properties file, and the files that it names.
+
+use std::collections::BTreeMap;
+use std::{fmt, io};
+
+use base64::prelude::{BASE64_STANDARD, Engine as _};
+use serde::{Deserialize, Serialize};
+
+use super::{PropertiesError, Security};
+
+/// It holds secrets, so `Debug` shows nothing of it.
+#[derive(Clone, Default, Serialize, Deserialize)]
+pub(crate) struct ClientFiles {
+    properties: String,
+    /// By the path in the properties, in Base64.
+    files: BTreeMap<String, String>,
+}
+
+impl fmt::Debug for ClientFiles {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("ClientFiles").finish_non_exhaustive()
+    }
+}
+
+impl ClientFiles {
+    /// Properties that name no file.
+    pub(crate) fn inline(properties: String) -> Self {
+        Self { properties, files: BTreeMap::new() }
+    }
+
+    pub(super) fn add(&mut self, path: &str, content: &[u8]) {
+        self.files.insert(path.to_owned(), BASE64_STANDARD.encode(content));
+    }
+
+    pub(crate) fn security(&self) -> Result<Security, PropertiesError> {
+        let read = |path: &str| BASE64_STANDARD.decode(self.files.get(path).ok_or(io::ErrorKind::NotFound)?).map_err(io::Error::other);
+        Security::of_client_properties(&self.properties, &read)
+    }
+}

@@ -1,0 +1,75 @@
+//! The output of `chaos forecast`.
+
+use super::text::format::{span_ms, wrapped};
+use super::text::style::Style;
+use super::text::table::Table;
+use crate::analyze::forecast::{Estimate, Projection};
+use crate::digits::{bytes, grouped};
+
+const WIDTH: usize = 100;
+
+fn requests(rate: f64) -> String {
+    if rate < 100.0 { format!("{rate:.1}") } else { grouped(rate.round() as u64) }
+}
+
+fn volume(rate: f64) -> String {
+    bytes(rate.round() as u64)
+}
+
+fn cells(estimate: Option<Estimate>, show: fn(f64) -> String) -> [String; 2] {
+    estimate.map_or(["unknown".to_owned(), String::new()], |of| [show(of.value), format!("{} to {}", show(of.low), show(of.high))])
+}
+
+pub(crate) fn text(Projection { clients, max_age_ms, steady, peak, warnings, runs }: &Projection, style: Style) -> String {
+    let heading = format!("Projection for {} clients with a metadata.max.age.ms of {}", grouped((*clients).into()), span_ms(*max_age_ms));
+    let mut projected = Table::new(&["<Metadata", "requests/s", "<range", "response bytes/s", "<range"]);
+    for (name, of) in [("steady state", steady), ("peak after a fault", peak)] {
+        let figures = [cells(of.requests_per_second, requests), cells(of.response_bytes_per_second, volume)];
+        projected.row([name.to_owned()].into_iter().chain(figures.concat()));
+    }
+    let mut measured = Table::new(&["clients", "max.age", "baseline", "steady requests/s", "peak requests/s", "<run"]);
+    for run in runs {
+        measured.row([
+            grouped(run.clients.into()),
+            span_ms(run.max_age_ms),
+            format!("{} s", run.baseline_seconds),
+            requests(run.steady.requests_per_second),
+            run.peak.map_or_else(|| "no step".to_owned(), |peak| requests(peak.requests_per_second)),
+            run.run.clone(),
+        ]);
+    }
+    let largest = runs.last().map_or(1, |run| run.clients);
+    let caveat = format!(
+        "This is a projection to {:.1} times the largest run, not a measurement. A range spans what the single runs project. It assumes the \
+         same topics, partitions and client settings, and brokers that keep up: saturated brokers spread the peak over more seconds.",
+        f64::from(*clients) / f64::from(largest)
+    );
+    let warnings = warnings.iter().flat_map(|warning| wrapped(&format!("warning: {warning}"), WIDTH)).map(|line| style.warning(&line));
+    let paragraphs = [
+        [vec![style.heading(&heading)], projected.lines(style)].concat(),
+        [vec![style.heading("Measured")], measured.lines(style)].concat(),
+        wrapped(&caveat, WIDTH).into_iter().chain(warnings).collect(),
+    ];
+    paragraphs.map(|lines| lines.join("\n")).join("\n\n") + "\n"
+}
+
+pub(crate) fn json(projection: &Projection) -> String {
+    let mut document = serde_json::json!(projection);
+    document["kind"] = "projection".into();
+    format!("{document:#}\n")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::analyze::forecast::tests::measured;
+
+    #[test]
+    fn it_is_labelled_a_projection_with_its_range() {
+        let projection = Projection::of(vec![measured(300, 30.0, Some(330.0)), measured(100, 9.0, None)], 30_000, None).unwrap();
+        let text = text(&projection, Style { colour: false }).split_whitespace().collect::<Vec<_>>().join(" ");
+        for part in ["Projection for 30,000 clients", "steady state 2,925 2,700 to 3,000", "fault unknown unknown", "100.0 times"] {
+            assert!(text.contains(part), "{part} is not in {text}");
+        }
+    }
+}

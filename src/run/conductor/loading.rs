@@ -1,0 +1,115 @@
+//! Connects the clients, probes and steps of a run for the time of its load.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use super::{Run, Source};
+use crate::audit::Ledger;
+use crate::clock::Moment;
+use crate::cluster::runtime::Deployment;
+use crate::cluster::{self, Relay};
+use crate::engine::EngineContext;
+use crate::engine::generator::Generator;
+use crate::engine::workload::Workload;
+use crate::fault::{Guards, StepRunner};
+use crate::member::control::Control;
+use crate::plan::Scenario;
+use crate::plan::model::WatchSpec;
+use crate::probe::BrokerProbe;
+use crate::record::fact::Fact;
+use crate::record::sink::FactSink;
+use crate::run::layers::NudgingSteps;
+use crate::run::load::Load;
+use crate::run::phases::Phases;
+use crate::run::steps::StepFacts;
+use crate::run::{RunError, brokers, layers, scope, workers};
+use crate::ui::colour::Tone;
+use crate::worker::Fleet;
+
+impl Run<'_> {
+    pub(super) async fn load(
+        &self,
+        cluster: &Arc<dyn Deployment>,
+        load_start: Moment,
+        phases: Phases,
+        ledger: &Arc<Ledger>,
+        facts: FactSink,
+    ) -> Result<(), RunError> {
+        let plan = &self.request.plan;
+        let security = cluster.access().clients;
+        let context = EngineContext {
+            clock: self.clock.clone(),
+            bootstrap: cluster::load_bootstrap(cluster.nodes()),
+            security: security.clone(),
+            load_start,
+            steady: phases.steady_at(),
+            seed: plan.seed,
+            facts: facts.clone(),
+            ledger: Arc::clone(ledger),
+            worker: 0,
+            generator: Arc::new(Generator::of(self.fleet.as_ref().map(Fleet::share).unwrap_or_default())),
+        };
+        let guards = Arc::new(Guards::default());
+        let step_facts = Arc::new(StepFacts::new(facts.clone()));
+        let prober = layers::look(&**cluster, scope::followed(plan).0, self.clock, facts.clone())?;
+        let steps_at = phases.steps_at();
+        // The relay of a lent cluster has served others.
+        let refused_before = cluster.relay().map_or(0, Relay::refused);
+        let runner = StepRunner::new(
+            Arc::clone(cluster) as _,
+            self.clock.clone(),
+            plan.seed,
+            Arc::clone(&guards),
+            Arc::new(NudgingSteps::new(Arc::clone(&step_facts), &prober)),
+        );
+        let scenario = Scenario::of(plan);
+        let mut members = Control { prefix: scenario.prefix(), ..Control::default() };
+        self.workloads.iter().for_each(|workload| workload.register(&mut members));
+        let runner = runner.with_members(members);
+        let steps = async {
+            match scenario.watch {
+                Some(watch) => self.watch(watch).await,
+                // What failed is in the facts, and with them in the verdict.
+                None => _ = runner.with_ledger(Arc::clone(ledger)).run_timed(&scenario.steps, steps_at).await,
+            }
+        };
+        let led = BrokerProbe::new(scope::watched(plan).0, brokers::WITHIN, &security, self.clock.clone(), prober.traffic());
+        let looking = brokers::watch(Arc::clone(cluster) as _, led, self.clock.clone(), facts.clone());
+        let watch = context.generator.watch(self.clock.clone(), facts.clone());
+        let brokers = cluster::load_listeners(cluster.nodes());
+        let workloads: Vec<&dyn Workload> =
+            self.workloads.iter().map(|one| &**one).chain(self.fleet.iter().map(|fleet| fleet as _)).collect();
+        let load = Load { screen: self.screen, stop: self.stop, phases, workloads: &workloads, brokers, context: &context };
+        let outcome = load.run(steps).await;
+        watch.finish().await;
+        looking.abort();
+        // Waited for, so that no fact of it comes after the last one.
+        let _ = looking.await;
+        prober.finish().await;
+        step_facts.cancel_open(self.clock.now());
+        let connections = cluster.relay().map_or(0, Relay::refused).saturating_sub(refused_before);
+        if connections > 0 {
+            facts.emit(self.clock.now(), Fact::RelayRefused { connections });
+        }
+        // After a stop a lent cluster serves no other run.
+        let stays = cluster.outlives_run() || (matches!(self.source, Source::Lent(_)) && self.stop.cause().is_none());
+        for (undo, failure) in guards.undo_all(cluster.as_ref(), self.clock, stays).await {
+            self.is_healed.store(false, Ordering::Relaxed);
+            self.screen.note(Tone::Warning, &format!("{undo:?} failed: {failure}"));
+        }
+        if let Some(fleet) = &self.fleet {
+            workers::collect(fleet, ledger, outcome.is_ok(), self.screen, self.stop).await;
+        }
+        outcome
+    }
+
+    /// Waits for the end of a watch. `Supervisor` detects what happens meanwhile.
+    async fn watch(&self, WatchSpec { lasts }: WatchSpec) {
+        self.screen.note(Tone::Plain, "watching; start the maintenance now, and press Ctrl-C to finish");
+        self.screen.phase("watching", lasts);
+        match lasts {
+            Some(lasts) => _ = tokio::time::timeout(lasts, self.stop.next_signal()).await,
+            None => self.stop.next_signal().await,
+        }
+    }
+}

@@ -1,0 +1,34 @@
+//! The end of a run's workers.
+
+use std::time::Duration;
+
+use super::Stop;
+use crate::audit::Ledger;
+use crate::cluster::ClusterError;
+use crate::ui::Screen;
+use crate::worker::Fleet;
+
+/// How long a run that ends early waits for its workers' results.
+const CUT_SHORT_MAX: Duration = Duration::from_secs(5);
+
+/// Waits for the workers' last events and outcomes. `has_loaded`: the load has not failed.
+pub(super) async fn collect(fleet: &Fleet, ledger: &Ledger, has_loaded: bool, screen: &Screen, stop: &Stop) {
+    screen.stage("collecting the workers' results");
+    let cut_short = async {
+        stop.requested().await;
+        let _ = tokio::time::timeout(CUT_SHORT_MAX, stop.hurried()).await;
+    };
+    tokio::select! {
+        () = fleet.delivered(), if has_loaded => {}
+        () = cut_short, if has_loaded => {}
+        else => {}
+    }
+    fleet.close(ledger).await;
+}
+
+/// Returns why something was left behind, if so.
+pub(super) async fn remove(fleet: Option<&Fleet>, screen: &Screen) -> Option<ClusterError> {
+    let fleet = fleet?;
+    screen.stage("removing the workers");
+    fleet.remove().await.err()
+}

@@ -1,0 +1,176 @@
+//! All workers of a run, from their start to their removal.
+
+use std::io;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use futures_util::future::{BoxFuture, join_all, try_join_all};
+use futures_util::{StreamExt, stream};
+use tokio::task::JoinSet;
+
+use super::job::Job;
+use super::link::{Link, Stage};
+use super::local::Processes;
+use super::protocol::{Assignment, Command, LoadCommand};
+use super::{Platform, Workers};
+use crate::audit::Ledger;
+use crate::clock::{Clock, Moment};
+use crate::cluster::runtime::Deployment;
+use crate::cluster::{ClusterError, RunId};
+use crate::engine::share::{Division, Kind, Share};
+use crate::engine::workload::{Starting, Workload};
+use crate::engine::{EngineContext, GroupHandle};
+use crate::ids::{BrokerId, HostPort, ProducerIndex};
+use crate::member::launch::{Process, Remote};
+use crate::member::protocol::Settings;
+use crate::plan::model::Plan;
+use crate::record::fact::RunStarted;
+use crate::record::workers::WorkerEvent;
+
+/// Dropping it closes the streams, which ends the workers.
+#[derive(Debug)]
+pub(crate) struct Fleet {
+    links: Links,
+    coordinator: Share,
+    undivided: Vec<String>,
+    platform: Arc<dyn Platform>,
+    tasks: Mutex<JoinSet<()>>,
+}
+
+#[derive(Clone, Debug)]
+struct Links(Arc<[Arc<Link>]>);
+
+impl Fleet {
+    /// Time for the start command to reach the workers, and for them to create their clients' tasks.
+    pub(crate) const LEAD: Duration = Duration::from_secs(1);
+
+    /// Starts nothing.
+    pub(crate) fn new(workers: &Workers, plan: &Plan, run: &RunId, clock: &Clock) -> Result<Self, ClusterError> {
+        let platform: Arc<dyn Platform> = match &workers.job {
+            Some(settings) => Arc::new(Job::new(settings.clone(), workers.count, plan, run, clock)),
+            None => Arc::new(Processes::new(workers.count)),
+        };
+        Ok(Self::on(platform, workers.divide(plan)?, clock))
+    }
+
+    pub(super) fn on(platform: Arc<dyn Platform>, Division { coordinator, workers, undivided }: Division, clock: &Clock) -> Self {
+        let links = Links(workers.into_iter().zip(1..).map(|(share, worker)| Arc::new(Link::new(worker, share, clock.clone()))).collect());
+        Self { links, coordinator, undivided, platform, tasks: Mutex::default() }
+    }
+
+    pub(crate) fn len(&self) -> usize {
+        self.links.0.len()
+    }
+
+    /// What remains for the coordinator.
+    pub(crate) fn share(&self) -> Share {
+        self.coordinator.clone()
+    }
+
+    pub(crate) fn warning(&self) -> Option<String> {
+        let reason = "workers run no Java clients, applications, [[consumers]] or groups behind the proxy";
+        (!self.undivided.is_empty()).then(|| format!("the coordinator runs `{}` itself: {reason}", self.undivided.join("`, `")))
+    }
+
+    pub(crate) fn members(&self) -> Arc<dyn Remote> {
+        Arc::new(self.links.clone())
+    }
+
+    /// Returns when every worker has reached the brokers and its clock is known. May be cancelled.
+    pub(crate) async fn launch(&self, plan: &Plan, cluster: &dyn Deployment) -> Result<(), ClusterError> {
+        let credentials = cluster.access().client_files();
+        let brokers = cluster.nodes().iter().filter_map(|node| Some((node.id, node.load_listener()?, node.joins_later)));
+        for link in self.links.0.iter() {
+            link.send(Command::Load(LoadCommand::Prepare(Box::new(Assignment {
+                worker: link.worker,
+                plan: plan.source.text.clone(),
+                seed: plan.seed,
+                share: link.share.clone(),
+                brokers: brokers.clone().collect(),
+                credentials: (!self.platform.delivers_credentials()).then(|| credentials.clone()),
+            }))));
+        }
+        let connected = |worker: u32, connection| {
+            let serving = Arc::clone(&self.links.0[worker as usize - 1]).serve(connection, Arc::clone(&self.platform));
+            self.tasks.lock().unwrap_or_else(PoisonError::into_inner).spawn(serving);
+        };
+        let ready = self.links.0.iter().map(async |link| {
+            let failed = |reason| Err(ClusterError::unusable(format!("{} failed: {reason}", link.title())));
+            link.reached(Stage::Ready).await.map_or(Ok(()), failed)
+        });
+        tokio::try_join!(self.platform.start(&credentials, &connected), try_join_all(ready)).map(drop)
+    }
+
+    /// Waits until every worker has delivered its results or is lost.
+    pub(crate) async fn delivered(&self) {
+        join_all(self.links.0.iter().map(|link| link.reached(Stage::Done))).await;
+    }
+
+    /// Closes the streams, and tells the audit which records it must not expect an outcome for.
+    pub(crate) async fn close(&self, ledger: &Ledger) {
+        let mut tasks = std::mem::take(&mut *self.tasks.lock().unwrap_or_else(PoisonError::into_inner));
+        tasks.shutdown().await;
+        for link in self.links.0.iter() {
+            if *link.stage.borrow() == Stage::Done {
+                link.emit(WorkerEvent::Finished);
+                continue;
+            }
+            for (group, producers) in link.share.groups(Kind::Producers) {
+                producers.for_each(|producer| ledger.enter_unknown(group, ProducerIndex(producer)));
+            }
+            let mut claims = ledger.claims();
+            for group in claims.groups.iter_mut().filter(|group| link.share.divided(&group.name).is_some()) {
+                group.incomplete = Some(format!("{} was lost", link.title()));
+            }
+        }
+    }
+
+    /// Ends the workers and removes what was created for them.
+    pub(crate) async fn remove(&self) -> Result<(), ClusterError> {
+        self.tasks.lock().unwrap_or_else(PoisonError::into_inner).abort_all();
+        self.platform.remove().await
+    }
+}
+
+/// The producers and requesters of all workers.
+impl Workload for Fleet {
+    fn describe(&self, _: &mut RunStarted) {}
+
+    fn start<'a>(&'a self, _: &'a [(BrokerId, HostPort)], context: &'a EngineContext) -> Starting<'a> {
+        for link in self.links.0.iter() {
+            link.begin(&context.facts, &context.ledger);
+            let [load_start, steady] = [context.load_start, context.steady].map(|moment| link.offset().remote(moment));
+            link.send(Command::Load(LoadCommand::Start { load_start, steady }));
+            // It was lost while the other workloads were prepared.
+            link.loss().into_iter().for_each(|reason| link.emit(WorkerEvent::Lost { reason }));
+        }
+        Box::pin(async { Ok(Box::new(self.links.clone()) as _) })
+    }
+}
+
+impl GroupHandle for Links {
+    fn stop_sending(&self, end: Moment) {
+        self.0.iter().for_each(|link| link.send(Command::Load(LoadCommand::StopSending(link.offset().remote(end)))));
+    }
+
+    fn finish(self: Box<Self>, drain: Duration) -> BoxFuture<'static, ()> {
+        self.0.iter().for_each(|link| link.send(Command::Load(LoadCommand::Finish(drain))));
+        Box::pin(async move { _ = join_all(self.0.iter().map(|link| link.reached(Stage::Drained))).await })
+    }
+}
+
+impl Remote for Links {
+    fn runs(&self, group: &str) -> bool {
+        self.0.iter().any(|link| link.share.divided(group).is_some())
+    }
+
+    /// Members that a `scale` step adds are dealt in turn.
+    fn launch(&self, settings: &Settings, member: u32) -> io::Result<Process> {
+        let planned = self.0.iter().find(|link| link.share.divided(&settings.group).is_some_and(|range| range.contains(&member)));
+        let link = Arc::clone(planned.unwrap_or(&self.0[member as usize % self.0.len()]));
+        let (id, mut output, exited) = link.pipes.open()?;
+        link.send(Command::Launch { id, member, settings: Box::new(settings.clone()) });
+        let signal = move |signal: &str| link.send(Command::Signal { id, signal: signal.to_owned() });
+        Ok(Process::remote(stream::poll_fn(move |context| output.poll_recv(context)).boxed(), Box::new(signal), exited))
+    }
+}

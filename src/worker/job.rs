@@ -1,0 +1,177 @@
+//! Workers as the pods of an Indexed Job. Kubernetes places them, and removes the Job after its pods have exited.
+
+use std::collections::BTreeSet;
+use std::sync::OnceLock;
+use std::time::Duration;
+
+use base64::prelude::{BASE64_STANDARD, Engine as _};
+use futures_util::future::{BoxFuture, try_join_all};
+use serde_json::{Value, json};
+use tokio::time::sleep;
+
+use super::manifests::{self, JobSettings, PORT, RULES, START_WITHIN};
+use super::pod_status::{PodStatus, status_of, worker_of};
+use super::protocol::{Connection, OpenError};
+use super::{Connected, Platform, last_line};
+use crate::clock::Clock;
+use crate::cluster::kubernetes::{Kube, name_of, text};
+use crate::cluster::runtime::Operation;
+use crate::cluster::{ClusterError, RunId};
+use crate::kafka::net::security::ClientFiles;
+use crate::plan::model::Plan;
+
+const POLL_EVERY: Duration = Duration::from_millis(500);
+
+/// A pod that runs accepts a connection within this time.
+const ACCEPT_WITHIN: Duration = Duration::from_secs(20);
+
+/// The kubelet reports the exit of a container within a few seconds.
+const EXPLAIN_WITHIN: Duration = Duration::from_secs(3);
+const REMOVED_WITHIN: Duration = Duration::from_secs(30);
+
+#[derive(Debug)]
+pub(super) struct Job {
+    settings: JobSettings,
+    count: u32,
+    run: String,
+    manifest: Value,
+    clock: Clock,
+    /// Set before anything is created.
+    kube: OnceLock<Kube>,
+}
+
+impl Job {
+    pub(super) fn new(settings: JobSettings, count: u32, plan: &Plan, run: &RunId, clock: &Clock) -> Self {
+        let (manifest, run) = (settings.job(count, plan, run.as_str()), run.to_string());
+        Self { settings, count, run, manifest, clock: clock.clone(), kube: OnceLock::new() }
+    }
+
+    async fn pods(&self, kube: &Kube) -> Result<Vec<Value>, ClusterError> {
+        kube.list("pods", ("labelSelector", &manifests::selector(&self.run))).await
+    }
+
+    async fn create(&self, credentials: &ClientFiles) -> Result<&Kube, ClusterError> {
+        let kube = Kube::connect(&self.settings.target, &RULES).await?;
+        let kube = self.kube.get_or_init(|| kube);
+        let job = kube.create("jobs", &self.manifest).await?;
+        let credentials = BASE64_STANDARD.encode(json!(credentials).to_string());
+        kube.create("secrets", &self.settings.secret(&self.run, text(&job["metadata"]["uid"]), &credentials)).await?;
+        Ok(kube)
+    }
+
+    async fn connect_all(&self, kube: &Kube, connected: Connected<'_>) -> Result<(), ClusterError> {
+        let (began, mut waiting) = (self.clock.now(), (1..=self.count).collect::<BTreeSet<u32>>());
+        loop {
+            let (pods, elapsed) = (self.pods(kube).await?, self.clock.now().since(began));
+            let mut running = Vec::new();
+            for (worker, pod) in pods.iter().filter_map(|pod| Some((worker_of(pod)?, pod))) {
+                let failed = |why: String| ClusterError::unusable(format!("the worker pod {} {why}", name_of(pod)));
+                match status_of(pod) {
+                    PodStatus::Running if waiting.remove(&worker) => running.push((worker, name_of(pod))),
+                    PodStatus::Failed(why) if waiting.contains(&worker) => return Err(failed(why)),
+                    PodStatus::Unschedulable(why) if elapsed >= self.settings.schedule_within => {
+                        let hint = "check --worker-cpu, --worker-memory and --node-selector, or raise --schedule-within for an autoscaler";
+                        return Err(failed(format!("cannot be scheduled: {why}\n  {hint}")));
+                    }
+                    _ => {}
+                }
+            }
+            try_join_all(
+                running.into_iter().map(async |(worker, pod)| self.connect(kube, worker, pod).await.map(|open| connected(worker, open))),
+            )
+            .await?;
+            let Some(first) = waiting.first() else { return Ok(()) };
+            if pods.len() < self.count as usize {
+                self.check_events(kube).await?;
+            }
+            if elapsed >= self.settings.schedule_within + START_WITHIN {
+                let hint = format!("see `kubectl get events -n {}`", kube.namespace);
+                return Err(ClusterError::unusable(format!("worker {first} has not started after {} s; {hint}", elapsed.as_secs())));
+            }
+            sleep(POLL_EVERY).await;
+        }
+    }
+
+    /// A quota or an admission policy can reject the pods of a valid Job.
+    async fn check_events(&self, kube: &Kube) -> Result<(), ClusterError> {
+        let selector = format!("involvedObject.name={},reason=FailedCreate", manifests::name(&self.run));
+        match kube.list("events", ("fieldSelector", &selector)).await?.first() {
+            Some(event) => {
+                Err(ClusterError::unusable(format!("the worker Job cannot create its pods: {}", last_line(text(&event["message"])))))
+            }
+            None => Ok(()),
+        }
+    }
+
+    /// The process may not be listening yet.
+    async fn connect(&self, kube: &Kube, worker: u32, pod: &str) -> Result<Connection, ClusterError> {
+        let give_up_at = self.clock.now() + ACCEPT_WITHIN;
+        let why = loop {
+            let error = match kube.forward(pod, PORT).await {
+                Ok(stream) => match Connection::open(format!("pod {pod}"), Box::new(stream)).await {
+                    Ok(connection) => return Ok(connection),
+                    Err(error @ OpenError::OtherVersion(_)) => break error.to_string(),
+                    Err(error) => error.to_string(),
+                },
+                Err(error) => error.to_string(),
+            };
+            if let Some(why) = self.failure(kube, worker).await {
+                break why;
+            }
+            if self.clock.now() >= give_up_at {
+                break error;
+            }
+            sleep(POLL_EVERY / 2).await;
+        };
+        Err(ClusterError::unusable(format!("cannot use the worker pod {pod}: {why}")))
+    }
+
+    async fn failure(&self, kube: &Kube, worker: u32) -> Option<String> {
+        match self.pods(kube).await.ok()?.iter().find(|pod| worker_of(pod) == Some(worker)).map(status_of) {
+            Some(PodStatus::Failed(why)) => Some(format!("the pod {why}")),
+            None => Some("the pod was deleted".to_owned()),
+            Some(_) => None,
+        }
+    }
+}
+
+impl Platform for Job {
+    fn start<'a>(&'a self, credentials: &'a ClientFiles, connected: Connected<'a>) -> Operation<'a, ()> {
+        Box::pin(async move { self.connect_all(self.create(credentials).await?, connected).await })
+    }
+
+    fn delivers_credentials(&self) -> bool {
+        true
+    }
+
+    fn explain(&self, worker: u32) -> BoxFuture<'_, Option<String>> {
+        let polls = async move {
+            loop {
+                if let Some(why) = self.failure(self.kube.get()?, worker).await {
+                    return Some(why);
+                }
+                sleep(POLL_EVERY).await;
+            }
+        };
+        Box::pin(async { tokio::time::timeout(EXPLAIN_WITHIN, polls).await.ok()? })
+    }
+
+    fn remove(&self) -> Operation<'_, ()> {
+        Box::pin(async {
+            let (Some(kube), name) = (self.kube.get(), manifests::name(&self.run)) else { return Ok(()) };
+            let give_up_at = self.clock.now() + REMOVED_WITHIN;
+            let removal = async {
+                kube.delete("jobs", &name, &json!({ "propagationPolicy": "Background" })).await?;
+                while !self.pods(kube).await?.is_empty() {
+                    if self.clock.now() >= give_up_at {
+                        return Err(ClusterError::unusable(format!("worker pods remain after {} s", REMOVED_WITHIN.as_secs())));
+                    }
+                    sleep(POLL_EVERY).await;
+                }
+                Ok(())
+            };
+            let hint = format!("check with: kubectl get jobs,pods -n {} -l {}", kube.namespace, manifests::selector(&self.run));
+            removal.await.map_err(|error| ClusterError::unusable(format!("{error}\n  {hint}")))
+        })
+    }
+}

@@ -1,0 +1,113 @@
+//! The Kubernetes objects of a run's workers. Pure.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use serde_json::{Value, json};
+
+use crate::cluster::kubernetes::{self, Rule, STREAM_VERBS, Target};
+use crate::plan::model::Plan;
+use crate::plan::timeline::Timeline;
+
+/// The argument of a worker in a pod.
+pub(super) const IN_POD: &str = "pod";
+/// It listens only on the pod's loopback interface, which the API server reaches by port forwarding.
+pub(super) const PORT: u16 = 7477;
+pub(super) const CREDENTIALS_FILE: &str = "/var/run/secrets/chaos/credentials.json";
+const RUN_LABEL: &str = "io.kafka-chaos.run";
+
+/// After a pod is scheduled, this covers pulling its image.
+pub(super) const START_WITHIN: Duration = Duration::from_secs(300);
+
+/// Kubernetes removes a finished Job after this time. It lets the coordinator read why a pod failed.
+const KEPT_SECONDS: u32 = 10;
+
+/// Events explain why a Job creates no pods.
+pub(super) const RULES: [Rule; 5] = [
+    ("batch", "jobs", &["create", "delete"]),
+    ("", "secrets", &["create"]),
+    ("", "pods", &["list"]),
+    ("", "pods/portforward", STREAM_VERBS),
+    ("", "events", &["list"]),
+];
+
+/// The command line's settings for the Job.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct JobSettings {
+    pub(crate) target: Target,
+    pub(crate) image: String,
+    pub(crate) pull_secrets: Vec<String>,
+    pub(crate) cpu: String,
+    pub(crate) memory: String,
+    pub(crate) node_selector: BTreeMap<String, String>,
+    /// How long a pod may be unschedulable.
+    pub(crate) schedule_within: Duration,
+}
+
+/// Names the Job and its Secret.
+pub(super) fn name(run: &str) -> String {
+    format!("chaos-{run}-workers")
+}
+
+pub(super) fn selector(run: &str) -> String {
+    format!("{RUN_LABEL}={run}")
+}
+
+impl JobSettings {
+    /// The Role, the Job and its Secret without the credentials.
+    pub(crate) fn preview(&self, count: u32, plan: &Plan) -> [Value; 3] {
+        let role = kubernetes::role("chaos-workers", self.target.namespace.as_deref(), &RULES);
+        [role, self.job(count, plan, "RUN"), self.secret("RUN", "UID", "********")]
+    }
+
+    fn metadata(&self, run: &str) -> Value {
+        let mut metadata = kubernetes::metadata(&name(run), self.target.namespace.as_deref());
+        metadata["labels"] = json!({ "app.kubernetes.io/name": "chaos-worker", RUN_LABEL: run });
+        metadata
+    }
+
+    pub(super) fn job(&self, count: u32, plan: &Plan, run: &str) -> Value {
+        let (folder, _) = CREDENTIALS_FILE.rsplit_once('/').unwrap_or_default();
+        let container = json!({
+            "name": "worker",
+            "image": self.image,
+            "args": ["worker", "--", IN_POD],
+            // A CPU limit would throttle the worker and make its records late.
+            "resources": { "requests": { "cpu": self.cpu, "memory": self.memory }, "limits": { "memory": self.memory } },
+            "securityContext": { "allowPrivilegeEscalation": false, "readOnlyRootFilesystem": true, "capabilities": { "drop": ["ALL"] } },
+            "terminationMessagePolicy": "FallbackToLogsOnError",
+            "volumeMounts": [{ "name": "credentials", "mountPath": folder, "readOnly": true }],
+        });
+        let pod = json!({
+            "restartPolicy": "Never",
+            "automountServiceAccountToken": false,
+            "enableServiceLinks": false,
+            "terminationGracePeriodSeconds": 5,
+            "securityContext": { "runAsNonRoot": true, "seccompProfile": { "type": "RuntimeDefault" } },
+            "nodeSelector": self.node_selector,
+            "imagePullSecrets": self.pull_secrets.iter().map(|name| json!({ "name": name })).collect::<Vec<_>>(),
+            "containers": [container],
+            "volumes": [{ "name": "credentials", "secret": { "secretName": name(run) } }],
+        });
+        // It ends pods that never start after the coordinator is gone. A running worker notices that by itself.
+        let deadline = Timeline::of(plan).end_at.most.saturating_add(self.schedule_within + START_WITHIN + Duration::from_secs(3_600));
+        let spec = json!({
+            "completionMode": "Indexed",
+            "completions": count,
+            "parallelism": count,
+            // A failed worker is neither replaced nor takes the others with it.
+            "backoffLimitPerIndex": 0,
+            "activeDeadlineSeconds": deadline.as_secs().min(u32::MAX.into()),
+            "ttlSecondsAfterFinished": KEPT_SECONDS,
+            "template": { "metadata": { "labels": self.metadata(run)["labels"] }, "spec": pod },
+        });
+        json!({ "apiVersion": "batch/v1", "kind": "Job", "metadata": self.metadata(run), "spec": spec })
+    }
+
+    /// The Job owns it, so it is removed with the Job. `credentials` are in Base64.
+    pub(super) fn secret(&self, run: &str, job_uid: &str, credentials: &str) -> Value {
+        let (mut metadata, (_, file)) = (self.metadata(run), CREDENTIALS_FILE.rsplit_once('/').unwrap_or_default());
+        metadata["ownerReferences"] = json!([{ "apiVersion": "batch/v1", "kind": "Job", "name": name(run), "uid": job_uid }]);
+        json!({ "apiVersion": "v1", "kind": "Secret", "metadata": metadata, "immutable": true, "data": { file: credentials } })
+    }
+}

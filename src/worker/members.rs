@@ -1,0 +1,117 @@
+//! Consumer group members on workers. The coordinator supervises them as it does local ones; the worker relays output and signals.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use base64::prelude::{BASE64_STANDARD, Engine as _};
+use futures_util::StreamExt;
+use rustix::process::Signal;
+use tokio::sync::{mpsc, oneshot};
+
+use super::protocol::{MemberReport, Report};
+use crate::cluster::guest::GuestOutput;
+use crate::member::launch::{Launcher, Process, SIGNAL_CONFIRMED};
+use crate::member::protocol::Settings;
+
+/// The coordinator's ends of one worker's member processes.
+#[derive(Debug, Default)]
+pub(super) struct Pipes(Mutex<State>);
+
+#[derive(Debug, Default)]
+struct State {
+    open: BTreeMap<u64, (mpsc::UnboundedSender<Piece>, oneshot::Sender<Option<i64>>)>,
+    next_id: u64,
+    /// Why no member can run any more.
+    closed: Option<String>,
+}
+
+type Piece = io::Result<GuestOutput>;
+
+/// A process's ID on its stream, its output and its exit code.
+type Pipe = (u64, mpsc::UnboundedReceiver<Piece>, oneshot::Receiver<Option<i64>>);
+
+impl Pipes {
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(super) fn open(&self) -> io::Result<Pipe> {
+        let (mut state, (output, outputs), (exit, exited)) = (self.state(), mpsc::unbounded_channel(), oneshot::channel());
+        state.closed.clone().map_or(Ok(()), |reason| Err(io::Error::other(reason)))?;
+        state.next_id += 1;
+        let id = state.next_id;
+        state.open.insert(id, (output, exit));
+        Ok((id, outputs, exited))
+    }
+
+    /// A supervisor that has ended no longer listens.
+    pub(super) fn deliver(&self, id: u64, report: MemberReport) {
+        let decoded = |text| BASE64_STANDARD.decode(text).map(Into::into).map_err(io::Error::other);
+        let (mut state, is_last) = (self.state(), matches!(report, MemberReport::Failed(_)));
+        let piece = match report {
+            MemberReport::Out(text) => decoded(text).map(GuestOutput::Out),
+            MemberReport::Err(text) => decoded(text).map(GuestOutput::Err),
+            MemberReport::Failed(reason) => Err(io::Error::other(reason)),
+            MemberReport::Exited(code) => return state.open.remove(&id).into_iter().for_each(|(_, exit)| _ = exit.send(code)),
+        };
+        let _ = state.open.get(&id).map(|(output, _)| output.send(piece));
+        if is_last {
+            state.open.remove(&id);
+        }
+    }
+
+    pub(super) fn close(&self, reason: &str) {
+        let mut state = self.state();
+        state.closed = Some(reason.to_owned());
+        std::mem::take(&mut state.open).into_values().for_each(|(output, _)| _ = output.send(Err(io::Error::other(reason))));
+    }
+}
+
+/// Runs one member on the worker until it exits.
+pub(super) async fn relay(
+    id: u64,
+    member: u32,
+    settings: Box<Settings>,
+    signals: mpsc::UnboundedReceiver<Signal>,
+    to: mpsc::Sender<Report>,
+) {
+    let last = match Launcher::local().launch(&settings, member, 0).await {
+        Ok(process) => follow(process, signals, &to, id).await,
+        Err(error) => Err(error),
+    };
+    // The worker exits when the coordinator stops listening.
+    let _ = to.send(Report::Member(id, last.map_or_else(|error| MemberReport::Failed(error.to_string()), MemberReport::Exited))).await;
+}
+
+async fn follow(
+    mut process: Process,
+    mut signals: mpsc::UnboundedReceiver<Signal>,
+    to: &mpsc::Sender<Report>,
+    id: u64,
+) -> io::Result<Option<i64>> {
+    let mut awaits_signal = false;
+    loop {
+        let report = tokio::select! {
+            piece = process.output.next() => match piece.transpose()? {
+                Some(GuestOutput::Out(bytes)) => MemberReport::Out(BASE64_STANDARD.encode(bytes)),
+                Some(GuestOutput::Err(bytes)) => MemberReport::Err(BASE64_STANDARD.encode(bytes)),
+                None => return Ok(process.exit_code().await),
+            },
+            Some(signal) = signals.recv() => {
+                awaits_signal = signal == Signal::STOP || signal == Signal::CONT;
+                process.signal(signal).await;
+                continue;
+            }
+            () = tokio::time::sleep(Duration::from_millis(2)), if awaits_signal => {
+                awaits_signal = !process.has_changed_state();
+                if awaits_signal {
+                    continue;
+                }
+                MemberReport::Err(BASE64_STANDARD.encode([SIGNAL_CONFIRMED, b"\n"].concat()))
+            }
+        };
+        to.send(Report::Member(id, report)).await.map_err(|_| io::ErrorKind::BrokenPipe)?;
+    }
+}

@@ -1,0 +1,70 @@
+//! Runs a plan's clients in other processes: on this machine, or in the pods of a Kubernetes Job.
+//!
+//! ```text
+//! run -> Fleet -> Platform (local, job) -> one stream per worker -> program -> engine
+//!          \-> Link: clock offset, events, outcomes, member processes
+//! ```
+//!
+//! The coordinator keeps the steps, probes, analysis and audit. A worker receives the run's time origin on its own clock, so its events
+//! need no conversion.
+
+mod fleet;
+mod job;
+mod link;
+mod local;
+mod manifests;
+mod members;
+mod offset;
+mod pod_status;
+pub(crate) mod program;
+mod protocol;
+#[cfg(test)]
+mod tests;
+
+use std::fmt::Debug;
+
+use futures_util::future::BoxFuture;
+
+pub(crate) use self::fleet::Fleet;
+pub(crate) use self::manifests::JobSettings;
+use self::protocol::Connection;
+use crate::cluster::ClusterError;
+use crate::cluster::runtime::Operation;
+use crate::engine::share::Division;
+use crate::kafka::net::security::ClientFiles;
+use crate::plan::model::Plan;
+
+/// `--workers` and `--on`.
+#[derive(Clone, Debug)]
+pub(crate) struct Workers {
+    pub(crate) count: u32,
+    /// `None`: local processes.
+    pub(crate) job: Option<JobSettings>,
+}
+
+impl Workers {
+    pub(crate) fn divide(&self, plan: &Plan) -> Result<Division, ClusterError> {
+        Division::of(plan, self.count).map_err(ClusterError::misuse)
+    }
+}
+
+/// Receives each worker's stream, with the worker's number from 1.
+type Connected<'a> = &'a (dyn Fn(u32, Connection) + Sync);
+
+/// Where workers run.
+trait Platform: Debug + Send + Sync {
+    /// Starts the workers, and returns when all are connected. It may be cancelled.
+    fn start<'a>(&'a self, credentials: &'a ClientFiles, connected: Connected<'a>) -> Operation<'a, ()>;
+    /// Whether `start` hands the credentials to the workers. Otherwise they are sent on the stream.
+    fn delivers_credentials(&self) -> bool;
+    /// What happened to a worker whose stream has ended, if that is known.
+    fn explain(&self, worker: u32) -> BoxFuture<'_, Option<String>>;
+    /// Ends the workers and removes what `start` has created.
+    fn remove(&self) -> Operation<'_, ()>;
+}
+
+/// The last line of a process's output, fit for a message.
+fn last_line(output: &str) -> String {
+    let line = output.lines().rfind(|line| line.starts_with("error")).or_else(|| output.lines().rfind(|line| !line.trim().is_empty()));
+    line.unwrap_or_default().chars().filter(|one| !one.is_control()).take(300).collect()
+}
