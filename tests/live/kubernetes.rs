@@ -1,7 +1,7 @@
 //! Workers and brokers in the pods of a real Kubernetes cluster, which `make test-kubernetes` provides.
 
 use std::io::Write;
-use std::process::{Command, Stdio};
+use std::process::{Command, Output, Stdio};
 
 use serde_json::Value;
 use tempfile::TempDir;
@@ -10,7 +10,7 @@ use crate::existing::incidents;
 use crate::program::{Running, chaos, text};
 use crate::results::{Results, number};
 use crate::support::{progress, run_id, until};
-use crate::workers::{OTHER_CLIENTS, WAIT, assert_second_is_lost, assert_whole, identities, on_time, plan};
+use crate::workers::{OTHER_CLIENTS, WAIT, assert_second_is_lost, assert_whole, identities, plan};
 
 const PROPERTIES: &str =
     "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\nsasl.jaas.config=m required username=app password=pencil;\n";
@@ -44,13 +44,17 @@ impl Namespace {
     }
 
     fn kubectl(&self, words: &str, input: &str) -> String {
+        let output = self.try_kubectl(words, input);
+        assert!(output.status.success(), "kubectl {words}: {}", text(&output));
+        String::from_utf8(output.stdout).unwrap()
+    }
+
+    fn try_kubectl(&self, words: &str, input: &str) -> Output {
         let mut command = Command::new("kubectl");
         command.args(["--context", &self.context, "--namespace", &self.name]).args(words.split(' '));
         let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
         child.stdin.take().unwrap().write_all(input.as_bytes()).unwrap();
-        let output = child.wait_with_output().unwrap();
-        assert!(output.status.success(), "kubectl {words}: {}", text(&output));
-        String::from_utf8(output.stdout).unwrap()
+        child.wait_with_output().unwrap()
     }
 
     fn write(&self, name: &str, text: &str) {
@@ -69,16 +73,13 @@ impl Namespace {
     }
 
     fn pods(&self, count: u32, image: &str) -> String {
-        format!("--workers {count} --on kubernetes --worker-cpu 50m --worker-image {}/{image}:test", self.registry)
+        format!("--workers {count} --on kubernetes --worker-cpu 200m --worker-image {}/{image}:test", self.registry)
     }
 
     fn run(&self, name: &str, plan: &str, options: &str) -> Results {
         progress(&format!("kubernetes: {name}"));
         self.write("plan.toml", plan);
-        on_time(|attempt| {
-            let out = format!("{name}{attempt}");
-            Running::of(&mut self.chaos(&format!("run plan.toml --out {out} {options}"))).results(&self.folder.path().join(out))
-        })
+        Running::of(&mut self.chaos(&format!("run plan.toml --out {name} {options}"))).results(&self.folder.path().join(name))
     }
 
     fn leftovers(&self) -> String {
@@ -105,11 +106,14 @@ impl Drop for Namespace {
 #[tokio::test(flavor = "multi_thread")]
 async fn workers_and_brokers_in_pods() {
     let namespace = Namespace::create().await;
+    // Workers and the coordinator must meet this standard. The brokers' pods do not.
+    namespace.kubectl(&format!("label namespace {} pod-security.kubernetes.io/enforce=restricted", namespace.name), "");
     obstacles_are_named(&namespace);
     records_and_times_do_not_depend_on_the_pods(&namespace);
     namespace.assert_nothing_is_left().await;
     workers_and_coordinators_can_be_lost(&namespace).await;
     the_coordinator_runs_in_a_pod_with_the_printed_role(&namespace);
+    namespace.kubectl(&format!("label namespace {} pod-security.kubernetes.io/enforce-", namespace.name), "");
     brokers_are_restarted(&namespace);
     namespace.assert_nothing_is_left().await;
 }
@@ -186,8 +190,9 @@ fn the_coordinator_runs_in_a_pod_with_the_printed_role(namespace: &Namespace) {
     // The private cluster has no kube-proxy to route the API server's Service.
     let own_server = format!("KUBERNETES_SERVICE_HOST={} KUBERNETES_SERVICE_PORT=6443 ", namespace.node_ip);
     let (server, cluster) = (if namespace.context == "private" { &own_server } else { "" }, namespace.cluster_options());
-    let words = format!("exec chaos -- env {server}chaos run quiet.toml {cluster} --workers 2 --on kubernetes --worker-cpu 50m");
-    assert!(namespace.kubectl(&words, "").contains("2 of 2 finished"));
+    let words = format!("exec chaos -- env {server}chaos run quiet.toml {cluster} --workers 2 --on kubernetes --worker-cpu 200m");
+    let summary = text(&namespace.try_kubectl(&words, ""));
+    assert!(summary.contains("2 of 2 finished") && summary.contains("(1 of 1 expectations)"), "{summary}");
 }
 
 fn brokers_are_restarted(namespace: &Namespace) {
@@ -209,7 +214,7 @@ fn brokers_are_restarted(namespace: &Namespace) {
     // Each run kills another pod, because Kubernetes delays the second restart of a container.
     for (count, broker) in [(1, 1), (4, 2)] {
         let kill = format!("kill = {{ broker = {broker} }}\n[[step]]\nat = '0s'\nwait = {{ for = 'isr-full' }}\n{WAIT}");
-        let killed = namespace.run(&format!("kill-{broker}-"), &with_step(&kill), &faults(count));
+        let killed = namespace.run(&format!("kill-{broker}"), &with_step(&kill), &faults(count));
         assert_whole(&killed, count as usize);
         assert_eq!(incidents(&killed), [(&*format!("kill broker {broker}"), "session_timeout")], "{}", killed.stdout);
         let exit_code = "jsonpath={.status.containerStatuses[0].lastState.terminated.exitCode}";

@@ -22,6 +22,7 @@ spec:
       containers:
         - name: kafka
           image: "@REGISTRY@/kafka:test"
+          resources: { requests: { cpu: 200m } }
           volumeMounts:
             - { name: data, mountPath: /data, subPathExpr: $(KAFKA_NODE_ID) }
           env:
