@@ -63,7 +63,7 @@ demo: setup build ## set up, build, and run a plan on a real cluster
 	$(CHAOS) run $(PLAN) --kafka $(KAFKA)
 
 .PHONY: test
-test: ## test every feature and the demo, including on real brokers (14 minutes after the build)
+test: ## test every feature and the demo, including on real brokers (10 minutes after the build)
 	scripts/setup test-tools
 	$(if $(filter-out 0,$(CHAOS_TEST_BROWSER)),CHAOS_TEST_BROWSER='$(CHAOS_TEST_BROWSER)' scripts/setup browser)
 	CHAOS_TEST_BROWSER='$(CHAOS_TEST_BROWSER)' $(OPTIMISED) $(MAKE) --no-print-directory quick
@@ -133,7 +133,7 @@ dist: build ## pack the release binary and its licences into target/dist
 	tar -czf "$(TARGET)/dist/$$($(CHAOS) --version | tr ' ' -)-$$(uname -m)-linux.tar.gz" LICENSE-APACHE LICENSE-MIT -C $(dir $(CHAOS)) chaos
 
 .PHONY: bench
-bench: setup c-toolchain java ## run all benchmarks, including Java, librdkafka and franz-go; rewrites results/bench (35 minutes)
+bench: setup c-toolchain java ## run all benchmarks, including Java, librdkafka and franz-go; rewrites results/bench (45 minutes)
 	scripts/setup examples
 	examples/build franz-go-bench
 	cargo build --release $(LOCKED) --all-features --bin chaos --example bench
