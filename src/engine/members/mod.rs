@@ -200,7 +200,13 @@ async fn stable(group: &Group) -> Result<(), String> {
             return Err(failure.describe(&group.spec.name));
         }
         if group.clock.now() >= began + within {
-            return Err(format!("not stable after {} s: {why}; check that `on-assign` is below `max.poll.interval.ms`", within.as_secs()));
+            let hint = if group.spec.uses_consumer_protocol() && group.spec.engine == EngineKind::Librdkafka {
+                ", and that the coordinator responds within `group.consumer.heartbeat.interval.ms`"
+            } else {
+                ""
+            };
+            let seconds = within.as_secs();
+            return Err(format!("not stable after {seconds} s: {why}; check that `on-assign` is below `max.poll.interval.ms`{hint}"));
         }
         tokio::time::sleep(POLL_EVERY / 4).await;
     }
