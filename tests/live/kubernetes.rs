@@ -204,20 +204,29 @@ fn brokers_are_restarted(namespace: &Namespace) {
         )
     };
     let with_step = |step: &str| plan(3, &format!("[[step]]\nat = '0s'\n{step}\n"));
-    let uids = || namespace.kubectl("get pods -l app=kafka -o jsonpath={.items[*].metadata.uid}", "");
-    let before = uids();
-    let rolled = namespace.run("rolled", &with_step("rolling = { restart = 'stop', then = 'clients-recovered' }"), &faults(2));
-    assert_whole(&rolled, 2);
-    assert!(incidents(&rolled).iter().map(|(name, _)| *name).eq(["stop broker 0", "stop broker 1", "stop broker 2"]), "{}", rolled.stdout);
-    assert!(uids().split(' ').all(|uid| !before.contains(uid)));
+    let kill =
+        |broker: u32| with_step(&format!("kill = {{ broker = {broker} }}\n[[step]]\nat = '0s'\nwait = {{ for = 'isr-full' }}\n{WAIT}"));
 
     // Each run kills another pod, because Kubernetes delays the second restart of a container.
     for (count, broker) in [(1, 1), (4, 2)] {
-        let kill = format!("kill = {{ broker = {broker} }}\n[[step]]\nat = '0s'\nwait = {{ for = 'isr-full' }}\n{WAIT}");
-        let killed = namespace.run(&format!("kill-{broker}"), &with_step(&kill), &faults(count));
+        let killed = namespace.run(&format!("kill-{broker}"), &kill(broker), &faults(count));
         assert_whole(&killed, count as usize);
         assert_eq!(incidents(&killed), [(&*format!("kill broker {broker}"), "session_timeout")], "{}", killed.stdout);
         let exit_code = "jsonpath={.status.containerStatuses[0].lastState.terminated.exitCode}";
         assert_eq!(namespace.kubectl(&format!("get pod kafka-{broker} -o {exit_code}"), ""), "137");
     }
+
+    // In the pods that replace these, the JVM is the first process.
+    namespace.kubectl(r#"patch statefulset kafka -p {"spec":{"template":{"spec":{"shareProcessNamespace":false}}}}"#, "");
+    let uids = || namespace.kubectl("get pods -l app=kafka -o jsonpath={.items[*].metadata.uid}", "");
+    let before = uids();
+    let rolling = "rolling = { restart = 'stop', down = '4s', then = 'clients-recovered' }";
+    let rolled = namespace.run("rolled", &with_step(rolling), &(faults(2) + " --set step.*.rolling.down=0s"));
+    assert_whole(&rolled, 2);
+    assert!(incidents(&rolled).iter().map(|(name, _)| *name).eq(["stop broker 0", "stop broker 1", "stop broker 2"]), "{}", rolled.stdout);
+    assert!(uids().split(' ').all(|uid| !before.contains(uid)));
+
+    let deleted = namespace.run("kill-0", &kill(0), &faults(1));
+    assert_whole(&deleted, 1);
+    assert!(deleted.run["warnings"].to_string().contains("shareProcessNamespace"), "{}", deleted.stdout);
 }

@@ -7,6 +7,7 @@ metadata:
 spec:
   replicas: 3
   podManagementPolicy: Parallel
+  updateStrategy: { type: OnDelete }
   selector: { matchLabels: { app: kafka } }
   template:
     metadata: { labels: { app: kafka } }
