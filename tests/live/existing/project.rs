@@ -89,8 +89,12 @@ impl Project {
         ]
         .into_iter()
         .chain(LIGHT_BROKER)
-        .map(|(name, value)| format!("--env=KAFKA_{}={value}", name.to_uppercase().replace('.', "_")))
-        .collect::<Vec<_>>();
+        .map(|(name, value)| format!("KAFKA_{}={value}\n", name.to_uppercase().replace('.', "_")))
+        .collect::<String>();
+        // Another test searches the arguments of all processes for private keys.
+        let variables = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&variables, properties).unwrap();
+        let env_file = format!("--env-file={}", variables.path().display());
         // The owner labels let a later run remove the containers of a killed test.
         let owner = Owner::current();
         let labels = [
@@ -103,8 +107,8 @@ impl Project {
         .map(|(name, value)| format!("--label={name}={value}"));
         let image = image::candidates(KAFKA).into_iter().find(|image| !docker(&["images", "--quiet", image]).is_empty()).unwrap();
         let container = self.container(node);
-        let own = ["run", "--detach", "--network=host", "--env=CLUSTER_ID=4L6g3nShT-eMCtK--X86sw", "--name", &container];
-        docker(&own.into_iter().chain(properties.iter().chain(&labels).chain([&image]).map(String::as_str)).collect::<Vec<_>>());
+        let own = ["run", "--detach", "--network=host", "--env=CLUSTER_ID=4L6g3nShT-eMCtK--X86sw", &env_file, "--name", &container];
+        docker(&own.into_iter().chain(labels.iter().chain([&image]).map(String::as_str)).collect::<Vec<_>>());
     }
 
     pub(crate) fn container(&self, node: usize) -> String {
