@@ -6,6 +6,7 @@
 mod cell;
 #[cfg(test)]
 mod every_order;
+mod pool;
 
 use std::sync::Arc;
 
@@ -15,6 +16,7 @@ use crate::ids::{BrokerId, HostPort, LeaderEpoch, PartitionIndex, TopicId, Topic
 use crate::kafka::wire::error::ErrorCode;
 
 pub use cell::SnapshotCell;
+pub(crate) use pool::ViewPool;
 
 /// What the cell is made of; a test of every order of events puts others in their place.
 mod parts {

@@ -10,6 +10,7 @@ use crate::engine::recorder::tells::Tells;
 use crate::ids::HostPort;
 use crate::kafka::core::config::ProducerConfig;
 use crate::kafka::event::Failure;
+use crate::kafka::metadata::ViewPool;
 use crate::kafka::net::producer::{Producer, Record, TrySendError};
 use crate::kafka::net::security::Security;
 
@@ -44,6 +45,7 @@ pub(crate) struct MakeProducer {
     pub(crate) bootstrap: Vec<HostPort>,
     pub(crate) security: Security,
     pub(crate) clock: Clock,
+    pub(crate) views: ViewPool,
 }
 
 impl MakeClient for MakeProducer {
@@ -52,5 +54,6 @@ impl MakeClient for MakeProducer {
 
     fn make(&self, client_id: &str, seed: u64, recorder: Arc<ClientRecorder>) -> Producer {
         Producer::start(self.config.clone(), self.bootstrap.clone(), self.security.named(client_id), self.clock.clone(), seed, recorder)
+            .sharing(self.views.clone())
     }
 }

@@ -10,6 +10,7 @@ use crate::engine::native::client::MakeProducer;
 use crate::engine::workload::Starting;
 use crate::engine::{Engine, EngineContext, EngineError, GroupHandle};
 use crate::kafka::core::config::ProducerConfig;
+use crate::kafka::metadata::ViewPool;
 use crate::plan::model::ProducerGroup;
 
 /// The engine of this project's own producer.
@@ -36,7 +37,13 @@ impl Engine for NativeEngine {
     fn start<'a>(&'a self, group: &'a ProducerGroup, context: &'a EngineContext) -> Starting<'a> {
         let started = Self::config(group).map(|config| {
             let bootstrap = group.bootstrap.clone().unwrap_or_else(|| context.bootstrap.clone());
-            let make = MakeProducer { config, bootstrap, security: context.security.clone(), clock: context.clock.clone() };
+            let make = MakeProducer {
+                config,
+                bootstrap,
+                security: context.security.clone(),
+                clock: context.clock.clone(),
+                views: ViewPool::default(),
+            };
             Box::new(start_group(group, context, make)) as Box<dyn GroupHandle>
         });
         ready(started).boxed()

@@ -3,7 +3,7 @@
 //! Java's counterpart: `RecordAccumulator`. The leader is looked up when a batch is drained, not when its record comes: batches follow the
 //! snapshot. Not here: requests and answers (`produce_flow`).
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -196,6 +196,9 @@ impl Accumulator {
         let mut sendable: BTreeMap<BrokerId, bool> = BTreeMap::new();
         let hurry = is_closing || self.memory.is_exhausted();
         for (slot, topic) in self.topics.iter_mut().enumerate() {
+            if topic.waiting.is_empty() && topic.sticky.is_none() {
+                continue;
+            }
             let view = snapshot.topic(&topic.name);
             // Adaptive only once every partition has had a batch: before, those without a queue would never be chosen. Where no record has ever
             // gone to a sticky partition, nobody asks for weights.
@@ -203,27 +206,27 @@ impl Accumulator {
                 && topic.sticky.is_some()
                 && topic.partitions.len() > 1
                 && topic.partitions.len() >= view.map_or(0, |view| view.partitions.len());
+            let leader_of = |partition| view.filter(|view| view.is_available(partition))?.partition(partition)?.named_leader;
             topic.load.begin(topic.partitions.len());
-            for (partition, queue) in &mut topic.partitions {
-                let waiting = queue.batches.len();
-                if waiting == 0 && !weighs {
-                    continue;
-                }
-                let known = view.and_then(|view| view.partition(*partition));
-                let leader = known.and_then(|known| known.named_leader).filter(|_| view.is_some_and(|view| view.is_available(*partition)));
-                if weighs && leader.is_some_and(|leader| waiting == 0 || !self.latencies.is_slow(leader)) {
+            for partition in topic.partitions.keys().take_while(|_| weighs) {
+                let waiting = topic.waiting.get(partition).map_or(0, VecDeque::len);
+                if leader_of(*partition).is_some_and(|leader| waiting == 0 || !self.latencies.is_slow(leader)) {
                     topic.load.add(*partition, waiting);
                 }
-                let Some(head) = queue.batches.front_mut() else { continue };
-                head.see_leader_epoch(known.and_then(|known| known.epoch));
-                let Some(leader) = leader else {
+            }
+            topic.load.finish();
+            for (partition, batches) in &mut topic.waiting {
+                let waiting = batches.len();
+                let Some(head) = batches.front_mut() else { continue };
+                head.see_leader_epoch(view.and_then(|view| view.partition(*partition)?.epoch));
+                let Some(leader) = leader_of(*partition) else {
                     if ready.unknown_leaders.last() != Some(&topic.name) {
                         ready.unknown_leaders.push(topic.name.clone());
                     }
                     continue;
                 };
                 ready.nodes.entry(leader).or_default().push((slot, *partition));
-                if queue.muted || sendable.get(&leader) == Some(&true) {
+                if sendable.get(&leader) == Some(&true) || topic.partitions.get(partition).is_some_and(|queue| queue.muted) {
                     continue;
                 }
                 let wait = head_wait(head, waiting, hurry, self.linger, &self.backoff, now, random);
@@ -233,7 +236,6 @@ impl Accumulator {
                     ready.next_check = Some(ready.next_check.map_or(wait, |next| next.min(wait)));
                 }
             }
-            topic.load.finish();
         }
         ready.nodes.retain(|node, _| sendable.get(node) == Some(&true));
         ready
@@ -261,9 +263,10 @@ impl Accumulator {
         let mut drained = Drained::default();
         let mut bytes = 0;
         for (slot, partition) in slots[start..].iter().chain(&slots[..start]) {
-            let TopicQueues { partitions, ratio, .. } = &mut self.topics[*slot];
+            let TopicQueues { partitions, waiting, ratio, .. } = &mut self.topics[*slot];
             let Some(queue) = partitions.get_mut(partition).filter(|queue| !queue.muted) else { continue };
-            let Some(head) = queue.batches.front() else { continue };
+            let Some(batches) = waiting.get_mut(partition) else { continue };
+            let Some(head) = batches.front() else { continue };
             if !head.retry_wait(now, &self.backoff, random).is_zero() {
                 continue;
             }
@@ -275,7 +278,7 @@ impl Accumulator {
                 break;
             }
             queue.muted = mute;
-            if let Some(mut batch) = queue.batches.pop_front() {
+            if let Some(mut batch) = batches.pop_front() {
                 queue.last_size = batch.size();
                 let bytes_to_pack = batch.bytes_to_pack();
                 let stamp = producer.and_then(|producer| queue.sequences.number(&mut batch, producer));
@@ -285,6 +288,9 @@ impl Accumulator {
                 }
                 bytes += batch.bytes();
                 drained.batches.push(batch);
+            }
+            if batches.is_empty() {
+                waiting.remove(partition);
             }
             self.last_drained.insert(node, (*slot, *partition));
         }
@@ -300,12 +306,12 @@ impl Accumulator {
     /// Puts a batch in front of all that have no number, among the others in the order of their numbers.
     pub fn put_back(&mut self, batch: Batch) {
         let slot = self.slot_of(&batch.topic);
-        let queue = self.topics[slot].partitions.entry(batch.partition).or_default();
+        let (queue, batches) = self.topics[slot].open(batch.partition);
         let place_of = |ticket: Option<Ticket>| ticket.and_then(|ticket| queue.sequences.place_of(ticket));
         let place = place_of(batch.ticket);
         let before = |other: &&Batch| place.is_some() && place_of(other.ticket).is_some_and(|other| Some(other) < place);
-        let position = queue.batches.iter().take_while(before).count();
-        queue.batches.insert(position, batch);
+        let position = batches.iter().take_while(before).count();
+        batches.insert(position, batch);
     }
 
     /// How the parts of a batch that was too large are compressed. The topic's guess of how well that goes begins anew, as in Java.
@@ -336,8 +342,8 @@ impl Accumulator {
         self.topics.iter_mut().flat_map(|topic| topic.partitions.values_mut())
     }
 
-    fn queues(&self) -> impl Iterator<Item = &Queue> {
-        self.topics.iter().flat_map(|topic| topic.partitions.values())
+    fn waiting(&self) -> impl Iterator<Item = &VecDeque<Batch>> {
+        self.topics.iter().flat_map(|topic| topic.waiting.values())
     }
 
     /// The partition's request was answered.
@@ -351,27 +357,29 @@ impl Accumulator {
     /// Takes all queued batches whose delivery time is over.
     pub fn take_expired(&mut self, now: Moment, delivery_timeout: Duration) -> Vec<Batch> {
         let mut expired = Vec::new();
-        for queue in self.queues_mut() {
-            while queue.batches.front().is_some_and(|batch| batch.is_expired(now, delivery_timeout)) {
-                expired.extend(queue.batches.pop_front());
-            }
+        for topic in &mut self.topics {
+            topic.waiting.retain(|_, batches| {
+                let count = batches.iter().take_while(|batch| batch.is_expired(now, delivery_timeout)).count();
+                expired.extend(batches.drain(..count));
+                !batches.is_empty()
+            });
         }
         expired
     }
 
     /// Takes every batch.
     pub fn take_all(&mut self) -> Vec<Batch> {
-        self.queues_mut().flat_map(|queue| queue.batches.drain(..)).collect()
+        self.topics.iter_mut().flat_map(|topic| std::mem::take(&mut topic.waiting).into_values()).flatten().collect()
     }
 
     /// The first batch of every queue.
     pub fn heads(&self) -> impl Iterator<Item = &Batch> {
-        self.queues().filter_map(|queue| queue.batches.front())
+        self.waiting().filter_map(VecDeque::front)
     }
 
     /// All queued batches.
     pub fn batches(&self) -> impl Iterator<Item = &Batch> {
-        self.queues().flat_map(|queue| &queue.batches)
+        self.waiting().flatten()
     }
 }
 
@@ -385,7 +393,7 @@ impl Accumulator {
 
     /// Drops what waits for a partition of the first topic.
     pub(super) fn drain_all_of(&mut self, partition: PartitionIndex) {
-        self.topics[0].partitions.get_mut(&partition).unwrap().batches.clear();
+        self.topics[0].waiting.remove(&partition);
     }
 
     /// Whether a node has let data wait for too long.

@@ -25,7 +25,7 @@ use crate::kafka::core::output::{Action, Output};
 use crate::kafka::core::producer_id::ProducerIdState;
 use crate::kafka::core::routes::Routes;
 use crate::kafka::event::{ClientEvent, DisconnectCause, Failure, RecordTag, UpdateReason};
-use crate::kafka::metadata::{Snapshot, TopicView};
+use crate::kafka::metadata::{Snapshot, TopicView, ViewPool};
 use crate::kafka::wire::error::ErrorCode;
 use crate::kafka::wire::frame::correlation_id_of;
 use crate::kafka::wire::messages::{API_VERSIONS_VERSION_MAX, ApiVersionsAnswer, decode_api_versions, encode_api_versions};
@@ -82,6 +82,11 @@ impl ProducerCore {
             is_closing: false,
             config,
         }
+    }
+
+    /// Shares equal metadata with the pool's other clients from the next update on.
+    pub(crate) fn share_views(&mut self, views: ViewPool) {
+        self.machine.views = views;
     }
 
     /// The settings in force.

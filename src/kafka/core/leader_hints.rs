@@ -66,7 +66,7 @@ impl MetadataMachine {
             return None;
         }
         nodes.shuffle(random);
-        let next = Arc::new(self.snapshot().with_leaders(&leaders, nodes));
+        let next = self.views.share(self.snapshot().with_leaders(&leaders, nodes));
         Some(self.replace_silently(next, leaders))
     }
 }

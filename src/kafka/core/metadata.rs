@@ -17,7 +17,7 @@ use crate::kafka::core::backoff::ExponentialBackoff;
 use crate::kafka::core::config::ProducerConfig;
 use crate::kafka::core::interest::TopicInterest;
 use crate::kafka::event::UpdateReason;
-use crate::kafka::metadata::{PartitionView, Snapshot, TopicMap, TopicView};
+use crate::kafka::metadata::{PartitionView, Snapshot, TopicMap, TopicView, ViewPool};
 use crate::kafka::wire::error::ErrorCode;
 use crate::kafka::wire::messages::{MetadataAnswer, PartitionAnswer, TopicAnswer};
 
@@ -31,6 +31,7 @@ pub struct MetadataMachine {
     age_max: Duration,
     backoff: ExponentialBackoff,
     snapshot: Arc<Snapshot>,
+    pub(super) views: ViewPool,
     interest: TopicInterest,
     update_version: UpdateVersion,
     /// Rises with each request for new topics; an answer to an older request leaves the wish for a partial update standing.
@@ -90,6 +91,7 @@ impl MetadataMachine {
             age_max: config.metadata_age_max,
             backoff: ExponentialBackoff::new(config.retry_backoff, config.retry_backoff_max),
             snapshot: Arc::new(Snapshot::default()),
+            views: ViewPool::default(),
             interest: TopicInterest::new(config.metadata_idle_max),
             update_version: UpdateVersion(0),
             request_version: 0,
@@ -269,7 +271,7 @@ impl MetadataMachine {
         let mut nodes = answer.brokers;
         nodes.shuffle(random);
         let cluster_id = answer.cluster_id.map(Arc::from);
-        self.snapshot = Arc::new(Snapshot::new(self.update_version, nodes, cluster_id, answer.controller, topics));
+        self.snapshot = self.views.share(Snapshot::new(self.update_version, nodes, cluster_id, answer.controller, topics));
         self.after_publication(full, &named, now);
         raised
     }

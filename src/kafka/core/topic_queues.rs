@@ -20,16 +20,18 @@ use crate::kafka::metadata::TopicView;
 #[derive(Debug)]
 pub(super) struct TopicQueues {
     pub(super) name: TopicName,
+    /// Every partition that has had a batch.
     pub(super) partitions: BTreeMap<PartitionIndex, Queue>,
+    /// Never holds an empty queue, so idle partitions cost no time in a turn, and no memory for batches.
+    pub(super) waiting: BTreeMap<PartitionIndex, VecDeque<Batch>>,
     pub(super) sticky: Option<Sticky>,
     pub(super) load: LoadStats,
     pub(super) ratio: CompressionRatio,
 }
 
-/// One partition's batches.
+/// The state of a partition's queue that outlives its batches.
 #[derive(Debug, Default)]
 pub(super) struct Queue {
-    pub(super) batches: VecDeque<Batch>,
     /// What the last batch that left held: what the next one is likely to.
     pub(super) last_size: BatchSize,
     /// In flight with `max.in.flight.requests.per.connection = 1`.
@@ -41,7 +43,8 @@ pub(super) struct Queue {
 impl TopicQueues {
     /// No queues yet.
     pub(super) fn new(name: TopicName) -> Self {
-        Self { name, partitions: BTreeMap::new(), sticky: None, load: LoadStats::default(), ratio: CompressionRatio::default() }
+        let (partitions, waiting, load, ratio) = Default::default();
+        Self { name, partitions, waiting, sticky: None, load, ratio }
     }
 
     /// The partition for a record without a key: another one, if the one before has had its bytes.
@@ -65,7 +68,7 @@ impl TopicQueues {
     /// room and is closed now.
     #[inline]
     pub(super) fn join(&mut self, partition: PartitionIndex, record: &Append<'_>) -> Option<(usize, bool)> {
-        let last = self.partitions.get_mut(&partition)?.batches.back_mut()?;
+        let last = self.waiting.get_mut(&partition)?.back_mut()?;
         let before = last.bytes();
         if last.try_append(record.timestamp_ms, record.key, record.value, record.tag) {
             return Some((last.bytes() - before, last.is_full()));
@@ -77,15 +80,19 @@ impl TopicQueues {
     /// Puts a new batch behind the others of its partition; returns its bytes.
     pub(super) fn begin(&mut self, batch: Batch) -> usize {
         let bytes = batch.bytes();
-        // Most queues of a large fleet never hold a second batch.
-        let new = || Queue { batches: VecDeque::with_capacity(1), ..Queue::default() };
-        self.partitions.entry(batch.partition).or_insert_with(new).batches.push_back(batch);
+        self.open(batch.partition).1.push_back(batch);
         bytes
+    }
+
+    /// A partition's state and batches. The caller must add a batch.
+    pub(super) fn open(&mut self, partition: PartitionIndex) -> (&mut Queue, &mut VecDeque<Batch>) {
+        // Most queues of a large fleet never hold a second batch.
+        (self.partitions.entry(partition).or_default(), self.waiting.entry(partition).or_insert_with(|| VecDeque::with_capacity(1)))
     }
 
     /// Whether the last batch of a partition takes no more records.
     fn is_last_full(&self, partition: PartitionIndex) -> bool {
-        self.partitions.get(&partition).and_then(|queue| queue.batches.back()).is_none_or(Batch::is_full)
+        self.waiting.get(&partition).and_then(VecDeque::back).is_none_or(Batch::is_full)
     }
 
     #[inline]

@@ -19,7 +19,7 @@ use crate::kafka::core::failure;
 use crate::kafka::core::memory::MemoryTicket;
 use crate::kafka::core::partitioner::partition_of_key;
 use crate::kafka::event::{BlockedOn, ClientEvent, ClientObserver, Failure, RecordTag};
-use crate::kafka::metadata::{Snapshot, TopicView};
+use crate::kafka::metadata::{Snapshot, TopicView, ViewPool};
 use crate::kafka::net::connector::{BrokerConnector, Connector, TcpConnector};
 use crate::kafka::net::driver::{Connect, Driver};
 use crate::kafka::net::security::Identity;
@@ -130,6 +130,12 @@ impl Producer {
         tokio::spawn(Driver::new(Arc::clone(&shared), connect).run());
         let last_handle = Arc::new(LastHandle(Arc::clone(&shared)));
         Self { shared, _last_handle: last_handle }
+    }
+
+    /// See [`ViewPool`].
+    pub(crate) fn sharing(self, views: ViewPool) -> Self {
+        self.shared.core().share_views(views);
+        self
     }
 
     /// Appends a record if that needs no waiting.

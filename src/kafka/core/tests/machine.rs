@@ -1,5 +1,6 @@
-//! Helpers: the metadata machine alone, between requests and answers by hand.
+//! The metadata machine alone, driven by requests and responses.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use rand::SeedableRng;
@@ -65,4 +66,26 @@ impl Machine {
 /// The topic with so many partitions, led by broker 1.
 pub(super) fn orders(id: u128, partitions: i32, epoch: i32) -> TopicAnswer {
     topic_answer("orders", id, (0..partitions).map(|index| partition(index, 1, epoch)).collect())
+}
+
+#[test]
+fn clients_share_a_view_only_while_they_know_the_same() {
+    let mut labs = [(); 2].map(|()| Machine::new(&[]));
+    labs[1].machine.views = labs[0].machine.views.clone();
+    let learn = |lab: &mut Machine, epoch| {
+        lab.machine.add_topic(&topic("orders"), lab.now);
+        lab.exchange(vec![orders(7, 2, epoch)]);
+    };
+    let views = |labs: &[Machine; 2]| labs.each_ref().map(|lab| Arc::clone(lab.machine.snapshot().topic(&topic("orders")).unwrap()));
+    labs.iter_mut().for_each(|lab| learn(lab, 5));
+    let [first, second] = views(&labs);
+    assert!(Arc::ptr_eq(&first, &second));
+
+    learn(&mut labs[0], 6);
+    assert_eq!(views(&labs).map(|view| view.partitions[0].epoch.unwrap().0), [6, 5]);
+    learn(&mut labs[1], 6);
+    let [third, fourth] = views(&labs);
+    assert!(Arc::ptr_eq(&third, &fourth));
+    drop(second);
+    assert_eq!(Arc::strong_count(&first), 1, "the pool keeps no outdated view alive");
 }
