@@ -1,22 +1,35 @@
-//! Many facts at once, told no faster than the stream's writer takes them. Called by groups that have ended, and by the audit.
+//! Emits many events at once, no faster than the writer takes them. Called by groups that have ended, and by the audit.
 
 use std::time::Duration;
+
+use tokio::time::{sleep, timeout};
 
 use crate::clock::Moment;
 use crate::record::fact::Fact;
 use crate::record::sink::FactSink;
 
-/// Facts told in a row, and the pause after them: the stream's writer keeps up with this.
-const FACTS_PER_BREATH: usize = 512;
-const BREATH: Duration = Duration::from_millis(2);
+const FACTS_PER_BURST: usize = 512;
+const POLL_EVERY: Duration = Duration::from_millis(2);
 
-/// Tells all of them.
+/// A writer that is stuck for this long must not keep the run from ending. The sink counts the events that it then drops.
+const WRITER_WITHIN: Duration = Duration::from_secs(10);
+
+/// Emits all of them.
 pub async fn tell(facts: &FactSink, at: Moment, last: impl IntoIterator<Item = Fact, IntoIter: Send>) {
+    let mut is_writing = true;
     for (count, fact) in last.into_iter().enumerate() {
         facts.emit(at, fact);
-        if (count + 1).is_multiple_of(FACTS_PER_BREATH) {
-            tokio::time::sleep(BREATH).await;
+        if is_writing && (count + 1).is_multiple_of(FACTS_PER_BURST) {
+            is_writing = timeout(WRITER_WITHIN, caught_up(facts)).await.is_ok();
         }
+    }
+}
+
+/// Pauses at least once, so that other groups' records are sent on time.
+async fn caught_up(facts: &FactSink) {
+    sleep(POLL_EVERY).await;
+    while facts.has_backlog() {
+        sleep(POLL_EVERY).await;
     }
 }
 
@@ -25,21 +38,32 @@ mod tests {
     use super::*;
     use crate::record::sink;
 
+    const CAPACITY: usize = 2 * FACTS_PER_BURST;
+    const ALL: usize = 5 * CAPACITY;
+
+    async fn tell_all(facts: FactSink) {
+        tell(&facts, Moment(1), std::iter::repeat_with(|| Fact::RunEnded { interrupted: None }).take(ALL)).await;
+    }
+
     #[tokio::test(start_paused = true)]
-    async fn more_facts_than_the_stream_holds_are_told_if_its_writer_keeps_up() {
-        let (facts, mut source) = sink::channel(Moment(0), 0, FACTS_PER_BREATH);
-        let all = FACTS_PER_BREATH * 5;
-        let writer = tokio::spawn(async move {
+    async fn a_slow_writer_gets_every_event() {
+        let (facts, mut source) = sink::channel(Moment(0), 0, CAPACITY);
+        let writer = async {
             let mut seen = 0;
-            while seen < all {
-                tokio::time::sleep(BREATH / 2).await;
-                while let Some(told) = source.try_next() {
-                    assert!(matches!(told.fact, Fact::RunEnded { .. }), "{told:?}");
-                    seen += 1;
-                }
+            while let Some(event) = source.next().await {
+                assert!(matches!(event.fact, Fact::RunEnded { .. }), "{event:?}");
+                seen += 1;
+                sleep(POLL_EVERY).await;
             }
-        });
-        tell(&facts, Moment(1), std::iter::repeat_with(|| Fact::RunEnded { interrupted: None }).take(all)).await;
-        writer.await.unwrap();
+            seen
+        };
+        assert_eq!(tokio::join!(tell_all(facts), writer).1, ALL);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_stuck_writer_loses_events_and_they_are_counted() {
+        let (facts, mut source) = sink::channel(Moment(0), 0, CAPACITY);
+        tell_all(facts).await;
+        assert_eq!(source.try_next().unwrap().fact, Fact::FactsLost { count: (ALL - CAPACITY) as u64 });
     }
 }

@@ -78,6 +78,11 @@ impl FactSink {
         let _ = self.tx.send(event).await;
     }
 
+    /// Whether more than a sixteenth of the stream is waiting for the writer.
+    pub(super) fn has_backlog(&self) -> bool {
+        self.tx.max_capacity() - self.tx.capacity() > self.tx.max_capacity() / 16 && !self.tx.is_closed()
+    }
+
     /// A moment as facts have it: microseconds since the start of `steady`, negative before it.
     #[must_use]
     pub fn time_us(&self, at: Moment) -> i64 {

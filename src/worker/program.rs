@@ -38,7 +38,7 @@ use crate::record::sink::{self, FactSource};
 /// The coordinator connects as soon as a pod runs.
 const CONNECT_WITHIN: Duration = Duration::from_secs(30);
 
-/// Events that may wait for the stream. At the end, every producer reports on each of its partitions at once.
+/// Events that may wait for the stream.
 const EVENTS_MAX: usize = 1 << 20;
 const REPORTS_MAX: usize = 1_024;
 
