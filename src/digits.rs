@@ -14,6 +14,11 @@ pub fn grouped(count: u64) -> String {
     text
 }
 
+/// `1 topic`, `6,000 partitions`.
+pub(crate) fn counted(count: usize, noun: &str) -> String {
+    format!("{} {noun}{}", grouped(count as u64), if count == 1 { "" } else { "s" })
+}
+
 /// Bytes in decimal units: `412 B`, `3.4 kB`, `40.0 MB`.
 #[must_use]
 pub fn bytes(bytes: u64) -> String {

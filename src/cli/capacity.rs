@@ -1,6 +1,6 @@
 //! `chaos capacity`: runs a plan at rising loads until it no longer passes.
 
-use std::io::{IsTerminal, Write};
+use std::io::Write;
 use std::path::{Path, PathBuf};
 
 use super::plan_args::PlanArgs;
@@ -14,8 +14,8 @@ use crate::report::capacity as report;
 use crate::report::text::style::Style as TextStyle;
 use crate::run::compare::RUNS;
 use crate::run::{self, Request, Site, Stop, results_folder, run_at};
+use crate::ui::Screen;
 use crate::ui::colour::Tone;
-use crate::ui::{Screen, Style};
 use crate::worker::Workers;
 
 /// Without `--to`, the load is doubled at most ten times.
@@ -100,9 +100,8 @@ pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Resul
     let mut search = arguments.search(&checked.plan, &scaling)?;
     run::check_permission(&checked.plan)?;
     run::check_cluster(existing.as_ref(), &checked.plan)?;
-    let (clock, stderr, stop) = (Clock::real(), std::io::stderr(), Stop::default());
-    let style = Style::suiting(arguments.quiet, stderr.is_terminal() && !globals.is_verbose());
-    let screen = Screen::new(style, globals.colours_on(&stderr), clock.clone());
+    let (clock, stop) = (Clock::real(), Stop::default());
+    let screen = globals.screen(arguments.quiet, &clock);
     stop.listen_to_signals()?;
     let folder = results_folder(arguments.out.as_deref(), &format!("capacity-{}", search.plan), &clock)?.path().to_owned();
     let runs = Runs { plan: &arguments.plan, scaling, workers, folder: &folder, screen: &screen, clock: &clock, stop: &stop };
@@ -144,8 +143,7 @@ impl Runs<'_> {
             let (head, name) = (format!("run {number} ({})", search.raised.words(load)), format!("{RUNS}/{number:02}-{load}"));
             self.screen.note(Tone::Plain, &format!("{head}: starting"));
             let (checked, existing) = self.plan.load(&self.scaling.assignments(load)).await?;
-            let (plan, warnings, out) = (checked.plan, checked.warnings.lines(), Some(self.folder.join(&name)));
-            let request = Request { plan, warnings, out, keep: false, reuse: false, lent: None, request_log: false, metrics: None };
+            let request = Request::of(&checked, Some(self.folder.join(&name)));
             let site = Site { existing: existing.as_ref(), workers: self.workers.as_ref() };
             let ended = run_at(site, &request, &self.screen.of_a_part(), self.clock, self.stop).await?;
             if ended.taken.findings.verdict != Verdict::Interrupted {

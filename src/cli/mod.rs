@@ -35,6 +35,7 @@ use std::thread::available_parallelism;
 
 use clap::{CommandFactory, Parser, Subcommand, ValueEnum};
 
+use crate::clock::Clock;
 use crate::cluster::ClusterError;
 use crate::ids::HostPort;
 use crate::plan::PlanError;
@@ -42,6 +43,7 @@ use crate::plan::vary::VaryError;
 use crate::run::RunError;
 use crate::run::compare::CompareError;
 use crate::ui::colour::{ColourChoice, Painter, Tone};
+use crate::ui::{Screen, Style};
 use compare::ArgumentsError;
 pub use exit::Exit;
 use exit::UsageError;
@@ -172,6 +174,12 @@ impl Globals {
     #[must_use]
     pub fn painter_for(self, output: &impl IsTerminal) -> Painter {
         Painter { enabled: self.colours_on(output) }
+    }
+
+    /// Progress on standard error.
+    fn screen(self, is_quiet: bool, clock: &Clock) -> Screen {
+        let stderr = std::io::stderr();
+        Screen::new(Style::suiting(is_quiet, stderr.is_terminal() && !self.is_verbose()), self.colours_on(&stderr), clock.clone())
     }
 
     /// Sends what the program and its libraries trace to standard error, as much as was asked for.

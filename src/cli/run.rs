@@ -3,7 +3,7 @@
 mod dry_fleet;
 mod dry_run;
 
-use std::io::{IsTerminal, Write};
+use std::io::Write;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::{Component, Path, PathBuf};
 
@@ -15,7 +15,6 @@ use crate::plan::Checked;
 use crate::report::junit::{document, unfinished};
 use crate::run::{Ended, Existing, Request, Site, Stop, run_at};
 use crate::ui::colour::Tone;
-use crate::ui::{Screen, Style};
 use crate::worker::Workers;
 
 /// Arguments of `chaos run`.
@@ -115,12 +114,10 @@ pub(super) async fn carry_out(
     if !output.quiet {
         super::plan::print_notes(&checked.warnings);
     }
-    let (clock, stderr, stop) = (Clock::real(), std::io::stderr(), Stop::default());
-    let style = Style::suiting(output.quiet, stderr.is_terminal() && !globals.is_verbose());
-    let screen = Screen::new(style, globals.colours_on(&stderr), clock.clone());
+    let (clock, stop) = (Clock::real(), Stop::default());
+    let screen = globals.screen(output.quiet, &clock);
     stop.listen_to_signals()?;
-    let (plan, warnings, out, metrics) = (checked.plan, checked.warnings.lines(), output.out.clone(), output.metrics);
-    let request = adjust(Request { plan, warnings, out, keep: false, reuse: false, lent: None, request_log: false, metrics });
+    let request = adjust(Request { metrics: output.metrics, ..Request::of(&checked, output.out.clone()) });
     let ended = run_at(Site { existing: existing.as_ref(), workers }, &request, &screen, &clock, &stop).await;
     let ended = ended.inspect_err(|error| record(&request.plan.name, error.to_string()))?;
     // What came of the run is told in any case.

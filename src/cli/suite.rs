@@ -1,7 +1,7 @@
 //! `chaos suite`: runs applications through the standard faults and prints a scorecard.
 
 use std::fs;
-use std::io::{ErrorKind, IsTerminal, Write};
+use std::io::{ErrorKind, Write};
 use std::path::{Path, PathBuf};
 
 use anyhow::Context;
@@ -16,7 +16,6 @@ use crate::report::junit::unfinished;
 use crate::report::scorecard::{Run, Scorecard};
 use crate::run::{Existing, Request, RunError, Site, Stop, results_folder, run_at};
 use crate::ui::colour::Tone;
-use crate::ui::{Screen, Style};
 
 const NAME: &str = "suite";
 const PLAN: &str = "suite.toml";
@@ -153,7 +152,6 @@ async fn run_all(
     globals: Globals,
     clock: &Clock,
 ) -> anyhow::Result<bool> {
-    let stderr = std::io::stderr();
     let stop = Stop::default();
     stop.listen_to_signals()?;
     crate::run::allow_exec();
@@ -161,14 +159,10 @@ async fn run_all(
         if stop.cause().is_some() {
             break;
         }
-        let style = Style::suiting(arguments.quiet, stderr.is_terminal() && !globals.is_verbose());
-        let screen = Screen::new(style, globals.colours_on(&stderr), clock.clone());
+        let screen = globals.screen(arguments.quiet, clock);
         screen.note(Tone::Plain, &format!("run {number} of {}: eight faults, about 7 minutes", arguments.repeat));
-        let mut plan = checked.plan.clone();
-        plan.seed += u64::from(number - 1);
-        let out = Some(folder.join(Run::folder(number)));
-        let warnings = checked.warnings.lines();
-        let request = Request { plan, warnings, out, keep: false, reuse: false, lent: None, request_log: false, metrics: None };
+        let mut request = Request::of(checked, Some(folder.join(Run::folder(number))));
+        request.plan.seed += u64::from(number - 1);
         let ended = run_at(Site { existing, workers: None }, &request, &screen, clock, &stop).await?;
         runs.push(match ended.interrupted {
             Some(_) => Run::missing(number),

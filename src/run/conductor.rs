@@ -28,15 +28,16 @@ use super::requests::REQUESTS;
 use super::stop::{Stop, StopCause};
 use super::supervisor::Supervisor;
 use super::{RunError, Site, audit, broker_config, capabilities, permission, run_at, started, topics, workers};
-use crate::analyze::compare::words::counted;
 use crate::analyze::expectation_fact;
 use crate::audit::Ledger;
 use crate::audit::ledger::RECORDS_MAX;
 use crate::clock::{Clock, Moment};
 use crate::cluster::runtime::{Deployment, Runtime};
 use crate::cluster::{self, ClusterError, Progress, RunId, UpOptions};
+use crate::digits::counted;
 use crate::engine::workload::{Setting, Workload};
 use crate::kafka::admin::Admin;
+use crate::plan::Checked;
 use crate::plan::Scenario;
 use crate::plan::model::Plan;
 use crate::record::fact::Fact;
@@ -69,6 +70,14 @@ pub struct Request {
     pub request_log: bool,
     /// Serve live figures to Prometheus at this address.
     pub metrics: Option<SocketAddr>,
+}
+
+impl Request {
+    /// A run without options.
+    pub(crate) fn of(Checked { plan, warnings, .. }: &Checked, out: Option<PathBuf>) -> Self {
+        let (plan, warnings) = (plan.clone(), warnings.lines());
+        Self { plan, warnings, out, keep: false, reuse: false, lent: None, request_log: false, metrics: None }
+    }
 }
 
 /// A run that is over.

@@ -203,11 +203,6 @@ pub fn drift_tags(figure: &FigureFinding, cells: &[&str]) -> String {
     tags.join(", ")
 }
 
-/// `1 run`, `2 runs`.
-pub(crate) fn counted(count: usize, noun: &str) -> String {
-    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
-}
-
 /// Names in a row; of many, some are counted only.
 pub(crate) fn named(names: &[&str]) -> String {
     if names.len() <= NAMED_MAX {

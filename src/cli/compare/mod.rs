@@ -8,7 +8,7 @@ mod error;
 mod kafka;
 mod told;
 
-use std::io::{IsTerminal, Write};
+use std::io::Write;
 use std::path::{Path, PathBuf};
 
 use self::changes::Changes;
@@ -25,8 +25,8 @@ use crate::plan::vary::{self, Cell, Change};
 use crate::plan::{self, PlanError, config_files};
 use crate::run::compare::{self, CellOfFolders, CompareError, Design, Manifest, Opened, Series, State};
 use crate::run::{Existing, Site, Stop};
+use crate::ui::Screen;
 use crate::ui::colour::Tone;
-use crate::ui::{Screen, Style};
 use crate::worker::Workers;
 
 /// Arguments of `chaos compare`.
@@ -207,8 +207,7 @@ async fn carry_out(
     globals: Globals,
 ) -> anyhow::Result<Exit> {
     let stderr = std::io::stderr();
-    let style = Style::suiting(arguments.quiet, stderr.is_terminal() && !globals.is_verbose());
-    let screen = Screen::new(style, globals.colours_on(&stderr), clock.clone());
+    let screen = globals.screen(arguments.quiet, clock);
     let stop = Stop::default();
     stop.listen_to_signals()?;
     begin(&opened, arguments.again, &screen)?;

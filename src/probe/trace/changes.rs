@@ -12,6 +12,7 @@ use super::roll::{Following, Node, Roll, Speaker};
 use super::sighting::{Sighting, View};
 use super::survey::Version;
 use super::words;
+use crate::digits::counted;
 use crate::ids::{BrokerId, HostPort, TopicPartition};
 use crate::kafka::admin::{ErrorCode, PartitionView, TopicView};
 
@@ -138,7 +139,7 @@ fn shown(before: &Sighting, after: &Sighting, roll: &Roll<'_>) -> Vec<Change> {
     let change = |((about, text), speakers): (_, BTreeSet<Speaker>)| Change { about, shown_by: speakers.into_iter().collect(), text };
     let mut told: Vec<Change> = by_text.into_iter().take(TOLD_MAX).map(change).collect();
     if left_out > 0 {
-        let text = format!("and {}", words::counted(left_out, "similar change"));
+        let text = format!("and {}", counted(left_out, "similar change"));
         told.push(Change { about: Subject::Partition, shown_by: vec![], text });
     }
     told
@@ -161,7 +162,7 @@ fn of_view(before: &View, after: &View) -> Vec<(Subject, String)> {
     told.extend(gone.map(|name| (Subject::Topic, format!("{name}: deleted"))));
     for (name, topic) in &is {
         match was.get(name) {
-            None => told.push((Subject::Topic, format!("{name}: created with {}", words::counted(topic.partitions.len(), "partition")))),
+            None => told.push((Subject::Topic, format!("{name}: created with {}", counted(topic.partitions.len(), "partition")))),
             Some(old) if old == topic => {}
             Some(old) => told.extend(of_topic(old, topic)),
         }
@@ -195,7 +196,7 @@ fn served(before: &Sighting, after: &Sighting) -> Vec<String> {
     let left_out = told.len().saturating_sub(TOLD_MAX);
     told.truncate(TOLD_MAX);
     if left_out > 0 {
-        told.push(format!("and {}", words::counted(left_out, "similar change")));
+        told.push(format!("and {}", counted(left_out, "similar change")));
     }
     told
 }

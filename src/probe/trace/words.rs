@@ -1,6 +1,6 @@
 //! Nodes, partitions and ages as a sentence has them.
 
-use crate::digits::grouped;
+use crate::digits::{counted, grouped};
 use crate::ids::{BrokerId, TopicPartition};
 
 use super::survey::Version;
@@ -27,11 +27,6 @@ pub(super) fn controllers<T: ToString>(ids: &[T]) -> String {
 
 fn plural<T: ToString>(noun: &str, ids: &[T]) -> String {
     format!("{noun}{} {}", if ids.len() == 1 { "" } else { "s" }, listed(ids))
-}
-
-/// `1 topic`, `6,000 partitions`.
-pub(super) fn counted(count: usize, noun: &str) -> String {
-    format!("{} {noun}{}", grouped(u64::try_from(count).unwrap_or(u64::MAX)), if count == 1 { "" } else { "s" })
 }
 
 /// `orders/0`, `orders/0 and 1 other partition`.

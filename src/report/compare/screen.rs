@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 
 use super::overview::Overview;
 use crate::analyze::compare::findings::ComparisonFindings;
-use crate::analyze::compare::words::counted;
+use crate::digits::counted;
 use crate::report::text::format::wrapped;
 use crate::report::text::style::Style;
 

@@ -10,7 +10,8 @@ use crate::analyze::compare::findings::{
 use crate::analyze::compare::model::Unit;
 use crate::analyze::compare::refresh::{LONG_RUN_RATE, is_superseded};
 use crate::analyze::compare::values::{probability, value};
-use crate::analyze::compare::words::{counted, drift_tags, repeat};
+use crate::analyze::compare::words::{drift_tags, repeat};
+use crate::digits::counted;
 use crate::report::text::format::wrapped;
 use crate::report::text::style::Style;
 use crate::report::text::table::{Table, Titled};

@@ -171,16 +171,7 @@ impl Series<'_> {
         } else {
             Source::Runtime(shared.runtime)
         };
-        let request = Request {
-            plan: checked.plan.clone(),
-            warnings: checked.warnings.lines(),
-            out: Some(folder.to_owned()),
-            keep: false,
-            reuse: false,
-            lent: None,
-            request_log: false,
-            metrics: None,
-        };
+        let request = Request::of(checked, Some(folder.to_owned()));
         let began = self.clock.now();
         let screen = self.screen.of_a_part();
         let Shared { existing, workers, .. } = *shared;

@@ -1,12 +1,13 @@
 //! Whether there is an active controller that can commit.
 
 use super::Case;
+use crate::digits::counted;
 use crate::ids::BrokerId;
 use crate::kafka::admin::QuorumView;
 use crate::probe::trace::diagnosis::{Cause, Finding};
 use crate::probe::trace::roll::{FETCH_AGE_MS_MAX, Following, Node, fetched_ms_ago, has_majority, is_without_controller};
 use crate::probe::trace::sighting::{Silence, Unheard, Voice};
-use crate::probe::trace::words::{brokers, controllers, counted, listed};
+use crate::probe::trace::words::{brokers, controllers, listed};
 
 /// Controllers that are believed without a broker: one alone is mostly one of several, and another of them active.
 const CONTROLLERS_MIN: usize = 2;

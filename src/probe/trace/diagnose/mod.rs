@@ -13,8 +13,9 @@ use super::diagnosis::{Cause, Diagnosis, Finding, Outcome};
 use super::roll::{Node, Roll};
 use super::sighting::{Sighting, Silence};
 use super::survey::{hidden_topics, topic_refusal};
-use super::words::{brokers, counted};
+use super::words::brokers;
 use super::zookeeper::Znodes;
+use crate::digits::counted;
 use crate::ids::BrokerId;
 use crate::kafka::admin::{ErrorCode, QuorumView};
 

@@ -8,7 +8,8 @@ mod sentence;
 use self::rows::Row;
 use crate::analyze::compare::INTEGRITY;
 use crate::analyze::compare::findings::{Basis, ComparisonFindings, Judgement};
-use crate::analyze::compare::words::{self, counted, listed};
+use crate::analyze::compare::words::{self, listed};
+use crate::digits::counted;
 use crate::report::text::table::Table;
 
 #[derive(Debug)]
