@@ -9,7 +9,7 @@ PLAN ?= plans/rolling-restart.toml
 CARGO_TEST_FLAGS ?=
 # Selects live tests by name, e.g. make test-live ONLY=security.
 ONLY ?=
-# The release whose public Rust API "make compat" compares with.
+# The release that "make compat" and "make bench" compare with.
 RELEASED := d360d67
 # The browser that the tests of report.html drive: 1 finds one, 0 leaves them out, else the program.
 CHAOS_TEST_BROWSER ?= 1
@@ -137,9 +137,12 @@ bench: setup c-toolchain java ## run all benchmarks, including Java, librdkafka 
 	scripts/setup examples
 	examples/build franz-go-bench
 	cargo build --release $(LOCKED) --all-features --bin chaos --example bench
+	mkdir -p $(TARGET)/released && git archive $(RELEASED) | tar -x -C $(TARGET)/released
+	cargo build --release --locked --bin chaos --manifest-path $(TARGET)/released/Cargo.toml --target-dir $(TARGET)/released/target
 	$(BENCH) about --command 'make bench' --out $(BENCH_OUT)
 	$(BENCH) paired --kafka $(KAFKA) --out $(BENCH_OUT) $(BENCH_PAIRED_FLAGS)
-	$(BENCH) many --kafka $(KAFKA) --out $(BENCH_OUT) $(BENCH_MANY_FLAGS)
+	$(BENCH) many --kafka $(KAFKA) --out $(BENCH_OUT) --released $(TARGET)/released/target/release/chaos $(BENCH_MANY_FLAGS)
+	$(BENCH) scale --kafka $(KAFKA) --out $(BENCH_OUT)
 	rm -rf $(TARGET)/criterion
 	cargo bench $(LOCKED) --all-features --bench snapshot_swap -- --out $(abspath $(BENCH_OUT))
 	cargo bench $(LOCKED) --all-features --bench send_path --bench record_batch --bench metadata_merge --bench recorder -- \

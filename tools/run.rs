@@ -22,6 +22,10 @@ impl Run {
         command.process_group(0).spawn().map(Self)
     }
 
+    pub(crate) fn id(&self) -> u32 {
+        self.0.id()
+    }
+
     /// Its status, if it has ended.
     pub(crate) fn status(&mut self) -> io::Result<Option<ExitStatus>> {
         self.0.try_wait()
@@ -32,7 +36,7 @@ impl Run {
         if let Some(status) = self.status()? {
             return Ok(status);
         }
-        Command::new("kill").args(["-INT", &self.0.id().to_string()]).status()?;
+        Command::new("kill").args(["-INT", &self.id().to_string()]).status()?;
         for _ in 0..LOOKS_TO_END {
             if let Some(status) = self.status()? {
                 return Ok(status);

@@ -19,8 +19,11 @@ mod micro;
 mod native;
 mod page;
 mod paired;
+mod plan_run;
+mod replay;
 #[path = "../run.rs"]
 mod run;
+mod scale;
 #[path = "../source.rs"]
 mod source;
 #[path = "../stats.rs"]
@@ -43,6 +46,7 @@ use crate::many::ManyArgs;
 use crate::measured::Measured;
 use crate::micro::MicroArgs;
 use crate::paired::PairedArgs;
+use crate::scale::ScaleArgs;
 
 /// Paired measurements of producers; `make bench` runs them all.
 #[derive(Debug, Parser)]
@@ -67,6 +71,11 @@ enum Command {
     Micro(MicroArgs),
     /// Many producers in one process, with `chaos run`; writes many.csv
     Many(ManyArgs),
+    /// CPU time and memory of `chaos run` as its plan grows; writes scale.csv
+    Scale(ScaleArgs),
+    /// Started by `chaos run` during `scale`
+    #[command(hide = true)]
+    Worker { number: u32 },
     /// Generates README.md from the result files
     Page {
         /// Results directory
@@ -87,6 +96,8 @@ fn main() -> anyhow::Result<()> {
         Command::About { command, out } => About::now(&command)?.write(&out),
         Command::Micro(args) => micro::run(&args),
         Command::Many(args) => conduct(async { many::run(&args, &mut std::io::stdout()).await }),
+        Command::Scale(args) => conduct(async { scale::run(&args, &mut std::io::stdout()).await }),
+        Command::Worker { number } => replay::serve(number),
         Command::Page { out } => page::write(&out),
         Command::Paired(args) => conduct(async { paired::run(&args, &mut std::io::stdout()).await }),
         Command::Native(load) => print(&native::run(&load)?),

@@ -3,21 +3,19 @@
 //! ours, for both are the same program with one client.
 
 use std::fs;
-use std::io::{self, Write};
+use std::io::Write;
 use std::path::{Path, PathBuf};
-use std::process::{Command, ExitStatus, Stdio};
+use std::process::Command;
 
-use anyhow::{Context, ensure};
+use anyhow::Context;
 use clap::Args;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::run::{LOOK_EVERY, Run};
+use crate::plan_run::{Ended, program, write_rows};
 
 /// The file of the runs.
 pub(crate) const FILE: &str = "many.csv";
-/// How `chaos run` ends with PASS and with UNKNOWN (a late generator is a result here).
-const ENDED_WITH_RESULTS: [i32; 2] = [0, 4];
 
 /// What to run.
 #[derive(Args, Clone, Debug)]
@@ -31,6 +29,9 @@ pub(crate) struct ManyArgs {
     /// The program `chaos` [default: beside this one]
     #[arg(long, value_name = "PATH")]
     pub(crate) chaos: Option<PathBuf>,
+    /// An earlier release of `chaos`; it repeats the native case with the most producers
+    #[arg(long, value_name = "PATH")]
+    pub(crate) released: Option<PathBuf>,
     /// Kafka's version
     #[arg(long, value_name = "VERSION", default_value = "4.3.0")]
     pub(crate) kafka: String,
@@ -71,15 +72,22 @@ pub(crate) struct Row {
     pub(crate) lateness_p50_us: Option<u64>,
     pub(crate) lateness_p99_us: Option<u64>,
     pub(crate) lateness_max_us: Option<u64>,
+    /// The earlier release's `cpu_percent`, measured directly after this run.
+    #[serde(default)]
+    pub(crate) released_cpu_percent: Option<f64>,
 }
 
 /// Runs everything. The file is complete after each run.
 pub(crate) async fn run(args: &ManyArgs, out: &mut impl Write) -> anyhow::Result<()> {
     fs::create_dir_all(&args.out)?;
     let mut rows: Vec<Row> = Vec::new();
+    let chaos = program(args.chaos.as_deref())?;
+    let largest = args.cases.iter().filter(|case| case.engine == "native").max_by_key(|case| case.producers);
     for case in &args.cases {
-        let run = measure(case, args).await.with_context(|| format!("{} producers of {}", case.producers, case.engine))?;
-        let mut row = Row::new(case, &run);
+        let mut row = measure(&chaos, case, args).await?;
+        if let Some(released) = args.released.as_ref().filter(|_| Some(case) == largest) {
+            row.released_cpu_percent = measure(released, case, args).await?.cpu_percent;
+        }
         row.memory_bytes_per_producer = base_of(&rows, &row).and_then(|base| row.above(base));
         writeln!(
             out,
@@ -92,7 +100,7 @@ pub(crate) async fn run(args: &ManyArgs, out: &mut impl Write) -> anyhow::Result
             text(row.lateness_p99_us.map(|us| us as f64 / 1e3)),
         )?;
         rows.push(row);
-        write(&args.out.join(FILE), &rows)?;
+        write_rows(&args.out.join(FILE), &rows)?;
     }
     Ok(())
 }
@@ -107,42 +115,9 @@ fn text(value: Option<f64>) -> String {
     value.map_or_else(|| "unknown".to_owned(), |value| format!("{value:.1}"))
 }
 
-/// One `chaos run`; its `run.json`.
-async fn measure(case: &Case, args: &ManyArgs) -> anyhow::Result<Value> {
-    let folder = tempfile::tempdir()?;
-    let (plan, results) = (folder.path().join("many.toml"), folder.path().join("results"));
-    fs::write(&plan, plan_of(case, args))?;
-    let chaos = match &args.chaos {
-        Some(chaos) => chaos.clone(),
-        None => beside_this_program()?,
-    };
-    let mut command = Command::new(&chaos);
-    command.arg("run").arg(&plan).arg("--quiet").arg("--out").arg(&results);
-    let said = folder.path().join("said.txt");
-    let file = fs::File::create(&said)?;
-    command.stdin(Stdio::null()).stdout(file.try_clone()?).stderr(file);
-    let run = Run::start(&mut command).with_context(|| format!("cannot run {}", chaos.display()))?;
-    let status = ended(run).await?;
-    let has_results = status.code().is_some_and(|code| ENDED_WITH_RESULTS.contains(&code));
-    ensure!(has_results, "chaos run ended with {status}:\n{}", fs::read_to_string(said).unwrap_or_default());
-    Ok(serde_json::from_str(&fs::read_to_string(results.join("run.json"))?)?)
-}
-
-/// Waits for its end. Dropped before, as an interrupted measurement drops it, it ends the run.
-async fn ended(mut run: Run) -> io::Result<ExitStatus> {
-    loop {
-        if let Some(status) = run.status()? {
-            return Ok(status);
-        }
-        tokio::time::sleep(LOOK_EVERY).await;
-    }
-}
-
-/// `target/release/chaos` for `target/release/examples/bench`.
-fn beside_this_program() -> anyhow::Result<PathBuf> {
-    let own = std::env::current_exe()?;
-    let folder = own.parent().and_then(Path::parent).context("cannot locate this program's directory; use --chaos")?;
-    Ok(folder.join("chaos"))
+async fn measure(chaos: &Path, case: &Case, args: &ManyArgs) -> anyhow::Result<Row> {
+    let ended = Ended::run(Command::new(chaos), &plan_of(case, args), &[]).await;
+    Ok(Row::new(case, &ended.with_context(|| format!("{} producers of {}", case.producers, case.engine))?.json))
 }
 
 /// One replica: with three, the brokers' part of some thousand requests a second takes a small machine's cores whole, and what is late then is
@@ -195,6 +170,7 @@ impl Row {
             lateness_p50_us: number("/generator/baseline_lateness/p50_us"),
             lateness_p99_us: number("/generator/baseline_lateness/p99_us"),
             lateness_max_us: number("/generator/baseline_lateness/max_us"),
+            released_cpu_percent: None,
         }
     }
 
@@ -204,22 +180,13 @@ impl Row {
     }
 }
 
-fn write(path: &Path, rows: &[Row]) -> anyhow::Result<()> {
-    let mut writer = csv::Writer::from_path(path)?;
-    for row in rows {
-        writer.serialize(row)?;
-    }
-    writer.flush()?;
-    Ok(())
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
     fn every_plan_is_one_that_chaos_takes() {
-        let args = ManyArgs { cases: Vec::new(), seconds: 60, chaos: None, kafka: "4.3.0".to_owned(), out: PathBuf::new() };
+        let args = ManyArgs { cases: Vec::new(), seconds: 60, chaos: None, released: None, kafka: "4.3.0".to_owned(), out: PathBuf::new() };
         for case in ["native:1", "native:4000"] {
             let text = plan_of(&case.parse().unwrap(), &args);
             let checked = kafka_chaos::plan::parse("many.toml", &text).unwrap_or_else(|problems| panic!("{}", problems.render(false)));

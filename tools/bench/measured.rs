@@ -67,7 +67,7 @@ fn own_status(name: &str) -> Option<u64> {
 }
 
 /// The first number of a line of Linux's `/proc/PID/status`.
-fn status_number(status: &str, name: &str) -> Option<u64> {
+pub(crate) fn status_number(status: &str, name: &str) -> Option<u64> {
     let line = status.lines().find_map(|line| line.strip_prefix(name))?;
     line.split_ascii_whitespace().next()?.parse().ok()
 }

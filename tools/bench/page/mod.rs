@@ -4,6 +4,7 @@ mod bars;
 mod many;
 mod micro;
 mod producers;
+mod scale;
 mod snapshot;
 
 use std::fmt::Write;
@@ -29,7 +30,13 @@ struct Section {
 /// Makes it.
 pub(crate) fn write(folder: &Path) -> anyhow::Result<()> {
     let about = About::read(folder)?;
-    let sections = [producers::section(folder)?, many::section(folder, &about)?, snapshot::section(folder)?, micro::section(folder)?];
+    let sections = [
+        producers::section(folder)?,
+        many::section(folder, &about)?,
+        scale::section(folder)?,
+        snapshot::section(folder)?,
+        micro::section(folder)?,
+    ];
     let mut page = head(&about);
     page.push_str(&bars::table(sections.iter().flat_map(|section| &section.bars)));
     for section in &sections {
@@ -117,7 +124,7 @@ mod tests {
         write(folder.path()).unwrap();
         let page = fs::read_to_string(folder.path().join("README.md")).unwrap();
         let bars = page.lines().filter(|line| line.ends_with("| - | not measured |")).count();
-        assert_eq!(bars, 12, "every bar is shown:\n{page}");
+        assert_eq!(bars, 23, "every bar is shown:\n{page}");
         assert!(!page.contains("| met |"), "{page}");
     }
 }

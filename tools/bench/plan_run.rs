@@ -1,0 +1,95 @@
+//! One `chaos run` of a benchmark, and what the process used as seen from outside: start-up, audit and report included.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+
+use anyhow::{Context, ensure};
+use serde_json::Value;
+use tempfile::TempDir;
+
+use crate::measured::status_number;
+use crate::run::{LOOK_EVERY, Run};
+
+/// PASS, FAIL and UNKNOWN. A late generator is a result here.
+const ENDED_WITH_RESULTS: [i32; 3] = [0, 1, 4];
+
+/// A run that has ended. Dropping it removes its files.
+pub(crate) struct Ended {
+    folder: TempDir,
+    /// `run.json`.
+    pub(crate) json: Value,
+    pub(crate) usage: Usage,
+}
+
+/// The last sample before the process exited. Its children are not counted.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Usage {
+    pub(crate) cpu_seconds: Option<f64>,
+    pub(crate) memory_bytes_max: Option<u64>,
+}
+
+impl Usage {
+    fn sample(&mut self, process: u32) {
+        let read = |file: &str| fs::read_to_string(format!("/proc/{process}/{file}")).ok();
+        let ticks = read("stat").and_then(|stat| cpu_ticks(&stat));
+        self.cpu_seconds = ticks.map(|ticks| ticks as f64 / rustix::param::clock_ticks_per_second() as f64).or(self.cpu_seconds);
+        self.memory_bytes_max = read("status").and_then(|status| Some(status_number(&status, "VmHWM:")? * 1_024)).or(self.memory_bytes_max);
+    }
+}
+
+/// User and system time. The process's name may contain spaces.
+fn cpu_ticks(stat: &str) -> Option<u64> {
+    stat.rsplit_once(')')?.1.split_ascii_whitespace().skip(11).take(2).map(|ticks| ticks.parse::<u64>().ok()).sum()
+}
+
+impl Ended {
+    /// `command` starts `chaos`, directly or through a program that replaces itself with it.
+    pub(crate) async fn run(mut command: Command, plan: &str, flags: &[&str]) -> anyhow::Result<Self> {
+        let folder = tempfile::tempdir()?;
+        let [plan_file, results, log] = ["plan.toml", "results", "output.txt"].map(|name| folder.path().join(name));
+        fs::write(&plan_file, plan)?;
+        let output = fs::File::create(&log)?;
+        command.arg("run").arg(&plan_file).args(flags).arg("--quiet").arg("--out").arg(&results);
+        command.stdin(Stdio::null()).stdout(output.try_clone()?).stderr(output);
+        let mut run = Run::start(&mut command).with_context(|| format!("cannot run {}", command.get_program().display()))?;
+        let mut usage = Usage::default();
+        let status = loop {
+            usage.sample(run.id());
+            match run.status()? {
+                Some(status) => break status,
+                None => tokio::time::sleep(LOOK_EVERY).await,
+            }
+        };
+        let has_results = status.code().is_some_and(|code| ENDED_WITH_RESULTS.contains(&code));
+        ensure!(has_results, "chaos run ended with {status}:\n{}", fs::read_to_string(log).unwrap_or_default());
+        Ok(Self { json: serde_json::from_str(&fs::read_to_string(results.join("run.json"))?)?, folder, usage })
+    }
+
+    pub(crate) fn file(&self, name: &str) -> PathBuf {
+        self.folder.path().join("results").join(name)
+    }
+
+    pub(crate) fn number(&self, pointer: &str) -> Option<u64> {
+        self.json.pointer(pointer).and_then(Value::as_u64)
+    }
+}
+
+/// The named program, or `target/release/chaos` for `target/release/examples/bench`.
+pub(crate) fn program(named: Option<&Path>) -> anyhow::Result<PathBuf> {
+    let own = std::env::current_exe()?;
+    let beside = own.parent().and_then(Path::parent).map(|folder| folder.join("chaos"));
+    named.map(Path::to_owned).or(beside).context("cannot locate this program's directory; use --chaos")
+}
+
+pub(crate) fn write_rows(path: &Path, rows: &[impl serde::Serialize]) -> anyhow::Result<()> {
+    let mut writer = csv::Writer::from_path(path)?;
+    rows.iter().try_for_each(|row| writer.serialize(row))?;
+    Ok(writer.flush()?)
+}
+
+#[test]
+fn cpu_time_is_user_and_system_time_without_children() {
+    assert_eq!(cpu_ticks("7 (a b) c) S 1 7 7 0 -1 4194304 90 0 0 0 120 30 500 600 20 0 1"), Some(150));
+    assert_eq!(cpu_ticks(""), None);
+}
