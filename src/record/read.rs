@@ -2,6 +2,7 @@
 
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, Read};
+use std::panic::AssertUnwindSafe;
 use std::path::{Path, PathBuf};
 
 use flate2::read::MultiGzDecoder;
@@ -14,7 +15,8 @@ use crate::record::files::{FACTS, FACTS_GZIP};
 #[derive(Debug)]
 pub(super) enum Text {
     Plain(File),
-    Gzip(Box<MultiGzDecoder<File>>),
+    /// The decoder can store an `io::Error`, which would cost [`FactReader`] its released auto traits.
+    Gzip(Box<AssertUnwindSafe<MultiGzDecoder<File>>>),
 }
 
 impl Read for Text {
@@ -31,7 +33,7 @@ pub(super) fn open_events(folder: &Path) -> Result<(PathBuf, BufReader<Text>)> {
     let gzip = !folder.join(FACTS).exists() && folder.join(FACTS_GZIP).exists();
     let path = folder.join(if gzip { FACTS_GZIP } else { FACTS });
     let file = File::open(&path).map_err(RecordError::io("open", &path))?;
-    Ok((path, BufReader::new(if gzip { Text::Gzip(Box::new(MultiGzDecoder::new(file))) } else { Text::Plain(file) })))
+    Ok((path, BufReader::new(if gzip { Text::Gzip(Box::new(AssertUnwindSafe(MultiGzDecoder::new(file)))) } else { Text::Plain(file) })))
 }
 
 /// The facts of a run, one at a time, in the order in which they were written.
@@ -104,6 +106,8 @@ mod tests {
         let mut reader = FactReader::open(folder.path()).unwrap();
         (reader.by_ref().collect(), reader.was_cut())
     }
+
+    const _: fn(FactReader) -> Box<dyn std::panic::UnwindSafe + std::panic::RefUnwindSafe> = |reader| Box::new(reader);
 
     #[test]
     fn whole_lines_are_read_and_a_cut_last_one_is_left() {
