@@ -33,14 +33,16 @@ async fn ninety_seconds_of_outage_read_as_ninety_seconds() {
     let _turn = support::turn(1).await;
     let results = run_text(&one_node("5s", STEPS).replace("rate = \"20/s\"", LOAD), &[]);
     results.assert_passed();
-    let rows = results.rows("recovery.csv");
-    let outages: Vec<f64> = rows.iter().filter(|row| row["step"] == "1").map(|row| row["outage_ms"].parse().unwrap()).collect();
-    assert_eq!(outages.len(), 4 * 2, "one for each producer and partition: {rows:?}");
-    for row in rows.iter().filter(|row| row["step"] == "1") {
+    // The resumed broker's session has expired. If it is fenced before its next heartbeat, a second outage follows.
+    let resumed_ms = number(&results.step("unpause"), "requested_ms");
+    let mut rows = results.rows_with("recovery.csv", "step", "1");
+    rows.retain(|row| number(row, "first_due_unserved_ms") < resumed_ms);
+    assert_eq!(rows.len(), 4 * 2, "one for each producer and partition: {rows:?}");
+    for row in &rows {
         let (start_ms, outage_ms) = (number(row, "first_due_unserved_ms"), number(row, "outage_ms"));
         // Each pair has a record due within a second of the pause, and none is acknowledged before the broker resumes.
         assert!(start_ms < number(&results.step("pause"), "acknowledged_ms") + 1e3, "{row:?}");
-        assert!(start_ms + outage_ms >= number(&results.step("unpause"), "requested_ms"), "{row:?}");
+        assert!(start_ms + outage_ms >= resumed_ms, "{row:?}");
     }
     kill::assert_longest_outage_is_within_latency(&results, "lone");
     let longest_us = results.group("lone")["latency"]["after"]["response"]["max_us"].as_u64().unwrap();
