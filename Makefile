@@ -133,7 +133,7 @@ dist: build ## pack the release binary and its licences into target/dist
 	tar -czf "$(TARGET)/dist/$$($(CHAOS) --version | tr ' ' -)-$$(uname -m)-linux.tar.gz" LICENSE-APACHE LICENSE-MIT -C $(dir $(CHAOS)) chaos
 
 .PHONY: bench
-bench: setup c-toolchain java ## run all benchmarks, including Java, librdkafka and franz-go; rewrites results/bench (45 minutes)
+bench: setup c-toolchain java ## run all benchmarks, including Java, librdkafka and franz-go; rewrites results/bench (over an hour)
 	scripts/setup examples
 	examples/build franz-go-bench
 	cargo build --release $(LOCKED) --all-features --bin chaos --example bench
