@@ -51,7 +51,23 @@ async fn a_comparison_is_interrupted_killed_resumed_and_told_again() {
         // Deleted and made again for each run: nothing of the one before is in them.
         assert!(facts.lines().next().unwrap().contains("\"plan_text\"") && !facts.contains("\"interrupted\":\""), "{run}");
     }
-    assert_told(Path::new(out), &table);
+    assert_told(Path::new(out), &repeat_late_runs(out, table));
+}
+
+/// As in the other live tests, a run with a late generator is repeated at most twice. Returns the last summary.
+fn repeat_late_runs(out: &str, mut table: String) -> String {
+    let is_late = |run: &String| {
+        std::fs::read_to_string(Path::new(out).join("runs").join(run).join("run.json")).unwrap().contains("the load generator was late")
+    };
+    for _ in 0..2 {
+        if facts_of(Path::new(out)).keys().any(is_late) {
+            let mut running = Running::start(&["compare", "--resume", out, "--again"]);
+            let (status, summary) = running.end();
+            assert_eq!(status.code(), Some(0), "{}", running.said);
+            table = summary;
+        }
+    }
+    table
 }
 
 /// Waits until the run in the folder that begins so has told what it is.
