@@ -6,30 +6,47 @@ use tokio::time::{sleep, timeout};
 
 use crate::clock::Moment;
 use crate::record::fact::Fact;
-use crate::record::sink::FactSink;
+use crate::record::sink::{FactSink, POLL_EVERY};
 
 const FACTS_PER_BURST: usize = 512;
-const POLL_EVERY: Duration = Duration::from_millis(2);
 
 /// A writer that is stuck for this long must not keep the run from ending. The sink counts the events that it then drops.
 const WRITER_WITHIN: Duration = Duration::from_secs(10);
 
-/// Emits all of them.
+/// Emits all of them. If the future is dropped while it waits, the rest are emitted at once, and the sink counts those that do not fit.
 pub async fn tell(facts: &FactSink, at: Moment, last: impl IntoIterator<Item = Fact, IntoIter: Send>) {
-    let mut is_writing = true;
-    for (count, fact) in last.into_iter().enumerate() {
-        facts.emit(at, fact);
-        if is_writing && (count + 1).is_multiple_of(FACTS_PER_BURST) {
-            is_writing = timeout(WRITER_WITHIN, caught_up(facts)).await.is_ok();
+    let mut rest = Rest { facts, at, events: last.into_iter().fuse() };
+    while rest.emit(FACTS_PER_BURST) == FACTS_PER_BURST {
+        // Always pauses, so that other groups' records are sent on time.
+        sleep(POLL_EVERY).await;
+        if timeout(WRITER_WITHIN, facts.until_backlog_within(16)).await.is_err() {
+            break;
         }
     }
 }
 
-/// Pauses at least once, so that other groups' records are sent on time.
-async fn caught_up(facts: &FactSink) {
-    sleep(POLL_EVERY).await;
-    while facts.has_backlog() {
-        sleep(POLL_EVERY).await;
+struct Rest<'a, I: Iterator<Item = Fact>> {
+    facts: &'a FactSink,
+    at: Moment,
+    events: I,
+}
+
+impl<I: Iterator<Item = Fact>> Rest<'_, I> {
+    fn emit(&mut self, most: usize) -> usize {
+        let mut count = 0;
+        for fact in self.events.by_ref().take(most) {
+            self.facts.emit(self.at, fact);
+            count += 1;
+        }
+        count
+    }
+}
+
+impl<I: Iterator<Item = Fact>> Drop for Rest<'_, I> {
+    fn drop(&mut self) {
+        if !std::thread::panicking() {
+            self.emit(usize::MAX);
+        }
     }
 }
 
@@ -64,6 +81,13 @@ mod tests {
     async fn a_stuck_writer_loses_events_and_they_are_counted() {
         let (facts, mut source) = sink::channel(Moment(0), 0, CAPACITY);
         tell_all(facts).await;
+        assert_eq!(source.try_next().unwrap().fact, Fact::FactsLost { count: (ALL - CAPACITY) as u64 });
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn events_that_an_interruption_cuts_off_are_counted() {
+        let (facts, mut source) = sink::channel(Moment(0), 0, CAPACITY);
+        assert!(timeout(WRITER_WITHIN / 2, tell_all(facts)).await.is_err());
         assert_eq!(source.try_next().unwrap().fact, Fact::FactsLost { count: (ALL - CAPACITY) as u64 });
     }
 }

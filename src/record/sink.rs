@@ -15,6 +15,8 @@ use crate::record::fact::{Fact, Stamped};
 /// How many facts may wait to be written: room for a fault that makes thousands of producers speak at once.
 pub const CAPACITY: usize = 65_536;
 
+pub(super) const POLL_EVERY: Duration = Duration::from_millis(2);
+
 /// Where facts are given in. Cheap to clone; never waits.
 #[derive(Clone, Debug)]
 pub struct FactSink {
@@ -71,16 +73,16 @@ impl FactSink {
 
     /// Passes on a worker's event. It waits while the stream is half full, which leaves room for the writers that never wait.
     pub(crate) async fn forward(&self, event: Stamped) {
-        while self.tx.capacity() < self.tx.max_capacity() / 2 && !self.tx.is_closed() {
-            tokio::time::sleep(Duration::from_millis(2)).await;
-        }
+        self.until_backlog_within(2).await;
         // The reader stops only when the run is over.
         let _ = self.tx.send(event).await;
     }
 
-    /// Whether more than a sixteenth of the stream is waiting for the writer.
-    pub(super) fn has_backlog(&self) -> bool {
-        self.tx.max_capacity() - self.tx.capacity() > self.tx.max_capacity() / 16 && !self.tx.is_closed()
+    /// Waits until at most one in `share` of the channel's slots is in use, or the reader is gone.
+    pub(super) async fn until_backlog_within(&self, share: usize) {
+        while self.tx.max_capacity() - self.tx.capacity() > self.tx.max_capacity() / share && !self.tx.is_closed() {
+            tokio::time::sleep(POLL_EVERY).await;
+        }
     }
 
     /// A moment as facts have it: microseconds since the start of `steady`, negative before it.
