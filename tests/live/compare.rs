@@ -5,7 +5,8 @@ use std::path::Path;
 use std::process::Command;
 
 use crate::program::{Running, chaos, text};
-use crate::{plans, support};
+use crate::results::run_json;
+use crate::{plans, priority, support};
 
 #[tokio::test]
 async fn a_comparison_is_interrupted_killed_resumed_and_told_again() {
@@ -54,18 +55,15 @@ async fn a_comparison_is_interrupted_killed_resumed_and_told_again() {
     assert_told(Path::new(out), &repeat_late_runs(out, table));
 }
 
-/// As in the other live tests, a run with a late generator is repeated at most twice. Returns the last summary.
+/// Returns the last summary.
 fn repeat_late_runs(out: &str, mut table: String) -> String {
-    let is_late = |run: &String| {
-        std::fs::read_to_string(Path::new(out).join("runs").join(run).join("run.json")).unwrap().contains("the load generator was late")
-    };
-    for _ in 0..2 {
-        if facts_of(Path::new(out)).keys().any(is_late) {
-            let mut running = Running::start(&["compare", "--resume", out, "--again"]);
-            let (status, summary) = running.end();
-            assert_eq!(status.code(), Some(0), "{}", running.said);
-            table = summary;
-        }
+    let runs = || std::fs::read_dir(Path::new(out).join("runs")).unwrap().map(|run| run_json(&run.unwrap().path()));
+    let mut attempt = 1;
+    while runs().any(|run| priority::must_repeat(&run, attempt)) {
+        let mut running = Running::start(&["compare", "--resume", out, "--again"]);
+        let (status, summary) = running.end();
+        assert_eq!(status.code(), Some(0), "{}", running.said);
+        (table, attempt) = (summary, attempt + 1);
     }
     table
 }

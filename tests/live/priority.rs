@@ -6,8 +6,8 @@
 use std::process::Command;
 
 use kafka_chaos::cluster::DockerCluster;
+use serde_json::Value;
 
-use crate::results::Results;
 use crate::support::progress;
 
 const ATTEMPTS: u32 = 3;
@@ -36,12 +36,12 @@ pub(crate) fn raise_generator(pid: u32) {
     }
 }
 
-/// Whether to repeat a run after this attempt, counted from 1. After the last one the test sees the UNKNOWN verdict and fails.
-pub(crate) fn must_repeat(results: &Results, attempt: u32) -> bool {
-    let reasons = results.run["reasons"].to_string();
+/// Whether to repeat the run with this `run.json` after this attempt, counted from 1. After the last one the test sees the UNKNOWN verdict and fails.
+pub(crate) fn must_repeat(run: &Value, attempt: u32) -> bool {
+    let reasons = run["reasons"].to_string();
     let repeats = attempt < ATTEMPTS && reasons.contains("the load generator was late");
     if repeats {
-        progress(&format!("repeating the run of {}: {reasons}", results.run["plan"]));
+        progress(&format!("repeating the run of {}: {reasons}", run["plan"]));
     }
     repeats
 }

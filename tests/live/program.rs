@@ -169,7 +169,7 @@ pub(crate) fn run_plan(plan: &Path, more: &[&str]) -> Results {
         folder.disable_cleanup(true);
         let results = Running::of(chaos(&["run", plan.to_str().unwrap(), "--out", out.to_str().unwrap()]).args(more)).results(&out);
         folder.disable_cleanup(false);
-        (is_kept || !priority::must_repeat(&results, attempt)).then(|| results.owning(folder))
+        (is_kept || !priority::must_repeat(&results.run, attempt)).then(|| results.owning(folder))
     };
     (1..).find_map(attempt).unwrap()
 }

@@ -19,7 +19,7 @@ async fn run_and_trace(security: &str, config: &str, log_is_read: bool) -> Secur
     let mut attempt = 1;
     let results = loop {
         let results = secured.run("3s", &Stop::default()).await;
-        if !priority::must_repeat(&results, attempt) {
+        if !priority::must_repeat(&results.run, attempt) {
             break results;
         }
         std::fs::remove_dir_all(&results.folder).unwrap();

@@ -67,7 +67,7 @@ pub(crate) fn assert_second_is_lost(results: &Results, why: &str) {
 fn run(project: &Project, name: &str, options: &str) -> Results {
     let run = |out: &str| project.results(project.spawn(&format!("run {name}.toml --out {out}{options}")), out);
     let mut attempts = (1..).map(|attempt| (run(&format!("{name}{attempt}")), attempt));
-    let (results, _) = attempts.find(|(results, attempt)| !crate::priority::must_repeat(results, *attempt)).unwrap();
+    let (results, _) = attempts.find(|(results, attempt)| !crate::priority::must_repeat(&results.run, *attempt)).unwrap();
     results.assert_passed();
     results
 }
