@@ -5,6 +5,8 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use anyhow::{Context, ensure};
+use procfs_core::FromRead;
+use procfs_core::process::Stat;
 use serde_json::Value;
 use tempfile::TempDir;
 
@@ -31,16 +33,12 @@ pub(crate) struct Usage {
 
 impl Usage {
     fn sample(&mut self, process: u32) {
-        let read = |file: &str| fs::read_to_string(format!("/proc/{process}/{file}")).ok();
-        let ticks = read("stat").and_then(|stat| cpu_ticks(&stat));
-        self.cpu_seconds = ticks.map(|ticks| ticks as f64 / rustix::param::clock_ticks_per_second() as f64).or(self.cpu_seconds);
-        self.memory_bytes_max = read("status").and_then(|status| Some(status_number(&status, "VmHWM:")? * 1_024)).or(self.memory_bytes_max);
+        if let Ok(stat) = Stat::from_file(format!("/proc/{process}/stat")) {
+            self.cpu_seconds = Some((stat.utime + stat.stime) as f64 / rustix::param::clock_ticks_per_second() as f64);
+        }
+        let peak_kib = fs::read_to_string(format!("/proc/{process}/status")).ok().and_then(|status| status_number(&status, "VmHWM:"));
+        self.memory_bytes_max = peak_kib.map(|kib| kib * 1_024).or(self.memory_bytes_max);
     }
-}
-
-/// User and system time. The process's name may contain spaces.
-fn cpu_ticks(stat: &str) -> Option<u64> {
-    stat.rsplit_once(')')?.1.split_ascii_whitespace().skip(11).take(2).map(|ticks| ticks.parse::<u64>().ok()).sum()
 }
 
 impl Ended {
@@ -89,7 +87,10 @@ pub(crate) fn write_rows(path: &Path, rows: &[impl serde::Serialize]) -> anyhow:
 }
 
 #[test]
-fn cpu_time_is_user_and_system_time_without_children() {
-    assert_eq!(cpu_ticks("7 (a b) c) S 1 7 7 0 -1 4194304 90 0 0 0 120 30 500 600 20 0 1"), Some(150));
-    assert_eq!(cpu_ticks(""), None);
+fn the_last_sample_remains_when_the_process_is_gone() {
+    let mut usage = Usage::default();
+    usage.sample(std::process::id());
+    let sampled = (usage.cpu_seconds.unwrap(), usage.memory_bytes_max.unwrap());
+    usage.sample(u32::MAX);
+    assert_eq!(usage.cpu_seconds.zip(usage.memory_bytes_max), Some(sampled));
 }
