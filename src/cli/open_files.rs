@@ -15,7 +15,7 @@ pub(super) fn raise() {
     grow_table();
 }
 
-/// Linux doubles the descriptor table on demand. Once a process has threads, each doubling blocks all new connections for 10 ms or more,
+/// Linux doubles the descriptor table on demand. Once a process has threads, each doubling blocks all new connections for about 10 ms,
 /// typically during a fault. Using a high descriptor before that grows the table for good. If that fails, it grows on demand.
 fn grow_table() {
     let size = getrlimit(Resource::Nofile).current.map_or(TABLE_MAX, |limit| limit.min(TABLE_MAX));

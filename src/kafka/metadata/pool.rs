@@ -1,4 +1,4 @@
-//! Lets clients that know the same of a topic share one copy, so that memory does not grow with clients times partitions.
+//! Lets clients with equal views of a topic share one copy. Leader epochs and routes remain per client.
 //!
 //! A view is replaced only by an equal one. Each client still requests, decodes and checks its own metadata.
 
