@@ -36,7 +36,8 @@ pub(crate) fn raise_generator(pid: u32) {
     }
 }
 
-/// Whether to repeat the run with this `run.json` after this attempt, counted from 1. After the last one the test sees the UNKNOWN verdict and fails.
+/// Whether to repeat the run with this `run.json` after this attempt, counted from 1. After the last one the test sees the UNKNOWN
+/// verdict and fails.
 pub(crate) fn must_repeat(run: &Value, attempt: u32) -> bool {
     let reasons = run["reasons"].to_string();
     let repeats = attempt < ATTEMPTS && reasons.contains("the load generator was late");

@@ -33,12 +33,16 @@ pub(crate) struct Usage {
 
 impl Usage {
     fn sample(&mut self, process: u32) {
-        if let Ok(stat) = Stat::from_file(format!("/proc/{process}/stat")) {
-            self.cpu_seconds = Some((stat.utime + stat.stime) as f64 / rustix::param::clock_ticks_per_second() as f64);
-        }
-        let peak_kib = fs::read_to_string(format!("/proc/{process}/status")).ok().and_then(|status| status_number(&status, "VmHWM:"));
-        self.memory_bytes_max = peak_kib.map(|kib| kib * 1_024).or(self.memory_bytes_max);
+        let read = |file: &str| fs::read_to_string(format!("/proc/{process}/{file}")).ok();
+        let ticks = read("stat").and_then(|stat| cpu_ticks(&stat));
+        self.cpu_seconds = ticks.map(|ticks| ticks as f64 / rustix::param::clock_ticks_per_second() as f64).or(self.cpu_seconds);
+        self.memory_bytes_max = read("status").and_then(|status| Some(status_number(&status, "VmHWM:")? * 1_024)).or(self.memory_bytes_max);
     }
+}
+
+/// User and system time.
+fn cpu_ticks(stat: &str) -> Option<u64> {
+    Stat::from_read(stat.as_bytes()).ok().map(|stat| stat.utime + stat.stime)
 }
 
 impl Ended {
@@ -93,4 +97,11 @@ fn the_last_sample_remains_when_the_process_is_gone() {
     let sampled = (usage.cpu_seconds.unwrap(), usage.memory_bytes_max.unwrap());
     usage.sample(u32::MAX);
     assert_eq!(usage.cpu_seconds.zip(usage.memory_bytes_max), Some(sampled));
+}
+
+#[test]
+fn cpu_time_is_user_and_system_time_without_children() {
+    let other_fields = " 0".repeat(32);
+    assert_eq!(cpu_ticks(&format!("7 (a b) c) S 1 7 7 0 -1 4194304 90 0 0 0 120 30 500 600 20 0 1{other_fields}")), Some(150));
+    assert_eq!(cpu_ticks(""), None);
 }
