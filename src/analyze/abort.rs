@@ -4,7 +4,7 @@ use super::Analysis;
 use super::expect::{Expected, expectation_fact};
 use super::figures::Measured;
 use super::live::LiveGroup;
-use crate::plan::model::{Expectation, Metric, Point, plain};
+use crate::model::{Expectation, Metric, Point, plain};
 use crate::record::run::ABORTED;
 
 impl Analysis {

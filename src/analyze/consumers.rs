@@ -7,7 +7,7 @@ use crate::analyze::load::{merge, quantiles};
 use crate::analyze::requesters::add_all;
 use crate::analyze::window::Window;
 use crate::kafka::wire::error::ErrorCode;
-use crate::plan::model::Window as NamedWindow;
+use crate::model::Window as NamedWindow;
 use crate::record::fact::{ConsumerInfo, ConsumerSecond, Fact, Stamped};
 use crate::record::histogram::{HistogramError, LatencyHistogram};
 

@@ -2,7 +2,7 @@
 
 use crate::analyze::figures::{FigureKey, Measured, Unknown};
 use crate::analyze::findings::ExpectationFinding;
-use crate::plan::model::{Comparison, Expectation, ExpectationText, Fate, GroupMetric, Metric, Window, plain};
+use crate::model::{Comparison, Expectation, ExpectationText, Fate, GroupMetric, Metric, Window, plain};
 use crate::record::fact::Fact;
 
 /// An expectation as a fact: whoever runs a plan tells these right after [`Fact::RunStarted`], so that the verdict follows from facts.

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use crate::analyze::findings::StageFinding;
 use crate::analyze::spread::Spread;
-use crate::plan::model::Stage;
+use crate::model::Stage;
 use crate::record::fact::{Fact, Stamped};
 use crate::record::files::millis;
 

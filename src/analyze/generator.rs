@@ -7,7 +7,7 @@ use crate::analyze::histograms::Histograms;
 use crate::analyze::load::{add, quantiles};
 use crate::analyze::window::{SECOND_US, Window};
 use crate::analyze::workers::Usage;
-use crate::plan::model::Window as NamedWindow;
+use crate::model::Window as NamedWindow;
 use crate::record::fact::{Fact, GeneratorSecond, Stamped};
 use crate::record::histogram::LatencyHistogram;
 

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use crate::model::{EngineKind, ExistingSpec, GroupSpec, Plan, ProducerGroup, TopicSpec, TransactionSpec};
 use crate::plan::Scenario;
-use crate::plan::model::{EngineKind, ExistingSpec, GroupSpec, Plan, ProducerGroup, TopicSpec, TransactionSpec};
 use crate::record::fact::RunStarted;
 
 /// A numeric Kafka property and its default.
@@ -66,7 +66,7 @@ impl Settings {
     }
 
     pub(crate) fn outage_threshold_us(&self) -> Option<i64> {
-        crate::plan::units::duration(self.written.get("outage-threshold")?.as_str()?).ok()?.as_micros().try_into().ok()
+        crate::model::units::duration(self.written.get("outage-threshold")?.as_str()?).ok()?.as_micros().try_into().ok()
     }
 
     pub(crate) fn group(&self, name: &str) -> Option<&ProducerGroup> {

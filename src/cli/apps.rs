@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
+use crate::model::Plan;
 use crate::plan::command::{command_app, command_topic, declared_topics, extendable};
-use crate::plan::model::Plan;
 use crate::plan::{self, PlanError, Scenario};
 
 #[derive(Debug, clap::Args)]
@@ -20,7 +20,7 @@ pub(super) struct AppArgs {
 }
 
 pub(super) fn topic_name(text: &str) -> Result<String, String> {
-    plan::check::words::check_name(text).map(|()| text.to_owned())
+    crate::grammar::words::check_name(text).map(|()| text.to_owned())
 }
 
 /// The number of brokers in an unchecked plan.

@@ -8,7 +8,7 @@ use super::{Exit, Globals, Output, UsageError};
 use crate::analyze::capacity::{Axis, Outcome, Point, Search};
 use crate::analyze::findings::Verdict;
 use crate::clock::Clock;
-use crate::plan::model::Plan;
+use crate::model::Plan;
 use crate::plan::scaling::Scaling;
 use crate::report::capacity as report;
 use crate::report::text::style::Style as TextStyle;

@@ -10,8 +10,8 @@ use crate::clock::Clock;
 use crate::cluster::existing::Endpoint;
 use crate::cluster::kubernetes::Target;
 use crate::ids::HostPort;
+use crate::model::{ExistingSpec, PodSelector, RACKS};
 use crate::plan::existing::{Additions, node_tables};
-use crate::plan::model::{ExistingSpec, PodSelector, RACKS};
 use crate::plan::{self, PlanError};
 use crate::run::Existing;
 

@@ -9,7 +9,7 @@ use anyhow::Context;
 
 use super::{Exit, UsageError};
 use crate::analyze::forecast::{Measurement, Projection};
-use crate::plan::units;
+use crate::model::units;
 use crate::report::forecast as report;
 use crate::report::replay::Replay;
 use crate::report::text::style::Style;

@@ -5,8 +5,7 @@ use std::time::Duration;
 
 use super::UsageError;
 use crate::cluster::kubernetes::Target;
-use crate::plan::model::check_kubernetes_name;
-use crate::plan::units;
+use crate::model::{check_kubernetes_name, units};
 use crate::worker::{JobSettings, Workers};
 
 const WORKERS: &str = "Workers";

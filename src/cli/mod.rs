@@ -265,7 +265,7 @@ fn host_port(text: &str) -> Result<HostPort, String> {
 
 /// A version of Kafka on the command line.
 fn kafka_version(text: &str) -> Result<String, String> {
-    let version = crate::plan::check::cluster::release_of(text);
+    let version = crate::step::scene::release::release_of(text);
     crate::plan::check_kafka_version(&version).map(|()| version)
 }
 

@@ -9,7 +9,8 @@ use std::path::{Path, PathBuf};
 use clap::{Args, Subcommand};
 
 use super::Exit;
-use crate::plan::{self, Problems, Severity, reference, schema, show};
+use crate::grammar::problem::Severity;
+use crate::plan::{self, Problems, reference, schema, show};
 
 /// Arguments of `chaos plan`.
 #[derive(Args, Debug)]

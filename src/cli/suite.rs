@@ -9,7 +9,7 @@ use anyhow::Context;
 use super::existing::ExistingArgs;
 use super::{Exit, Globals, Output, UsageError, junit};
 use crate::clock::Clock;
-use crate::plan::secret::mask_plan;
+use crate::model::secret::mask_plan;
 use crate::plan::suite::{AppsFile, Options, build};
 use crate::plan::{Checked, PlanError};
 use crate::report::junit::unfinished;

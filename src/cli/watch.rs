@@ -5,7 +5,8 @@ use std::time::Duration;
 use super::existing::ObservedArgs;
 use super::run::{OutputArgs, carry_out};
 use super::{Exit, Globals, UsageError};
-use crate::plan::{self, PlanError, canary, units};
+use crate::model::units;
+use crate::plan::{self, PlanError, canary};
 
 const NAME: &str = "chaos watch";
 

@@ -2,7 +2,7 @@
 
 use super::Node;
 use crate::ids::{BrokerId, HostPort};
-use crate::plan::model::{ClusterSpec, Layout, LinkNeeds, NetworkMode};
+use crate::model::{ClusterSpec, Layout, LinkNeeds, NetworkMode};
 
 /// A cluster without properties, security or link faults.
 pub(super) fn spec(layout: Layout, network: NetworkMode) -> ClusterSpec {

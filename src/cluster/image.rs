@@ -7,7 +7,7 @@ use futures_util::TryStreamExt;
 
 use super::daemon::{Daemon, could_not, status_of};
 use super::{ClusterError, Progress, ProgressFn};
-use crate::plan::model::Release;
+use crate::model::Release;
 
 /// Default limit for a pull.
 pub(crate) const PULL_WITHIN: Duration = Duration::from_secs(300);

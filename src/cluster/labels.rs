@@ -12,7 +12,7 @@ use super::ClusterError;
 use super::owner::{Owner, Place};
 use crate::clock::Clock;
 use crate::ids::BrokerId;
-use crate::plan::model::{ClusterSpec, Layout, NetworkMode};
+use crate::model::{ClusterSpec, Layout, NetworkMode};
 
 /// The run's id: on every container and network of ours.
 pub const RUN: &str = "io.kafka-chaos.run";
@@ -175,7 +175,7 @@ mod tests {
     use std::collections::BTreeMap;
 
     use super::*;
-    use crate::plan::model::{LinkNeeds, SmallDisk};
+    use crate::model::{LinkNeeds, SmallDisk};
 
     #[test]
     fn a_run_id_must_fit_into_a_host_name() {

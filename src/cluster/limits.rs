@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use crate::plan::model::{Ceiling, LimitChange};
+use crate::model::{Ceiling, LimitChange};
 
 /// What a node may use.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

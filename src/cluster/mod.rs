@@ -63,7 +63,7 @@ use futures_util::future::BoxFuture;
 
 use crate::ids::{BrokerId, HostPort};
 use crate::kafka::admin::ConfigChange;
-use crate::plan::model::Release;
+use crate::model::Release;
 
 /// A node of a cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -11,7 +11,7 @@ use sha2::{Digest, Sha256};
 use super::{ClusterError, Node, RunId};
 use crate::ids::{BrokerId, HostPort};
 use crate::kafka::properties::property_line;
-use crate::plan::model::{ClusterSpec, NetworkMode, RACKS, RESERVED_PROPERTIES, SecuritySpec, is_broker_property, is_script_setting};
+use crate::model::{ClusterSpec, NetworkMode, RACKS, RESERVED_PROPERTIES, SecuritySpec, is_broker_property, is_script_setting};
 
 /// Port of the listener between brokers, inside the cluster's own network.
 pub(crate) const INTERNAL_PORT: u16 = 9092;
@@ -272,7 +272,7 @@ fn cluster_id(run: &RunId) -> String {
 mod tests {
     use super::*;
     use crate::cluster::fixtures::spec;
-    use crate::plan::model::Layout;
+    use crate::model::Layout;
 
     fn run() -> RunId {
         RunId::new("r1").unwrap()

@@ -9,7 +9,7 @@ use futures_util::future::BoxFuture;
 
 use super::{Cluster, ClusterError, GuestHost, RunId, SavedLogs, UpOptions};
 use crate::ids::HostPort;
-use crate::plan::model::ClusterSpec;
+use crate::model::ClusterSpec;
 
 /// The runtime of `chaos run` and `chaos compare`.
 pub(crate) const DEFAULT: &dyn Runtime = &super::docker::DockerRuntime;

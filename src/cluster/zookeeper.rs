@@ -5,11 +5,10 @@
 
 use std::collections::BTreeMap;
 
-use super::properties::CONFIG_DIR;
-use super::properties::{self, CONTROLLER_PORT, LOG_DIR, Wiring};
+use super::properties::{self, CONFIG_DIR, CONTROLLER_PORT, LOG_DIR, Wiring};
 use super::{ClusterError, RunId};
 use crate::kafka::properties::property_line;
-use crate::plan::model::{ClusterSpec, NetworkMode};
+use crate::model::{ClusterSpec, NetworkMode};
 
 /// Where the nodes' files are uploaded to.
 const RUN_CLASS: &str = "exec /opt/kafka/bin/kafka-run-class.sh";
@@ -96,7 +95,7 @@ mod tests {
     use super::*;
     use crate::cluster::fixtures::spec;
     use crate::kafka::properties::parse;
-    use crate::plan::model::{Layout, METADATA, ZOOKEEPER};
+    use crate::model::{Layout, METADATA, ZOOKEEPER};
 
     /// The launch of one node of two brokers and these servers, and its effective properties.
     fn launched(servers: u16, network: NetworkMode, node: usize) -> (Launch, BTreeMap<String, String>) {

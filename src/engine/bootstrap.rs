@@ -2,7 +2,7 @@
 
 use crate::cluster::{ClusterError, Node};
 use crate::ids::HostPort;
-use crate::plan::model::BootstrapBroker;
+use crate::model::BootstrapBroker;
 
 /// The list in its order, with each broker replaced by the address at which the load's clients reach it.
 pub(super) fn resolve(list: &[HostPort], nodes: &[Node]) -> Result<Vec<HostPort>, ClusterError> {

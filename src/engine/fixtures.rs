@@ -1,7 +1,7 @@
 //! Values that the tests of engines and workloads start from.
 
 use super::*;
-use crate::plan::model::{Active, EngineKind, Load, RecordSpec};
+use crate::model::{Active, EngineKind, Load, RecordSpec};
 
 /// One native producer, `g`, that sends 100-byte records without keys to `orders` as fast as it can.
 pub(crate) fn group() -> ProducerGroup {

@@ -38,7 +38,7 @@ use crate::cluster::{Access, ClusterError, GuestHost};
 use crate::engine::generator::Generator;
 use crate::ids::HostPort;
 use crate::kafka::net::security::Security;
-use crate::plan::model::ProducerGroup;
+use crate::model::ProducerGroup;
 use crate::record::sink::FactSink;
 
 /// Records that a sender hands over between two looks at the clock: at a microsecond or less each, their times stay right to a few

@@ -13,8 +13,8 @@ use crate::cluster::runtime::Capability;
 use crate::cluster::{Access, Node, load_bootstrap};
 use crate::ids::{BrokerId, HostPort};
 use crate::member::control::Control;
+use crate::model::{EngineKind, Plan, ProducerGroup};
 use crate::plan::Scenario;
-use crate::plan::model::{EngineKind, Plan, ProducerGroup};
 use crate::record::fact::{GroupInfo, RunStarted};
 
 /// The entry of a transactional group's `config` that holds the prefix of its transactional IDs. A plan cannot set it.

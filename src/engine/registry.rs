@@ -5,7 +5,7 @@ use std::sync::Arc;
 use crate::engine::java::JavaEngine;
 use crate::engine::native::NativeEngine;
 use crate::engine::{Engine, EngineError};
-use crate::plan::model::{EngineKind, TransactionSpec};
+use crate::model::{EngineKind, TransactionSpec};
 
 /// The engine of a kind.
 ///

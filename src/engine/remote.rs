@@ -6,7 +6,7 @@ use super::workload::Workload;
 use super::{EngineContext, EngineError, GroupHandle, producers, requesters};
 use crate::cluster::{Access, Node};
 use crate::ids::{BrokerId, HostPort};
-use crate::plan::model::{Plan, RequesterGroup};
+use crate::model::{Plan, RequesterGroup};
 
 #[derive(Debug)]
 pub(crate) struct Clients<'a> {

@@ -10,7 +10,7 @@ use crate::engine::recorder::{SenderProgress, mark};
 use crate::ids::ProducerIndex;
 use crate::load::arrivals::DueTimes;
 use crate::load::seed::{Purpose, producer_seed};
-use crate::plan::model::{Arrivals, Load, ProducerGroup};
+use crate::model::{Arrivals, Load, ProducerGroup};
 
 /// How many producers use one client; the group's last client may have fewer.
 pub(super) fn senders_per_client(group: &ProducerGroup) -> u32 {

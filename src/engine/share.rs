@@ -8,8 +8,8 @@ use std::ops::Range;
 use serde::{Deserialize, Serialize};
 
 use super::schedule;
+use crate::model::{EngineKind, Plan};
 use crate::plan::Scenario;
-use crate::plan::model::{EngineKind, Plan};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Kind {

@@ -15,7 +15,7 @@ use crate::cluster::runtime::{Capability, Deployment};
 use crate::ids::{BrokerId, HostPort};
 use crate::member::control::Control;
 use crate::member::launch::Remote;
-use crate::plan::model::Plan;
+use crate::model::Plan;
 use crate::record::fact::RunStarted;
 
 /// Every kind, in start order. Readers come first, so that they see the first record arrive.

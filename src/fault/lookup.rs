@@ -13,7 +13,7 @@ use crate::cluster::{Node, NodeState};
 use crate::ids::BrokerId;
 use crate::kafka::admin::KeyType;
 use crate::member::control::Control;
-use crate::plan::model::{Coordinator, Target};
+use crate::model::{Coordinator, Target};
 
 /// Longest wait for an answer that only tells what a node was.
 const NICE_TO_KNOW_WITHIN: Duration = Duration::from_millis(500);

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use crate::fault::event::What;
 use crate::ids::{BrokerId, PartitionIndex, TopicName};
-use crate::plan::model::{ClientFault, Condition, Down, Election, LimitChange, LinkAct, PropertyChange, Reassignment, Reshape, TopicSpec};
+use crate::model::{ClientFault, Condition, Down, Election, LimitChange, LinkAct, PropertyChange, Reassignment, Reshape, TopicSpec};
 
 /// Something done to one node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

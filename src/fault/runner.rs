@@ -24,7 +24,7 @@ use crate::cluster::{Cluster, Node};
 use crate::ids::{HostPort, StepNumber};
 use crate::kafka::admin::{Admin, AdminError, ErrorCode};
 use crate::member::control::Control;
-use crate::plan::model::Step;
+use crate::model::Step;
 use crate::step::{self, Call, Timed};
 
 /// Client id of changes to topics.

@@ -7,7 +7,7 @@ use rand_chacha::ChaCha12Rng;
 
 use crate::ids::{BrokerId, TopicPartition};
 use crate::kafka::admin::{ClusterView, PartitionView};
-use crate::plan::model::{Rack, Target};
+use crate::model::{Rack, Target};
 
 /// What is known of the cluster when a step is about to fire.
 #[derive(Clone, Debug, Default)]

@@ -8,7 +8,7 @@ use super::*;
 use crate::clock::{Clock, Moment};
 use crate::cluster::Cluster;
 use crate::ids::{BrokerId, PartitionIndex, TopicPartition};
-use crate::plan::model::{
+use crate::model::{
     Action, Ceiling, ClientFault, Condition, Down, Election, LimitChange, LinkAct, Pace, PropertyChange, Reassignment, Replication,
     Reshape, Step, Target, TopicSpec,
 };

@@ -102,7 +102,7 @@ impl Watch {
                 return Look::NotYet(format!("broker {id}: {why}"));
             }
         }
-        Look::Seen(format!("seen by broker {}", crate::plan::describe::join(&ids)))
+        Look::Seen(format!("seen by broker {}", crate::model::describe::join(&ids)))
     }
 
     /// Nodes with what the engine says of them.

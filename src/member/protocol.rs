@@ -7,7 +7,7 @@ use base64::prelude::{BASE64_STANDARD, Engine as _};
 use serde::{Deserialize, Serialize};
 
 use crate::ids::{PartitionIndex, TopicName, TopicPartition};
-use crate::plan::model::{Commit, TransactionSpec};
+use crate::model::{Commit, TransactionSpec};
 use crate::record::groups::TransactionOutcome;
 
 /// The first line of a member's standard input. It holds credentials, so it has no `Debug`.

@@ -1,6 +1,6 @@
 //! The plans of `plans/`, compiled into the program. Commands accept their names in place of a file.
 
-use super::problem::nearest;
+use crate::grammar::problem::nearest;
 
 const FILES: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/plans.rs"));
 

@@ -12,9 +12,11 @@ use std::path::Path;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
-use super::problem::Problem;
-use super::{PLAN_BYTES_MAX, Problems, properties, secret};
+use super::{PLAN_BYTES_MAX, Problems};
+use crate::grammar::problem::Problem;
 use crate::kafka::properties::{Entry, decode, parse};
+use crate::model::secret;
+use crate::properties;
 
 const FILE_BYTES_MAX: u64 = 256 << 10;
 const PROPERTIES_MAX: usize = 1_000;

@@ -9,9 +9,10 @@ use toml::de::{DeTable, DeValue};
 use toml_edit::DocumentMut;
 
 use super::Problems;
-use super::grammar::{CONDITION_PATTERN, Kind, PLAN, TOPIC_NAME, Table};
-use super::model::{ExistingSpec, Plan, PodSelector};
+use super::sections::PLAN;
+use crate::grammar::{CONDITION_PATTERN, Kind, TOPIC_NAME, Table};
 use crate::ids::BrokerId;
+use crate::model::{ExistingSpec, Plan, PodSelector};
 
 const HEADER: &str = "\n[existing]\n";
 

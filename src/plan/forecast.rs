@@ -7,8 +7,8 @@ use std::num::NonZeroU32;
 use std::time::Duration;
 
 use super::Scenario;
-use super::model::{Active, EngineKind, Load, Plan, ProducerGroup, RequesterGroup};
 use super::timeline::Timeline;
+use crate::model::{Active, EngineKind, Load, Plan, ProducerGroup, RequesterGroup};
 
 /// `metadata.max.age.ms` where a group does not set it.
 const METADATA_MAX_AGE_MS: u64 = 300_000;

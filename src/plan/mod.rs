@@ -12,30 +12,20 @@ pub(crate) mod canary;
 pub(crate) mod check;
 pub(crate) mod command;
 pub(crate) mod config_files;
-pub(crate) mod consumer_config;
-pub(crate) mod describe;
-mod diagnostic;
 pub(crate) mod existing;
 pub mod forecast;
-pub(crate) mod grammar;
 pub mod model;
-mod problem;
-pub mod producer_config;
-pub(crate) mod properties;
-pub(crate) mod raw;
 pub mod reference;
 pub(crate) mod scaling;
 mod scenario;
 pub mod schema;
-pub(crate) mod secret;
-pub(crate) mod server_config;
+mod sections;
 pub mod show;
 pub(crate) mod show_groups;
 pub(crate) mod suite;
 mod syntax;
 pub mod template;
 pub mod timeline;
-pub mod units;
 pub mod vary;
 
 use std::fmt::Write as _;
@@ -44,15 +34,18 @@ use std::path::{Path, PathBuf};
 
 use sha2::{Digest, Sha256};
 
+use crate::grammar::problem::Collector;
+use crate::grammar::raw::Fields;
+use crate::grammar::words;
 use crate::ids::HostPort;
+use crate::model::{Plan, PlanSource, secret};
+use crate::step::scene::release;
 
-pub use diagnostic::Problems;
-pub use problem::{Problem, Severity};
+pub use crate::grammar::diagnostic::Problems;
+pub use crate::grammar::problem::{Problem, Severity};
+pub use crate::model::units;
+pub use crate::properties::producer_config;
 pub(crate) use scenario::Scenario;
-
-use model::{Plan, PlanSource};
-use problem::Collector;
-use raw::Fields;
 
 /// Largest plan that is read: more is no plan, but a wrong file.
 const PLAN_BYTES_MAX: u64 = 1 << 20;
@@ -152,7 +145,7 @@ fn read(path: &str, text: &str) -> Result<(Checked, Scenario), Problems> {
     existing::prefix_topics(syntax.tree.get_mut());
     let problems = Collector::default();
     let start = 0..text.find('\n').unwrap_or(text.len());
-    let root = Fields::new(&grammar::PLAN, syntax.tree.get_ref(), start, &problems);
+    let root = Fields::new(&sections::PLAN, syntax.tree.get_ref(), start, &problems);
     let source = PlanSource { path: path.to_owned(), text: text.to_owned(), sha256: sha256(text) };
     let (plan, scenario) = check::check(&root, source);
     let mut found = problems.into_sorted();
@@ -180,7 +173,7 @@ fn sha256(text: &str) -> String {
 /// # Errors
 /// What is wrong with it, and a hint.
 pub fn check_kafka_version(text: &str) -> Result<(), String> {
-    check::kafka_version(text).map_err(|(wrong, hint)| format!("{wrong}; {hint}"))
+    release::kafka_version(text).map_err(|(wrong, hint)| format!("{wrong}; {hint}"))
 }
 
 /// A listener's address, written `host:port`, with brackets around an IPv6 address.
@@ -188,5 +181,5 @@ pub fn check_kafka_version(text: &str) -> Result<(), String> {
 /// # Errors
 /// How it is to be written.
 pub fn check_host_port(text: &str) -> Result<HostPort, String> {
-    check::host_port(text).ok_or_else(|| "write HOST:PORT, such as 127.0.0.1:9092 or [::1]:9092".to_owned())
+    words::host_port(text).ok_or_else(|| "write HOST:PORT, such as 127.0.0.1:9092 or [::1]:9092".to_owned())
 }

@@ -6,12 +6,13 @@
 
 use std::fmt::Write as _;
 
-use super::grammar::{CPU_THOUSANDTHS, Key, Kind, Need, OneOf, PLAN, Table};
-use super::model::{EngineKind, Metric, Unit};
-use super::problem::list;
-use super::producer_config::{Support, Value, reason, settings};
-use super::properties::Scope;
-use super::units::show_size;
+use super::sections::PLAN;
+use crate::grammar::problem::list;
+use crate::grammar::{CPU_THOUSANDTHS, Key, Kind, Need, OneOf, Table};
+use crate::model::units::show_size;
+use crate::model::{EngineKind, Metric, Unit};
+use crate::properties::Scope;
+use crate::properties::producer_config::{Support, Value, reason, settings};
 use crate::step::STEP;
 
 const HEAD: &str = "\

@@ -1,7 +1,7 @@
 //! Scales the load of a plan's producers, for `chaos capacity`. Pure.
 
-use super::model::{Load, Plan};
-use super::units::RATE_MAX;
+use crate::model::units::RATE_MAX;
+use crate::model::{Load, Plan};
 
 /// The most producers that the grammar allows in a group.
 pub(super) const PRODUCERS_MAX: u64 = 100_000;

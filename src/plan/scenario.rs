@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::model::{Action, AppSpec, ExistingSpec, Expectation, GroupSpec, NodeMap, Plan, TransactionSpec, WatchSpec};
+use crate::model::{Action, AppSpec, ExistingSpec, Expectation, GroupSpec, NodeMap, Plan, TransactionSpec, WatchSpec};
 use crate::step::{self, Timed};
 
 /// What a plan holds beyond the fields of [`Plan`].

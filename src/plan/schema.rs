@@ -7,13 +7,13 @@ use std::collections::BTreeSet;
 
 use serde_json::{Map, Value, json};
 
-use super::grammar::{
-    CPU_THOUSANDTHS, DURATION_PATTERN, Key, Kind, NAME_PATTERN, Need, PARTITION_MAX, PLAN, ROLE_PATTERN, SENDER_PATTERN, SIZE_PATTERN,
-    Table,
+use super::sections::PLAN;
+use crate::grammar::{
+    CPU_THOUSANDTHS, DURATION_PATTERN, Key, Kind, NAME_PATTERN, Need, PARTITION_MAX, ROLE_PATTERN, SENDER_PATTERN, SIZE_PATTERN, Table,
 };
-use super::model::{Metric, Window};
-use super::producer_config::{self, Support, librdkafka_names};
-use super::properties::SET_FOR_CLIENTS;
+use crate::model::{Metric, Window};
+use crate::properties::SET_FOR_CLIENTS;
+use crate::properties::producer_config::{self, Support, librdkafka_names};
 use crate::step::{Effect, StepKind};
 
 /// The schema as a JSON value.

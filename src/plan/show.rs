@@ -7,15 +7,15 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use super::model::{
-    Action, Active, Arrivals, BootstrapBroker, ConsumerGroup, INTERNAL_PREFIX, Load, NetworkMode, Plan, ProducerGroup, Replication,
-    RequesterGroup, SecuritySpec, Step, TopicList, TopicSpec,
-};
-use super::secret::mask_properties;
-use super::timeline::{Estimate, Timeline};
-use super::units::{show_duration, show_size};
+use super::timeline::Timeline;
 use super::{Scenario, show_groups};
 use crate::ids::TopicName;
+use crate::model::secret::mask_properties;
+use crate::model::units::{show_duration, show_size};
+use crate::model::{
+    Action, Active, Arrivals, BootstrapBroker, ConsumerGroup, Estimate, INTERNAL_PREFIX, Load, NetworkMode, Plan, ProducerGroup,
+    Replication, RequesterGroup, SecuritySpec, Step, TopicList, TopicSpec,
+};
 
 /// The plan as text, with a line end.
 #[must_use]

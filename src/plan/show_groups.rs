@@ -2,12 +2,12 @@
 
 use serde_json::{Value, json};
 
-use super::describe::join;
-use super::model::{AppSpec, BootstrapBroker, GroupSpec, NodeControl, NodeMap, TransactionSpec};
-use super::secret::{mask_command, mask_properties};
 use super::show::{ms, properties};
-use super::units::show_duration;
 use crate::ids::HostPort;
+use crate::model::describe::join;
+use crate::model::secret::{mask_command, mask_properties};
+use crate::model::units::show_duration;
+use crate::model::{AppSpec, BootstrapBroker, GroupSpec, NodeControl, NodeMap, TransactionSpec};
 
 pub(crate) fn text(group: &GroupSpec) -> Vec<String> {
     let GroupSpec { name, count, engine, commit, .. } = group;

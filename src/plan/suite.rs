@@ -9,8 +9,9 @@ use toml::de::{DeTable, DeValue};
 
 use super::command::{command_app, declared_topics, has_array_header, topic_table};
 use super::existing::Additions;
-use super::problem::{Problem, Severity};
-use super::{Checked, Problems, secret, syntax};
+use super::{Checked, Problems, syntax};
+use crate::grammar::problem::{Problem, Severity};
+use crate::model::secret;
 
 const DEFAULT_TOPIC: &str = "orders";
 const REFERENCE_TOPIC: &str = "chaos-reference";

@@ -9,7 +9,7 @@ use std::ops::Range;
 use toml::Spanned;
 use toml::de::{DeTable, Error};
 
-use super::problem::Problem;
+use crate::grammar::problem::Problem;
 
 /// What the parser says of slips that stay inside one value.
 const LOCAL: [&str; 3] = ["duplicate key", "string values must be quoted", "invalid basic string"];

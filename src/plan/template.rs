@@ -4,8 +4,8 @@
 
 use toml::de::DeTable;
 
-use super::grammar::NAME_BYTES_MAX;
-use super::problem::nearest;
+use crate::grammar::NAME_BYTES_MAX;
+use crate::grammar::problem::nearest;
 
 /// A plan to start from.
 #[derive(Clone, Copy, Debug)]

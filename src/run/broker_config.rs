@@ -7,8 +7,8 @@ use std::collections::BTreeMap;
 
 use crate::cluster::Node;
 use crate::kafka::admin::{Admin, ConfigResource, ConfigValue};
-use crate::plan::model::{ClusterSpec, is_broker_property};
-use crate::plan::{secret, server_config};
+use crate::model::{ClusterSpec, is_broker_property, secret};
+use crate::properties::server_config;
 
 /// A warning for each unknown property that `earlier` warnings do not name.
 pub(super) async fn warnings(admin: &Admin, nodes: &[Node], spec: &ClusterSpec, earlier: &[String]) -> Vec<String> {

@@ -3,7 +3,8 @@
 use crate::cluster::ClusterError;
 use crate::cluster::runtime::Capability;
 use crate::engine::workload;
-use crate::plan::{Scenario, model::Plan};
+use crate::model::Plan;
+use crate::plan::Scenario;
 use crate::step::flatten;
 
 /// Fails with the first need of the plan's steps and workloads that is not supported.

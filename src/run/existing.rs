@@ -10,9 +10,9 @@ use crate::cluster::runtime::{self, Capability};
 use crate::cluster::{ClusterError, RunId, kubernetes};
 use crate::engine::workload;
 use crate::ids::BrokerId;
+use crate::model::{EngineKind, NodeAction, NodeControl, Plan, Rack, Target};
 use crate::plan::Scenario;
 use crate::plan::existing::{Additions, with_prefix};
-use crate::plan::model::{EngineKind, NodeAction, NodeControl, Plan, Rack, Target};
 use crate::step::{Operation, StepKind, Work, flatten};
 use crate::ui::Screen;
 use crate::worker::Workers;
@@ -153,7 +153,7 @@ mod tests {
     use super::*;
     use crate::ids::HostPort;
     use crate::kafka::admin::BrokerView;
-    use crate::plan::model::ExistingSpec;
+    use crate::model::ExistingSpec;
 
     /// Brokers 0 and 1, and the dedicated controller 7.
     fn cluster(allows_faults: bool, allows_exec: bool) -> Existing {

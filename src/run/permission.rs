@@ -7,8 +7,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use super::RunError;
 use crate::cluster::ClusterError;
 use crate::engine::EngineError;
+use crate::model::{ClusterSpec, Plan};
 use crate::plan::Scenario;
-use crate::plan::model::{ClusterSpec, Plan};
 
 static IS_ALLOWED: AtomicBool = AtomicBool::new(false);
 

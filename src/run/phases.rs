@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use crate::clock::Moment;
-use crate::plan::model;
+use crate::model;
 use crate::record::fact::Phase;
 
 /// Longest wait for outstanding records after the last one was due.

@@ -12,7 +12,7 @@ use crate::cluster::runtime::Deployment;
 use crate::cluster::{ClusterError, SavedLog, SavedLogs};
 use crate::ids::BrokerId;
 use crate::kafka::admin::Admin;
-use crate::plan::model::ClusterSpec;
+use crate::model::ClusterSpec;
 use crate::record::error::RecordError;
 use crate::record::files::replace;
 

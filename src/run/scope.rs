@@ -3,7 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::ids::TopicName;
-use crate::plan::{Scenario, model::Plan};
+use crate::model::Plan;
+use crate::plan::Scenario;
 use crate::probe::WatchedTopic;
 use crate::step;
 

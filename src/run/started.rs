@@ -7,8 +7,8 @@ use super::{RunError, machine, scope};
 use crate::cluster::RunId;
 use crate::cluster::runtime::Deployment;
 use crate::engine::workload::{self, Workload};
+use crate::model::Plan;
 use crate::plan::Scenario;
-use crate::plan::model::Plan;
 use crate::record::fact::RunStarted;
 use crate::record::run::EXISTING_CLUSTER;
 
@@ -46,7 +46,7 @@ pub(super) fn fact(
     let mut run = RunStarted {
         run_id: id.to_string(),
         plan: plan.name.clone(),
-        plan_text: crate::plan::secret::mask_plan(&plan.source.text),
+        plan_text: crate::model::secret::mask_plan(&plan.source.text),
         plan_sha256: plan.source.sha256.clone(),
         plan_path: plan.source.path.clone(),
         seed: plan.seed,

@@ -4,8 +4,8 @@ use crate::analyze::Analysis;
 use crate::analyze::live::Live;
 use crate::analyze::maintenance::Detector;
 use crate::clock::{Clock, Moment};
+use crate::model::Expectation;
 use crate::plan::Scenario;
-use crate::plan::model::Expectation;
 use crate::record::fact::{Fact, Phase, Stamped};
 
 /// The pause after a check, as a multiple of its duration. The analysis of a large run is slow, and must not keep events waiting.

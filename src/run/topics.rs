@@ -13,8 +13,8 @@ use super::RunError;
 use crate::cluster::Node;
 use crate::ids::{BrokerId, HostPort, PartitionIndex, TopicName, TopicPartition};
 use crate::kafka::admin::{Admin, ClusterView, End, NewTopic};
+use crate::model::{Plan, TopicSpec};
 use crate::plan::Scenario;
-use crate::plan::model::{Plan, TopicSpec};
 use crate::step::{self, StepKind, Timed, new_topic};
 
 /// Longest wait until the brokers agree.
@@ -156,7 +156,7 @@ mod tests {
     use crate::clock::Clock;
     use crate::kafka::admin::fake::{FakeBroker, shared};
     use crate::kafka::admin::{PartitionView, TopicView};
-    use crate::plan::model::{Action, Replication, Step};
+    use crate::model::{Action, Replication, Step};
 
     fn spec(partitions: u32) -> TopicSpec {
         TopicSpec { name: "orders".into(), partitions, replication: Replication::Factor(2), config: BTreeMap::new() }

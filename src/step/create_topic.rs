@@ -1,8 +1,8 @@
 //! `create-topic`.
 
 use super::prelude::*;
+use crate::grammar::problem::Severity;
 use crate::kafka::admin::{NewTopic, Placement};
-use crate::plan::Severity;
 
 static KEYS: Table = arguments(
     "`create-topic`",

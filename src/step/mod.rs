@@ -32,6 +32,8 @@ mod replace;
 mod restart;
 mod rolling;
 mod scale;
+pub(crate) mod scene;
+pub(crate) mod sequence;
 #[cfg(test)]
 mod tests;
 mod text;

@@ -1,8 +1,8 @@
 //! `reassign`. A move is complete when every broker shows the wanted replicas and the controller lists no reassignment in progress.
 
 use super::{node, prelude::*};
+use crate::grammar::raw::OneOrEach;
 use crate::kafka::admin::{PartitionView, Replicas};
-use crate::plan::raw::OneOrEach;
 
 static KEYS: Table = arguments(
     "`reassign`",

@@ -1,8 +1,8 @@
 //! `repeat`: runs its steps several times.
 
 use super::prelude::*;
-use super::{STEP, add_broker, joining};
-use crate::plan::{check, timeline::lay_out};
+use super::sequence::lay_out;
+use super::{STEP, add_broker, joining, sequence};
 
 /// `repeat`, whose `steps` are steps again.
 static KEYS: Table = arguments(
@@ -43,9 +43,9 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
                 .hint("for example `{ at = \"0s\", kill = { broker = 2 } }`"),
         );
     }
-    let steps = check::steps::read(&body, scene);
+    let steps = sequence::read(&body, scene);
     if times.is_some_and(|times| times > 1) {
-        check::steps::read(&body, scene);
+        sequence::read(&body, scene);
     }
     // What joins in the rounds that are not walked is there afterwards all the same.
     let more = u64::from(times?.saturating_sub(2)).saturating_mul(u64::from(joining(&steps)));

@@ -1,7 +1,7 @@
 //! Fragments of step descriptions.
 
 use super::prelude::*;
-pub(super) use crate::plan::describe::join as nodes;
+pub(super) use crate::model::describe::join as nodes;
 
 /// A target as a plan writes it.
 pub(super) fn target(target: &Target) -> String {

@@ -3,10 +3,10 @@
 use super::prelude::*;
 use super::process::{GRACE, start_as, take_down};
 use super::restart::{DOWN, restarting};
+use super::scene::release;
 use super::wait::{self, CONDITION, Until, WITHIN};
 use super::{node, rolling};
 use crate::cluster::Replacement;
-use crate::plan::check::cluster;
 
 static KEYS: Table = arguments(
     "`upgrade`",
@@ -46,7 +46,7 @@ impl Releases {
 }
 
 fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
-    let (kafka, image) = (cluster::kafka(arguments), cluster::image(arguments));
+    let (kafka, image) = (release::kafka(arguments), release::image(arguments));
     let (grace, down, within) = (arguments.duration("grace"), arguments.duration("down"), arguments.duration("within"));
     let (then, listed) = (wait::condition("then", arguments, scene), arguments.ids_or_all("nodes"));
     let release = Release { kafka: kafka?, image: image.map(str::to_owned) };

@@ -3,7 +3,7 @@
 use super::prelude::*;
 use crate::clock::Moment;
 use crate::kafka::admin::QuorumView;
-use crate::plan::units;
+use crate::model::units;
 
 /// What to wait for.
 pub(super) const CONDITION: Kind = Kind::Text { what: "a condition or a duration in quotes", pattern: CONDITION_PATTERN };

@@ -23,7 +23,7 @@ use crate::engine::{EngineContext, GroupHandle};
 use crate::ids::{BrokerId, HostPort, ProducerIndex};
 use crate::member::launch::{Process, Remote};
 use crate::member::protocol::Settings;
-use crate::plan::model::Plan;
+use crate::model::Plan;
 use crate::record::fact::RunStarted;
 use crate::record::workers::WorkerEvent;
 

@@ -18,7 +18,7 @@ use crate::cluster::kubernetes::{Kube, name_of, text};
 use crate::cluster::runtime::Operation;
 use crate::cluster::{ClusterError, RunId};
 use crate::kafka::net::security::ClientFiles;
-use crate::plan::model::Plan;
+use crate::model::Plan;
 
 const POLL_EVERY: Duration = Duration::from_millis(500);
 

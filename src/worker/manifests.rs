@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 
 use crate::cluster::kubernetes::{self, Rule, STREAM_VERBS, Target};
-use crate::plan::model::Plan;
+use crate::model::Plan;
 use crate::plan::timeline::Timeline;
 
 /// The argument of a worker in a pod.

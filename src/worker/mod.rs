@@ -32,7 +32,7 @@ use crate::cluster::ClusterError;
 use crate::cluster::runtime::Operation;
 use crate::engine::share::Division;
 use crate::kafka::net::security::ClientFiles;
-use crate::plan::model::Plan;
+use crate::model::Plan;
 
 /// `--workers` and `--on`.
 #[derive(Clone, Debug)]

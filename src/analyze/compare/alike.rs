@@ -53,7 +53,7 @@ mod tests {
     use super::*;
     use crate::analyze::compare::model::RunFigures;
     use crate::analyze::compare::tests::noise::{name, run};
-    use crate::plan::model::Unit;
+    use crate::model::Unit;
 
     fn figure(metric: &str, unit: Unit, value: Option<f64>) -> RunFigure {
         RunFigure { name: name(metric), unit, value, is_main: true, about: String::new() }

@@ -8,7 +8,7 @@ use crate::analyze::compare::findings::{Drift, DriftFinding, FigureFinding};
 use crate::analyze::compare::model::FigureName;
 use crate::analyze::compare::sample::{Sample, float, mean, variance_floor};
 use crate::analyze::compare::student::two_sided_p;
-use crate::plan::model::Unit;
+use crate::model::Unit;
 
 /// Fewer degrees of freedom say nothing of scatter.
 const DEGREES_MIN: f64 = 3.0;

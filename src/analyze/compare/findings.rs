@@ -8,7 +8,7 @@ use serde::Serialize;
 
 use crate::analyze::compare::model::FigureName;
 use crate::analyze::findings::Verdict;
-use crate::plan::model::Unit;
+use crate::model::Unit;
 
 /// All findings of a comparison.
 #[derive(Clone, Debug, PartialEq, Serialize)]

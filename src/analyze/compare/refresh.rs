@@ -10,7 +10,7 @@ use super::findings::{CellFigure, ComparisonFindings, DifferenceFinding, FigureF
 use super::model::{CellRuns, FigureName, Unit};
 use super::sample::{cell_figure, float};
 use super::words;
-use crate::plan::model::{Plan, ProducerGroup};
+use crate::model::{Plan, ProducerGroup};
 
 /// The calculated rate. A comparison has this metric only if its measured rates depend on the phase of their windows.
 pub(crate) const LONG_RUN_RATE: &str = "metadata-requests.long-run-per-1000-clients";

@@ -5,7 +5,7 @@
 use crate::analyze::compare::SIGNIFICANCE;
 use crate::analyze::compare::findings::{CellFigure, Interval, Middle};
 use crate::analyze::compare::student::two_sided_quantile;
-use crate::plan::model::Unit;
+use crate::model::Unit;
 
 /// Histograms keep three digits, so that no figure is known more exactly than to its thousandth part.
 const RELATIVE_RESOLUTION: f64 = 1e-3;

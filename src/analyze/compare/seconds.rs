@@ -44,7 +44,7 @@ fn batches(seconds: &[f64]) -> Vec<f64> {
 mod tests {
     use super::*;
     use crate::analyze::compare::model::FigureName;
-    use crate::plan::model::Unit;
+    use crate::model::Unit;
 
     fn series(seconds: Vec<f64>) -> RunSeries {
         let name = FigureName { metric: "latency.p99".to_owned(), group: None, window: "baseline".to_owned() };

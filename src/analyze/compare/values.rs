@@ -1,7 +1,7 @@
 //! Values of figures as people read them: with their unit, in about three digits.
 
 use crate::digits::grouped;
-use crate::plan::model::Unit;
+use crate::model::Unit;
 
 /// A value with its unit, in about three digits: `12.6 s`, `1.44 ms`, `0.250/s`, `17`.
 #[must_use]

@@ -63,7 +63,7 @@ pub(super) fn weight(samples: [Sample; 2], cell: usize) -> f64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::plan::model::Unit;
+    use crate::model::Unit;
 
     fn of(first: &[f64], second: &[f64]) -> Welch {
         let samples = [first, second].map(|values| Sample::of(values, Unit::Percent).unwrap());

@@ -7,7 +7,7 @@ use crate::analyze::compare::findings::{Basis, CellFigure, ComparisonFindings, D
 use crate::analyze::compare::model::FigureName;
 use crate::analyze::compare::refresh::{LONG_RUN_RATE, is_superseded};
 use crate::analyze::compare::values::value;
-use crate::plan::model::Unit;
+use crate::model::Unit;
 
 /// Figures that one sentence names.
 const NAMED_MAX: usize = 8;

@@ -4,7 +4,7 @@ use super::Unknown;
 use super::cut::{Cut, count};
 use crate::analyze::apps::model::App;
 use crate::analyze::audit::remarks;
-use crate::plan::model::Audited;
+use crate::model::Audited;
 
 impl Cut<'_> {
     pub(super) fn audited(&self, what: Audited) -> Result<f64, Unknown> {

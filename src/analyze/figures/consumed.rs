@@ -4,7 +4,7 @@ use super::Unknown;
 use super::cut::{Cut, count};
 use super::load::of;
 use crate::analyze::load::merged;
-use crate::plan::model::Quantile;
+use crate::model::Quantile;
 
 impl Cut<'_> {
     pub(super) fn end_to_end(&self, quantile: Quantile) -> Result<f64, Unknown> {

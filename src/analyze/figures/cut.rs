@@ -12,7 +12,7 @@ use crate::analyze::outage::Hit;
 use crate::analyze::storm::clients::Covered;
 use crate::analyze::storm::over::Over;
 use crate::analyze::window::StepWindow;
-use crate::plan::model::{Asker, GroupMetric, Metric, Window};
+use crate::model::{Asker, GroupMetric, Metric, Window};
 
 /// All that figures are taken from.
 #[derive(Debug)]

@@ -3,7 +3,7 @@
 use super::Unknown;
 use super::cut::{Cut, count, float};
 use crate::analyze::groups::model::{ConsumerGroup, Source, Totals};
-use crate::plan::model::GroupMetric::{self, *};
+use crate::model::GroupMetric::{self, *};
 use crate::record::groups::TransactionCounts;
 
 impl Cut<'_> {

@@ -5,7 +5,7 @@ use super::cut::{Cut, count, ms};
 use crate::analyze::apps::model::App;
 use crate::analyze::findings::GroupFinding;
 use crate::analyze::load::{GroupLoad, merged};
-use crate::plan::model::{Fate, Quantile, Since};
+use crate::model::{Fate, Quantile, Since};
 use crate::record::fact::Totals;
 use crate::record::histogram::LatencyHistogram;
 

@@ -26,7 +26,7 @@ use self::selection::Selection;
 use crate::analyze::Analysis;
 use crate::analyze::findings::Findings;
 use crate::analyze::parts::STEPS_MAX;
-use crate::plan::model::{GroupMetric, Groups, Metric, Unit, Window};
+use crate::model::{GroupMetric, Groups, Metric, Unit, Window};
 use crate::step::Effect;
 
 /// Which figure.

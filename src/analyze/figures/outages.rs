@@ -6,7 +6,7 @@ use super::cut::{Cut, float};
 use super::{Selection, Unknown};
 use crate::analyze::outage::{Hit, Pair};
 use crate::analyze::spread::Spread;
-use crate::plan::model::Point;
+use crate::model::Point;
 use crate::record::apps::owner_of;
 use crate::record::files::millis;
 

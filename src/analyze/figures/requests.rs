@@ -7,7 +7,7 @@ use crate::analyze::findings::{RequestFinding, RequesterFinding};
 use crate::analyze::load::merged;
 use crate::analyze::spread::Spread;
 use crate::analyze::storm::over::{Over, spread};
-use crate::plan::model::{Asked, Asker};
+use crate::model::{Asked, Asker};
 use crate::record::fact::UNKNOWN_REASON;
 
 impl Cut<'_> {

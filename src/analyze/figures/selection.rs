@@ -6,7 +6,7 @@ use super::Unknown;
 use crate::analyze::parts::{Part, Parts};
 use crate::analyze::window::SECOND_US;
 use crate::ids::StepNumber;
-use crate::plan::model::Window;
+use crate::model::Window;
 use crate::record::step::StepLedger;
 
 /// The time of a run, by phase and step.

@@ -10,7 +10,7 @@ use crate::analyze::findings::GrowthFinding;
 use crate::analyze::layers::findings::LayerFinding;
 use crate::analyze::spread::Spread;
 use crate::ids::StepNumber;
-use crate::plan::model::Point;
+use crate::model::Point;
 use crate::record::layer::Layer;
 
 impl Cut<'_> {

@@ -5,7 +5,7 @@ use super::cut::{Cut, count, float};
 use super::load::of;
 use super::outages::at;
 use crate::analyze::findings::GroupFinding;
-use crate::plan::model::{Point, Quantile, Stage};
+use crate::model::{Point, Quantile, Stage};
 
 impl Cut<'_> {
     pub(super) fn first_ack(&self, stage: Stage, point: Point) -> Result<f64, Unknown> {

@@ -16,7 +16,7 @@ use self::timeline::{Tenure, Timeline};
 use super::incident::model::{Cause, Segment};
 use super::window::{SECOND_US, StepWindow, step_windows};
 use super::{ABOVE_BASELINE_US, Analysis};
-use crate::plan::model::{GroupSpec, Window};
+use crate::model::{GroupSpec, Window};
 use crate::record::fact::{Fact, Stamped};
 use crate::record::files::millis;
 use crate::record::groups::{Anomaly, GroupEvent, Pause, ProcessState, TransactionCounts};

@@ -9,8 +9,8 @@ use crate::analyze::settings::{
     Settings,
 };
 use crate::ids::{BrokerId, StepNumber};
+use crate::model::{Layout, Replication};
 use crate::plan::command::{COMMAND_MARK, SET_MARK, TOPIC_MARK};
-use crate::plan::model::{Layout, Replication};
 use crate::record::step::StepLedger;
 
 /// What the advice is about.
@@ -194,7 +194,7 @@ impl Subject<'_> {
         let root = std::iter::successors(first, |step| self.steps.get(step.parent?)).last()?;
         let fired = self.steps.steps().filter(|step| step.parent.is_none()).position(|step| step.step == root.step)?;
         let mut written: Vec<_> = self.settings.written.get("step")?.as_array()?.iter().enumerate().collect();
-        written.sort_by_key(|(_, step)| crate::plan::units::duration(step.get("at")?.as_str()?).ok());
+        written.sort_by_key(|(_, step)| crate::model::units::duration(step.get("at")?.as_str()?).ok());
         written.get(fired).and_then(|(at, step)| Some((*at, step.get(action)?)))
     }
 

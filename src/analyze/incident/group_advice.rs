@@ -4,8 +4,8 @@ use super::advice::{Trial, change, entry, lowered};
 use super::model::{Advice, Cause};
 use crate::analyze::groups::model::{Totals, Trigger};
 use crate::analyze::settings::{MAX_AGE, Property, Settings, property};
-use crate::plan::model::{Commit, GroupSpec};
-use crate::plan::units::show_duration;
+use crate::model::units::show_duration;
+use crate::model::{Commit, GroupSpec};
 
 const SESSION_TIMEOUT: Property = property("session.timeout.ms", 45_000);
 const HEARTBEAT_INTERVAL: Property = property("heartbeat.interval.ms", 3_000);

@@ -8,7 +8,7 @@ use crate::analyze::groups::model::{ConsumerGroup, PartitionPause, Source, Total
 use crate::analyze::layers::words::seconds;
 use crate::analyze::window::SECOND_US;
 use crate::digits::grouped;
-use crate::plan::model::Commit;
+use crate::model::Commit;
 
 /// Longer than the default session timeout of a member.
 const SETTLES_US: i64 = 60 * SECOND_US;

@@ -9,8 +9,9 @@ use anyhow::Context as _;
 use serde_json::{Value, json};
 
 use crate::cli::Exit;
+use crate::model::units;
 use crate::plan::timeline::Timeline;
-use crate::plan::{self, Checked, built_in, units};
+use crate::plan::{self, Checked, built_in};
 use crate::report::text::format::wrapped;
 use crate::ui::colour::{Painter, Tone};
 

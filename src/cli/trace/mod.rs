@@ -21,7 +21,7 @@ use super::{Exit, Output, command_config};
 use crate::clock::{Clock, Moment};
 use crate::ids::{HostPort, PartitionIndex, TopicName};
 use crate::kafka::zookeeper::Ensemble;
-use crate::plan::units;
+use crate::model::units;
 use crate::probe::trace::{Change, Diagnosis, Observation, Outcome, Report, Scope, Subject, Tracer};
 use crate::ui::colour::{Painter, Tone};
 

@@ -11,7 +11,7 @@ use crate::cluster::janitor::{self, Fate};
 use crate::cluster::remove::{LastResort, Leash};
 use crate::cluster::{Cluster, ClusterError, Node, NodeState, Progress, Relay, RunId, labels};
 use crate::ids::{BrokerId, HostPort};
-use crate::plan::model::ClusterSpec;
+use crate::model::ClusterSpec;
 
 impl DockerCluster {
     /// Attaches to the youngest kept cluster that was started from an equal spec and that no other process made and still owns: starts
@@ -135,7 +135,7 @@ mod tests {
 
     use super::*;
     use crate::cluster::owner::Owner;
-    use crate::plan::model::{Layout, NetworkMode};
+    use crate::model::{Layout, NetworkMode};
 
     fn spec() -> ClusterSpec {
         crate::cluster::fixtures::spec(Layout::Dedicated { brokers: 1, controllers: 1 }, NetworkMode::Bridge)

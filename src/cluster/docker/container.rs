@@ -15,7 +15,7 @@ use crate::cluster::properties::{self, Wiring};
 use crate::cluster::subnet::Subnet;
 use crate::cluster::{RunId, labels};
 use crate::ids::BrokerId;
-use crate::plan::model::{ClusterSpec, NetworkMode};
+use crate::model::{ClusterSpec, NetworkMode};
 
 /// What the engine keeps of a node's log: four files of so much.
 const LOG_FILE_SIZE: &str = "64m";
@@ -137,7 +137,7 @@ fn published(node: &Wiring) -> HashMap<String, Option<Vec<PortBinding>>> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::plan::model::Layout;
+    use crate::model::Layout;
 
     /// A node's anchor and its Kafka container.
     fn requests(network: NetworkMode, node: &Wiring) -> (ContainerCreateBody, ContainerCreateBody) {

@@ -2,7 +2,7 @@
 //!
 //! A black hole on the way to a peer drops what the node sends there, on open connections too: the kernel asks for the way of every packet.
 //! What the peer sends still arrives, but nothing of it is acknowledged, so each TCP connection between the two stands still after a window of
-//! data. Only where the cluster was started for it ([`LinkNeeds`](crate::plan::model::LinkNeeds)). Not here: when that happens (`fault`).
+//! data. Only where the cluster was started for it ([`LinkNeeds`](crate::model::LinkNeeds)). Not here: when that happens (`fault`).
 
 use std::time::Duration;
 

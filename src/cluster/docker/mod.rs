@@ -38,7 +38,7 @@ use super::daemon::Daemon;
 use super::remove::{self, Leash};
 use super::{Access, Cluster, ClusterError, GuestHost, Limits, Node, NodeState, NodeUsage, Relay, Replacement, RunId};
 use crate::ids::{BrokerId, HostPort};
-use crate::plan::model::ClusterSpec;
+use crate::model::ClusterSpec;
 
 pub(super) use handle::Handle;
 pub use logs::{SavedLog, SavedLogs};

@@ -4,7 +4,7 @@ use super::{DockerCluster, UpOptions};
 use crate::cluster::daemon::Daemon;
 use crate::cluster::{ClusterError, image};
 use crate::kafka::admin::Admin;
-use crate::plan::model::ClusterSpec;
+use crate::model::ClusterSpec;
 
 /// Returns the image that the nodes start from. Those of upgrades are pulled now too, so that no node is down during a pull.
 pub(super) async fn obtain_images(daemon: &Daemon, spec: &ClusterSpec, options: &UpOptions) -> Result<String, ClusterError> {

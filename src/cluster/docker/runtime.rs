@@ -6,7 +6,7 @@ use std::sync::Arc;
 use super::{DockerCluster, SavedLogs, UpOptions};
 use crate::cluster::runtime::{Capability, Deployment, Operation, Runtime};
 use crate::cluster::{GuestHost, RunId};
-use crate::plan::model::{ClusterSpec, NetworkMode};
+use crate::model::{ClusterSpec, NetworkMode};
 
 /// Runs each node in a container on this machine.
 pub(in crate::cluster) struct DockerRuntime;

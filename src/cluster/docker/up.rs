@@ -20,13 +20,12 @@ use crate::clock::Clock;
 use crate::cluster::daemon::{Daemon, could_not};
 use crate::cluster::inventory::RunObjects;
 use crate::cluster::owner::Owner;
-use crate::cluster::properties::CONFIG_DIR;
-use crate::cluster::properties::{self, Wiring};
+use crate::cluster::properties::{self, CONFIG_DIR, Wiring};
 use crate::cluster::remove::{self, LastResort, Leash};
 use crate::cluster::security::{Secrets, tarball};
 use crate::cluster::subnet::Subnet;
 use crate::cluster::{ClusterError, Progress, ProgressFn, Relay, RunId, image, inventory, janitor, labels, ports, ready, zookeeper};
-use crate::plan::model::{ClusterSpec, NODES_MAX, NetworkMode, ZOOKEEPER, supports_zookeeper};
+use crate::model::{ClusterSpec, NODES_MAX, NetworkMode, ZOOKEEPER, supports_zookeeper};
 
 /// How often other ports are tried.
 const PORT_ATTEMPTS: u32 = 5;
@@ -313,7 +312,7 @@ mod tests {
 
     use super::*;
     use crate::ids::BrokerId;
-    use crate::plan::model::Layout;
+    use crate::model::Layout;
 
     fn engine_says(message: &str) -> ClusterError {
         let source = Error::DockerResponseServerError { status_code: 500, message: message.to_owned() };
@@ -355,7 +354,7 @@ mod tests {
     #[test]
     fn an_overridden_version_must_have_zookeeper_mode() {
         let mut spec = crate::cluster::fixtures::spec(Layout::Dedicated { brokers: 1, controllers: 1 }, NetworkMode::Bridge);
-        spec.config.insert(crate::plan::model::METADATA.into(), ZOOKEEPER.into());
+        spec.config.insert(crate::model::METADATA.into(), ZOOKEEPER.into());
         let checked = |kafka: &str| check(&ClusterSpec { kafka: kafka.into(), ..spec.clone() }, &RunId::new("r1").unwrap());
         assert!(checked("3.9.2").is_ok());
         let error = checked("4.3.0").unwrap_err();

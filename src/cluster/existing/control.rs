@@ -15,7 +15,7 @@ use crate::cluster::docker::Handle;
 use crate::cluster::kubernetes::brokers::BrokerPods;
 use crate::cluster::{ClusterError, NodeState};
 use crate::ids::BrokerId;
-use crate::plan::model::{NodeAction, NodeControl, NodeMap};
+use crate::model::{NodeAction, NodeControl, NodeMap};
 
 /// A command may take this long, on top of the grace period of a stop.
 const COMMAND_WITHIN: Duration = Duration::from_secs(60);

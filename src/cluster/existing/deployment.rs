@@ -19,7 +19,7 @@ use crate::cluster::{
 };
 use crate::ids::{BrokerId, HostPort};
 use crate::kafka::admin::ConfigChange;
-use crate::plan::model::{ClusterSpec, NodeAction, NodeControl};
+use crate::model::{ClusterSpec, NodeAction, NodeControl};
 
 /// Dropping it without a teardown leaves the journal for `chaos clean`.
 #[derive(Debug)]

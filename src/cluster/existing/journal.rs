@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use crate::cluster::owner::{Liveness, Owner};
 use crate::cluster::{ClusterError, RunId, labels};
 use crate::ids::{BrokerId, HostPort};
-use crate::plan::model::{NodeAction, NodeControl};
+use crate::model::{NodeAction, NodeControl};
 
 const FORMAT: u32 = 1;
 

@@ -31,7 +31,7 @@ use super::runtime::{Capability, Deployment, Operation, Runtime};
 use super::{ClusterError, Progress, Relay, RunId, UpOptions};
 use crate::ids::{BrokerId, TopicName};
 use crate::kafka::admin::Admin;
-use crate::plan::model::{ClusterSpec, NodeAction, NodeControl, NodeMap};
+use crate::model::{ClusterSpec, NodeAction, NodeControl, NodeMap};
 
 /// Begins every run's prefix, so that one prefixed ACL covers all runs.
 const PREFIX_START: &str = "chaos-";

@@ -13,7 +13,7 @@ use crate::clock::Clock;
 use crate::cluster::{ClusterError, Node};
 use crate::ids::{BrokerId, HostPort, TopicName};
 use crate::kafka::admin::{Admin, AdminError, BrokerView, ClusterView, ConfigResource, RpcError, Security};
-use crate::plan::model::{METADATA, ZOOKEEPER};
+use crate::model::{METADATA, ZOOKEEPER};
 
 const RESPONSE_WITHIN: Duration = Duration::from_secs(4);
 

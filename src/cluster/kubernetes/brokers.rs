@@ -13,7 +13,7 @@ use tokio::time::{sleep, timeout};
 use super::{Kube, Rule, STREAM_VERBS, Target, is_deleted, items, name_of, text};
 use crate::cluster::{ClusterError, Node};
 use crate::ids::BrokerId;
-use crate::plan::model::{NodeAction, PodSelector};
+use crate::model::{NodeAction, PodSelector};
 
 /// Time for Kubernetes to schedule a pod again, attach its volume and start its container.
 pub(crate) const RESTART_WITHIN: Duration = Duration::from_secs(300);

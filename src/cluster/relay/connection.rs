@@ -30,7 +30,7 @@ use super::pipe::{Due, End};
 use crate::clock::{Clock, Moment};
 use crate::ids::{BrokerId, HostPort};
 use crate::kafka::net::security::{Security, Stream};
-use crate::plan::model::{ClientFault, ClientLinks};
+use crate::model::{ClientFault, ClientLinks};
 
 /// Bytes read from a socket at a time.
 const READ_BYTES: usize = 64 * 1024;

@@ -10,7 +10,7 @@ use rand_chacha::ChaCha12Rng;
 use super::pace::{self, Lane};
 use super::pipe::{Due, End, Pipe};
 use crate::clock::Moment;
-use crate::plan::model::{ClientFault, Pace};
+use crate::model::{ClientFault, Pace};
 
 /// Bytes that are thrown away at a time.
 const DISCARD_BYTES: usize = 64 * 1024;

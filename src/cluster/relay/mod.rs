@@ -7,7 +7,7 @@
 //! ```
 //!
 //! On a thread of its own: faults must not slow the load's workers down, nor the load the relay. Without a fault it hands everything on at
-//! once. Only where a plan has such a step ([`LinkNeeds::clients`](crate::plan::model::LinkNeeds::clients)); probes and admin requests go to the brokers
+//! once. Only where a plan has such a step ([`LinkNeeds::clients`](crate::model::LinkNeeds::clients)); probes and admin requests go to the brokers
 //! directly. Not here: links between nodes (`docker::links`), or when a fault begins and ends (`fault`). Made by `docker`.
 //!
 //! A `Proxy` is the same for one application, and also speaks the protocol: it has its own `listeners`, and a `decoder` in each connection.
@@ -49,7 +49,7 @@ pub(crate) use proxy::{Observer, Proxy, ProxyConfig, Source};
 use super::Node;
 use crate::clock::Clock;
 use crate::ids::{BrokerId, HostPort};
-use crate::plan::model::{ClientFault, ClientLinks};
+use crate::model::{ClientFault, ClientLinks};
 
 /// Connections that may wait to be taken: a whole group may come at once.
 const BACKLOG: i32 = 4_096;

@@ -7,7 +7,7 @@ use rand::RngExt;
 use rand_chacha::ChaCha12Rng;
 
 use crate::clock::Moment;
-use crate::plan::model::Pace;
+use crate::model::Pace;
 
 /// Bytes under a rate go on in pieces of so much time, so that a slow link trickles instead of coming in bursts.
 const PIECE: Duration = Duration::from_millis(20);

@@ -22,7 +22,7 @@ use crate::cluster::{Cluster, Node};
 use crate::ids::{BrokerId, HostPort};
 use crate::kafka::net::security::Security;
 use crate::kafka::proxy::{Fault, Injection, Observation, View};
-use crate::plan::model::ClientLinks;
+use crate::model::ClientLinks;
 
 /// More than an application has instances.
 const COMMANDS_MAX: usize = 1_024;

@@ -8,7 +8,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::time::timeout;
 
 use super::*;
-use crate::plan::model::Pace;
+use crate::model::Pace;
 
 const ONE: BrokerId = BrokerId(1);
 /// Only turns a hang into a failure.

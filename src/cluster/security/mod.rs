@@ -17,7 +17,7 @@ use super::{ClusterError, RunId};
 use crate::ids::BrokerId;
 use crate::kafka::net::security::{self, ClientCertificate, ClientFiles, Credentials, Mechanism, Secret, Security, TlsSettings};
 use crate::kafka::properties::property_line;
-use crate::plan::model::{CLIENT_NAME, Login, PasswordSource, SecuritySpec};
+use crate::model::{CLIENT_NAME, Login, PasswordSource, SecuritySpec};
 
 /// Begins `AccessParts::authority` if host names are not verified. The released struct cannot gain a field, and PEM allows such a line.
 const ANY_HOST: &str = "# Host names are not verified.\n";

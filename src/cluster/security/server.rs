@@ -2,7 +2,7 @@
 
 use crate::kafka::net::security::{ClientCertificate, Credentials, Mechanism, Secret};
 use crate::kafka::properties::property_line;
-use crate::plan::model::{NODE_USER, SecuritySpec};
+use crate::model::{NODE_USER, SecuritySpec};
 
 /// What Kafka's modules for logins are called.
 const PLAIN_MODULE: &str = "org.apache.kafka.common.security.plain.PlainLoginModule";
@@ -62,7 +62,7 @@ fn quoted(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::plan::model::{Login, PasswordSource};
+    use crate::model::{Login, PasswordSource};
 
     fn spec(tls: bool, sasl: bool) -> SecuritySpec {
         let login = Login { mechanism: "PLAIN", user: "chaos".into(), password: PasswordSource::MadeUp };

@@ -20,7 +20,7 @@ use crate::cluster::guest::GuestOutput;
 use crate::engine::recorder::lock;
 use crate::engine::wire::Wire;
 use crate::member::control::{Act, ActError, Confirmation, Members};
-use crate::plan::model::AppSpec;
+use crate::model::AppSpec;
 use crate::record::apps::{Exit, ProcessState};
 
 /// Acts that wait for one process.

@@ -23,8 +23,8 @@ use crate::clock::Moment;
 use crate::cluster::runtime::Capability;
 use crate::ids::{BrokerId, HostPort};
 use crate::member::control::Control;
+use crate::model::{AppSpec, Plan};
 use crate::plan::Scenario;
-use crate::plan::model::{AppSpec, Plan};
 use crate::record::apps::APP_ENGINE;
 use crate::record::fact::{GroupInfo, RunStarted};
 

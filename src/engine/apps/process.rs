@@ -24,7 +24,7 @@ use crate::ids::HostPort;
 use crate::kafka::net::security::{Credentials, protocol};
 use crate::member::control::Act;
 use crate::member::launch::{has_changed_state, pid_of};
-use crate::plan::model::AppSpec;
+use crate::model::AppSpec;
 
 /// It reports when it ignores the signals that are meant for the application.
 const WATCHDOG: &str = "trap '' TERM HUP INT; echo; read -r _; kill -KILL 0";

@@ -28,7 +28,7 @@ use crate::engine::apart::Work;
 use crate::engine::workload::{Starting, Workload, Workloads};
 use crate::engine::{EngineContext, EngineError, GroupHandle};
 use crate::ids::{BrokerId, HostPort};
-use crate::plan::model::{ConsumerGroup, Plan};
+use crate::model::{ConsumerGroup, Plan};
 use crate::record::fact::{ConsumerInfo, RunStarted};
 
 /// At the end, a consumer to which nothing has come for so long has read what there is.

@@ -17,7 +17,7 @@ use crate::engine::group::client::MakeClient;
 use crate::engine::group::handle::RunningGroup;
 use crate::engine::group::state::{Group, RunFrame};
 use crate::engine::recorder::GroupRecorder;
-use crate::plan::model::ProducerGroup;
+use crate::model::ProducerGroup;
 use crate::record::fact::Fact;
 
 /// Starts a group whose clients are made by `make`.

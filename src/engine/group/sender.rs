@@ -24,7 +24,7 @@ use crate::load::arrivals::DueTimes;
 use crate::load::keys::Keys;
 use crate::load::payload::Payload;
 use crate::load::seed::{Purpose, producer_seed_u64};
-use crate::plan::model::Load;
+use crate::model::Load;
 
 /// A producer at work.
 pub(crate) struct Sender<M: MakeClient> {

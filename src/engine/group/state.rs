@@ -17,7 +17,7 @@ use crate::engine::schedule;
 use crate::ids::{ProducerIndex, TopicName};
 use crate::load::arrivals::DueTimes;
 use crate::load::seed::{Purpose, producer_seed_u64};
-use crate::plan::model::ProducerGroup;
+use crate::model::ProducerGroup;
 
 /// When the load ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -28,7 +28,7 @@ use crate::engine::recorder::tells::Tells;
 use crate::engine::recorder::{GroupRecorder, lock};
 use crate::engine::workload::Starting;
 use crate::engine::{Engine, EngineContext, EngineError, GroupHandle, Stage, schedule};
-use crate::plan::model::{ProducerGroup, TransactionSpec};
+use crate::model::{ProducerGroup, TransactionSpec};
 use crate::record::fact::Fact;
 
 /// Most producers of a group: each has a thread of its own in the JVM, because `send` may block, and most have a client with another one.

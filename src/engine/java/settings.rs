@@ -6,7 +6,7 @@ use crate::ids::HostPort;
 use crate::kafka::net::security::Secret;
 use crate::kafka::properties::property_line;
 use crate::member::protocol::java_transaction;
-use crate::plan::model::{Arrivals, Load, ProducerGroup, TransactionSpec};
+use crate::model::{Arrivals, Load, ProducerGroup, TransactionSpec};
 
 /// The settings of a group. They may hold what it takes to get into a secured cluster.
 pub(super) fn text(

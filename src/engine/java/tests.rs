@@ -6,7 +6,7 @@ use super::*;
 use crate::audit::Ledger;
 use crate::clock::Moment;
 use crate::engine::generator::Generator;
-use crate::plan::model::{Arrivals, EngineKind, Load};
+use crate::model::{Arrivals, EngineKind, Load};
 use crate::record::fact::{GroupSecond, Stamped, Totals};
 use crate::record::sink::{self, FactSource};
 

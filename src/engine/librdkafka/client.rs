@@ -21,7 +21,7 @@ use crate::engine::recorder::client::ClientRecorder;
 use crate::engine::recorder::tells::Tells;
 use crate::kafka::event::{BlockedOn, ClientEvent, ClientObserver, Failure, RecordTag};
 use crate::kafka::net::producer::{Record, TrySendError};
-use crate::plan::model::{ProducerGroup, TransactionSpec};
+use crate::model::{ProducerGroup, TransactionSpec};
 
 /// Java's default of `max.block.ms`. librdkafka itself never blocks: it says that its queue is full, and the engine tries again.
 const BLOCK_MAX_MS: u64 = 60_000;

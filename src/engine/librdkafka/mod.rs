@@ -26,8 +26,8 @@ use crate::engine::producers::TRANSACTIONAL_PREFIX;
 use crate::engine::workload::Starting;
 use crate::engine::{Engine, EngineContext, EngineError, GroupHandle, schedule};
 use crate::ids::HostPort;
-use crate::plan::model::{ProducerGroup, TransactionSpec};
-use crate::plan::producer_config::librdkafka::{ALWAYS, translate};
+use crate::model::{ProducerGroup, TransactionSpec};
+use crate::properties::producer_config::librdkafka::{ALWAYS, translate};
 
 /// The engine of librdkafka.
 #[derive(Clone, Copy, Debug, Default)]

@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::*;
 use crate::clock::Clock;
 use crate::engine::fixtures;
-use crate::plan::model::{Arrivals, EngineKind, Load};
+use crate::model::{Arrivals, EngineKind, Load};
 use crate::record::fact::{Fact, GroupSecond, Totals};
 use crate::record::sink;
 
@@ -30,7 +30,7 @@ fn what_librdkafka_itself_refuses_is_the_plans_fault() {
 
 #[test]
 fn every_name_of_the_table_is_one_of_librdkafkas() {
-    for row in crate::plan::producer_config::librdkafka::table() {
+    for row in crate::properties::producer_config::librdkafka::table() {
         let java = row[0].trim_matches('`');
         let value = match row[2].split([',', ' ']).next().unwrap() {
             "any" | "-1" => "-1".to_owned(),

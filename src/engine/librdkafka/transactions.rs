@@ -15,7 +15,7 @@ use crate::engine::recorder::lock;
 use crate::kafka::event::{BlockedOn, Failure};
 use crate::kafka::net::producer::TrySendError;
 use crate::member::transaction::{ATTEMPT, end, retry};
-use crate::plan::model::TransactionSpec;
+use crate::model::TransactionSpec;
 use crate::record::groups::TransactionOutcome;
 
 const CHECK_EVERY: Duration = Duration::from_millis(5);

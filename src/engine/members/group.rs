@@ -17,8 +17,8 @@ use crate::kafka::net::security::Secret;
 use crate::member::control::{Act, ActError, Confirmation, Members};
 use crate::member::launch::Launcher;
 use crate::member::protocol::Settings;
-use crate::plan::consumer_config;
-use crate::plan::model::GroupSpec;
+use crate::model::GroupSpec;
+use crate::properties::consumer_config;
 use crate::record::groups::ProcessState;
 
 /// Acts that wait for one process.

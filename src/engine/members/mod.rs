@@ -36,8 +36,9 @@ use crate::ids::{BrokerId, HostPort, PartitionIndex, TopicName, TopicPartition};
 use crate::kafka::net::security::Secret;
 use crate::member::control::{Act, Control, Members};
 use crate::member::launch::Launcher;
-use crate::plan::model::{EngineKind, GroupSpec, Plan};
-use crate::plan::{Scenario, consumer_config};
+use crate::model::{EngineKind, GroupSpec, Plan};
+use crate::plan::Scenario;
+use crate::properties::consumer_config;
 use crate::record::fact::{ConsumerInfo, RunStarted};
 
 const POLL_EVERY: Duration = Duration::from_millis(250);

@@ -9,7 +9,7 @@ use crate::clock::Moment;
 use crate::ids::{BrokerId, PartitionIndex, TopicPartition};
 use crate::kafka::admin::GroupView;
 use crate::member::protocol::{Consumed, Event};
-use crate::plan::model::{Commit, EngineKind, GroupSpec};
+use crate::model::{Commit, EngineKind, GroupSpec};
 use crate::record::groups::{GroupEvent, Pause, ProcessState, Sample};
 
 fn at(ms: u64) -> Moment {

@@ -10,7 +10,7 @@ use crate::clock::Moment;
 use crate::ids::{BrokerId, TopicPartition};
 use crate::kafka::admin::{ClusterView, GroupView};
 use crate::member::protocol::{Consumed, Event};
-use crate::plan::model::GroupSpec;
+use crate::model::GroupSpec;
 use crate::record::consumers::ConsumerSecond;
 use crate::record::groups::{CoordinatorView, FinalOffsets, GroupEvent, MemberFailure, Pause, ProcessState, Sample, TransactionCounts};
 use crate::record::histogram::LatencyHistogram;

@@ -11,7 +11,7 @@ use crate::engine::workload::Starting;
 use crate::engine::{Engine, EngineContext, EngineError, GroupHandle};
 use crate::kafka::core::config::ProducerConfig;
 use crate::kafka::metadata::ViewPool;
-use crate::plan::model::ProducerGroup;
+use crate::model::ProducerGroup;
 
 /// The engine of this project's own producer.
 #[derive(Clone, Copy, Debug, Default)]

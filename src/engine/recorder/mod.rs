@@ -32,7 +32,7 @@ use crate::engine::recorder::figures::{Figures, Shards};
 use crate::engine::recorder::tells::Tells;
 use crate::ids::{ProducerIndex, TopicName};
 use crate::kafka::event::BlockedOn;
-use crate::plan::model::{Load, ProducerGroup};
+use crate::model::{Load, ProducerGroup};
 use crate::record::fact::GroupSecond;
 use crate::record::sink::FactSink;
 

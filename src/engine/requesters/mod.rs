@@ -31,7 +31,7 @@ use crate::engine::{EngineContext, EngineError, GroupHandle};
 use crate::ids::{BrokerId, HostPort, ProducerIndex};
 use crate::kafka::admin::MetadataQuestion;
 use crate::load::arrivals::DueTimes;
-use crate::plan::model::{Plan, RequesterGroup, TopicList};
+use crate::model::{Plan, RequesterGroup, TopicList};
 use crate::record::fact::{RequesterInfo, RunStarted};
 
 /// What all requesters of a group share.

@@ -7,7 +7,7 @@ use super::*;
 use crate::clock::Clock;
 use crate::engine::fixtures;
 use crate::kafka::admin::fake::{FakeBroker, Shared as FakeState, shared as fake_state};
-use crate::plan::model::Active;
+use crate::model::Active;
 use crate::record::fact::{Fact, RequesterSecond};
 use crate::record::histogram::LatencyHistogram;
 use crate::record::sink::{self, FactSource};

@@ -19,7 +19,7 @@ use crate::fault::event::{Outcome, Scope, StepInfo};
 use crate::fault::primitive::Primitive;
 use crate::fault::target::{ResolvedNode, TargetError};
 use crate::ids::{BrokerId, StepNumber};
-use crate::plan::model::{Step, Target};
+use crate::model::{Step, Target};
 use crate::step::{self, Call, Effect, Operation, Part, Timed, Work};
 
 /// What the shell is to do now.

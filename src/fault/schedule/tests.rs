@@ -3,7 +3,7 @@ use std::time::Duration;
 use super::*;
 use crate::clock::Clock;
 use crate::fault::event::What;
-use crate::plan::model::{Action, ClientFault, Condition, Down, LinkAct};
+use crate::model::{Action, ClientFault, Condition, Down, LinkAct};
 
 const BROKERS: [BrokerId; 3] = [BrokerId(1), BrokerId(2), BrokerId(3)];
 

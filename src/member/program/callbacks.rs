@@ -15,7 +15,7 @@ use super::host::Host;
 use super::ranges::{Offsets, partition, positions};
 use crate::ids::{PartitionIndex, TopicPartition};
 use crate::member::protocol::{Event, Position, Settings};
-use crate::plan::model::Commit;
+use crate::model::Commit;
 
 pub(super) struct Callbacks {
     host: Host,

@@ -17,7 +17,7 @@ use crate::ids::TopicName;
 use crate::load::payload::COPY_KEY_PREFIX;
 use crate::member::protocol::{Event, Settings};
 use crate::member::transaction::{self, ATTEMPT, retry};
-use crate::plan::model::TransactionSpec;
+use crate::model::TransactionSpec;
 use crate::record::groups::TransactionOutcome;
 
 /// Keeps the first delivery failure.

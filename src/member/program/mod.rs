@@ -24,7 +24,7 @@ use self::host::Host;
 use self::ranges::{Offsets, first_offsets, list, next_offsets, positions, ranges};
 use super::protocol::{Event, Settings};
 use crate::clock::Moment;
-use crate::plan::model::Commit;
+use crate::model::Commit;
 
 /// librdkafka has no batches. The member forms them, with Java's property and default.
 const MAX_POLL_RECORDS: (&str, usize) = ("max.poll.records", 500);

@@ -1,11 +1,10 @@
 //! `[[apps]]`, and the groups with `observe = "wire"`.
 
 use super::group_names::GroupNames;
-use super::scene::Scene;
-use crate::plan::model::AppSpec;
-use crate::plan::problem::Problem;
-use crate::plan::raw::Fields;
-use crate::plan::secret;
+use crate::grammar::problem::Problem;
+use crate::grammar::raw::Fields;
+use crate::model::{AppSpec, secret};
+use crate::step::scene::Scene;
 
 pub(super) fn read(fields: &Fields<'_>, names: &mut GroupNames, scene: &Scene<'_>) -> AppSpec {
     let (words, image, variables) = (fields.texts("command"), fields.text("image"), fields.config("env"));

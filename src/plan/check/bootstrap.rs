@@ -2,12 +2,12 @@
 
 use std::net::IpAddr;
 
-use super::scene::Scene;
-use super::words;
+use crate::grammar::problem::Problem;
+use crate::grammar::raw::{At, Fields};
+use crate::grammar::words;
 use crate::ids::HostPort;
-use crate::plan::model::BootstrapBroker;
-use crate::plan::problem::Problem;
-use crate::plan::raw::{At, Fields};
+use crate::model::BootstrapBroker;
+use crate::step::scene::Scene;
 
 /// Reads the list. Its addresses must be on loopback, unless it names no broker and `allows_remote`.
 pub(super) fn read(fields: &Fields<'_>, allows_remote: bool, scene: &Scene<'_>) -> Option<Vec<HostPort>> {

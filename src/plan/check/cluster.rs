@@ -2,22 +2,20 @@
 
 use std::collections::BTreeMap;
 
-use crate::plan::model::{ClusterSpec, INTERNAL_PREFIX, Layout, LinkNeeds, NetworkMode, RACKS, SmallDisk};
-use crate::plan::problem::{Problem, Severity};
-use crate::plan::properties::Scope;
-use crate::plan::raw::Fields;
-use crate::plan::server_config::RELEASES;
-use crate::plan::units::show_size;
+use crate::grammar::problem::{Problem, Severity};
+use crate::grammar::raw::Fields;
+use crate::model::secret::holds_secret;
+use crate::model::units::show_size;
+use crate::model::{ClusterSpec, INTERNAL_PREFIX, Layout, LinkNeeds, NetworkMode, RACKS, SmallDisk};
+use crate::properties::{self, Context, Files, Scope};
 use crate::step::Capability;
+use crate::step::scene::release::{image, kafka};
 
-use super::properties::{self, Context, Files};
-use super::{security, words};
+use super::security;
+use crate::grammar::words;
 
 /// Nodes of a cluster that does not say.
 const NODES_DEFAULT: u16 = 3;
-
-/// The oldest Kafka that works.
-const KAFKA_OLDEST: (u32, u32) = (3, 9);
 
 /// The section, with what other sections ask of it.
 #[derive(Debug)]
@@ -25,8 +23,6 @@ pub(super) struct Cluster {
     pub(super) spec: ClusterSpec,
     /// `None`: broken.
     pub(super) layout: Option<Layout>,
-    /// The brokers' own `min.insync.replicas`, if the plan sets it.
-    pub(super) min_in_sync_replicas: Option<u64>,
 }
 
 pub(super) fn read(fields: &Fields<'_>, files: &Files) -> Cluster {
@@ -41,7 +37,6 @@ pub(super) fn read(fields: &Fields<'_>, files: &Files) -> Cluster {
         let names: Vec<&str> = racks.iter().filter_map(|rack| words::name(rack, "racks", fields.problems)).collect();
         config.insert(RACKS.to_owned(), names.join(","));
     }
-    let min_in_sync_replicas = config.get("min.insync.replicas").and_then(|value| value.trim().parse().ok());
     let (memory_bytes, heap_bytes) = memory(fields);
     let network = match fields.choice("network") {
         Some("host") => NetworkMode::Host,
@@ -62,7 +57,7 @@ pub(super) fn read(fields: &Fields<'_>, files: &Files) -> Cluster {
     if let Some(image) = image(fields) {
         spec.set_image(image);
     }
-    Cluster { spec, layout, min_in_sync_replicas }
+    Cluster { spec, layout }
 }
 
 /// Prepares the cluster for what a step needs.
@@ -74,48 +69,6 @@ pub(super) fn provide(need: Capability, spec: &mut ClusterSpec) {
     }
     if need == Capability::Acls {
         security::enable_authorizer(spec);
-    }
-}
-
-pub(crate) fn image<'p>(fields: &Fields<'p>) -> Option<&'p str> {
-    let image = fields.text("image")?;
-    let is_allowed = |c: char| c.is_ascii_alphanumeric() || "._/:@-".contains(c);
-    if image.value.starts_with(|c: char| c.is_ascii_alphanumeric()) && image.value.chars().all(is_allowed) {
-        return Some(image.value);
-    }
-    let problem = Problem::error(image.span, format!("`image` = {:?} is not a valid image name", image.value));
-    fields.problems.push(problem.hint("use NAME:TAG or NAME@DIGEST, such as \"example/kafka:4.3.0\""));
-    None
-}
-
-pub(crate) fn kafka(fields: &Fields<'_>) -> Option<String> {
-    let text = fields.text("kafka")?;
-    let version = release_of(text.value);
-    match kafka_version(&version) {
-        Ok(()) => Some(version),
-        Err((wrong, hint)) => {
-            fields.problems.push(Problem::error(text.span, wrong).hint(hint));
-            None
-        }
-    }
-}
-
-/// `MAJOR.MINOR` means the tested release of that series, or else its first. Any other text is unchanged.
-pub(crate) fn release_of(version: &str) -> String {
-    if !version.split_once('.').is_some_and(|parts| <[&str; 2]>::from(parts).iter().all(|part| part.parse::<u32>().is_ok())) {
-        return version.to_owned();
-    }
-    let tested = RELEASES.iter().find(|release| release.starts_with(&format!("{version}.")));
-    tested.map_or_else(|| format!("{version}.0"), |release| (*release).to_owned())
-}
-
-/// Whether a version of Kafka can be run; what is wrong, and a hint.
-pub(in crate::plan) fn kafka_version(text: &str) -> Result<(), (String, &'static str)> {
-    let parts: Option<Vec<u32>> = text.split('.').map(|part| part.parse().ok()).collect();
-    match parts.as_deref() {
-        Some([major, minor, _]) if (*major, *minor) >= KAFKA_OLDEST => Ok(()),
-        Some([_, _, _]) => Err((format!("Kafka {text} is too old"), "use 3.9.0 or later")),
-        _ => Err((format!("`kafka` = {text:?} is not a valid version"), "use MAJOR.MINOR.PATCH, such as \"4.3.0\"")),
     }
 }
 
@@ -138,7 +91,7 @@ fn layout(fields: &Fields<'_>) -> Option<Layout> {
 
 fn config(fields: &Fields<'_>, context: Context<'_>) -> BTreeMap<String, String> {
     let merged = properties::merged(fields, Scope::Broker, context);
-    let (secrets, others): (Vec<_>, Vec<_>) = merged.into_iter().partition(|property| security::holds_secret(&property.key));
+    let (secrets, others): (Vec<_>, Vec<_>) = merged.into_iter().partition(|property| holds_secret(&property.key));
     for property in secrets {
         let message = format!("`{}` is a secret and cannot be set in a plan", property.key);
         fields.problems.push(Problem::error(property.key_span, message).hint("configure TLS and SASL with `[cluster.security]`"));

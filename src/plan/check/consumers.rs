@@ -1,12 +1,12 @@
 //! `[[consumers]]`.
 
+use crate::grammar::problem::Problem;
+use crate::grammar::raw::Fields;
 use crate::ids::TopicName;
-use crate::plan::model::ConsumerGroup;
-use crate::plan::problem::Problem;
-use crate::plan::raw::Fields;
+use crate::model::ConsumerGroup;
 
 use super::group_names::GroupNames;
-use super::scene::Scene;
+use crate::step::scene::Scene;
 
 /// Reads all of them. `names` are those of the groups so far, and gets these too.
 pub(super) fn read(sections: &[Fields<'_>], names: &mut GroupNames, scene: &Scene<'_>) -> Vec<ConsumerGroup> {

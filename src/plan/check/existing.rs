@@ -3,14 +3,13 @@
 use std::collections::BTreeMap;
 
 use super::cluster::Cluster;
-use super::properties;
+use crate::grammar::problem::Problem;
+use crate::grammar::raw::Fields;
 use crate::ids::BrokerId;
-use crate::plan::model::{
-    ExistingSpec, Layout, NetworkMode, NodeAction, NodeControl, NodeMap, PodSelector, WatchSpec, check_kubernetes_name,
+use crate::model::{
+    ExistingSpec, Layout, NetworkMode, NodeAction, NodeControl, NodeMap, PodSelector, WatchSpec, check_kubernetes_name, secret,
 };
-use crate::plan::problem::Problem;
-use crate::plan::raw::Fields;
-use crate::plan::secret;
+use crate::properties;
 
 /// Reads `[existing]`, and replaces what `[cluster]` says by what the cluster reported.
 pub(super) fn read(root: &Fields<'_>, cluster: &mut Cluster) -> Option<ExistingSpec> {
@@ -36,7 +35,6 @@ pub(super) fn read(root: &Fields<'_>, cluster: &mut Cluster) -> Option<ExistingS
     let dedicated = Layout::Dedicated { brokers, controllers: count(&existing.controllers) };
     spec.layout = if is_combined { Layout::Combined { nodes: brokers } } else { dedicated };
     (spec.config, spec.network, spec.disk, spec.security) = (properties::values(&fields.config("config")), NetworkMode::Bridge, None, None);
-    cluster.min_in_sync_replicas = spec.config.get("min.insync.replicas").and_then(|value| value.parse().ok());
     Some(existing)
 }
 

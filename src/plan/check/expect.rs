@@ -2,15 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use crate::plan::model::{AuditSpec, Expectation, GroupMetric, GroupSpec, Groups, Metric, TransactionSpec, Unit, Window};
-use crate::plan::problem::Problem;
-use crate::plan::raw::{At, Fields};
-use crate::plan::units;
+use crate::grammar::problem::Problem;
+use crate::grammar::raw::{At, Fields};
+use crate::model::{AuditSpec, Expectation, GroupMetric, GroupSpec, Groups, Metric, TransactionSpec, Unit, Window, units};
 use crate::step::Timed;
 
 use super::expect_windows::PlanWindows;
-use super::scene::Scene;
-use super::words;
+use crate::grammar::words;
+use crate::step::scene::Scene;
 
 /// Names of the plan's groups. `None` where one could not be read: then no name can be called unknown.
 #[derive(Clone, Copy, Debug)]
@@ -110,7 +109,7 @@ fn check_group(group: &At<&str>, metric: Option<Metric>, groups: GroupLists<'_>,
 }
 
 /// The bound of a time may have a unit, else it is in milliseconds; so may one of bytes.
-fn comparison(text: &At<&str>, metric: Option<Metric>, scene: &Scene<'_>) -> Option<(crate::plan::model::Comparison, f64)> {
+fn comparison(text: &At<&str>, metric: Option<Metric>, scene: &Scene<'_>) -> Option<(crate::model::Comparison, f64)> {
     let Some((comparison, bound)) = words::comparison(text.value) else {
         let problem = Problem::error(text.span.clone(), format!("`is` = \"{}\" is not a valid comparison", text.value));
         scene.report(problem.hint("use ==, !=, <, <=, > or >= followed by a value, such as \"== 0\""));

@@ -1,12 +1,12 @@
 //! `window` and `except` of `[[expect]]`: whether the plan has the window, and the metric knows it.
 
-use crate::plan::model::{Metric, Window, Windows};
-use crate::plan::problem::{Problem, list};
-use crate::plan::raw::{At, Fields};
+use crate::grammar::problem::{Problem, list};
+use crate::grammar::raw::{At, Fields};
+use crate::model::{Metric, Window, Windows};
 use crate::step::{Effect, Timed};
 
 use super::extent::{Extent, Places};
-use super::scene::Scene;
+use crate::step::scene::Scene;
 
 /// The windows of a plan.
 pub(super) struct PlanWindows<'a> {

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::plan::model::Window;
+use crate::model::Window;
 use crate::step::{Effect, Operation, Timed, Work};
 
 /// A step that changes something and has no parts, or such a part of one: a step with parts has no time beside theirs.

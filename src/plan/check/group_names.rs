@@ -1,10 +1,10 @@
 //! Names of groups, of producers and of requesters alike: each may be there once. Called by the readers of both sections.
 
-use crate::plan::problem::Problem;
-use crate::plan::raw::Fields;
+use crate::grammar::problem::Problem;
+use crate::grammar::raw::Fields;
 
-use super::scene::Scene;
-use super::words;
+use crate::grammar::words;
+use crate::step::scene::Scene;
 
 /// The names so far.
 #[derive(Clone, Debug)]

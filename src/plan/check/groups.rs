@@ -6,15 +6,13 @@ use std::time::Duration;
 use toml::de::DeTable;
 
 use super::group_names::GroupNames;
-use super::properties::{self, Context};
-use super::scene::Scene;
+use crate::grammar::problem::Problem;
+use crate::grammar::raw::Fields;
 use crate::ids::TopicName;
-use crate::plan::consumer_config;
-use crate::plan::grammar::TRANSACTION;
-use crate::plan::model::{ClusterSpec, Commit, EngineKind, GroupSpec, ProducerGroup, RACKS, TransactionSpec};
-use crate::plan::problem::Problem;
-use crate::plan::properties::Scope;
-use crate::plan::raw::Fields;
+use crate::model::{ClusterSpec, Commit, EngineKind, GroupSpec, ProducerGroup, RACKS, TransactionSpec};
+use crate::plan::sections::TRANSACTION;
+use crate::properties::{self, Context, Scope, consumer_config};
+use crate::step::scene::Scene;
 
 /// Each transactional producer has a thread that ends its transactions.
 const TRANSACTIONAL_PRODUCERS_MAX: u32 = 200;

@@ -5,7 +5,7 @@
 
 mod apps;
 mod bootstrap;
-pub(crate) mod cluster;
+mod cluster;
 mod consumers;
 mod existing;
 mod expect;
@@ -13,18 +13,10 @@ mod expect_windows;
 mod extent;
 mod group_names;
 mod groups;
-mod members;
-pub(crate) mod nodes;
 mod producers;
-pub(crate) mod properties;
 mod ramps;
 mod requesters;
-pub(crate) mod scene;
-pub(crate) mod security;
-pub(crate) mod steps;
-pub(crate) mod targets;
-pub(crate) mod topics;
-pub(crate) mod words;
+mod security;
 mod zookeeper;
 
 use std::time::Duration;
@@ -32,17 +24,15 @@ use std::time::Duration;
 use toml::de::DeTable;
 
 use super::Scenario;
-use super::grammar::{AUDIT, CLUSTER, NAME_BYTES_MAX, NODES_FILE, PHASES};
-use super::model::{AuditSpec, ExistingSpec, Phases, Plan, PlanSource};
-use super::problem::{Collector, Problem};
-use super::raw::Fields;
-use super::secret::mask_text;
-use crate::step::{self, Timed};
-
-use scene::Scene;
-
-pub(super) use cluster::kafka_version;
-pub(super) use words::host_port;
+use super::sections::{AUDIT, CLUSTER, NODES_FILE, PHASES};
+use crate::grammar::NAME_BYTES_MAX;
+use crate::grammar::problem::{Collector, Problem};
+use crate::grammar::raw::Fields;
+use crate::model::secret::mask_text;
+use crate::model::{AuditSpec, ExistingSpec, Phases, Plan, PlanSource};
+use crate::properties;
+use crate::step::scene::{Scene, members, nodes, topics};
+use crate::step::{self, Timed, sequence};
 
 /// The shortest gap between acknowledgements that a run records. A test keeps it equal to `record::fact::GAP_MIN_US`.
 const OUTAGE_THRESHOLD_MIN: Duration = Duration::from_millis(100);
@@ -68,7 +58,8 @@ pub(super) fn check(root: &Fields<'_>, source: PlanSource) -> (Plan, Scenario) {
     if !root.has("apps") {
         root.require("producers");
     }
-    let mut scene = Scene::new(root.problems, &source.text, layout, &cluster, !producer_fields.is_empty() || !app_fields.is_empty());
+    let mut scene = Scene::new(root.problems, &source.text, layout, &cluster.spec);
+    scene.has_producers = !producer_fields.is_empty() || !app_fields.is_empty();
     if let Some(ExistingSpec { brokers, controllers, .. }) = existing.clone() {
         scene.nodes = nodes::Nodes::of(brokers, controllers).with_zookeeper(cluster.spec.uses_zookeeper());
     }
@@ -80,7 +71,7 @@ pub(super) fn check(root: &Fields<'_>, source: PlanSource) -> (Plan, Scenario) {
     let mut observed = apps::observed(&producer_fields, &group_fields);
     scene.proxied = app_fields.iter().filter_map(|fields| Some(fields.text("name")?.value.to_owned())).chain(observed.clone()).collect();
     let step_fields = root.tables("step");
-    let steps = steps::read(&step_fields, &mut scene);
+    let steps = sequence::read(&step_fields, &mut scene);
     step::flatten(&steps).iter().filter_map(|step| step.operation.needs).for_each(|need| cluster::provide(need, &mut cluster.spec));
     cluster.spec.set_upgrades(&scene.releases.installed);
     // More than fit is a problem by now.

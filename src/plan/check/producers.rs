@@ -4,18 +4,17 @@ use std::collections::BTreeMap;
 use std::num::NonZeroU32;
 use std::time::Duration;
 
+use crate::grammar::problem::{Problem, Severity};
+use crate::grammar::raw::{At, Fields, Property};
 use crate::ids::TopicName;
-use crate::plan::model::{Active, Arrivals, EngineKind, Load, ProducerGroup, RecordSpec};
-use crate::plan::problem::{Problem, Severity};
-use crate::plan::producer_config;
-use crate::plan::properties::Scope;
-use crate::plan::raw::{At, Fields, Property};
-use crate::plan::units::{self, Rate};
+use crate::model::units::{self, Rate};
+use crate::model::{Active, Arrivals, EngineKind, Load, ProducerGroup, RecordSpec};
+use crate::properties::{self, Context, Scope, producer_config};
 
+use super::bootstrap;
 use super::group_names::GroupNames;
-use super::properties::{self, Context};
-use super::scene::Scene;
-use super::{bootstrap, words};
+use crate::grammar::words;
+use crate::step::scene::Scene;
 
 /// Reads all groups, and their names.
 pub(super) fn read(sections: &[Fields<'_>], context: Context<'_>, scene: &Scene<'_>) -> (Vec<ProducerGroup>, GroupNames) {

@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
+use crate::grammar::problem::{Collector, Problem};
+use crate::grammar::raw::Fields;
+use crate::model::units::show_duration;
+use crate::model::{Plan, ProducerGroup};
 use crate::plan::Scenario;
-use crate::plan::model::{Plan, ProducerGroup};
-use crate::plan::problem::{Collector, Problem};
-use crate::plan::raw::Fields;
 use crate::plan::timeline::Timeline;
-use crate::plan::units::show_duration;
 
 /// Warns of ramps that last too long. `sections` are those of the plan's producers.
 pub(super) fn check(plan: &Plan, scenario: &Scenario, sections: &[Fields<'_>], problems: &Collector) {

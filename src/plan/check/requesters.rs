@@ -1,14 +1,14 @@
 //! `[[requesters]]`.
 
+use crate::grammar::problem::Problem;
+use crate::grammar::raw::{Fields, TextsOrText};
 use crate::ids::TopicName;
-use crate::plan::model::{RequesterGroup, TopicList};
-use crate::plan::problem::Problem;
-use crate::plan::raw::{Fields, TextsOrText};
-use crate::plan::units::Rate;
+use crate::model::units::Rate;
+use crate::model::{RequesterGroup, TopicList};
 
 use super::group_names::GroupNames;
 use super::producers;
-use super::scene::Scene;
+use crate::step::scene::Scene;
 
 /// Reads all groups. `names` are those of the groups so far, and gets these too.
 pub(super) fn read(sections: &[Fields<'_>], names: &mut GroupNames, scene: &Scene<'_>) -> Vec<RequesterGroup> {

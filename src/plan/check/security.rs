@@ -2,21 +2,12 @@
 
 use std::path::PathBuf;
 
-use crate::plan::model::{ClusterSpec, Login, NODE_USER, PasswordSource, Plan, SecuritySpec};
-use crate::plan::problem::Problem;
-use crate::plan::raw::Fields;
-
-/// Parts of the names of properties that hold secrets.
-const SECRETS: [&str; 6] = ["jaas.config", "password", "passphrase", "keystore.key", "client.secret", ".key.pem"];
+use crate::grammar::problem::Problem;
+use crate::grammar::raw::Fields;
+use crate::model::{ClusterSpec, Login, NODE_USER, PasswordSource, Plan, SecuritySpec};
 
 /// End of the name of the property that bounds sessions (KIP-368).
 const SESSION_LENGTH: &str = "connections.max.reauth.ms";
-
-/// Whether a property of this name holds a secret, which never stands in a plan.
-pub(crate) fn holds_secret(property: &str) -> bool {
-    let name = property.to_ascii_lowercase();
-    SECRETS.iter().any(|part| name.contains(part))
-}
 
 pub(super) fn read(cluster: &Fields<'_>) -> Option<SecuritySpec> {
     let fields = cluster.table("security")?;

@@ -1,9 +1,9 @@
 //! `metadata = "zookeeper"` in `[cluster]`, and what cannot be combined with it.
 
 use super::cluster::Cluster;
-use crate::plan::model::{ClusterSpec, Layout, METADATA, NetworkMode, ZOOKEEPER, supports_zookeeper};
-use crate::plan::problem::Problem;
-use crate::plan::raw::Fields;
+use crate::grammar::problem::Problem;
+use crate::grammar::raw::Fields;
+use crate::model::{ClusterSpec, Layout, METADATA, NetworkMode, ZOOKEEPER, supports_zookeeper};
 
 /// Prefixes of the properties that describe the connection to another ensemble, as a production `server.properties` does.
 const SET_BY_RUN: [&str; 4] = ["zookeeper.ssl.", "zookeeper.set.acl", "zookeeper.clientcnxnsocket", "zookeeper.metadata.migration."];

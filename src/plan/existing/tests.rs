@@ -1,5 +1,5 @@
 use super::*;
-use crate::plan::model::{NodeAction, NodeControl};
+use crate::model::{NodeAction, NodeControl};
 use crate::plan::{Scenario, built_in, parse};
 use crate::step::flatten;
 

@@ -21,7 +21,8 @@ use self::patch::Aliases;
 use self::path::KeyPath;
 pub(crate) use self::set::set;
 use self::value::KeyValue;
-use super::{Checked, Problems, secret};
+use super::{Checked, Problems};
+use crate::model::secret;
 
 /// How many cells a comparison may have.
 pub const CELLS_MAX: usize = 100;

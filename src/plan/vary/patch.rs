@@ -4,12 +4,13 @@
 
 use toml_edit::{Array, ArrayOfTables, DocumentMut, InlineTable, Item, RawString, TableLike, Value};
 
+use crate::plan::sections::PLAN;
 use super::path::{KeyPath, Segment};
 use super::value::KeyValue;
-use crate::plan::grammar::{self, Kind, Table};
-use crate::plan::model::EngineKind;
-use crate::plan::problem::nearest;
-use crate::plan::properties::Scope;
+use crate::grammar::problem::nearest;
+use crate::grammar::{self, Kind, Table};
+use crate::model::EngineKind;
+use crate::properties::Scope;
 
 /// How many names a message lists.
 const NAMES_SHOWN_MAX: usize = 12;
@@ -42,7 +43,7 @@ pub(super) enum Aliases {
 
 /// Sets a key wherever the path leads.
 pub(super) fn set(document: &mut DocumentMut, path: &KeyPath, value: &KeyValue, aliases: Aliases) -> Result<(), Miss> {
-    set_in(&grammar::PLAN, document.as_table_mut(), &path.0, value, aliases)
+    set_in(&PLAN, document.as_table_mut(), &path.0, value, aliases)
 }
 
 fn set_in(rules: &'static Table, table: &mut dyn TableLike, path: &[Segment], value: &KeyValue, aliases: Aliases) -> Result<(), Miss> {

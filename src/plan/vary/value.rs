@@ -4,7 +4,7 @@
 
 use toml_edit::Value;
 
-use crate::plan::units;
+use crate::model::units;
 
 /// A value of a key.
 #[derive(Clone, Debug)]

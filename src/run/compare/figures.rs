@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::analyze::compare::model::{CellRuns, FigureName, LatencyPoints, RunFigure};
 use crate::analyze::figures::{Figure, FigureKey};
-use crate::plan::model::{Groups, Window};
+use crate::model::{Groups, Window};
 
 /// Latencies that make the points of a curve.
 const CURVE: [(&str, f64); 6] = [
@@ -84,7 +84,7 @@ mod tests {
     use crate::analyze::Analysis;
     use crate::analyze::compare::model::RunFigures;
     use crate::analyze::findings::Verdict;
-    use crate::plan::model::{Metric, Unit};
+    use crate::model::{Metric, Unit};
     use crate::record::sample::{Pair, Sample};
 
     fn figures(groups: &[&str]) -> Vec<Figure> {

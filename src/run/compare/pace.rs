@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::plan::model::Plan;
+use crate::model::Plan;
 use crate::plan::timeline::Timeline;
 
 /// From nothing to a cluster that is ready, and its removal.

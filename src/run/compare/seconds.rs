@@ -9,7 +9,7 @@ use std::path::Path;
 use super::CompareError;
 use crate::analyze::compare::model::{FigureName, RunSeries};
 use crate::ids::BrokerId;
-use crate::plan::model::Unit;
+use crate::model::Unit;
 use crate::record::broker::{BrokerSecond, Usage};
 use crate::record::fact::{Fact, GroupSecond, Stamped};
 use crate::record::histogram::LatencyHistogram;
@@ -109,7 +109,7 @@ fn number(count: u64) -> f64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::plan::model::{Metric, Window};
+    use crate::model::{Metric, Window};
     use crate::record::sample::Sample;
 
     /// Series of a run whose baseline lasts 10 s; by name.

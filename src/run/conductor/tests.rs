@@ -4,7 +4,7 @@ use super::*;
 use crate::cluster::runtime::{Capability, Operation};
 use crate::cluster::{GuestHost, SavedLogs};
 use crate::fault::fake::FakeCluster;
-use crate::plan::model::ClusterSpec;
+use crate::model::ClusterSpec;
 use crate::ui::Style;
 
 /// Provides one cluster, and calls the function when it starts it.

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex};
 use super::*;
 use crate::engine::fixtures;
 use crate::engine::workload::Starting;
-use crate::plan::model;
+use crate::model;
 use crate::record::fact::RunStarted;
 use crate::record::sink::{self, FactSource};
 use crate::run::stop::StopCause;

@@ -3,8 +3,8 @@
 //! The list is that of Kafka 3.9 to 4.3 (`DynamicBrokerConfig`), without what only encrypted listeners need. A name that it lacks is a warning
 //! and no error: the broker itself knows best.
 
-use crate::plan::check::properties;
-use crate::plan::properties::Scope;
+use crate::properties;
+use crate::properties::Scope;
 use crate::step::prelude::*;
 
 /// Properties of a listener have its name in front.

@@ -9,10 +9,11 @@ use super::prelude::*;
 use crate::clock::Clock;
 use crate::cluster::Cluster;
 use crate::fault::ADMIN_CLIENT_ID;
+use crate::grammar::problem::Severity;
 use crate::kafka::admin::{ConfigChange, ConfigResource, ConfigValue};
-use crate::plan::Severity;
-use crate::plan::check::{properties, security};
-use crate::plan::properties::Scope;
+use crate::model::secret::holds_secret;
+use crate::properties;
+use crate::properties::Scope;
 
 static KEYS: Table = arguments(
     "`config`",
@@ -87,7 +88,7 @@ fn change(arguments: &Fields<'_>, scene: &Scene<'_>) -> Option<PropertyChange> {
                 "remove it; chaos derives this property from the nodes and ports of each run",
             );
         }
-        if security::holds_secret(key) {
+        if holds_secret(key) {
             let message = format!("`{key}` is a secret and cannot be set in a plan");
             refuse(place.clone(), message, "configure TLS and SASL with `[cluster.security]`");
         }

@@ -4,7 +4,7 @@ pub(crate) mod clients;
 pub(crate) mod nodes;
 
 use super::prelude::*;
-use crate::plan::raw::IdOrText;
+use crate::grammar::raw::IdOrText;
 
 /// `link`.
 static LINK: Table = Table {

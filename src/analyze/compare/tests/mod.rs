@@ -6,7 +6,7 @@ mod rules;
 use super::findings::Judgement;
 use super::model::CellRuns;
 use super::*;
-use crate::plan::model::Unit;
+use crate::model::Unit;
 use noise::{Figure, Noise, Order, cells};
 
 /// Comparisons of each kind.

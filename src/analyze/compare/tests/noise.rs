@@ -7,7 +7,7 @@ use rand_chacha::ChaCha12Rng;
 
 use crate::analyze::compare::model::{CellRuns, FigureName, RunFigure, RunFigures};
 use crate::analyze::findings::Verdict;
-use crate::plan::model::Unit;
+use crate::model::Unit;
 
 /// How the values of a figure scatter from run to run.
 #[derive(Clone, Copy, Debug)]

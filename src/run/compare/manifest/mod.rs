@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use self::flaw::flaw;
 use super::CompareError;
 use super::order::{Role, Slot, order};
-use crate::plan::model::Plan;
+use crate::model::Plan;
 use crate::plan::vary::{Cell, Change, Setting, VaryError};
 use crate::plan::{self, vary};
 use crate::record::files::replace;
@@ -121,7 +121,7 @@ impl Manifest {
                 })
                 .collect(),
             runs: order(cells.len(), design.repeats, seed).into_iter().map(run).collect(),
-            plan_text: plan::secret::mask_plan(&design.plan.source.text),
+            plan_text: crate::model::secret::mask_plan(&design.plan.source.text),
         }
     }
 

@@ -1,0 +1,61 @@
+//! Tables of properties, whose names the grammar does not list.
+
+use std::ops::Range;
+
+use toml::de::{DeInteger, DeTable, DeValue};
+
+use super::{Fields, found};
+use crate::grammar::problem::Problem;
+
+/// One property of a `config` table; numbers and booleans have become text.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Property {
+    pub(crate) key: String,
+    /// Of an unquoted dotted name, its last part.
+    pub(crate) key_span: Range<usize>,
+    pub(crate) value: String,
+    pub(crate) value_span: Range<usize>,
+}
+
+impl Fields<'_> {
+    /// Properties, in the order of the text. Absent: none.
+    pub(crate) fn config(&self, key: &str) -> Vec<Property> {
+        let Some((rule, Some(value))) = self.lookup(key) else { return Vec::new() };
+        let DeValue::Table(entries) = value.get_ref() else {
+            self.wrong_type(rule.name, &rule.kind, value);
+            return Vec::new();
+        };
+        let mut properties = Vec::new();
+        self.flatten("", entries, &mut properties);
+        properties.sort_by_key(|property| property.key_span.start);
+        properties
+    }
+
+    /// TOML reads `linger.ms = 5` as a nested table.
+    fn flatten(&self, prefix: &str, entries: &DeTable<'_>, properties: &mut Vec<Property>) {
+        for (name, value) in entries {
+            let key = format!("{prefix}{}", name.get_ref());
+            let text = match value.get_ref() {
+                DeValue::String(text) => text.to_string(),
+                DeValue::Boolean(truth) => truth.to_string(),
+                DeValue::Float(number) => number.as_str().to_owned(),
+                DeValue::Integer(number) => decimal(number),
+                DeValue::Table(below) if !below.is_empty() => {
+                    self.flatten(&format!("{key}."), below, properties);
+                    continue;
+                }
+                DeValue::Table(_) | DeValue::Array(_) | DeValue::Datetime(_) => {
+                    let message = format!("a property value must be a string, a number or a boolean, not {}", found(value));
+                    self.problems.push(Problem::error(value.span(), message).hint("write a list as a comma-separated string"));
+                    continue;
+                }
+            };
+            properties.push(Property { key, key_span: name.span(), value: text, value_span: value.span() });
+        }
+    }
+}
+
+/// A number of any base as Java writes it; one too large for any property stays as it is, to be refused by what reads it.
+fn decimal(number: &DeInteger<'_>) -> String {
+    i128::from_str_radix(number.as_str(), number.radix()).map_or_else(|_| number.to_string(), |number| number.to_string())
+}

@@ -1,0 +1,157 @@
+//! Arguments of steps in words, for time lines, progress lines and reports.
+
+use std::fmt;
+
+use super::secret::mask_properties;
+use super::units::{show_duration, show_size};
+use super::{
+    Ceiling, ClientFault, Condition, Coordinator, Down, Layout, LimitChange, PropertyChange, Rack, Reassignment, Replication, Reshape,
+    Target,
+};
+
+impl fmt::Display for Target {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if let Some(role) = Coordinator::of(self) {
+            return role.fmt(f);
+        }
+        if let Some(rack) = Rack::of(self) {
+            return rack.fmt(f);
+        }
+        match self {
+            Self::Node(id) => write!(f, "node {id}"),
+            Self::LeaderOf(partition) => write!(f, "leader-of({partition})"),
+            Self::FollowerOf(partition) => write!(f, "follower-of({partition})"),
+            Self::Controller => f.write_str("controller"),
+            Self::Random => f.write_str("random"),
+            Self::All => f.write_str("all"),
+        }
+    }
+}
+
+impl fmt::Display for Condition {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::IsrFull => f.write_str("isr-full"),
+            Self::LeaderOf { partition, is: None } => write!(f, "leader-of({partition})"),
+            Self::LeaderOf { partition, is: Some(id) } => write!(f, "leader-of({partition}) is {id}"),
+            Self::CaughtUp => f.write_str("caught-up"),
+            Self::Elapsed(time) => f.write_str(&show_duration(*time)),
+        }
+    }
+}
+
+impl fmt::Display for Down {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Kill => f.write_str("kill"),
+            Self::Stop { grace } => write!(f, "stop with a grace of {}", show_duration(*grace)),
+        }
+    }
+}
+
+impl fmt::Display for LimitChange {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let cores = |ceiling| match ceiling {
+            Ceiling::AtMost(thousandths) => format!("cpus {}", thousandths as f64 / 1000.0),
+            Ceiling::Usual => "cpus none".to_owned(),
+        };
+        let memory = |ceiling| match ceiling {
+            Ceiling::AtMost(bytes) => format!("memory {}", show_size(bytes)),
+            Ceiling::Usual => "memory none".to_owned(),
+        };
+        let parts: Vec<String> = self.cpu_thousandths.map(cores).into_iter().chain(self.memory_bytes.map(memory)).collect();
+        f.write_str(&parts.join(", "))
+    }
+}
+
+impl Layout {
+    /// The nodes in words. In ZooKeeper mode, the layout's controllers are ZooKeeper servers.
+    pub(crate) fn describe(self, uses_zookeeper: bool) -> String {
+        match self {
+            Self::Dedicated { brokers, controllers } if uses_zookeeper => {
+                format!("{} and {}", range("broker", 1, brokers), range("ZooKeeper server", brokers + 1, brokers + controllers))
+            }
+            _ => self.to_string(),
+        }
+    }
+}
+
+impl fmt::Display for Layout {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Combined { nodes: 1 } => f.write_str("node 1 (broker and controller)"),
+            Self::Combined { nodes } => write!(f, "nodes 1 to {nodes} (combined brokers and controllers)"),
+            Self::Dedicated { brokers, controllers } => {
+                let last = brokers + controllers;
+                write!(f, "{} and {}", range("broker", 1, *brokers), range("controller", brokers + 1, last))
+            }
+        }
+    }
+}
+
+/// `brokers 1 to 3`, or `broker 1`.
+fn range(noun: &str, first: u16, last: u16) -> String {
+    if first == last { format!("{noun} {first}") } else { format!("{noun}s {first} to {last}") }
+}
+
+impl fmt::Display for Replication {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Factor(factor) => write!(f, "replication {factor}"),
+            Self::Assignment(rows) => {
+                let row = |brokers: &Vec<_>| format!("[{}]", join(brokers));
+                write!(f, "assignment [{}]", rows.iter().map(row).collect::<Vec<_>>().join(", "))
+            }
+        }
+    }
+}
+
+impl fmt::Display for ClientFault {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self::Slow(pace) = self else {
+            return f.write_str(Self::NAMED.iter().find(|(fault, _)| fault == self).map_or("", |(_, word)| word));
+        };
+        let delay = (!pace.delay.is_zero()).then(|| format!("delay {}", show_duration(pace.delay)));
+        let jitter = (!pace.jitter.is_zero()).then(|| format!("jitter {}", show_duration(pace.jitter)));
+        let rate = pace.bytes_per_second.map(|rate| format!("rate {}/s", show_size(rate.get())));
+        f.write_str(&[delay, jitter, rate].into_iter().flatten().collect::<Vec<_>>().join(", "))
+    }
+}
+
+impl fmt::Display for Reshape {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let config = self.config.as_ref().map(|config| {
+            let each: Vec<String> = mask_properties(config).iter().map(|(key, value)| format!("{key} = {value}")).collect();
+            if each.is_empty() { "no properties".to_owned() } else { each.join(", ") }
+        });
+        let partitions = self.partitions.map(|partitions| format!("{partitions} partitions"));
+        let parts: Vec<String> = partitions.into_iter().chain(self.replication.as_ref().map(ToString::to_string)).chain(config).collect();
+        if parts.is_empty() { f.write_str("as it was") } else { f.write_str(&parts.join(", ")) }
+    }
+}
+
+impl fmt::Display for Reassignment {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::One(_, replicas) => write!(f, "to [{}]", join(replicas)),
+            Self::Each(rows) => {
+                let rows: Vec<String> = rows.iter().map(|row| format!("[{}]", join(row))).collect();
+                write!(f, "to {}", rows.join(", "))
+            }
+            Self::Over(brokers) if brokers.is_empty() => f.write_str("over all brokers"),
+            Self::Over(brokers) => write!(f, "over brokers {}", join(brokers)),
+        }
+    }
+}
+
+impl fmt::Display for PropertyChange {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let set = mask_properties(&self.set).into_iter().map(|(key, value)| format!("{key} = {value}"));
+        let unset = self.unset.iter().map(|key| format!("unset {key}"));
+        f.write_str(&set.chain(unset).collect::<Vec<_>>().join(", "))
+    }
+}
+
+pub(crate) fn join<T: fmt::Display>(items: &[T]) -> String {
+    items.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
+}

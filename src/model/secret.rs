@@ -1,0 +1,261 @@
+//! Masks secrets in plan text and property values. Pure.
+//!
+//! Secrets are recognized by key name, and by content for PEM private keys and passwords in URLs. Called wherever a plan is printed or stored.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+use toml::Spanned;
+use toml::de::{DeTable, DeValue};
+
+/// Replaces a value whose length need not be preserved.
+pub(crate) const MASK: &str = "********";
+
+/// Endings of secret names, without separators. Broker plugins define their own properties, so a list of full names is not enough.
+const ENDINGS: [&str; 16] = [
+    "password",
+    "passwd",
+    "passphrase",
+    "secret",
+    "token",
+    "credentials",
+    "jaasconfig",
+    "keypem",
+    "keystorekey",
+    "secretkey",
+    "masterkey",
+    "privatekey",
+    "accesskey",
+    "accountkey",
+    "apikey",
+    "userinfo",
+];
+
+/// Parts of the names of properties that hold secrets.
+const SECRETS: [&str; 6] = ["jaas.config", "password", "passphrase", "keystore.key", "client.secret", ".key.pem"];
+
+/// Whether a property of this name holds a secret, which never stands in a plan.
+pub(crate) fn holds_secret(property: &str) -> bool {
+    let name = property.to_ascii_lowercase();
+    SECRETS.iter().any(|part| name.contains(part))
+}
+
+/// Whether the name ends like that of a secret. Long endings may have a typo, because a misspelt key is what a diagnostic quotes.
+pub(crate) fn has_secret_ending(name: &str) -> bool {
+    let name = name.replace(|c: char| !c.is_ascii_alphanumeric(), "").to_ascii_lowercase();
+    let is_near = |ending: &str, length: usize| strsim::osa_distance(&name[name.len().saturating_sub(length)..], ending) <= 1;
+    ENDINGS.iter().any(|end| name.ends_with(end) || end.len() >= 8 && (end.len() - 1..=end.len() + 1).any(|length| is_near(end, length)))
+}
+
+/// Whether the value of this property or dotted key is a secret. `password.env` and `password.file` only locate one.
+pub(crate) fn is_secret(name: &str) -> bool {
+    let dotted = if name.contains("KAFKA_") { &name.replace('_', ".") } else { name };
+    has_secret_ending(name) || holds_secret(dotted) && !name.ends_with("password.env") && !name.ends_with("password.file")
+}
+
+/// Whether the next argument of a command is a secret, as after `--password`.
+fn is_secret_option(word: &str) -> bool {
+    word.starts_with('-') && !word.contains('=') && is_secret(word)
+}
+
+/// A command as it may be printed.
+pub(crate) fn mask_command(command: &[String]) -> Vec<String> {
+    let is_value = |at: usize| at > 0 && is_secret_option(&command[at - 1]);
+    command.iter().enumerate().map(|(at, word)| if is_value(at) { MASK.to_owned() } else { mask_text(word) }).collect()
+}
+
+/// The secrets in a command and its environment.
+pub(crate) fn of_invocation(command: &[String], env: &BTreeMap<String, String>) -> Vec<String> {
+    let masked = mask_command(command).into_iter().chain(mask_properties(env).into_values());
+    let hidden = |(text, masked): (&String, String)| {
+        // Except for a whole value, masking preserves byte offsets.
+        let differs = |at: &usize| text.as_bytes()[*at] != masked.as_bytes()[*at];
+        if masked == MASK {
+            return Some(text.clone());
+        }
+        Some(text.get((0..text.len()).find(differs)?..=(0..text.len()).rfind(differs)?)?.to_owned())
+    };
+    command.iter().chain(env.values()).zip(masked).filter_map(hidden).collect()
+}
+
+/// Properties as they may be printed.
+pub(crate) fn mask_properties(config: &BTreeMap<String, String>) -> BTreeMap<&str, String> {
+    config.iter().map(|(name, value)| (name.as_str(), if is_secret(name) { MASK.to_owned() } else { mask_text(value) })).collect()
+}
+
+/// Plan text as it may be printed or stored. Byte offsets and line breaks are preserved, and valid TOML stays valid.
+pub(crate) fn mask_plan(text: &str) -> String {
+    mask_toml(text, true).unwrap_or_else(|| mask_text(text))
+}
+
+/// Masks only comments, so the plan keeps its meaning.
+pub(crate) fn mask_comments(text: &str) -> String {
+    mask_toml(text, false).unwrap_or_else(|| text.to_owned())
+}
+
+/// `None` if the text is not valid TOML.
+fn mask_toml(text: &str, with_values: bool) -> Option<String> {
+    let mut scalars = Vec::new();
+    for (key, value) in DeTable::parse(text).ok()?.get_ref() {
+        collect_scalars(key.get_ref(), value, &mut scalars);
+    }
+    scalars.sort_by_key(|(span, _)| span.start);
+    let mut masked = String::new();
+    for (span, is_secret) in scalars {
+        masked += &mask_between_values(&text[masked.len()..span.start]);
+        masked += &if with_values { mask_scalar(&text[span], is_secret) } else { text[span].to_owned() };
+    }
+    masked += &mask_between_values(&text[masked.len()..]);
+    Some(masked)
+}
+
+fn collect_scalars(path: &str, value: &Spanned<DeValue<'_>>, scalars: &mut Vec<(Range<usize>, bool)>) {
+    match value.get_ref() {
+        DeValue::Table(table) => {
+            table.iter().for_each(|(key, value)| collect_scalars(&format!("{path}.{}", key.get_ref()), value, scalars));
+        }
+        DeValue::Array(items) => {
+            let previous = std::iter::once(None).chain(items.iter().map(|item| item.get_ref().as_str()));
+            for (item, previous) in items.iter().zip(previous) {
+                collect_scalars(previous.filter(|word| is_secret_option(word)).unwrap_or(path), item, scalars);
+            }
+        }
+        _ => scalars.push((value.span(), is_secret(path))),
+    }
+}
+
+fn mask_scalar(source: &str, is_secret: bool) -> String {
+    match opening_quote(source) {
+        Some(quote) => {
+            let content = &source[quote.len()..source.len() - quote.len()];
+            format!("{quote}{}{quote}", if is_secret { stars(content) } else { mask_text(content) })
+        }
+        None if !is_secret => source.to_owned(),
+        // A single digit leaves no room for quotes.
+        None => source.get(2..).map_or_else(|| "0".to_owned(), |content| format!("\"{}\"", stars(content))),
+    }
+}
+
+/// Keeps keys and punctuation. The comments are scanned together, because a commented-out value can span several of them.
+fn mask_between_values(text: &str) -> String {
+    let lines = || text.split('\n').map(|line| line.split_at(line.find('#').map_or(line.len(), |at| at + 1)));
+    let comments = mask_text(&lines().map(|(_, comment)| comment).collect::<Vec<_>>().join("\n"));
+    lines().zip(comments.split('\n')).map(|((code, _), comment)| [code, comment].concat()).collect::<Vec<_>>().join("\n")
+}
+
+/// Masks text without reliable structure, such as invalid TOML. The end of a secret is uncertain there, so its whole last line is masked.
+pub(crate) fn mask_text(text: &str) -> String {
+    let is_name = |c: char| c.is_ascii_alphanumeric() || "._-".contains(c);
+    let (mut masked, mut rest) = (String::new(), text);
+    while let Some(start) = rest.find(is_name) {
+        let after = rest[start..].trim_start_matches(is_name);
+        let head = &rest[..rest.len() - after.len()];
+        let starts_line = masked.is_empty() || head.contains('\n');
+        let secret = secret_after(&head[start..], after, starts_line).unwrap_or(0..0);
+        masked.extend([head, &after[..secret.start], &stars(&after[secret.clone()])]);
+        rest = &after[secret.end..];
+    }
+    masked + rest
+}
+
+/// The range of `after` that is secret, given the word before it.
+fn secret_after(word: &str, after: &str, starts_line: bool) -> Option<Range<usize>> {
+    if word == "PRIVATE" && after.starts_with(" KEY-----") {
+        let end = after.find("-----END").and_then(|at| Some(at + after[at..].find("KEY")?));
+        return Some(" KEY-----".len()..end.unwrap_or(after.len()));
+    }
+    if let Some(url) = after.strip_prefix("://") {
+        let (user_info, _) = url.split(['/', ' ', '\n']).next()?.rsplit_once('@')?;
+        return Some("://".len() + user_info.find(':')? + 1.."://".len() + user_info.len());
+    }
+    let separator = after.trim_start_matches(['\\', '"', '\'']).trim_start_matches([' ', '\t']);
+    // Prose also has colons and quotes, so they count only after something that looks like a key.
+    let is_key = starts_line || word.contains('.') || after.starts_with('"');
+    if !(separator.starts_with('=') || is_key && separator.starts_with([':', '"', '\''])) || !is_secret(word) {
+        return None;
+    }
+    let value = separator.trim_start_matches(['=', ':']).trim_start();
+    if value.strip_prefix('{').is_some_and(|table| ["env", "file"].iter().any(|key| table.trim_start().starts_with(key))) {
+        return None;
+    }
+    let start = after.len() - value.len();
+    Some(start..start + value_length(value))
+}
+
+/// Extends to the first line end that is not escaped, quoted, in brackets or in a PEM block.
+fn value_length(value: &str) -> usize {
+    let (mut closing, mut rest) = (None::<&str>, value);
+    while let Some(next) = rest.chars().next() {
+        let mut length = next.len_utf8();
+        match closing {
+            _ if rest.starts_with("\\\r\n") => length = 3,
+            _ if next == '\\' => length += rest[1..].chars().next().map_or(0, char::len_utf8),
+            Some(end) if rest.starts_with(end) => (closing, length) = (None, end.len()),
+            Some(_) => {}
+            None if next == '\n' => break,
+            None if next == '[' => closing = Some("]"),
+            None if rest.starts_with("-----BEGIN") => closing = Some("-----END"),
+            None => {
+                closing = opening_quote(rest);
+                length = closing.map_or(length, str::len);
+            }
+        }
+        rest = &rest[length..];
+    }
+    value.len() - rest.len()
+}
+
+fn opening_quote(text: &str) -> Option<&'static str> {
+    ["\"\"\"", "'''", "\"", "'"].into_iter().find(|quote| text.starts_with(quote))
+}
+
+fn stars(text: &str) -> String {
+    text.bytes().map(|byte| if matches!(byte, b'\n' | b'\r') { char::from(byte) } else { '*' }).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+    use crate::properties::producer_config::settings;
+
+    #[test]
+    fn only_the_secret_is_masked() {
+        for (text, expected) in [
+            (r#"c = { "ssl.key.password" = "a\"ü", acks = 1 }"#, r#"c = { "ssl.key.password" = "*****", acks = 1 }"#),
+            ("ssl.keystore.key = '''\nab\n'''\nx = 1", "ssl.keystore.key = '''\n**\n'''\nx = 1"),
+            ("api_token = 12345 # why", "api_token = \"***\" # why"),
+            ("# password = '''\n# ab'''\nx = 1", "# password = ***\n#******\nx = 1"),
+            ("url = 'https://me:ab@host/x'", "url = 'https://me:**@host/x'"),
+            ("password = ab cd\nx = 1", "password = *****\nx = 1"),
+        ] {
+            assert_eq!(mask_plan(text), expected);
+        }
+        for text in ["password = { env = 'A' }", "# password = { file = 'a' }", "name = 'password'", "# Set the password: see below"] {
+            assert_eq!(mask_plan(text), text);
+        }
+        for setting in settings() {
+            assert_eq!(is_secret(setting.name), holds_secret(setting.name), "{}", setting.name);
+        }
+    }
+
+    #[test]
+    fn the_secrets_of_a_command_are_found() {
+        let command = ["run", "--sasl-password", "one", "--token=two", "https://me:three@host/x", "--topic", "t"].map(str::to_owned);
+        let env = BTreeMap::from([("DB_PASSWORD".to_owned(), "four".to_owned()), ("MODE".to_owned(), "fast".to_owned())]);
+        assert_eq!(of_invocation(&command, &env), ["one", "two", "three", "four"]);
+        assert_eq!(mask_plan("command = ['--sasl-password', 'one', 'two']"), "command = ['--sasl-password', '***', 'two']");
+    }
+
+    proptest! {
+        #[test]
+        fn masking_preserves_offsets_and_validity(text in r#"(password|x|=| |"|'|'''|\\|\n|#|ü|1|\[|://a:|@|PRIVATE KEY-|----|-END){0,16}"#) {
+            for text in [format!("x = {}", toml::Value::from(text.as_str())), format!("password = '{text}'"), format!("#{text}"), text] {
+                let masked = mask_plan(&text);
+                prop_assert!(masked.split('\n').map(str::len).eq(text.split('\n').map(str::len)));
+                prop_assert!(DeTable::parse(&text).is_err() || DeTable::parse(&masked).is_ok(), "{}", masked);
+            }
+        }
+    }
+}

@@ -1,0 +1,64 @@
+//! The state of every group member at the step being checked.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::Scene;
+use crate::grammar::problem::Problem;
+use crate::grammar::raw::{At, Fields};
+use crate::model::Coordinator;
+use crate::step::NodeEffect;
+
+#[derive(Debug, Default)]
+pub(crate) struct Members {
+    pub(crate) groups: BTreeMap<String, Vec<NodeEffect>>,
+    /// Groups in which a member is killed.
+    pub(crate) killed: BTreeSet<String>,
+    /// Groups of consumers or producers with transactions, and their initial sizes.
+    transactional: BTreeMap<String, usize>,
+}
+
+impl Members {
+    /// Steps are checked before the groups, whose topics they may create.
+    pub(crate) fn of(groups: &[Fields<'_>], producers: &[Fields<'_>], apps: &[Fields<'_>]) -> Self {
+        let sized = |fields: &Fields<'_>| Some((fields.text("name")?.value.to_owned(), fields.integer("count").unwrap_or(1) as usize));
+        let is_transactional =
+            |fields: &&Fields<'_>| fields.choice("commit").map_or(fields.has("transaction"), |mode| mode == "transaction");
+        let transactional = groups.iter().filter(is_transactional).chain(producers.iter().filter(|fields| fields.has("transaction")));
+        Self {
+            groups: groups.iter().chain(apps).filter_map(sized).map(|(name, count)| (name, vec![NodeEffect::Running; count])).collect(),
+            killed: BTreeSet::new(),
+            transactional: transactional.filter_map(sized).collect(),
+        }
+    }
+}
+
+impl Scene<'_> {
+    /// The states of a group's members, or a problem.
+    pub(crate) fn group(&self, name: &At<&str>) -> Option<Vec<NodeEffect>> {
+        let groups = &self.members.groups;
+        if !groups.contains_key(name.value) {
+            let problem = Problem::error(name.span.clone(), format!("unknown consumer group `{}`", name.value));
+            let known = groups.keys().map(String::as_str);
+            self.report(if groups.is_empty() {
+                problem.hint("add `[[consumer-groups]]` or `[[apps]]`")
+            } else {
+                problem.did_you_mean(name.value, known)
+            });
+        }
+        groups.get(name.value).cloned()
+    }
+
+    /// Whether the client behind a role exists; reports a problem if not.
+    pub(crate) fn has_coordinator(&self, role: Coordinator<'_>, place: &At<&str>) -> bool {
+        let (group, index) = match role {
+            Coordinator::Group(value) => return self.group(&At { value, span: place.span.clone() }).is_some(),
+            Coordinator::Transaction(group, index) => (group, index as usize),
+        };
+        let count = self.members.transactional.get(group).map(|count| self.members.groups.get(group).map_or(*count, Vec::len));
+        if count <= Some(index) {
+            let problem = Problem::error(place.span.clone(), format!("`{group}/{index}` is not a transactional client"));
+            self.report(problem.hint("name a group that has `transaction`; its clients are numbered from 0"));
+        }
+        count > Some(index)
+    }
+}

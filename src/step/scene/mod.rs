@@ -1,0 +1,254 @@
+//! What is true at a point of the plan: which nodes and topics there are, and which nodes are down.
+//!
+//! Walked forward by `steps`; read by everything that names a node, a topic or a partition. Not here: how a section is read.
+
+pub(crate) mod members;
+pub(crate) mod nodes;
+pub(crate) mod release;
+pub(crate) mod targets;
+pub(crate) mod topics;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+
+use crate::grammar::diagnostic::position;
+use crate::grammar::problem::{Collector, Problem};
+use crate::grammar::raw::At;
+use crate::ids::BrokerId;
+use crate::model::{ClusterSpec, Layout, NetworkMode, RACKS, SecuritySpec, describe};
+use crate::step::Releases;
+use crate::step::link::{clients::Clients, nodes::Links};
+
+use self::members::Members;
+use self::nodes::Nodes;
+
+/// The state of things at a point of the plan.
+#[derive(Debug)]
+pub(crate) struct Scene<'p> {
+    pub(crate) problems: &'p Collector,
+    text: &'p str,
+    /// `None`: the cluster's section is broken, so nothing about nodes can be said.
+    pub(crate) layout: Option<Layout>,
+    /// How nodes reach the host's network.
+    pub(crate) network: NetworkMode,
+    /// The Kafka version. Empty if it is invalid.
+    pub(crate) kafka: String,
+    /// `[cluster] racks`, joined with commas.
+    pub(crate) racks: Option<String>,
+    /// JVM heap of each node.
+    pub(crate) heap_bytes: u64,
+    /// The brokers' own `min.insync.replicas`.
+    pub(crate) min_in_sync_replicas: Option<u64>,
+    pub(crate) security: Option<SecuritySpec>,
+    /// The brokers' `super.users`, if the plan sets them.
+    pub(crate) super_users: Option<String>,
+    /// The permissions that `acl` steps have revoked.
+    pub(crate) revoked: BTreeSet<String>,
+    pub(crate) releases: Releases,
+    pub(crate) topics: Topics,
+    pub(crate) nodes: Nodes,
+    /// Whether the nodes are pods, which Kubernetes restarts by itself.
+    pub(crate) has_pods: bool,
+    pub(crate) members: Members,
+    pub(crate) links: Links,
+    pub(crate) client_links: Clients,
+    /// How many lists of steps enclose this point.
+    pub(crate) depth: usize,
+    /// Or applications.
+    pub(crate) has_producers: bool,
+    /// The applications and groups behind the protocol-aware proxy.
+    pub(crate) proxied: Vec<String>,
+}
+
+/// Topics that exist at a point of the plan.
+#[derive(Debug)]
+pub(crate) struct Topics {
+    /// Partitions by topic; `None`: their number could not be read.
+    existing: BTreeMap<String, Option<u32>>,
+    /// Replicas of each partition, where they are known.
+    replicas: BTreeMap<String, usize>,
+    /// Members by the name of a `[[topic]]` with `count`.
+    families: BTreeMap<String, Vec<String>>,
+    /// Topics that a step deleted, with its line.
+    deleted: BTreeMap<String, usize>,
+    /// All topics that ever exist.
+    ever: BTreeSet<String>,
+    /// Whether all names could be read: else nothing can be called unknown.
+    pub(crate) complete: bool,
+}
+
+impl<'p> Scene<'p> {
+    pub(crate) fn new(problems: &'p Collector, text: &'p str, layout: Option<Layout>, cluster: &ClusterSpec) -> Self {
+        let topics = Topics {
+            existing: BTreeMap::new(),
+            replicas: BTreeMap::new(),
+            families: BTreeMap::new(),
+            deleted: BTreeMap::new(),
+            ever: BTreeSet::new(),
+            complete: true,
+        };
+        let (nodes, links, client_links) =
+            (Nodes::new(layout).with_zookeeper(cluster.uses_zookeeper()), Links::new(layout), Clients::default());
+        Self {
+            problems,
+            text,
+            layout,
+            network: cluster.network,
+            kafka: cluster.kafka.clone(),
+            racks: cluster.config.get(RACKS).cloned(),
+            heap_bytes: cluster.heap_bytes,
+            min_in_sync_replicas: cluster.config.get("min.insync.replicas").and_then(|value| value.trim().parse().ok()),
+            security: cluster.security.clone(),
+            super_users: cluster.config.get("super.users").cloned(),
+            revoked: BTreeSet::new(),
+            releases: Releases::new(cluster.release()),
+            topics,
+            nodes,
+            has_pods: false,
+            members: Members::default(),
+            links,
+            client_links,
+            depth: 0,
+            has_producers: false,
+            proxied: Vec::new(),
+        }
+    }
+
+    pub(crate) fn report(&self, problem: Problem) {
+        self.problems.push(problem);
+    }
+
+    /// Rejects something that needs KRaft, if the cluster runs in ZooKeeper mode. `what` is the subject of the message.
+    pub(crate) fn require_kraft(&self, place: Range<usize>, what: &str, hint: &str) {
+        if self.nodes.uses_zookeeper {
+            self.report(Problem::error(place, format!("{what} requires KRaft, but the cluster uses ZooKeeper")).hint(hint));
+        }
+    }
+
+    /// Line of a place, from 1.
+    pub(crate) fn line(&self, span: &Range<usize>) -> usize {
+        position(self.text, span.start).0
+    }
+
+    /// A node of the cluster at this point. Where the layout is unknown every id passes.
+    pub(crate) fn node(&self, id: &At<u64>) -> Option<BrokerId> {
+        let node = BrokerId(i32::try_from(id.value).unwrap_or(i32::MAX));
+        if self.nodes.has(node) {
+            return Some(node);
+        }
+        let problem = Problem::error(id.span.clone(), format!("node {} does not exist at this step", id.value)).hint(self.describe_nodes());
+        self.report(if node == self.nodes.next() { problem.hint("add it with an earlier `add-broker` step") } else { problem });
+        None
+    }
+
+    /// A broker of the cluster at this point.
+    pub(crate) fn broker(&self, id: &At<u64>) -> Option<BrokerId> {
+        let node = self.node(id)?;
+        if self.is_broker(node) {
+            return Some(node);
+        }
+        let problem = Problem::error(id.span.clone(), format!("node {node} is a {}, not a broker", self.nodes.dedicated_role()));
+        self.report(problem.hint(self.describe_nodes()));
+        None
+    }
+
+    /// Whether a node that exists is a broker. Where the layout is unknown every node is.
+    pub(crate) fn is_broker(&self, node: BrokerId) -> bool {
+        let is_unknown = self.layout.is_none() && self.nodes.count() == 0;
+        is_unknown || self.nodes.brokers().contains(&node)
+    }
+
+    /// Which nodes the cluster has at this point, as a sentence.
+    pub(crate) fn describe_nodes(&self) -> String {
+        let Some(layout) = self.layout else { return format!("the cluster has brokers {}", describe::join(self.nodes.brokers())) };
+        let first = layout.first_free();
+        let added: Vec<String> = self.nodes.brokers().iter().filter(|broker| **broker >= first).map(ToString::to_string).collect();
+        let added = if added.is_empty() { String::new() } else { format!("; `add-broker` adds {}", added.join(", ")) };
+        format!("the cluster has {}{added}", layout.describe(self.nodes.uses_zookeeper))
+    }
+
+    /// A topic that exists now. `Some(None)`: it does, but its number of partitions is unknown.
+    pub(crate) fn topic(&self, name: &At<&str>) -> Option<Option<u32>> {
+        if let Some(partitions) = self.topics.existing.get(name.value) {
+            return Some(*partitions);
+        }
+        if !self.topics.complete {
+            return None;
+        }
+        let problem = Problem::error(name.span.clone(), format!("topic `{}` does not exist at this step", name.value));
+        self.report(match (self.topics.deleted.get(name.value), self.topics.families.get(name.value)) {
+            (Some(line), _) => problem.hint(format!("the step on line {line} deleted it")),
+            (None, Some(members)) => problem.hint(format!("`count` creates {}; use one of these names", span_of_names(members))),
+            (None, None) => problem.did_you_mean(name.value, self.topics.existing.keys().map(String::as_str)),
+        });
+        None
+    }
+
+    /// The topics that a name in `topics` of producers stands for: itself, or the whole family. Topics that a step makes later count.
+    pub(crate) fn topics_named(&self, name: &At<&str>) -> Vec<String> {
+        if self.topics.ever.contains(name.value) || !self.topics.complete {
+            return vec![name.value.to_owned()];
+        }
+        if let Some(members) = self.topics.families.get(name.value) {
+            return members.clone();
+        }
+        let known = self.topics.ever.iter().chain(self.topics.families.keys()).map(String::as_str);
+        let problem = Problem::error(name.span.clone(), format!("unknown topic `{}`", name.value));
+        self.report(problem.did_you_mean(name.value, known));
+        Vec::new()
+    }
+}
+
+impl Topics {
+    /// Whether a topic of this name exists now.
+    pub(crate) fn contains(&self, name: &str) -> bool {
+        self.existing.contains_key(name)
+    }
+
+    /// Whether the plan makes a topic, or topics, of this name at any time.
+    pub(crate) fn is_ever_made(&self, name: &str) -> bool {
+        self.ever.contains(name) || self.families.contains_key(name)
+    }
+
+    pub(crate) fn create(&mut self, name: &str, partitions: Option<u32>) {
+        self.existing.insert(name.to_owned(), partitions);
+        self.ever.insert(name.to_owned());
+        self.deleted.remove(name);
+    }
+
+    /// How many replicas each partition of a topic has, if that is known.
+    pub(crate) fn replicas_of(&self, name: &str) -> Option<usize> {
+        self.replicas.get(name).copied()
+    }
+
+    pub(crate) fn set_replicas(&mut self, name: &str, replicas: Option<usize>) {
+        match replicas {
+            Some(replicas) => self.replicas.insert(name.to_owned(), replicas),
+            None => self.replicas.remove(name),
+        };
+    }
+
+    pub(crate) fn create_family(&mut self, name: &str, members: &[String], partitions: Option<u32>) {
+        for member in members {
+            self.create(member, partitions);
+        }
+        self.families.insert(name.to_owned(), members.to_vec());
+    }
+
+    pub(crate) fn delete(&mut self, name: &str, line: usize) {
+        self.existing.remove(name);
+        self.deleted.insert(name.to_owned(), line);
+    }
+
+    pub(crate) fn grow(&mut self, name: &str, partitions: u32) {
+        self.existing.insert(name.to_owned(), Some(partitions));
+    }
+}
+
+fn span_of_names(members: &[String]) -> String {
+    match members {
+        [] => String::new(),
+        [only] => format!("`{only}`"),
+        [first, .., last] => format!("`{first}` to `{last}`"),
+    }
+}

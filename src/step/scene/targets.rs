@@ -1,0 +1,135 @@
+//! Targets: the nodes and partitions that a step names.
+
+use crate::grammar::problem::Problem;
+use crate::grammar::raw::{At, Fields, IdOrText};
+use crate::ids::{PartitionIndex, TopicName, TopicPartition};
+use crate::model::{Coordinator, Rack, Target};
+
+use super::Scene;
+use crate::grammar::words;
+
+/// Roles that need no partition.
+const PLAIN_ROLES: [(&str, Target); 3] = [("controller", Target::Controller), ("random", Target::Random), ("all", Target::All)];
+
+/// Roles as "did you mean" knows them.
+const ROLES: [&str; 8] = [
+    "controller",
+    "random",
+    "all",
+    "leader-of(TOPIC/PARTITION)",
+    "follower-of(TOPIC/PARTITION)",
+    "coordinator-of(GROUP)",
+    "transaction-coordinator-of(GROUP/NUMBER)",
+    "rack(NAME)",
+];
+
+/// A node or a role under `key`; nodes that are controllers only count too.
+pub(crate) fn node_or_role(key: &str, fields: &Fields<'_>, scene: &Scene<'_>) -> Option<Target> {
+    let found = fields.target(key)?;
+    match found.value {
+        IdOrText::Id(id) => scene.node(&At { value: id, span: found.span }).map(Target::Node),
+        IdOrText::Text(text) => role(&At { value: text, span: found.span }, scene),
+    }
+}
+
+/// A broker or a role under `key`.
+pub(crate) fn broker_or_role(key: &str, fields: &Fields<'_>, scene: &Scene<'_>) -> Option<Target> {
+    let found = fields.target(key)?;
+    match found.value {
+        IdOrText::Id(id) => scene.broker(&At { value: id, span: found.span }).map(Target::Node),
+        IdOrText::Text(text) => role(&At { value: text, span: found.span }, scene),
+    }
+}
+
+/// `broker = ...` or `node = ...`.
+pub(crate) fn read(fields: &Fields<'_>, scene: &Scene<'_>) -> Option<Target> {
+    if fields.has("node") {
+        let id = At { value: fields.integer("node")?, span: fields.span_of("node") };
+        return scene.node(&id).map(Target::Node);
+    }
+    let found = fields.target("broker")?;
+    match found.value {
+        IdOrText::Id(id) => broker(&At { value: id, span: found.span }, scene),
+        IdOrText::Text(text) => role(&At { value: text, span: found.span }, scene),
+    }
+}
+
+fn broker(id: &At<u64>, scene: &Scene<'_>) -> Option<Target> {
+    let node = scene.node(id)?;
+    if !scene.is_broker(node) {
+        let problem = Problem::error(id.span.clone(), format!("node {node} is a {}, not a broker", scene.nodes.dedicated_role()));
+        let it = if scene.nodes.uses_zookeeper { "server" } else { "controller" };
+        scene.report(problem.hint(format!("to target the {it}, use `node = {node}`")));
+        return None;
+    }
+    Some(Target::Node(node))
+}
+
+fn role(text: &At<&str>, scene: &Scene<'_>) -> Option<Target> {
+    if let Some((_, target)) = PLAIN_ROLES.iter().find(|(name, _)| *name == text.value) {
+        return Some(target.clone());
+    }
+    if let Some(role) = Coordinator::parse(text.value) {
+        return scene.has_coordinator(role, text).then(|| role.target());
+    }
+    if let Some(name) = Rack::parse(text.value) {
+        return rack(name, text, scene);
+    }
+    match words::call(text.value) {
+        Some(("leader-of", topic, partition)) => existing_partition(topic, partition, text, scene).map(Target::LeaderOf),
+        Some(("follower-of", topic, partition)) => existing_partition(topic, partition, text, scene).map(Target::FollowerOf),
+        _ => {
+            let problem = Problem::error(text.span.clone(), format!("\"{}\" is not a node ID or a role", text.value));
+            scene.report(match text.value.trim().parse::<u32>() {
+                Ok(id) => problem.hint(format!("write the node ID without quotes: `{id}`")),
+                Err(_) => problem.did_you_mean(text.value, ROLES),
+            });
+            None
+        }
+    }
+}
+
+fn rack(name: &str, place: &At<&str>, scene: &Scene<'_>) -> Option<Target> {
+    let problem = |message| Problem::error(place.span.clone(), message);
+    let Some(all) = scene.racks.as_deref() else {
+        scene.report(problem("the cluster has no racks".to_owned()).hint("add `racks = [\"a\", \"b\", \"c\"]` to [cluster]"));
+        return None;
+    };
+    let rack = Rack { name, all };
+    if !all.split(',').any(|known| known == name) {
+        scene.report(problem(format!("unknown rack `{name}`")).did_you_mean(name, all.split(',')));
+        return None;
+    }
+    if scene.layout.is_some() && rack.select(scene.nodes.brokers()).is_empty() {
+        scene.report(problem(format!("rack `{name}` has no broker at this step")).hint("racks are assigned in turn; add more brokers"));
+        return None;
+    }
+    Some(rack.target())
+}
+
+pub(crate) fn existing_partition(topic: &str, partition: u32, place: &At<&str>, scene: &Scene<'_>) -> Option<TopicPartition> {
+    let name = At { value: topic, span: place.span.clone() };
+    let partition = existing(&At { value: partition.into(), span: place.span.clone() }, &name, scene.topic(&name)?, scene)?;
+    Some(TopicPartition { topic: topic.into(), partition })
+}
+
+/// `topic` and `partition`; `None` for the partition means all.
+pub(crate) fn partitions(arguments: &Fields<'_>, scene: &Scene<'_>) -> Option<(TopicName, Option<PartitionIndex>)> {
+    let partition = arguments.partition_or_all("partition");
+    let topic = arguments.text("topic")?;
+    let count = scene.topic(&topic)?;
+    let partition = if let Some(partition) = partition? { Some(existing(&partition, &topic, count, scene)?) } else { None };
+    Some((topic.value.into(), partition))
+}
+
+/// A partition that the topic has.
+pub(crate) fn existing(partition: &At<u64>, topic: &At<&str>, partitions: Option<u32>, scene: &Scene<'_>) -> Option<PartitionIndex> {
+    if let Some(partitions) = partitions.filter(|partitions| partition.value >= u64::from(*partitions)) {
+        let message = format!("topic `{}` has no partition {} at this step", topic.value, partition.value);
+        scene.report(
+            Problem::error(partition.span.clone(), message).hint(format!("it has partitions 0 to {}", partitions.saturating_sub(1))),
+        );
+        return None;
+    }
+    i32::try_from(partition.value).ok().map(PartitionIndex)
+}

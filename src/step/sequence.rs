@@ -1,0 +1,60 @@
+//! `[[step]]`: steps in the order in which they fire, each seeing what the ones before it did.
+
+use std::time::Duration;
+
+use super::scene::Scene;
+use crate::grammar::raw::Fields;
+use crate::model::{Estimate, Length};
+use crate::step::{Capability, Operation, StepKind, Timed};
+
+/// Reads the steps of the plan, or of a `repeat`.
+pub(crate) fn read(steps: &[Fields<'_>], scene: &mut Scene<'_>) -> Vec<Timed> {
+    let mut timed: Vec<(Duration, &Fields<'_>)> = Vec::new();
+    for step in steps {
+        // Where the time is wrong, the step keeps its place in the file, so that no wrong order follows from it.
+        let before = timed.last().map_or(Duration::ZERO, |(at, _)| *at);
+        timed.push((step.duration("at").unwrap_or(before), step));
+    }
+    timed.sort_by_key(|(at, _)| *at);
+    scene.depth += 1;
+    let read = |(at, step)| Some(Timed { at, operation: operation(step, scene)?, line: scene.line(&step.span) });
+    let steps = timed.into_iter().filter_map(read).collect();
+    scene.depth -= 1;
+    steps
+}
+
+fn operation(step: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
+    let kind = StepKind::ALL.iter().find(|kind| step.has(kind.name()));
+    // More than one is reported by the grammar; the first one is looked into all the same.
+    let Some((kind, arguments)) = kind.and_then(|kind| Some((kind, step.table(kind.name())?))) else {
+        scene.nodes.forget_all();
+        scene.links.forget_all();
+        scene.client_links.forget_all();
+        return None;
+    };
+    let operation = (kind.definition().read)(&arguments, scene)?;
+    if operation.needs.is_some_and(Capability::requires_kraft) {
+        scene.require_kraft(step.key_span(kind.name()), &format!("`{}`", kind.name()), "remove the step, or use KRaft");
+    }
+    Some(operation)
+}
+
+/// The times at which steps fire, and the length of all of them.
+pub(crate) struct Course {
+    pub(crate) fired: Vec<Estimate>,
+    pub(crate) length: Length,
+}
+
+/// Fires steps from `origin` on, none before the one before it is acknowledged.
+pub(crate) fn lay_out(steps: &[Timed], origin: Estimate, brokers: usize) -> Course {
+    let mut length = Length::both(origin);
+    let mut fired = Vec::with_capacity(steps.len());
+    for step in steps {
+        let at = length.acknowledged.max(origin + Estimate::exactly(step.at));
+        let step_length = (step.operation.length)(brokers);
+        fired.push(at);
+        length.acknowledged = at + step_length.acknowledged;
+        length.observed = length.observed.max(at + step_length.observed);
+    }
+    Course { fired, length }
+}
