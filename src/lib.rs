@@ -29,6 +29,7 @@ pub mod audit;
 pub mod cli;
 pub mod clock;
 pub mod cluster;
+mod compat;
 pub mod digits;
 pub mod engine;
 pub mod fault;

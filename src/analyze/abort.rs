@@ -5,7 +5,6 @@ use super::expect::{Expected, expectation_fact};
 use super::figures::Measured;
 use super::live::LiveGroup;
 use crate::model::{Expectation, Metric, Point, plain};
-use crate::record::run::ABORTED;
 
 impl Analysis {
     /// Why the run must stop, if one of the conditions holds. A metric that is unknown so far aborts nothing.
@@ -15,7 +14,10 @@ impl Analysis {
             let finding = Expected::from_fact(&expectation_fact(condition))?.check(&measured);
             let value = finding.value.into_iter().chain(ongoing(condition, live)).reduce(f64::max)?;
             let unit = condition.metric.info().unit.suffix();
-            condition.comparison.holds(value, condition.value).then(|| format!("{ABORTED}{}; it was {}{unit}", finding.text, plain(value)))
+            condition
+                .comparison
+                .holds(value, condition.value)
+                .then(|| format!("aborted by abort-if {}; it was {}{unit}", finding.text, plain(value)))
         })
     }
 }
@@ -36,6 +38,7 @@ mod tests {
     use super::*;
     use crate::analyze::findings::Verdict;
     use crate::plan::{Scenario, parse};
+    use crate::record::course::{EndCause, RunEvent};
     use crate::record::fact::{Fact, Stamped};
     use crate::record::sample::Sample;
 
@@ -56,7 +59,9 @@ mod tests {
             interrupted.as_ref().is_some_and(|reason| reason.contains("outage.max > 5") && reason.contains("it was 5")),
             "{interrupted:?}"
         );
-        analysis.fold(&Stamped { time_us: 0, worker: 0, fact: Fact::RunEnded { interrupted } });
+        for fact in [RunEvent::Stopped { cause: EndCause::AbortIf }.into_fact(), Fact::RunEnded { interrupted: Some("x".to_owned()) }] {
+            analysis.fold(&Stamped { time_us: 0, worker: 0, fact });
+        }
         assert_eq!((analysis.finish().verdict, analysis.diagnosis().reason_codes[0]), (Verdict::Fail, "aborted"));
     }
 }

@@ -11,7 +11,6 @@ use crate::analyze::layers::findings::{LayerFinding, ProbeFinding};
 use crate::analyze::spread::Spread;
 use crate::analyze::storm::findings::StormFinding;
 use crate::record::fact::Totals;
-use crate::step::{Effect, StepKind};
 
 /// The outcome of a run in one word.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -393,12 +392,9 @@ pub struct StepFinding {
 }
 
 impl StepFinding {
-    pub(crate) fn kind(&self) -> Option<StepKind> {
-        StepKind::named(&self.action)
-    }
-
-    pub(crate) fn effect(&self) -> Effect {
-        Effect::of(&self.action, &self.target)
+    /// Whether its kind of step has this name in plans.
+    pub(crate) fn is_kind(&self, name: &str) -> bool {
+        self.action == name
     }
 }
 

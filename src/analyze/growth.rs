@@ -5,10 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::analyze::findings::GrowthFinding;
 use crate::analyze::spread::Spread;
 use crate::ids::ProducerIndex;
+use crate::record::course::{Declarations, Subject, TopicChange};
 use crate::record::fact::{Fact, Stamped};
 use crate::record::files::millis;
 use crate::record::step::{StepLedger, StepRecord};
-use crate::step::StepKind;
 
 /// A producer's view of a topic, by group and topic.
 type Views = BTreeMap<(String, String), BTreeMap<ProducerIndex, View>>;
@@ -34,6 +34,7 @@ struct Rise {
 /// All producers' views.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Growth {
+    declarations: Declarations,
     views: Views,
     /// Whether a step has added partitions: before it, first uses are of no interest.
     begun: bool,
@@ -42,8 +43,8 @@ pub(crate) struct Growth {
 impl Growth {
     /// Takes in a fact.
     pub(crate) fn fold(&mut self, stamped: &Stamped) {
+        self.begun |= self.declarations.fold(&stamped.fact).is_some_and(|(_, subject)| Change::of(&subject).is_some());
         match &stamped.fact {
-            Fact::StepRequested { action, .. } => self.begun |= StepKind::named(action) == Some(StepKind::AddPartitions),
             Fact::PartitionCount { group, producer, topic, to, reason, .. } if *to > 0 => {
                 let producers = self.views.entry((group.clone(), topic.to_string())).or_default();
                 match producers.get_mut(producer) {
@@ -69,7 +70,7 @@ impl Growth {
     /// Findings for each step that added partitions, by step and group (in the given order).
     pub(crate) fn findings(&self, steps: &StepLedger, groups: &[String]) -> Vec<GrowthFinding> {
         let mut findings = Vec::new();
-        for (step, change) in steps.steps().filter_map(|step| Some((step, Change::of(step)?))) {
+        for (step, change) in steps.declared().filter_map(|step| Some((step, Change::of(&step.subject)?))) {
             for group in groups {
                 if let Some(producers) = self.views.get(&(group.clone(), change.topic.clone())) {
                     findings.extend(finding(step, &change, group, producers));
@@ -80,7 +81,7 @@ impl Growth {
     }
 }
 
-/// What a step's target says: `orders 3 -> 6` or `orders (to 6)`.
+/// The topic that a step grows, and its new partition count.
 #[derive(Debug, PartialEq, Eq)]
 struct Change {
     topic: String,
@@ -89,14 +90,9 @@ struct Change {
 }
 
 impl Change {
-    fn of(step: &StepRecord) -> Option<Self> {
-        if step.kind() != Some(StepKind::AddPartitions) {
-            return None;
-        }
-        let (topic, rest) = step.target.split_once(' ')?;
-        let counts: Vec<u32> = rest.split(|c: char| !c.is_ascii_digit()).filter_map(|word| word.parse().ok()).collect();
-        let (to, before) = counts.split_last()?;
-        Some(Self { topic: topic.to_owned(), from: before.last().copied(), to: *to })
+    fn of(subject: &Subject) -> Option<Self> {
+        let Subject::Topic { name, change: TopicChange::Grow { from, to } } = subject else { return None };
+        Some(Self { topic: name.to_string(), from: *from, to: *to })
     }
 }
 

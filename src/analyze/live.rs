@@ -6,13 +6,14 @@ use std::collections::BTreeMap;
 
 use crate::analyze::outage::ABOVE_BASELINE_US;
 use crate::ids::StepNumber;
+use crate::record::course::{Declarations, Effect};
 use crate::record::fact::{Fact, GroupSecond, Stamped, Totals};
 use crate::record::workers::WorkerEvent;
-use crate::step::Effect;
 
 /// Live figures of all groups.
 #[derive(Clone, Debug, Default)]
 pub struct Live {
+    declarations: Declarations,
     groups: Vec<LiveGroup>,
     step: Option<LiveStep>,
 }
@@ -77,13 +78,12 @@ pub struct Recovered {
 impl Live {
     /// Takes in a fact; tells when it shows that a group has recovered.
     pub fn fold(&mut self, stamped: &Stamped) -> Option<Recovered> {
+        let effect = self.declarations.effect(&stamped.fact);
         match &stamped.fact {
             Fact::RunStarted(run) => run.groups.iter().for_each(|group| {
                 self.group(&group.name);
             }),
-            Fact::StepRequested { step, action, target, .. }
-                if matches!(Effect::of(action, target), Effect::Fault(_) | Effect::AdminChange) =>
-            {
+            Fact::StepRequested { step, action, target, .. } if matches!(effect, Some(Effect::Fault(_) | Effect::AdminChange)) => {
                 self.step = Some(LiveStep { step: *step, label: format!("{action} {target}"), requested_us: stamped.time_us });
             }
             Fact::Gap { group, first_due_us, first_ok_us: Some(ok_us), .. } if ok_us - first_due_us > ABOVE_BASELINE_US => {

@@ -6,9 +6,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::analyze::window::SECOND_US;
 use crate::ids::{BrokerId, LeaderEpoch, PartitionIndex, StepNumber, TopicName};
+use crate::record::course::{RunEvent, Subject};
+use crate::record::detected::Detected;
 use crate::record::fact::{Fact, Phase, Stamped, StepOutcome};
-use crate::record::layer::{BrokerShows, TIMED_OUT};
-use crate::step::Detected;
+use crate::record::layer::BrokerShows;
 
 /// A broker that closed one connection accepts the next sooner than this.
 const DOWN_AFTER_US: i64 = SECOND_US;
@@ -45,6 +46,8 @@ pub(crate) struct Detector {
     steps: u32,
     /// Steps must be in order of time, and after the baseline.
     last_us: i64,
+    /// The brokers whose next silence is a timeout.
+    timed_out: BTreeSet<BrokerId>,
     silent: BTreeMap<BrokerId, Silence>,
     leaders: BTreeMap<(TopicName, PartitionIndex), (LeaderEpoch, Option<BrokerId>)>,
     /// Moves that may yet turn out to be the start of a shutdown, in order.
@@ -55,6 +58,9 @@ pub(crate) struct Detector {
 impl Detector {
     /// Takes in a fact, and returns the steps that it completes the evidence for.
     pub(crate) fn fold(&mut self, Stamped { time_us, fact, .. }: &Stamped) -> Vec<Stamped> {
+        if let Some(RunEvent::BrokerTimedOut { node }) = RunEvent::of(fact) {
+            self.timed_out.insert(*node);
+        }
         match fact {
             Fact::PhaseStarted { phase: Phase::Steps } => {
                 (self.is_watching, self.last_us) = (true, *time_us);
@@ -78,7 +84,7 @@ impl Detector {
     fn observe(&mut self, node: BrokerId, not_before_us: Option<i64>, time_us: i64, shows: &BrokerShows) {
         if let BrokerShows::Nothing { why } = shows {
             let since_us = not_before_us.unwrap_or(time_us).max(time_us - REPORTED_WITHIN_US);
-            let (kind, due_us) = match why.starts_with(TIMED_OUT) {
+            let (kind, due_us) = match self.timed_out.remove(&node) {
                 true => (Detected::Unresponsive, since_us + UNRESPONSIVE_AFTER_US),
                 false => (Detected::Down, time_us + DOWN_AFTER_US),
             };
@@ -137,6 +143,7 @@ impl Detector {
         (self.steps, self.last_us) = (self.steps + 1, self.last_us.max(time_us));
         let (step, action) = (StepNumber(self.steps), kind.name().to_owned());
         let facts = [
+            RunEvent::Step { step, effect: kind.effect(), subject: Subject::Cluster }.into_fact(),
             Fact::StepRequested { step, parent: None, round: None, action, target, nodes, was_controller: None },
             Fact::StepObserved { step, detail: String::new() },
             Fact::StepFinished { step, outcome: StepOutcome::Done, detail },
@@ -163,8 +170,7 @@ mod tests {
     fn detected(seen: &[(i64, Seen)]) -> Vec<String> {
         let shows = |node, shows| Fact::BrokerShows { node: BrokerId(node), not_before_us: None, shows };
         let fact = |seen| match seen {
-            Refuses(node) => shows(node, BrokerShows::Nothing { why: "connection refused".to_owned() }),
-            TimesOut(node) => shows(node, BrokerShows::Nothing { why: TIMED_OUT.to_owned() }),
+            Refuses(node) | TimesOut(node) => shows(node, BrokerShows::Nothing { why: String::new() }),
             Responds(node) => shows(node, BrokerShows::Brokers { brokers: Vec::new() }),
             Leader(epoch, leader) => {
                 let (leader, leader_epoch, topic, partition) =
@@ -176,7 +182,12 @@ mod tests {
         let mut facts = vec![(0, fact(Leader(0, 1)))];
         facts.extend([(10_000, Phase::Steps), (100_000, Phase::Drain)].map(|(ms, phase)| (ms, Fact::PhaseStarted { phase })));
         facts.extend((0..100).map(|second| (second * 1_000, Fact::FactsLost { count: 0 })));
-        facts.extend(seen.iter().map(|(ms, seen)| (*ms, fact(*seen))));
+        for &(ms, seen) in seen {
+            if let TimesOut(node) = seen {
+                facts.push((ms, RunEvent::BrokerTimedOut { node: BrokerId(node) }.into_fact()));
+            }
+            facts.push((ms, fact(seen)));
+        }
         facts.sort_by_key(|(ms, _)| *ms);
         let mut detector = Detector::default();
         let steps = facts.into_iter().flat_map(|(ms, fact)| detector.fold(&Stamped { time_us: ms * 1_000, worker: 0, fact }));

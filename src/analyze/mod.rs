@@ -68,7 +68,10 @@ use crate::analyze::outage::{GroupBasis, OutageReport, Stretches};
 use crate::analyze::parts::Part;
 use crate::analyze::verdict::Reasons;
 use crate::analyze::window::StepWindow;
+use crate::compat::stored;
+use crate::ids::TopicName;
 use crate::record::apps::{app_of_reader, owner_of};
+use crate::record::course::{EndCause, RunEvent};
 use crate::record::error_sums::ErrorLedger;
 use crate::record::fact::{Fact, GroupInfo, Phase, RunStarted, Stamped, Totals};
 use crate::record::files::{RecoveryRow, millis};
@@ -111,6 +114,8 @@ pub struct Analysis {
     load_ended_us: Option<i64>,
     /// End of the run, and what interrupted it.
     ended: Option<(i64, Option<String>)>,
+    /// `None`: the run has not ended early.
+    end_cause: Option<EndCause>,
     /// Computed on first use, and dropped with the next fact.
     attribution: OnceLock<Attribution>,
     group_results: OnceLock<Vec<groups::model::ConsumerGroup>>,
@@ -163,7 +168,15 @@ impl Analysis {
             Fact::FactsLost { count } => self.facts_lost += count,
             Fact::RelayRefused { connections } => self.relay_refused += connections,
             Fact::PhaseStarted { phase: Phase::End } => self.load_ended_us = Some(stamped.time_us),
-            Fact::RunEnded { interrupted } => self.ended = Some((stamped.time_us, interrupted.clone())),
+            Fact::Run(fact) => {
+                if let RunEvent::Stopped { cause } = fact.event {
+                    self.end_cause = Some(cause);
+                }
+            }
+            Fact::RunEnded { interrupted } => {
+                self.end_cause = self.end_cause.or_else(|| interrupted.as_deref().map(stored::end_cause));
+                self.ended = Some((stamped.time_us, interrupted.clone()));
+            }
             _ => {}
         }
     }
@@ -261,6 +274,7 @@ impl Analysis {
             consumer_groups: self.consumer_groups().to_vec(),
             transactions: self.groups.transactions.clone(),
             workers,
+            deleted_topics: self.deleted_topics(),
         };
         findings.summary = summary::sentences(&findings, &diagnosis);
         (findings, diagnosis)
@@ -282,7 +296,7 @@ impl Analysis {
 
     fn reasons(&self, findings: &Findings, outages: &OutageReport, workers: &[workers::Worker]) -> Reasons {
         let mut reasons = Reasons::default();
-        reasons.interruption(self.ended.is_some(), self.ended.as_ref().and_then(|(_, by)| by.as_deref()));
+        reasons.interruption(self.ended.is_some(), self.ended.as_ref().and_then(|(_, by)| by.as_deref()), self.end_cause);
         let groups = self.loads.unreadable + self.requesters.unreadable + self.consumers.unreadable;
         let unreadable = groups + self.storm.unreadable + self.generator.unreadable;
         let needs_baseline = !self.steps.is_empty() && self.loads.iter().any(|(_, load)| load.counts(Part::Baseline).due > 0);
@@ -326,6 +340,14 @@ impl Analysis {
         let (threshold_us, ordinary_us) = (planned_us.unwrap_or(p99_us + ABOVE_BASELINE_US), layers::ordinary_us(p99_us, planned_us));
         let due_until_us = load.map_or(if app_of_reader(group).is_some() { self.end_us() } else { i64::MIN }, |load| load.due_until_us);
         GroupBasis { ordinary_us, threshold_us, due_until_us }
+    }
+
+    fn deleted_topics(&self) -> BTreeMap<TopicName, u32> {
+        let mut deleted = BTreeMap::new();
+        for topic in self.steps.declared().filter(|step| step.acknowledged_us.is_some()).filter_map(|step| step.subject.deleted_topic()) {
+            *deleted.entry(topic.clone()).or_insert(0) += 1;
+        }
+        deleted
     }
 
     fn too_many_zero_rows(&self, windows: &[StepWindow]) -> bool {

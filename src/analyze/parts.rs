@@ -5,8 +5,8 @@
 
 use crate::analyze::window::{SECOND_US, Window};
 use crate::ids::StepNumber;
+use crate::record::course::{Declarations, Effect};
 use crate::record::fact::{Fact, Stamped};
-use crate::step::Effect;
 
 /// Steps beyond the first so many have no part of their own: each holds histograms.
 pub(crate) const STEPS_MAX: usize = 50;
@@ -52,6 +52,7 @@ impl Part {
 /// The steps so far.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Parts {
+    declarations: Declarations,
     steady_us: i64,
     /// Steps without parts that disturb, with the time of their request, in the order of firing.
     steps: Vec<(i64, StepNumber)>,
@@ -59,11 +60,12 @@ pub(crate) struct Parts {
 
 impl Parts {
     pub(crate) fn fold(&mut self, stamped: &Stamped) {
+        let effect = self.declarations.effect(&stamped.fact);
         match &stamped.fact {
             Fact::RunStarted(run) => self.steady_us = run.phases_us[1],
-            Fact::StepRequested { step, parent, action, target, .. } => {
+            Fact::StepRequested { step, parent, .. } => {
                 self.steps.retain(|(_, known)| Some(*known) != *parent);
-                if Effect::of(action, target) != Effect::Wait {
+                if effect != Some(Effect::Wait) {
                     self.steps.push((stamped.time_us, *step));
                 }
             }

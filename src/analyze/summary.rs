@@ -1,18 +1,15 @@
 //! The run in sentences: what an engineer would tell a colleague. Figures are those of the findings, nothing is concluded anew.
 
-use std::collections::BTreeMap;
-
-use crate::analyze::audit;
 use crate::analyze::audit::findings::AuditFinding;
 use crate::analyze::findings::{Findings, GrowthFinding};
 use crate::analyze::growth::accidents;
 use crate::analyze::incident::model::{Diagnosis, Incident, Overlap};
 use crate::analyze::layers::words::seconds;
-use crate::analyze::storm;
+use crate::analyze::{audit, storm};
 use crate::digits::grouped;
+use crate::ids::TopicName;
 use crate::record::apps::APP_ENGINE;
 use crate::record::fact::Totals;
-use crate::step::StepKind;
 
 /// Incidents that get a sentence.
 const INCIDENTS_MAX: usize = 5;
@@ -29,7 +26,7 @@ pub(crate) fn sentences(findings: &Findings, diagnosis: &Diagnosis) -> Vec<Strin
     sentences.extend(overlaps(diagnosis).into_iter().take(INCIDENTS_MAX));
     let never = incidents.iter().filter(|incident| !incident.is_of_group()).map(|incident| incident.never_recovered).sum();
     sentences.extend((never > 0).then(|| format!("{} never recovered.", pairs(never))));
-    sentences.extend(notes(findings));
+    sentences.extend(notes(findings, diagnosis));
     sentences.extend(storm::words::sentences(findings));
     sentences
 }
@@ -39,9 +36,9 @@ pub(crate) fn has_only_apps(findings: &Findings) -> bool {
 }
 
 /// What no incident shows: where records were lost, deleted topics, and how soon new partitions were discovered.
-pub(crate) fn notes(findings: &Findings) -> Vec<String> {
+pub(crate) fn notes(findings: &Findings, diagnosis: &Diagnosis) -> Vec<String> {
     let lost = findings.audit.as_ref().and_then(audit::sentence);
-    lost.into_iter().chain(deleted(findings).into_iter().map(gone)).chain(findings.growth.iter().map(growth)).collect()
+    lost.into_iter().chain(diagnosis.deleted_topics.iter().map(gone)).chain(findings.growth.iter().map(growth)).collect()
 }
 
 fn incident(incident: &Incident) -> String {
@@ -99,20 +96,8 @@ pub(crate) fn records(findings: &Findings) -> String {
     text
 }
 
-/// Topics that steps have deleted, and how often.
-fn deleted(findings: &Findings) -> BTreeMap<&str, u32> {
-    let mut deleted = BTreeMap::new();
-    for step in &findings.steps {
-        let is_deletion = matches!(step.kind(), Some(StepKind::DeleteTopic | StepKind::RecreateTopic)) && step.acknowledged_ms.is_some();
-        if let Some(topic) = step.target.split_whitespace().next().filter(|_| is_deletion) {
-            *deleted.entry(topic).or_insert(0) += 1;
-        }
-    }
-    deleted
-}
-
 /// What no figure of the producers shows.
-fn gone((topic, count): (&str, u32)) -> String {
+fn gone((topic, &count): (&TopicName, &u32)) -> String {
     let times = if count == 1 { String::new() } else { format!(" {count} times") };
     format!("Topic `{topic}` was deleted{times}: its acknowledged records are gone, and producers get no error for them.")
 }

@@ -7,9 +7,9 @@ use std::collections::BTreeMap;
 
 use crate::analyze::findings::UnplannedFinding;
 use crate::ids::{BrokerId, StepNumber};
+use crate::record::course::{Declarations, Effect, NodeEffect};
 use crate::record::fact::{Fact, Stamped, StepOutcome};
 use crate::record::files::millis;
-use crate::step::{Effect, NodeEffect};
 
 /// What a step makes of a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -41,6 +41,7 @@ impl Default for Planned {
 /// Nodes that were found otherwise than steps had left them.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Unplanned {
+    declarations: Declarations,
     planned: BTreeMap<BrokerId, Planned>,
     /// The first of each node; that its container is gone says more than that it had ended.
     found: BTreeMap<BrokerId, UnplannedFinding>,
@@ -49,9 +50,10 @@ pub(crate) struct Unplanned {
 impl Unplanned {
     /// Takes in a fact. A step's request is told before its call, so what the call does is never seen first.
     pub(crate) fn fold(&mut self, stamped: &Stamped) {
+        let effect = self.declarations.effect(&stamped.fact);
         match &stamped.fact {
-            Fact::StepRequested { step, action, target, nodes, .. } => {
-                let state = match Effect::of(action, target).on_nodes() {
+            Fact::StepRequested { step, nodes, .. } => {
+                let state = match effect.map_or(NodeEffect::Unchanged, Effect::on_nodes) {
                     NodeEffect::Exited => State::Down,
                     NodeEffect::Paused => State::Frozen,
                     NodeEffect::Running => State::Up,

@@ -11,10 +11,10 @@ use crate::analyze::outage::ABOVE_BASELINE_US;
 use crate::analyze::summary::pairs;
 use crate::analyze::workers::Worker;
 use crate::record::apps::APP_ENGINE;
+use crate::record::course::EndCause;
 use crate::record::fact::StepOutcome;
 use crate::record::files::millis;
 use crate::record::groups::FailureKind;
-use crate::record::run::ABORTED;
 use crate::record::step::{StepLedger, StepRecord};
 
 /// Lateness that voids a run: p99 in the baseline.
@@ -50,10 +50,10 @@ struct Checked {
 
 impl Reasons {
     /// The run was stopped, or its facts end before it did.
-    pub(crate) fn interruption(&mut self, ended: bool, interrupted: Option<&str>) {
+    pub(crate) fn interruption(&mut self, ended: bool, interrupted: Option<&str>, cause: Option<EndCause>) {
         self.begin(Check::End, "the run came to its end".to_owned());
         match (ended, interrupted) {
-            (_, Some(by)) if by.starts_with(ABORTED) => self.add(Weight::Aborted, "aborted", format!("the run was {by}")),
+            (_, Some(by)) if cause == Some(EndCause::AbortIf) => self.add(Weight::Aborted, "aborted", format!("the run was {by}")),
             (_, Some(by)) => self.add(Weight::Interrupted, "interrupted", format!("the run was interrupted: {by}")),
             (false, None) => {
                 self.add(

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use crate::ids::StepNumber;
-use crate::record::step::{StepLedger, StepRecord};
-use crate::step::Effect;
+use crate::record::course::Effect;
+use crate::record::step::{DeclaredStep, StepLedger};
 
 /// Microseconds in a second.
 pub(crate) const SECOND_US: i64 = 1_000_000;
@@ -55,9 +55,9 @@ impl StepWindow {
 
 /// Windows of all steps that can disturb by themselves, in the order of firing.
 pub(crate) fn step_windows(steps: &StepLedger) -> Vec<StepWindow> {
-    let parents: BTreeSet<StepNumber> = steps.steps().filter_map(|step| step.parent).collect();
+    let parents: BTreeSet<StepNumber> = steps.declared().filter_map(|step| step.parent).collect();
     steps
-        .steps()
+        .declared()
         .filter(|step| disturbs(step) && !parents.contains(&step.step))
         .map(|step| StepWindow {
             step: step.step,
@@ -70,13 +70,13 @@ pub(crate) fn step_windows(steps: &StepLedger) -> Vec<StepWindow> {
 }
 
 /// Waiting changes nothing.
-fn disturbs(step: &StepRecord) -> bool {
-    step.effect() != Effect::Wait
+fn disturbs(step: &DeclaredStep) -> bool {
+    step.effect != Effect::Wait
 }
 
-fn until(steps: &StepLedger, step: &StepRecord) -> i64 {
-    let next = steps.steps().find(|other| other.step > step.step && other.parent == step.parent && disturbs(other));
-    match (next, step.parent.and_then(|parent| steps.get(parent))) {
+fn until(steps: &StepLedger, step: &DeclaredStep) -> i64 {
+    let next = steps.declared().find(|other| other.step > step.step && other.parent == step.parent && disturbs(other));
+    match (next, step.parent.and_then(|parent| steps.find(parent))) {
         (Some(next), _) => next.requested_us,
         (None, Some(parent)) => until(steps, parent),
         (None, None) => i64::MAX,

@@ -3,70 +3,9 @@
 use std::fmt;
 
 use crate::clock::Moment;
+use crate::fault::operation::Operation;
 use crate::fault::target::ResolvedNode;
 use crate::ids::StepNumber;
-use crate::step::StepKind;
-
-/// Kind of a step, named as in plans.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum What {
-    /// SIGKILL to a node.
-    Kill,
-    /// SIGTERM to a node.
-    Stop,
-    /// Start of a node.
-    Start,
-    /// Down, a while, up again.
-    Restart,
-    /// Processes frozen.
-    Pause,
-    /// Processes thawed.
-    Unpause,
-    /// A node leaves its network.
-    Disconnect,
-    /// It comes back.
-    Connect,
-    /// What a node may use.
-    Limit,
-    /// A broker joins.
-    AddBroker,
-    /// Restarts one after the other.
-    Rolling,
-    /// A link is cut, hurt or mended.
-    Link,
-    /// A topic grows.
-    AddPartitions,
-    /// A topic appears.
-    CreateTopic,
-    /// A topic goes.
-    DeleteTopic,
-    /// A topic goes and comes back.
-    RecreateTopic,
-    /// Partitions get leaders.
-    ElectLeaders,
-    /// Partitions move.
-    Reassign,
-    /// Properties of a topic or a broker change.
-    Config,
-    /// Nothing is done until a condition holds.
-    Wait,
-    /// Steps, several times.
-    Repeat,
-}
-
-impl What {
-    /// The name in plans.
-    #[must_use]
-    pub fn name(self) -> &'static str {
-        StepKind::of(self).name()
-    }
-}
-
-impl fmt::Display for What {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.name())
-    }
-}
 
 /// Where a step belongs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -77,24 +16,15 @@ pub struct Scope {
     pub round: Option<u32>,
 }
 
-/// A step that has its number.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct StepInfo {
-    /// Its number.
-    pub number: StepNumber,
-    /// Where it belongs.
-    pub scope: Scope,
-    /// Its kind.
-    pub what: What,
-    /// Whether it only holds other steps together (`rolling`, `restart`, `repeat`, a fault on several nodes): its children do the work, and
-    /// counting both would count twice.
-    pub is_group: bool,
-    /// What is done, in a plan's words, without the target.
-    pub action: String,
-    /// To whom, in a plan's words; empty if there is no target.
-    pub target: String,
-    /// Line of the plan, from 1.
-    pub line: usize,
+/// A step that has started, and so has its number.
+#[derive(Clone, Debug)]
+pub(crate) struct NumberedStep {
+    pub(crate) number: StepNumber,
+    pub(crate) scope: Scope,
+    /// Whether it only holds other steps together, so that counting both would count twice.
+    pub(crate) is_group: bool,
+    pub(crate) line: usize,
+    pub(crate) operation: Operation,
 }
 
 /// How a step ended.
@@ -138,42 +68,17 @@ impl Outcome {
     }
 }
 
-/// Something happened to a step. For one step they come in this order; `Acknowledged` and `Observed` are missing where it did not get that
-/// far, and `Finished` always comes unless the run is cut off.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum StepEvent {
-    /// It is asked for: the moment just before the call to the engine or the broker (of a group: when its first part came up).
-    Requested {
-        /// The step.
-        step: StepInfo,
-        /// The nodes that its target stood for at that moment; empty for a step on topics or a wait.
-        nodes: Vec<ResolvedNode>,
-        /// When.
-        at: Moment,
-    },
-    /// The call returned (of a group: of its last part; of a wait: the condition held).
-    Acknowledged {
-        /// The step's number.
-        step: StepNumber,
-        /// When.
-        at: Moment,
-    },
-    /// It was seen from outside. Groups have none.
-    Observed {
-        /// The step's number.
-        step: StepNumber,
-        /// When: the end of the first look that showed it.
-        at: Moment,
-        /// What was seen.
-        detail: String,
-    },
-    /// Nothing more will be heard of it.
-    Finished {
-        /// The step's number.
-        step: StepNumber,
-        /// When.
-        at: Moment,
-        /// How it ended.
-        outcome: Outcome,
-    },
+/// Receives the progress of steps, in this order for each. Called from several tasks; must return at once.
+pub(crate) trait Observer: fmt::Debug + Send + Sync {
+    /// Just before the call. `nodes` are those of its target at that moment.
+    fn requested(&self, step: &NumberedStep, nodes: Vec<ResolvedNode>, at: Moment);
+
+    /// The call returned, or the condition of a wait held.
+    fn acknowledged(&self, step: StepNumber, at: Moment);
+
+    /// The change was confirmed from outside. Not called for groups.
+    fn observed(&self, step: StepNumber, at: Moment, detail: String);
+
+    /// Always called, unless the run is cut off.
+    fn finished(&self, step: StepNumber, at: Moment, outcome: Outcome);
 }

@@ -1,7 +1,7 @@
 //! Runs steps: what fires when, on whom, whether it took effect, and how to undo it.
 //!
 //! ```text
-//! plan's steps -> schedule (pure) -> lookup + target (who is that now?) -> inject -> observe (background) -> StepEvent
+//! plan's steps -> schedule (pure) -> lookup + target (who is that now?) -> inject -> observe (background) -> Observer
 //!                                                                            |
 //!                                                                          guard (heals what is still in force)
 //! ```
@@ -13,7 +13,7 @@ mod event;
 mod guard;
 pub(crate) mod inject;
 mod lookup;
-mod primitive;
+pub(crate) mod operation;
 mod runner;
 pub mod schedule;
 pub mod target;
@@ -24,12 +24,14 @@ pub(crate) mod fake;
 #[cfg(test)]
 mod tests;
 
-pub use event::{Outcome, Scope, StepEvent, StepInfo, What};
+pub use crate::compat::fault::{FailedStep, StepEvent, StepInfo, StepSink, StepsSummary, What};
+pub use crate::compat::{NodeAct, Primitive};
+pub use event::{Outcome, Scope};
 pub use guard::{Guards, Heal, HealError, HealFailure};
-pub use primitive::{NodeAct, Primitive};
-pub use runner::{FailedStep, StepRunner, StepSink, StepsSummary};
+pub use runner::StepRunner;
 pub use target::ResolvedNode;
 
+pub(crate) use event::{NumberedStep, Observer};
 pub(crate) use guard::Undo;
 pub(crate) use inject::Hands;
 pub(crate) use runner::{ADMIN_CLIENT_ID, Attempt, Confirmed, PROBE_CLIENT_ID};

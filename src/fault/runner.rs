@@ -3,7 +3,6 @@
 //! The decisions are [`Schedule`]'s; this is the shell around it. Each fired step is a task of its own, so that one can still be observed
 //! while the next fires. Dropping the future of [`StepRunner::run`] stops everything at once; what is in force then, the [`Guards`] know.
 
-use std::fmt::Debug;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -12,10 +11,11 @@ use rand_chacha::rand_core::SeedableRng;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 
-use super::event::{Outcome, StepEvent, StepInfo};
+use super::event::{NumberedStep, Observer, Outcome};
 use super::guard::Guards;
 use super::inject::Hands;
-use super::schedule::{Next, Schedule, Turn};
+use super::operation::{Call, Timed};
+use super::schedule::{Schedule, Turn};
 use super::target::{self, ResolvedNode};
 use super::watch::{Look, Watch};
 use crate::audit::Ledger;
@@ -24,8 +24,6 @@ use crate::cluster::{Cluster, Node};
 use crate::ids::{HostPort, StepNumber};
 use crate::kafka::admin::{Admin, AdminError, ErrorCode};
 use crate::member::control::Control;
-use crate::model::Step;
-use crate::step::{self, Call, Timed};
 
 /// Client id of changes to topics.
 pub(crate) const ADMIN_CLIENT_ID: &str = "chaos-admin";
@@ -44,12 +42,6 @@ const REPORTS_MAX: usize = 64;
 /// The generator's stream for targets, so that other users of the plan's seed draw other numbers.
 const RANDOM_STREAM: u64 = 0x7461_7267;
 
-/// Is told what happens to steps. Called from several tasks; must return at once.
-pub trait StepSink: Debug + Send + Sync {
-    /// Something happened.
-    fn on_step(&self, event: StepEvent);
-}
-
 /// Runs steps on a cluster.
 #[derive(Debug)]
 pub struct StepRunner {
@@ -63,40 +55,28 @@ struct Crew {
     hands: Hands,
     watch: Watch,
     clock: Clock,
-    sink: Arc<dyn StepSink>,
+    observer: Arc<dyn Observer>,
     observe_within: Duration,
 }
 
 /// What a step's task says to the schedule.
 enum Report {
     Acknowledged(StepNumber, Moment),
-    Finished(StepInfo, Outcome),
+    Finished(Box<NumberedStep>, Outcome),
 }
 
 /// What became of a plan's steps.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct StepsSummary {
-    /// Steps that are not done, each fails the run. Groups are left out: their parts are here.
-    pub failed: Vec<FailedStep>,
-    /// Steps that did not fire because one before them failed; `rolling` and `repeat` that never began count once.
-    pub dropped: usize,
-    /// When the last action was acknowledged; `None`: there was none.
-    pub last_acknowledged: Option<Moment>,
-}
-
-/// A step that is not done.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct FailedStep {
-    /// Which.
-    pub step: StepInfo,
-    /// Why.
-    pub outcome: Outcome,
+#[derive(Debug, Default)]
+pub(crate) struct Summary {
+    /// Without groups, whose parts are here.
+    pub(crate) failed: Vec<(NumberedStep, Outcome)>,
+    pub(crate) dropped: usize,
+    pub(crate) last_acknowledged: Option<Moment>,
 }
 
 impl StepRunner {
-    /// A runner for this cluster; `seed` is the plan's.
-    #[must_use]
-    pub fn new(cluster: Arc<dyn Cluster>, clock: Clock, seed: u64, guards: Arc<Guards>, sink: Arc<dyn StepSink>) -> Self {
+    /// `seed` is the plan's.
+    pub(crate) fn of(cluster: Arc<dyn Cluster>, clock: Clock, seed: u64, guards: Arc<Guards>, observer: Arc<dyn Observer>) -> Self {
         // In ZooKeeper mode only the controller accepts changes, and an added broker can become the controller.
         let are_forwarded = cluster.zookeeper().is_empty();
         let listeners: Vec<HostPort> = cluster
@@ -122,7 +102,7 @@ impl StepRunner {
             ledger,
             gone: Arc::default(),
         };
-        Self { seed, crew: Crew { hands, watch, clock, sink, observe_within: OBSERVE_WITHIN } }
+        Self { seed, crew: Crew { hands, watch, clock, observer, observe_within: OBSERVE_WITHIN } }
     }
 
     /// Sets the longest wait for a step to show from outside (default 60 s).
@@ -144,13 +124,8 @@ impl StepRunner {
         self
     }
 
-    /// Runs steps, whose times count from `zero`, until all are finished, observations included. After the first that is not done, no more fire.
-    pub async fn run(&self, steps: &[Step], zero: Moment) -> StepsSummary {
-        self.run_timed(&step::from_public(steps, &|_| None), zero).await
-    }
-
-    /// [`Self::run`] for steps of every kind.
-    pub(crate) async fn run_timed(&self, steps: &[Timed], zero: Moment) -> StepsSummary {
+    /// Runs steps, whose times count from `zero`, until all are finished. After the first failure, no more start.
+    pub(crate) async fn run_timed(&self, steps: &[Timed], zero: Moment) -> Summary {
         let brokers = self.crew.hands.cluster.nodes().iter().filter(|node| node.is_broker);
         let (joiners, brokers): (Vec<&Node>, Vec<&Node>) = brokers.partition(|node| node.joins_later);
         let ids = |nodes: Vec<&Node>| nodes.into_iter().map(|node| node.id).collect();
@@ -169,7 +144,7 @@ struct Shift {
     tasks: JoinSet<()>,
     reports: mpsc::Receiver<Report>,
     reporter: mpsc::Sender<Report>,
-    summary: StepsSummary,
+    summary: Summary,
 }
 
 impl Shift {
@@ -177,41 +152,36 @@ impl Shift {
         let mut rng = ChaCha12Rng::seed_from_u64(seed);
         rng.set_stream(RANDOM_STREAM);
         let (reporter, reports) = mpsc::channel(REPORTS_MAX);
-        Self { crew, schedule, rng, tasks: JoinSet::new(), reports, reporter, summary: StepsSummary::default() }
+        Self { crew, schedule, rng, tasks: JoinSet::new(), reports, reporter, summary: Summary::default() }
     }
 
     /// Does what the schedule says; false when all is done.
     async fn turn(&mut self) -> bool {
-        let next = match self.schedule.turn(self.crew.clock.now()) {
-            Turn::Other(next) => next,
+        match self.schedule.turn(self.crew.clock.now()) {
             Turn::Fire(step, call, nodes) => {
                 self.tasks.spawn(self.crew.clone().perform(step, call, nodes, self.reporter.clone()));
-                return true;
             }
-        };
-        match next {
-            Next::Resolve { target, is_fault } => {
+            Turn::Resolve { target, is_fault } => {
                 let sight = self.crew.watch.sight(&target, is_fault).await;
                 let target = self.crew.watch.find_coordinator(target, &self.crew.hands.members).await;
                 self.schedule.resolved(target.and_then(|target| target::resolve(&target, &sight, &mut self.rng)));
             }
-            Next::Begin { step, nodes } => self.crew.requested(step, nodes),
-            Next::Unresolved { step, error } => {
+            Turn::Begin { step, nodes } => self.crew.requested(&step, nodes),
+            Turn::Unresolved { step, error } => {
                 let outcome = Outcome::Failed(error.to_string());
-                self.crew.requested(step.clone(), vec![]);
+                self.crew.requested(&step, vec![]);
                 self.crew.finished(step.number, outcome.clone());
-                self.summary.failed.push(FailedStep { step, outcome });
+                self.summary.failed.push((step, outcome));
             }
-            Next::Fire(_) => unreachable!("calls arrive as `Turn::Fire`"),
-            Next::GroupAcknowledged(step) => self.crew.tell(StepEvent::Acknowledged { step, at: self.crew.clock.now() }),
-            Next::GroupFinished(step, outcome) => self.crew.finished(step, outcome),
-            Next::Until(moment) => {
+            Turn::GroupAcknowledged(step) => self.crew.observer.acknowledged(step, self.crew.clock.now()),
+            Turn::GroupFinished(step, outcome) => self.crew.finished(step, outcome),
+            Turn::Until(moment) => {
                 let due = self.crew.clock.instant_of(moment);
                 // Nothing came: the step is due.
                 let _ = tokio::time::timeout_at(due, self.take_report()).await;
             }
-            Next::Idle => self.take_report().await,
-            Next::Done => return false,
+            Turn::Idle => self.take_report().await,
+            Turn::Done => return false,
         }
         true
     }
@@ -238,7 +208,7 @@ impl Shift {
             Report::Finished(step, outcome) => {
                 self.schedule.finished(step.number, outcome.is_done());
                 if !outcome.is_done() {
-                    self.summary.failed.push(FailedStep { step, outcome });
+                    self.summary.failed.push((*step, outcome));
                 }
             }
         }
@@ -247,30 +217,26 @@ impl Shift {
 
 impl Crew {
     /// A fired step from its request to its end.
-    async fn perform(self, step: StepInfo, call: Call, nodes: Vec<ResolvedNode>, reports: mpsc::Sender<Report>) {
+    async fn perform(self, step: NumberedStep, call: Call, nodes: Vec<ResolvedNode>, reports: mpsc::Sender<Report>) {
         let Self { hands, watch, observe_within: confirm_within, .. } = self.clone();
         let attempt =
-            Attempt { hands, watch, confirm_within, sink: Arc::clone(&self.sink), step, nodes, reports, requested: Arc::default() };
+            Attempt { hands, watch, confirm_within, observer: Arc::clone(&self.observer), step, nodes, reports, requested: Arc::default() };
         let confirmed = (call.perform)(attempt.clone()).await;
         // A step that failed its precondition has not been reported yet.
         attempt.request();
         let step = attempt.step.number;
-        let outcome = confirmed.map(|(at, detail)| self.tell(StepEvent::Observed { step, at, detail })).err().unwrap_or(Outcome::Done);
+        let outcome = confirmed.map(|(at, detail)| self.observer.observed(step, at, detail)).err().unwrap_or(Outcome::Done);
         self.finished(step, outcome.clone());
         // The receiver lives as long as this task does.
-        let _ = attempt.reports.send(Report::Finished(attempt.step, outcome)).await;
+        let _ = attempt.reports.send(Report::Finished(Box::new(attempt.step), outcome)).await;
     }
 
-    fn requested(&self, step: StepInfo, nodes: Vec<ResolvedNode>) {
-        self.tell(StepEvent::Requested { step, nodes, at: self.clock.now() });
+    fn requested(&self, step: &NumberedStep, nodes: Vec<ResolvedNode>) {
+        self.observer.requested(step, nodes, self.clock.now());
     }
 
     fn finished(&self, step: StepNumber, outcome: Outcome) {
-        self.tell(StepEvent::Finished { step, at: self.clock.now(), outcome });
-    }
-
-    fn tell(&self, event: StepEvent) {
-        self.sink.on_step(event);
+        self.observer.finished(step, self.clock.now(), outcome);
     }
 }
 
@@ -283,8 +249,8 @@ pub(crate) struct Attempt {
     pub(crate) hands: Hands,
     pub(crate) watch: Watch,
     pub(crate) confirm_within: Duration,
-    sink: Arc<dyn StepSink>,
-    step: StepInfo,
+    observer: Arc<dyn Observer>,
+    step: NumberedStep,
     nodes: Vec<ResolvedNode>,
     reports: mpsc::Sender<Report>,
     requested: Arc<OnceLock<()>>,
@@ -297,13 +263,12 @@ impl Attempt {
 
     /// Reports the step as requested, once.
     pub(crate) fn request(&self) {
-        let event = StepEvent::Requested { step: self.step.clone(), nodes: self.nodes.clone(), at: self.hands.clock.now() };
-        self.requested.get_or_init(|| self.sink.on_step(event));
+        self.requested.get_or_init(|| self.observer.requested(&self.step, self.nodes.clone(), self.hands.clock.now()));
     }
 
     /// Reports the step as acknowledged, which lets the next one fire.
     pub(crate) async fn acknowledge(&self, at: Moment) {
-        self.sink.on_step(StepEvent::Acknowledged { step: self.step.number, at });
+        self.observer.acknowledged(self.step.number, at);
         let _ = self.reports.send(Report::Acknowledged(self.step.number, at)).await;
     }
 

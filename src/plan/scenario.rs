@@ -3,8 +3,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use crate::model::{Action, AppSpec, ExistingSpec, Expectation, GroupSpec, NodeMap, Plan, TransactionSpec, WatchSpec};
-use crate::step::{self, Timed};
+use crate::compat::step::from_released;
+use crate::fault::operation::Timed;
+use crate::model::{AppSpec, ExistingSpec, Expectation, GroupSpec, NodeMap, Plan, TransactionSpec, WatchSpec};
 
 /// What a plan holds beyond the fields of [`Plan`].
 #[derive(Default)]
@@ -31,11 +32,7 @@ impl Scenario {
     pub(crate) fn of(plan: &Plan) -> Self {
         // A plan that was built in code has no valid source, and so none of these parts.
         let source = super::read(&plan.source.path, &plan.source.text).map(|(_, source)| source).unwrap_or_default();
-        let restore = |placeholder: &Action| {
-            let step = step::flatten(&source.steps).into_iter().find(|step| step.to_public().action == *placeholder)?;
-            Some(step.operation.clone())
-        };
-        Self { steps: step::from_public(&plan.steps, &restore), ..source }
+        Self { steps: from_released(&plan.steps, &source.steps), ..source }
     }
 
     /// Begins the names of the run's topics, groups and transactional IDs. Empty on a cluster that chaos started.

@@ -14,7 +14,8 @@ use crate::grammar::{
 use crate::model::{Metric, Window};
 use crate::properties::SET_FOR_CLIENTS;
 use crate::properties::producer_config::{self, Support, librdkafka_names};
-use crate::step::{Effect, StepKind};
+use crate::record::course::Effect;
+use crate::step::KINDS;
 
 /// The schema as a JSON value.
 #[must_use]
@@ -89,7 +90,7 @@ fn value(kind: &Kind, definitions: &mut Map<String, Value>) -> Value {
         Kind::Choice { words, .. } => json!({ "enum": words }),
         Kind::Metric => json!({ "enum": Metric::all().iter().map(|info| info.name).collect::<Vec<_>>() }),
         Kind::Window => {
-            let actions = StepKind::ALL.iter().filter(|kind| kind.effect() != Effect::Wait).map(|kind| kind.name());
+            let actions = KINDS.iter().map(|definition| definition.kind()).filter(|kind| kind.effect != Effect::Wait).map(|kind| kind.name);
             let words: Vec<&str> = Window::NAMES.into_iter().chain(actions).collect();
             json!({ "anyOf": [{ "enum": words }, { "type": "string", "pattern": "^step [1-9][0-9]*$" }] })
         }

@@ -47,13 +47,13 @@ impl<'p> Timeline<'p> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::Length;
+    use crate::compat::step::from_released;
     use crate::ids::BrokerId;
+    use crate::model::Length;
     use crate::model::{Action, Condition, Down, Target};
-    use crate::step::from_public;
 
     fn length_of(action: &Action, brokers: usize) -> Length {
-        (from_public(&[step(0, action.clone())], &|_| None)[0].operation.length)(brokers)
+        (from_released(&[step(0, action.clone())], &[])[0].operation.length)(brokers)
     }
 
     fn seconds(seconds: u64) -> Duration {
@@ -68,7 +68,7 @@ mod tests {
     fn a_step_that_still_runs_delays_the_next() {
         let wait = |time| Action::Wait { until: Condition::Elapsed(seconds(time)), within: seconds(time) };
         let steps = [step(0, wait(10)), step(4, wait(1)), step(20, wait(1))];
-        let Course { fired, length } = lay_out(&from_public(&steps, &|_| None), Estimate::exactly(seconds(15)), 3);
+        let Course { fired, length } = lay_out(&from_released(&steps, &[]), Estimate::exactly(seconds(15)), 3);
         let at: Vec<u64> = fired.iter().map(|at| at.expected.as_secs()).collect();
         assert_eq!(at, [15, 25, 35]);
         assert_eq!(length, Length::both(Estimate::exactly(seconds(36))));
@@ -78,7 +78,7 @@ mod tests {
     fn being_seen_from_outside_holds_nobody_up() {
         let target = Target::Node(BrokerId(2));
         let steps = [step(0, Action::Start { target: target.clone() }), step(1, Action::Pause { target })];
-        let Course { fired, length } = lay_out(&from_public(&steps, &|_| None), Estimate::default(), 3);
+        let Course { fired, length } = lay_out(&from_released(&steps, &[]), Estimate::default(), 3);
         assert_eq!(fired[1], Estimate::exactly(seconds(1)));
         assert_eq!((length.acknowledged.expected, length.observed.expected), (seconds(1), Length::start().observed.expected));
     }

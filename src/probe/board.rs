@@ -21,6 +21,7 @@ use super::shown;
 use crate::clock::{Clock, Moment};
 use crate::ids::{BrokerId, TopicName, TopicPartition};
 use crate::kafka::admin::{ClusterView, QuorumView};
+use crate::record::course::RunEvent;
 use crate::record::fact::Fact;
 use crate::record::layer::BrokerShows;
 use crate::record::sink::FactSink;
@@ -143,6 +144,9 @@ impl Board {
         }
         if state.picture.is_silent(node) {
             return;
+        }
+        if is_pending {
+            self.facts.emit(now, RunEvent::BrokerTimedOut { node }.into_fact());
         }
         self.tell_shown(now, node, last_asked, BrokerShows::Nothing { why });
         state.picture.show(node, None);

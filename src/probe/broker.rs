@@ -15,7 +15,6 @@ use super::board::Board;
 use crate::clock::Moment;
 use crate::ids::{BrokerId, HostPort};
 use crate::kafka::admin::{AdminError, Caller, End, Identity, MetadataAnswer, Traffic};
-use crate::record::layer::TIMED_OUT;
 
 /// A broker that has not answered for so long counts as silent.
 const SILENT_AFTER: Duration = Duration::from_secs(1);
@@ -114,7 +113,7 @@ impl Look<'_> {
             return answer.map_err(Failed::Silent);
         }
         let mended = self.board.mended.notified();
-        let why = format!("{TIMED_OUT} after {} s", SILENT_AFTER.as_secs());
+        let why = format!("timed out after {} s", SILENT_AFTER.as_secs());
         self.board.broker_silent(self.node, why, self.began, true);
         tokio::select! {
             answer = question => answer.map_err(Failed::Silent),

@@ -9,8 +9,8 @@ pub(crate) mod server_config;
 
 pub(crate) use merge::{Context, Files, examined, inline, merged, values};
 
-use super::model::{EngineKind, RESERVED_PROPERTIES};
 use self::producer_config::librdkafka_names;
+use super::model::{EngineKind, RESERVED_PROPERTIES};
 
 /// What a property configures.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

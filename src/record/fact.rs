@@ -12,6 +12,7 @@ pub use crate::record::apps::AppFact;
 pub use crate::record::audit::{AuditCounts, AuditEnded, AuditPair, AuditPartition, EpochStart, LostPlace, LostRecords};
 use crate::record::broker::BrokerSecond;
 pub use crate::record::consumers::{ConsumerInfo, ConsumerSecond};
+pub use crate::record::course::RunFact;
 pub use crate::record::groups::GroupFact;
 use crate::record::layer::{BrokerShows, ControllerImage, ControllerRecord, ProbeSecond};
 pub use crate::record::phase::Phase;
@@ -476,6 +477,8 @@ pub enum Fact {
     },
     /// An observation of a worker process.
     Worker(Box<WorkerFact>),
+    /// Typed details of a later event, such as the effect of a step.
+    Run(Box<RunFact>),
 }
 
 /// Stands for the reason of a Metadata request that a client counts without saying why it was sent.

@@ -227,9 +227,6 @@ pub enum BrokerShows {
     },
 }
 
-/// Begins the reason in [`BrokerShows::Nothing`] if the broker neither responded nor closed the connection.
-pub(crate) const TIMED_OUT: &str = "timed out";
-
 /// What looking at the layers has cost in one second.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ProbeSecond {

@@ -11,6 +11,8 @@ pub(crate) mod apps;
 pub mod audit;
 pub mod broker;
 pub mod consumers;
+pub(crate) mod course;
+pub(crate) mod detected;
 pub mod error;
 pub mod error_sums;
 pub mod fact;

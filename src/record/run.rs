@@ -8,9 +8,6 @@ use serde::{Deserialize, Serialize};
 use crate::record::consumers::ConsumerInfo;
 use crate::record::requesters::RequesterInfo;
 
-/// Begins the `interrupted` text of a run that an `[[abort-if]]` stopped.
-pub(crate) const ABORTED: &str = "aborted by abort-if ";
-
 /// The entry of [`RunStarted::versions`] that an existing cluster has instead of `kafka`: its ID.
 pub(crate) const EXISTING_CLUSTER: &str = "cluster";
 

@@ -1,12 +1,13 @@
 //! Steps put together again from their facts: one row per step that really ran.
 
 use std::collections::BTreeMap;
+use std::ops::Deref;
 
 use serde::{Deserialize, Serialize};
 
 use crate::ids::{BrokerId, StepNumber};
+use crate::record::course::{Declarations, Effect, Subject};
 use crate::record::fact::{Fact, Stamped};
-use crate::step::{Effect, StepKind};
 
 /// How a step ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -53,17 +54,37 @@ pub struct StepRecord {
     pub detail: String,
 }
 
+/// A step with its effect and subject.
+#[derive(Clone, Debug)]
+pub(crate) struct DeclaredStep {
+    pub(crate) record: StepRecord,
+    pub(crate) effect: Effect,
+    pub(crate) subject: Subject,
+}
+
+impl Deref for DeclaredStep {
+    type Target = StepRecord;
+
+    fn deref(&self) -> &StepRecord {
+        &self.record
+    }
+}
+
 /// All steps of a run, by number.
 #[derive(Clone, Debug, Default)]
 pub struct StepLedger {
-    steps: BTreeMap<StepNumber, StepRecord>,
+    steps: BTreeMap<StepNumber, DeclaredStep>,
+    declarations: Declarations,
 }
 
 impl StepLedger {
     /// Takes in a fact; tells whether it was about a step.
     pub fn fold(&mut self, stamped: &Stamped) -> bool {
+        if let Some((effect, subject)) = self.declarations.fold(&stamped.fact) {
+            self.requested(stamped, effect, subject);
+            return true;
+        }
         match &stamped.fact {
-            Fact::StepRequested { .. } => self.requested(stamped),
             Fact::StepAcknowledged { step } => self.change(*step, |row| row.acknowledged_us = Some(stamped.time_us)),
             Fact::StepObserved { step, detail } => self.change(*step, |row| {
                 row.observed_us = Some(stamped.time_us);
@@ -80,13 +101,22 @@ impl StepLedger {
 
     /// All steps in the order of firing.
     pub fn steps(&self) -> impl Iterator<Item = &StepRecord> + Clone {
+        self.declared().map(|step| &step.record)
+    }
+
+    /// The same, with their effects and subjects.
+    pub(crate) fn declared(&self) -> impl Iterator<Item = &DeclaredStep> + Clone {
         self.steps.values()
+    }
+
+    pub(crate) fn find(&self, step: StepNumber) -> Option<&DeclaredStep> {
+        self.steps.get(&step)
     }
 
     /// One step.
     #[must_use]
     pub fn get(&self, step: StepNumber) -> Option<&StepRecord> {
-        self.steps.get(&step)
+        self.find(step).map(|step| &step.record)
     }
 
     /// Whether there was no step at all.
@@ -95,9 +125,9 @@ impl StepLedger {
         self.steps.is_empty()
     }
 
-    fn requested(&mut self, stamped: &Stamped) {
+    fn requested(&mut self, stamped: &Stamped, effect: Effect, subject: Subject) {
         if let Fact::StepRequested { step, parent, round, action, target, nodes, was_controller } = &stamped.fact {
-            let row = StepRecord {
+            let record = StepRecord {
                 step: *step,
                 parent: *parent,
                 round: *round,
@@ -111,56 +141,19 @@ impl StepLedger {
                 outcome: None,
                 detail: String::new(),
             };
-            self.steps.insert(*step, row);
+            self.steps.insert(*step, DeclaredStep { record, effect, subject });
         }
     }
 
     /// A fact about a step that was never requested (its request was lost) has no row to go to.
     fn change(&mut self, step: StepNumber, change: impl FnOnce(&mut StepRecord)) {
         if let Some(row) = self.steps.get_mut(&step) {
-            change(row);
+            change(&mut row.record);
         }
     }
 }
 
 impl StepRecord {
-    pub(crate) fn kind(&self) -> Option<StepKind> {
-        StepKind::named(&self.action)
-    }
-
-    pub(crate) fn effect(&self) -> Effect {
-        Effect::of(&self.action, &self.target)
-    }
-
-    /// Of a step on client links or the protocol, the one group that it is limited to, if any. `None`: another step.
-    pub(crate) fn linked_clients(&self) -> Option<Option<&str>> {
-        if self.kind() == Some(StepKind::Protocol) {
-            // "all clients" is no valid name.
-            return self.target.split_once(':').map(|(group, _)| Some(group).filter(|group| !group.contains(' ')));
-        }
-        let (sender, _) = self.target.split_once(" -> ").filter(|_| self.kind() == Some(StepKind::Link))?;
-        sender.strip_prefix("clients").map(|rest| rest.strip_prefix(" of "))
-    }
-
-    /// The topic whose partitions or records the step changes.
-    pub(crate) fn topic(&self) -> Option<&str> {
-        use StepKind::*;
-        let has_topic =
-            matches!(self.kind()?, AddPartitions | CreateTopic | DeleteTopic | RecreateTopic | ElectLeaders | Reassign | DeleteRecords);
-        self.target.split([' ', '/']).next().filter(|_| has_topic)
-    }
-
-    /// For a step on consumer group members: the group, and the member if it names one.
-    pub(crate) fn members(&self) -> Option<(&str, Option<&str>)> {
-        use StepKind::*;
-        let mut words = self.target.split(' ');
-        match (self.kind()?, words.next()?, words.next()?) {
-            (Kill | Stop | Start | Restart | Pause | Unpause, "member", name) => name.split_once('/').map(|(group, at)| (group, Some(at))),
-            (Rolling | Scale, "group", name) => Some((name, None)),
-            _ => None,
-        }
-    }
-
     fn add_detail(&mut self, detail: &str) {
         if detail.is_empty() || self.detail == detail {
             return;

@@ -66,7 +66,7 @@ impl Summary<'_> {
 
     /// The Metadata load is the subject of a plan with requesters, and a detail otherwise.
     fn notes(self) -> Vec<String> {
-        let mut notes = notes(self.findings);
+        let mut notes = notes(self.findings, self.diagnosis);
         if self.view == View::Details || !self.findings.requesters.is_empty() {
             notes.extend(storm::words::sentences(self.findings));
         }

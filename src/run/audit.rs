@@ -12,12 +12,12 @@ use crate::audit::{Index, Ledger, facts, reader};
 use crate::clock::Clock;
 use crate::cluster::Cluster;
 use crate::digits::grouped;
+use crate::fault::operation::flatten;
 use crate::load::payload;
 use crate::model::Plan;
 use crate::plan::Scenario;
 use crate::record::last;
 use crate::record::sink::FactSink;
-use crate::step::{StepKind, flatten};
 use crate::ui::Screen;
 
 /// How often the screen says how far reading is.
@@ -26,9 +26,7 @@ const TELL_EVERY: Duration = Duration::from_secs(1);
 /// Reads everything and tells what is there. May be dropped half-way: then nothing is told.
 pub(super) async fn audit(plan: &Plan, cluster: &dyn Cluster, ledger: &Ledger, clock: &Clock, screen: &Screen, told: &FactSink) {
     let steps = Scenario::of(plan).steps;
-    let deletions =
-        flatten(&steps).into_iter().filter(|step| matches!(step.operation.kind, StepKind::DeleteTopic | StepKind::RecreateTopic));
-    ledger.claims().deleted = deletions.map(|step| step.operation.target.as_str().into()).collect();
+    ledger.claims().deleted = flatten(&steps).iter().filter_map(|step| step.operation.subject.deleted_topic().cloned()).collect();
     let index = Arc::new(ledger.take());
     let job = reader::Job {
         clock: clock.clone(),

@@ -3,9 +3,9 @@
 use crate::cluster::ClusterError;
 use crate::cluster::runtime::Capability;
 use crate::engine::workload;
+use crate::fault::operation::flatten;
 use crate::model::Plan;
 use crate::plan::Scenario;
-use crate::step::flatten;
 
 /// Fails with the first need of the plan's steps and workloads that is not supported.
 pub(super) fn check(plan: &Plan, supports: impl Fn(Capability) -> bool) -> Result<(), ClusterError> {

@@ -39,6 +39,7 @@ use crate::engine::workload::{Setting, Workload};
 use crate::kafka::admin::Admin;
 use crate::model::Plan;
 use crate::plan::{Checked, Scenario};
+use crate::record::course::{EndCause, RunEvent};
 use crate::record::fact::Fact;
 use crate::record::folder::RunFolder;
 use crate::record::sink::{self, FactSink};
@@ -369,8 +370,12 @@ impl Run<'_> {
 
     /// The last fact.
     fn close(&self, facts: &FactSink, error: Option<&RunError>) {
-        let interrupted = self.stop.cause().map(ToString::to_string).or_else(|| error.map(ToString::to_string));
-        facts.emit(self.clock.now(), Fact::RunEnded { interrupted });
+        let now = self.clock.now();
+        let (cause, interrupted) = self.stop.end_cause().or_else(|| error.map(|error| (EndCause::Error, error.to_string()))).unzip();
+        if let Some(cause) = cause {
+            facts.emit(now, RunEvent::Stopped { cause }.into_fact());
+        }
+        facts.emit(now, Fact::RunEnded { interrupted });
     }
 
     /// The end of a run that was stopped before its load began.

@@ -9,11 +9,12 @@ use crate::cluster::existing::{self, Endpoint, ExistingRuntime, Needs, Survey};
 use crate::cluster::runtime::{self, Capability};
 use crate::cluster::{ClusterError, RunId, kubernetes};
 use crate::engine::workload;
+use crate::fault::operation::{Operation, Work, flatten};
 use crate::ids::BrokerId;
 use crate::model::{EngineKind, NodeAction, NodeControl, Plan, Rack, Target};
 use crate::plan::Scenario;
 use crate::plan::existing::{Additions, with_prefix};
-use crate::step::{Operation, StepKind, Work, flatten};
+use crate::record::course::Effect;
 use crate::ui::Screen;
 use crate::worker::Workers;
 
@@ -106,7 +107,8 @@ impl Existing {
     fn permit(&self, plan: &Plan) -> Result<(), ClusterError> {
         let scenario = Scenario::of(plan);
         let (faults, steps) = (self.faults(&scenario), flatten(&scenario.steps));
-        let changes_broker = |operation: &Operation| operation.kind == StepKind::Config && matches!(operation.work, Work::EachNode(..));
+        let changes_broker =
+            |operation: &Operation| operation.effect() == Effect::AdminChange && matches!(operation.work, Work::EachNode(..));
         let disturbing = steps.iter().find(|step| changes_broker(&step.operation) || !self.faults_of(&step.operation).is_empty());
         // What cannot be done at all comes first: no permission would help.
         capabilities::check(plan, existing::supports)?;
@@ -143,7 +145,7 @@ impl Existing {
             Target::Controller if !voters.is_empty() => voters.clone(),
             _ => Rack::of(target).map_or_else(|| brokers.clone(), |rack| rack.select(&brokers)),
         };
-        let actions = || NodeAction::ALL.into_iter().filter(|action| kinds.iter().any(|kind| kind.name() == action.name()));
+        let actions = || NodeAction::ALL.into_iter().filter(|action| kinds.iter().any(|kind| kind.name == action.name()));
         targets.iter().flat_map(nodes).flat_map(|node| actions().map(move |action| (node, action))).collect()
     }
 }

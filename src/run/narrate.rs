@@ -6,10 +6,10 @@ use std::collections::BTreeMap;
 
 use crate::analyze::live::Recovered;
 use crate::ids::{BrokerId, StepNumber};
+use crate::record::detected::Detected;
 use crate::record::fact::{Fact, Stamped, StepOutcome};
 use crate::record::groups::GroupEvent;
 use crate::record::workers::WorkerEvent;
-use crate::step::Detected;
 use crate::ui::colour::Tone;
 
 /// A group that has recovered from a step may stall again and again as the cluster settles; only such stalls are told then.

@@ -2,11 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::fault::operation;
 use crate::ids::TopicName;
 use crate::model::Plan;
 use crate::plan::Scenario;
 use crate::probe::WatchedTopic;
-use crate::step;
 
 /// Partitions whose leaders are watched: each broker lists all of them once a second.
 const WATCHED_MAX: u32 = 1_000;
@@ -70,8 +70,10 @@ fn sizes(plan: &Plan) -> Vec<(TopicName, u32)> {
     for topic in &plan.topics {
         sizes.add(&topic.name, topic.partitions);
     }
-    for (topic, partitions) in step::flatten(&Scenario::of(plan).steps).iter().filter_map(|step| step.operation.topic.as_ref()) {
-        sizes.add(topic, *partitions);
+    for step in operation::flatten(&Scenario::of(plan).steps) {
+        if let Some((topic, partitions)) = step.operation.subject.topic().zip(step.operation.partitions) {
+            sizes.add(topic, partitions);
+        }
     }
     for topic in plan.producers.iter().flat_map(|group| &group.topics) {
         // Nobody makes it, unless a broker does so because it is asked for.

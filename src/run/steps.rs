@@ -1,125 +1,126 @@
 //! What the steps tell, as facts of the run.
 
 use std::collections::BTreeSet;
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use crate::clock::Moment;
-use crate::fault::{Outcome, StepEvent, StepSink};
+use crate::fault::{NumberedStep, Observer, Outcome, ResolvedNode};
 use crate::ids::StepNumber;
+use crate::probe::StepNudge;
+use crate::record::course::{Effect, RunEvent};
 use crate::record::fact::{Fact, StepOutcome};
 use crate::record::sink::FactSink;
 
-/// Turns step events into facts, and remembers which steps are not over.
+/// Records the progress of steps, and remembers which of them are not over.
 #[derive(Debug)]
 pub(super) struct StepFacts {
     sink: FactSink,
+    /// Makes the probes poll faster from the request of each step that may change something.
+    nudge: Option<StepNudge>,
     open: Mutex<BTreeSet<StepNumber>>,
 }
 
 impl StepFacts {
-    /// Facts go to this sink.
-    pub(super) fn new(sink: FactSink) -> Self {
-        Self { sink, open: Mutex::default() }
+    pub(super) fn new(sink: FactSink, nudge: Option<StepNudge>) -> Self {
+        Self { sink, nudge, open: Mutex::default() }
     }
 
     /// The run ends: what is not over never will be.
     pub(super) fn cancel_open(&self, now: Moment) {
-        let open = std::mem::take(&mut *self.open.lock().unwrap_or_else(PoisonError::into_inner));
+        let open = std::mem::take(&mut *self.open());
         for step in open {
             let detail = "the run ended first".to_owned();
             self.sink.emit(now, Fact::StepFinished { step, outcome: StepOutcome::Cancelled, detail });
         }
     }
-}
 
-impl StepSink for StepFacts {
-    fn on_step(&self, event: StepEvent) {
-        let mut open = self.open.lock().unwrap_or_else(PoisonError::into_inner);
-        match &event {
-            StepEvent::Requested { step, .. } => _ = open.insert(step.number),
-            StepEvent::Finished { step, .. } => _ = open.remove(step),
-            StepEvent::Acknowledged { .. } | StepEvent::Observed { .. } => {}
-        }
-        let (at, fact) = fact_of(event);
-        self.sink.emit(at, fact);
+    fn open(&self) -> MutexGuard<'_, BTreeSet<StepNumber>> {
+        self.open.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-fn fact_of(event: StepEvent) -> (Moment, Fact) {
-    match event {
-        StepEvent::Requested { step, nodes, at } => {
-            let was_controller =
-                nodes.iter().map(|node| node.was_controller).reduce(|any, one| any.zip(one).map(|(a, b)| a || b)).flatten();
-            // The kind's name comes first; the details after it are recorded with the target.
-            let (kind, details) = step.action.split_once(' ').unwrap_or((&step.action, ""));
-            let fact = Fact::StepRequested {
-                step: step.number,
-                parent: step.scope.parent,
-                round: step.scope.round,
-                action: kind.to_owned(),
-                target: format!("{} {details}", step.target).trim().to_owned(),
-                nodes: nodes.into_iter().map(|node| node.id).collect(),
-                was_controller,
-            };
-            (at, fact)
-        }
-        StepEvent::Acknowledged { step, at } => (at, Fact::StepAcknowledged { step }),
-        StepEvent::Observed { step, at, detail } => (at, Fact::StepObserved { step, detail }),
-        StepEvent::Finished { step, at, outcome } => {
-            let detail = outcome.reason().to_owned();
-            let outcome = match outcome {
-                Outcome::Done => StepOutcome::Done,
-                Outcome::NoOp(_) => StepOutcome::NoOp,
-                Outcome::Failed(_) => StepOutcome::Failed,
-                Outcome::NotObserved(_) => StepOutcome::NotObserved,
-            };
-            (at, Fact::StepFinished { step, outcome, detail })
-        }
+impl Observer for StepFacts {
+    fn requested(&self, step: &NumberedStep, nodes: Vec<ResolvedNode>, at: Moment) {
+        let operation = &step.operation;
+        let effect = operation.effect();
+        self.nudge.iter().filter(|_| effect != Effect::Wait).for_each(StepNudge::step_fired);
+        let was_controller = nodes.iter().map(|node| node.was_controller).reduce(|any, one| any.zip(one).map(|(a, b)| a || b)).flatten();
+        let request = Fact::StepRequested {
+            step: step.number,
+            parent: step.scope.parent,
+            round: step.scope.round,
+            action: operation.kind.name.to_owned(),
+            target: format!("{} {}", operation.target, operation.details).trim().to_owned(),
+            nodes: nodes.into_iter().map(|node| node.id).collect(),
+            was_controller,
+        };
+        // The lock keeps another step's declaration from coming between the two events.
+        let mut open = self.open();
+        open.insert(step.number);
+        self.sink.emit(at, RunEvent::Step { step: step.number, effect, subject: operation.subject.clone() }.into_fact());
+        self.sink.emit(at, request);
+    }
+
+    fn acknowledged(&self, step: StepNumber, at: Moment) {
+        self.nudge.iter().for_each(StepNudge::step_done);
+        self.sink.emit(at, Fact::StepAcknowledged { step });
+    }
+
+    fn observed(&self, step: StepNumber, at: Moment, detail: String) {
+        self.sink.emit(at, Fact::StepObserved { step, detail });
+    }
+
+    fn finished(&self, step: StepNumber, at: Moment, outcome: Outcome) {
+        let detail = outcome.reason().to_owned();
+        let outcome = match outcome {
+            Outcome::Done => StepOutcome::Done,
+            Outcome::NoOp(_) => StepOutcome::NoOp,
+            Outcome::Failed(_) => StepOutcome::Failed,
+            Outcome::NotObserved(_) => StepOutcome::NotObserved,
+        };
+        self.open().remove(&step);
+        self.sink.emit(at, Fact::StepFinished { step, outcome, detail });
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::*;
-    use crate::fault::{ResolvedNode, Scope, StepInfo, What};
-    use crate::ids::BrokerId;
-    use crate::record::fact::Stamped;
-    use crate::record::sink;
+    use std::time::Duration;
 
-    fn stop_of(target: &str, number: u32) -> StepInfo {
-        StepInfo {
-            number: StepNumber(number),
-            scope: Scope::default(),
-            what: What::Stop,
-            is_group: false,
-            action: "stop (grace 30s)".into(),
-            target: target.into(),
-            line: 7,
-        }
+    use super::*;
+    use crate::fault::Scope;
+    use crate::ids::BrokerId;
+    use crate::model::{Down, Target};
+    use crate::record::course::{NodeEffect, Subject};
+    use crate::record::sink;
+    use crate::record::step::StepLedger;
+    use crate::step::process::take_down;
+
+    fn stop_of(target: Target, number: u32) -> NumberedStep {
+        let operation = take_down(target, Down::Stop { grace: Duration::from_secs(30) });
+        NumberedStep { number: StepNumber(number), scope: Scope::default(), is_group: false, line: 7, operation }
     }
 
     #[test]
-    fn a_step_cut_off_by_the_end_is_told_as_cancelled() {
+    fn a_step_is_declared_before_its_request_and_cancelled_by_the_end_of_the_run() {
         let (sink, mut source) = sink::channel(Moment(1_000_000), 0, 16);
-        let facts = StepFacts::new(sink);
+        let facts = StepFacts::new(sink, None);
         let node = ResolvedNode { id: BrokerId(2), was_controller: Some(true), led: None };
         let at = Moment(1_500_000);
-        facts.on_step(StepEvent::Requested { step: stop_of("controller", 1), nodes: vec![node], at });
-        facts.on_step(StepEvent::Requested { step: stop_of("3", 2), nodes: vec![], at });
-        facts.on_step(StepEvent::Finished { step: StepNumber(1), at, outcome: Outcome::NoOp("down already".into()) });
+        facts.requested(&stop_of(Target::Controller, 1), vec![node], at);
+        facts.requested(&stop_of(Target::Node(BrokerId(3)), 2), vec![], at);
+        facts.finished(StepNumber(1), at, Outcome::NoOp("down already".into()));
         facts.cancel_open(Moment(3_000_000));
         facts.cancel_open(Moment(3_000_000));
-        let mut told = std::iter::from_fn(|| source.try_next());
-        let first = told.next().unwrap();
-        assert_eq!(first.time_us, 500_000);
-        let Fact::StepRequested { target, nodes, was_controller, action, .. } = first.fact else { panic!("{first:?}") };
-        assert_eq!((action.as_str(), target.as_str()), ("stop", "controller (grace 30s)"));
-        assert_eq!((nodes, was_controller), (vec![BrokerId(2)], Some(true)));
-        let finished = |stamped: Stamped| match stamped.fact {
-            Fact::StepFinished { step, outcome, .. } => Some((step.0, outcome, stamped.time_us)),
-            _ => None,
-        };
-        let outcomes: Vec<_> = told.filter_map(finished).collect();
-        assert_eq!(outcomes, [(1, StepOutcome::NoOp, 500_000), (2, StepOutcome::Cancelled, 2_000_000)]);
+        let events: Vec<_> = std::iter::from_fn(|| source.try_next()).collect();
+        let declared = RunEvent::Step { step: StepNumber(1), effect: Effect::Fault(NodeEffect::Exited), subject: Subject::Cluster };
+        assert_eq!(events[0].fact, declared.into_fact());
+        assert_eq!(events.iter().map(|event| event.time_us / 1_000).collect::<Vec<_>>(), [500, 500, 500, 500, 500, 2_000]);
+        let mut ledger = StepLedger::default();
+        events.iter().for_each(|event| _ = ledger.fold(event));
+        let first = ledger.get(StepNumber(1)).unwrap();
+        assert_eq!((first.action.as_str(), first.target.as_str()), ("stop", "controller (grace 30s)"));
+        assert_eq!((&first.nodes[..], first.was_controller), (&[BrokerId(2)][..], Some(true)));
+        assert_eq!(ledger.steps().map(|step| step.outcome).collect::<Vec<_>>(), [Some(StepOutcome::NoOp), Some(StepOutcome::Cancelled)]);
     }
 }

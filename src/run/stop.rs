@@ -11,6 +11,8 @@ use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::oneshot;
 use tokio_util::sync::CancellationToken;
 
+use crate::record::course::EndCause;
+
 /// Why a run ends before its time.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum StopCause {
@@ -50,7 +52,7 @@ pub struct Stop(Arc<Shared>);
 #[derive(Debug, Default)]
 struct Shared {
     /// Set once, by the first request.
-    cause: OnceLock<StopCause>,
+    cause: OnceLock<(StopCause, EndCause)>,
     /// Set once the panic hook is in place.
     catches: OnceLock<()>,
     stop: CancellationToken,
@@ -62,8 +64,18 @@ struct Shared {
 impl Stop {
     /// Asks for the end. The first cause is kept; any further request makes the rest hurry.
     pub fn request(&self, cause: StopCause) {
+        let end = if cause.signal().is_some() { EndCause::Signal } else { EndCause::Error };
+        self.stop(cause, end);
+    }
+
+    /// Asks for the end, because an `[[abort-if]]` holds.
+    pub(super) fn abort(&self, reason: String) {
+        self.stop(StopCause::Results(reason), EndCause::AbortIf);
+    }
+
+    fn stop(&self, cause: StopCause, end: EndCause) {
         tracing::info!(%cause, "stopping the run");
-        if self.0.cause.set(cause).is_ok() {
+        if self.0.cause.set((cause, end)).is_ok() {
             self.0.stop.cancel();
         } else {
             self.0.hurry.cancel();
@@ -73,7 +85,12 @@ impl Stop {
     /// Why the run is to end; `None`: it is not.
     #[must_use]
     pub fn cause(&self) -> Option<&StopCause> {
-        self.0.cause.get()
+        self.0.cause.get().map(|(cause, _)| cause)
+    }
+
+    /// The same as it is recorded, with its description.
+    pub(super) fn end_cause(&self) -> Option<(EndCause, String)> {
+        self.0.cause.get().map(|(cause, end)| (*end, cause.to_string()))
     }
 
     /// Returns once the end was asked for.
@@ -150,7 +167,7 @@ impl Stop {
         let said = said.unwrap_or("panic without a message");
         let place = info.location().map(|location| format!(" ({}:{})", location.file(), location.line())).unwrap_or_default();
         // Never a hurry: an ordinary end must not be cut short by a panic on the way.
-        if self.0.cause.set(StopCause::Panic(format!("{said}{place}"))).is_ok() {
+        if self.0.cause.set((StopCause::Panic(format!("{said}{place}")), EndCause::Error)).is_ok() {
             self.0.stop.cancel();
         }
     }

@@ -11,11 +11,14 @@ use futures_util::future::join_all;
 
 use super::RunError;
 use crate::cluster::Node;
+use crate::fault::operation;
+use crate::fault::operation::Timed;
 use crate::ids::{BrokerId, HostPort, PartitionIndex, TopicName, TopicPartition};
 use crate::kafka::admin::{Admin, ClusterView, End, NewTopic};
 use crate::model::{Plan, TopicSpec};
 use crate::plan::Scenario;
-use crate::step::{self, StepKind, Timed, new_topic};
+use crate::record::course::{Subject, TopicChange};
+use crate::step::new_topic;
 
 /// Longest wait until the brokers agree.
 const AGREED_WITHIN: Duration = Duration::from_secs(60);
@@ -82,8 +85,11 @@ async fn delete(admin: &Admin, nodes: &[Node], names: &[TopicName]) -> Result<()
 }
 
 fn created_by(steps: &[Timed]) -> Vec<TopicName> {
-    let creating = step::flatten(steps).into_iter().filter(|step| step.operation.kind == StepKind::CreateTopic);
-    creating.filter_map(|step| Some(step.operation.topic.clone()?.0)).collect()
+    let created = |step: &Timed| match &step.operation.subject {
+        Subject::Topic { name, change: TopicChange::Create } => Some(name.clone()),
+        _ => None,
+    };
+    operation::flatten(steps).into_iter().filter_map(created).collect()
 }
 
 fn listeners(nodes: &[Node]) -> Vec<(BrokerId, &HostPort)> {
@@ -205,6 +211,6 @@ mod tests {
     fn topics_of_repeated_steps_are_found() {
         let create = Step { at: Duration::ZERO, action: Action::CreateTopic { topic: spec(1) }, line: 1 };
         let repeat = Step { at: Duration::ZERO, action: Action::Repeat { times: 2, steps: vec![create] }, line: 1 };
-        assert_eq!(created_by(&step::from_public(&[repeat], &|_| None)), [TopicName::from("orders")]);
+        assert_eq!(created_by(&crate::compat::step::from_released(&[repeat], &[])), [TopicName::from("orders")]);
     }
 }

@@ -51,7 +51,9 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
             .hint(format!("{first} it first; a step that has no effect fails the run"))
     } else {
         let deny = Acl { resource, name: name.value.to_owned(), principal: principal?, operation, permission: AclPermission::Deny };
-        return Some(lasts.map_or_else(|| change(&permission, &deny, revokes), |lasts| temporary(&permission, &deny, lasts)));
+        let subject = Subject::Permission { operation: word?.to_owned(), resource: noun.to_owned(), name: name.value.to_owned() };
+        let change = |revokes| change(&permission, &deny, revokes).about(subject.clone());
+        return Some(lasts.map_or_else(|| change(revokes), |lasts| temporary(change(true), lasts, change(false))));
     };
     scene.report(problem);
     None
@@ -76,14 +78,13 @@ fn principal(arguments: &Fields<'_>, scene: &Scene<'_>) -> Option<String> {
 fn change(permission: &str, deny: &Acl, revokes: bool) -> Operation {
     let (verb, state) = if revokes { ("revoke", "revoked") } else { ("grant", "granted") };
     let work = Work::Call(Call::new(perform, (deny.clone(), revokes)));
-    let operation = Operation::new(StepKind::Acl, format!("{verb} {permission}"), work);
-    operation.on(permission).details(state).takes(Length::admin_change()).needs(Capability::Acls)
+    let operation = Operation::new(KIND.kind(), format!("{verb} {permission}"), work);
+    operation.on(permission).details(state).repairs_if(!revokes).takes(Length::admin_change()).needs(Capability::Acls)
 }
 
-fn temporary(permission: &str, deny: &Acl, lasts: Duration) -> Operation {
-    let revoke = change(permission, deny, true);
+fn temporary(revoke: Operation, lasts: Duration, grant: Operation) -> Operation {
     let summary = format!("{} for {}", revoke.summary, show_duration(lasts));
-    let work = Work::temporary(revoke.clone(), lasts, change(permission, deny, false));
+    let work = Work::temporary(revoke.clone(), lasts, grant);
     Operation { summary, work, ..revoke }.details(format!("(for {})", text::duration(lasts))).takes(Length::both(Estimate::exactly(lasts)))
 }
 
@@ -162,11 +163,7 @@ mod tests {
         let created = |is_restricted| to_create(&deny, is_restricted).iter().map(|acl| (acl.permission, acl.operation)).collect::<Vec<_>>();
         assert_eq!(created(false), [(AclPermission::Allow, AclOperation::All), (AclPermission::Deny, AclOperation::Write)]);
         assert_eq!(created(true), [(AclPermission::Deny, AclOperation::Write)]);
-        let effect = |revokes| {
-            let Operation { action, target, .. } = change("write on topic orders", &deny, revokes);
-            let (kind, details) = action.split_once(' ').unwrap();
-            Effect::of(kind, &format!("{target} {details}"))
-        };
+        let effect = |revokes| change("write on topic orders", &deny, revokes).effect();
         assert_eq!([effect(true), effect(false)], [Effect::Fault(NodeEffect::Unchanged), Effect::Repair(NodeEffect::Unchanged)]);
     }
 }

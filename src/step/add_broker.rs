@@ -32,9 +32,9 @@ pub(super) fn join(count: usize, place: Range<usize>, scene: &mut Scene<'_>) -> 
     Some(())
 }
 
-pub(super) fn operation() -> Operation {
+pub(crate) fn operation() -> Operation {
     let call = |node| Call::new(perform, node).public(Primitive::Node { act: NodeAct::Add, node });
-    Operation::new(StepKind::AddBroker, "", Work::Join(call)).needs(Capability::AddBroker).takes(Length::start()).public(Action::AddBroker)
+    Operation::new(KIND.kind(), "", Work::Join(call)).needs(Capability::AddBroker).takes(Length::start()).public(Action::AddBroker)
 }
 
 pub(super) fn check_state(node: BrokerId, state: NodeState) -> Result<(), Outcome> {

@@ -38,12 +38,14 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     Some(operation(topic))
 }
 
-pub(super) fn operation(topic: TopicSpec) -> Operation {
+pub(crate) fn operation(topic: TopicSpec) -> Operation {
     let TopicSpec { name, partitions, replication, .. } = &topic;
     let call = Call::new(perform, topic.clone()).public(Primitive::CreateTopic(topic.clone()));
-    let operation = Operation::admin(StepKind::CreateTopic, name, format!(": {partitions} partitions, {replication}"), call)
+    let operation = Operation::admin(KIND.kind(), name, format!(": {partitions} partitions, {replication}"), call)
         .details(format!("({partitions} partition{})", if *partitions == 1 { "" } else { "s" }));
-    Operation { topic: Some((name.clone(), *partitions)), ..operation }.public(Action::CreateTopic { topic })
+    Operation { partitions: Some(*partitions), ..operation }
+        .about(Subject::of_topic(name, TopicChange::Create))
+        .public(Action::CreateTopic { topic })
 }
 
 async fn perform(step: Attempt, topic: TopicSpec) -> Confirmed {

@@ -27,8 +27,9 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     let before = arguments.integer("before").map(u64::cast_signed);
     let (topic, partition) = targets::partitions(arguments, scene)?;
     let bound = before.map_or("before the high watermark".to_owned(), |offset| format!("before offset {offset}"));
-    let (target, call) = (text::partitions(&topic, partition), Call::new(perform, (topic, partition, before)));
-    Some(Operation::admin(StepKind::DeleteRecords, target, format!(": {bound}"), call).details(format!("({bound})")))
+    let call = Call::new(perform, (topic.clone(), partition, before));
+    let operation = Operation::admin(KIND.kind(), text::partitions(&topic, partition), format!(": {bound}"), call);
+    Some(operation.about(Subject::of_topic(&topic, TopicChange::Partitions)).details(format!("({bound})")))
 }
 
 async fn perform(step: Attempt, (topic, partition, before): (TopicName, Option<PartitionIndex>, Option<i64>)) -> Confirmed {

@@ -14,9 +14,11 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     Some(operation(topic.value.into()))
 }
 
-pub(super) fn operation(topic: TopicName) -> Operation {
+pub(crate) fn operation(topic: TopicName) -> Operation {
     let call = Call::new(perform, topic.clone()).public(Primitive::DeleteTopic(topic.clone()));
-    Operation::admin(StepKind::DeleteTopic, &topic, "", call).public(Action::DeleteTopic { topic })
+    Operation::admin(KIND.kind(), &topic, "", call)
+        .about(Subject::of_topic(&topic, TopicChange::Delete))
+        .public(Action::DeleteTopic { topic })
 }
 
 async fn perform(step: Attempt, topic: TopicName) -> Confirmed {

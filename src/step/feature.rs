@@ -25,7 +25,7 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     let name = words::name(&arguments.text("name")?, "name", scene.problems)?;
     let to = level.map_or("to the highest level".to_owned(), |level| format!("to level {level}"));
     let call = Call::new(perform, (name.to_owned(), level));
-    Some(Operation::admin(StepKind::Feature, name, format!(" {to}"), call).details(to).needs(Capability::Features))
+    Some(Operation::admin(KIND.kind(), name, format!(" {to}"), call).details(to).needs(Capability::Features))
 }
 
 async fn perform(step: Attempt, (name, level): (String, Option<i16>)) -> Confirmed {

@@ -47,10 +47,11 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     node::read(arguments, Change::Limit(change), scene).map(|target| operation(target, change))
 }
 
-pub(super) fn operation(target: Target, change: LimitChange) -> Operation {
+pub(crate) fn operation(target: Target, change: LimitChange) -> Operation {
     let call = move |node| Call::new(perform, (node, change)).public(Primitive::Node { act: NodeAct::Limit(change), node });
-    let operation = node::each(StepKind::Limit, &target, &format!(": {change}"), call).needs(Capability::Limit);
-    operation.details(format!("({change})")).public(Action::Limit { target, change })
+    let operation = node::each(KIND.kind(), &target, &format!(": {change}"), call).needs(Capability::Limit);
+    let is_lifted = [change.cpu_thousandths, change.memory_bytes].into_iter().flatten().all(|ceiling| ceiling == Ceiling::Usual);
+    operation.repairs_if(is_lifted).details(format!("({change})")).public(Action::Limit { target, change })
 }
 
 async fn perform(step: Attempt, (node, change): (BrokerId, LimitChange)) -> Confirmed {

@@ -27,11 +27,11 @@ pub(super) fn take_down(how: Down) -> Act {
 
 fn kind_of(act: Act) -> StepKind {
     match act {
-        Act::Kill => StepKind::Kill,
-        Act::Stop(_) => StepKind::Stop,
-        Act::Start => StepKind::Start,
-        Act::Pause => StepKind::Pause,
-        Act::Unpause => StepKind::Unpause,
+        Act::Kill => super::process::KILL.kind(),
+        Act::Stop(_) => super::process::STOP.kind(),
+        Act::Start => super::process::START.kind(),
+        Act::Pause => super::pause::PAUSE.kind(),
+        Act::Unpause => super::pause::UNPAUSE.kind(),
     }
 }
 
@@ -60,7 +60,7 @@ fn named(arguments: &Fields<'_>, acts: &[Act], scene: &mut Scene<'_>) -> Option<
 pub(super) fn apply(Member { group, index }: &Member, act: Act, place: &Range<usize>, scene: &mut Scene<'_>) {
     scene.members.killed.extend((act == Act::Kill).then(|| group.clone()));
     let Some(state) = scene.members.groups.get_mut(group).and_then(|states| states.get_mut(*index as usize)) else { return };
-    let (found, hint) = match (act, std::mem::replace(state, kind_of(act).effect().on_nodes())) {
+    let (found, hint) = match (act, std::mem::replace(state, kind_of(act).effect.on_nodes())) {
         (Act::Start, NodeEffect::Exited) | (Act::Unpause | Act::Kill, NodeEffect::Paused) => return,
         (Act::Kill | Act::Stop(_) | Act::Pause, NodeEffect::Running) => return,
         (_, NodeEffect::Exited) => ("down", "start it in an earlier step"),
@@ -75,16 +75,18 @@ fn operation(member: &Member, act: Act) -> Operation {
     let work = Work::Call(Call::new(perform, (member.group.clone(), vec![member.index], act)));
     let grace = if let Act::Stop(grace) = act { grace } else { Duration::ZERO };
     let arguments = if grace.is_zero() { target.clone() } else { format!("{target}, grace {}", show_duration(grace)) };
-    Operation::new(kind_of(act), arguments, work).on(target).takes(Length::background(Duration::from_secs(1), grace))
+    let subject = Subject::Members { group: member.group.clone(), member: Some(member.index) };
+    Operation::new(kind_of(act), arguments, work).about(subject).on(target).takes(Length::background(Duration::from_secs(1), grace))
 }
 
 pub(super) fn read_restart(arguments: &Fields<'_>, how: Down, down: Duration, scene: &mut Scene<'_>) -> Option<Operation> {
     let member = named(arguments, &[take_down(how), Act::Start], scene)?;
     let fault = operation(&member, take_down(how));
-    let target = fault.target.clone();
+    let Operation { subject, target, .. } = fault.clone();
     let work = Work::temporary(fault, down, operation(&member, Act::Start));
-    let restart = restarting(Operation::new(StepKind::Restart, format!("{target}: {how}, {} down", show_duration(down)), work), how, down);
-    Some(Operation { needs: None, ..restart }.on(target).takes(Length::both(Estimate::exactly(down))))
+    let restart =
+        restarting(Operation::new(super::restart::KIND.kind(), format!("{target}: {how}, {} down", show_duration(down)), work), how, down);
+    Some(Operation { needs: None, subject, ..restart }.on(target).takes(Length::both(Estimate::exactly(down))))
 }
 
 pub(super) fn read_rolling(
@@ -109,9 +111,11 @@ pub(super) fn read_rolling(
     let after = then.map_or_else(String::new, |(until, within)| format!(", then {}", wait::describe(until, within)));
     let waited = then.map_or_else(Estimate::default, |(until, within)| wait::estimate(until, REBALANCE, within));
     let summary = format!("group {}: {how}, {} down{after}", name.value, show_duration(down));
-    let rolling = restarting(Operation::new(StepKind::Rolling, summary, Work::Parts(Arc::new(move |_| parts.clone()))), how, down);
+    let rolling =
+        restarting(Operation::new(super::rolling::KIND.kind(), summary, Work::Parts(Arc::new(move |_| parts.clone()))), how, down);
     let length = Length::both((Estimate::exactly(down) + waited).times(count));
-    Some(Operation { needs: None, ..rolling }.on(format!("group {}", name.value)).takes(length))
+    let subject = Subject::Members { group: name.value.to_owned(), member: None };
+    Some(Operation { needs: None, subject, ..rolling }.on(format!("group {}", name.value)).takes(length))
 }
 
 pub(super) fn group_of(step: &Attempt, name: &str) -> Result<Arc<dyn Members>, Outcome> {

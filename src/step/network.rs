@@ -31,14 +31,14 @@ fn read(arguments: &Fields<'_>, change: Change, scene: &mut Scene<'_>) -> Option
     node::read(arguments, change, scene)
 }
 
-pub(super) fn disconnect(target: Target) -> Operation {
+pub(crate) fn disconnect(target: Target) -> Operation {
     let call = |node| Call::new(perform, (node, false)).public(Primitive::Node { act: NodeAct::Disconnect, node });
-    node::each(StepKind::Disconnect, &target, "", call).needs(Capability::Disconnect).public(Action::Disconnect { target })
+    node::each(DISCONNECT.kind(), &target, "", call).needs(Capability::Disconnect).public(Action::Disconnect { target })
 }
 
-pub(super) fn connect(target: Target) -> Operation {
+pub(crate) fn connect(target: Target) -> Operation {
     let call = |node| Call::new(perform, (node, true)).public(Primitive::Node { act: NodeAct::Connect, node });
-    node::each(StepKind::Connect, &target, "", call).needs(Capability::Disconnect).public(Action::Connect { target })
+    node::each(CONNECT.kind(), &target, "", call).needs(Capability::Disconnect).public(Action::Connect { target })
 }
 
 async fn perform(step: Attempt, (node, connects): (BrokerId, bool)) -> Confirmed {

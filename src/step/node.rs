@@ -2,9 +2,9 @@
 
 use futures_util::future::BoxFuture;
 
-use super::operation::Shared;
 use super::prelude::*;
 use crate::cluster::ClusterError;
+use crate::fault::operation::Shared;
 use crate::kafka::admin::Features;
 use crate::kafka::zookeeper;
 

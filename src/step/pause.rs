@@ -28,14 +28,14 @@ fn read_unpause(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operati
     node::read(arguments, Change::Unpause, scene).map(unpause)
 }
 
-pub(super) fn pause(target: Target) -> Operation {
+pub(crate) fn pause(target: Target) -> Operation {
     let call = |node| Call::new(inject, node).public(Primitive::Node { act: NodeAct::Pause, node });
-    node::each(StepKind::Pause, &target, "", call).needs(Capability::Pause).public(Action::Pause { target })
+    node::each(PAUSE.kind(), &target, "", call).needs(Capability::Pause).public(Action::Pause { target })
 }
 
-pub(super) fn unpause(target: Target) -> Operation {
+pub(crate) fn unpause(target: Target) -> Operation {
     let call = |node| Call::new(repair, node).public(Primitive::Node { act: NodeAct::Unpause, node });
-    node::each(StepKind::Unpause, &target, "", call).needs(Capability::Pause).public(Action::Unpause { target })
+    node::each(UNPAUSE.kind(), &target, "", call).needs(Capability::Pause).public(Action::Unpause { target })
 }
 
 async fn inject(step: Attempt, node: BrokerId) -> Confirmed {

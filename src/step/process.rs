@@ -55,21 +55,21 @@ fn read_start(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation
     node::read(arguments, Change::Start, scene).map(start)
 }
 
-pub(super) fn take_down(target: Target, how: Down) -> Operation {
+pub(crate) fn take_down(target: Target, how: Down) -> Operation {
     let call = move |node| Call::new(inject, (node, how)).public(Primitive::Node { act: how.into(), node });
     let Down::Stop { grace } = how else {
-        return node::each(StepKind::Kill, &target, "", call).needs(Capability::Restart).public(Action::Kill { target });
+        return node::each(KILL.kind(), &target, "", call).needs(Capability::Restart).public(Action::Kill { target });
     };
-    node::each(StepKind::Stop, &target, &format!(", grace {}", show_duration(grace)), call)
+    node::each(STOP.kind(), &target, &format!(", grace {}", show_duration(grace)), call)
         .needs(Capability::Restart)
         .details(format!("(grace {})", text::duration(grace)))
         .takes(Length::both(Estimate::between(SHUTDOWN, grace)))
         .public(Action::Stop { target, grace })
 }
 
-pub(super) fn start(target: Target) -> Operation {
+pub(crate) fn start(target: Target) -> Operation {
     let call = |node| Call::new(repair, node).public(Primitive::Node { act: NodeAct::Start, node });
-    node::each(StepKind::Start, &target, "", call).needs(Capability::Restart).takes(Length::start()).public(Action::Start { target })
+    node::each(START.kind(), &target, "", call).needs(Capability::Restart).takes(Length::start()).public(Action::Start { target })
 }
 
 async fn inject(step: Attempt, (node, how): (BrokerId, Down)) -> Confirmed {

@@ -34,7 +34,7 @@ static KEYS: Table = arguments(
 pub(super) static KIND: Definition =
     define(&KEYS, Effect::Fault(NodeEffect::Unchanged), read, "protocol = { fault = \"drop-ack\", share = 0.1, for = \"10s\" }");
 
-/// The target of a step without `group`. A group's name has no space.
+/// The target of a step without `group`.
 const ALL_CLIENTS: &str = "all clients";
 
 fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
@@ -75,14 +75,20 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     let what = share.map_or_else(|| what.clone(), |share| format!("{what}, share {share}"));
     let once = operation(group.clone(), injection, &what);
     let Some(lasts) = lasts else { return Some(once) };
-    let (summary, target) = (format!("{} {what} for {}", once.target, show_duration(lasts)), once.target.clone());
-    let whole = Operation::new(StepKind::Protocol, summary, Work::temporary(once, lasts, operation(group, None, "none")));
-    Some(whole.on(target).details(format!("{what} (for {})", text::duration(lasts))).takes(Length::both(Estimate::exactly(lasts))))
+    let summary = format!("{} for {}", once.summary, show_duration(lasts));
+    let work = Work::temporary(once.clone(), lasts, operation(group, None, "none"));
+    Some(
+        Operation { summary, work, ..once }
+            .details(format!("(for {})", text::duration(lasts)))
+            .takes(Length::both(Estimate::exactly(lasts))),
+    )
 }
 
 fn operation(group: Option<String>, injection: Option<Injection>, what: &str) -> Operation {
     let target = format!("{}:", group.as_deref().unwrap_or(ALL_CLIENTS));
-    Operation::new(StepKind::Protocol, format!("{target} {what}"), Work::Call(Call::new(perform, (group, injection))))
+    Operation::new(KIND.kind(), format!("{target} {what}"), Work::Call(Call::new(perform, (group.clone(), injection))))
+        .about(Subject::Protocol { group })
+        .repairs_if(injection.is_none())
         .on(target)
         .details(what)
 }

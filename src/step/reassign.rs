@@ -83,12 +83,16 @@ fn over_brokers(arguments: &Fields<'_>, topic: &At<&str>, scene: &Scene<'_>) -> 
     Some(Reassignment::Over(brokers))
 }
 
-pub(super) fn operation(topic: TopicName, to: Reassignment, within: Duration) -> Operation {
+pub(crate) fn operation(topic: TopicName, to: Reassignment, within: Duration) -> Operation {
     let target = text::partitions(&topic, if let Reassignment::One(partition, _) = to { Some(partition) } else { None });
     let call = Call::new(perform, (topic.clone(), to.clone(), within));
     let call = call.public(Primitive::Reassign { topic: topic.clone(), to: to.clone(), within });
-    let operation = Operation::admin(StepKind::Reassign, target, format!(": {to} within {}", show_duration(within)), call);
-    operation.details(format!("({to})")).takes(Length::background(MOVE, within)).public(Action::Reassign { topic, to, within })
+    let operation = Operation::admin(KIND.kind(), target, format!(": {to} within {}", show_duration(within)), call);
+    operation
+        .about(Subject::of_topic(&topic, TopicChange::Partitions))
+        .details(format!("({to})"))
+        .takes(Length::background(MOVE, within))
+        .public(Action::Reassign { topic, to, within })
 }
 
 async fn perform(mut step: Attempt, (topic, to, within): (TopicName, Reassignment, Duration)) -> Confirmed {

@@ -47,11 +47,13 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     Some(operation(topic.value.into(), shape))
 }
 
-pub(super) fn operation(topic: TopicName, shape: Reshape) -> Operation {
+pub(crate) fn operation(topic: TopicName, shape: Reshape) -> Operation {
     let call = Call::new(perform, (topic.clone(), shape.clone()));
     let call = call.public(Primitive::RecreateTopic { topic: topic.clone(), shape: shape.clone() });
-    let operation = Operation::admin(StepKind::RecreateTopic, &topic, format!(": {shape}"), call).details(format!("({shape})"));
-    Operation { topic: shape.partitions.map(|count| (topic.clone(), count)), ..operation }.public(Action::RecreateTopic { topic, shape })
+    let operation = Operation::admin(KIND.kind(), &topic, format!(": {shape}"), call).details(format!("({shape})"));
+    Operation { partitions: shape.partitions, ..operation }
+        .about(Subject::of_topic(&topic, TopicChange::Recreate))
+        .public(Action::RecreateTopic { topic, shape })
 }
 
 /// Confirmed when all running brokers show the same new topic id.

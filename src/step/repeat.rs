@@ -2,7 +2,8 @@
 
 use super::prelude::*;
 use super::sequence::lay_out;
-use super::{STEP, add_broker, joining, sequence};
+use super::{STEP, add_broker, sequence};
+use crate::fault::operation::joining;
 
 /// `repeat`, whose `steps` are steps again.
 static KEYS: Table = arguments(
@@ -55,10 +56,9 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     Some(operation(times?, steps))
 }
 
-pub(super) fn operation(times: u32, steps: Vec<Timed>) -> Operation {
-    let operation = Operation::new(StepKind::Repeat, format!("{} steps {times} times", steps.len()), Work::Repeat(times, steps.clone()))
-        .details(format!("{times} times"))
-        .public(Action::Repeat { times, steps: steps.iter().map(Timed::to_public).collect() });
+pub(crate) fn operation(times: u32, steps: Vec<Timed>) -> Operation {
+    let operation = Operation::new(KIND.kind(), format!("{} steps {times} times", steps.len()), Work::Repeat(times, steps.clone()))
+        .details(format!("{times} times"));
     // Every round counts from its own start, so all are equally long.
     let length = Arc::new(move |brokers| {
         let Length { acknowledged, observed } = lay_out(&steps, Estimate::default(), brokers).length;

@@ -70,11 +70,11 @@ fn operation(target: &Target, replacement: Replacement, how: Down, down: Duratio
     let (role, details) = (target.clone(), format!("({changes})"));
     let then = Arc::new(move |nodes: Vec<BrokerId>| {
         let (target, replacement) = (node::pinned(&role, &nodes), replacement.clone());
-        let start = node::each(StepKind::Start, &target, "", move |node| Call::new(perform, (node, replacement.clone())));
+        let start = node::each(super::process::START.kind(), &target, "", move |node| Call::new(perform, (node, replacement.clone())));
         Ok(Work::temporary(take_down(target, how), down, start.details(&details)))
     });
     let work = Work::Resolve { targets: vec![target.clone()], is_fault: false, then };
-    restarting(Operation::new(StepKind::Replace, summary, work), how, down).on(text::target(target)).needs(needs)
+    restarting(Operation::new(KIND.kind(), summary, work), how, down).on(text::target(target)).needs(needs)
 }
 
 async fn perform(step: Attempt, (node, replacement): (BrokerId, Replacement)) -> Confirmed {

@@ -64,7 +64,7 @@ fn warn_if_all_restart(place: Range<usize>, scene: &Scene<'_>) {
     }
 }
 
-pub(super) fn operation(target: Target, how: Down, down: Duration) -> Operation {
+pub(crate) fn operation(target: Target, how: Down, down: Duration) -> Operation {
     let role = target.clone();
     let then = Arc::new(move |nodes: Vec<BrokerId>| {
         let target = node::pinned(&role, &nodes);
@@ -72,7 +72,7 @@ pub(super) fn operation(target: Target, how: Down, down: Duration) -> Operation 
     });
     // The part that takes the node down records its roles.
     let work = Work::Resolve { targets: vec![target.clone()], is_fault: false, then };
-    let operation = Operation::new(StepKind::Restart, format!("{target}: {how}, {} down", show_duration(down)), work);
+    let operation = Operation::new(KIND.kind(), format!("{target}: {how}, {} down", show_duration(down)), work);
     restarting(operation, how, down).on(text::target(&target)).public(Action::Restart { target, how, down })
 }
 
@@ -80,7 +80,7 @@ pub(super) fn operation(target: Target, how: Down, down: Duration) -> Operation 
 pub(super) fn restarting(operation: Operation, how: Down, down: Duration) -> Operation {
     let fault = take_down(Target::All, how);
     let acknowledged = (fault.length)(1).acknowledged + Estimate::exactly(down);
-    Operation { parts: vec![fault.kind, StepKind::Start], needs: fault.needs, ..operation }
-        .details(format!("({}, down {})", fault.action, text::duration(down)))
+    Operation { parts: vec![fault.kind, super::process::START.kind()], needs: fault.needs, ..operation }
+        .details(format!("({}, down {})", fault.action(), text::duration(down)))
         .takes(Length { acknowledged, observed: acknowledged + Length::start().observed })
 }

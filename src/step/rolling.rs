@@ -74,7 +74,7 @@ pub(super) fn waits(then: Option<&Until>, within: Duration) -> Vec<Operation> {
 }
 
 /// Empty `brokers` means all.
-pub(super) fn operation(brokers: Vec<BrokerId>, how: Down, down: Duration, then: Option<Until>, within: Duration) -> Operation {
+pub(crate) fn operation(brokers: Vec<BrokerId>, how: Down, down: Duration, then: Option<Until>, within: Duration) -> Operation {
     let waits = waits(then.as_ref(), within);
     let (listed, longest_wait) = (brokers.clone(), within * waits.len() as u32);
     let parts = Arc::new(move |all: Vec<BrokerId>| {
@@ -89,7 +89,7 @@ pub(super) fn operation(brokers: Vec<BrokerId>, how: Down, down: Duration, then:
     let whom = if brokers.is_empty() { "all brokers".to_owned() } else { format!("brokers {target}") };
     let after = then.as_ref().map_or_else(String::new, |until| format!(", then {}", wait::describe(until, within)));
     let summary = format!("{whom}: {how}, {} down{after}", show_duration(down));
-    let operation = restarting(Operation::new(StepKind::Rolling, summary, Work::Parts(parts)), how, down);
+    let operation = restarting(Operation::new(KIND.kind(), summary, Work::Parts(parts)), how, down);
 
     let (listed, outage, startup) = (brokers.len(), (operation.length)(1).acknowledged, Length::start().observed);
     let isr = if how == Down::Kill { ISR_AFTER_KILL } else { ISR_AFTER_STOP };

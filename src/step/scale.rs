@@ -21,8 +21,9 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     }
     stopped.into_iter().for_each(|index| member::apply(&Member { group: group.clone(), index }, Act::Stop(grace), &name.span, scene));
     scene.members.groups.get_mut(&group)?.resize(to as usize, NodeEffect::Running);
-    let (target, size) = (format!("group {group} to {to}"), format!(", grace {}", show_duration(grace)));
-    Some(Operation::admin(StepKind::Scale, target, if arguments.has("grace") { &size } else { "" }, Call::new(perform, (group, to, grace))))
+    let more = if arguments.has("grace") { format!(", grace {}", show_duration(grace)) } else { String::new() };
+    let call = Call::new(perform, (group.clone(), to, grace));
+    Some(Operation::admin(KIND.kind(), format!("group {group} to {to}"), more, call).about(Subject::Members { group, member: None }))
 }
 
 /// The current size is read when the step runs, because it can differ between the iterations of a `repeat`.

@@ -3,9 +3,11 @@
 use std::time::Duration;
 
 use super::scene::Scene;
+use crate::cluster::runtime::Capability;
+use crate::fault::operation::{Operation, Timed};
 use crate::grammar::raw::Fields;
 use crate::model::{Estimate, Length};
-use crate::step::{Capability, Operation, StepKind, Timed};
+use crate::step::KINDS;
 
 /// Reads the steps of the plan, or of a `repeat`.
 pub(crate) fn read(steps: &[Fields<'_>], scene: &mut Scene<'_>) -> Vec<Timed> {
@@ -24,17 +26,18 @@ pub(crate) fn read(steps: &[Fields<'_>], scene: &mut Scene<'_>) -> Vec<Timed> {
 }
 
 fn operation(step: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
-    let kind = StepKind::ALL.iter().find(|kind| step.has(kind.name()));
+    let definition = KINDS.iter().find(|definition| step.has(definition.kind().name));
     // More than one is reported by the grammar; the first one is looked into all the same.
-    let Some((kind, arguments)) = kind.and_then(|kind| Some((kind, step.table(kind.name())?))) else {
+    let Some((definition, arguments)) = definition.and_then(|definition| Some((definition, step.table(definition.kind().name)?))) else {
         scene.nodes.forget_all();
         scene.links.forget_all();
         scene.client_links.forget_all();
         return None;
     };
-    let operation = (kind.definition().read)(&arguments, scene)?;
+    let operation = (definition.read)(&arguments, scene)?;
     if operation.needs.is_some_and(Capability::requires_kraft) {
-        scene.require_kraft(step.key_span(kind.name()), &format!("`{}`", kind.name()), "remove the step, or use KRaft");
+        let name = definition.kind().name;
+        scene.require_kraft(step.key_span(name), &format!("`{name}`"), "remove the step, or use KRaft");
     }
     Some(operation)
 }

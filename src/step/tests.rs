@@ -32,7 +32,7 @@ async fn run(cluster: &Arc<FakeCluster>, actions: &[&str]) -> (Vec<Outcome>, Arc
     let (clock, guards) = (Clock::real(), Arc::new(Guards::default()));
     let runner = StepRunner::new(Arc::clone(cluster) as _, clock.clone(), 7, Arc::clone(&guards), Arc::new(Discard));
     let summary = runner.run_timed(&Scenario::of(&plan).steps, clock.now()).await;
-    (summary.failed.into_iter().map(|failed| failed.outcome).collect(), guards)
+    (summary.failed.into_iter().map(|(_, outcome)| outcome).collect(), guards)
 }
 
 #[tokio::test(start_paused = true)]

@@ -101,13 +101,14 @@ fn operation(
     }
     let target = text::nodes(&nodes.iter().map(|(node, _)| *node).collect::<Vec<_>>());
     let summary = format!("nodes {target} to {release}: {how}, {} down, then {}", show_duration(down), wait::describe(then, within));
-    let operation = Operation::new(StepKind::Upgrade, summary, Work::Parts(Arc::new(move |_| parts.clone())));
+    let operation = Operation::new(KIND.kind(), summary, Work::Parts(Arc::new(move |_| parts.clone())));
     restarting(operation.details(format!("to {release}")), how, down).on(target).needs(Capability::Upgrade).takes(Length::both(total))
 }
 
 fn start(node: BrokerId, release: Release) -> Operation {
     let details = format!("({release})");
-    node::each(StepKind::Start, &Target::Node(node), "", move |node| Call::new(perform, (node, release.clone()))).details(details)
+    node::each(super::process::START.kind(), &Target::Node(node), "", move |node| Call::new(perform, (node, release.clone())))
+        .details(details)
 }
 
 async fn perform(step: Attempt, (node, release): (BrokerId, Release)) -> Confirmed {

@@ -43,7 +43,7 @@ const LOOK_EVERY: Duration = Duration::from_millis(100);
 
 /// What is waited for. The public [`Condition`] is closed, so new conditions belong here.
 #[derive(Clone)]
-pub(super) enum Until {
+pub(crate) enum Until {
     Public(Condition),
     ClientsRecovered,
     /// Every consumer group is stable, and running members own all its partitions.
@@ -124,10 +124,10 @@ pub(super) fn condition(key: &str, fields: &Fields<'_>, scene: &Scene<'_>) -> Op
     None
 }
 
-pub(super) fn operation(until: &Until, within: Duration) -> Operation {
+pub(crate) fn operation(until: &Until, within: Duration) -> Operation {
     let (word, details) = if let Some(time) = until.time() { ("", text::duration(time)) } else { ("for ", until.name()) };
     let call = Call::new(perform, (until.clone(), within)).public(until.public().map(|until| Primitive::Wait { until, within }));
-    Operation::new(StepKind::Wait, format!("{word}{}", describe(until, within)), Work::Call(call))
+    Operation::new(KIND.kind(), format!("{word}{}", describe(until, within)), Work::Call(call))
         .details(details)
         .takes(Length::both(estimate(until, EXPECTED, within)))
         .public(until.public().map(|until| Action::Wait { until, within }))

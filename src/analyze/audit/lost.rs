@@ -6,11 +6,11 @@ use super::findings::LostFinding;
 use super::words;
 use crate::ids::{BrokerId, LeaderEpoch, ProducerIndex, StepNumber, TopicName, TopicPartition};
 use crate::record::audit::{LostPlace, LostRecords};
+use crate::record::course::Effect;
 use crate::record::fact::{Fact, Stamped};
 use crate::record::files::millis;
 use crate::record::layer::{ControllerChange, PartitionState};
 use crate::record::step::StepLedger;
-use crate::step::Effect;
 
 /// Elections that are kept of each partition, the first of them; a log that changes hands more often is no place to look for causes.
 const ELECTIONS_MAX: usize = 1_000;
@@ -115,7 +115,7 @@ impl Elections {
 
 /// The last step that was requested before then.
 fn last_step(steps: &StepLedger, at_us: i64) -> Option<u32> {
-    let before = steps.steps().filter(|step| step.requested_us <= at_us && step.effect() != Effect::Wait);
+    let before = steps.declared().filter(|step| step.requested_us <= at_us && step.effect != Effect::Wait);
     before.last().map(|step| step.step).map(|StepNumber(number)| number)
 }
 

@@ -27,7 +27,7 @@ use crate::analyze::Analysis;
 use crate::analyze::findings::Findings;
 use crate::analyze::parts::STEPS_MAX;
 use crate::model::{GroupMetric, Groups, Metric, Unit, Window};
-use crate::step::Effect;
+use crate::record::course::Effect;
 
 /// Which figure.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -172,10 +172,10 @@ impl Analysis {
     /// The windows of this run.
     fn windows(&self) -> Vec<Window> {
         let mut windows = vec![Window::WarmUp, Window::Baseline, Window::After, Window::Run, Window::Steps];
-        let numbered = self.steps.steps().filter(|step| step.parent.is_none()).zip(1..);
-        windows.extend(numbered.filter(|(step, _)| step.effect() != Effect::Wait).take(STEPS_MAX).map(|(_, number)| Window::Step(number)));
+        let numbered = self.steps.declared().filter(|step| step.parent.is_none()).zip(1..);
+        windows.extend(numbered.filter(|(step, _)| step.effect != Effect::Wait).take(STEPS_MAX).map(|(_, number)| Window::Step(number)));
         let actions: BTreeSet<&str> =
-            self.steps.steps().filter(|step| step.effect() != Effect::Wait).map(|step| step.action.as_str()).collect();
+            self.steps.declared().filter(|step| step.effect != Effect::Wait).map(|step| step.action.as_str()).collect();
         windows.extend(actions.into_iter().map(|action| Window::Action(action.to_owned())));
         windows
     }

@@ -17,11 +17,11 @@ use super::incident::model::{Cause, Segment};
 use super::window::{SECOND_US, StepWindow, step_windows};
 use super::{ABOVE_BASELINE_US, Analysis};
 use crate::model::{GroupSpec, Window};
+use crate::record::course::Effect;
 use crate::record::fact::{Fact, Stamped};
 use crate::record::files::millis;
 use crate::record::groups::{Anomaly, GroupEvent, Pause, ProcessState, TransactionCounts};
-use crate::record::step::StepRecord;
-use crate::step::Effect;
+use crate::record::step::DeclaredStep;
 
 /// With a fast baseline, the record or transaction that a fault delays can be this much older than the fault.
 const IN_FLIGHT_US: i64 = 500_000;
@@ -66,7 +66,7 @@ impl Analysis {
         let of_spec = |spec: &GroupSpec| {
             let timeline = self.groups.timelines.get(&spec.name)?;
             let windows = step_windows(&self.steps);
-            let steps = windows.iter().filter_map(|window| self.steps.get(window.step));
+            let steps = windows.iter().filter_map(|window| self.steps.find(window.step));
             let steps = steps.filter(|step| self.concerns(step, spec)).collect();
             Some(Builder { analysis: self, spec, timeline, windows: &windows, steps, baseline_us: self.baseline_us(spec) }.group())
         };
@@ -80,11 +80,11 @@ impl Analysis {
     }
 
     /// A step on a topic concerns the groups that use it, and a step on other clients the groups whose input they write.
-    fn concerns(&self, step: &StepRecord, spec: &GroupSpec) -> bool {
-        if let Some(name) = step.topic() {
-            return spec.topics.iter().chain(&spec.output).any(|topic| topic.as_str() == name);
+    fn concerns(&self, step: &DeclaredStep, spec: &GroupSpec) -> bool {
+        if let Some(name) = step.subject.topic() {
+            return spec.topics.iter().chain(&spec.output).any(|topic| topic == name);
         }
-        let Some(name) = step.members().map(|(name, _)| name).or(step.linked_clients().flatten()) else { return true };
+        let Some(name) = step.subject.members().map(|(name, _)| name).or(step.subject.linked_clients().flatten()) else { return true };
         let copied = self.settings.consumer_group(name).and_then(|other| other.output.as_ref());
         let mut written = self.settings.group(name).into_iter().flat_map(|producers| &producers.topics).chain(copied);
         name == spec.name || written.any(|topic| spec.topics.contains(topic))
@@ -103,7 +103,7 @@ struct Builder<'a> {
     timeline: &'a Timeline,
     windows: &'a [StepWindow],
     /// Those that concern the group, in order.
-    steps: Vec<&'a StepRecord>,
+    steps: Vec<&'a DeclaredStep>,
     baseline_us: i64,
 }
 
@@ -150,7 +150,7 @@ impl Builder<'_> {
     fn onset(&self, during: &Range<i64>) -> Origin {
         let prompt_us = during.start + IN_FLIGHT_US;
         let possible = during.start - IN_FLIGHT_US..(prompt_us + self.baseline_us).min(during.end);
-        let fault = self.steps.iter().find(|step| possible.contains(&step.requested_us) && matches!(step.effect(), Effect::Fault(_)));
+        let fault = self.steps.iter().find(|step| possible.contains(&step.requested_us) && matches!(step.effect, Effect::Fault(_)));
         Origin::at(fault.map_or(prompt_us, |fault| fault.requested_us.max(prompt_us)))
     }
 
@@ -188,22 +188,23 @@ impl Builder<'_> {
     }
 
     fn source(&self, Origin { at_us, member }: Origin) -> Source {
-        let names = |step: &StepRecord, member: u32| {
-            step.members().is_some_and(|(group, named)| group == self.spec.name && named.is_none_or(|named| named.parse() == Ok(member)))
+        let names = |step: &DeclaredStep, member: u32| {
+            step.subject.members().is_some_and(|(group, named)| group == self.spec.name && named.is_none_or(|named| named == member))
         };
         let earlier = &self.steps[..self.steps.partition_point(|step| step.requested_us <= at_us)];
         let window = self.windows[..self.windows.partition_point(|window| window.requested_us <= at_us)].last().map(|window| window.step);
         let mut latest = earlier.iter().rev().filter(|step| member.is_none_or(|member| names(step, member)));
         // Polls cannot separate a fault from a repair that follows at once, and the fault is the likelier cause.
         let mut recent = latest.clone().take_while(|step| at_us - step.requested_us < SECOND_US);
-        let fault = recent.find(|step| !matches!(step.effect(), Effect::Repair(_)));
+        let fault = recent.find(|step| !matches!(step.effect, Effect::Repair(_)));
         Source { window, step: fault.or(latest.next()).map(|step| step.step), at_us }
     }
 
     /// A transaction that outlasts its planned duration was abandoned by the writer that was killed or paused while it was open.
     fn abandonment(&self, during: &Range<i64>) -> Option<Origin> {
-        let interrupts = |step: &StepRecord| {
-            let (writer, _) = step.members().filter(|(name, _)| *name != self.spec.name && matches!(step.effect(), Effect::Fault(_)))?;
+        let interrupts = |step: &DeclaredStep| {
+            let (writer, _) =
+                step.subject.members().filter(|(name, _)| *name != self.spec.name && matches!(step.effect, Effect::Fault(_)))?;
             let due_us = during.start + self.analysis.settings.consumer_group(writer)?.transaction?.duration.as_micros() as i64 + SECOND_US;
             ((during.start..due_us).contains(&step.requested_us) && due_us < during.end).then(|| Origin::at(step.requested_us))
         };

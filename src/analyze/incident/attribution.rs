@@ -9,8 +9,8 @@ use crate::analyze::layers::path::{Explainer, Origin, Segment};
 use crate::analyze::outage::{GroupBasis, Hit, Stretch, Stretches};
 use crate::analyze::window::{SECOND_US, StepWindow};
 use crate::record::apps::owner_of;
+use crate::record::course::Subject;
 use crate::record::step::StepLedger;
-use crate::step::StepKind;
 
 /// A step, or a broker's return to the cluster, can cause stalls for this long.
 const SETTLES_US: i64 = 20 * SECOND_US;
@@ -106,7 +106,7 @@ impl Attribution {
         let mut faults = self.episodes.iter().enumerate().filter(|(_, episode)| {
             let is_in_force = episode.start_us() < segment.until_us && episode.end_us.is_none_or(|end_us| end_us >= segment.origin.time_us);
             let reaches =
-                || episode.first.linked_clients().is_none_or(|only| can_be_link && only.is_none_or(|only| only == owner_of(group)));
+                || episode.first.subject.linked_clients().is_none_or(|only| can_be_link && only.is_none_or(|only| only == owner_of(group)));
             is_in_force && episode.nodes.contains(&node) && episode.is_fault() && reaches()
         });
         let earlier = faults.clone().rfind(|(_, episode)| episode.start_us() <= segment.from_us + IN_FLIGHT_US);
@@ -118,9 +118,9 @@ impl Attribution {
         let app = owner_of(group);
         let is_its = |Episode { first, .. }: &Episode| match segment.reason.cause {
             Cause::ProtocolFault => {
-                first.kind() == Some(StepKind::Protocol) && first.linked_clients().flatten().is_none_or(|only| only == app)
+                matches!(&first.subject, Subject::Protocol { group } if group.as_ref().is_none_or(|only| only == app))
             }
-            Cause::Rebalance | Cause::MemberDown => first.members().is_some_and(|(name, _)| name == app),
+            Cause::Rebalance | Cause::MemberDown => first.subject.members().is_some_and(|(name, _)| name == app),
             _ => false,
         };
         let is_recent =
@@ -130,7 +130,7 @@ impl Attribution {
 
     fn can_cause(&self, episode: usize, origin: Origin) -> bool {
         let Episode { first, nodes, .. } = &self.episodes[episode];
-        first.members().is_none() && (!origin.is_local || origin.node.is_some_and(|node| nodes.contains(&node)))
+        first.subject.members().is_none() && (!origin.is_local || origin.node.is_some_and(|node| nodes.contains(&node)))
     }
 
     /// Of the episodes that could still have effects, the one with the most recent step.

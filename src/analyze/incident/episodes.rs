@@ -3,22 +3,23 @@
 use crate::analyze::layers::Layers;
 use crate::analyze::window::{SECOND_US, StepWindow};
 use crate::ids::BrokerId;
+use crate::record::course::{Effect, NodeEffect, Subject};
+use crate::record::detected::Detected;
 use crate::record::fact::RunStarted;
-use crate::record::step::{StepLedger, StepRecord};
-use crate::step::{Detected, Effect, NodeEffect, StepKind};
+use crate::record::step::{DeclaredStep, StepLedger, StepRecord};
 
 /// Node faults of one kind that follow each other within this time are one fault.
 const TOGETHER_US: i64 = SECOND_US;
 
 #[derive(Clone, Debug)]
 pub(crate) struct Episode {
-    pub(super) first: StepRecord,
+    pub(super) first: DeclaredStep,
     /// Positions among the step windows, in order.
     pub(super) windows: Vec<usize>,
     pub(super) nodes: Vec<BrokerId>,
     /// When the last repair, or the change itself, was complete. `None`: never.
     pub(super) end_us: Option<i64>,
-    unrepaired: Vec<StepRecord>,
+    unrepaired: Vec<DeclaredStep>,
 }
 
 impl Episode {
@@ -28,17 +29,17 @@ impl Episode {
 
     /// Whether it is a fault of the cluster or of a link.
     pub(super) fn is_fault(&self) -> bool {
-        matches!(self.first.effect(), Effect::Fault(_)) && self.first.members().is_none()
+        matches!(self.first.effect, Effect::Fault(_)) && self.first.subject.members().is_none()
     }
 
     /// A degraded link or node can stall clients at any time. The cluster settles without a node that is down.
     pub(super) fn is_degradation(&self) -> bool {
-        self.first.effect() == Effect::Fault(NodeEffect::Unchanged)
+        self.first.effect == Effect::Fault(NodeEffect::Unchanged)
     }
 
     /// `kill broker 1`, `link 2 -> 1 black-hole`, `broker 2 restart at 10:02:17 UTC`.
     pub(super) fn name(&self, layers: &Layers, run: Option<&RunStarted>) -> String {
-        let StepRecord { action, target, .. } = &self.first;
+        let StepRecord { action, target, .. } = &self.first.record;
         let nodes: Vec<String> = self.nodes.iter().map(ToString::to_string).collect();
         let (plural, nodes) = (if nodes.len() > 1 { "s" } else { "" }, nodes.join(", "));
         if let Some(kind) = Detected::named(action) {
@@ -49,10 +50,10 @@ impl Episode {
             };
             return run.and_then(|run| run.time_of_day(self.start_us())).map_or_else(|| what.clone(), |time| format!("{what} at {time}"));
         }
-        if self.first.kind() == Some(StepKind::Protocol) {
+        if matches!(self.first.subject, Subject::Protocol { .. }) {
             return format!("{action} {}", target.trim_start_matches("all clients: "));
         }
-        if self.nodes.is_empty() || self.first.kind() == Some(StepKind::Link) || self.first.effect() == Effect::AdminChange {
+        if self.nodes.is_empty() || self.first.subject.is_link() || self.first.effect == Effect::AdminChange {
             return format!("{action} {target}").trim_end().to_owned();
         }
         let role = if self.nodes.iter().all(|node| layers.is_controller_only(*node)) { layers.controller_role() } else { "broker" };
@@ -60,16 +61,18 @@ impl Episode {
     }
 
     /// Whether a step is a further part of the same fault or change.
-    fn continues_with(&self, step: &StepRecord, steps: &StepLedger) -> bool {
-        let parent = step.parent.filter(|_| step.parent == self.first.parent).and_then(|parent| steps.get(parent));
-        let is_simultaneous = |fault: &StepRecord| fault.action == step.action && step.requested_us - fault.requested_us <= TOGETHER_US;
-        parent.is_some_and(|parent| parent.effect() != Effect::Group)
-            || (!self.is_degradation() && step.members() == self.first.members() && self.unrepaired.first().is_some_and(is_simultaneous))
+    fn continues_with(&self, step: &DeclaredStep, steps: &StepLedger) -> bool {
+        let parent = step.parent.filter(|_| step.parent == self.first.parent).and_then(|parent| steps.find(parent));
+        let is_simultaneous = |fault: &DeclaredStep| fault.action == step.action && step.requested_us - fault.requested_us <= TOGETHER_US;
+        parent.is_some_and(|parent| parent.effect != Effect::Group)
+            || (!self.is_degradation()
+                && step.subject.members() == self.first.subject.members()
+                && self.unrepaired.first().is_some_and(is_simultaneous))
     }
 
-    fn add(&mut self, window: usize, step: &StepRecord) {
+    fn add(&mut self, window: usize, step: &DeclaredStep) {
         self.windows.push(window);
-        if matches!(step.effect(), Effect::Fault(_)) {
+        if matches!(step.effect, Effect::Fault(_)) {
             self.unrepaired.push(step.clone());
         }
         self.end_us = self.unrepaired.is_empty().then(|| step.observed_us.or(step.acknowledged_us).unwrap_or(step.requested_us));
@@ -79,7 +82,7 @@ impl Episode {
 /// The episodes of a run, in order. A repair without a fault is an episode of its own.
 pub(super) fn of(steps: &StepLedger, windows: &[StepWindow]) -> Vec<Episode> {
     let mut episodes: Vec<Episode> = Vec::new();
-    for (at, step) in windows.iter().enumerate().filter_map(|(at, window)| Some((at, steps.get(window.step)?))) {
+    for (at, step) in windows.iter().enumerate().filter_map(|(at, window)| Some((at, steps.find(window.step)?))) {
         let mut has_repaired = false;
         for episode in episodes.iter_mut().filter(|episode| episode.unrepaired.iter().any(|fault| repairs(step, fault))) {
             episode.unrepaired.retain(|fault| !repairs(step, fault));
@@ -98,17 +101,13 @@ pub(super) fn of(steps: &StepLedger, windows: &[StepWindow]) -> Vec<Episode> {
     episodes
 }
 
-fn repairs(step: &StepRecord, fault: &StepRecord) -> bool {
-    let (Effect::Repair(restored), Effect::Fault(broken)) = (step.effect(), fault.effect()) else { return false };
-    let covers = |one: &StepRecord, other: &StepRecord| other.nodes.iter().all(|node| one.nodes.contains(node));
+fn repairs(step: &DeclaredStep, fault: &DeclaredStep) -> bool {
+    let (Effect::Repair(restored), Effect::Fault(broken)) = (step.effect, fault.effect) else { return false };
+    let covers = |one: &DeclaredStep, other: &DeclaredStep| other.nodes.iter().all(|node| one.nodes.contains(node));
     let fits = match (restored, broken) {
         (NodeEffect::Running, NodeEffect::Exited | NodeEffect::Paused) | (NodeEffect::Connected, NodeEffect::Disconnected) => true,
-        _ if step.kind() == Some(StepKind::Acl) => fault.target.strip_suffix(" revoked") == step.target.strip_suffix(" granted"),
-        (NodeEffect::Unchanged, NodeEffect::Unchanged) => {
-            let (repaired, broken) = (step.linked_clients(), fault.linked_clients());
-            step.action == fault.action && (repaired == broken || (repaired == Some(None) && broken.is_some()))
-        }
+        (NodeEffect::Unchanged, NodeEffect::Unchanged) => step.action == fault.action,
         _ => false,
     };
-    fits && step.members() == fault.members() && (covers(step, fault) || covers(fault, step))
+    fits && step.subject.covers(&fault.subject) && (covers(step, fault) || covers(fault, step))
 }

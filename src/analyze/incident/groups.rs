@@ -21,7 +21,7 @@ pub(super) fn impacts(analysis: &Analysis, episode: Option<usize>) -> Vec<GroupI
         is_recent && episodes[at].windows.iter().any(|window| Some(windows[*window].step) == source.step)
     };
     let keep = |source| episode.map_or_else(|| !(0..episodes.len()).any(|at| is_of(at, source)), |at| is_of(at, source));
-    let target = episode.and_then(|at| episodes[at].first.members()).map(|(group, _)| group);
+    let target = episode.and_then(|at| episodes[at].first.subject.members()).map(|(group, _)| group);
     let of_group = |group: &ConsumerGroup| {
         let impact = impact(analysis, group, &keep)?;
         (impact.cause != Cause::None || target == Some(&group.name)).then_some(impact)

@@ -28,9 +28,9 @@ use crate::analyze::layers::words::{because, seconds};
 use crate::analyze::outage::Pair;
 use crate::analyze::summary::capital;
 use crate::record::apps::{app_of_reader, owner_of};
+use crate::record::course::Effect;
 use crate::record::files::millis;
 use crate::record::layer::Layer;
-use crate::step::Effect;
 
 /// A client that already requests metadata because of errors gets the new leader within this time.
 const PROMPT_REFRESH_MS: i64 = 2_000;
@@ -52,7 +52,7 @@ pub(super) fn incidents(analysis: &Analysis, explainer: &Explainer<'_>, layers: 
     for (at, episode) in attribution.episodes.iter().enumerate() {
         let shares = by_episode.remove(&Some(at)).unwrap_or_default();
         let impacts = groups::impacts(analysis, Some(at));
-        if !shares.is_empty() || !impacts.is_empty() || !matches!(episode.first.effect(), Effect::Repair(_)) {
+        if !shares.is_empty() || !impacts.is_empty() || !matches!(episode.first.effect, Effect::Repair(_)) {
             all.push((with_groups(builder.of_episode(at, &shares), impacts), shares));
         }
     }

@@ -12,6 +12,7 @@ use crate::analyze::consumers::ConsumerError;
 use crate::analyze::groups::model::{ConsumerGroup, Totals};
 use crate::analyze::load::Traffic;
 use crate::analyze::workers::Worker;
+use crate::ids::TopicName;
 use crate::record::groups::TransactionCounts;
 
 /// Why records were not acknowledged, or not processed.
@@ -109,6 +110,9 @@ pub(crate) struct Diagnosis {
     pub(crate) transactions: BTreeMap<String, TransactionCounts>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) workers: Vec<Worker>,
+    /// How often steps deleted each topic.
+    #[serde(skip)]
+    pub(crate) deleted_topics: BTreeMap<TopicName, u32>,
 }
 
 impl Diagnosis {

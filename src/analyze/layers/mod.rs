@@ -118,6 +118,7 @@ impl Layers {
                 self.health.sampled(seen);
                 self.ends.fold(seen, &mut self.index);
             }
+            Fact::Run(_) => self.nodes.fold(stamped),
             Fact::StepRequested { .. } => {
                 self.nodes.fold(stamped);
                 self.clients.fold(stamped, &mut self.index);

@@ -6,8 +6,8 @@ use std::collections::BTreeMap;
 
 use crate::analyze::window::SECOND_US;
 use crate::ids::BrokerId;
+use crate::record::course::{Declarations, Effect, NodeEffect};
 use crate::record::fact::{Fact, Stamped};
-use crate::step::{Effect, NodeEffect};
 
 /// A node that was started (or thawed) has caught up after so long, even if nobody says so.
 const SETTLED_AFTER_US: i64 = 15 * SECOND_US;
@@ -24,6 +24,7 @@ struct Mark {
 /// What is known of each node's life.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Nodes {
+    declarations: Declarations,
     /// Changes of each node's state, by time.
     marks: BTreeMap<BrokerId, Vec<Mark>>,
     /// When a broker was unfenced.
@@ -33,9 +34,10 @@ pub(crate) struct Nodes {
 impl Nodes {
     /// Takes in a fact.
     pub(crate) fn fold(&mut self, stamped: &Stamped) {
+        let effect = self.declarations.effect(&stamped.fact);
         match &stamped.fact {
-            Fact::StepRequested { action, target, nodes, .. } => {
-                let is_up = match Effect::of(action, target).on_nodes() {
+            Fact::StepRequested { nodes, .. } => {
+                let is_up = match effect.map_or(NodeEffect::Unchanged, Effect::on_nodes) {
                     NodeEffect::Exited | NodeEffect::Paused | NodeEffect::Disconnected => false,
                     NodeEffect::Running | NodeEffect::Connected => true,
                     NodeEffect::Unchanged => return,

@@ -59,7 +59,7 @@ pub(crate) fn steps<'a>(layers: &'a Layers, scene: Scene<'a>) -> Vec<Step<'a>> {
         let mut waits_of: BTreeMap<Part, Vec<Wait>> = BTreeMap::new();
         waits.iter().for_each(|wait| waits_of.entry(wait.part).or_default().push(*wait));
         Some(Step {
-            record: scene.steps.get(window.step).filter(|step| step.members().is_none())?,
+            record: scene.steps.find(window.step).filter(|step| step.subject.members().is_none())?,
             began_us: window.requested_us,
             until_us: window.until_us,
             end_us: scene.end_us,

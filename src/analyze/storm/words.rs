@@ -3,7 +3,6 @@
 use super::findings::{ClientFinding, StormFinding};
 use crate::analyze::findings::{Findings, RequesterFinding, StepFinding};
 use crate::digits::{self, grouped};
-use crate::step::StepKind;
 
 /// A second with fewer requests than this, or less than twice the baseline's worst, is no storm.
 const STORM_MIN: u64 = 10;
@@ -88,7 +87,7 @@ fn baseline<'a>(findings: &'a Findings, of: &ClientFinding) -> Option<&'a Client
 fn step_of(findings: &Findings, part: &StormFinding) -> Option<String> {
     let StepFinding { action, target, nodes, .. } = findings.steps.iter().find(|step| Some(step.step) == part.step)?;
     Some(match nodes.as_slice() {
-        [node] if StepKind::named(action) != Some(StepKind::Link) => format!("the {action} of node {node}"),
+        [node] if action != "link" => format!("the {action} of node {node}"),
         _ => format!("the {action} {target}"),
     })
 }

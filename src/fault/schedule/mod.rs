@@ -14,67 +14,42 @@ use std::fmt;
 use std::time::Duration;
 
 use self::groups::Groups;
+use super::operation::{Call, Operation, Part, Timed, Work};
 use crate::clock::Moment;
-use crate::fault::event::{Outcome, Scope, StepInfo};
-use crate::fault::primitive::Primitive;
+use crate::fault::event::{NumberedStep, Outcome, Scope};
 use crate::fault::target::{ResolvedNode, TargetError};
 use crate::ids::{BrokerId, StepNumber};
-use crate::model::{Step, Target};
-use crate::step::{self, Call, Effect, Operation, Part, Timed, Work};
+use crate::model::Target;
+use crate::record::course::Effect;
+
+pub use crate::compat::fault::{Firing, Next};
 
 /// What the shell is to do now.
-#[derive(Clone, Debug, PartialEq)]
-pub enum Next {
-    /// Find out who this is, and say it to [`Schedule::resolved`] before anything else.
+pub(crate) enum Turn {
+    /// Find the target's nodes, and pass them to [`Schedule::resolved`] before anything else. `is_fault`: their roles matter too.
     Resolve {
-        /// Whom the plan means.
         target: Target,
-        /// Whether the node is about to be hurt, so that it matters what it was; a node that comes back need not wait for that.
         is_fault: bool,
     },
-    /// A group of steps begins: tell.
+    /// Report that a group of steps begins.
     Begin {
-        /// The group.
-        step: StepInfo,
-        /// Whom its target stands for.
+        step: NumberedStep,
         nodes: Vec<ResolvedNode>,
     },
-    /// A target stands for nobody: tell. Nothing is done.
+    /// Report that a step has failed, because its target has no node.
     Unresolved {
-        /// The step that failed.
-        step: StepInfo,
-        /// Why.
+        step: NumberedStep,
         error: TargetError,
     },
-    /// Do this now, then say [`Schedule::acknowledged`] and [`Schedule::finished`].
-    Fire(Firing),
-    /// The last part of a group was acknowledged: tell.
+    /// Make the call, then call [`Schedule::acknowledged`] and [`Schedule::finished`].
+    Fire(NumberedStep, Call, Vec<ResolvedNode>),
     GroupAcknowledged(StepNumber),
-    /// Every part of a group is finished: tell.
     GroupFinished(StepNumber, Outcome),
-    /// Nothing before this moment, unless a step's end comes first.
+    /// Wait for this moment, unless a step ends first.
     Until(Moment),
-    /// Nothing before a step's acknowledgement or end.
+    /// Wait until a step is acknowledged or ends.
     Idle,
-    /// All is done.
     Done,
-}
-
-/// A primitive to be executed now.
-#[derive(Clone, Debug, PartialEq)]
-pub struct Firing {
-    /// Its step.
-    pub step: StepInfo,
-    /// What to do.
-    pub primitive: Primitive,
-    /// The nodes that it is done to or between, if any.
-    pub nodes: Vec<ResolvedNode>,
-}
-
-/// [`Next`], with a call of any kind in place of [`Next::Fire`].
-pub(super) enum Turn {
-    Fire(StepInfo, Call, Vec<ResolvedNode>),
-    Other(Next),
 }
 
 /// An entry of the queue.
@@ -143,14 +118,7 @@ impl fmt::Debug for Schedule {
 }
 
 impl Schedule {
-    /// A schedule of `steps` (in order of `at`), counted from `zero`; `brokers` are those that an empty `rolling` means, and `joiners` those that
-    /// steps add to them.
-    #[must_use]
-    pub fn new(steps: &[Step], brokers: Vec<BrokerId>, joiners: Vec<BrokerId>, zero: Moment) -> Self {
-        Self::of(&step::from_public(steps, &|_| None), brokers, joiners, zero)
-    }
-
-    pub(super) fn of(steps: &[Timed], brokers: Vec<BrokerId>, joiners: Vec<BrokerId>, zero: Moment) -> Self {
+    pub(crate) fn of(steps: &[Timed], brokers: Vec<BrokerId>, joiners: Vec<BrokerId>, zero: Moment) -> Self {
         Self {
             brokers,
             joiners: joiners.into(),
@@ -166,46 +134,37 @@ impl Schedule {
         }
     }
 
-    /// What to do now.
-    pub fn next(&mut self, now: Moment) -> Next {
-        match self.turn(now) {
-            Turn::Fire(step, Call { public: Some(primitive), .. }, nodes) => Next::Fire(Firing { step, primitive, nodes }),
-            Turn::Fire(..) => unreachable!("every `Action` consists of primitives"),
-            Turn::Other(next) => next,
-        }
-    }
-
-    pub(super) fn turn(&mut self, now: Moment) -> Turn {
-        Turn::Other(loop {
+    pub(crate) fn turn(&mut self, now: Moment) -> Turn {
+        loop {
             if let Some(turn) = self.outbox.pop_front() {
                 return turn;
             }
             if self.resolving.is_some() || !self.acting.is_empty() {
-                break Next::Idle;
+                break Turn::Idle;
             }
             let due = match self.queue.front() {
                 Some(Item::Step(Due::At(moment), _)) => *moment,
                 Some(Item::Step(Due::AfterDown(_), step)) if self.unfinished.values().any(|scope| *scope == step.scope) => {
-                    break Next::Idle;
+                    break Turn::Idle;
                 }
                 Some(Item::Step(Due::AfterDown(span), _)) => self.acknowledged_at + *span,
                 _ => now,
             };
             if due > now {
-                break Next::Until(due);
+                break Turn::Until(due);
             }
             match self.queue.pop_front() {
-                None => break if self.unfinished.is_empty() { Next::Done } else { Next::Idle },
+                None => break if self.unfinished.is_empty() { Turn::Done } else { Turn::Idle },
                 Some(Item::Step(_, pending)) => self.take(*pending),
                 Some(Item::Round(scope, steps)) => items(&steps, now, scope).rev().for_each(|item| self.queue.push_front(item)),
                 Some(Item::End(group)) => {
-                    self.outbox.push_back(Turn::Other(Next::GroupAcknowledged(group)));
+                    self.outbox.push_back(Turn::GroupAcknowledged(group));
                     if let Some(outcome) = self.groups.all_acknowledged(group) {
                         self.finish_group(group, outcome);
                     }
                 }
             }
-        })
+        }
     }
 
     /// The answer to [`Next::Resolve`].
@@ -230,7 +189,7 @@ impl Schedule {
     fn unresolved(&mut self, pending: &Pending, error: TargetError) {
         let step = self.open(pending, false);
         let number = step.number;
-        self.outbox.push_back(Turn::Other(Next::Unresolved { step, error }));
+        self.outbox.push_back(Turn::Unresolved { step, error });
         self.finished(number, false);
     }
 
@@ -259,7 +218,7 @@ impl Schedule {
     fn take(&mut self, mut pending: Pending) {
         match pending.operation.work.clone() {
             Work::Call(call) => self.fire(&pending, call),
-            Work::EachNode(target, _) => self.resolve(target, matches!(pending.operation.kind.effect(), Effect::Fault(_)), pending),
+            Work::EachNode(target, _) => self.resolve(target, matches!(pending.operation.kind.effect, Effect::Fault(_)), pending),
             Work::Resolve { mut targets, is_fault, then } if !targets.is_empty() => {
                 let target = targets.remove(0);
                 pending.operation.work = Work::Resolve { targets, is_fault, then };
@@ -288,15 +247,15 @@ impl Schedule {
     }
 
     fn resolve(&mut self, target: Target, is_fault: bool, pending: Pending) {
-        self.outbox.push_back(Turn::Other(Next::Resolve { target, is_fault }));
+        self.outbox.push_back(Turn::Resolve { target, is_fault });
         self.resolving = Some(pending);
     }
 
     /// Gives an item its number and a place among the unfinished.
-    fn open(&mut self, pending: &Pending, is_group: bool) -> StepInfo {
+    fn open(&mut self, pending: &Pending, is_group: bool) -> NumberedStep {
         self.last_number += 1;
-        let Pending { scope, line, operation: Operation { kind, action, target, .. }, .. } = pending.clone();
-        let step = StepInfo { number: StepNumber(self.last_number), scope, what: kind.what(), is_group, action, target, line };
+        let Pending { scope, line, operation, .. } = pending.clone();
+        let step = NumberedStep { number: StepNumber(self.last_number), scope, is_group, line, operation };
         self.unfinished.insert(step.number, step.scope);
         if let Some(parent) = step.scope.parent {
             self.groups.child_began(parent);
@@ -310,7 +269,7 @@ impl Schedule {
         let number = step.number;
         self.groups.begin(number);
         self.queue.push_front(Item::End(number));
-        self.outbox.push_back(Turn::Other(Next::Begin { step, nodes: pending.nodes.clone() }));
+        self.outbox.push_back(Turn::Begin { step, nodes: pending.nodes.clone() });
         number
     }
 
@@ -343,7 +302,7 @@ impl Schedule {
 
     fn finish_group(&mut self, group: StepNumber, outcome: Outcome) {
         let is_done = outcome.is_done();
-        self.outbox.push_back(Turn::Other(Next::GroupFinished(group, outcome)));
+        self.outbox.push_back(Turn::GroupFinished(group, outcome));
         self.close(group, is_done);
     }
 }

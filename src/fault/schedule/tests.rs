@@ -2,8 +2,9 @@ use std::time::Duration;
 
 use super::*;
 use crate::clock::Clock;
-use crate::fault::event::What;
-use crate::model::{Action, ClientFault, Condition, Down, LinkAct};
+use crate::compat::fault::What;
+use crate::compat::fault::{StepInfo, info};
+use crate::model::{Action, ClientFault, Condition, Down, LinkAct, Step};
 
 const BROKERS: [BrokerId; 3] = [BrokerId(1), BrokerId(2), BrokerId(3)];
 
@@ -369,7 +370,7 @@ fn texts_are_a_plans_words() {
     for (action, text, target, what) in actions {
         let mut schedule = Driver::new(&[step(0, action)]).schedule;
         let Some(Item::Step(_, pending)) = schedule.queue.pop_front() else { panic!("{text} is not queued") };
-        let info = schedule.open(&pending, false);
+        let info = info(&schedule.open(&pending, false));
         assert_eq!((info.action.as_str(), info.target.as_str(), info.what), (text, target, what));
     }
 }

@@ -2,13 +2,13 @@
 
 use std::collections::BTreeMap;
 
+use crate::cluster::runtime::Capability;
 use crate::grammar::problem::{Problem, Severity};
 use crate::grammar::raw::Fields;
 use crate::model::secret::holds_secret;
 use crate::model::units::show_size;
 use crate::model::{ClusterSpec, INTERNAL_PREFIX, Layout, LinkNeeds, NetworkMode, RACKS, SmallDisk};
 use crate::properties::{self, Context, Files, Scope};
-use crate::step::Capability;
 use crate::step::scene::release::{image, kafka};
 
 use super::security;

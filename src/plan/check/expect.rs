@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use crate::fault::operation::Timed;
 use crate::grammar::problem::Problem;
 use crate::grammar::raw::{At, Fields};
 use crate::model::{AuditSpec, Expectation, GroupMetric, GroupSpec, Groups, Metric, TransactionSpec, Unit, Window, units};
-use crate::step::Timed;
 
 use super::expect_windows::PlanWindows;
 use crate::grammar::words;

@@ -1,9 +1,10 @@
 //! `window` and `except` of `[[expect]]`: whether the plan has the window, and the metric knows it.
 
+use crate::fault::operation::Timed;
 use crate::grammar::problem::{Problem, list};
 use crate::grammar::raw::{At, Fields};
 use crate::model::{Metric, Window, Windows};
-use crate::step::{Effect, Timed};
+use crate::record::course::Effect;
 
 use super::extent::{Extent, Places};
 use crate::step::scene::Scene;
@@ -101,7 +102,7 @@ impl<'a> PlanWindows<'a> {
             Window::Step(number) => {
                 let step = usize::try_from(*number).ok().and_then(|number| steps.get(number - 1));
                 match step {
-                    Some(step) if step.operation.kind.effect() == Effect::Wait => {
+                    Some(step) if step.operation.effect() == Effect::Wait => {
                         Err(problem(format!("step {number} is a `wait`, which has no window")).hint("use the preceding step"))
                     }
                     Some(_) => Ok(()),

@@ -5,8 +5,9 @@
 
 use std::collections::BTreeSet;
 
+use crate::fault::operation::{Operation, Timed, Work};
 use crate::model::Window;
-use crate::step::{Effect, Operation, Timed, Work};
+use crate::record::course::Effect;
 
 /// A step that changes something and has no parts, or such a part of one: a step with parts has no time beside theirs.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -38,12 +39,12 @@ impl Places {
     fn add(&mut self, step: &Timed, number: usize, above: &[&'static str]) {
         let Operation { kind, parts, work, .. } = &step.operation;
         let place = |actions: Vec<&'static str>| Place { step: number, actions };
-        let own = [above, &[kind.name()]].concat();
+        let own = [above, &[kind.name]].concat();
         match work {
-            _ if kind.effect() == Effect::Wait => {}
+            _ if kind.effect == Effect::Wait => {}
             Work::Repeat(_, steps) => steps.iter().for_each(|step| self.add(step, number, &own)),
             _ if parts.is_empty() => self.0.push(place(own)),
-            _ => self.0.extend(parts.iter().map(|part| place([&own[..], &[part.name()]].concat()))),
+            _ => self.0.extend(parts.iter().map(|part| place([&own[..], &[part.name]].concat()))),
         }
     }
 

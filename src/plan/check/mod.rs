@@ -25,6 +25,8 @@ use toml::de::DeTable;
 
 use super::Scenario;
 use super::sections::{AUDIT, CLUSTER, NODES_FILE, PHASES};
+use crate::fault::operation;
+use crate::fault::operation::Timed;
 use crate::grammar::NAME_BYTES_MAX;
 use crate::grammar::problem::{Collector, Problem};
 use crate::grammar::raw::Fields;
@@ -32,7 +34,7 @@ use crate::model::secret::mask_text;
 use crate::model::{AuditSpec, ExistingSpec, Phases, Plan, PlanSource};
 use crate::properties;
 use crate::step::scene::{Scene, members, nodes, topics};
-use crate::step::{self, Timed, sequence};
+use crate::step::{self, sequence};
 
 /// The shortest gap between acknowledgements that a run records. A test keeps it equal to `record::fact::GAP_MIN_US`.
 const OUTAGE_THRESHOLD_MIN: Duration = Duration::from_millis(100);
@@ -72,10 +74,10 @@ pub(super) fn check(root: &Fields<'_>, source: PlanSource) -> (Plan, Scenario) {
     scene.proxied = app_fields.iter().filter_map(|fields| Some(fields.text("name")?.value.to_owned())).chain(observed.clone()).collect();
     let step_fields = root.tables("step");
     let steps = sequence::read(&step_fields, &mut scene);
-    step::flatten(&steps).iter().filter_map(|step| step.operation.needs).for_each(|need| cluster::provide(need, &mut cluster.spec));
+    operation::flatten(&steps).iter().filter_map(|step| step.operation.needs).for_each(|need| cluster::provide(need, &mut cluster.spec));
     cluster.spec.set_upgrades(&scene.releases.installed);
     // More than fit is a problem by now.
-    cluster.spec.joining = u16::try_from(step::joining(&steps)).unwrap_or(u16::MAX);
+    cluster.spec.joining = u16::try_from(operation::joining(&steps)).unwrap_or(u16::MAX);
     let context = properties::Context { files: &files, kafka: &cluster.spec.kafka, security: cluster.spec.security.as_ref() };
     let (producers, mut group_names) = producers::read(&producer_fields, context, &scene);
     let apps = app_fields.iter().map(|fields| apps::read(fields, &mut group_names, &scene)).collect();
@@ -112,7 +114,7 @@ pub(super) fn check(root: &Fields<'_>, source: PlanSource) -> (Plan, Scenario) {
         requesters,
         consumers,
         phases: phases(&phase_fields, &steps),
-        steps: steps.iter().map(Timed::to_public).collect(),
+        steps: crate::compat::step::to_released(&steps),
         expectations,
         audit,
         source,

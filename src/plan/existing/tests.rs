@@ -1,7 +1,7 @@
 use super::*;
+use crate::fault::operation::flatten;
 use crate::model::{NodeAction, NodeControl};
 use crate::plan::{Scenario, built_in, parse};
-use crate::step::flatten;
 
 const PREFIX: &str = "chaos-1a2b3c4d-";
 const PLAN_TEXT: &str = "name = 'p'\n[[topic]]\nname = 't'\npartitions = 1\nreplication = 1\n\
@@ -26,7 +26,7 @@ fn every_topic_of_every_built_in_plan_gets_the_prefix() {
         let Ok(written) = parse(name, &text) else { continue };
         let plan = with_prefix(&written.plan, PREFIX).unwrap();
         let steps = Scenario::of(&plan).steps;
-        let of_steps = flatten(&steps).into_iter().filter_map(|step| Some(step.operation.topic.clone()?.0));
+        let of_steps = flatten(&steps).into_iter().filter_map(|step| step.operation.subject.topic().cloned());
         let of_clients = plan.producers.iter().flat_map(|group| group.topics.clone());
         for topic in plan.topics.iter().map(|topic| topic.name.clone()).chain(of_steps).chain(of_clients) {
             assert!(topic.as_str().starts_with(PREFIX), "{name}: {topic}");

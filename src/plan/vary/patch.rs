@@ -4,12 +4,12 @@
 
 use toml_edit::{Array, ArrayOfTables, DocumentMut, InlineTable, Item, RawString, TableLike, Value};
 
-use crate::plan::sections::PLAN;
 use super::path::{KeyPath, Segment};
 use super::value::KeyValue;
 use crate::grammar::problem::nearest;
-use crate::grammar::{self, Kind, Table};
+use crate::grammar::{Kind, Table};
 use crate::model::EngineKind;
+use crate::plan::sections::PLAN;
 use crate::properties::Scope;
 
 /// How many names a message lists.

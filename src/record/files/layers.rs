@@ -8,9 +8,9 @@ use super::append::CsvFile;
 use super::layer_cells::{Row, rows_of};
 use super::metadata::RowBudget;
 use crate::ids::StepNumber;
+use crate::record::course::{Declarations, Effect};
 use crate::record::error::Result;
 use crate::record::fact::{Fact, Stamped};
-use crate::step::Effect;
 
 pub(super) const COLUMNS: &str = "step,time_ms,not_before_ms,controller_time_ms,layer,source,node,group,producer,topic,topic_id,partition,\
 partition_count,offset,leader,leader_epoch,partition_epoch,isr,elr,what";
@@ -20,14 +20,15 @@ partition_count,offset,leader,leader_epoch,partition_epoch,isr,elr,what";
 pub struct LayerRows {
     /// Steps without parts that change something, with the time of their request.
     steps: Vec<(i64, StepNumber)>,
+    declarations: Declarations,
     budget: RowBudget,
 }
 
 impl LayerRows {
     /// The rows of a fact.
     pub fn of(&mut self, stamped: &Stamped) -> Vec<[String; 20]> {
-        if let Fact::StepRequested { step, parent, action, target, .. } = &stamped.fact {
-            self.requested(stamped.time_us, *step, *parent, Effect::of(action, target));
+        if let (Some(effect), Fact::StepRequested { step, parent, .. }) = (self.declarations.effect(&stamped.fact), &stamped.fact) {
+            self.requested(stamped.time_us, *step, *parent, effect);
         }
         let mut cells = Vec::new();
         rows_of(stamped, |row: &Row<'_>| {

@@ -17,7 +17,6 @@ use crate::analyze::series::findings::{
 };
 use crate::record::layer::Layer;
 use crate::report::text::steps::what;
-use crate::step::Effect;
 
 /// Bands that are drawn.
 const BANDS_MAX: usize = 500;
@@ -157,7 +156,7 @@ fn bands(incidents: &[Incident]) -> Vec<Band> {
 
 /// Without a diagnosis, faults are not paired with their repairs, so each step is marked at its request.
 fn step_marks(findings: &Findings) -> Vec<Band> {
-    let mut steps: Vec<&StepFinding> = findings.steps.iter().filter(|step| !step.has_parts && step.effect() != Effect::Wait).collect();
+    let mut steps: Vec<&StepFinding> = findings.steps.iter().filter(|step| !step.has_parts && !step.is_kind("wait")).collect();
     steps.sort_by_key(|step| std::cmp::Reverse(longest_ms(step)));
     steps.iter().map(|step| Band { label: shortened(&what(step)), from_ms: step.requested_ms, to_ms: Some(step.requested_ms) }).collect()
 }

@@ -4,7 +4,6 @@ use super::format::{moment_ms, span_ms};
 use super::table::{Table, Titled};
 use crate::analyze::findings::{Findings, OutageFigures, StepFinding};
 use crate::digits::grouped;
-use crate::step::Effect;
 
 /// Each step for which `shown` holds, with a row for each group.
 pub(crate) fn steps(findings: &Findings, shown: impl Fn(&StepFinding) -> bool) -> Titled {
@@ -40,7 +39,7 @@ pub(crate) fn steps(findings: &Findings, shown: impl Fn(&StepFinding) -> bool) -
 
 /// Waiting is only worth a line if it went wrong.
 pub(crate) fn is_of_interest(step: &StepFinding) -> bool {
-    step.effect() != Effect::Wait || step.outcome.as_deref() != Some("done")
+    !step.is_kind("wait") || step.outcome.as_deref() != Some("done")
 }
 
 fn about(findings: &Findings, step: &StepFinding) -> [String; 4] {

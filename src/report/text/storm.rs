@@ -6,7 +6,6 @@ use super::table::{Table, Titled};
 use crate::analyze::findings::Findings;
 use crate::analyze::storm::findings::{BrokerFinding, ClientFinding, StormFinding};
 use crate::digits::{bytes, grouped};
-use crate::step::StepKind;
 
 /// Parts that are shown; `run.json` has all.
 const SHOWN_MAX: usize = 14;
@@ -99,7 +98,7 @@ fn name(findings: &Findings, part: &StormFinding) -> String {
     step.map_or_else(
         || part.part.clone(),
         |step| match step.nodes.as_slice() {
-            [node] if step.kind() != Some(StepKind::Link) => format!("{} {} node {node}", step.step, step.action),
+            [node] if !step.is_kind("link") => format!("{} {} node {node}", step.step, step.action),
             _ => format!("{} {} {}", step.step, step.action, step.target),
         },
     )

@@ -18,7 +18,6 @@ use crate::plan::Scenario;
 use crate::probe::BrokerProbe;
 use crate::record::fact::Fact;
 use crate::record::sink::FactSink;
-use crate::run::layers::NudgingSteps;
 use crate::run::load::Load;
 use crate::run::phases::Phases;
 use crate::run::steps::StepFacts;
@@ -50,18 +49,13 @@ impl Run<'_> {
             generator: Arc::new(Generator::of(self.fleet.as_ref().map(Fleet::share).unwrap_or_default())),
         };
         let guards = Arc::new(Guards::default());
-        let step_facts = Arc::new(StepFacts::new(facts.clone()));
         let prober = layers::look(&**cluster, scope::followed(plan).0, self.clock, facts.clone())?;
+        let step_facts = Arc::new(StepFacts::new(facts.clone(), Some(prober.nudge())));
         let steps_at = phases.steps_at();
         // The relay of a lent cluster has served others.
         let refused_before = cluster.relay().map_or(0, Relay::refused);
-        let runner = StepRunner::new(
-            Arc::clone(cluster) as _,
-            self.clock.clone(),
-            plan.seed,
-            Arc::clone(&guards),
-            Arc::new(NudgingSteps::new(Arc::clone(&step_facts), &prober)),
-        );
+        let runner =
+            StepRunner::of(Arc::clone(cluster) as _, self.clock.clone(), plan.seed, Arc::clone(&guards), Arc::clone(&step_facts) as _);
         let scenario = Scenario::of(plan);
         let mut members = Control { prefix: scenario.prefix(), ..Control::default() };
         self.workloads.iter().for_each(|workload| workload.register(&mut members));

@@ -103,16 +103,17 @@ fn change(arguments: &Fields<'_>, scene: &Scene<'_>) -> Option<PropertyChange> {
     is_sound.then_some(PropertyChange { set, unset })
 }
 
-pub(super) fn of_topic(topic: TopicName, change: PropertyChange) -> Operation {
+pub(crate) fn of_topic(topic: TopicName, change: PropertyChange) -> Operation {
     let call = Call::new(configure_topic, (topic.clone(), change.clone()));
     let call = call.public(Primitive::ConfigureTopic { topic: topic.clone(), change: change.clone() });
-    let operation = Operation::admin(StepKind::Config, &topic, format!(": {change}"), call);
+    let operation =
+        Operation::admin(KIND.kind(), &topic, format!(": {change}"), call).about(Subject::of_topic(&topic, TopicChange::Config));
     operation.details(format!("({change})")).public(Action::ConfigureTopic { topic, change })
 }
 
-pub(super) fn of_broker(target: Target, change: PropertyChange) -> Operation {
+pub(crate) fn of_broker(target: Target, change: PropertyChange) -> Operation {
     let each = change.clone();
-    let operation = node::each(StepKind::Config, &target, &format!(": {change}"), move |broker| {
+    let operation = node::each(KIND.kind(), &target, &format!(": {change}"), move |broker| {
         Call::new(configure_broker, (broker, each.clone())).public(Primitive::ConfigureBroker { broker, change: each.clone() })
     });
     operation.details(format!("({change})")).takes(Length::admin_change()).public(Action::ConfigureBroker { target, change })

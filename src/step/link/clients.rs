@@ -128,7 +128,7 @@ pub(crate) fn check_groups(scene: &mut Scene<'_>, names: Option<&[String]>) {
     }
 }
 
-pub(in crate::step) fn operation(to: Target, group: Option<String>, fault: ClientFault, lasts: Option<Duration>) -> Operation {
+pub(crate) fn operation(to: Target, group: Option<String>, fault: ClientFault, lasts: Option<Duration>) -> Operation {
     let clients = group.as_ref().map_or("clients".to_owned(), |group| format!("clients of {group}"));
     let (role, name) = (to.clone(), group.clone());
     let then = Arc::new(move |to: Vec<BrokerId>| {
@@ -141,6 +141,8 @@ pub(in crate::step) fn operation(to: Target, group: Option<String>, fault: Clien
     let ends = format!("{clients} to {to}{}", if to == Target::All { " brokers" } else { "" });
     super::operation(&ends, &fault.to_string(), lasts, Capability::ClientLinks, work)
         .on(format!("{clients} -> {}", text::target(&to)))
+        .about(Subject::ClientLinks { group: group.clone() })
+        .repairs_if(fault == ClientFault::None && lasts.is_none())
         .public(Action::ClientLink { to, group, fault, lasts })
 }
 

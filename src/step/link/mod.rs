@@ -81,7 +81,7 @@ pub(super) fn duration(arguments: &Fields<'_>, scene: &Scene<'_>) -> Option<Dura
 /// What both sorts of link share.
 fn operation(ends: &str, fault: &str, lasts: Option<Duration>, needs: Capability, work: Work) -> Operation {
     let time = lasts.map_or_else(String::new, |lasts| format!(" for {}", show_duration(lasts)));
-    Operation { needs: Some(needs), ..Operation::new(StepKind::Link, format!("from {ends}: {fault}{time}"), work) }
+    Operation { needs: Some(needs), ..Operation::new(KIND.kind(), format!("from {ends}: {fault}{time}"), work) }
         .details(lasts.map_or_else(|| fault.to_owned(), |lasts| format!("{fault} (for {})", text::duration(lasts))))
         .takes(Length::both(Estimate::exactly(lasts.unwrap_or_default())))
 }

@@ -134,7 +134,7 @@ fn ends_are_sound(from: &Target, to: &Target, act: LinkAct, arguments: &Fields<'
     true
 }
 
-pub(in crate::step) fn operation(from: Target, to: Target, act: LinkAct, lasts: Option<Duration>) -> Operation {
+pub(crate) fn operation(from: Target, to: Target, act: LinkAct, lasts: Option<Duration>) -> Operation {
     let then = Arc::new(move |nodes: Vec<BrokerId>| {
         let (&from, to) = nodes.split_first().ok_or(TargetError::NobodyRuns)?;
         if to.contains(&from) {
@@ -149,6 +149,8 @@ pub(in crate::step) fn operation(from: Target, to: Target, act: LinkAct, lasts: 
     let ends = format!("{from} to {to}{}", if to == Target::All { " others" } else { "" });
     super::operation(&ends, act.name(), lasts, Capability::NodeLinks, work)
         .on(format!("{} -> {}", text::target(&from), text::target(&to)))
+        .about(Subject::NodeLinks)
+        .repairs_if(act == LinkAct::Mend && lasts.is_none())
         .public(Action::NodeLink { from, to, act, lasts })
 }
 

@@ -6,7 +6,7 @@ use super::Scene;
 use crate::grammar::problem::Problem;
 use crate::grammar::raw::{At, Fields};
 use crate::model::Coordinator;
-use crate::step::NodeEffect;
+use crate::record::course::NodeEffect;
 
 #[derive(Debug, Default)]
 pub(crate) struct Members {

@@ -4,30 +4,44 @@
 //! name, which holds the step's description. The step is restored from the plan's source; without that it fails when it fires.
 
 use std::fmt;
+use std::time::Duration;
 
-use super::{wait::Until, *};
+use super::Primitive;
+use crate::fault::Outcome;
+use crate::fault::operation::{Call, Operation, Timed, Work, flatten};
+use crate::grammar::words;
+use crate::model::{Action, Condition, Down, Step};
+use crate::step::wait::Until;
+use crate::step::*;
 
 /// Begins the topic name of a placeholder.
 const PLACEHOLDER: &str = "see Plan::source: ";
 
-impl Timed {
-    pub(crate) fn to_public(&self) -> Step {
-        let action = self.operation.public.clone().unwrap_or_else(|| {
-            let partition = words::partition(&format!("{PLACEHOLDER}{}", self.operation.summary), self.line as u32);
-            Action::Wait { until: Condition::LeaderOf { partition, is: None }, within: Duration::ZERO }
-        });
-        Step { at: self.at, action, line: self.line }
+pub(crate) fn to_released(steps: &[Timed]) -> Vec<Step> {
+    steps.iter().map(|step| Step { at: step.at, action: action(step), line: step.line }).collect()
+}
+
+fn action(Timed { operation, line, .. }: &Timed) -> Action {
+    if let Work::Repeat(times, steps) = &operation.work {
+        return Action::Repeat { times: *times, steps: to_released(steps) };
     }
+    operation.public.clone().unwrap_or_else(|| {
+        let partition = words::partition(&format!("{PLACEHOLDER}{}", operation.summary), *line as u32);
+        Action::Wait { until: Condition::LeaderOf { partition, is: None }, within: Duration::ZERO }
+    })
 }
 
-/// Public steps as operations. `restore` finds the operation behind a placeholder.
-pub(crate) fn from_public(steps: &[Step], restore: &dyn Fn(&Action) -> Option<Operation>) -> Vec<Timed> {
-    steps.iter().map(|step| Timed { at: step.at, line: step.line, operation: operation(&step.action, restore) }).collect()
+/// `source` has the steps that placeholders stand for.
+pub(crate) fn from_released(steps: &[Step], source: &[Timed]) -> Vec<Timed> {
+    let timed =
+        |step: &Step| Timed { at: step.at, line: step.line, operation: operation(&step.action, source).public(step.action.clone()) };
+    steps.iter().map(timed).collect()
 }
 
-fn operation(action: &Action, restore: &dyn Fn(&Action) -> Option<Operation>) -> Operation {
+fn operation(action: &Action, source: &[Timed]) -> Operation {
     if let Some(failing) = placeholder(action) {
-        return restore(action).unwrap_or(failing);
+        let restored = flatten(source).into_iter().find(|step| self::action(step) == *action);
+        return restored.map_or(failing, |step| step.operation.clone());
     }
     match action.clone() {
         Action::Kill { target } => process::take_down(target, Down::Kill),
@@ -52,7 +66,7 @@ fn operation(action: &Action, restore: &dyn Fn(&Action) -> Option<Operation>) ->
         Action::ConfigureTopic { topic, change } => config::of_topic(topic, change),
         Action::ConfigureBroker { target, change } => config::of_broker(target, change),
         Action::Wait { until, within } => wait::operation(&Until::Public(until), within),
-        Action::Repeat { times, steps } => repeat::operation(times, from_public(&steps, restore)),
+        Action::Repeat { times, steps } => repeat::operation(times, from_released(&steps, source)),
     }
 }
 
@@ -64,19 +78,19 @@ fn placeholder(action: &Action) -> Option<Operation> {
     let why = format!("`{summary}` runs only through `run::run`, in a plan whose `source` contains it");
     let call = Call::new(|_, why| async { Err(Outcome::Failed(why)) }, why);
     let call = call.public(Primitive::Wait { until: until.clone(), within: *within });
-    Some(Operation::new(StepKind::named(name)?, arguments, Work::Call(call)))
+    Some(Operation::new(KINDS.iter().map(|definition| definition.kind()).find(|kind| kind.name == name)?, arguments, Work::Call(call)))
 }
 
 impl Action {
     /// The action's word in plans.
     #[must_use]
     pub fn name(&self) -> &'static str {
-        operation(self, &|_| None).kind.name()
+        operation(self, &[]).kind.name
     }
 }
 
 impl fmt::Display for Action {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&operation(self, &|_| None).summary)
+        f.write_str(&operation(self, &[]).summary)
     }
 }

@@ -1,12 +1,19 @@
 //! A checked step, in the form that `plan` and `fault` use without knowing its kind.
 
-use std::fmt::Display;
+use std::fmt::{self, Debug, Display};
 use std::panic::RefUnwindSafe;
+use std::sync::Arc;
+use std::time::Duration;
 
-use futures_util::future::BoxFuture;
+use futures_util::future::{BoxFuture, FutureExt};
 
-use super::prelude::*;
+use super::{Attempt, Confirmed};
+use crate::cluster::runtime::Capability;
+use crate::compat::Primitive;
 use crate::fault::target::TargetError;
+use crate::ids::BrokerId;
+use crate::model::{Action, Length, Target};
+use crate::record::course::{Effect, NodeEffect, Subject};
 
 /// The auto traits of the public `Schedule`, which holds operations.
 pub(crate) trait Shared: Send + Sync + RefUnwindSafe + 'static {}
@@ -14,8 +21,16 @@ impl<T: Send + Sync + RefUnwindSafe + 'static> Shared for T {}
 
 type Function<A, R> = Arc<dyn Fn(A) -> R + Send + Sync + RefUnwindSafe>;
 
+/// What is known of a step regardless of its arguments.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct StepKind {
+    /// Its key in plans, and its `action` in results.
+    pub(crate) name: &'static str,
+    pub(crate) effect: Effect,
+}
+
 /// An operation with its time and its line in the plan.
-#[derive(Clone)]
+#[derive(Clone, Debug)]
 pub(crate) struct Timed {
     pub(crate) at: Duration,
     pub(crate) line: usize,
@@ -26,19 +41,22 @@ pub(crate) struct Timed {
 #[derive(Clone)]
 pub(crate) struct Operation {
     pub(crate) kind: StepKind,
+    pub(crate) subject: Subject,
+    /// Whether it ends a fault of its own kind.
+    pub(crate) is_repair: bool,
     /// Its description in time lines, with all arguments.
     pub(crate) summary: String,
-    /// Its description in a run's results: what is done, and to what.
-    pub(crate) action: String,
+    /// Its description in a run's results, after the kind's name. Only for display.
     pub(crate) target: String,
+    pub(crate) details: String,
     /// Its estimated duration, by the number of brokers.
     pub(crate) length: Function<usize, Length>,
     /// The kinds of its parts that `[[expect]]` can name as windows.
     pub(crate) parts: Vec<StepKind>,
     /// What it needs of the runtime beyond the Kafka protocol.
     pub(crate) needs: Option<Capability>,
-    /// A topic that it creates or resizes, with the partition count.
-    pub(crate) topic: Option<(TopicName, u32)>,
+    /// The partition count that it gives its topic.
+    pub(crate) partitions: Option<u32>,
     pub(crate) work: Work,
     /// Its form in `Plan::steps`, if `Action` can express it.
     pub(crate) public: Option<Action>,
@@ -82,14 +100,25 @@ pub(crate) struct Call {
 
 impl Operation {
     /// An operation that takes no time and needs nothing special; `arguments` follow the kind's name in its summary.
-    pub(super) fn new(kind: StepKind, arguments: impl Display, work: Work) -> Self {
-        let summary = format!("{} {arguments}", kind.name()).trim_end().to_owned();
-        let (action, target, length) = (kind.name().to_owned(), String::new(), Arc::new(|_| Length::default()));
-        Self { kind, summary, action, target, length, parts: Vec::new(), needs: None, topic: None, work, public: None }
+    pub(crate) fn new(kind: StepKind, arguments: impl Display, work: Work) -> Self {
+        Self {
+            kind,
+            subject: Subject::Cluster,
+            is_repair: false,
+            summary: format!("{} {arguments}", kind.name).trim_end().to_owned(),
+            target: String::new(),
+            details: String::new(),
+            length: Arc::new(|_| Length::default()),
+            parts: Vec::new(),
+            needs: None,
+            partitions: None,
+            work,
+            public: None,
+        }
     }
 
     /// One admin request about `target`; `more` ends its summary.
-    pub(super) fn admin(kind: StepKind, target: impl Display, more: impl Display, call: Call) -> Self {
+    pub(crate) fn admin(kind: StepKind, target: impl Display, more: impl Display, call: Call) -> Self {
         Self::new(kind, format!("{target}{more}"), Work::Call(call)).on(target).takes(Length::admin_change())
     }
 
@@ -97,41 +126,65 @@ impl Operation {
         Self { target: target.to_string(), ..self }
     }
 
-    /// Appends to [`Self::action`].
-    pub(super) fn details(self, details: impl Display) -> Self {
-        Self { action: format!("{} {details}", self.action), ..self }
+    /// Appends to the details.
+    pub(crate) fn details(self, details: impl Display) -> Self {
+        Self { details: format!("{} {details}", self.details).trim_start().to_owned(), ..self }
     }
 
-    pub(super) fn needs(self, capability: Capability) -> Self {
+    pub(crate) fn about(self, subject: Subject) -> Self {
+        Self { subject, ..self }
+    }
+
+    /// For a kind that both injects and ends a fault. The analysis pairs the two by their subjects and nodes.
+    pub(crate) fn repairs_if(self, is_repair: bool) -> Self {
+        Self { is_repair, ..self }
+    }
+
+    pub(crate) fn effect(&self) -> Effect {
+        if self.is_repair { Effect::Repair(NodeEffect::Unchanged) } else { self.kind.effect }
+    }
+
+    /// The kind's name with the details.
+    pub(crate) fn action(&self) -> String {
+        format!("{} {}", self.kind.name, self.details).trim_end().to_owned()
+    }
+
+    pub(crate) fn needs(self, capability: Capability) -> Self {
         Self { needs: Some(capability), ..self }
     }
 
-    pub(super) fn takes(self, length: Length) -> Self {
+    pub(crate) fn takes(self, length: Length) -> Self {
         Self { length: Arc::new(move |_| length), ..self }
     }
 
-    pub(super) fn public(self, action: impl Into<Option<Action>>) -> Self {
+    pub(crate) fn public(self, action: impl Into<Option<Action>>) -> Self {
         Self { public: action.into(), ..self }
+    }
+}
+
+impl Debug for Operation {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.summary)
     }
 }
 
 impl Work {
     /// A fault and, a while later, its repair.
-    pub(super) fn temporary(fault: Operation, lasts: Duration, repair: Operation) -> Self {
+    pub(crate) fn temporary(fault: Operation, lasts: Duration, repair: Operation) -> Self {
         let parts = [(None, fault), (Some(lasts), repair)].map(|(after, operation)| Part { after, round: None, operation });
         Self::Parts(Arc::new(move |_| parts.to_vec()))
     }
 }
 
 impl Call {
-    pub(super) fn new<A: Clone + Shared, F>(perform: fn(Attempt, A) -> F, arguments: A) -> Self
+    pub(crate) fn new<A: Clone + Shared, F>(perform: fn(Attempt, A) -> F, arguments: A) -> Self
     where
         F: Future<Output = Confirmed> + Send + 'static,
     {
         Self { perform: Arc::new(move |attempt| perform(attempt, arguments.clone()).boxed()), public: None }
     }
 
-    pub(super) fn public(self, primitive: impl Into<Option<Primitive>>) -> Self {
+    pub(crate) fn public(self, primitive: impl Into<Option<Primitive>>) -> Self {
         Self { public: primitive.into(), ..self }
     }
 }

@@ -1,6 +1,6 @@
 //! What a watch detects. It is recorded like a step, so that it gets an incident and its own metrics.
 
-use super::{Effect, NodeEffect};
+use super::course::{Effect, NodeEffect};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Detected {
@@ -24,7 +24,7 @@ impl Detected {
         [Self::Down, Self::Unresponsive, Self::Up, Self::LeaderMove].into_iter().find(|kind| kind.name() == action)
     }
 
-    pub(super) fn effect(self) -> Effect {
+    pub(crate) fn effect(self) -> Effect {
         match self {
             Self::Down => Effect::Fault(NodeEffect::Exited),
             Self::Unresponsive => Effect::Fault(NodeEffect::Paused),

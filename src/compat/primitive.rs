@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::fault::event::What;
+use super::fault::What;
 use crate::ids::{BrokerId, PartitionIndex, TopicName};
 use crate::model::{ClientFault, Condition, Down, Election, LimitChange, LinkAct, PropertyChange, Reassignment, Reshape, TopicSpec};
 

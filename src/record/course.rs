@@ -1,0 +1,193 @@
+//! The course of a run as typed values: what each step does and to what, and why the run ended early.
+//!
+//! The released events describe these in words and cannot gain fields, so each [`RunEvent`] precedes the event that it completes.
+//! Conclusions come from these values. `compat::stored` derives them for runs that were recorded without them.
+
+use serde::{Deserialize, Serialize};
+
+use super::fact::Fact;
+use crate::compat::stored;
+use crate::ids::{BrokerId, StepNumber, TopicName};
+
+/// Typed details of a later event of the run. Read it through its serialised form.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct RunFact {
+    #[serde(flatten)]
+    pub(crate) event: RunEvent,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(tag = "event", rename_all = "snake_case")]
+pub(crate) enum RunEvent {
+    /// Precedes `StepRequested`.
+    Step { step: StepNumber, effect: Effect, subject: Subject },
+    /// Precedes `BrokerShows::Nothing`, if the broker neither responded nor closed the connection.
+    BrokerTimedOut { node: BrokerId },
+    /// Precedes the `RunEnded` of a run that ended early.
+    Stopped { cause: EndCause },
+}
+
+impl RunEvent {
+    pub(crate) fn into_fact(self) -> Fact {
+        Fact::Run(Box::new(RunFact { event: self }))
+    }
+
+    pub(crate) fn of(fact: &Fact) -> Option<&Self> {
+        if let Fact::Run(fact) = fact { Some(&fact.event) } else { None }
+    }
+}
+
+/// Why a run ended early.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum EndCause {
+    Signal,
+    /// An `[[abort-if]]` held.
+    AbortIf,
+    /// A workload or chaos itself failed, or the results could not be written.
+    Error,
+}
+
+/// What a step does to the cluster.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Effect {
+    Fault(NodeEffect),
+    Repair(NodeEffect),
+    AdminChange,
+    Wait,
+    /// Only its parts have effects.
+    Group,
+}
+
+/// The state in which a fault or repair leaves its nodes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum NodeEffect {
+    Running,
+    Exited,
+    Paused,
+    Disconnected,
+    Connected,
+    Unchanged,
+}
+
+impl Effect {
+    pub(crate) fn on_nodes(self) -> NodeEffect {
+        match self {
+            Self::Fault(effect) | Self::Repair(effect) => effect,
+            Self::AdminChange | Self::Wait | Self::Group => NodeEffect::Unchanged,
+        }
+    }
+}
+
+/// What a step acts on. Where `group` is optional, `None` means all clients.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "kind", rename_all = "snake_case")]
+pub(crate) enum Subject {
+    /// The step's nodes, or else the cluster as a whole.
+    Cluster,
+    /// The links from the step's first node to the others.
+    NodeLinks,
+    /// The links between clients and the step's nodes.
+    ClientLinks {
+        group: Option<String>,
+    },
+    /// The requests and responses of clients behind the proxy.
+    Protocol {
+        group: Option<String>,
+    },
+    /// The processes of a consumer group or application: one, or any of them.
+    Members {
+        group: String,
+        member: Option<u32>,
+    },
+    Topic {
+        name: TopicName,
+        change: TopicChange,
+    },
+    /// An operation of the run's clients on a topic or group.
+    Permission {
+        operation: String,
+        resource: String,
+        name: String,
+    },
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum TopicChange {
+    Create,
+    Delete,
+    Recreate,
+    /// `from`: the partition count before, if it is known.
+    Grow {
+        from: Option<u32>,
+        to: u32,
+    },
+    /// The leaders, replicas or records of its partitions.
+    Partitions,
+    Config,
+}
+
+impl Subject {
+    pub(crate) fn of_topic(name: &TopicName, change: TopicChange) -> Self {
+        Self::Topic { name: name.clone(), change }
+    }
+
+    /// Whether a repair of this subject ends a fault of the other.
+    pub(crate) fn covers(&self, other: &Self) -> bool {
+        match (self, other) {
+            (Self::ClientLinks { group: None }, Self::ClientLinks { .. }) | (Self::Protocol { group: None }, Self::Protocol { .. }) => true,
+            _ => self == other,
+        }
+    }
+
+    pub(crate) fn is_link(&self) -> bool {
+        matches!(self, Self::NodeLinks | Self::ClientLinks { .. })
+    }
+
+    /// For client links and the protocol: the one group that is affected, if any. `None`: another subject.
+    pub(crate) fn linked_clients(&self) -> Option<Option<&str>> {
+        if let Self::ClientLinks { group } | Self::Protocol { group } = self { Some(group.as_deref()) } else { None }
+    }
+
+    pub(crate) fn members(&self) -> Option<(&str, Option<u32>)> {
+        if let Self::Members { group, member } = self { Some((group, *member)) } else { None }
+    }
+
+    /// The topic whose partitions or records change.
+    pub(crate) fn topic(&self) -> Option<&TopicName> {
+        match self {
+            Self::Topic { name, change } if *change != TopicChange::Config => Some(name),
+            _ => None,
+        }
+    }
+
+    /// The topic that loses all its records.
+    pub(crate) fn deleted_topic(&self) -> Option<&TopicName> {
+        if let Self::Topic { name, change: TopicChange::Delete | TopicChange::Recreate } = self { Some(name) } else { None }
+    }
+}
+
+/// Pairs each step's request with the event that declared it.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Declarations(Option<(StepNumber, Effect, Subject)>);
+
+impl Declarations {
+    /// Takes every event. For the request of a step, returns its effect and subject.
+    pub(crate) fn fold(&mut self, fact: &Fact) -> Option<(Effect, Subject)> {
+        if let Some(RunEvent::Step { step, effect, subject }) = RunEvent::of(fact) {
+            self.0 = Some((*step, *effect, subject.clone()));
+        }
+        let Fact::StepRequested { step, action, target, .. } = fact else { return None };
+        let declared = self.0.take_if(|(declared, ..)| declared == step);
+        Some(declared.map_or_else(|| stored::step(action, target), |(_, effect, subject)| (effect, subject)))
+    }
+
+    /// The same, for the effect alone.
+    pub(crate) fn effect(&mut self, fact: &Fact) -> Option<Effect> {
+        self.fold(fact).map(|(effect, _)| effect)
+    }
+}
