@@ -1,17 +1,17 @@
 //! `[[abort-if]]`: conditions on the metrics of a run so far.
 
 use super::Analysis;
-use super::expect::{Expected, expectation_fact};
+use super::expect::{Expected, expected};
 use super::figures::Measured;
 use super::live::LiveGroup;
-use crate::model::{Expectation, Metric, Point, plain};
+use crate::model::{Expectation, MetricId, Point, plain};
 
 impl Analysis {
     /// Why the run must stop, if one of the conditions holds. A metric that is unknown so far aborts nothing.
     pub(crate) fn abort_reason(&self, conditions: &[Expectation], live: &[LiveGroup]) -> Option<String> {
         let measured = Measured::of(self, &self.conclusions().0);
         conditions.iter().find_map(|condition| {
-            let finding = Expected::from_fact(&expectation_fact(condition))?.check(&measured);
+            let finding = Expected::from_fact(&expected(condition))?.check(&measured);
             let value = finding.value.into_iter().chain(ongoing(condition, live)).reduce(f64::max)?;
             let unit = condition.metric.info().unit.suffix();
             condition
@@ -26,8 +26,8 @@ impl Analysis {
 fn ongoing(condition: &Expectation, live: &[LiveGroup]) -> Option<f64> {
     let groups = live.iter().filter(|group| condition.group.as_ref().is_none_or(|name| name == crate::record::apps::owner_of(&group.name)));
     let value = match condition.metric {
-        Metric::Outage(Point::Max) => groups.filter_map(|group| group.stalled_max_ms).max(),
-        Metric::OutageStalled => groups.filter_map(|group| group.stalled_pairs).reduce(|sum, pairs| sum + pairs),
+        MetricId::Outage(Point::Max) => groups.filter_map(|group| group.stalled_max_ms).max(),
+        MetricId::OutageStalled => groups.filter_map(|group| group.stalled_pairs).reduce(|sum, pairs| sum + pairs),
         _ => None,
     };
     value.map(|value| value as f64)
@@ -37,7 +37,7 @@ fn ongoing(condition: &Expectation, live: &[LiveGroup]) -> Option<f64> {
 mod tests {
     use super::*;
     use crate::analyze::findings::Verdict;
-    use crate::plan::{Scenario, parse};
+    use crate::plan::read;
     use crate::record::course::{EndCause, RunEvent};
     use crate::record::fact::{Fact, Stamped};
     use crate::record::sample::Sample;
@@ -45,7 +45,7 @@ mod tests {
     #[test]
     fn an_outage_in_progress_aborts_the_run_and_fails_it() {
         let text = "name = 'p'\nproducers = []\nabort-if = [{ metric = 'outage.max', is = '> 5s' }]";
-        let conditions = Scenario::of(&parse("p.toml", text).unwrap().plan).abort_if;
+        let conditions = read("p.toml", text).unwrap().plan.abort_if;
         let mut analysis = Analysis::new();
         Sample::new(&[("steady", 1)]).facts.iter().for_each(|fact| analysis.fold(fact));
         let stalled = |ms| {

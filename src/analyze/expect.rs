@@ -1,13 +1,12 @@
 //! Expectations: a figure of the run held against what the plan says.
 
-use crate::analyze::figures::{FigureKey, Measured, Unknown};
+use crate::analyze::figures::{Measured, MetricKey, Unknown};
 use crate::analyze::findings::ExpectationFinding;
-use crate::model::{Comparison, Expectation, ExpectationText, Fate, GroupMetric, Metric, Window, plain};
+use crate::model::{Comparison, Expectation, ExpectationText, Fate, GroupMetric, MetricId, Window, plain};
 use crate::record::fact::Fact;
 
-/// An expectation as a fact: whoever runs a plan tells these right after [`Fact::RunStarted`], so that the verdict follows from facts.
-#[must_use]
-pub fn expectation_fact(expectation: &Expectation) -> Fact {
+/// The event that records an expectation, so that the verdict follows from events alone.
+pub(crate) fn expected(expectation: &Expectation) -> Fact {
     Fact::Expected {
         metric: expectation.metric.name().to_owned(),
         group: expectation.group.clone(),
@@ -30,7 +29,7 @@ pub(super) fn void(finding: &mut ExpectationFinding, why: String) {
 pub(crate) struct Expected {
     /// As the fact names it: it may be one that this version does not know.
     name: String,
-    metric: Option<Metric>,
+    metric: Option<MetricId>,
     group: Option<String>,
     /// `None`: the metric's usual one.
     window: Option<Window>,
@@ -45,7 +44,7 @@ impl Expected {
         let Fact::Expected { metric, group, window, except, comparison, value } = fact else { return None };
         Some(Self {
             name: metric.clone(),
-            metric: Metric::find(metric),
+            metric: MetricId::find(metric),
             group: group.clone(),
             window: window.as_deref().map(Window::read),
             except: except.iter().map(|window| Window::read(window)).collect(),
@@ -58,8 +57,8 @@ impl Expected {
     /// group without any acknowledgement means.
     pub(crate) fn speaks_of_acks(&self, group: &str) -> bool {
         let speaks = match self.metric {
-            Some(Metric::Records(Fate::Ok)) => true,
-            Some(Metric::Records(Fate::Failed | Fate::Indeterminate) | Metric::RecordsFailedPercent) => !self.allows_none(),
+            Some(MetricId::Records(Fate::Ok)) => true,
+            Some(MetricId::Records(Fate::Failed | Fate::Indeterminate) | MetricId::RecordsFailedPercent) => !self.allows_none(),
             _ => false,
         };
         speaks && self.group.as_deref() == Some(group) && self.is_of_the_run()
@@ -76,7 +75,7 @@ impl Expected {
 
     /// Whether it says how many pairs of this group by name may never come back.
     pub(crate) fn speaks_of_hangs(&self, group: &str) -> bool {
-        let is_of_hangs = |metric| metric == Metric::OutageHang || GroupMetric::of(metric) == Some(GroupMetric::PausedAtEnd);
+        let is_of_hangs = |metric| matches!(metric, MetricId::OutageHang | MetricId::Group(GroupMetric::PausedAtEnd));
         self.metric.is_some_and(is_of_hangs) && self.group.as_deref() == Some(group) && self.is_of_the_run()
     }
 
@@ -102,7 +101,7 @@ impl Expected {
     fn figure(&self, measured: &Measured<'_>) -> Result<f64, Unknown> {
         let metric = self.metric.ok_or(Unknown::Metric)?;
         let window = self.window.clone().unwrap_or_else(|| metric.info().window.clone());
-        measured.figure(&FigureKey { metric, group: self.group.clone(), window }, &self.except)
+        measured.figure(&MetricKey { metric, group: self.group.clone(), window }, &self.except)
     }
 
     fn text(&self) -> String {

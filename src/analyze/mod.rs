@@ -51,7 +51,8 @@ mod warnings;
 mod window;
 pub(crate) mod workers;
 
-pub use expect::expectation_fact;
+pub use crate::compat::metric::expectation_fact;
+pub(crate) use expect::expected;
 pub use outage::ABOVE_BASELINE_US;
 pub use spread::Spread;
 
@@ -160,7 +161,8 @@ impl Analysis {
         match &stamped.fact {
             Fact::RunStarted(run) => {
                 (self.run, self.settings) = (Some(run.clone()), settings::Settings::of(run));
-                self.layers.infers_log = self.settings.existing.as_ref().is_some_and(|cluster| !cluster.reads_log);
+                self.layers.uses_zookeeper = self.settings.uses_zookeeper();
+                self.layers.infers_log = self.settings.existing().is_some_and(|cluster| !cluster.reads_log);
             }
             Fact::GroupStarted { group, warnings } => {
                 self.group_warnings.entry(group.clone()).or_default().extend(warnings.iter().cloned());

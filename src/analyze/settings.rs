@@ -1,8 +1,8 @@
 //! The configuration of a run, read from the plan text in its first fact.
 
-use std::collections::BTreeMap;
+use std::sync::Arc;
 
-use crate::model::{EngineKind, ExistingSpec, GroupSpec, Plan, ProducerGroup, TopicSpec, TransactionSpec};
+use crate::model::{EngineKind, ExistingSpec, GroupSpec, ProducerSpec, TopicSpec, TransactionSpec};
 use crate::plan::Scenario;
 use crate::record::fact::RunStarted;
 
@@ -31,24 +31,31 @@ pub(crate) const MAX_IN_FLIGHT: Property = property("max.in.flight.requests.per.
 /// What the plan configured. Every value is `None` if this version cannot read the plan.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Settings {
-    pub(crate) plan: Option<Box<Plan>>,
-    /// The plan as it was written, for what [`Plan`] does not hold.
+    pub(crate) plan: Option<Arc<Scenario>>,
+    /// The plan as it was written, for advice that names its keys.
     pub(crate) written: toml::Table,
-    pub(crate) consumer_groups: Vec<GroupSpec>,
-    /// By producer group.
-    pub(crate) transactions: BTreeMap<String, TransactionSpec>,
-    pub(crate) existing: Option<ExistingSpec>,
 }
 
 impl Settings {
     pub(crate) fn of(run: &RunStarted) -> Self {
-        let plan = crate::plan::parse(&run.plan_path, &run.plan_text).ok().map(|checked| Box::new(checked.plan));
-        let Scenario { groups: consumer_groups, transactions, existing, .. } = plan.as_deref().map(Scenario::of).unwrap_or_default();
-        Self { plan, written: run.plan_text.parse().unwrap_or_default(), consumer_groups, transactions, existing }
+        let plan = crate::plan::read(&run.plan_path, &run.plan_text).ok().map(|parsed| Arc::new(parsed.plan));
+        Self { plan, written: run.plan_text.parse().unwrap_or_default() }
+    }
+
+    pub(crate) fn consumer_groups(&self) -> &[GroupSpec] {
+        self.plan.as_ref().map_or(&[], |plan| &plan.groups)
+    }
+
+    pub(crate) fn transaction(&self, producers: &str) -> Option<&TransactionSpec> {
+        self.plan.as_ref()?.transactions.get(producers)
+    }
+
+    pub(crate) fn existing(&self) -> Option<&ExistingSpec> {
+        self.plan.as_ref()?.existing.as_ref()
     }
 
     pub(crate) fn uses_zookeeper(&self) -> bool {
-        self.plan.as_ref().is_some_and(|plan| plan.cluster.uses_zookeeper())
+        self.plan.as_ref().is_some_and(|plan| plan.cluster.uses_zookeeper)
     }
 
     /// The timeout after which the cluster gives up on a silent broker.
@@ -62,14 +69,14 @@ impl Settings {
     }
 
     pub(crate) fn consumer_group(&self, name: &str) -> Option<&GroupSpec> {
-        self.consumer_groups.iter().find(|group| group.name == name)
+        self.consumer_groups().iter().find(|group| group.name == name)
     }
 
     pub(crate) fn outage_threshold_us(&self) -> Option<i64> {
         crate::model::units::duration(self.written.get("outage-threshold")?.as_str()?).ok()?.as_micros().try_into().ok()
     }
 
-    pub(crate) fn group(&self, name: &str) -> Option<&ProducerGroup> {
+    pub(crate) fn group(&self, name: &str) -> Option<&ProducerSpec> {
         self.plan.as_ref()?.producers.iter().find(|group| group.name == name)
     }
 
@@ -79,7 +86,7 @@ impl Settings {
 
     /// A property that an existing cluster did not report is unknown.
     pub(crate) fn of_brokers(&self, property: Property) -> Option<i64> {
-        number(self.plan.as_ref()?.cluster.config.get(property.name), self.existing.is_none().then_some(property.default))
+        number(self.plan.as_ref()?.cluster.config.get(property.name), self.existing().is_none().then_some(property.default))
     }
 
     pub(crate) fn of_topic(&self, topic: &str, property: Property) -> Option<i64> {

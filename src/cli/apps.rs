@@ -2,7 +2,6 @@
 
 use std::path::Path;
 
-use crate::model::Plan;
 use crate::plan::command::{command_app, command_topic, declared_topics, extendable};
 use crate::plan::{self, PlanError, Scenario};
 
@@ -46,19 +45,9 @@ impl AppArgs {
         Ok(text)
     }
 
-    /// Allows the plan's applications if the user has. A command that the user has typed needs no permission, unlike one in a file.
-    pub(super) fn permit_for(&self, plan: &Plan) {
-        let runs_only_the_command = || Scenario::of(plan).apps.len() == 1 && plan.cluster.own_image().is_none();
-        if self.allow_exec || (!self.command.is_empty() && runs_only_the_command()) {
-            crate::run::allow_exec();
-        }
-    }
-
-    /// For a stored comparison, whose plan is complete.
-    pub(super) fn permit(&self) {
-        if self.allow_exec {
-            crate::run::allow_exec();
-        }
+    /// Whether the plan's only program is the command that the user typed. That needs no permission, unlike a command in a file.
+    pub(super) fn is_only_program(&self, plan: &Scenario) -> bool {
+        !self.command.is_empty() && plan.apps.len() == 1 && plan.cluster.own_image().is_none()
     }
 
     /// The first option that needs a plan, if any is given.

@@ -3,17 +3,17 @@
 use std::io::Write;
 use std::path::{Path, PathBuf};
 
-use super::plan_args::PlanArgs;
+use super::plan_args::{PlanArgs, Prepared};
 use super::{Exit, Globals, Output, UsageError};
 use crate::analyze::capacity::{Axis, Outcome, Point, Search};
 use crate::analyze::findings::Verdict;
 use crate::clock::Clock;
-use crate::model::Plan;
+use crate::plan::Scenario;
 use crate::plan::scaling::Scaling;
 use crate::report::capacity as report;
 use crate::report::text::style::Style as TextStyle;
 use crate::run::compare::RUNS;
-use crate::run::{self, Request, Site, Stop, results_folder, run_at};
+use crate::run::{self, Stop, results_folder, run_at};
 use crate::ui::Screen;
 use crate::ui::colour::Tone;
 use crate::worker::Workers;
@@ -69,7 +69,7 @@ pub(super) struct Arguments {
 }
 
 impl Arguments {
-    fn search(&self, plan: &Plan, scaling: &Scaling) -> Result<Search, UsageError> {
+    fn search(&self, plan: &Scenario, scaling: &Scaling) -> Result<Search, UsageError> {
         if plan.expectations.is_empty() {
             return Err(UsageError(
                 "the plan has no [[expect]]; add what must hold, such as `outage.max` with `is = \"<= 15s\"`".to_owned(),
@@ -95,11 +95,11 @@ impl Arguments {
 /// A bad plan, or an environment in which it cannot run. The runs so far are reported first.
 pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Result<Exit> {
     let workers = arguments.plan.workers(false)?;
-    let (checked, existing) = arguments.plan.load(&[]).await?;
+    let Prepared { checked, existing, permissions } = arguments.plan.load(&[]).await?;
     let scaling = Scaling::of(&checked.plan, arguments.raise == Raise::Rate, &arguments.groups).map_err(UsageError)?;
     let mut search = arguments.search(&checked.plan, &scaling)?;
-    run::check_permission(&checked.plan)?;
-    run::check_cluster(existing.as_ref(), &checked.plan)?;
+    permissions.check_programs(&checked.plan)?;
+    run::check_cluster(existing.as_ref(), permissions, &checked.plan)?;
     let (clock, stop) = (Clock::real(), Stop::default());
     let screen = globals.screen(arguments.quiet, &clock);
     stop.listen_to_signals()?;
@@ -142,10 +142,9 @@ impl Runs<'_> {
             let number = search.runs.len() + 1;
             let (head, name) = (format!("run {number} ({})", search.raised.words(load)), format!("{RUNS}/{number:02}-{load}"));
             self.screen.note(Tone::Plain, &format!("{head}: starting"));
-            let (checked, existing) = self.plan.load(&self.scaling.assignments(load)).await?;
-            let request = Request::of(&checked, Some(self.folder.join(&name)));
-            let site = Site { existing: existing.as_ref(), workers: self.workers.as_ref() };
-            let ended = run_at(site, &request, &self.screen.of_a_part(), self.clock, self.stop).await?;
+            let prepared = self.plan.load(&self.scaling.assignments(load)).await?;
+            let options = prepared.options(self.workers.as_ref(), Some(self.folder.join(&name)));
+            let ended = run_at(&options, &self.screen.of_a_part(), self.clock, self.stop).await?;
             if ended.taken.findings.verdict != Verdict::Interrupted {
                 let point = Point::of(name, load, &ended.taken.findings, ended.taken.diagnosis());
                 let (tone, reason) =

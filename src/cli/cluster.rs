@@ -16,8 +16,9 @@ use crate::cluster::daemon::Daemon;
 use crate::cluster::inventory::{self, Container, RunObjects};
 use crate::cluster::janitor::{self, Fate};
 use crate::cluster::{Cluster, DockerCluster, Progress, RunId, UpOptions, labels, remove};
-use crate::model::{ClusterSpec, Layout, LinkNeeds, NetworkMode};
+use crate::model::{ClusterConfig, Layout, NetworkMode};
 use crate::plan::{self, PlanError};
+use crate::run::Permissions;
 use crate::ui::colour::{Painter, Tone};
 
 /// Kafka's version where nobody says.
@@ -125,9 +126,7 @@ async fn up(args: &UpArgs, out: &mut dyn Write, painter: Painter) -> anyhow::Res
             return Ok(Exit::Usage);
         }
     };
-    if !args.allow_exec {
-        crate::run::check_cluster_permission(&spec)?;
-    }
+    Permissions { programs: args.allow_exec, ..Permissions::default() }.check_images(&spec)?;
     let clock = Clock::real();
     let run = RunId::fresh(&clock);
     let (told, mut steps) = mpsc::channel(PROGRESS_MAX);
@@ -135,7 +134,7 @@ async fn up(args: &UpArgs, out: &mut dyn Write, painter: Painter) -> anyhow::Res
     let progress = Arc::new(move |step: Progress| drop(told.try_send(step)));
     let options = UpOptions { keep: true, ..UpOptions::new(clock, progress) };
     let (mut interrupt, mut terminate) = (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
-    let mut starting = Box::pin(DockerCluster::up(&spec, &run, &options));
+    let mut starting = Box::pin(DockerCluster::create(&spec, &run, &options));
     let cluster = loop {
         tokio::select! {
             biased;
@@ -172,31 +171,29 @@ fn show_started(cluster: &DockerCluster, out: &mut dyn Write) -> anyhow::Result<
 }
 
 /// The plan's cluster, or the one that the options describe.
-fn spec_of(args: &UpArgs) -> Result<ClusterSpec, PlanError> {
+fn spec_of(args: &UpArgs) -> Result<ClusterConfig, PlanError> {
     if let Some(path) = &args.plan {
-        let spec = plan::load(path)?.plan.cluster;
+        let spec = plan::read_file(path)?.plan.cluster;
         // There are no steps here that could add a broker.
-        return Ok(ClusterSpec { kafka: args.kafka.clone().unwrap_or(spec.kafka), joining: 0, ..spec });
+        return Ok(ClusterConfig { kafka: args.kafka.clone().unwrap_or(spec.kafka), joining: 0, ..spec });
     }
     let layout = match (args.brokers, args.controllers) {
         (Some(brokers), Some(controllers)) => Layout::Dedicated { brokers, controllers },
         _ => Layout::Combined { nodes: args.nodes.unwrap_or(3) },
     };
-    Ok(ClusterSpec {
+    let mut spec = ClusterConfig {
         kafka: args.kafka.clone().unwrap_or_else(|| KAFKA_DEFAULT.to_owned()),
         layout,
-        config: args.config.iter().cloned().collect(),
         memory_bytes: MEMORY_BYTES,
         heap_bytes: HEAP_BYTES,
         network: match args.network {
             NetworkArgument::Bridge => NetworkMode::Bridge,
             NetworkArgument::Host => NetworkMode::Host,
         },
-        joining: 0,
-        links: LinkNeeds::default(),
-        disk: None,
-        security: None,
-    })
+        ..ClusterConfig::default()
+    };
+    crate::compat::cluster::decode(args.config.iter().cloned().collect(), &mut spec);
+    Ok(spec)
 }
 
 async fn down(run: Option<&str>, out: &mut dyn Write) -> anyhow::Result<Exit> {

@@ -10,10 +10,10 @@ use crate::clock::Clock;
 use crate::cluster::existing::Endpoint;
 use crate::cluster::kubernetes::Target;
 use crate::ids::HostPort;
-use crate::model::{ExistingSpec, PodSelector, RACKS};
+use crate::model::{ClusterConfig, ExistingSpec, PodSelector};
 use crate::plan::existing::{Additions, node_tables};
 use crate::plan::{self, PlanError};
-use crate::run::Existing;
+use crate::run::{Existing, Permissions};
 
 const HEADING: &str = "Existing cluster";
 
@@ -73,7 +73,7 @@ impl BootstrapArgs {
 }
 
 impl ObservedArgs {
-    /// Asks the cluster to describe itself. Nothing is allowed on it yet.
+    /// Asks the cluster to describe itself.
     pub(super) async fn connect(&self) -> anyhow::Result<Option<Existing>> {
         let Some(endpoint) = self.brokers.endpoint()? else { return Ok(None) };
         let endpoint = Endpoint { controllers: self.controller.clone(), ..endpoint };
@@ -89,11 +89,11 @@ impl ObservedArgs {
         let (cluster_id, brokers, controllers) = (survey.cluster_id.clone(), survey.broker_ids(), survey.voters.clone());
         let cluster = ExistingSpec { cluster_id, brokers, controllers, options, ..ExistingSpec::default() };
         // A comma would shift the list, and `rack(NAME)` would then select the wrong brokers.
-        let racks: Option<Vec<&str>> =
-            survey.brokers.iter().map(|broker| broker.rack.as_deref().filter(|rack| !rack.contains(','))).collect();
-        let config = survey.config.clone().into_iter().chain(racks.map(|racks| (RACKS.to_owned(), racks.join(",")))).collect();
+        let racks: Option<Vec<String>> =
+            survey.brokers.iter().map(|broker| broker.rack.clone().filter(|rack| !rack.contains(','))).collect();
+        let config = ClusterConfig { racks: racks.unwrap_or_default(), ..survey.config.clone() };
         let additions = Additions { cluster, config, ..Additions::default() };
-        Ok(Some(Existing { endpoint, survey, additions, allows_faults: false, allows_exec: false, kubernetes: Target::default() }))
+        Ok(Some(Existing { endpoint, survey, additions, kubernetes: Target::default() }))
     }
 }
 
@@ -102,8 +102,13 @@ impl ExistingArgs {
         !self.observed.brokers.bootstrap.is_empty()
     }
 
-    /// Asks the cluster to describe itself. `allows_exec` is the user's `--allow-exec`.
-    pub(super) async fn connect(&self, allows_exec: bool) -> anyhow::Result<Option<Existing>> {
+    /// `allows_exec` is the user's `--allow-exec`.
+    pub(super) fn permissions(&self, allows_exec: bool) -> Permissions {
+        Permissions { programs: allows_exec, node_commands: allows_exec, faults: self.allow_faults }
+    }
+
+    /// Asks the cluster to describe itself.
+    pub(super) async fn connect(&self) -> anyhow::Result<Option<Existing>> {
         let nodes = self.nodes.as_deref().map(read_nodes).transpose()?;
         let Some(mut existing) = self.observed.connect().await? else { return Ok(None) };
         let options = &mut existing.additions.cluster.options;
@@ -119,7 +124,7 @@ impl ExistingArgs {
         ]));
         let pods = self.broker_pods.clone().map(|selector| PodSelector { selector, namespace: self.broker_namespace.clone() });
         let additions = Additions { compose: self.compose.clone(), pods, nodes, ..existing.additions };
-        Ok(Some(Existing { additions, allows_faults: self.allow_faults, allows_exec, kubernetes, ..existing }))
+        Ok(Some(Existing { additions, kubernetes, ..existing }))
     }
 }
 

@@ -91,7 +91,7 @@ fn check(files: &[PathBuf], out: &mut dyn Write, colour: bool) -> anyhow::Result
     let mut exit = Exit::Success;
     for file in files {
         let path = file.display();
-        match plan::load(file) {
+        match plan::read_file(file) {
             Ok(checked) => {
                 if !checked.warnings.is_empty() {
                     writeln!(out, "{}\n", checked.warnings.render(colour))?;
@@ -129,15 +129,15 @@ fn counted(before: &str, count: usize, noun: &str) -> String {
 }
 
 fn show_plan(file: &Path, json: bool, out: &mut dyn Write, colour: bool) -> anyhow::Result<Exit> {
-    match plan::load(file) {
+    match plan::read_file(file) {
         Ok(checked) if json => {
-            let mut value = show::json(&checked.plan);
+            let mut value = show::to_json(&checked.plan);
             value["warnings"] = checked.warnings.lines().into();
             print_notes(&checked.warnings);
             writeln!(out, "{value:#}")?;
         }
         Ok(checked) => {
-            write!(out, "{}", show::text(&checked.plan))?;
+            write!(out, "{}", show::to_text(&checked.plan))?;
             if !checked.warnings.is_empty() {
                 writeln!(out, "\n{}", checked.warnings.render(colour))?;
             }

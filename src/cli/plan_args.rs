@@ -6,8 +6,8 @@ use super::UsageError;
 use super::apps::{AppArgs, planned_brokers};
 use super::existing::ExistingArgs;
 use super::kubernetes::WorkerArgs;
-use crate::plan::{self, Checked, PlanError, config_files, vary};
-use crate::run::Existing;
+use crate::plan::{self, Parsed, PlanError, config_files, vary};
+use crate::run::{Existing, Permissions, RunOptions, Site};
 use crate::worker::Workers;
 
 #[derive(Debug, clap::Args)]
@@ -31,6 +31,19 @@ pub(super) struct PlanArgs {
     workers: WorkerArgs,
 }
 
+/// A plan, with the cluster and the permissions that the command line gives it.
+pub(super) struct Prepared {
+    pub(super) checked: Parsed,
+    pub(super) existing: Option<Existing>,
+    pub(super) permissions: Permissions,
+}
+
+impl Prepared {
+    pub(super) fn options<'a>(&'a self, workers: Option<&'a Workers>, out: Option<PathBuf>) -> RunOptions<'a> {
+        RunOptions::new(&self.checked, Site { existing: self.existing.as_ref(), workers }, self.permissions, out)
+    }
+}
+
 impl PlanArgs {
     /// A dry run needs no cluster that pods can reach.
     pub(super) fn workers(&self, is_dry: bool) -> Result<Option<Workers>, UsageError> {
@@ -38,7 +51,7 @@ impl PlanArgs {
     }
 
     /// The plan with the command line's overrides, and `more` of them. `--set` wins over `--seed`, `--kafka` and `CHAOS_KAFKA`.
-    pub(super) async fn load(&self, more: &[String]) -> anyhow::Result<(Checked, Option<Existing>)> {
+    pub(super) async fn load(&self, more: &[String]) -> anyhow::Result<Prepared> {
         let sets = [&self.set, more].concat();
         let (path, name) = (&self.plan, self.plan.display().to_string());
         let with_overrides = |brokers| -> anyhow::Result<(String, Vec<String>)> {
@@ -48,22 +61,23 @@ impl PlanArgs {
             }
             // A syntax error is best reported with its place.
             if text.parse::<toml::Table>().is_err() {
-                plan::parse(&name, &text).map_err(PlanError::from)?;
+                plan::read(&name, &text).map_err(PlanError::from)?;
             }
             Ok(vary::set(&text, &sets)?)
         };
         // The replication factor of `--topic` depends on the final number of brokers.
         let planned = planned_brokers(&with_overrides(None)?.0.parse().unwrap_or_default());
-        let existing = self.cluster.connect(self.apps.allow_exec).await?;
+        let existing = self.cluster.connect().await?;
         let (mut text, set) = with_overrides(Some(existing.as_ref().map_or(planned, |existing| existing.survey.brokers.len())))?;
         if !set.is_empty() {
             text = config_files::embed(path, &text).map_err(PlanError::from)?;
         }
         let text = existing.iter().fold(text, |text, existing| existing.additions.apply(&text));
         let mut checked =
-            plan::parse(&if set.is_empty() { name.clone() } else { format!("{name} with --set") }, &text).map_err(PlanError::from)?;
+            plan::read(&if set.is_empty() { name.clone() } else { format!("{name} with --set") }, &text).map_err(PlanError::from)?;
         checked.plan.source.path = name;
-        self.apps.permit_for(&checked.plan);
+        let mut permissions = self.cluster.permissions(self.apps.allow_exec);
+        permissions.programs |= self.apps.is_only_program(&checked.plan);
         let is_open = |key: &str| !set.iter().any(|path| path == key);
         if let Some(seed) = self.seed.filter(|_| is_open("seed")) {
             checked.plan.seed = seed;
@@ -71,6 +85,6 @@ impl PlanArgs {
         if let Some(kafka) = self.kafka.clone().filter(|_| is_open("cluster.kafka")) {
             checked.plan.cluster.kafka = kafka;
         }
-        Ok((checked, existing))
+        Ok(Prepared { checked, existing, permissions })
     }
 }

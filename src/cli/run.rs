@@ -7,13 +7,12 @@ use std::io::Write;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::{Component, Path, PathBuf};
 
-use super::plan_args::PlanArgs;
+use super::plan_args::{PlanArgs, Prepared};
 use super::view::ViewArgs;
 use super::{Exit, Globals, Output, UsageError, junit};
 use crate::clock::Clock;
-use crate::plan::Checked;
 use crate::report::junit::{document, unfinished};
-use crate::run::{Ended, Existing, Request, Site, Stop, run_at};
+use crate::run::{Ended, RunOptions, Stop, run_at};
 use crate::ui::colour::Tone;
 use crate::worker::Workers;
 
@@ -82,15 +81,19 @@ pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Resul
     let Arguments { plan, keep, reuse, request_log, output, .. } = &arguments;
     let workers = plan.workers(arguments.dry_run)?;
     if !arguments.dry_run {
-        let adjust = |request| Request { keep: *keep, reuse: *reuse, request_log: *request_log, ..request };
+        let adjust = |options: &mut RunOptions<'_>| {
+            options.keep = *keep;
+            options.reuse = *reuse;
+            options.request_log = *request_log;
+        };
         return carry_out(&plan.plan.display().to_string(), plan.load(&[]), output, workers.as_ref(), adjust, globals).await;
     }
-    let (checked, existing) = plan.load(&[]).await?;
+    let Prepared { checked, existing, .. } = plan.load(&[]).await?;
     if !output.quiet {
         super::plan::print_notes(&checked.warnings);
     }
     existing.map_or(Ok(()), |existing| existing.check(&checked.plan))?;
-    let warnings = [checked.warnings.lines(), crate::run::remarks(&checked.plan)?].concat();
+    let warnings = [checked.warnings.lines(), crate::run::warnings(&checked.plan)?].concat();
     let fleet = dry_fleet::Preview::of(&checked.plan, workers.as_ref(), &plan.cluster.kubernetes.target())?;
     dry_run::run(&checked.plan, &warnings, &fleet, output.json, &mut Output::stdout(), globals.colours_on(&std::io::stdout()))
 }
@@ -98,10 +101,10 @@ pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Resul
 /// Runs the plan that `prepare` returns, on its existing cluster if it has one, and prints the result.
 pub(super) async fn carry_out(
     name: &str,
-    prepare: impl Future<Output = anyhow::Result<(Checked, Option<Existing>)>>,
+    prepare: impl Future<Output = anyhow::Result<Prepared>>,
     output: &OutputArgs,
     workers: Option<&Workers>,
-    adjust: impl FnOnce(Request) -> Request,
+    adjust: impl FnOnce(&mut RunOptions<'_>),
     globals: Globals,
 ) -> anyhow::Result<Exit> {
     let file = output.junit.as_deref();
@@ -110,16 +113,17 @@ pub(super) async fn carry_out(
     file.map_or(Ok(()), |file| junit::begin(file, name))?;
     // Should that fail too: the error itself says more.
     let record = |name: &str, error: String| _ = file.map(|file| junit::write(file, &unfinished(name, &error)));
-    let (checked, existing) = prepare.await.inspect_err(|error| record(name, error.to_string()))?;
+    let prepared = prepare.await.inspect_err(|error| record(name, error.to_string()))?;
     if !output.quiet {
-        super::plan::print_notes(&checked.warnings);
+        super::plan::print_notes(&prepared.checked.warnings);
     }
     let (clock, stop) = (Clock::real(), Stop::default());
     let screen = globals.screen(output.quiet, &clock);
     stop.listen_to_signals()?;
-    let request = adjust(Request { metrics: output.metrics, ..Request::of(&checked, output.out.clone()) });
-    let ended = run_at(Site { existing: existing.as_ref(), workers }, &request, &screen, &clock, &stop).await;
-    let ended = ended.inspect_err(|error| record(&request.plan.name, error.to_string()))?;
+    let mut options = RunOptions { metrics: output.metrics, ..prepared.options(workers, output.out.clone()) };
+    adjust(&mut options);
+    let ended = run_at(&options, &screen, &clock, &stop).await;
+    let ended = ended.inspect_err(|error| record(&options.plan.name, error.to_string()))?;
     // What came of the run is told in any case.
     let exit = show(&ended, output.json, output.view, globals)?;
     file.map_or(Ok(()), |file| junit::write(file, &document([ended.taken.suite().told()])))?;

@@ -11,10 +11,10 @@ use super::{Exit, Globals, Output, UsageError, junit};
 use crate::clock::Clock;
 use crate::model::secret::mask_plan;
 use crate::plan::suite::{AppsFile, Options, build};
-use crate::plan::{Checked, PlanError};
+use crate::plan::{Parsed, PlanError};
 use crate::report::junit::unfinished;
 use crate::report::scorecard::{Run, Scorecard};
-use crate::run::{Existing, Request, RunError, Site, Stop, results_folder, run_at};
+use crate::run::{Existing, Permissions, RunError, RunOptions, Site, Stop, results_folder, run_at};
 use crate::ui::colour::Tone;
 
 const NAME: &str = "suite";
@@ -103,7 +103,7 @@ pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Resul
 
 async fn measure(arguments: &Arguments, globals: Globals) -> anyhow::Result<Exit> {
     let apps = read_apps(arguments)?;
-    let existing = arguments.cluster.connect(arguments.allow_exec).await?;
+    let existing = arguments.cluster.connect().await?;
     if let Some(brokers) = existing.as_ref().map(|existing| existing.survey.brokers.len()).filter(|brokers| *brokers < 3) {
         return Err(UsageError(format!("the suite needs three brokers, but the cluster has {brokers}; use `chaos run` with a plan")).into());
     }
@@ -144,7 +144,7 @@ async fn measure(arguments: &Arguments, globals: Globals) -> anyhow::Result<Exit
 
 /// Adds each run to `runs` as it ends. Returns whether a signal stopped the suite.
 async fn run_all(
-    checked: &Checked,
+    checked: &Parsed,
     existing: Option<&Existing>,
     folder: &Path,
     runs: &mut Vec<Run>,
@@ -154,16 +154,17 @@ async fn run_all(
 ) -> anyhow::Result<bool> {
     let stop = Stop::default();
     stop.listen_to_signals()?;
-    crate::run::allow_exec();
+    // The applications were typed, or `--apps` has required the permission.
+    let permissions = Permissions { programs: true, ..arguments.cluster.permissions(arguments.allow_exec) };
     for number in 1..=arguments.repeat {
         if stop.cause().is_some() {
             break;
         }
         let screen = globals.screen(arguments.quiet, clock);
         screen.note(Tone::Plain, &format!("run {number} of {}: eight faults, about 7 minutes", arguments.repeat));
-        let mut request = Request::of(checked, Some(folder.join(Run::folder(number))));
-        request.plan.seed += u64::from(number - 1);
-        let ended = run_at(Site { existing, workers: None }, &request, &screen, clock, &stop).await?;
+        let mut options = RunOptions::new(checked, Site { existing, workers: None }, permissions, Some(folder.join(Run::folder(number))));
+        options.plan.seed += u64::from(number - 1);
+        let ended = run_at(&options, &screen, clock, &stop).await?;
         runs.push(match ended.interrupted {
             Some(_) => Run::missing(number),
             None => Run::parse(number, &ended.taken.json()?)?,

@@ -3,10 +3,12 @@
 use std::time::Duration;
 
 use super::existing::ObservedArgs;
+use super::plan_args::Prepared;
 use super::run::{OutputArgs, carry_out};
 use super::{Exit, Globals, UsageError};
 use crate::model::units;
 use crate::plan::{self, PlanError, canary};
+use crate::run::Permissions;
 
 const NAME: &str = "chaos watch";
 
@@ -41,8 +43,8 @@ pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Resul
     let prepare = async {
         let existing = arguments.cluster.connect().await?.ok_or_else(|| UsageError("--bootstrap is required".to_owned()))?;
         let brokers: Vec<_> = existing.survey.brokers.iter().map(|broker| (broker.id, broker.rack.as_deref())).collect();
-        let checked = plan::parse(NAME, &existing.additions.apply(&canary::text(&brokers, arguments.lasts))).map_err(PlanError::from)?;
-        Ok((checked, Some(existing)))
+        let checked = plan::read(NAME, &existing.additions.apply(&canary::text(&brokers, arguments.lasts))).map_err(PlanError::from)?;
+        Ok(Prepared { checked, existing: Some(existing), permissions: Permissions::default() })
     };
-    carry_out(NAME, prepare, &arguments.output, None, |request| request, globals).await
+    carry_out(NAME, prepare, &arguments.output, None, |_| {}, globals).await
 }

@@ -2,12 +2,11 @@
 
 use super::Node;
 use crate::ids::{BrokerId, HostPort};
-use crate::model::{ClusterSpec, Layout, LinkNeeds, NetworkMode};
+use crate::model::{ClusterConfig, Layout, NetworkMode};
 
 /// A cluster without properties, security or link faults.
-pub(super) fn spec(layout: Layout, network: NetworkMode) -> ClusterSpec {
-    let (kafka, memory_bytes, heap_bytes, links) = ("4.3.0".into(), 768 << 20, 384 << 20, LinkNeeds::default());
-    ClusterSpec { kafka, layout, config: [].into(), memory_bytes, heap_bytes, network, joining: 0, links, disk: None, security: None }
+pub(super) fn spec(layout: Layout, network: NetworkMode) -> ClusterConfig {
+    ClusterConfig { kafka: "4.3.0".into(), layout, memory_bytes: 768 << 20, heap_bytes: 384 << 20, network, ..ClusterConfig::default() }
 }
 
 /// A node that is broker and controller from the start.

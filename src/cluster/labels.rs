@@ -12,7 +12,9 @@ use super::ClusterError;
 use super::owner::{Owner, Place};
 use crate::clock::Clock;
 use crate::ids::BrokerId;
-use crate::model::{ClusterSpec, Layout, NetworkMode};
+use crate::model::{ClusterConfig, Layout, NetworkMode};
+
+pub use crate::compat::cluster::spec_digest;
 
 /// The run's id: on every container and network of ours.
 pub const RUN: &str = "io.kafka-chaos.run";
@@ -120,10 +122,10 @@ impl fmt::Display for RunId {
     }
 }
 
-/// Digest of all that makes a cluster what it is.
-#[must_use]
-pub fn spec_digest(spec: &ClusterSpec, request_log: bool) -> String {
-    let ClusterSpec { kafka, layout, config, memory_bytes, heap_bytes, network, joining, links, disk, security } = spec;
+/// Digest of all that makes a cluster what it is. A new setting joins it only where it is set, so that kept clusters still match.
+pub(crate) fn digest(spec: &ClusterConfig, request_log: bool) -> String {
+    let ClusterConfig { kafka, layout, memory_bytes, heap_bytes, network, joining, links, disk, security, .. } = spec;
+    let config = crate::compat::cluster::encode(spec);
     // The number tells clusters apart that are made in another way from the same words: since 2, nodes have addresses of their own.
     let text = format!(
         "3 {kafka} {layout:?} {config:?} {memory_bytes} {heap_bytes} {network:?} {joining} {links:?} {disk:?} {security:?} {request_log}"
@@ -210,20 +212,20 @@ mod tests {
     fn the_digest_changes_with_everything_that_changes_a_cluster() {
         let base = crate::cluster::fixtures::spec(Layout::Combined { nodes: 3 }, NetworkMode::Bridge);
         let others = [
-            ClusterSpec { kafka: "4.0.2".into(), ..base.clone() },
-            ClusterSpec { layout: Layout::Dedicated { brokers: 3, controllers: 1 }, ..base.clone() },
-            ClusterSpec { config: BTreeMap::from([("a".into(), "b".into())]), ..base.clone() },
-            ClusterSpec { memory_bytes: 1 << 30, ..base.clone() },
-            ClusterSpec { heap_bytes: 1 << 27, ..base.clone() },
-            ClusterSpec { network: NetworkMode::Host, ..base.clone() },
-            ClusterSpec { joining: 1, ..base.clone() },
-            ClusterSpec { disk: Some(SmallDisk { broker: BrokerId(1), size_bytes: 64 << 20 }), ..base.clone() },
-            ClusterSpec { links: LinkNeeds { nodes: true, ..LinkNeeds::default() }, ..base.clone() },
-            ClusterSpec { links: LinkNeeds { clients: true, ..LinkNeeds::default() }, ..base.clone() },
+            ClusterConfig { kafka: "4.0.2".into(), ..base.clone() },
+            ClusterConfig { layout: Layout::Dedicated { brokers: 3, controllers: 1 }, ..base.clone() },
+            ClusterConfig { config: BTreeMap::from([("a".into(), "b".into())]), ..base.clone() },
+            ClusterConfig { memory_bytes: 1 << 30, ..base.clone() },
+            ClusterConfig { heap_bytes: 1 << 27, ..base.clone() },
+            ClusterConfig { network: NetworkMode::Host, ..base.clone() },
+            ClusterConfig { joining: 1, ..base.clone() },
+            ClusterConfig { disk: Some(SmallDisk { broker: BrokerId(1), size_bytes: 64 << 20 }), ..base.clone() },
+            ClusterConfig { links: LinkNeeds { nodes: true, ..LinkNeeds::default() }, ..base.clone() },
+            ClusterConfig { links: LinkNeeds { clients: true, ..LinkNeeds::default() }, ..base.clone() },
         ];
-        let mut digests: Vec<String> = others.iter().map(|spec| spec_digest(spec, false)).collect();
-        digests.push(spec_digest(&base, false));
-        digests.push(spec_digest(&base, true));
+        let mut digests: Vec<String> = others.iter().map(|spec| digest(spec, false)).collect();
+        digests.push(digest(&base, false));
+        digests.push(digest(&base, true));
         digests.sort();
         digests.dedup();
         assert_eq!(digests.len(), 12);

@@ -11,7 +11,7 @@ use sha2::{Digest, Sha256};
 use super::{ClusterError, Node, RunId};
 use crate::ids::{BrokerId, HostPort};
 use crate::kafka::properties::property_line;
-use crate::model::{ClusterSpec, NetworkMode, RACKS, RESERVED_PROPERTIES, SecuritySpec, is_broker_property, is_script_setting};
+use crate::model::{ClusterConfig, NetworkMode, RESERVED_PROPERTIES, SecuritySpec, is_script_setting};
 
 /// Port of the listener between brokers, inside the cluster's own network.
 pub(crate) const INTERNAL_PORT: u16 = 9092;
@@ -74,7 +74,7 @@ impl Wiring {
 }
 
 /// How many ports of 127.0.0.1 a cluster needs.
-pub(crate) fn ports_wanted(spec: &ClusterSpec) -> usize {
+pub(crate) fn ports_wanted(spec: &ClusterConfig) -> usize {
     let brokers = spec.layout.brokers().len() + usize::from(spec.joining);
     let internal = if spec.network == NetworkMode::Host { brokers } else { 0 };
     let relay = if spec.links.clients { brokers } else { 0 };
@@ -82,7 +82,7 @@ pub(crate) fn ports_wanted(spec: &ClusterSpec) -> usize {
 }
 
 /// Deals ports out to the nodes. `ports` holds [`ports_wanted`] of them.
-pub(crate) fn wire(spec: &ClusterSpec, ports: &[u16]) -> Vec<Wiring> {
+pub(crate) fn wire(spec: &ClusterConfig, ports: &[u16]) -> Vec<Wiring> {
     let (brokers, controllers, joiners) = (spec.layout.brokers(), spec.layout.controllers(), spec.joiners());
     let mut ports = ports.iter().copied();
     let mut next_if = |needed: bool| if needed { ports.next() } else { None };
@@ -109,7 +109,12 @@ pub(crate) fn wire(spec: &ClusterSpec, ports: &[u16]) -> Vec<Wiring> {
 ///
 /// # Errors
 /// [`ClusterError::ReservedProperty`] if the plan sets a property that the wiring depends on.
-pub(super) fn generated(spec: &ClusterSpec, run: &RunId, all: &[Wiring], node: &Wiring) -> Result<BTreeMap<String, String>, ClusterError> {
+pub(super) fn generated(
+    spec: &ClusterConfig,
+    run: &RunId,
+    all: &[Wiring],
+    node: &Wiring,
+) -> Result<BTreeMap<String, String>, ClusterError> {
     let mut properties = own_properties(spec, run, all, node);
     for name in spec.config.keys() {
         if RESERVED_PROPERTIES.contains(&name.as_str()) {
@@ -118,16 +123,14 @@ pub(super) fn generated(spec: &ClusterSpec, run: &RunId, all: &[Wiring], node: &
         // The environment would override the file.
         properties.remove(&name.to_lowercase());
     }
-    if let Some(racks) = spec.config.get(RACKS) {
-        let mut brokers = all.iter().filter(|other| other.client.is_some()).zip(racks.split(',').cycle());
-        properties.extend(brokers.find(|(broker, _)| broker.id == node.id).map(|(_, rack)| ("broker.rack".into(), rack.into())));
-    }
+    let mut brokers = all.iter().filter(|other| other.client.is_some()).zip(spec.racks.iter().cycle());
+    properties.extend(brokers.find(|(broker, _)| broker.id == node.id).map(|(_, rack)| ("broker.rack".into(), rack.clone())));
     Ok(properties)
 }
 
 /// The environment of one node's container in KRaft mode. It fails as [`generated`] does.
 pub(crate) fn environment(
-    spec: &ClusterSpec,
+    spec: &ClusterConfig,
     run: &RunId,
     all: &[Wiring],
     node: &Wiring,
@@ -140,7 +143,7 @@ pub(crate) fn environment(
 }
 
 /// The variables that configure the JVM and logging.
-pub(super) fn script_environment(spec: &ClusterSpec, request_log: bool) -> BTreeMap<String, String> {
+pub(super) fn script_environment(spec: &ClusterConfig, request_log: bool) -> BTreeMap<String, String> {
     let settings = spec.config.iter().filter(|(name, _)| is_script_setting(name));
     let mut environment: BTreeMap<String, String> = settings.map(|(name, value)| (variable_of(name), value.clone())).collect();
     let heap_mib = spec.heap_bytes >> 20;
@@ -155,8 +158,8 @@ pub(super) fn script_environment(spec: &ClusterSpec, request_log: bool) -> BTree
 }
 
 /// The plan's properties, as lines of `server.properties`.
-pub(crate) fn file(spec: &ClusterSpec) -> String {
-    let properties = spec.config.iter().filter(|(name, _)| is_broker_property(name) && !is_script_setting(name));
+pub(crate) fn file(spec: &ClusterConfig) -> String {
+    let properties = spec.config.iter().filter(|(name, _)| !is_script_setting(name));
     properties.map(|(name, value)| property_line(&name.to_lowercase(), value)).collect()
 }
 
@@ -169,7 +172,7 @@ pub(crate) fn logging(kafka: &str) -> (&'static str, &'static str) {
     }
 }
 
-fn own_properties(spec: &ClusterSpec, run: &RunId, all: &[Wiring], node: &Wiring) -> BTreeMap<String, String> {
+fn own_properties(spec: &ClusterConfig, run: &RunId, all: &[Wiring], node: &Wiring) -> BTreeMap<String, String> {
     let brokers = spec.layout.brokers().len();
     let replication = brokers.min(3).to_string();
     let in_sync_min = brokers.min(2).to_string();
@@ -199,14 +202,14 @@ fn own_properties(spec: &ClusterSpec, run: &RunId, all: &[Wiring], node: &Wiring
     if node.client.is_some() {
         properties.insert("advertised.listeners".into(), listeners(spec.network, run, node, Side::Advertised));
     }
-    if spec.config.contains_key(RACKS) {
+    if !spec.racks.is_empty() {
         properties.insert("replica.selector.class".into(), "org.apache.kafka.common.replica.RackAwareReplicaSelector".into());
     }
     properties
 }
 
 /// Whether the node's second log directory lies on a small disk.
-pub(crate) fn has_small_disk(spec: &ClusterSpec, node: &Wiring) -> bool {
+pub(crate) fn has_small_disk(spec: &ClusterConfig, node: &Wiring) -> bool {
     spec.disk.is_some_and(|disk| disk.broker == node.id)
 }
 
@@ -278,7 +281,7 @@ mod tests {
         RunId::new("r1").unwrap()
     }
 
-    fn environment_of(spec: &ClusterSpec, node: usize) -> BTreeMap<String, String> {
+    fn environment_of(spec: &ClusterConfig, node: usize) -> BTreeMap<String, String> {
         let ports: Vec<u16> = (20_001..).take(ports_wanted(spec)).collect();
         let all = wire(spec, &ports);
         environment(spec, &run(), &all, &all[node - 1], false).unwrap()
@@ -290,7 +293,7 @@ mod tests {
             (Layout::Combined { nodes: 1 }, NetworkMode::Bridge, "INTERNAL://chaos-r1-2:9092,CLIENT://127.0.0.1:20003"),
             (Layout::Combined { nodes: 1 }, NetworkMode::Host, "INTERNAL://127.0.0.1:20005,CLIENT://127.0.0.1:20004"),
         ] {
-            let spec = ClusterSpec { joining: 1, ..spec(layout, network) };
+            let spec = ClusterConfig { joining: 1, ..spec(layout, network) };
             let (first, joiner) = (environment_of(&spec, 1), environment_of(&spec, 2));
             assert_eq!(joiner["KAFKA_ADVERTISED_LISTENERS"], expected);
             assert_eq!((joiner["KAFKA_NODE_ID"].as_str(), joiner["KAFKA_PROCESS_ROLES"].as_str()), ("2", "broker"));
@@ -305,7 +308,7 @@ mod tests {
     fn listeners_of_clients_and_controllers_are_secured_alike_and_nothing_secret_is_in_the_environment() {
         let security = SecuritySpec { tls: true, login: None, valid: None };
         for (security, protocol) in [(None, "PLAINTEXT"), (Some(security), "SSL")] {
-            let spec = ClusterSpec { security, ..spec(Layout::Combined { nodes: 1 }, NetworkMode::Bridge) };
+            let spec = ClusterConfig { security, ..spec(Layout::Combined { nodes: 1 }, NetworkMode::Bridge) };
             let environment = environment_of(&spec, 1);
             let expected = format!("INTERNAL:PLAINTEXT,CONTROLLER:{protocol},CLIENT:{protocol}");
             assert_eq!(environment["KAFKA_LISTENER_SECURITY_PROTOCOL_MAP"], expected);
@@ -315,8 +318,7 @@ mod tests {
 
     #[test]
     fn racks_are_assigned_in_turn_and_enable_follower_fetching() {
-        let spec =
-            ClusterSpec { config: [(RACKS.into(), "a,b".into())].into(), ..spec(Layout::Combined { nodes: 3 }, NetworkMode::Bridge) };
+        let spec = ClusterConfig { racks: vec!["a".into(), "b".into()], ..spec(Layout::Combined { nodes: 3 }, NetworkMode::Bridge) };
         for (node, rack) in [(1, "a"), (2, "b"), (3, "a")] {
             let environment = environment_of(&spec, node);
             assert_eq!((environment["KAFKA_BROKER_RACK"].as_str(), environment.get("KAFKA_RACKS")), (rack, None));
@@ -394,7 +396,7 @@ mod tests {
         assert_eq!(file(&spec), "auto.create.topics.enable=true\nbroker.session.timeout.ms=9000\n");
 
         for name in RESERVED_PROPERTIES {
-            let spec = ClusterSpec { config: BTreeMap::from([(name.into(), "x".into())]), ..spec.clone() };
+            let spec = ClusterConfig { config: BTreeMap::from([(name.into(), "x".into())]), ..spec.clone() };
             let all = wire(&spec, &[20_001, 20_002]);
             let error = super::environment(&spec, &run(), &all, &all[0], false).unwrap_err();
             assert!(error.is_request_fault() && error.to_string().contains(name), "{error}");
@@ -403,9 +405,9 @@ mod tests {
 
     #[test]
     fn the_plans_properties_are_escaped_in_a_file_and_script_settings_are_variables() {
-        let config = [("kafka.metrics.reporters", "a"), ("rules", r"s/\d//"), ("opts", "-Da=b"), ("log4j.loggers", "x=WARN"), (RACKS, "r")];
+        let config = [("kafka.metrics.reporters", "a"), ("rules", r"s/\d//"), ("opts", "-Da=b"), ("log4j.loggers", "x=WARN")];
         let config = config.map(|(name, value)| (name.to_owned(), value.to_owned())).into();
-        let spec = ClusterSpec { config, ..spec(Layout::Combined { nodes: 1 }, NetworkMode::Bridge) };
+        let spec = ClusterConfig { config, ..spec(Layout::Combined { nodes: 1 }, NetworkMode::Bridge) };
         assert_eq!(file(&spec), "kafka.metrics.reporters=a\nrules=s/\\\\d//\n");
         let environment = environment_of(&spec, 1);
         assert_eq!((environment["KAFKA_OPTS"].as_str(), environment["KAFKA_LOG4J_LOGGERS"].as_str()), ("-Da=b", "x=WARN"));

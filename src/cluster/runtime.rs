@@ -9,7 +9,7 @@ use futures_util::future::BoxFuture;
 
 use super::{Cluster, ClusterError, GuestHost, RunId, SavedLogs, UpOptions};
 use crate::ids::HostPort;
-use crate::model::ClusterSpec;
+use crate::model::ClusterConfig;
 
 /// The runtime of `chaos run` and `chaos compare`.
 pub(crate) const DEFAULT: &dyn Runtime = &super::docker::DockerRuntime;
@@ -57,11 +57,11 @@ impl Capability {
 /// A provider of clusters.
 pub(crate) trait Runtime: Send + Sync {
     /// Whether its cluster for `spec` would have a capability. Does no I/O.
-    fn supports(&self, spec: &ClusterSpec, capability: Capability) -> bool;
+    fn supports(&self, spec: &ClusterConfig, capability: Capability) -> bool;
     /// Starts a cluster and waits until it is ready. Leaves nothing behind if it fails or is cancelled.
-    fn start<'a>(&'a self, spec: &'a ClusterSpec, run: &'a RunId, options: &'a UpOptions) -> Operation<'a, Arc<dyn Deployment>>;
+    fn start<'a>(&'a self, spec: &'a ClusterConfig, run: &'a RunId, options: &'a UpOptions) -> Operation<'a, Arc<dyn Deployment>>;
     /// Attaches to a running cluster that matches `spec`, if there is one, and waits until it is ready.
-    fn attach<'a>(&'a self, spec: &'a ClusterSpec, options: &'a UpOptions) -> Operation<'a, Option<Arc<dyn Deployment>>>;
+    fn attach<'a>(&'a self, spec: &'a ClusterConfig, options: &'a UpOptions) -> Operation<'a, Option<Arc<dyn Deployment>>>;
 }
 
 /// A running cluster, as its owner sees it. Dropping it must clean up whatever [`Self::teardown`] has not.
@@ -89,7 +89,7 @@ pub(crate) trait Deployment: Cluster {
     /// Whether it was attached to, so that its logs include earlier runs.
     fn is_attached(&self) -> bool;
     /// Undoes the faults of an earlier run and waits until the cluster is ready.
-    fn reset<'a>(&'a self, spec: &'a ClusterSpec, options: &'a UpOptions) -> Operation<'a, ()>;
+    fn reset<'a>(&'a self, spec: &'a ClusterConfig, options: &'a UpOptions) -> Operation<'a, ()>;
     /// Saves each node's log into `folder`.
     fn collect_logs<'a>(&'a self, folder: &'a Path) -> Operation<'a, SavedLogs>;
     /// Removes what the runtime created, unless the cluster is kept. Idempotent.

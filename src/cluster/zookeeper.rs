@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use super::properties::{self, CONFIG_DIR, CONTROLLER_PORT, LOG_DIR, Wiring};
 use super::{ClusterError, RunId};
 use crate::kafka::properties::property_line;
-use crate::model::{ClusterSpec, NetworkMode};
+use crate::model::{ClusterConfig, NetworkMode};
 
 /// Where the nodes' files are uploaded to.
 const RUN_CLASS: &str = "exec /opt/kafka/bin/kafka-run-class.sh";
@@ -37,7 +37,7 @@ pub(super) struct Launch {
 
 /// # Errors
 /// [`ClusterError::ReservedProperty`] if the plan sets a property that the wiring depends on.
-pub(super) fn launch(spec: &ClusterSpec, run: &RunId, all: &[Wiring], node: &Wiring, request_log: bool) -> Result<Launch, ClusterError> {
+pub(super) fn launch(spec: &ClusterConfig, run: &RunId, all: &[Wiring], node: &Wiring, request_log: bool) -> Result<Launch, ClusterError> {
     let mut environment = properties::script_environment(spec, request_log);
     let logging = logging(&spec.kafka, &environment);
     environment.entry("KAFKA_LOG4J_OPTS".into()).or_insert_with(|| format!("-Dlog4j.configuration=file:{CONFIG_DIR}/log4j.properties"));
@@ -67,7 +67,7 @@ pub(super) fn launch(spec: &ClusterSpec, run: &RunId, all: &[Wiring], node: &Wir
     Ok(Launch { command, environment, properties, logging })
 }
 
-fn server_properties(spec: &ClusterSpec, run: &RunId, all: &[Wiring], node: &Wiring) -> String {
+fn server_properties(spec: &ClusterConfig, run: &RunId, all: &[Wiring], node: &Wiring) -> String {
     let mut lines = format!("{SERVER_PROPERTIES}dataDir={LOG_DIR}\n");
     lines += &match node.controller.filter(|_| spec.network == NetworkMode::Host) {
         Some(port) => format!("clientPortAddress=127.0.0.1\nclientPort={port}\n"),
@@ -95,13 +95,18 @@ mod tests {
     use super::*;
     use crate::cluster::fixtures::spec;
     use crate::kafka::properties::parse;
-    use crate::model::{Layout, METADATA, ZOOKEEPER};
+    use crate::model::Layout;
 
     /// The launch of one node of two brokers and these servers, and its effective properties.
     fn launched(servers: u16, network: NetworkMode, node: usize) -> (Launch, BTreeMap<String, String>) {
-        let config = [(METADATA, ZOOKEEPER), ("auto.create.topics.enable", "true"), ("zookeeper.connect", "other:1"), ("opts", "-Da=b")];
+        let config = [("auto.create.topics.enable", "true"), ("zookeeper.connect", "other:1"), ("opts", "-Da=b")];
         let config = config.map(|(name, value)| (name.to_owned(), value.to_owned())).into();
-        let spec = ClusterSpec { kafka: "3.9.2".into(), config, ..spec(Layout::Dedicated { brokers: 2, controllers: servers }, network) };
+        let spec = ClusterConfig {
+            kafka: "3.9.2".into(),
+            uses_zookeeper: true,
+            config,
+            ..spec(Layout::Dedicated { brokers: 2, controllers: servers }, network)
+        };
         let all = properties::wire(&spec, &(20_001..).take(properties::ports_wanted(&spec)).collect::<Vec<_>>());
         let launch = launch(&spec, &RunId::new("r1").unwrap(), &all, &all[node - 1], true).unwrap();
         let properties = parse(&launch.properties).into_iter().map(|entry| (entry.name, entry.value)).collect();
@@ -114,7 +119,7 @@ mod tests {
         assert_eq!(properties["zookeeper.connect"], "chaos-r1-3:9093,chaos-r1-4:9093,chaos-r1-5:9093");
         assert_eq!([&properties["broker.id"], &properties["auto.create.topics.enable"]], ["2", "true"]);
         assert_eq!(properties["listeners"], "INTERNAL://:9092,CLIENT://:9094");
-        assert!(KRAFT_ONLY.iter().chain(&[METADATA, "opts"]).all(|name| !properties.contains_key(*name)), "{properties:?}");
+        assert!(KRAFT_ONLY.iter().chain(&["opts"]).all(|name| !properties.contains_key(*name)), "{properties:?}");
         assert_eq!(launch.command[4..6], ["/brokers/ids/2", "chaos-r1-3 9093"]);
         assert_eq!(launch.environment["KAFKA_OPTS"], "-Da=b");
         assert!(launch.logging.ends_with("\nlog4j.logger.kafka.request.logger=DEBUG\n"), "{}", launch.logging);

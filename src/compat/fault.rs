@@ -3,7 +3,8 @@
 use std::fmt::{self, Debug};
 use std::sync::Arc;
 
-use super::Primitive;
+use super::action::{Step, Target};
+use super::primitive::Primitive;
 use super::step::from_released;
 use crate::clock::{Clock, Moment};
 use crate::cluster::Cluster;
@@ -11,7 +12,6 @@ use crate::fault::schedule::{Schedule, Turn};
 use crate::fault::target::TargetError;
 use crate::fault::{Guards, NumberedStep, Observer, Outcome, ResolvedNode, Scope, StepRunner};
 use crate::ids::{BrokerId, StepNumber};
-use crate::model::{Step, Target};
 
 /// Kind of a step, named as in plans.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -287,7 +287,10 @@ impl Schedule {
     /// What to do now.
     pub fn next(&mut self, now: Moment) -> Next {
         match self.turn(now) {
-            Turn::Resolve { target, is_fault } => Next::Resolve { target, is_fault },
+            Turn::Resolve { target, is_fault } => match target.released() {
+                Some(target) => Next::Resolve { target, is_fault },
+                None => unreachable!("every target of an `Action` has a released form"),
+            },
             Turn::Begin { step, nodes } => Next::Begin { step: info(&step), nodes },
             Turn::Unresolved { step, error } => Next::Unresolved { step: info(&step), error },
             Turn::Fire(step, call, nodes) => match call.public {

@@ -3,9 +3,21 @@
 //! Many released types are closed, so releases stored newer features in their strings and old variants. Only this module knows how. It
 //! converts once, at the public entry points, and the released paths re-export its types. New features need no change here.
 
+pub(crate) mod action;
+pub(crate) mod cluster;
 pub(crate) mod fault;
-mod primitive;
+pub(crate) mod metric;
+pub(crate) mod plan;
+pub(crate) mod primitive;
+pub(crate) mod run;
 pub(crate) mod step;
 pub(crate) mod stored;
+pub(crate) mod target;
+#[cfg(test)]
+mod tests;
 
-pub use primitive::{NodeAct, Primitive};
+/// The released forms that released kinds of step build of themselves. New kinds build none.
+pub(crate) mod mirror {
+    pub(crate) use super::action::Action;
+    pub(crate) use super::primitive::{NodeAct, Primitive};
+}

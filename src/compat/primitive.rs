@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
+use super::action::Condition;
 use super::fault::What;
 use crate::ids::{BrokerId, PartitionIndex, TopicName};
-use crate::model::{ClientFault, Condition, Down, Election, LimitChange, LinkAct, PropertyChange, Reassignment, Reshape, TopicSpec};
+use crate::model::{ClientFault, Down, Election, LimitChange, LinkAct, PropertyChange, Reassignment, Reshape, TopicSpec};
 
 /// Something done to one node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

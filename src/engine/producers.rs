@@ -13,17 +13,22 @@ use crate::cluster::runtime::Capability;
 use crate::cluster::{Access, Node, load_bootstrap};
 use crate::ids::{BrokerId, HostPort};
 use crate::member::control::Control;
-use crate::model::{EngineKind, Plan, ProducerGroup};
+use crate::model::{EngineKind, ProducerGroup, ProducerSpec, TransactionSpec};
 use crate::plan::Scenario;
 use crate::record::fact::{GroupInfo, RunStarted};
 
-/// The entry of a transactional group's `config` that holds the prefix of its transactional IDs. A plan cannot set it.
-pub(super) const TRANSACTIONAL_PREFIX: &str = "transactional.id";
+/// How a group's producers use transactions.
+#[derive(Clone, Debug)]
+pub(super) struct Transactions {
+    pub(super) spec: TransactionSpec,
+    /// Begins their transactional IDs.
+    pub(super) id_prefix: String,
+}
 
 #[derive(Debug)]
 pub(super) struct Producers<'a> {
-    plan: &'a Plan,
-    group: ProducerGroup,
+    plan: &'a Scenario,
+    group: &'a ProducerSpec,
     /// The group with the addresses of the brokers in its own bootstrap list, once it is prepared.
     resolved: OnceLock<ProducerGroup>,
     engine: Arc<dyn Engine>,
@@ -31,22 +36,18 @@ pub(super) struct Producers<'a> {
     wire: OnceLock<Wire>,
 }
 
-pub(super) fn workloads(plan: &Plan) -> Workloads<'_> {
+pub(super) fn workloads(plan: &Scenario) -> Workloads<'_> {
     groups(plan, |_| true).into_iter().map(|group| Ok(Box::new(group?) as _)).collect()
 }
 
-pub(super) fn groups(plan: &Plan, is_wanted: impl Fn(&str) -> bool) -> Vec<Result<Producers<'_>, EngineError>> {
-    let scenario = Scenario::of(plan);
-    let (prefix, Scenario { transactions, observed, .. }) = (scenario.prefix(), scenario);
-    let engine = |group: &ProducerGroup| registry::with_transactions(group.engine, transactions.get(&group.name).copied());
-    let workload = |group: &ProducerGroup, engine| {
-        let mut group = group.clone();
-        if !prefix.is_empty() && transactions.contains_key(&group.name) {
-            group.config.insert(TRANSACTIONAL_PREFIX.to_owned(), prefix.clone());
-        }
-        Producers { plan, engine, is_observed: observed.contains(&group.name), group, resolved: OnceLock::new(), wire: OnceLock::new() }
+pub(super) fn groups<'a>(plan: &'a Scenario, is_wanted: impl Fn(&str) -> bool) -> Vec<Result<Producers<'a>, EngineError>> {
+    let workload = |group: &'a ProducerSpec| {
+        let transactions = plan.transactions.get(&group.name).map(|&spec| Transactions { spec, id_prefix: plan.prefix() });
+        let engine = registry::with_transactions(group.engine, transactions)?;
+        let is_observed = plan.observed.contains(&group.name);
+        Ok(Producers { plan, group, engine, is_observed, resolved: OnceLock::new(), wire: OnceLock::new() })
     };
-    plan.producers.iter().filter(|group| is_wanted(&group.name)).map(|group| Ok(workload(group, engine(group)?))).collect()
+    plan.producers.iter().filter(|group| is_wanted(&group.name)).map(workload).collect()
 }
 
 impl Producers<'_> {
@@ -55,7 +56,7 @@ impl Producers<'_> {
         let own = self.group.bootstrap.as_deref().map(|list| bootstrap::resolve(list, nodes)).transpose();
         let own = own.map_err(|error| EngineError::Config { group: self.group.name.clone(), source: error.into() })?;
         self.engine.set_access(access);
-        Ok(self.resolved.get_or_init(|| ProducerGroup { bootstrap: own, ..self.group.clone() }))
+        Ok(self.resolved.get_or_init(|| ProducerGroup { bootstrap: own, ..self.group.group.clone() }))
     }
 }
 
@@ -73,7 +74,7 @@ impl GroupHandle for Elsewhere {
 
 impl Workload for Producers<'_> {
     fn check(&self) -> Result<Vec<String>, EngineError> {
-        Ok(self.engine.check(&self.group)?.into_iter().map(|warning| format!("{}: {warning}", self.group.name)).collect())
+        Ok(self.engine.check(self.group)?.into_iter().map(|warning| format!("{}: {warning}", self.group.name)).collect())
     }
 
     fn needs(&self) -> &[Capability] {
@@ -107,7 +108,7 @@ impl Workload for Producers<'_> {
     }
 
     fn start<'a>(&'a self, _: &'a [(BrokerId, HostPort)], context: &'a EngineContext) -> Starting<'a> {
-        let group = self.resolved.get().unwrap_or(&self.group);
+        let group = self.resolved.get().unwrap_or(self.group);
         if context.generator.share.divided(&group.name).is_some_and(|range| range.is_empty()) {
             return Box::pin(async { Ok(Box::new(Elsewhere) as _) });
         }

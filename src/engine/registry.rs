@@ -4,8 +4,9 @@ use std::sync::Arc;
 
 use crate::engine::java::JavaEngine;
 use crate::engine::native::NativeEngine;
+use crate::engine::producers::Transactions;
 use crate::engine::{Engine, EngineError};
-use crate::model::{EngineKind, TransactionSpec};
+use crate::model::EngineKind;
 
 /// The engine of a kind.
 ///
@@ -16,17 +17,17 @@ pub fn engine(kind: EngineKind) -> Result<Arc<dyn Engine>, EngineError> {
 }
 
 /// The plan's checks reject transactions on the native engine.
-pub(super) fn with_transactions(kind: EngineKind, transaction: Option<TransactionSpec>) -> Result<Arc<dyn Engine>, EngineError> {
+pub(super) fn with_transactions(kind: EngineKind, transactions: Option<Transactions>) -> Result<Arc<dyn Engine>, EngineError> {
     match kind {
         EngineKind::Native => Ok(Arc::new(NativeEngine)),
         #[cfg(feature = "librdkafka")]
-        EngineKind::Librdkafka => Ok(Arc::new(crate::engine::librdkafka::Configured::new(transaction))),
+        EngineKind::Librdkafka => Ok(Arc::new(crate::engine::librdkafka::Configured::new(transactions))),
         #[cfg_attr(feature = "librdkafka", expect(unreachable_patterns, reason = "compiled in every build, so that clippy sees it"))]
         EngineKind::Librdkafka => Err(EngineError::NotAvailable {
             engine: kind.name(),
             hint: "this chaos was built without librdkafka: cargo build --release --features librdkafka",
         }),
-        EngineKind::Java => Ok(Arc::new(JavaEngine::new(transaction))),
+        EngineKind::Java => Ok(Arc::new(JavaEngine::new(transactions))),
     }
 }
 

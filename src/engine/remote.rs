@@ -6,7 +6,8 @@ use super::workload::Workload;
 use super::{EngineContext, EngineError, GroupHandle, producers, requesters};
 use crate::cluster::{Access, Node};
 use crate::ids::{BrokerId, HostPort};
-use crate::model::{Plan, RequesterGroup};
+use crate::model::RequesterGroup;
+use crate::plan::Scenario;
 
 #[derive(Debug)]
 pub(crate) struct Clients<'a> {
@@ -16,7 +17,7 @@ pub(crate) struct Clients<'a> {
 
 impl<'a> Clients<'a> {
     /// Checks that this build can run them.
-    pub(crate) fn of(plan: &'a Plan, share: &Share, nodes: &[Node], access: &Access) -> Result<Self, EngineError> {
+    pub(crate) fn of(plan: &'a Scenario, share: &Share, nodes: &[Node], access: &Access) -> Result<Self, EngineError> {
         let is_divided = |group: &str| share.divided(group).is_some();
         let producers = producers::groups(plan, is_divided).into_iter().collect::<Result<Vec<_>, _>>()?;
         producers.iter().try_for_each(|group| group.connect(nodes, access).map(drop))?;

@@ -8,7 +8,7 @@ use std::ops::Range;
 use serde::{Deserialize, Serialize};
 
 use super::schedule;
-use crate::model::{EngineKind, Plan};
+use crate::model::EngineKind;
 use crate::plan::Scenario;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -62,8 +62,8 @@ impl Division {
     }
 
     /// Each worker gets a contiguous range of each group. The remainders are dealt in turn, so that small groups spread too.
-    pub(crate) fn of(plan: &Plan, workers: u32) -> Result<Self, String> {
-        let Scenario { groups, apps, observed, .. } = Scenario::of(plan);
+    pub(crate) fn of(plan: &Scenario, workers: u32) -> Result<Self, String> {
+        let Scenario { groups, apps, observed, .. } = plan;
         let producers = plan.producers.iter().map(|of| (&of.name, Kind::Producers, of.engine, of.count, schedule::senders_per_client(of)));
         let requesters = plan.requesters.iter().map(|of| (&of.name, Kind::Requesters, EngineKind::Native, of.count, 1));
         let members = groups.iter().map(|of| (&of.name, Kind::Members, of.engine, of.count, 1));
@@ -84,7 +84,7 @@ impl Division {
             division.coordinator.0.insert(name.clone(), (kind, 0..0));
             dealt += clients;
         }
-        division.undivided.extend(apps.into_iter().map(|app| app.name).chain(plan.consumers.iter().map(|reader| reader.name.clone())));
+        division.undivided.extend(apps.iter().map(|app| app.name.clone()).chain(plan.consumers.iter().map(|reader| reader.name.clone())));
         match dealt {
             0 => Err("--workers needs native or librdkafka clients that are not behind the proxy, and the plan has none".to_owned()),
             _ if dealt < workers => {

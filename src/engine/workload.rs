@@ -15,11 +15,11 @@ use crate::cluster::runtime::{Capability, Deployment};
 use crate::ids::{BrokerId, HostPort};
 use crate::member::control::Control;
 use crate::member::launch::Remote;
-use crate::model::Plan;
+use crate::plan::Scenario;
 use crate::record::fact::RunStarted;
 
 /// Every kind, in start order. Readers come first, so that they see the first record arrive.
-const KINDS: &[fn(&Plan) -> Workloads<'_>] =
+const KINDS: &[fn(&Scenario) -> Workloads<'_>] =
     &[consumers::workloads, members::workloads, apps::workloads, producers::workloads, requesters::workloads];
 
 /// Workloads of a plan, with an error in place of each one that this build cannot run.
@@ -68,6 +68,6 @@ pub(crate) trait Workload: Debug + Send + Sync {
 }
 
 /// All workloads of a plan, in start order. Does no I/O.
-pub(crate) fn of(plan: &Plan) -> Workloads<'_> {
+pub(crate) fn of(plan: &Scenario) -> Workloads<'_> {
     KINDS.iter().flat_map(|kind| kind(plan)).collect()
 }

@@ -23,10 +23,10 @@ const NEEDED_WITHIN: Duration = Duration::from_secs(5);
 impl Watch {
     /// Replaces a coordinator role by the broker that has it. Other targets are returned unchanged.
     pub(super) async fn find_coordinator(&self, target: Target, members: &Control) -> Result<Target, TargetError> {
-        let (key_type, key) = match Coordinator::of(&target) {
-            None => return Ok(target),
-            Some(Coordinator::Group(group)) => (KeyType::Group, members.groups.get(group).map_or(group, |group| group.id()).to_owned()),
-            Some(Coordinator::Transaction(group, index)) => (KeyType::Transaction, format!("{}{group}-{index}", members.prefix)),
+        let Target::Coordinator(role) = &target else { return Ok(target) };
+        let (key_type, key) = match role {
+            Coordinator::Group(name) => (KeyType::Group, members.groups.get(name).map_or(name.as_str(), |group| group.id()).to_owned()),
+            Coordinator::Transaction(group, index) => (KeyType::Transaction, format!("{}{group}-{index}", members.prefix)),
         };
         let find = || async {
             let brokers = self.running_brokers().await.unwrap_or_default();
@@ -43,7 +43,6 @@ impl Watch {
         let (nodes, brokers) = members(self.cluster.nodes(), &states);
         let running = states.iter().filter(|(_, state)| *state == NodeState::Running).map(|(node, _)| *node);
         let up: Vec<_> = running.filter_map(|node| Some((node.id, node.client_listener.as_ref()?))).collect();
-        let needs_view = matches!(target, Target::LeaderOf(_) | Target::FollowerOf(_)) && !target.is_fixed();
         let bound = |is_needed| match (is_needed, is_fault) {
             (true, _) => NEEDED_WITHIN,
             (false, true) => NICE_TO_KNOW_WITHIN,
@@ -53,7 +52,7 @@ impl Watch {
         let controllers = up.iter().map(|(_, listener)| Box::pin(self.probe.controller_of(listener)) as _);
         let controller = first_answer(controllers.collect::<Vec<_>>().into_iter());
         let (view, controller) = tokio::join!(
-            timeout_at(until(bound(needs_view)), self.any_view(&up)),
+            timeout_at(until(bound(target.needs_metadata())), self.any_view(&up)),
             timeout_at(until(bound(*target == Target::Controller)), controller),
         );
         Sight {

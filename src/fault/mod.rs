@@ -25,7 +25,7 @@ pub(crate) mod fake;
 mod tests;
 
 pub use crate::compat::fault::{FailedStep, StepEvent, StepInfo, StepSink, StepsSummary, What};
-pub use crate::compat::{NodeAct, Primitive};
+pub use crate::compat::primitive::{NodeAct, Primitive};
 pub use event::{Outcome, Scope};
 pub use guard::{Guards, Heal, HealError, HealFailure};
 pub use runner::StepRunner;

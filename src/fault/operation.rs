@@ -9,10 +9,10 @@ use futures_util::future::{BoxFuture, FutureExt};
 
 use super::{Attempt, Confirmed};
 use crate::cluster::runtime::Capability;
-use crate::compat::Primitive;
+use crate::compat::mirror::{Action, Primitive};
 use crate::fault::target::TargetError;
 use crate::ids::BrokerId;
-use crate::model::{Action, Length, Target};
+use crate::model::{Length, Target};
 use crate::record::course::{Effect, NodeEffect, Subject};
 
 /// The auto traits of the public `Schedule`, which holds operations.

@@ -164,7 +164,7 @@ impl Shift {
             Turn::Resolve { target, is_fault } => {
                 let sight = self.crew.watch.sight(&target, is_fault).await;
                 let target = self.crew.watch.find_coordinator(target, &self.crew.hands.members).await;
-                self.schedule.resolved(target.and_then(|target| target::resolve(&target, &sight, &mut self.rng)));
+                self.schedule.resolved(target.and_then(|target| target::nodes_of(&target, &sight, &mut self.rng)));
             }
             Turn::Begin { step, nodes } => self.crew.requested(&step, nodes),
             Turn::Unresolved { step, error } => {

@@ -9,6 +9,8 @@ use crate::ids::{BrokerId, TopicPartition};
 use crate::kafka::admin::{ClusterView, PartitionView};
 use crate::model::{Rack, Target};
 
+pub use crate::compat::target::resolve;
+
 /// What is known of the cluster when a step is about to fire.
 #[derive(Clone, Debug, Default)]
 pub struct Sight {
@@ -77,14 +79,8 @@ pub enum TargetError {
     WrongRack(BrokerId, String),
 }
 
-/// The nodes that `target` stands for; at least one.
-///
-/// # Errors
-/// It stands for nobody.
-pub fn resolve(target: &Target, sight: &Sight, rng: &mut ChaCha12Rng) -> Result<Vec<ResolvedNode>, TargetError> {
-    if let Some(rack) = Rack::of(target) {
-        return Ok(brokers_in(rack, sight)?.into_iter().map(|id| describe(id, sight)).collect());
-    }
+/// The nodes that `target` stands for; at least one. A coordinator must have been replaced by its node.
+pub(crate) fn nodes_of(target: &Target, sight: &Sight, rng: &mut ChaCha12Rng) -> Result<Vec<ResolvedNode>, TargetError> {
     let ids = match target {
         Target::Node(node) if sight.nodes.contains(node) => vec![*node],
         Target::Node(node) => return Err(TargetError::NoSuchNode(*node)),
@@ -102,17 +98,19 @@ pub fn resolve(target: &Target, sight: &Sight, rng: &mut ChaCha12Rng) -> Result<
         Target::Random => vec![sight.running[rng.random_range(0..sight.running.len())]],
         Target::All if sight.brokers.is_empty() => return Err(TargetError::NobodyRuns),
         Target::All => sight.brokers.clone(),
+        Target::Rack(rack) => brokers_in(rack, sight)?,
+        Target::Coordinator(_) => return Err(TargetError::NoCoordinator(target.to_string())),
     };
     Ok(ids.into_iter().map(|id| describe(id, sight)).collect())
 }
 
-fn brokers_in(rack: Rack<'_>, sight: &Sight) -> Result<Vec<BrokerId>, TargetError> {
+fn brokers_in(rack: &Rack, sight: &Sight) -> Result<Vec<BrokerId>, TargetError> {
     let ids = rack.select(&sight.brokers);
     let mut listed = sight.view.iter().flat_map(|view| &view.brokers);
-    if let Some(broker) = listed.find(|broker| ids.contains(&broker.id) != (broker.rack.as_deref() == Some(rack.name))) {
-        return Err(TargetError::WrongRack(broker.id, rack.name.to_owned()));
+    if let Some(broker) = listed.find(|broker| ids.contains(&broker.id) != (broker.rack.as_deref() == Some(&rack.name))) {
+        return Err(TargetError::WrongRack(broker.id, rack.name.clone()));
     }
-    if ids.is_empty() { Err(TargetError::EmptyRack(rack.name.to_owned())) } else { Ok(ids) }
+    if ids.is_empty() { Err(TargetError::EmptyRack(rack.name.clone())) } else { Ok(ids) }
 }
 
 fn partition_of<'a>(partition: &TopicPartition, sight: &'a Sight) -> Result<&'a PartitionView, TargetError> {
@@ -157,7 +155,7 @@ mod tests {
     }
 
     fn resolved(target: &Target, sight: &Sight) -> Result<Vec<i32>, TargetError> {
-        let nodes = resolve(target, sight, &mut ChaCha12Rng::seed_from_u64(7))?;
+        let nodes = nodes_of(target, sight, &mut ChaCha12Rng::seed_from_u64(7))?;
         Ok(nodes.iter().map(|node| node.id.0).collect())
     }
 
@@ -178,7 +176,7 @@ mod tests {
 
     #[test]
     fn a_rack_includes_its_stopped_brokers_and_must_match_the_cluster() {
-        let rack = |name| Rack { name, all: "a,b" }.target();
+        let rack = |name| Target::Rack(Rack { name: String::from(name), all: vec!["a".into(), "b".into()] });
         assert_eq!((resolved(&rack("a"), &sight()), resolved(&rack("b"), &sight())), (Ok(vec![1, 3]), Ok(vec![2])));
         assert_eq!(resolved(&rack("c"), &sight()), Err(TargetError::EmptyRack("c".into())));
         let mut sight = sight();
@@ -216,7 +214,7 @@ mod tests {
     fn random_takes_only_running_brokers_and_repeats_with_its_seed() {
         let draw = |seed| {
             let mut rng = ChaCha12Rng::seed_from_u64(seed);
-            (0..32).map(|_| resolve(&Target::Random, &sight(), &mut rng).unwrap()[0].id.0).collect::<Vec<_>>()
+            (0..32).map(|_| nodes_of(&Target::Random, &sight(), &mut rng).unwrap()[0].id.0).collect::<Vec<_>>()
         };
         assert_eq!(draw(7), draw(7));
         assert_ne!(draw(7), draw(8));
@@ -226,10 +224,10 @@ mod tests {
     #[test]
     fn a_resolved_node_tells_what_it_was() {
         let mut rng = ChaCha12Rng::seed_from_u64(7);
-        let node = resolve(&Target::Node(BrokerId(3)), &sight(), &mut rng).unwrap()[0];
+        let node = nodes_of(&Target::Node(BrokerId(3)), &sight(), &mut rng).unwrap()[0];
         assert_eq!(node, ResolvedNode { id: BrokerId(3), was_controller: Some(false), led: Some(2) });
         let blind = Sight { nodes: ids(&[3]), ..Sight::default() };
-        let node = resolve(&Target::Node(BrokerId(3)), &blind, &mut rng).unwrap()[0];
+        let node = nodes_of(&Target::Node(BrokerId(3)), &blind, &mut rng).unwrap()[0];
         assert_eq!(node, ResolvedNode { id: BrokerId(3), was_controller: None, led: None });
     }
 }

@@ -7,10 +7,10 @@ use super::fake::FakeCluster;
 use super::*;
 use crate::clock::{Clock, Moment};
 use crate::cluster::Cluster;
+use crate::compat::action::{Action, Condition, Step, Target};
 use crate::ids::{BrokerId, PartitionIndex, TopicPartition};
 use crate::model::{
-    Action, Ceiling, ClientFault, Condition, Down, Election, LimitChange, LinkAct, Pace, PropertyChange, Reassignment, Replication,
-    Reshape, Step, Target, TopicSpec,
+    Ceiling, ClientFault, Down, Election, LimitChange, LinkAct, Pace, PropertyChange, Reassignment, Replication, Reshape, TopicSpec,
 };
 
 #[derive(Debug, Default)]

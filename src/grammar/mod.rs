@@ -192,21 +192,9 @@ pub(crate) const fn arguments(
 pub(crate) const NAME_PATTERN: &str = "^[A-Za-z0-9._-]{1,200}$";
 /// Longest name: Kafka's limit of 249 less what `-0` and client ids add.
 pub(crate) const NAME_BYTES_MAX: usize = 200;
-/// A partition, `topic/number`, as a pattern without anchors.
-macro_rules! partition_pattern {
-    () => {
-        r"\([A-Za-z0-9._-]+/[0-9]+\)"
-    };
-}
-/// A role that stands for a node.
-pub(crate) const ROLE_PATTERN: &str =
-    concat!("^(controller|random|all|(leader|follower)-of", partition_pattern!(), r"|((transaction-)?coordinator-of|rack)\(.+\))$");
-/// The same, or all clients.
-pub(crate) const SENDER_PATTERN: &str =
-    concat!("^(clients|controller|random|(leader|follower)-of", partition_pattern!(), r"|(transaction-)?coordinator-of\(.+\))$");
 /// What `wait` and `then` wait for.
 pub(crate) const CONDITION_PATTERN: &str =
-    concat!("^(isr-full|caught-up|clients-recovered|groups-stable|leader-of", partition_pattern!(), "|[0-9].*)$");
+    r"^(isr-full|caught-up|clients-recovered|groups-stable|leader-of\([A-Za-z0-9._-]+/[0-9]+\)|[0-9].*)$";
 /// A duration.
 pub(crate) const DURATION_PATTERN: &str = r"^[0-9][0-9.,: a-zµ]*$";
 /// Bytes per second.

@@ -1,28 +1,34 @@
-//! `broker(ID)` in a group's `bootstrap` list: a broker whose address is known only once the cluster runs.
+//! A group's own `bootstrap` list.
+
+use std::fmt;
 
 use crate::ids::{BrokerId, HostPort};
 
-/// An entry of a `bootstrap` list that names a broker.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct BootstrapBroker(pub(crate) BrokerId);
+/// An entry of the list.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum BootstrapServer {
+    Address(HostPort),
+    /// Its address is known only once the cluster runs.
+    Broker(BrokerId),
+}
 
-impl BootstrapBroker {
-    pub(crate) fn parse(text: &str) -> Option<Self> {
-        let id: u16 = text.strip_prefix("broker(")?.strip_suffix(')')?.parse().ok()?;
-        Some(Self(BrokerId(id.into())))
+impl BootstrapServer {
+    /// The ID in `broker(ID)`.
+    pub(crate) fn broker_in(text: &str) -> Option<u16> {
+        text.strip_prefix("broker(")?.strip_suffix(')')?.parse().ok()
     }
 
-    /// The public `ProducerGroup` holds only addresses, so a broker is stored as one with port 0, which a plan cannot write.
-    pub(crate) fn address(self) -> HostPort {
-        HostPort::new(&format!("broker({})", self.0), 0)
+    /// The entries as a plan writes them.
+    pub(crate) fn texts(list: &[Self]) -> Vec<String> {
+        list.iter().map(Self::to_string).collect()
     }
+}
 
-    pub(crate) fn of(address: &HostPort) -> Option<Self> {
-        Self::parse(&address.host).filter(|_| address.port == 0)
-    }
-
-    /// A list's entries as a plan writes them.
-    pub(crate) fn texts(list: &[HostPort]) -> Vec<String> {
-        list.iter().map(|address| if Self::of(address).is_some() { address.host.to_string() } else { address.to_string() }).collect()
+impl fmt::Display for BootstrapServer {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Address(address) => address.fmt(f),
+            Self::Broker(id) => write!(f, "broker({id})"),
+        }
     }
 }

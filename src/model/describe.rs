@@ -4,29 +4,7 @@ use std::fmt;
 
 use super::secret::mask_properties;
 use super::units::{show_duration, show_size};
-use super::{
-    Ceiling, ClientFault, Condition, Coordinator, Down, Layout, LimitChange, PropertyChange, Rack, Reassignment, Replication, Reshape,
-    Target,
-};
-
-impl fmt::Display for Target {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if let Some(role) = Coordinator::of(self) {
-            return role.fmt(f);
-        }
-        if let Some(rack) = Rack::of(self) {
-            return rack.fmt(f);
-        }
-        match self {
-            Self::Node(id) => write!(f, "node {id}"),
-            Self::LeaderOf(partition) => write!(f, "leader-of({partition})"),
-            Self::FollowerOf(partition) => write!(f, "follower-of({partition})"),
-            Self::Controller => f.write_str("controller"),
-            Self::Random => f.write_str("random"),
-            Self::All => f.write_str("all"),
-        }
-    }
-}
+use super::{Ceiling, ClientFault, Condition, Down, Layout, LimitChange, PropertyChange, Reassignment, Replication, Reshape};
 
 impl fmt::Display for Condition {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -36,6 +14,8 @@ impl fmt::Display for Condition {
             Self::LeaderOf { partition, is: Some(id) } => write!(f, "leader-of({partition}) is {id}"),
             Self::CaughtUp => f.write_str("caught-up"),
             Self::Elapsed(time) => f.write_str(&show_duration(*time)),
+            Self::ClientsRecovered => f.write_str("clients-recovered"),
+            Self::GroupsStable => f.write_str("groups-stable"),
         }
     }
 }

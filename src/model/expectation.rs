@@ -2,46 +2,40 @@
 
 use std::fmt;
 
-use super::{Metric, Window};
+use super::{MetricId, Window};
 
 /// A condition on a metric of the run.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Expectation {
-    /// Which figure.
-    pub metric: Metric,
+pub(crate) struct Expectation {
+    pub(crate) metric: MetricId,
     /// Of which group; `None`: over all groups.
-    pub group: Option<String>,
-    /// Over which window.
-    pub window: Window,
+    pub(crate) group: Option<String>,
+    pub(crate) window: Window,
     /// What happened in these windows does not count.
-    pub except: Vec<Window>,
-    /// How it is compared.
-    pub comparison: Comparison,
+    pub(crate) except: Vec<Window>,
+    pub(crate) comparison: Comparison,
     /// With what: in the metric's unit.
-    pub value: f64,
+    pub(crate) value: f64,
     /// Line in the plan, from 1.
-    pub line: usize,
+    pub(crate) line: usize,
 }
 
 /// How an expectation reads, before a run and after it: `outage.max <= 12000 ms (steady) in baseline except the plan's step 1`.
 ///
 /// A run numbers steps and their parts in one row, the plan its own steps alone: these are named as the plan's.
 #[derive(Clone, Copy, Debug)]
-pub struct ExpectationText<'a> {
+pub(crate) struct ExpectationText<'a> {
     /// The metric's name, also if this build knows none of that name.
-    pub name: &'a str,
-    /// The comparison's sign.
-    pub comparison: &'a str,
-    /// The bound.
-    pub value: f64,
-    /// The metric.
-    pub metric: Option<Metric>,
+    pub(crate) name: &'a str,
+    pub(crate) comparison: &'a str,
+    pub(crate) value: f64,
+    pub(crate) metric: Option<MetricId>,
     /// `None`: over all groups.
-    pub group: Option<&'a str>,
+    pub(crate) group: Option<&'a str>,
     /// `None`: the metric's usual one, which is not told.
-    pub window: Option<&'a Window>,
+    pub(crate) window: Option<&'a Window>,
     /// Windows that do not count.
-    pub except: &'a [Window],
+    pub(crate) except: &'a [Window],
 }
 
 impl fmt::Display for ExpectationText<'_> {

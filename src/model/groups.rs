@@ -1,19 +1,15 @@
-//! Consumer groups and transactions. They live in `Scenario`, because the public `Plan` cannot gain fields.
+//! Consumer groups and transactions.
 
 use std::collections::BTreeMap;
-use std::fmt;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::{EngineKind, Target};
-use crate::ids::{HostPort, PartitionIndex, TopicName, TopicPartition};
+use super::{BootstrapServer, EngineKind};
+use crate::ids::TopicName;
 
 /// The most members of one group. Each is a process.
 pub(crate) const MEMBERS_MAX: u64 = 200;
-
-/// The entry of `ClusterSpec::config` that holds `racks`, joined with commas. It is not passed to brokers.
-pub(crate) const RACKS: &str = "racks";
 
 /// A `[[consumer-groups]]` section.
 #[derive(Clone, Debug, PartialEq)]
@@ -32,7 +28,7 @@ pub(crate) struct GroupSpec {
     /// Present exactly if `commit` is `Transaction`.
     pub(crate) transaction: Option<TransactionSpec>,
     /// Replaces the cluster's bootstrap servers.
-    pub(crate) bootstrap: Option<Vec<HostPort>>,
+    pub(crate) bootstrap: Option<Vec<BootstrapServer>>,
 }
 
 impl GroupSpec {
@@ -89,45 +85,6 @@ impl TransactionSpec {
     #[cfg(any(feature = "librdkafka", test))]
     pub(crate) fn aborts(&self, number: u64) -> bool {
         ((number + 1) as f64 * self.abort_ratio).floor() > (number as f64 * self.abort_ratio).floor()
-    }
-}
-
-/// A broker role that FindCoordinator resolves.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Coordinator<'a> {
-    Group(&'a str),
-    /// Of one client of a group.
-    Transaction(&'a str, u32),
-}
-
-impl<'a> Coordinator<'a> {
-    pub(crate) fn parse(text: &'a str) -> Option<Self> {
-        match text.strip_suffix(')')?.split_once('(')? {
-            ("coordinator-of", group) => Some(Self::Group(group)),
-            ("transaction-coordinator-of", client) => {
-                let (group, index) = client.split_once('/').unwrap_or((client, "0"));
-                Some(Self::Transaction(group, index.parse().ok()?))
-            }
-            _ => None,
-        }
-    }
-
-    /// The public `Target` cannot gain variants, so the role is stored as the leader of a topic with an illegal name.
-    pub(crate) fn target(self) -> Target {
-        Target::LeaderOf(TopicPartition { topic: self.to_string().as_str().into(), partition: PartitionIndex(-1) })
-    }
-
-    pub(crate) fn of(target: &'a Target) -> Option<Self> {
-        if let Target::LeaderOf(partition) = target { Self::parse(partition.topic.as_str()) } else { None }
-    }
-}
-
-impl fmt::Display for Coordinator<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Group(group) => write!(f, "coordinator-of({group})"),
-            Self::Transaction(group, index) => write!(f, "transaction-coordinator-of({group}/{index})"),
-        }
     }
 }
 

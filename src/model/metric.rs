@@ -13,69 +13,41 @@ use serde::{Deserialize, Serialize};
 
 use super::Window;
 
-/// A figure of a run.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Metric {
-    /// Records by what became of them.
+/// A metric of a run. The table describes each.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum MetricId {
     Records(Fate),
-    /// Records by what the topics held afterwards.
     Audited(Audited),
-    /// Share of failed records in those of which it is known what became of them.
     RecordsFailedPercent,
-    /// Acknowledged records per second.
     RecordsOkPerSecond,
-    /// Outages; 0 without any.
     Outage(Point),
-    /// Producer-partition pairs that had an outage.
     OutageStalled,
-    /// Producer-partition pairs that never recovered.
     OutageHang,
-    /// Latency of acknowledged records.
     Latency(Since, Quantile),
-    /// Metadata requests and their answers.
     Requests(Asker, Asked),
-    /// Metadata requests of producers for one reason, by its name in facts.
     RequestsByReason(&'static str),
-    /// Most Metadata requests of any producer.
     RequestsPerProducerMax,
-    /// Median of producers' Metadata requests.
     RequestsPerProducerMedian,
-    /// Most Metadata requests for age alone of any producer.
     RequestsByAgePerProducerMax,
-    /// Most Metadata requests of any one producer in any one second.
     RequestsPerProducerSecondMax,
-    /// From a record's due time to its arrival at a consumer.
     EndToEnd(Quantile),
-    /// Records that arrived at consumers.
     ConsumersRecords,
-    /// Requests of requesters that were answered.
     RequestersOk,
-    /// Requests of requesters that were not.
     RequestersFailed,
-    /// When a layer showed a change, by the layer's name in facts: since the step's request.
     Layer(&'static str, Point),
-    /// When producers' caches showed new partitions: since the step was observed.
     GrowthCached(Point),
-    /// When producers got a record acknowledged on a new partition: since their caches showed it.
     GrowthFirstUse(Point),
-    /// Producers whose caches never showed the new partitions.
     GrowthNever,
-    /// A producer's way to its first acknowledged record, since its construction.
     FirstAck(Stage, Point),
-    /// Least partition count of a topic in any producer's cache at the end.
     PartitionsCachedMin,
-    /// Greatest.
     PartitionsCachedMax,
-    /// Time that sends waited for metadata, over all producers.
     BlockedMetadata,
-    /// Time that sends waited for memory, over all producers.
     BlockedMemory,
-    /// CPU of a node, the mean over nodes.
     BrokerCpuPercent,
-    /// CPU of a node in its worst second, the greatest of all nodes.
     BrokerCpuPercentMax,
-    /// Lateness of the load generator's own sends.
     GeneratorLateness(Quantile),
+    /// Of consumer groups or transactions.
+    Group(GroupMetric),
 }
 
 /// What became of a record.
@@ -247,50 +219,35 @@ pub enum Groups {
 
 /// What a metric is.
 #[derive(Clone, Debug)]
-pub struct MetricInfo {
-    /// Which.
-    pub metric: Metric,
+pub(crate) struct MetricRow {
+    pub(crate) metric: MetricId,
     /// Its name in plans and files.
-    pub name: &'static str,
-    /// What it is counted in.
-    pub unit: Unit,
-    /// Which windows it knows.
-    pub windows: Windows,
-    /// The window that is meant where none is given.
-    pub window: Window,
-    /// Whose it can be.
-    pub groups: Groups,
-    /// What it is, in a few words.
-    pub about: &'static str,
+    pub(crate) name: &'static str,
+    pub(crate) unit: Unit,
+    pub(crate) windows: Windows,
+    /// The default window.
+    pub(crate) window: Window,
+    pub(crate) groups: Groups,
+    pub(crate) about: &'static str,
 }
 
-impl Metric {
-    /// All metrics, in the order of the documentation.
-    #[must_use]
-    pub fn all() -> &'static [MetricInfo] {
-        static ALL: LazyLock<Vec<MetricInfo>> = LazyLock::new(|| [&table::METRICS, groups::METRICS].concat());
+impl MetricId {
+    /// In the order of the documentation.
+    pub(crate) fn all() -> &'static [MetricRow] {
+        static ALL: LazyLock<Vec<MetricRow>> = LazyLock::new(|| [table::METRICS, groups::METRICS].concat());
         &ALL
     }
 
-    /// The metric of a name.
-    #[must_use]
-    pub fn find(name: &str) -> Option<Self> {
+    pub(crate) fn find(name: &str) -> Option<Self> {
         Self::all().iter().find(|info| info.name == name).map(|info| info.metric)
     }
 
-    /// What it is.
-    ///
-    /// # Panics
-    /// Never: a test finds every metric that can be made from a name in the table, and metrics come from names.
-    #[must_use]
     #[allow(clippy::expect_used, reason = "metrics are made from the table")]
-    pub fn info(self) -> &'static MetricInfo {
+    pub(crate) fn info(self) -> &'static MetricRow {
         Self::all().iter().find(|info| info.metric == self).expect("every metric is in the table")
     }
 
-    /// Its name in plans and files.
-    #[must_use]
-    pub fn name(self) -> &'static str {
+    pub(crate) fn name(self) -> &'static str {
         self.info().name
     }
 }

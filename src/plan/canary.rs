@@ -57,8 +57,8 @@ mod tests {
     fn every_broker_leads_a_partition_whose_replicas_alternate_between_racks() {
         let brokers = [(0, "a"), (1, "a"), (2, "b"), (1001, "b")].map(|(id, rack)| (BrokerId(id), Some(rack)));
         assert_eq!(assignment(&brokers), [[0, 2, 1], [2, 1, 1001], [1, 1001, 0], [1001, 0, 2]]);
-        let plan = crate::plan::parse("watch", &text(&[(BrokerId(1), None)], Some(Duration::from_secs(90)))).unwrap().plan;
-        assert_eq!(crate::plan::Scenario::of(&plan).watch.unwrap().lasts, Some(Duration::from_secs(90)));
+        let plan = crate::plan::read("watch", &text(&[(BrokerId(1), None)], Some(Duration::from_secs(90)))).unwrap().plan;
+        assert_eq!(plan.watch.unwrap().lasts, Some(Duration::from_secs(90)));
         assert_eq!(plan.topics[0].replication.count(), 1);
     }
 }

@@ -3,16 +3,14 @@
 //! The cluster's description and the run's prefix are added to the plan's text, so a stored run is read exactly as it ran. The rest of the
 //! text stays as it was written: [`prefix_topics`] renames the topics whenever it is parsed.
 
-use std::collections::BTreeMap;
-
 use toml::de::{DeTable, DeValue};
 use toml_edit::DocumentMut;
 
-use super::Problems;
 use super::sections::PLAN;
-use crate::grammar::{CONDITION_PATTERN, Kind, TOPIC_NAME, Table};
+use super::{Problems, Scenario};
+use crate::grammar::{CONDITION_PATTERN, Kind, TOPIC_NAME, Table, words};
 use crate::ids::BrokerId;
-use crate::model::{ExistingSpec, Plan, PodSelector};
+use crate::model::{ClusterConfig, Coordinator, ExistingSpec, PodSelector};
 
 const HEADER: &str = "\n[existing]\n";
 
@@ -20,8 +18,8 @@ const HEADER: &str = "\n[existing]\n";
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Additions {
     pub(crate) cluster: ExistingSpec,
-    /// The broker properties that the cluster reported.
-    pub(crate) config: BTreeMap<String, String>,
+    /// The broker properties, racks and mode that the cluster reported.
+    pub(crate) config: ClusterConfig,
     /// Replaces the plan's `[compose]`.
     pub(crate) compose: Option<String>,
     /// Replaces every mapping of the plan.
@@ -51,7 +49,7 @@ impl Additions {
             ("cluster-id", cluster_id.as_str().into()),
             ("brokers", ids(brokers)),
             ("controllers", ids(controllers)),
-            ("config", self.config.clone().into()),
+            ("config", crate::compat::cluster::encode(&self.config).into()),
             ("options", options.clone().into()),
         ];
         text + "\n" + HEADER + &values.map(|(key, value): (&str, toml::Value)| format!("{key} = {value}\n")).concat()
@@ -69,12 +67,12 @@ pub(crate) fn node_tables(path: &str, text: &str) -> Result<String, Problems> {
 ///
 /// # Errors
 /// If a name becomes too long.
-pub(crate) fn with_prefix(plan: &Plan, prefix: &str) -> Result<Plan, Problems> {
+pub(crate) fn with_prefix(plan: &Scenario, prefix: &str) -> Result<Scenario, Problems> {
     let mut text = plan.source.text.clone();
     if let Some(at) = text.rfind(HEADER) {
         text.insert_str(at + HEADER.len(), &format!("prefix = \"{prefix}\"\n"));
     }
-    let mut prefixed = super::parse(&plan.source.path, &text)?.plan;
+    let mut prefixed = super::read(&plan.source.path, &text)?.plan;
     (prefixed.seed, prefixed.cluster.kafka, prefixed.source.sha256) = (plan.seed, plan.cluster.kafka.clone(), plan.source.sha256.clone());
     Ok(prefixed)
 }
@@ -99,8 +97,9 @@ fn in_value(value: &mut DeValue<'_>, kind: &Kind, prefix: &str) {
         (Kind::TopicList, DeValue::Array(items)) => items.iter_mut().for_each(|item| in_value(item.get_mut(), &TOPIC_NAME, prefix)),
         (Kind::Text { what, .. }, DeValue::String(name)) if *what == TOPIC_NAME.what() => name.to_mut().insert_str(0, prefix),
         (Kind::Target | Kind::Sender | Kind::Text { pattern: CONDITION_PATTERN, .. }, DeValue::String(text)) => {
-            if let Some(role) = ["leader-of(", "follower-of("].into_iter().find(|role| text.starts_with(role)) {
-                text.to_mut().insert_str(role.len(), prefix);
+            // Every role of the form NAME(TOPIC/PARTITION). That of a transaction coordinator has a group instead.
+            if let Some(length) = words::call(text).filter(|_| Coordinator::parse(text).is_none()).map(|(role, ..)| role.len()) {
+                text.to_mut().insert_str(length + 1, prefix);
             }
         }
         _ => {}

@@ -7,8 +7,7 @@ use std::num::NonZeroU32;
 use std::time::Duration;
 
 use super::Scenario;
-use super::timeline::Timeline;
-use crate::model::{Active, EngineKind, Load, Plan, ProducerGroup, RequesterGroup};
+use crate::model::{Active, EngineKind, Load, ProducerGroup, RequesterGroup};
 
 /// `metadata.max.age.ms` where a group does not set it.
 const METADATA_MAX_AGE_MS: u64 = 300_000;
@@ -68,15 +67,12 @@ pub struct RequesterForecast {
 }
 
 impl Forecast {
-    /// The forecast of a plan.
-    #[must_use]
-    pub fn of(plan: &Plan) -> Self {
-        let end = Timeline::of(plan).end_at.expected;
+    pub(crate) fn of_scenario(plan: &Scenario) -> Self {
+        let end = plan.timeline().end_at.expected;
         let nodes = plan.cluster.layout.nodes().len() + usize::from(plan.cluster.joining);
         let brokers = (plan.cluster.layout.brokers().len() + usize::from(plan.cluster.joining)) as u64;
         // A member with `output` has a second client.
-        let members: u64 =
-            Scenario::of(plan).groups.iter().map(|group| u64::from(group.count) * (1 + u64::from(group.output.is_some()))).sum();
+        let members: u64 = plan.groups.iter().map(|group| u64::from(group.count) * (1 + u64::from(group.output.is_some()))).sum();
         Self {
             nodes,
             memory_bytes: plan.cluster.memory_bytes.saturating_mul(nodes as u64),
@@ -182,7 +178,7 @@ mod tests {
     fn forecast(more: &str) -> Forecast {
         let topic = "[[topic]]\nname = \"orders\"\ncount = 2\npartitions = 1\nreplication = 1\n";
         let text = format!("name = \"x\"\n{topic}{more}");
-        Forecast::of(&plan::parse("x.toml", &text).unwrap_or_else(|problems| panic!("{problems}")).plan)
+        Forecast::of_scenario(&plan::read("x.toml", &text).unwrap_or_else(|problems| panic!("{problems}")).plan)
     }
 
     fn group(more: &str) -> GroupForecast {

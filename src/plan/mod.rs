@@ -1,11 +1,11 @@
 //! Plans: the TOML that says which cluster, which load and which steps.
 //!
 //! ```text
-//! text -> syntax (tree with places) -> raw (by the grammar) -> check (finds all problems) -> model (nothing left to guess)
+//! text -> syntax (tree with places) -> raw (by the grammar) -> check (finds all problems) -> Scenario (nothing left to guess)
 //!   \-> vary: the same text with other values, for comparisons
 //! ```
 //!
-//! Not here: running anything. Called by `cli` and `run`; `step` reads the arguments of steps; everything else reads only [`model`].
+//! Not here: running anything. Called by `cli` and `run`; `step` reads the arguments of steps.
 
 pub(crate) mod built_in;
 pub(crate) mod canary;
@@ -38,9 +38,10 @@ use crate::grammar::problem::Collector;
 use crate::grammar::raw::Fields;
 use crate::grammar::words;
 use crate::ids::HostPort;
-use crate::model::{Plan, PlanSource, secret};
+use crate::model::{PlanSource, secret};
 use crate::step::scene::release;
 
+pub use crate::compat::plan::{Checked, load, parse};
 pub use crate::grammar::diagnostic::Problems;
 pub use crate::grammar::problem::{Problem, Severity};
 pub use crate::model::units;
@@ -50,13 +51,11 @@ pub(crate) use scenario::Scenario;
 /// Largest plan that is read: more is no plan, but a wrong file.
 const PLAN_BYTES_MAX: u64 = 1 << 20;
 
-/// A plan that can run, and what its author may want to know before.
+/// A plan that can run, with the problems that do not prevent it.
 #[derive(Clone, Debug)]
-pub struct Checked {
-    /// The plan.
-    pub plan: Plan,
-    /// Problems that forbid nothing; often none.
-    pub warnings: Problems,
+pub(crate) struct Parsed {
+    pub(crate) plan: Scenario,
+    pub(crate) warnings: Problems,
 }
 
 /// Why there is no plan.
@@ -87,12 +86,9 @@ impl PlanError {
     }
 }
 
-/// Reads and checks the plan in a file. Before the text is hashed, secrets in comments are masked and each `config-file` is copied in.
-///
-/// # Errors
-/// If the file cannot be read, or has problems that are more than warnings.
-pub fn load(path: &Path) -> Result<Checked, PlanError> {
-    Ok(parse(&path.display().to_string(), &text_of(path)?)?)
+/// Reads and checks a plan file. Before its text is hashed, secrets in comments are masked and each `config-file` is copied in.
+pub(crate) fn read_file(path: &Path) -> Result<Parsed, PlanError> {
+    Ok(read(&path.display().to_string(), &text_of(path)?)?)
 }
 
 /// The complete text of a plan: its file, followed by the files that it names.
@@ -128,15 +124,8 @@ pub(crate) fn read_text(path: &Path) -> io::Result<String> {
     Ok(text)
 }
 
-/// Checks the text of a plan; `path` is what problems call it.
-///
-/// # Errors
-/// If it has problems that are more than warnings. All of them are in the error, in the order of the text.
-pub fn parse(path: &str, text: &str) -> Result<Checked, Problems> {
-    read(path, text).map(|(checked, _)| checked)
-}
-
-fn read(path: &str, text: &str) -> Result<(Checked, Scenario), Problems> {
+/// Checks the text of a plan. `path` names it in problems; the error has all of them, in the order of the text.
+pub(crate) fn read(path: &str, text: &str) -> Result<Parsed, Problems> {
     let mut syntax = syntax::parse(text);
     let invalid = |list| Err(Problems::new(path, text, list));
     if !syntax.sound {
@@ -147,7 +136,7 @@ fn read(path: &str, text: &str) -> Result<(Checked, Scenario), Problems> {
     let start = 0..text.find('\n').unwrap_or(text.len());
     let root = Fields::new(&sections::PLAN, syntax.tree.get_ref(), start, &problems);
     let source = PlanSource { path: path.to_owned(), text: text.to_owned(), sha256: sha256(text) };
-    let (plan, scenario) = check::check(&root, source);
+    let plan = check::check(&root, source);
     let mut found = problems.into_sorted();
     if !syntax.problems.is_empty() {
         found.retain(|problem| !syntax::is_consequence(problem, &syntax.problems, text));
@@ -157,7 +146,7 @@ fn read(path: &str, text: &str) -> Result<(Checked, Scenario), Problems> {
     if found.iter().any(|problem| problem.severity == Severity::Error) {
         return invalid(found);
     }
-    Ok((Checked { plan, warnings: Problems::new(path, text, found) }, scenario))
+    Ok(Parsed { plan, warnings: Problems::new(path, text, found) })
 }
 
 fn sha256(text: &str) -> String {

@@ -1,9 +1,16 @@
 //! A checked plan: no optional values left to guess, no spans, every name resolved.
 
+pub use crate::compat::action::{Action, Step};
+pub use crate::compat::action::{Condition, Target};
+pub use crate::compat::cluster::ClusterSpec;
+pub use crate::compat::metric::Expectation;
+pub use crate::compat::metric::ExpectationText;
+pub use crate::compat::metric::Metric;
+pub use crate::compat::metric::MetricInfo;
+pub use crate::compat::plan::Plan;
 pub use crate::model::{
-    Action, Active, Arrivals, Asked, Asker, AuditSpec, Audited, Ceiling, ClientFault, ClientLinks, ClusterSpec, Comparison, Condition,
-    ConsumerGroup, Down, Election, EngineKind, Expectation, ExpectationText, Fate, Groups, Layout, LimitChange, LinkAct, LinkNeeds, Load,
-    Login, Metric, MetricInfo, NODE_USER, NODES_MAX, NetworkMode, Pace, PasswordSource, Phases, Plan, PlanSource, Point, ProducerGroup,
-    PropertyChange, Quantile, RESERVED_PROPERTIES, Reassignment, RecordSpec, Replication, RequesterGroup, Reshape, SecuritySpec, Since,
-    SmallDisk, Stage, Step, Target, TopicList, TopicSpec, Unit, Window, Windows,
+    Active, Arrivals, Asked, Asker, AuditSpec, Audited, Ceiling, ClientFault, ClientLinks, Comparison, ConsumerGroup, Down, Election,
+    EngineKind, Fate, Groups, Layout, LimitChange, LinkAct, LinkNeeds, Load, Login, NODE_USER, NODES_MAX, NetworkMode, Pace,
+    PasswordSource, Phases, PlanSource, Point, ProducerGroup, PropertyChange, Quantile, RESERVED_PROPERTIES, Reassignment, RecordSpec,
+    Replication, RequesterGroup, Reshape, SecuritySpec, Since, SmallDisk, Stage, TopicList, TopicSpec, Unit, Window, Windows,
 };

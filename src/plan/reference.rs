@@ -10,7 +10,7 @@ use super::sections::PLAN;
 use crate::grammar::problem::list;
 use crate::grammar::{CPU_THOUSANDTHS, Key, Kind, Need, OneOf, Table};
 use crate::model::units::show_size;
-use crate::model::{EngineKind, Metric, Unit};
+use crate::model::{EngineKind, MetricId, Unit};
 use crate::properties::Scope;
 use crate::properties::producer_config::{Support, Value, reason, settings};
 use crate::step::STEP;
@@ -73,7 +73,7 @@ pub fn text() -> String {
 /// Percentiles of the same quantity share a row.
 fn metrics(page: &mut String) {
     page.push_str(METRICS);
-    for family in Metric::all().chunk_by(|a, b| (a.about, a.unit, &a.window) == (b.about, b.unit, &b.window)) {
+    for family in MetricId::all().chunk_by(|a, b| (a.about, a.unit, &a.window) == (b.about, b.unit, &b.window)) {
         let (info, names) = (&family[0], family.iter().map(|info| info.name).collect::<Vec<_>>());
         // A plan may write it with any unit of time.
         let unit = if info.unit == Unit::Ms { "duration" } else { info.unit.name() };
@@ -284,7 +284,7 @@ mod tests {
     fn every_metric_and_producer_property_is_listed() {
         let page = text();
         let has = |name: &str| page.contains(&format!("`{name}`"));
-        for info in Metric::all() {
+        for info in MetricId::all() {
             assert!(has(info.name), "{}", info.name);
         }
         for setting in settings() {

@@ -1,7 +1,8 @@
 //! Scales the load of a plan's producers, for `chaos capacity`. Pure.
 
+use super::Scenario;
+use crate::model::Load;
 use crate::model::units::RATE_MAX;
-use crate::model::{Load, Plan};
 
 /// The most producers that the grammar allows in a group.
 pub(super) const PRODUCERS_MAX: u64 = 100_000;
@@ -16,7 +17,7 @@ pub(crate) struct Scaling {
 
 impl Scaling {
     /// Of all producer groups, or of the named ones.
-    pub(crate) fn of(plan: &Plan, is_of_rate: bool, names: &[String]) -> Result<Self, String> {
+    pub(crate) fn of(plan: &Scenario, is_of_rate: bool, names: &[String]) -> Result<Self, String> {
         let all: Vec<&str> = plan.producers.iter().map(|group| group.name.as_str()).collect();
         if all.is_empty() {
             return Err("the plan has no [[producers]] whose load could be raised".to_owned());
@@ -69,7 +70,7 @@ impl Scaling {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::plan::{parse, vary};
+    use crate::plan::{read, vary};
 
     const PLAN: &str = "name = 'p'\ntopic = [{ name = 't', partitions = 1, replication = 1 }]\n\
                         [[producers]]\nname = 'a.b'\ntopics = ['t']\ncount = 3\nrate = '10/s'\n\
@@ -77,7 +78,7 @@ mod tests {
 
     #[test]
     fn a_scaled_plan_has_the_requested_load_up_to_the_highest() {
-        let scaling = |text: &str, is_of_rate| Scaling::of(&parse("p.toml", text).unwrap().plan, is_of_rate, &[]).unwrap();
+        let scaling = |text: &str, is_of_rate| Scaling::of(&read("p.toml", text).unwrap().plan, is_of_rate, &[]).unwrap();
         for (is_of_rate, planned, highest) in [(true, 32.0, 3_200_000), (false, 7.0, 175_000)] {
             let base = scaling(PLAN, is_of_rate);
             assert_eq!((base.planned(), base.highest()), (planned, highest));
@@ -90,7 +91,7 @@ mod tests {
 
     #[test]
     fn unknown_groups_and_groups_without_a_rate_are_rejected() {
-        let plan = parse("p.toml", &PLAN.replace("30/min", "max")).unwrap().plan;
+        let plan = read("p.toml", &PLAN.replace("30/min", "max")).unwrap().plan;
         assert!(Scaling::of(&plan, true, &[]).unwrap_err().contains("`c` has no fixed rate"));
         assert!(Scaling::of(&plan, true, &["x".to_owned()]).unwrap_err().contains("it has a.b, c"));
         assert_eq!(Scaling::of(&plan, true, &["a.b".to_owned()]).unwrap().assignments(60), ["producers.\"a.b\".rate=20/s"]);

@@ -8,14 +8,13 @@ use std::collections::BTreeSet;
 use serde_json::{Map, Value, json};
 
 use super::sections::PLAN;
-use crate::grammar::{
-    CPU_THOUSANDTHS, DURATION_PATTERN, Key, Kind, NAME_PATTERN, Need, PARTITION_MAX, ROLE_PATTERN, SENDER_PATTERN, SIZE_PATTERN, Table,
-};
-use crate::model::{Metric, Window};
+use crate::grammar::{CPU_THOUSANDTHS, DURATION_PATTERN, Key, Kind, NAME_PATTERN, Need, PARTITION_MAX, SIZE_PATTERN, Table};
+use crate::model::{MetricId, Window};
 use crate::properties::SET_FOR_CLIENTS;
 use crate::properties::producer_config::{self, Support, librdkafka_names};
 use crate::record::course::Effect;
 use crate::step::KINDS;
+use crate::step::scene::targets::{ROLE_PATTERN, SENDER_PATTERN};
 
 /// The schema as a JSON value.
 #[must_use]
@@ -88,7 +87,7 @@ fn value(kind: &Kind, definitions: &mut Map<String, Value>) -> Value {
             json!({ "anyOf": [{ "const": "none" }, { "type": "number", "minimum": least, "maximum": most }] })
         }
         Kind::Choice { words, .. } => json!({ "enum": words }),
-        Kind::Metric => json!({ "enum": Metric::all().iter().map(|info| info.name).collect::<Vec<_>>() }),
+        Kind::Metric => json!({ "enum": MetricId::all().iter().map(|info| info.name).collect::<Vec<_>>() }),
         Kind::Window => {
             let actions = KINDS.iter().map(|definition| definition.kind()).filter(|kind| kind.effect != Effect::Wait).map(|kind| kind.name);
             let words: Vec<&str> = Window::NAMES.into_iter().chain(actions).collect();

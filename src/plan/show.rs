@@ -7,19 +7,22 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use super::timeline::Timeline;
+use super::timeline::Times;
 use super::{Scenario, show_groups};
+use crate::compat::cluster::shown_properties;
+use crate::fault::operation::{Timed, Work};
 use crate::ids::TopicName;
 use crate::model::secret::mask_properties;
 use crate::model::units::{show_duration, show_size};
 use crate::model::{
-    Action, Active, Arrivals, BootstrapBroker, ConsumerGroup, Estimate, INTERNAL_PREFIX, Load, NetworkMode, Plan, ProducerGroup,
-    Replication, RequesterGroup, SecuritySpec, Step, TopicList, TopicSpec,
+    Active, Arrivals, BootstrapServer, ConsumerGroup, Estimate, Load, NetworkMode, ProducerSpec, Replication, RequesterGroup, SecuritySpec,
+    TopicList, TopicSpec,
 };
 
+pub use crate::compat::plan::{json, text};
+
 /// The plan as text, with a line end.
-#[must_use]
-pub fn text(plan: &Plan) -> String {
+pub(crate) fn to_text(plan: &Scenario) -> String {
     let mut lines = vec![format!("{} (seed {})", plan.name, plan.seed)];
     if !plan.about.is_empty() {
         lines.push(plan.about.clone());
@@ -27,8 +30,8 @@ pub fn text(plan: &Plan) -> String {
     lines.push(String::new());
     section(&mut lines, "cluster", cluster(plan));
     section(&mut lines, "topics", topics(&plan.topics));
-    let Scenario { groups, transactions, apps, .. } = Scenario::of(plan);
-    let producers = |spec: &ProducerGroup| group(spec).into_iter().chain(transactions.get(&spec.name).map(show_groups::transaction));
+    let Scenario { groups, transactions, apps, .. } = plan;
+    let producers = |spec: &ProducerSpec| group(spec).into_iter().chain(transactions.get(&spec.name).map(show_groups::transaction));
     section(&mut lines, "producers", plan.producers.iter().flat_map(producers).collect());
     section(&mut lines, "requesters", plan.requesters.iter().flat_map(requesters).collect());
     section(&mut lines, "consumers", plan.consumers.iter().map(consumer).collect());
@@ -50,7 +53,7 @@ fn section(lines: &mut Vec<String>, name: &str, body: Vec<String>) {
     }
 }
 
-fn cluster(plan: &Plan) -> Vec<String> {
+fn cluster(plan: &Scenario) -> Vec<String> {
     let cluster = &plan.cluster;
     let joiners: Vec<String> = cluster.joiners().iter().map(ToString::to_string).collect();
     let joining = match &joiners[..] {
@@ -58,16 +61,12 @@ fn cluster(plan: &Plan) -> Vec<String> {
         [only] => format!("; broker {only} is added"),
         several => format!("; brokers {} are added", several.join(", ")),
     };
-    let mut lines = vec![format!("{}: {}{joining}", cluster.release(), cluster.layout.describe(cluster.uses_zookeeper()))];
+    let mut lines = vec![format!("{}: {}{joining}", cluster.release(), cluster.layout.describe(cluster.uses_zookeeper))];
     let (memory, heap) = (show_size(cluster.memory_bytes), show_size(cluster.heap_bytes));
     lines.push(format!("{memory} memory and {heap} heap per node, {} network", network(cluster.network)));
     lines.extend(cluster.security.as_ref().map(security));
-    lines.extend(properties(&written_config(plan)));
+    lines.extend(properties(&shown_properties(cluster)));
     lines
-}
-
-fn written_config(plan: &Plan) -> BTreeMap<String, String> {
-    plan.cluster.config.clone().into_iter().filter(|(name, _)| !name.starts_with(INTERNAL_PREFIX)).collect()
 }
 
 fn security(security: &SecuritySpec) -> String {
@@ -110,7 +109,7 @@ fn topics(topics: &[TopicSpec]) -> Vec<String> {
     topics.chunk_by(alike).filter_map(line).collect()
 }
 
-fn group(group: &ProducerGroup) -> Vec<String> {
+fn group(group: &ProducerSpec) -> Vec<String> {
     let noun = if group.count == 1 { "producer" } else { "producers" };
     let mut lines = vec![format!("{}: {} {noun}, {}", group.name, group.count, load(&group.load, group.count))];
     let topics: Vec<&str> = group.topics.iter().take(NAMES_SHOWN_MAX).map(TopicName::as_str).collect();
@@ -150,7 +149,7 @@ fn consumer(group: &ConsumerGroup) -> String {
 }
 
 /// Only what is not usual.
-fn audit(plan: &Plan) -> Vec<String> {
+fn audit(plan: &Scenario) -> Vec<String> {
     if plan.audit.is_on { Vec::new() } else { vec!["disabled: lost and duplicated records are not detected".to_owned()] }
 }
 
@@ -178,14 +177,14 @@ fn load(load: &Load, count: u32) -> String {
     }
 }
 
-fn time(plan: &Plan) -> Vec<String> {
-    let Timeline { steady_at, steps, recovery_at, end_at, .. } = Timeline::of(plan);
+fn time(plan: &Scenario) -> Vec<String> {
+    let Times { steady_at, steps, recovery_at, end_at, .. } = plan.timeline();
     let mut lines = vec![
         event(&about(Estimate::default()), &format!("warm-up for {}", show_duration(plan.phases.warmup))),
         event(&about(Estimate::exactly(steady_at)), &format!("steady state for {} (baseline)", show_duration(plan.phases.steady))),
     ];
     for ((at, step), number) in steps.into_iter().zip(1..) {
-        lines.push(event(&about(at), &format!("{} (step {number}, line {})", step.action, step.line)));
+        lines.push(event(&about(at), &format!("{} (step {number}, line {})", step.operation.summary, step.line)));
         lines.extend(rounds(step, 1));
     }
     lines.push(event(&about(recovery_at), &format!("recovery for {}", show_duration(plan.phases.recovery))));
@@ -204,24 +203,21 @@ fn about(at: Estimate) -> String {
 }
 
 /// Steps inside `repeat`, with their times within a round.
-fn rounds(step: &Step, depth: usize) -> Vec<String> {
-    let Action::Repeat { steps, .. } = &step.action else { return Vec::new() };
+fn rounds(step: &Timed, depth: usize) -> Vec<String> {
+    let Work::Repeat(_, steps) = &step.operation.work else { return Vec::new() };
     let mut lines = Vec::new();
     for inner in steps {
         let indent = "  ".repeat(depth);
-        lines.push(event("", &format!("{indent}+{} {}", show_duration(inner.at), inner.action)));
+        lines.push(event("", &format!("{indent}+{} {}", show_duration(inner.at), inner.operation.summary)));
         lines.extend(rounds(inner, depth + 1));
     }
     lines
 }
 
-/// The plan as JSON: the same facts, for scripts. Times are milliseconds from the start of the load, sizes are bytes.
-#[must_use]
-pub fn json(plan: &Plan) -> Value {
-    let scenario = Scenario::of(plan);
-    let timeline = Timeline::with(plan, &scenario);
-    let transactions: BTreeMap<_, _> =
-        scenario.transactions.iter().map(|(name, spec)| (name, show_groups::transaction_json(spec))).collect();
+/// The same for scripts. Times are milliseconds from the start of the load, and sizes are bytes.
+pub(crate) fn to_json(plan: &Scenario) -> Value {
+    let timeline = plan.timeline();
+    let transactions: BTreeMap<_, _> = plan.transactions.iter().map(|(name, spec)| (name, show_groups::transaction_json(spec))).collect();
     let cluster = &plan.cluster;
     let nodes = |ids: Vec<crate::ids::BrokerId>| ids.into_iter().map(|id| id.0).collect::<Vec<_>>();
     json!({
@@ -232,24 +228,24 @@ pub fn json(plan: &Plan) -> Value {
         "sha256": plan.source.sha256,
         "cluster": {
             "kafka": cluster.kafka,
-            "image": cluster.release().image,
+            "image": cluster.image,
             "brokers": nodes(cluster.layout.brokers()),
             "controllers": nodes(cluster.layout.controllers()),
             "joining": nodes(cluster.joiners()),
             "memory_bytes": cluster.memory_bytes,
             "heap_bytes": cluster.heap_bytes,
             "network": network(cluster.network),
-            "config": mask_properties(&written_config(plan)),
+            "config": mask_properties(&shown_properties(cluster)),
             "security": cluster.security.as_ref().map(security_json),
         },
         "topics": plan.topics.iter().map(topic_json).collect::<Vec<_>>(),
         "producers": plan.producers.iter().map(group_json).collect::<Vec<_>>(),
         "requesters": plan.requesters.iter().map(requesters_json).collect::<Vec<_>>(),
         "consumers": plan.consumers.iter().map(|group| json!({ "name": group.name, "topics": group.topics })).collect::<Vec<_>>(),
-        "consumer_groups": scenario.groups.iter().map(show_groups::json).collect::<Vec<_>>(),
+        "consumer_groups": plan.groups.iter().map(show_groups::json).collect::<Vec<_>>(),
         "transactions": transactions,
-        "apps": scenario.apps.iter().map(show_groups::app_json).collect::<Vec<_>>(),
-        "observed": scenario.observed,
+        "apps": plan.apps.iter().map(show_groups::app_json).collect::<Vec<_>>(),
+        "observed": plan.observed,
         "audit": { "read": if plan.audit.is_on { "all" } else { "none" }, "within_ms": ms(plan.audit.within) },
         "phases": { "steady_at_ms": ms(timeline.steady_at), "steps_at_ms": ms(timeline.steps_at) },
         "steps": timeline.steps.iter().map(|(at, step)| step_json(step, Some(*at))).collect::<Vec<_>>(),
@@ -283,7 +279,7 @@ fn requesters_json(group: &RequesterGroup) -> Value {
     })
 }
 
-fn group_json(group: &ProducerGroup) -> Value {
+fn group_json(group: &ProducerSpec) -> Value {
     let mut value = json!({
         "name": group.name,
         "count": group.count,
@@ -294,7 +290,7 @@ fn group_json(group: &ProducerGroup) -> Value {
         "active": { "from_ms": ms(group.active.from), "until_ms": group.active.until.map(ms) },
         "ramp_ms": ms(group.ramp),
         "config": mask_properties(&group.config),
-        "bootstrap": group.bootstrap.as_deref().map(BootstrapBroker::texts),
+        "bootstrap": group.bootstrap.as_deref().map(BootstrapServer::texts),
     });
     match group.load {
         Load::Open { rate_per_second, arrivals } => {
@@ -308,13 +304,13 @@ fn group_json(group: &ProducerGroup) -> Value {
 }
 
 /// A step; inside `repeat` its time counts from the start of the round.
-fn step_json(step: &Step, at: Option<Estimate>) -> Value {
-    let mut value = json!({ "action": step.action.name(), "what": step.action.to_string(), "line": step.line });
+fn step_json(step: &Timed, at: Option<Estimate>) -> Value {
+    let mut value = json!({ "action": step.operation.kind.name, "what": step.operation.summary, "line": step.line });
     match at {
         Some(at) => value["at_ms"] = estimate_json(at),
         None => value["at_in_round_ms"] = json!(ms(step.at)),
     }
-    if let Action::Repeat { times, steps } = &step.action {
+    if let Work::Repeat(times, steps) = &step.operation.work {
         value["times"] = json!(times);
         value["steps"] = steps.iter().map(|step| step_json(step, None)).collect();
     }

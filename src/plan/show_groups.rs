@@ -3,11 +3,10 @@
 use serde_json::{Value, json};
 
 use super::show::{ms, properties};
-use crate::ids::HostPort;
 use crate::model::describe::join;
 use crate::model::secret::{mask_command, mask_properties};
 use crate::model::units::show_duration;
-use crate::model::{AppSpec, BootstrapBroker, GroupSpec, NodeControl, NodeMap, TransactionSpec};
+use crate::model::{AppSpec, BootstrapServer, GroupSpec, NodeControl, NodeMap, TransactionSpec};
 
 pub(crate) fn text(group: &GroupSpec) -> Vec<String> {
     let GroupSpec { name, count, engine, commit, .. } = group;
@@ -24,8 +23,8 @@ pub(crate) fn text(group: &GroupSpec) -> Vec<String> {
     lines
 }
 
-pub(super) fn bootstrap(list: &[HostPort]) -> String {
-    format!("  bootstrap {}", BootstrapBroker::texts(list).join(", "))
+pub(super) fn bootstrap(list: &[BootstrapServer]) -> String {
+    format!("  bootstrap {}", BootstrapServer::texts(list).join(", "))
 }
 
 pub(super) fn transaction(spec: &TransactionSpec) -> String {
@@ -43,7 +42,7 @@ pub(super) fn json(group: &GroupSpec) -> Value {
         "on_assign_ms": ms(group.on_assign),
         "commit": group.commit,
         "output": group.output,
-        "bootstrap": group.bootstrap.as_deref().map(BootstrapBroker::texts),
+        "bootstrap": group.bootstrap.as_deref().map(BootstrapServer::texts),
         "transaction": group.transaction.as_ref().map(transaction_json),
     })
 }

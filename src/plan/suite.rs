@@ -9,7 +9,7 @@ use toml::de::{DeTable, DeValue};
 
 use super::command::{command_app, declared_topics, has_array_header, topic_table};
 use super::existing::Additions;
-use super::{Checked, Problems, syntax};
+use super::{Parsed, Problems, syntax};
 use crate::grammar::problem::{Problem, Severity};
 use crate::model::secret;
 
@@ -53,14 +53,14 @@ pub(crate) struct AppsFile<'a> {
 ///
 /// # Errors
 /// If the options or the file are invalid. Problems in the file refer to its own lines.
-pub(crate) fn build(path: &str, options: Options<'_>) -> Result<Checked, Problems> {
+pub(crate) fn build(path: &str, options: Options<'_>) -> Result<Parsed, Problems> {
     let tables = options.apps.map(|file| only_tables(file.path, file.text, "--apps", &["apps", "topic"])).transpose()?.unwrap_or_default();
     let head = head(options, &declared_topics(&tables.parse().unwrap_or_default()));
     let app = if options.command.is_empty() { String::new() } else { command_app(options.command) };
     let brokers = options.existing.and_then(|existing| existing.cluster.brokers.first_chunk()).map_or([1, 2, 3], |ids| ids.map(|id| id.0));
     let parse = |topics: &[String]| {
         let text = format!("{head}{tables}{}{app}", steps(topics, brokers));
-        super::parse(path, &options.existing.map_or_else(|| text.clone(), |existing| existing.apply(&text))).map_err(|problems| {
+        super::read(path, &options.existing.map_or_else(|| text.clone(), |existing| existing.apply(&text))).map_err(|problems| {
             let in_file = options.apps.and_then(|file| relocated(&problems, head.len()..head.len() + tables.len(), file.path, &tables));
             in_file.unwrap_or(problems)
         })
@@ -197,11 +197,11 @@ mod tests {
 
     const APP: &str = "[[apps]]\nname = \"a\"\ncommand = [\"true\"]\n";
 
-    fn with_file(text: &str) -> Result<Checked, Problems> {
+    fn with_file(text: &str) -> Result<Parsed, Problems> {
         build("suite.toml", Options { apps: Some(AppsFile { path: "apps.toml", text }), ..Options::default() })
     }
 
-    fn topics(checked: &Checked) -> Vec<String> {
+    fn topics(checked: &Parsed) -> Vec<String> {
         checked.plan.topics.iter().map(|topic| topic.name.to_string()).collect()
     }
 

@@ -78,15 +78,15 @@ pub fn renamed(text: &str, name: &str, beside_schema: bool) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::plan::{parse, timeline::Timeline};
+    use crate::plan::read;
 
     #[test]
     fn templates_are_sound_plans_without_a_warning() {
         for template in ALL {
-            let checked = parse(template.name, template.text).unwrap_or_else(|problems| panic!("{problems}"));
+            let checked = read(template.name, template.text).unwrap_or_else(|problems| panic!("{problems}"));
             assert_eq!((checked.plan.name.as_str(), checked.warnings.is_empty()), (template.name, true));
             assert!(!checked.plan.about.is_empty() && !checked.plan.expectations.is_empty());
-            assert!(Timeline::of(&checked.plan).end_at.expected.as_secs() < 150, "{}", template.name);
+            assert!(checked.plan.timeline().end_at.expected.as_secs() < 150, "{}", template.name);
         }
     }
 

@@ -6,51 +6,46 @@
 use std::time::Duration;
 
 use super::Scenario;
-use crate::model::{Phases, Plan, Step};
+use crate::fault::operation::Timed;
+use crate::model::Phases;
 use crate::step::sequence::{Course, lay_out};
 
+pub use crate::compat::plan::Timeline;
 pub use crate::model::Estimate;
 
 /// A plan in time, counted from the start of the load.
-#[derive(Clone, Debug)]
-pub struct Timeline<'p> {
-    /// End of the warm-up.
-    pub steady_at: Duration,
-    /// End of the baseline; steps count from here.
-    pub steps_at: Duration,
-    /// Each step with the time at which it fires.
-    pub steps: Vec<(Estimate, &'p Step)>,
-    /// When the last step has been seen from outside.
-    pub recovery_at: Estimate,
-    /// End of the load.
-    pub end_at: Estimate,
+pub(crate) struct Times<'p> {
+    /// The end of the warm-up.
+    pub(crate) steady_at: Duration,
+    /// The end of the baseline.
+    pub(crate) steps_at: Duration,
+    pub(crate) steps: Vec<(Estimate, &'p Timed)>,
+    /// When the last step has been confirmed.
+    pub(crate) recovery_at: Estimate,
+    pub(crate) end_at: Estimate,
 }
 
-impl<'p> Timeline<'p> {
-    /// Lays out a plan.
-    #[must_use]
-    pub fn of(plan: &'p Plan) -> Self {
-        Self::with(plan, &Scenario::of(plan))
-    }
-
-    pub(super) fn with(plan: &'p Plan, scenario: &Scenario) -> Self {
-        let Phases { warmup, steady, recovery } = plan.phases;
-        let brokers = plan.cluster.layout.brokers().len();
+impl Scenario {
+    pub(crate) fn timeline(&self) -> Times<'_> {
+        let Phases { warmup, steady, recovery } = self.phases;
         let steps_at = warmup.saturating_add(steady);
-        let Course { fired, length } = lay_out(&scenario.steps, Estimate::exactly(steps_at), brokers);
-        let steps = fired.into_iter().zip(&plan.steps).collect();
+        let Course { fired, length } = lay_out(&self.steps, Estimate::exactly(steps_at), self.cluster.layout.brokers().len());
+        let steps = fired.into_iter().zip(&self.steps).collect();
         let recovery_at = length.observed.max(length.acknowledged);
-        Self { steady_at: warmup, steps_at, steps, recovery_at, end_at: recovery_at + Estimate::exactly(recovery) }
+        Times { steady_at: warmup, steps_at, steps, recovery_at, end_at: recovery_at + Estimate::exactly(recovery) }
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::compat::action::Action;
+    use crate::compat::action::Step;
+    use crate::compat::action::{Condition, Target};
     use crate::compat::step::from_released;
     use crate::ids::BrokerId;
+    use crate::model::Down;
     use crate::model::Length;
-    use crate::model::{Action, Condition, Down, Target};
 
     fn length_of(action: &Action, brokers: usize) -> Length {
         (from_released(&[step(0, action.clone())], &[])[0].operation.length)(brokers)

@@ -14,7 +14,6 @@ use crate::cluster::Cluster;
 use crate::digits::grouped;
 use crate::fault::operation::flatten;
 use crate::load::payload;
-use crate::model::Plan;
 use crate::plan::Scenario;
 use crate::record::last;
 use crate::record::sink::FactSink;
@@ -24,9 +23,8 @@ use crate::ui::Screen;
 const TELL_EVERY: Duration = Duration::from_secs(1);
 
 /// Reads everything and tells what is there. May be dropped half-way: then nothing is told.
-pub(super) async fn audit(plan: &Plan, cluster: &dyn Cluster, ledger: &Ledger, clock: &Clock, screen: &Screen, told: &FactSink) {
-    let steps = Scenario::of(plan).steps;
-    ledger.claims().deleted = flatten(&steps).iter().filter_map(|step| step.operation.subject.deleted_topic().cloned()).collect();
+pub(super) async fn audit(plan: &Scenario, cluster: &dyn Cluster, ledger: &Ledger, clock: &Clock, screen: &Screen, told: &FactSink) {
+    ledger.claims().deleted = flatten(&plan.steps).iter().filter_map(|step| step.operation.subject.deleted_topic().cloned()).collect();
     let index = Arc::new(ledger.take());
     let job = reader::Job {
         clock: clock.clone(),

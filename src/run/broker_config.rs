@@ -7,11 +7,11 @@ use std::collections::BTreeMap;
 
 use crate::cluster::Node;
 use crate::kafka::admin::{Admin, ConfigResource, ConfigValue};
-use crate::model::{ClusterSpec, is_broker_property, secret};
+use crate::model::{ClusterConfig, secret};
 use crate::properties::server_config;
 
 /// A warning for each unknown property that `earlier` warnings do not name.
-pub(super) async fn warnings(admin: &Admin, nodes: &[Node], spec: &ClusterSpec, earlier: &[String]) -> Vec<String> {
+pub(super) async fn warnings(admin: &Admin, nodes: &[Node], spec: &ClusterConfig, earlier: &[String]) -> Vec<String> {
     let names = unverified(spec, earlier);
     let broker = nodes.iter().filter(|node| !node.joins_later).find_map(|node| Some((node.id, node.client_listener.as_ref()?)));
     let Some((id, listener)) = broker.filter(|_| !names.is_empty()) else { return Vec::new() };
@@ -26,10 +26,9 @@ pub(super) async fn warnings(admin: &Admin, nodes: &[Node], spec: &ClusterSpec, 
 }
 
 /// A broker hides the values of secrets, so they cannot be verified.
-fn unverified<'s>(spec: &'s ClusterSpec, earlier: &[String]) -> Vec<&'s str> {
+fn unverified<'s>(spec: &'s ClusterConfig, earlier: &[String]) -> Vec<&'s str> {
     let is_reported = |name: &str| earlier.iter().any(|warning| warning.contains(&format!("property `{name}`")));
-    let is_skipped =
-        |name: &str| !is_broker_property(name) || secret::is_secret(name) || server_config::is_external(name) || is_reported(name);
+    let is_skipped = |name: &str| secret::is_secret(name) || server_config::is_external(name) || is_reported(name);
     spec.config.keys().map(String::as_str).filter(|name| !is_skipped(name)).collect()
 }
 
@@ -47,7 +46,7 @@ mod tests {
     fn a_property_without_a_reported_value_is_unknown_and_is_named_once() {
         let text = "name = 'p'\nproducers = []\n[cluster]\nracks = ['a']\n[cluster.config]\nKAFKA_OPTS = '-Da=b'\nnum.io.thread = 4\n\
                     num.io.threads = 4\ngroup.share.max.size = 9\ndelegation.token.secret.key = 'made-up'";
-        let checked = crate::plan::parse("p.toml", text).unwrap();
+        let checked = crate::plan::read("p.toml", text).unwrap();
         let names = unverified(&checked.plan.cluster, &checked.warnings.lines());
         assert_eq!(names, ["group.share.max.size", "num.io.threads"]);
         let entry = |name: &str, value: Option<&str>| (name.to_owned(), ConfigValue { value: value.map(str::to_owned), is_own: false });

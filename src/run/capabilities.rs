@@ -4,14 +4,13 @@ use crate::cluster::ClusterError;
 use crate::cluster::runtime::Capability;
 use crate::engine::workload;
 use crate::fault::operation::flatten;
-use crate::model::Plan;
 use crate::plan::Scenario;
 
 /// Fails with the first need of the plan's steps and workloads that is not supported.
-pub(super) fn check(plan: &Plan, supports: impl Fn(Capability) -> bool) -> Result<(), ClusterError> {
+pub(super) fn check(plan: &Scenario, supports: impl Fn(Capability) -> bool) -> Result<(), ClusterError> {
     // A workload that this build lacks is reported by `started::workloads`.
     let of_workloads = workload::of(plan).into_iter().flatten().flat_map(|workload| workload.needs().to_vec());
-    let of_steps: Vec<_> = flatten(&Scenario::of(plan).steps).iter().filter_map(|step| step.operation.needs).collect();
+    let of_steps: Vec<_> = flatten(&plan.steps).iter().filter_map(|step| step.operation.needs).collect();
     let missing = of_steps.into_iter().chain(of_workloads).find(|capability| !supports(*capability));
     missing.map_or(Ok(()), |capability| Err(ClusterError::Unsupported(capability.to_string())))
 }

@@ -10,9 +10,7 @@ mod loading;
 #[cfg(test)]
 mod tests;
 
-use std::net::SocketAddr;
 use std::panic::AssertUnwindSafe;
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -27,8 +25,8 @@ use super::phases::Phases;
 use super::requests::REQUESTS;
 use super::stop::{Stop, StopCause};
 use super::supervisor::Supervisor;
-use super::{RunError, Site, audit, broker_config, capabilities, permission, run_at, started, topics, workers};
-use crate::analyze::expectation_fact;
+use super::{RunError, RunOptions, audit, broker_config, capabilities, started, topics, workers};
+use crate::analyze::expected;
 use crate::audit::Ledger;
 use crate::audit::ledger::RECORDS_MAX;
 use crate::clock::{Clock, Moment};
@@ -37,8 +35,6 @@ use crate::cluster::{self, ClusterError, Progress, RunId, UpOptions};
 use crate::digits::counted;
 use crate::engine::workload::{Setting, Workload};
 use crate::kafka::admin::Admin;
-use crate::model::Plan;
-use crate::plan::{Checked, Scenario};
 use crate::record::course::{EndCause, RunEvent};
 use crate::record::fact::Fact;
 use crate::record::folder::RunFolder;
@@ -46,39 +42,10 @@ use crate::record::sink::{self, FactSink};
 use crate::report::results::Results;
 use crate::ui::Screen;
 use crate::ui::colour::Tone;
-use crate::worker::{Fleet, Workers};
+use crate::worker::Fleet;
 
 /// From the decision to start the load until its first record may be due: time to make every client.
 const LOAD_LEAD: Duration = Duration::from_millis(300);
-
-/// What to run, and how.
-#[derive(Debug)]
-pub struct Request {
-    /// The plan, with whatever the command line overrides.
-    pub plan: Plan,
-    /// Problems of the plan that forbid nothing.
-    pub warnings: Vec<String>,
-    /// Exactly this folder; `None`: a new one in `results/`.
-    pub out: Option<PathBuf>,
-    /// Leave the cluster up.
-    pub keep: bool,
-    /// Use a kept cluster that fits, if there is one.
-    pub reuse: bool,
-    /// Use this cluster, which was started from the plan's own `[cluster]`, and leave it: whoever lends it removes it.
-    pub lent: Option<Arc<cluster::DockerCluster>>,
-    /// Let the brokers log each request, save their logs in any case, and count requests by client.
-    pub request_log: bool,
-    /// Serve live figures to Prometheus at this address.
-    pub metrics: Option<SocketAddr>,
-}
-
-impl Request {
-    /// A run without options.
-    pub(crate) fn of(Checked { plan, warnings, .. }: &Checked, out: Option<PathBuf>) -> Self {
-        let (plan, warnings) = (plan.clone(), warnings.lines());
-        Self { plan, warnings, out, keep: false, reuse: false, lent: None, request_log: false, metrics: None }
-    }
-}
 
 /// A run that is over.
 #[derive(Debug)]
@@ -91,14 +58,6 @@ pub struct Ended {
     pub left_behind: Option<ClusterError>,
     /// Whether every fault that was in force at the end could be undone; a lent cluster without that is not as it was.
     pub is_healed: bool,
-}
-
-/// Runs a plan.
-///
-/// # Errors
-/// The environment or the plan does not allow it, or results could not be written. What was measured until then is in the folder.
-pub async fn run(request: &Request, screen: &Screen, clock: &Clock, stop: &Stop) -> Result<Ended, RunError> {
-    run_at(Site::default(), request, screen, clock, stop).await
 }
 
 /// Where a run gets its cluster.
@@ -117,30 +76,29 @@ pub(crate) fn results_folder(out: Option<&std::path::Path>, name: &str, clock: &
     })
 }
 
-/// [`run`] on any runtime: `source` takes the place of [`Request::lent`].
+/// Runs a plan on the cluster of `source`.
 pub(super) async fn run_on(
     source: Source<'_>,
-    workers: Option<&Workers>,
     id: RunId,
-    request: &Request,
+    options: &RunOptions<'_>,
     screen: &Screen,
     clock: &Clock,
     stop: &Stop,
 ) -> Result<Ended, RunError> {
-    permission::check(&request.plan)?;
-    let mut warnings = request.warnings.clone();
-    let workloads = started::workloads(&request.plan, &mut warnings)?;
-    capabilities::check(&request.plan, |capability| match &source {
-        Source::Runtime(runtime) => runtime.supports(&request.plan.cluster, capability),
+    options.permissions.check_programs(&options.plan)?;
+    let mut warnings = options.warnings.clone();
+    let workloads = started::workloads(&options.plan, &mut warnings)?;
+    capabilities::check(&options.plan, |capability| match &source {
+        Source::Runtime(runtime) => runtime.supports(&options.plan.cluster, capability),
         Source::Lent(cluster) => cluster.supports(capability),
     })?;
-    let fleet = workers.map(|workers| Fleet::new(workers, &request.plan, &id, clock)).transpose()?;
+    let fleet = options.site.workers.map(|workers| Fleet::new(workers, &options.plan, &id, clock)).transpose()?;
     warnings.extend(fleet.as_ref().and_then(Fleet::warning));
     for warning in &warnings {
         screen.note(Tone::Warning, warning);
     }
     // Before anything is started: a port that is taken is best said now.
-    let metrics = request.metrics.map(Endpoint::start).transpose()?;
+    let metrics = options.metrics.map(Endpoint::start).transpose()?;
     if let Some(endpoint) = &metrics {
         let address = endpoint.address();
         screen.note(Tone::Plain, &format!("metrics are at http://{address}/metrics"));
@@ -148,10 +106,11 @@ pub(super) async fn run_on(
             screen.note(Tone::Warning, &format!("the metrics endpoint has no authentication; anyone who can reach {address} can read it"));
         }
     }
-    let folder = results_folder(request.out.as_deref(), &request.plan.name, clock)?;
+    let folder = results_folder(options.out.as_deref(), &options.plan.name, clock)?;
     stop.catch_panics();
-    let (is_existing, is_healed) = (Scenario::of(&request.plan).existing.is_some(), AtomicBool::new(true));
-    let run = Run { source, request, screen, clock, stop, workloads, fleet, warnings, metrics, folder, id, is_existing, is_healed };
+    let is_existing = options.plan.existing.is_some();
+    let is_healed = AtomicBool::new(true);
+    let run = Run { source, options, screen, clock, stop, workloads, fleet, warnings, metrics, folder, id, is_existing, is_healed };
     tracing::info!(run = %run.id, folder = %run.folder.path().display(), "run started");
     let outcome = run.carry_out().await;
     if outcome.is_err() {
@@ -181,7 +140,7 @@ pub(super) fn up_options(screen: &Screen, clock: &Clock) -> UpOptions {
 
 struct Run<'a> {
     source: Source<'a>,
-    request: &'a Request,
+    options: &'a RunOptions<'a>,
     screen: &'a Screen,
     clock: &'a Clock,
     stop: &'a Stop,
@@ -210,8 +169,8 @@ impl Run<'_> {
         let left_workers = workers::remove(self.fleet.as_ref(), self.screen).await;
         let is_panic = matches!(self.stop.cause(), Some(StopCause::Panic(_)));
         let is_failure = is_panic || measured.as_ref().map_or(true, Taken::is_failure);
-        if (is_failure || self.request.request_log) && !self.stop.is_hurried() && !self.is_existing {
-            Logs { request: self.request, screen: self.screen, clock: self.clock, stop: self.stop, folder: &self.folder }
+        if (is_failure || self.options.request_log) && !self.stop.is_hurried() && !self.is_existing {
+            Logs { options: self.options, screen: self.screen, clock: self.clock, stop: self.stop, folder: &self.folder }
                 .save(&*cluster)
                 .await;
         }
@@ -252,23 +211,23 @@ impl Run<'_> {
 
     /// A cluster that is ready: the one that is lent, a kept one that fits, or a new one.
     async fn cluster(&self) -> Result<Arc<dyn Deployment>, RunError> {
-        let mut options = up_options(self.screen, self.clock);
-        options.keep = self.request.keep;
-        options.request_log = self.request.request_log;
-        options.seed = self.request.plan.seed;
-        options.logs_on_failure = Some(self.folder.file(LOGS));
-        let spec = &self.request.plan.cluster;
+        let mut up = up_options(self.screen, self.clock);
+        up.keep = self.options.keep;
+        up.request_log = self.options.request_log;
+        up.seed = self.options.plan.seed;
+        up.logs_on_failure = Some(self.folder.file(LOGS));
+        let spec = &self.options.plan.cluster;
         let runtime = match &self.source {
             Source::Runtime(runtime) => runtime,
             Source::Lent(cluster) => {
                 self.screen.stage("resetting the cluster");
-                cluster.reset(spec, &options).await?;
+                cluster.reset(spec, &up).await?;
                 return Ok(Arc::clone(cluster));
             }
         };
-        if self.request.reuse {
-            if let Some(cluster) = runtime.attach(spec, &options).await? {
-                if self.request.request_log {
+        if self.options.reuse {
+            if let Some(cluster) = runtime.attach(spec, &up).await? {
+                if self.options.request_log {
                     self.screen.note(Tone::Warning, &format!("{REQUESTS} will not be written: {SERVED_BEFORE}"));
                 }
                 return Ok(cluster);
@@ -277,7 +236,7 @@ impl Run<'_> {
         }
         let starting = format!("starting {} nodes of Kafka {}", spec.layout.nodes().len(), spec.kafka);
         self.screen.stage(if self.is_existing { "checking the cluster" } else { &starting });
-        Ok(runtime.start(spec, &self.id, &options).await?)
+        Ok(runtime.start(spec, &self.id, &up).await?)
     }
 
     async fn measure(&self, cluster: &Arc<dyn Deployment>) -> Result<Taken, RunError> {
@@ -286,8 +245,8 @@ impl Run<'_> {
             None => return self.nothing_measured(Some(&**cluster)).await,
         };
         let load_start = self.clock.now() + if self.fleet.is_some() { Fleet::LEAD } else { LOAD_LEAD };
-        let plan = &self.request.plan;
-        let phases = Phases::start(plan.phases, !plan.steps.is_empty() || Scenario::of(plan).watch.is_some(), load_start);
+        let plan = &self.options.plan;
+        let phases = Phases::start(plan.phases, !plan.steps.is_empty() || plan.watch.is_some(), load_start);
         let (facts, intake) = self.open(phases.steady_at(), Some(&**cluster), &warnings)?;
         let ledger = Arc::new(Ledger::new(if plan.audit.is_on { RECORDS_MAX } else { 0 }));
         let loaded = self.load(cluster, load_start, phases, &ledger, facts.clone()).await;
@@ -303,7 +262,7 @@ impl Run<'_> {
 
     /// Creates the topics and prepares the workloads, before the start time of the load is fixed. Returns all warnings so far.
     async fn prepare(&self, cluster: &dyn Deployment) -> Result<Vec<String>, RunError> {
-        let plan = &self.request.plan;
+        let plan = &self.options.plan;
         if let Some(fleet) = &self.fleet {
             self.screen.stage(&format!("starting {}", counted(fleet.len(), "worker")));
             fleet.launch(plan, cluster).await?;
@@ -312,13 +271,13 @@ impl Run<'_> {
         let admin = Admin::new(cluster::bootstrap(cluster.nodes()), cluster.access().clients.named("chaos-admin"), self.clock.clone());
         if matches!(self.source, Source::Lent(_)) {
             topics::delete_all(&admin, cluster.nodes()).await?;
-        } else if self.request.reuse {
+        } else if self.options.reuse {
             topics::delete_left_over(&admin, cluster.nodes(), plan).await?;
         }
         topics::create(&admin, cluster.nodes(), &plan.topics).await?;
         let mut found = cluster.warnings();
         if self.is_existing {
-            self.screen.note(Tone::Plain, &format!("the run's topics and groups begin with {}", Scenario::of(plan).prefix()));
+            self.screen.note(Tone::Plain, &format!("the run's topics and groups begin with {}", plan.prefix()));
         } else {
             found.extend(broker_config::warnings(&admin, cluster.nodes(), &plan.cluster, &self.warnings).await);
         }
@@ -335,7 +294,7 @@ impl Run<'_> {
 
     /// Reads the topics back, unless the run is to end.
     async fn audit(&self, cluster: &dyn Deployment, ledger: &Ledger, facts: &FactSink) {
-        let plan = &self.request.plan;
+        let plan = &self.options.plan;
         // A complete audit repeats these totals with its findings.
         ledger.claims().transactions.facts(None).into_iter().for_each(|fact| facts.emit(self.clock.now(), fact));
         let why = if plan.audit.is_on {
@@ -355,15 +314,15 @@ impl Run<'_> {
     fn open(&self, steady: Moment, cluster: Option<&dyn Deployment>, warnings: &[String]) -> Result<(FactSink, Intake), RunError> {
         let (facts, source) = sink::channel(steady, 0, sink::CAPACITY);
         let page = self.metrics.as_ref().map(Endpoint::page);
-        let scenario = Scenario::of(&self.request.plan);
+        let scenario = &self.options.plan;
         let results = Results::with_compression(self.folder.clone(), scenario.gzip_events)?;
         let supervisor = Supervisor::new(scenario, self.clock.clone());
         let intake = Intake::start(results, source, self.screen.clone(), self.stop.clone(), page, supervisor)?;
         let now = self.clock.now();
-        let run = started::fact(&self.request.plan, &self.workloads, &self.id, cluster, warnings, self.clock.wall_time_of(steady));
+        let run = started::fact(&self.options.plan, &self.workloads, &self.id, cluster, warnings, self.clock.wall_time_of(steady));
         facts.emit(now, Fact::RunStarted(Box::new(run)));
-        for expectation in &self.request.plan.expectations {
-            facts.emit(now, expectation_fact(expectation));
+        for expectation in &self.options.plan.expectations {
+            facts.emit(now, expected(expectation));
         }
         Ok((facts, intake))
     }

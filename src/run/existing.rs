@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::conductor::{Source, run_on};
-use super::{Ended, Request, RunError, Stop, capabilities, scope};
+use super::{Ended, Permissions, RunError, RunOptions, Stop, capabilities, scope};
 use crate::clock::Clock;
 use crate::cluster::existing::{self, Endpoint, ExistingRuntime, Needs, Survey};
 use crate::cluster::runtime::{self, Capability};
@@ -11,75 +11,59 @@ use crate::cluster::{ClusterError, RunId, kubernetes};
 use crate::engine::workload;
 use crate::fault::operation::{Operation, Work, flatten};
 use crate::ids::BrokerId;
-use crate::model::{EngineKind, NodeAction, NodeControl, Plan, Rack, Target};
+use crate::model::{EngineKind, NodeAction, NodeControl, Target};
 use crate::plan::Scenario;
 use crate::plan::existing::{Additions, with_prefix};
 use crate::record::course::Effect;
 use crate::ui::Screen;
-use crate::worker::Workers;
 
-/// The cluster of `--bootstrap`. The permissions come from the command line, never from a plan.
+/// The cluster of `--bootstrap`.
 #[derive(Debug)]
 pub(crate) struct Existing {
     pub(crate) endpoint: Endpoint,
     pub(crate) survey: Survey,
     /// What plans for this cluster get.
     pub(crate) additions: Additions,
-    pub(crate) allows_faults: bool,
-    pub(crate) allows_exec: bool,
     /// Where the plan's `[pods]` are.
     pub(crate) kubernetes: kubernetes::Target,
 }
 
-/// Where a run happens. By default, this process starts a cluster and runs all clients.
-#[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Site<'a> {
-    pub(crate) existing: Option<&'a Existing>,
-    pub(crate) workers: Option<&'a Workers>,
-}
-
 /// Runs a plan on the existing cluster, or else on one that it starts.
-pub(crate) async fn run_at(
-    Site { existing, workers }: Site<'_>,
-    request: &Request,
-    screen: &Screen,
-    clock: &Clock,
-    stop: &Stop,
-) -> Result<Ended, RunError> {
-    check(existing, &request.plan)?;
+pub(crate) async fn run_at(options: &RunOptions<'_>, screen: &Screen, clock: &Clock, stop: &Stop) -> Result<Ended, RunError> {
+    check(options.site.existing, options.permissions, &options.plan)?;
     let id = RunId::fresh(clock);
-    let Some(existing) = existing else {
-        let source = request.lent.clone().map_or(Source::Runtime(runtime::DEFAULT), |cluster| Source::Lent(cluster));
-        return run_on(source, workers, id, request, screen, clock, stop).await;
+    let Some(existing) = options.site.existing else {
+        let source = options.lent.clone().map_or(Source::Runtime(runtime::DEFAULT), Source::Lent);
+        return run_on(source, id, options, screen, clock, stop).await;
     };
     let prefix = existing::prefix_of(id.as_str());
-    let plan = with_prefix(&request.plan, &prefix).map_err(|problems| ClusterError::misuse(problems.to_string()))?;
-    let (scenario, topics) = (Scenario::of(&plan), Vec::from_iter(scope::topics(&plan)));
-    if scenario.prefix() != prefix || topics.iter().any(|topic| !topic.as_str().starts_with(&prefix)) {
+    let plan = with_prefix(&options.plan, &prefix).map_err(|problems| ClusterError::misuse(problems.to_string()))?;
+    let topics = Vec::from_iter(scope::topics(&plan));
+    if plan.prefix() != prefix || topics.iter().any(|topic| !topic.as_str().starts_with(&prefix)) {
         return Err(
             ClusterError::misuse("the plan's topics cannot be given the run's prefix; remove its [existing] table".to_owned()).into()
         );
     }
     let needs = Needs {
-        faults: existing.faults(&scenario),
+        faults: existing.faults(&plan),
         topics,
-        has_groups: !scenario.groups.is_empty() || !scenario.apps.is_empty(),
+        has_groups: !plan.groups.is_empty() || !plan.apps.is_empty(),
         has_client_containers: workload::of(&plan).iter().flatten().any(|one| one.needs().contains(&Capability::ClientContainers)),
     };
     let journals = existing::journal_directory()?;
-    let mut warnings = request.warnings.clone();
+    let mut warnings = options.warnings.clone();
     warnings.extend(existing::unfinished(&journals, Some(&existing.survey.cluster_id))?);
     let (endpoint, expected) = (&existing.endpoint, &existing.survey);
-    let runtime = ExistingRuntime { endpoint, expected, node_map: scenario.node_map, kubernetes: &existing.kubernetes, needs, journals };
-    let request = Request { plan, warnings, out: request.out.clone(), lent: None, ..*request };
-    run_on(Source::Runtime(&runtime), workers, id, &request, screen, clock, stop).await
+    let runtime =
+        ExistingRuntime { endpoint, expected, node_map: plan.node_map.clone(), kubernetes: &existing.kubernetes, needs, journals };
+    run_on(Source::Runtime(&runtime), id, &RunOptions { plan, warnings, ..options.clone() }, screen, clock, stop).await
 }
 
 /// Rejects a plan that cannot run where it is meant to, or not with the permissions that were given.
-pub(crate) fn check(existing: Option<&Existing>, plan: &Plan) -> Result<(), ClusterError> {
+pub(crate) fn check(existing: Option<&Existing>, permissions: Permissions, plan: &Scenario) -> Result<(), ClusterError> {
     match existing {
-        Some(existing) => existing.permit(plan),
-        None if Scenario::of(plan).needs_existing_cluster() => {
+        Some(existing) => existing.permit(permissions, plan),
+        None if plan.needs_existing_cluster() => {
             Err(ClusterError::misuse("the plan is for an existing cluster; add --bootstrap HOST:PORT".to_owned()))
         }
         None => Ok(()),
@@ -88,47 +72,45 @@ pub(crate) fn check(existing: Option<&Existing>, plan: &Plan) -> Result<(), Clus
 
 impl Existing {
     /// Rejects a plan that cannot run on this cluster, whatever is allowed.
-    pub(crate) fn check(&self, plan: &Plan) -> Result<(), ClusterError> {
-        let scenario = Scenario::of(plan);
-        let planned = scenario.existing.as_ref().map(|planned| (&planned.cluster_id, &planned.brokers, planned.reads_log));
+    pub(crate) fn check(&self, plan: &Scenario) -> Result<(), ClusterError> {
+        let planned = plan.existing.as_ref().map(|planned| (&planned.cluster_id, &planned.brokers, planned.reads_log));
         if planned != Some((&self.survey.cluster_id, &self.survey.broker_ids(), !self.endpoint.controllers.is_empty())) {
             let reason = "the stored plan is not for this cluster; repeat the cluster options that it was started with, if any";
             return Err(ClusterError::misuse(reason.to_owned()));
         }
         capabilities::check(plan, existing::supports)?;
-        let has_other_engine = !scenario.groups.is_empty() || plan.producers.iter().any(|group| group.engine != EngineKind::Native);
+        let has_other_engine = !plan.groups.is_empty() || plan.producers.iter().any(|group| group.engine != EngineKind::Native);
         if has_other_engine && self.endpoint.security.uses_oauth() {
             let reason = "the Java and librdkafka engines do not support OAUTHBEARER; use native producers, or another SASL mechanism";
             return Err(ClusterError::misuse(reason.to_owned()));
         }
-        existing::check_mapping(&self.faults(&scenario), &scenario.node_map, &self.survey.broker_ids())
+        existing::check_mapping(&self.faults(plan), &plan.node_map, &self.survey.broker_ids())
     }
 
-    fn permit(&self, plan: &Plan) -> Result<(), ClusterError> {
-        let scenario = Scenario::of(plan);
-        let (faults, steps) = (self.faults(&scenario), flatten(&scenario.steps));
+    fn permit(&self, permissions: Permissions, plan: &Scenario) -> Result<(), ClusterError> {
+        let (faults, steps) = (self.faults(plan), flatten(&plan.steps));
         let changes_broker =
             |operation: &Operation| operation.effect() == Effect::AdminChange && matches!(operation.work, Work::EachNode(..));
         let disturbing = steps.iter().find(|step| changes_broker(&step.operation) || !self.faults_of(&step.operation).is_empty());
         // What cannot be done at all comes first: no permission would help.
         capabilities::check(plan, existing::supports)?;
-        if let Some(step) = disturbing.filter(|_| !self.allows_faults) {
+        if let Some(step) = disturbing.filter(|_| !permissions.faults) {
             let (line, summary) = (step.line, &step.operation.summary);
             let reason =
                 format!("the step on line {line} ({summary}) affects every user of the cluster; to allow that, add --allow-faults");
             return Err(ClusterError::misuse(reason));
         }
         self.check(plan)?;
-        let has_commands = |(node, _): &(BrokerId, _)| matches!(scenario.node_map.nodes.get(node), Some(NodeControl::Commands { .. }));
-        if faults.iter().any(has_commands) && !self.allows_exec {
+        let has_commands = |(node, _): &(BrokerId, _)| matches!(plan.node_map.nodes.get(node), Some(NodeControl::Commands { .. }));
+        if faults.iter().any(has_commands) && !permissions.node_commands {
             let reason = "[[node]] runs commands on this machine; review them with --dry-run, then add --allow-exec";
             return Err(ClusterError::misuse(reason.to_owned()));
         }
         Ok(())
     }
 
-    fn faults(&self, scenario: &Scenario) -> BTreeSet<(BrokerId, NodeAction)> {
-        flatten(&scenario.steps).into_iter().flat_map(|step| self.faults_of(&step.operation)).collect()
+    fn faults(&self, plan: &Scenario) -> BTreeSet<(BrokerId, NodeAction)> {
+        flatten(&plan.steps).into_iter().flat_map(|step| self.faults_of(&step.operation)).collect()
     }
 
     /// The node actions that an operation can perform. A role stands for every node that can have it.
@@ -143,7 +125,8 @@ impl Existing {
         let nodes = |target: &Target| match target {
             Target::Node(node) => vec![*node],
             Target::Controller if !voters.is_empty() => voters.clone(),
-            _ => Rack::of(target).map_or_else(|| brokers.clone(), |rack| rack.select(&brokers)),
+            Target::Rack(rack) => rack.select(&brokers),
+            _ => brokers.clone(),
         };
         let actions = || NodeAction::ALL.into_iter().filter(|action| kinds.iter().any(|kind| kind.name == action.name()));
         targets.iter().flat_map(nodes).flat_map(|node| actions().map(move |action| (node, action))).collect()
@@ -158,15 +141,19 @@ mod tests {
     use crate::model::ExistingSpec;
 
     /// Brokers 0 and 1, and the dedicated controller 7.
-    fn cluster(allows_faults: bool, allows_exec: bool) -> Existing {
+    fn cluster() -> Existing {
         let broker = |id| BrokerView { id: BrokerId(id), listener: HostPort::new("127.0.0.1", 1), rack: None, is_fenced: false };
-        let survey =
-            Survey { cluster_id: "id".to_owned(), brokers: vec![broker(0), broker(1)], voters: vec![BrokerId(7)], config: [].into() };
+        let survey = Survey {
+            cluster_id: "id".to_owned(),
+            brokers: vec![broker(0), broker(1)],
+            voters: vec![BrokerId(7)],
+            config: Default::default(),
+        };
         let (cluster_id, brokers, controllers) = (survey.cluster_id.clone(), survey.broker_ids(), survey.voters.clone());
         let additions =
             Additions { cluster: ExistingSpec { cluster_id, brokers, controllers, ..Default::default() }, ..Default::default() };
         let endpoint = Endpoint { bootstrap: Vec::new(), controllers: Vec::new(), security: Default::default(), clock: Clock::real() };
-        Existing { endpoint, survey, additions, allows_faults, allows_exec, kubernetes: Default::default() }
+        Existing { endpoint, survey, additions, kubernetes: Default::default() }
     }
 
     #[test]
@@ -203,15 +190,18 @@ mod tests {
                 "name = 'p'\n[[topic]]\nname = 't'\npartitions = 1\nreplication = 1\n[[producers]]\nname = 'g'\ntopics = ['t']\n\
                  rate = '1/s'\n[[step]]\nat = '0s'\n{step}\n{map}"
             );
-            let cluster = cluster(faults, exec);
-            let plan = crate::plan::parse("p.toml", &cluster.additions.apply(&text)).unwrap().plan;
-            let error =
-                check(Some(&cluster), &plan).err().inspect(|error| assert!(error.is_request_fault())).map(|error| error.to_string());
+            let cluster = cluster();
+            let permissions = Permissions { programs: exec, node_commands: exec, faults };
+            let plan = crate::plan::read("p.toml", &cluster.additions.apply(&text)).unwrap().plan;
+            let error = check(Some(&cluster), permissions, &plan)
+                .err()
+                .inspect(|error| assert!(error.is_request_fault()))
+                .map(|error| error.to_string());
             assert!(
                 error.as_ref().map_or(expected.is_empty(), |error| !expected.is_empty() && error.contains(expected)),
                 "{step}: {error:?}"
             );
-            assert!(check(None, &plan).unwrap_err().to_string().contains("add --bootstrap"));
+            assert!(check(None, permissions, &plan).unwrap_err().to_string().contains("add --bootstrap"));
         }
     }
 }

@@ -1,7 +1,7 @@
 //! Saves the brokers' logs after a run, and counts the requests in them.
 
 use super::requests::{self, REQUESTS};
-use super::{Request, Stop};
+use super::{RunOptions, Stop};
 use crate::clock::Clock;
 use crate::cluster::runtime::Deployment;
 use crate::cluster::{SavedLog, SavedLogs};
@@ -17,7 +17,7 @@ pub(super) const LOGS: &str = "logs";
 
 #[derive(Debug)]
 pub(super) struct Logs<'a> {
-    pub(super) request: &'a Request,
+    pub(super) options: &'a RunOptions<'a>,
     pub(super) screen: &'a Screen,
     pub(super) clock: &'a Clock,
     pub(super) stop: &'a Stop,
@@ -33,10 +33,10 @@ impl Logs<'_> {
             if self.stop.cause().is_some() { self.stop.hurried().await } else { self.stop.requested().await }
         };
         let collect = async {
-            if !self.request.request_log {
+            if !self.options.request_log {
                 return cluster.collect_logs(&folder).await;
             }
-            let (saved, is_complete) = requests::collect(cluster, &self.request.plan.cluster, &folder, self.clock).await?;
+            let (saved, is_complete) = requests::collect(cluster, &self.options.plan.cluster, &folder, self.clock).await?;
             if !is_complete {
                 self.screen.note(Tone::Warning, &format!("a broker's log is behind; {REQUESTS} may lack the last requests"));
             }
@@ -59,7 +59,7 @@ impl Logs<'_> {
 
     /// What the brokers' own logs count, if they were to log requests. `None`: not all of them are there.
     fn count_requests(&self, cluster: &dyn Deployment, logs: Option<&Vec<SavedLog>>) {
-        if !self.request.request_log {
+        if !self.options.request_log {
             return;
         }
         let written = logs.map(|logs| requests::write(&self.folder.file(REQUESTS), logs)).transpose();

@@ -12,7 +12,7 @@ use crate::cluster::runtime::Deployment;
 use crate::cluster::{ClusterError, SavedLog, SavedLogs};
 use crate::ids::BrokerId;
 use crate::kafka::admin::Admin;
-use crate::model::ClusterSpec;
+use crate::model::ClusterConfig;
 use crate::record::error::RecordError;
 use crate::record::files::replace;
 
@@ -34,7 +34,7 @@ const LOG_TIMEOUT: Duration = Duration::from_secs(15);
 /// in turn, so one marker request per thread, each on a new connection, is logged after everything that the run sent.
 pub(super) async fn collect(
     cluster: &dyn Deployment,
-    spec: &ClusterSpec,
+    spec: &ClusterConfig,
     folder: &Path,
     clock: &Clock,
 ) -> Result<(SavedLogs, bool), ClusterError> {

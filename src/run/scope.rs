@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::fault::operation;
 use crate::ids::TopicName;
-use crate::model::Plan;
 use crate::plan::Scenario;
 use crate::probe::WatchedTopic;
 
@@ -17,7 +16,7 @@ const PROBED_MAX: u32 = 64;
 const FOLLOWED_MAX: u32 = 2_000;
 
 /// The plan's topics in its order, those that steps make last, within the bounds; and what the bounds leave out, in words.
-pub(super) fn watched(plan: &Plan) -> (Vec<WatchedTopic>, Option<String>) {
+pub(super) fn watched(plan: &Scenario) -> (Vec<WatchedTopic>, Option<String>) {
     let sizes = sizes(plan);
     let (mut watched, mut watched_partitions, mut probed_partitions) = (Vec::new(), 0_u32, 0);
     for (name, partitions) in &sizes {
@@ -41,7 +40,7 @@ pub(super) fn watched(plan: &Plan) -> (Vec<WatchedTopic>, Option<String>) {
 }
 
 /// The topics that are followed through all layers, in the same order, within a bound of their own; and what it leaves out, in words.
-pub(super) fn followed(plan: &Plan) -> (Vec<TopicName>, Option<String>) {
+pub(super) fn followed(plan: &Scenario) -> (Vec<TopicName>, Option<String>) {
     let sizes = sizes(plan);
     let (mut followed, mut left) = (Vec::new(), FOLLOWED_MAX);
     for (name, partitions) in &sizes {
@@ -60,17 +59,17 @@ pub(super) fn followed(plan: &Plan) -> (Vec<TopicName>, Option<String>) {
 }
 
 /// Every topic that the plan names.
-pub(super) fn topics(plan: &Plan) -> BTreeSet<TopicName> {
+pub(super) fn topics(plan: &Scenario) -> BTreeSet<TopicName> {
     sizes(plan).into_iter().map(|(name, _)| name).collect()
 }
 
 /// Every topic that the plan names, with its greatest count of partitions.
-fn sizes(plan: &Plan) -> Vec<(TopicName, u32)> {
+fn sizes(plan: &Scenario) -> Vec<(TopicName, u32)> {
     let mut sizes = Sizes::default();
     for topic in &plan.topics {
         sizes.add(&topic.name, topic.partitions);
     }
-    for step in operation::flatten(&Scenario::of(plan).steps) {
+    for step in operation::flatten(&plan.steps) {
         if let Some((topic, partitions)) = step.operation.subject.topic().zip(step.operation.partitions) {
             sizes.add(topic, partitions);
         }
@@ -105,7 +104,7 @@ mod tests {
     use super::*;
     use crate::plan;
 
-    fn plan_of(topics: &[(&str, u32)], steps: &str, group: &str) -> Plan {
+    fn plan_of(topics: &[(&str, u32)], steps: &str, group: &str) -> Scenario {
         let topics: String = topics
             .iter()
             .map(|(name, partitions)| format!("[[topic]]\nname = \"{name}\"\npartitions = {partitions}\nreplication = 1\n"))
@@ -113,7 +112,7 @@ mod tests {
         let text = format!(
             "name = \"p\"\nabout = \"x\"\n[cluster]\nnodes = 1\n{topics}[[producers]]\nname = \"g\"\n{group}\nrate = \"1/s\"\n{steps}"
         );
-        plan::parse("p.toml", &text).unwrap().plan
+        plan::read("p.toml", &text).unwrap().plan
     }
 
     fn scope(topics: &[(&str, u32)], steps: &str) -> (Vec<(String, u32)>, Option<String>) {

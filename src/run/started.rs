@@ -7,13 +7,12 @@ use super::{RunError, machine, scope};
 use crate::cluster::RunId;
 use crate::cluster::runtime::Deployment;
 use crate::engine::workload::{self, Workload};
-use crate::model::Plan;
 use crate::plan::Scenario;
 use crate::record::fact::RunStarted;
 use crate::record::run::EXISTING_CLUSTER;
 
-/// The plan's workloads, checked. Appends the plan's [`remarks`] to `warnings`.
-pub(super) fn workloads<'a>(plan: &'a Plan, warnings: &mut Vec<String>) -> Result<Vec<Box<dyn Workload + 'a>>, RunError> {
+/// The plan's workloads, checked. Appends the plan's [`warnings`].
+pub(super) fn workloads<'a>(plan: &'a Scenario, warnings: &mut Vec<String>) -> Result<Vec<Box<dyn Workload + 'a>>, RunError> {
     let mut workloads = Vec::new();
     for workload in workload::of(plan) {
         let workload = workload?;
@@ -24,11 +23,8 @@ pub(super) fn workloads<'a>(plan: &'a Plan, warnings: &mut Vec<String>) -> Resul
     Ok(workloads)
 }
 
-/// What a run of this plan would remark before it starts anything: properties without effect in an engine, and topics beyond what is watched.
-///
-/// # Errors
-/// A group could not be started with its configuration, or by this build.
-pub fn remarks(plan: &Plan) -> Result<Vec<String>, RunError> {
+/// The warnings of a run of this plan: properties without effect in an engine, and topics beyond those that are probed.
+pub(crate) fn warnings(plan: &Scenario) -> Result<Vec<String>, RunError> {
     let mut remarks = Vec::new();
     workloads(plan, &mut remarks)?;
     Ok(remarks)
@@ -36,7 +32,7 @@ pub fn remarks(plan: &Plan) -> Result<Vec<String>, RunError> {
 
 /// The fact that opens the stream.
 pub(super) fn fact(
-    plan: &Plan,
+    plan: &Scenario,
     workloads: &[Box<dyn Workload + '_>],
     id: &RunId,
     cluster: Option<&dyn Deployment>,
@@ -63,9 +59,9 @@ pub(super) fn fact(
     run
 }
 
-fn versions(plan: &Plan, cluster: Option<&dyn Deployment>) -> BTreeMap<String, String> {
+fn versions(plan: &Scenario, cluster: Option<&dyn Deployment>) -> BTreeMap<String, String> {
     let (key, value) =
-        Scenario::of(plan).existing.map_or_else(|| ("kafka", plan.cluster.kafka.clone()), |of| (EXISTING_CLUSTER, of.cluster_id));
+        plan.existing.as_ref().map_or_else(|| ("kafka", plan.cluster.kafka.clone()), |of| (EXISTING_CLUSTER, of.cluster_id.clone()));
     let mut versions = BTreeMap::from([("chaos".to_owned(), env!("CARGO_PKG_VERSION").to_owned()), (key.to_owned(), value)]);
     versions.extend(cluster.into_iter().flat_map(Deployment::versions));
     versions.extend(machine::kernel().map(|kernel| ("kernel".to_owned(), kernel)));
@@ -83,7 +79,7 @@ mod tests {
     #[test]
     fn the_stored_plan_text_has_no_secrets() {
         let text = "name = 'p'\nproducers = []\ncluster.config = { 'delegation.token.secret.key' = 'made-up' }";
-        let plan = crate::plan::parse("p.toml", text).unwrap().plan;
+        let plan = crate::plan::read("p.toml", text).unwrap().plan;
         let run = fact(&plan, &[], &RunId::new("run-1").unwrap(), None, &[], SystemTime::UNIX_EPOCH);
         assert_eq!(run.plan_text, text.replace("made-up", "*******"));
     }

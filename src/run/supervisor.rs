@@ -21,8 +21,8 @@ pub(super) struct Supervisor {
 }
 
 impl Supervisor {
-    pub(super) fn new(scenario: Scenario, clock: Clock) -> Self {
-        Self { clock, abort_if: scenario.abort_if, next_check: None, detector: scenario.watch.map(|_| Detector::default()) }
+    pub(super) fn new(scenario: &Scenario, clock: Clock) -> Self {
+        Self { clock, abort_if: scenario.abort_if.clone(), next_check: None, detector: scenario.watch.map(|_| Detector::default()) }
     }
 
     /// Returns the events that the fact adds to the run.

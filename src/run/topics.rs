@@ -15,7 +15,7 @@ use crate::fault::operation;
 use crate::fault::operation::Timed;
 use crate::ids::{BrokerId, HostPort, PartitionIndex, TopicName, TopicPartition};
 use crate::kafka::admin::{Admin, ClusterView, End, NewTopic};
-use crate::model::{Plan, TopicSpec};
+use crate::model::TopicSpec;
 use crate::plan::Scenario;
 use crate::record::course::{Subject, TopicChange};
 use crate::step::new_topic;
@@ -48,9 +48,9 @@ pub(super) async fn create(admin: &Admin, nodes: &[Node], topics: &[TopicSpec]) 
 ///
 /// # Errors
 /// A topic could not be deleted, or a broker still shows it.
-pub(super) async fn delete_left_over(admin: &Admin, nodes: &[Node], plan: &Plan) -> Result<(), RunError> {
+pub(super) async fn delete_left_over(admin: &Admin, nodes: &[Node], plan: &Scenario) -> Result<(), RunError> {
     let mut names: Vec<TopicName> = plan.topics.iter().map(|topic| topic.name.clone()).collect();
-    names.extend(created_by(&Scenario::of(plan).steps));
+    names.extend(created_by(&plan.steps));
     // Brokers make a topic that is merely asked for, where the plan lets them.
     names.extend(plan.producers.iter().flat_map(|group| &group.topics).cloned());
     names.sort();
@@ -160,9 +160,10 @@ mod tests {
 
     use super::*;
     use crate::clock::Clock;
+    use crate::compat::action::{Action, Step};
     use crate::kafka::admin::fake::{FakeBroker, shared};
     use crate::kafka::admin::{PartitionView, TopicView};
-    use crate::model::{Action, Replication, Step};
+    use crate::model::Replication;
 
     fn spec(partitions: u32) -> TopicSpec {
         TopicSpec { name: "orders".into(), partitions, replication: Replication::Factor(2), config: BTreeMap::new() }

@@ -51,7 +51,7 @@ pub(crate) fn operation(target: Target, change: LimitChange) -> Operation {
     let call = move |node| Call::new(perform, (node, change)).public(Primitive::Node { act: NodeAct::Limit(change), node });
     let operation = node::each(KIND.kind(), &target, &format!(": {change}"), call).needs(Capability::Limit);
     let is_lifted = [change.cpu_thousandths, change.memory_bytes].into_iter().flatten().all(|ceiling| ceiling == Ceiling::Usual);
-    operation.repairs_if(is_lifted).details(format!("({change})")).public(Action::Limit { target, change })
+    operation.repairs_if(is_lifted).details(format!("({change})")).public(target.released().map(|target| Action::Limit { target, change }))
 }
 
 async fn perform(step: Attempt, (node, change): (BrokerId, LimitChange)) -> Confirmed {

@@ -4,7 +4,7 @@
 
 use super::prelude::*;
 use super::restart::restarting;
-use super::wait::{self, Until};
+use super::wait::{self};
 use crate::member::control::{Act, ActError, Members};
 
 const NAME_OF_MEMBER: Kind = Kind::Text { what: "GROUP/NUMBER in quotes", pattern: "^[A-Za-z0-9._-]+/[0-9]+$" };
@@ -92,7 +92,7 @@ pub(super) fn read_restart(arguments: &Fields<'_>, how: Down, down: Duration, sc
 pub(super) fn read_rolling(
     name: &At<&str>,
     (how, down): (Down, Duration),
-    then: Option<(&Until, Duration)>,
+    then: Option<(&Condition, Duration)>,
     scene: &mut Scene<'_>,
 ) -> Option<Operation> {
     let count = scene.group(name)?.len() as u32;

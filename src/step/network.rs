@@ -33,12 +33,16 @@ fn read(arguments: &Fields<'_>, change: Change, scene: &mut Scene<'_>) -> Option
 
 pub(crate) fn disconnect(target: Target) -> Operation {
     let call = |node| Call::new(perform, (node, false)).public(Primitive::Node { act: NodeAct::Disconnect, node });
-    node::each(DISCONNECT.kind(), &target, "", call).needs(Capability::Disconnect).public(Action::Disconnect { target })
+    node::each(DISCONNECT.kind(), &target, "", call)
+        .needs(Capability::Disconnect)
+        .public(target.released().map(|target| Action::Disconnect { target }))
 }
 
 pub(crate) fn connect(target: Target) -> Operation {
     let call = |node| Call::new(perform, (node, true)).public(Primitive::Node { act: NodeAct::Connect, node });
-    node::each(CONNECT.kind(), &target, "", call).needs(Capability::Disconnect).public(Action::Connect { target })
+    node::each(CONNECT.kind(), &target, "", call)
+        .needs(Capability::Disconnect)
+        .public(target.released().map(|target| Action::Connect { target }))
 }
 
 async fn perform(step: Attempt, (node, connects): (BrokerId, bool)) -> Confirmed {

@@ -11,7 +11,7 @@ pub(super) use super::scene::{Scene, targets, topics};
 pub(super) use super::text;
 pub(super) use crate::cluster::runtime::Capability;
 pub(super) use crate::cluster::{Node, NodeState};
-pub(super) use crate::compat::{NodeAct, Primitive};
+pub(super) use crate::compat::mirror::{Action, NodeAct, Primitive};
 pub(super) use crate::fault::operation::{Call, Operation, Part, StepKind, Timed, Work};
 pub(super) use crate::fault::{Attempt, Confirmed, Hands, Heal, Look, Outcome, Undo, Watch};
 pub(super) use crate::grammar::Need::*;

@@ -58,18 +58,23 @@ fn read_start(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation
 pub(crate) fn take_down(target: Target, how: Down) -> Operation {
     let call = move |node| Call::new(inject, (node, how)).public(Primitive::Node { act: how.into(), node });
     let Down::Stop { grace } = how else {
-        return node::each(KILL.kind(), &target, "", call).needs(Capability::Restart).public(Action::Kill { target });
+        return node::each(KILL.kind(), &target, "", call)
+            .needs(Capability::Restart)
+            .public(target.released().map(|target| Action::Kill { target }));
     };
     node::each(STOP.kind(), &target, &format!(", grace {}", show_duration(grace)), call)
         .needs(Capability::Restart)
         .details(format!("(grace {})", text::duration(grace)))
         .takes(Length::both(Estimate::between(SHUTDOWN, grace)))
-        .public(Action::Stop { target, grace })
+        .public(target.released().map(|target| Action::Stop { target, grace }))
 }
 
 pub(crate) fn start(target: Target) -> Operation {
     let call = |node| Call::new(repair, node).public(Primitive::Node { act: NodeAct::Start, node });
-    node::each(START.kind(), &target, "", call).needs(Capability::Restart).takes(Length::start()).public(Action::Start { target })
+    node::each(START.kind(), &target, "", call)
+        .needs(Capability::Restart)
+        .takes(Length::start())
+        .public(target.released().map(|target| Action::Start { target }))
 }
 
 async fn inject(step: Attempt, (node, how): (BrokerId, Down)) -> Confirmed {

@@ -73,7 +73,7 @@ pub(crate) fn operation(target: Target, how: Down, down: Duration) -> Operation 
     // The part that takes the node down records its roles.
     let work = Work::Resolve { targets: vec![target.clone()], is_fault: false, then };
     let operation = Operation::new(KIND.kind(), format!("{target}: {how}, {} down", show_duration(down)), work);
-    restarting(operation, how, down).on(text::target(&target)).public(Action::Restart { target, how, down })
+    restarting(operation, how, down).on(text::target(&target)).public(target.released().map(|target| Action::Restart { target, how, down }))
 }
 
 /// Gives an operation the parts, details and length of one restart.

@@ -4,7 +4,7 @@ use super::node::{listed_brokers, warn_of_lost_quorum};
 use super::prelude::*;
 use super::process::{GRACE, start, take_down};
 use super::restart::{DOWN, HOW, down_by, downtime, restarting};
-use super::wait::{self, CONDITION, Until, WITHIN};
+use super::wait::{self, CONDITION, WITHIN};
 
 static KEYS: Table = arguments(
     "`rolling`",
@@ -35,7 +35,7 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     let then = wait::condition("then", arguments, scene);
     let listed = arguments.ids_or_all("brokers");
     let brokers = listed.as_ref().map(|ids| listed_brokers(ids, arguments, scene));
-    if arguments.has("within") && (!arguments.has("then") || then.as_ref().and_then(Until::time).is_some()) {
+    if arguments.has("within") && (!arguments.has("then") || then.as_ref().and_then(Condition::time).is_some()) {
         let problem = Problem::error(arguments.key_span("within"), "`within` requires a condition in `then`");
         scene.report(problem.hint("add `then = \"isr-full\"`, or remove `within`"));
     }
@@ -67,14 +67,14 @@ pub(super) fn roll(brokers: &[BrokerId], place: Range<usize>, scene: &mut Scene<
 }
 
 /// The waits after each broker's restart.
-pub(super) fn waits(then: Option<&Until>, within: Duration) -> Vec<Operation> {
+pub(super) fn waits(then: Option<&Condition>, within: Duration) -> Vec<Operation> {
     // Clients recover before the restarted broker is back, and taking the next one down then would leave two down.
-    let rejoined = matches!(then, Some(Until::ClientsRecovered | Until::GroupsStable)).then_some(Until::Public(Condition::IsrFull));
+    let rejoined = matches!(then, Some(Condition::ClientsRecovered | Condition::GroupsStable)).then_some(Condition::IsrFull);
     rejoined.iter().chain(then).map(|until| wait::operation(until, within)).collect()
 }
 
 /// Empty `brokers` means all.
-pub(crate) fn operation(brokers: Vec<BrokerId>, how: Down, down: Duration, then: Option<Until>, within: Duration) -> Operation {
+pub(crate) fn operation(brokers: Vec<BrokerId>, how: Down, down: Duration, then: Option<Condition>, within: Duration) -> Operation {
     let waits = waits(then.as_ref(), within);
     let (listed, longest_wait) = (brokers.clone(), within * waits.len() as u32);
     let parts = Arc::new(move |all: Vec<BrokerId>| {
@@ -99,6 +99,6 @@ pub(crate) fn operation(brokers: Vec<BrokerId>, how: Down, down: Duration, then:
         let acknowledged = (outage + waited).times(count);
         Length { acknowledged, observed: acknowledged.max(outage.times(count) + startup) }
     });
-    let public = then.map_or(Some(None), |until| until.public().map(Some));
+    let public = then.map_or(Some(None), |until| until.released().map(Some));
     Operation { length, ..operation }.on(target).public(public.map(|then| Action::Rolling { brokers, how, down, then, within }))
 }

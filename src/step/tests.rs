@@ -4,7 +4,7 @@ use super::prelude::*;
 use crate::clock::Clock;
 use crate::fault::fake::FakeCluster;
 use crate::fault::{Guards, StepEvent, StepRunner, StepSink};
-use crate::plan::{Scenario, parse};
+use crate::plan::read;
 
 #[derive(Debug)]
 struct Discard;
@@ -28,10 +28,10 @@ async fn run(cluster: &Arc<FakeCluster>, actions: &[&str]) -> (Vec<Outcome>, Arc
     let steps: String = actions.iter().map(|action| format!("[[step]]\nat = '0s'\n{action}\n")).collect();
     let text = "name = 'p'\nproducers = []\ntopic = [{ name = 'orders', partitions = 1, replication = 3 }]\n\
                 cluster = { kafka = '3.9', security = { protocol = 'SSL' } }\n";
-    let plan = parse("p.toml", &format!("{text}{steps}")).unwrap().plan;
+    let plan = read("p.toml", &format!("{text}{steps}")).unwrap().plan;
     let (clock, guards) = (Clock::real(), Arc::new(Guards::default()));
     let runner = StepRunner::new(Arc::clone(cluster) as _, clock.clone(), 7, Arc::clone(&guards), Arc::new(Discard));
-    let summary = runner.run_timed(&Scenario::of(&plan).steps, clock.now()).await;
+    let summary = runner.run_timed(&plan.steps, clock.now()).await;
     (summary.failed.into_iter().map(|(_, outcome)| outcome).collect(), guards)
 }
 

@@ -4,7 +4,7 @@ use super::prelude::*;
 use super::process::{GRACE, start_as, take_down};
 use super::restart::{DOWN, restarting};
 use super::scene::release;
-use super::wait::{self, CONDITION, Until, WITHIN};
+use super::wait::{self, CONDITION, WITHIN};
 use super::{node, rolling};
 use crate::cluster::Replacement;
 
@@ -85,13 +85,13 @@ fn operation(
     nodes: &[(BrokerId, bool)],
     release: &Release,
     (how, down): (Down, Duration),
-    (then, within): (&Until, Duration),
+    (then, within): (&Condition, Duration),
 ) -> Operation {
     let (mut parts, mut total) = (Vec::new(), Estimate::default());
     let (stop, startup) = (take_down(Target::All, how), Length::start().observed);
     for (&(node, is_broker), round) in nodes.iter().zip(1..) {
         // ISRs say nothing about a dedicated controller.
-        let until = if is_broker { then } else { &Until::Public(Condition::CaughtUp) };
+        let until = if is_broker { then } else { &Condition::CaughtUp };
         let waits = rolling::waits(Some(until), within);
         let waited = wait::estimate(until, startup.expected + rolling::ISR_AFTER_STOP, within * waits.len() as u32);
         total = total + (stop.length)(1).acknowledged + Estimate::exactly(down) + waited;

@@ -31,8 +31,8 @@ static KEYS: Table = arguments(
 pub(super) static KIND: Definition = define(&KEYS, Effect::Wait, read, "wait = { for = \"isr-full\" }");
 
 const CLIENTS_RECOVERED: &str = "clients-recovered";
-/// Conditions as "did you mean" knows them.
 const GROUPS_STABLE: &str = "groups-stable";
+/// Conditions as "did you mean" knows them.
 const CONDITIONS: [&str; 5] = ["isr-full", "caught-up", CLIENTS_RECOVERED, GROUPS_STABLE, "leader-of(TOPIC/PARTITION)"];
 
 /// A condition that a step waits for with nothing known about why.
@@ -41,41 +41,13 @@ const EXPECTED: Duration = Duration::from_secs(5);
 /// Pause between two looks. Longer than for observing a step: a wait may last a minute, and each look asks every broker for everything.
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 
-/// What is waited for. The public [`Condition`] is closed, so new conditions belong here.
-#[derive(Clone)]
-pub(crate) enum Until {
-    Public(Condition),
-    ClientsRecovered,
-    /// Every consumer group is stable, and running members own all its partitions.
-    GroupsStable,
-}
-
-impl Until {
-    pub(super) fn public(&self) -> Option<Condition> {
-        if let Self::Public(condition) = self { Some(condition.clone()) } else { None }
-    }
-
-    /// The duration of a wait for a fixed time.
-    pub(super) fn time(&self) -> Option<Duration> {
-        if let Self::Public(Condition::Elapsed(time)) = self { Some(*time) } else { None }
-    }
-
-    fn name(&self) -> String {
-        match self {
-            Self::Public(condition) => condition.to_string(),
-            Self::ClientsRecovered => CLIENTS_RECOVERED.to_owned(),
-            Self::GroupsStable => GROUPS_STABLE.to_owned(),
-        }
-    }
-}
-
 fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     let mut within = arguments.duration("within");
     let leader = arguments.integer("is").map(|id| scene.broker(&At { value: id, span: arguments.span_of("is") }));
     let mut until = condition("for", arguments, scene)?;
     let reject =
         |key, message| arguments.has(key).then(|| scene.report(Problem::error(arguments.key_span(key), message).hint("remove this key")));
-    if let Until::Public(Condition::LeaderOf { is, .. }) = &mut until {
+    if let Condition::LeaderOf { is, .. } = &mut until {
         *is = if let Some(leader) = leader { Some(leader?) } else { None };
     } else {
         reject("is", "`is` applies only to leader-of(TOPIC/PARTITION)");
@@ -88,96 +60,97 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
 }
 
 /// A condition or a duration under `key`.
-pub(super) fn condition(key: &str, fields: &Fields<'_>, scene: &Scene<'_>) -> Option<Until> {
+pub(super) fn condition(key: &str, fields: &Fields<'_>, scene: &Scene<'_>) -> Option<Condition> {
     let text = fields.text(key)?;
     match text.value {
-        "isr-full" => return Some(Until::Public(Condition::IsrFull)),
+        "isr-full" => return Some(Condition::IsrFull),
         "caught-up" => {
             scene.require_kraft(text.span, "`caught-up`", "there is no metadata log; wait for \"isr-full\"");
-            return Some(Until::Public(Condition::CaughtUp));
+            return Some(Condition::CaughtUp);
         }
         GROUPS_STABLE => {
             if scene.members.groups.is_empty() {
                 let problem = Problem::error(text.span, "`groups-stable` requires a consumer group, but the plan has none");
                 scene.report(problem.hint("add `[[consumer-groups]]`, or wait for \"clients-recovered\""));
             }
-            return Some(Until::GroupsStable);
+            return Some(Condition::GroupsStable);
         }
         CLIENTS_RECOVERED => {
             if !scene.has_producers {
                 let problem = Problem::error(text.span, "`clients-recovered` requires producers, but the plan has none");
                 scene.report(problem.hint("add `[[producers]]`, or wait for \"isr-full\""));
             }
-            return Some(Until::ClientsRecovered);
+            return Some(Condition::ClientsRecovered);
         }
         _ => {}
     }
     if let Some(("leader-of", topic, partition)) = words::call(text.value) {
         let partition = targets::existing_partition(topic, partition, &text, scene)?;
-        return Some(Until::Public(Condition::LeaderOf { partition, is: None }));
+        return Some(Condition::LeaderOf { partition, is: None });
     }
     if let Ok(time) = units::duration(text.value) {
-        return Some(Until::Public(Condition::Elapsed(time)));
+        return Some(Condition::Elapsed(time));
     }
     let problem = Problem::error(text.span, format!("`{key}` = \"{}\" is not a condition or a duration", text.value));
     scene.report(problem.did_you_mean(text.value, CONDITIONS));
     None
 }
 
-pub(crate) fn operation(until: &Until, within: Duration) -> Operation {
-    let (word, details) = if let Some(time) = until.time() { ("", text::duration(time)) } else { ("for ", until.name()) };
-    let call = Call::new(perform, (until.clone(), within)).public(until.public().map(|until| Primitive::Wait { until, within }));
+pub(crate) fn operation(until: &Condition, within: Duration) -> Operation {
+    let (word, details) = if let Some(time) = until.time() { ("", text::duration(time)) } else { ("for ", until.to_string()) };
+    let call = Call::new(perform, (until.clone(), within)).public(until.released().map(|until| Primitive::Wait { until, within }));
     Operation::new(KIND.kind(), format!("{word}{}", describe(until, within)), Work::Call(call))
         .details(details)
         .takes(Length::both(estimate(until, EXPECTED, within)))
-        .public(until.public().map(|until| Action::Wait { until, within }))
+        .public(until.released().map(|until| Action::Wait { until, within }))
 }
 
-pub(super) fn describe(until: &Until, within: Duration) -> String {
-    if until.time().is_some() { until.name() } else { format!("{} within {}", until.name(), show_duration(within)) }
+pub(super) fn describe(until: &Condition, within: Duration) -> String {
+    if until.time().is_some() { until.to_string() } else { format!("{} within {}", until.to_string(), show_duration(within)) }
 }
 
-pub(super) fn estimate(until: &Until, expected: Duration, within: Duration) -> Estimate {
+pub(super) fn estimate(until: &Condition, expected: Duration, within: Duration) -> Estimate {
     if let Some(time) = until.time() { Estimate::exactly(time) } else { Estimate::between(expected, within) }
 }
 
 /// A wait is acknowledged and confirmed at the same moment: when its condition holds.
-async fn perform(step: Attempt, (until, within): (Until, Duration)) -> Confirmed {
+async fn perform(step: Attempt, (until, within): (Condition, Duration)) -> Confirmed {
     step.request();
-    let held = match until {
-        Until::Public(condition) => step.watch.condition(&condition, within).await,
-        Until::ClientsRecovered | Until::GroupsStable => {
-            let (service, since) = (&step.hands.ledger.service, step.hands.clock.now());
-            let check = || {
-                step.hands.members.stable_since(since)?;
-                if matches!(until, Until::GroupsStable) { Ok("all groups are stable".to_owned()) } else { service.served_since(since) }
-            };
-            step.watch.until(LOOK_EVERY, within, || async { check().map_or_else(Look::NotYet, Look::Seen) }).await
-        }
-    };
+    let held = holds(&step, &until, within).await;
     let (at, detail) = held.map_err(|why| Outcome::Failed(format!("the condition was not met within {within:?}: {why}")))?;
     step.acknowledge(at).await;
     Ok((at, detail))
 }
 
-impl Watch {
-    /// Waits until a condition holds: when, and what was seen. Else what was still missing when time was up.
-    async fn condition(&self, condition: &Condition, within: Duration) -> Result<(Moment, String), String> {
-        match condition {
-            Condition::IsrFull => self.until(LOOK_EVERY, within, || self.look_at_views(None, isr_full)).await,
-            Condition::LeaderOf { partition, is } => {
-                let topics = [partition.topic.clone()];
-                self.until(LOOK_EVERY, within, || self.look_at_views(Some(&topics), |_, view| leads(partition, *is, view))).await
-            }
-            Condition::CaughtUp => self.caught_up(within).await,
-            Condition::Elapsed(span) => {
-                let until = self.clock.now() + *span;
-                tokio::time::sleep_until(self.clock.instant_of(until)).await;
-                Ok((self.clock.now(), String::new()))
-            }
+/// Waits until a condition holds, and returns when and what was seen. The error is what was still missing when time was up.
+async fn holds(Attempt { watch, hands, .. }: &Attempt, condition: &Condition, within: Duration) -> Result<(Moment, String), String> {
+    let since = hands.clock.now();
+    match condition {
+        Condition::IsrFull => watch.until(LOOK_EVERY, within, || watch.look_at_views(None, isr_full)).await,
+        Condition::LeaderOf { partition, is } => {
+            let topics = [partition.topic.clone()];
+            watch.until(LOOK_EVERY, within, || watch.look_at_views(Some(&topics), |_, view| leads(partition, *is, view))).await
+        }
+        Condition::CaughtUp => watch.caught_up(within).await,
+        Condition::Elapsed(span) => {
+            tokio::time::sleep_until(hands.clock.instant_of(since + *span)).await;
+            Ok((hands.clock.now(), String::new()))
+        }
+        Condition::ClientsRecovered | Condition::GroupsStable => {
+            let check = || {
+                hands.members.stable_since(since)?;
+                if *condition == Condition::GroupsStable {
+                    Ok("all groups are stable".to_owned())
+                } else {
+                    hands.ledger.service.served_since(since)
+                }
+            };
+            watch.until(LOOK_EVERY, within, || async { check().map_or_else(Look::NotYet, Look::Seen) }).await
         }
     }
+}
 
+impl Watch {
     /// Every running node has read what was committed when we first asked. The log grows all the time by itself, so a moving goal would
     /// never be reached by all at once.
     async fn caught_up(&self, within: Duration) -> Result<(Moment, String), String> {

@@ -23,7 +23,7 @@ use crate::engine::{EngineContext, GroupHandle};
 use crate::ids::{BrokerId, HostPort, ProducerIndex};
 use crate::member::launch::{Process, Remote};
 use crate::member::protocol::Settings;
-use crate::model::Plan;
+use crate::plan::Scenario;
 use crate::record::fact::RunStarted;
 use crate::record::workers::WorkerEvent;
 
@@ -45,7 +45,7 @@ impl Fleet {
     pub(crate) const LEAD: Duration = Duration::from_secs(1);
 
     /// Starts nothing.
-    pub(crate) fn new(workers: &Workers, plan: &Plan, run: &RunId, clock: &Clock) -> Result<Self, ClusterError> {
+    pub(crate) fn new(workers: &Workers, plan: &Scenario, run: &RunId, clock: &Clock) -> Result<Self, ClusterError> {
         let platform: Arc<dyn Platform> = match &workers.job {
             Some(settings) => Arc::new(Job::new(settings.clone(), workers.count, plan, run, clock)),
             None => Arc::new(Processes::new(workers.count)),
@@ -77,7 +77,7 @@ impl Fleet {
     }
 
     /// Returns when every worker has reached the brokers and its clock is known. May be cancelled.
-    pub(crate) async fn launch(&self, plan: &Plan, cluster: &dyn Deployment) -> Result<(), ClusterError> {
+    pub(crate) async fn launch(&self, plan: &Scenario, cluster: &dyn Deployment) -> Result<(), ClusterError> {
         let credentials = cluster.access().client_files();
         let brokers = cluster.nodes().iter().filter_map(|node| Some((node.id, node.load_listener()?, node.joins_later)));
         for link in self.links.0.iter() {

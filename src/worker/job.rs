@@ -18,7 +18,7 @@ use crate::cluster::kubernetes::{Kube, name_of, text};
 use crate::cluster::runtime::Operation;
 use crate::cluster::{ClusterError, RunId};
 use crate::kafka::net::security::ClientFiles;
-use crate::model::Plan;
+use crate::plan::Scenario;
 
 const POLL_EVERY: Duration = Duration::from_millis(500);
 
@@ -41,7 +41,7 @@ pub(super) struct Job {
 }
 
 impl Job {
-    pub(super) fn new(settings: JobSettings, count: u32, plan: &Plan, run: &RunId, clock: &Clock) -> Self {
+    pub(super) fn new(settings: JobSettings, count: u32, plan: &Scenario, run: &RunId, clock: &Clock) -> Self {
         let (manifest, run) = (settings.job(count, plan, run.as_str()), run.to_string());
         Self { settings, count, run, manifest, clock: clock.clone(), kube: OnceLock::new() }
     }

@@ -6,8 +6,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 
 use crate::cluster::kubernetes::{self, Rule, STREAM_VERBS, Target};
-use crate::model::Plan;
-use crate::plan::timeline::Timeline;
+use crate::plan::Scenario;
 
 /// The argument of a worker in a pod.
 pub(super) const IN_POD: &str = "pod";
@@ -55,7 +54,7 @@ pub(super) fn selector(run: &str) -> String {
 
 impl JobSettings {
     /// The Role, the Job and its Secret without the credentials.
-    pub(crate) fn preview(&self, count: u32, plan: &Plan) -> [Value; 3] {
+    pub(crate) fn preview(&self, count: u32, plan: &Scenario) -> [Value; 3] {
         let role = kubernetes::role("chaos-workers", self.target.namespace.as_deref(), &RULES);
         [role, self.job(count, plan, "RUN"), self.secret("RUN", "UID", "********")]
     }
@@ -66,7 +65,7 @@ impl JobSettings {
         metadata
     }
 
-    pub(super) fn job(&self, count: u32, plan: &Plan, run: &str) -> Value {
+    pub(super) fn job(&self, count: u32, plan: &Scenario, run: &str) -> Value {
         let (folder, _) = CREDENTIALS_FILE.rsplit_once('/').unwrap_or_default();
         let container = json!({
             "name": "worker",
@@ -90,7 +89,7 @@ impl JobSettings {
             "volumes": [{ "name": "credentials", "secret": { "secretName": name(run) } }],
         });
         // It ends pods that never start after the coordinator is gone. A running worker notices that by itself.
-        let deadline = Timeline::of(plan).end_at.most.saturating_add(self.schedule_within + START_WITHIN + Duration::from_secs(3_600));
+        let deadline = plan.timeline().end_at.most.saturating_add(self.schedule_within + START_WITHIN + Duration::from_secs(3_600));
         let spec = json!({
             "completionMode": "Indexed",
             "completions": count,

@@ -32,7 +32,7 @@ use crate::cluster::ClusterError;
 use crate::cluster::runtime::Operation;
 use crate::engine::share::Division;
 use crate::kafka::net::security::ClientFiles;
-use crate::model::Plan;
+use crate::plan::Scenario;
 
 /// `--workers` and `--on`.
 #[derive(Clone, Debug)]
@@ -43,7 +43,7 @@ pub(crate) struct Workers {
 }
 
 impl Workers {
-    pub(crate) fn divide(&self, plan: &Plan) -> Result<Division, ClusterError> {
+    pub(crate) fn divide(&self, plan: &Scenario) -> Result<Division, ClusterError> {
         Division::of(plan, self.count).map_err(ClusterError::misuse)
     }
 }

@@ -26,7 +26,7 @@ use crate::audit::Ledger;
 use crate::audit::ledger::RECORDS_MAX;
 use crate::audit::service::GroupService;
 use crate::clock::{Clock, Moment};
-use crate::cluster::{Access, AccessParts, Node, load_bootstrap, load_listeners};
+use crate::cluster::{Access, Node, load_bootstrap, load_listeners};
 use crate::engine::generator::Generator;
 use crate::engine::{self, EngineContext};
 use crate::kafka::admin::Admin;
@@ -139,8 +139,7 @@ impl Worker {
                 }
                 Command::Load(command) => _ = load.send(command),
                 Command::Launch { id, member, mut settings } => {
-                    let parts = self.access.get().and_then(|access| access.parts.as_ref());
-                    for (name, value) in parts.map(AccessParts::librdkafka_properties).unwrap_or_default() {
+                    for (name, value) in self.access.get().map(Access::librdkafka_properties).unwrap_or_default() {
                         settings.consumer.insert(name.to_owned(), value.expose().to_owned());
                         settings.producer.insert(name.to_owned(), value.expose().to_owned());
                     }
@@ -160,7 +159,7 @@ impl Worker {
         let Some(LoadCommand::Prepare(assignment)) = commands.recv().await else { return Err(unexpected()) };
         let Assignment { worker, plan, seed, share, brokers, credentials } = *assignment;
         let plan =
-            crate::plan::parse("the plan", &plan).map_err(|_| "it rejects the plan; it must be the same build as the coordinator")?.plan;
+            crate::plan::read("the plan", &plan).map_err(|_| "it rejects the plan; it must be the same build as the coordinator")?.plan;
         let credentials = credentials.or_else(|| self.credentials.clone()).ok_or("it has no credentials")?;
         let security = credentials.security().map_err(|error| format!("its client configuration is invalid: {error}"))?;
         let access = self.access.get_or_init(|| Access::of(&security));

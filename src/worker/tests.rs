@@ -62,7 +62,7 @@ async fn a_worker_of_another_version_is_rejected() {
 
 fn divide(groups: &str, workers: u32) -> Result<Division, String> {
     let text = format!("name = 'p'\ntopic = [{{ name = 't', partitions = 1, replication = 1 }}]\n{groups}");
-    Division::of(&crate::plan::parse("p.toml", &text).unwrap().plan, workers)
+    Division::of(&crate::plan::read("p.toml", &text).unwrap().plan, workers)
 }
 
 fn producers(name: &str, more: &str) -> String {

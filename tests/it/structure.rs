@@ -13,59 +13,63 @@ const LINES_MAX: usize = 500;
 /// Modules that everyone may use.
 const COMMON: [&str; 3] = ["clock", "ids", "digits"];
 
-/// Module -> paths that it may use besides its own and [`COMMON`]. An entry allows everything below it.
-const ALLOWED: [(&str, &[&str]); 23] = [
+/// Module -> paths that it may use besides its own and [`COMMON`]. An entry allows everything below it. A module uses only earlier ones.
+const ALLOWED: [(&str, &[&str]); 27] = [
     ("clock", &[]),
     ("ids", &[]),
     ("digits", &[]),
-    ("record", &["step::Effect", "step::StepKind"]),
-    ("plan", &["step", "kafka::properties"]),
-    ("step", &["plan", "fault", "cluster", "kafka::admin", "kafka::proxy", "kafka::zookeeper", "member::control"]),
-    ("member", &["cluster", "load::payload", "plan::model", "record::groups"]),
     ("kafka", &[]),
-    ("cluster", &["kafka", "plan::model"]),
-    ("fault", &["cluster", "kafka::admin", "plan::model", "plan::describe", "step", "audit::Ledger", "member::control"]),
-    ("load", &["plan::model"]),
+    ("model", &[]),
+    ("record", &["compat::stored"]),
+    ("grammar", &["model"]),
+    ("properties", &["grammar", "model"]),
+    ("load", &["model"]),
+    ("cluster", &["kafka", "model", "compat::cluster"]),
     ("audit", &["kafka", "load", "record"]),
-    (
-        "engine",
-        &[
-            "audit",
-            "kafka",
-            "load",
-            "record",
-            "plan::model",
-            "plan::producer_config",
-            "plan::consumer_config",
-            "plan::Scenario",
-            "cluster",
-            "member",
-        ],
-    ),
-    ("worker", &["audit", "cluster", "engine", "kafka", "member", "plan", "record"]),
     ("probe", &["kafka", "record"]),
+    ("member", &["cluster", "load::payload", "model", "record::groups"]),
+    ("fault", &["cluster", "kafka::admin", "model", "record::course", "audit::Ledger", "member::control", "compat::mirror"]),
     (
-        "analyze",
+        "step",
         &[
-            "record",
-            "plan::model",
-            "plan::command",
-            "plan::parse",
-            "plan::Scenario",
-            "plan::units",
-            "kafka::wire::error",
-            "step::Detected",
-            "step::Effect",
-            "step::NodeEffect",
-            "step::StepKind",
+            "model",
+            "grammar",
+            "properties",
+            "fault",
+            "cluster",
+            "record::course",
+            "kafka::admin",
+            "kafka::proxy",
+            "kafka::zookeeper",
+            "member::control",
+            "compat::mirror",
         ],
     ),
-    ("report", &["analyze", "record", "step::Effect", "step::StepKind"]),
+    (
+        "plan",
+        &[
+            "model",
+            "grammar",
+            "properties",
+            "step",
+            "fault::operation",
+            "record::course",
+            "cluster::runtime::Capability",
+            "kafka::properties",
+            "compat::cluster",
+        ],
+    ),
+    ("engine", &["audit", "kafka", "load", "record", "model", "properties", "plan::Scenario", "cluster", "member"]),
+    ("worker", &["audit", "cluster", "engine", "kafka", "member", "model", "plan", "record"]),
+    ("analyze", &["record", "model", "plan::command", "plan::read", "plan::Scenario", "kafka::wire::error", "compat::stored"]),
+    ("report", &["analyze", "record"]),
     ("ui", &["analyze"]),
     (
         "run",
         &[
             "audit",
+            "model",
+            "properties",
             "plan",
             "step",
             "cluster",
@@ -82,10 +86,46 @@ const ALLOWED: [(&str, &[&str]); 23] = [
             "worker",
         ],
     ),
-    ("cli", &["run", "plan", "analyze", "report", "ui", "cluster", "probe", "kafka", "member", "worker"]),
+    (
+        "cli",
+        &[
+            "run",
+            "model",
+            "grammar",
+            "plan",
+            "step::scene::release",
+            "fault::operation",
+            "analyze",
+            "report",
+            "ui",
+            "cluster",
+            "probe",
+            "kafka",
+            "member",
+            "worker",
+            "compat::cluster",
+        ],
+    ),
+    // It converts the types of all layers, and some of them need its stored encodings.
+    ("compat", &["analyze", "cluster", "fault", "grammar", "kafka", "model", "plan", "record", "run", "step", "ui"]),
     ("main", &["cli"]),
     ("lib", &[]),
     ("docs", &[]),
+];
+
+/// Names and literals of the released encodings.
+const ENCODINGS: [&str; 11] = [
+    "ClusterSpec",
+    "INTERNAL_PREFIX",
+    "RACKS",
+    "Rack::of",
+    "Coordinator::of",
+    "GroupMetric::of",
+    "Scenario::of",
+    "IS_ALLOWED",
+    "\"chaos:i",
+    "see Plan::source",
+    "# Host names",
 ];
 
 /// The same inside `kafka`: the wire knows nobody, the core no sockets.
@@ -112,6 +152,51 @@ fn modules_import_only_what_the_table_allows() {
         offences.extend(check(file, text));
     }
     assert!(offences.is_empty(), "imports that docs/architecture.md does not allow:\n{}", offences.join("\n"));
+}
+
+/// With the test above, this rejects every cycle outside `compat`.
+#[test]
+fn the_table_is_a_stack_of_layers() {
+    assert_eq!(upward_edges(&ALLOWED), Vec::<String>::new());
+    assert_eq!(upward_edges(&[("a", &["c::X", "compat::stored"]), ("b", &["a"]), ("c", &["b"])]), ["a uses c::X"]);
+}
+
+fn upward_edges(table: &[(&str, &[&str])]) -> Vec<String> {
+    let mut edges = Vec::new();
+    for (at, (module, allowed)) in table.iter().enumerate() {
+        let is_lower = |path: &str| is_below(path, "compat") || table[..at].iter().any(|(lower, _)| is_below(path, lower));
+        edges.extend(allowed.iter().filter(|path| !is_lower(path)).map(|path| format!("{module} uses {path}")));
+    }
+    edges
+}
+
+/// A module may re-export a released item at its old path, but not work with it.
+#[test]
+fn only_compat_knows_the_released_encodings_and_entry_points() {
+    let sources = sources();
+    let mut offences = Vec::new();
+    for (file, text) in sources.iter().filter(|(file, _)| !file.starts_with("compat") && !is_test(file)) {
+        let product = without_re_exports(without_tests(text));
+        let code: Vec<&str> = product.lines().filter(|line| !line.trim_start().starts_with("//")).collect();
+        let released = ["plan::model", "plan::parse", "plan::load", "plan::Checked", "vary::Cell", "vary::cells", "run::Request"];
+        let found = ENCODINGS.iter().chain(&released).filter(|name| code.iter().any(|line| line.contains(**name)));
+        offences.extend(found.map(|name| format!("{}: {name}", file.display())));
+    }
+    assert_eq!(offences, Vec::<String>::new());
+}
+
+fn is_test(file: &Path) -> bool {
+    file.with_extension("").iter().any(|part| part == "tests")
+}
+
+fn without_tests(text: &str) -> &str {
+    text.split_once("#[cfg(test)]\nmod tests {").map_or(text, |(product, _)| product)
+}
+
+fn without_re_exports(text: &str) -> String {
+    let mut parts = text.split("pub use crate::compat::");
+    let first = parts.next().unwrap_or_default();
+    [first].into_iter().chain(parts.map(|part| part.split_once(';').map_or(part, |(_, rest)| rest))).collect()
 }
 
 #[test]
@@ -142,7 +227,7 @@ fn only_the_clock_reads_time() {
 /// The checker itself: each row is a file, its text, and the offences that it must name.
 #[test]
 fn the_checker_sees_bad_edges() {
-    let rows: [(&str, &str, &[&str]); 15] = [
+    let rows: [(&str, &str, &[&str]); 16] = [
         ("kafka/net/driver.rs", "use crate::plan::model::Plan;", &["plan::model::Plan"]),
         ("kafka/core/sender.rs", "use crate::kafka::net::Driver;", &["kafka::net::Driver"]),
         ("kafka/core/sender.rs", "use crate::kafka::wire::Frame; use crate::clock::Moment;", &[]),
@@ -152,7 +237,8 @@ fn the_checker_sees_bad_edges() {
         ("ui/screen.rs", "const C: char = '\"'; use crate::run::X;", &["run::X"]),
         ("ui/screen.rs", "fn f<'a>(x: &'a str) { let _ = r#\"crate::run\"#; }", &[]),
         ("fault/kill.rs", "use crate::kafka::wire::error::ErrorCode;", &["kafka::wire::error::ErrorCode"]),
-        ("fault/kill.rs", "use crate::kafka::admin::Admin; use crate::plan::model::Step;", &[]),
+        ("fault/kill.rs", "use crate::kafka::admin::Admin; use crate::model::Target;", &[]),
+        ("engine/x.rs", "pub use crate::compat::plan::Plan; use crate::compat::run::Request;", &["compat::run::Request"]),
         ("fault/kill.rs", "use crate::plan::parse;", &["plan::parse"]),
         ("fault/kill.rs", "use super::super::record::fact;", &["super::super"]),
         ("plan/grammar/steps.rs", "use super::super::units::Rate;", &[]),
@@ -200,6 +286,9 @@ fn check(file: &Path, text: &str) -> Vec<String> {
     let Some((_, allowed)) = ALLOWED.iter().find(|(name, _)| *name == module) else {
         return vec![format!("{}: module `{module}` is not in the table", file.display())];
     };
+    // Re-exports and tests may name anything in `compat`.
+    let product = paths_of(&code_of(&without_re_exports(if is_test(file) { "" } else { without_tests(text) })), false);
+    let is_exempt = |path: &String| is_below(path, "compat") && !product.contains(path);
     let code = code_of(text);
     let mut offences = Vec::new();
     let depth = parts.iter().filter(|part| *part != "mod").count();
@@ -208,7 +297,7 @@ fn check(file: &Path, text: &str) -> Vec<String> {
         offences.push(format!("{}: super::super:: leaves the module: write crate::...", file.display()));
     }
     let at_top = depth == 1;
-    for path in paths_of(&code, at_top) {
+    for path in paths_of(&code, at_top).into_iter().filter(|path| !is_exempt(path)) {
         let (first, rest) = path.split_once("::").unwrap_or((&path, ""));
         if first == module && module == "kafka" {
             let inside = parts.get(1).map_or("mod", String::as_str);

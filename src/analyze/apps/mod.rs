@@ -167,7 +167,7 @@ impl Analysis {
             if !app.is_process() {
                 continue;
             }
-            if let Some(prefix) = self.settings.existing.as_ref().map(|cluster| &cluster.prefix) {
+            if let Some(prefix) = self.settings.existing().map(|cluster| &cluster.prefix) {
                 warnings.extend(app.topics.iter().map(TopicName::as_str).filter(|topic| !topic.starts_with(prefix)).map(|topic| {
                     format!("`{name}` used the topic {topic:?}, which is not the run's and was not restored; make it use CHAOS_PREFIX")
                 }));

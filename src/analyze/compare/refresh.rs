@@ -10,7 +10,8 @@ use super::findings::{CellFigure, ComparisonFindings, DifferenceFinding, FigureF
 use super::model::{CellRuns, FigureName, Unit};
 use super::sample::{cell_figure, float};
 use super::words;
-use crate::model::{Plan, ProducerGroup};
+use crate::model::ProducerGroup;
+use crate::plan::Scenario;
 
 /// The calculated rate. A comparison has this metric only if its measured rates depend on the phase of their windows.
 pub(crate) const LONG_RUN_RATE: &str = "metadata-requests.long-run-per-1000-clients";
@@ -69,7 +70,7 @@ impl Group {
 }
 
 impl Schedule {
-    pub(crate) fn of(plan: &Plan) -> Self {
+    pub(crate) fn of(plan: &Scenario) -> Self {
         let [warmup, steady, recovery] = [plan.phases.warmup, plan.phases.steady, plan.phases.recovery].map(|phase| phase.as_secs_f64());
         Self {
             groups: plan.producers.iter().filter_map(|group| Group::of(group, warmup)).collect(),

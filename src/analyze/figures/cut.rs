@@ -4,7 +4,7 @@ use std::cell::OnceCell;
 
 use super::load::Latencies;
 use super::outages::Outages;
-use super::{FigureKey, Selection, Unknown};
+use super::{MetricKey, Selection, Unknown};
 use crate::analyze::Analysis;
 use crate::analyze::findings::{Findings, GroupFinding};
 use crate::analyze::groups::model::Totals;
@@ -12,7 +12,7 @@ use crate::analyze::outage::Hit;
 use crate::analyze::storm::clients::Covered;
 use crate::analyze::storm::over::Over;
 use crate::analyze::window::StepWindow;
-use crate::model::{Asker, GroupMetric, Metric, Window};
+use crate::model::{Asker, MetricId, Window};
 
 /// All that figures are taken from.
 #[derive(Debug)]
@@ -33,7 +33,7 @@ impl<'a> Measured<'a> {
     ///
     /// # Errors
     /// Why it is not known.
-    pub(crate) fn figure(&self, key: &FigureKey, except: &[Window]) -> Result<f64, Unknown> {
+    pub(crate) fn figure(&self, key: &MetricKey, except: &[Window]) -> Result<f64, Unknown> {
         let info = key.metric.info();
         if !info.windows.know(&key.window) {
             return Err(Unknown::Window(key.window.to_string()));
@@ -77,40 +77,39 @@ impl<'a> Cut<'a> {
     }
 
     /// The metric's value, or why there is none.
-    pub(super) fn value(&self, metric: Metric) -> Result<f64, Unknown> {
+    pub(super) fn value(&self, metric: MetricId) -> Result<f64, Unknown> {
         match metric {
-            Metric::Records(fate) => self.records(fate),
-            Metric::Audited(what) => self.audited(what),
-            Metric::RecordsFailedPercent => self.failed_percent(),
-            Metric::RecordsOkPerSecond => self.ok_per_second(),
-            Metric::Outage(point) => self.outage(point),
-            Metric::OutageStalled => Ok(count(self.outages()?.stalled)),
-            Metric::OutageHang => Ok(count(self.outages()?.hanging)),
-            Metric::Latency(since, quantile) => self.latency(since, quantile),
-            Metric::Requests(asker, what) => self.requests(asker, what),
-            Metric::RequestsByReason(reason) => self.requests_by_reason(reason),
-            Metric::RequestsPerProducerMax => self.per_producer().map(|spread| float(spread.max)),
-            Metric::RequestsPerProducerMedian => self.per_producer().map(|spread| float(spread.median)),
-            Metric::RequestsByAgePerProducerMax => self.by_age_per_producer(),
-            Metric::RequestsPerProducerSecondMax => self.greatest(Asker::Producers, |over| over.per_client_second_max),
-            Metric::EndToEnd(quantile) => self.end_to_end(quantile),
-            Metric::ConsumersRecords => self.consumed(),
-            Metric::RequestersOk => self.of_requesters(|finding| finding.ok),
-            Metric::RequestersFailed => self.of_requesters(|finding| finding.failed),
-            Metric::Layer(layer, point) => {
-                GroupMetric::of(metric).map_or_else(|| self.layer(layer, point), |metric| self.of_groups(metric))
-            }
-            Metric::GrowthCached(point) => self.growth(point, |growth| growth.cached_ms),
-            Metric::GrowthFirstUse(point) => self.growth(point, |growth| growth.first_use_ms),
-            Metric::GrowthNever => self.growth_never(),
-            Metric::FirstAck(stage, point) => self.first_ack(stage, point),
-            Metric::PartitionsCachedMin => self.cached(|counts| counts.map(|(least, _)| least).min()),
-            Metric::PartitionsCachedMax => self.cached(|counts| counts.map(|(_, greatest)| greatest).max()),
-            Metric::BlockedMetadata => self.blocked(|group| group.blocked_metadata_ms),
-            Metric::BlockedMemory => self.blocked(|group| group.blocked_memory_ms),
-            Metric::BrokerCpuPercent => self.cpu().map(|(mean, _)| mean),
-            Metric::BrokerCpuPercentMax => self.cpu().map(|(_, max)| max),
-            Metric::GeneratorLateness(quantile) => self.lateness(quantile),
+            MetricId::Records(fate) => self.records(fate),
+            MetricId::Audited(what) => self.audited(what),
+            MetricId::RecordsFailedPercent => self.failed_percent(),
+            MetricId::RecordsOkPerSecond => self.ok_per_second(),
+            MetricId::Outage(point) => self.outage(point),
+            MetricId::OutageStalled => Ok(count(self.outages()?.stalled)),
+            MetricId::OutageHang => Ok(count(self.outages()?.hanging)),
+            MetricId::Latency(since, quantile) => self.latency(since, quantile),
+            MetricId::Requests(asker, what) => self.requests(asker, what),
+            MetricId::RequestsByReason(reason) => self.requests_by_reason(reason),
+            MetricId::RequestsPerProducerMax => self.per_producer().map(|spread| float(spread.max)),
+            MetricId::RequestsPerProducerMedian => self.per_producer().map(|spread| float(spread.median)),
+            MetricId::RequestsByAgePerProducerMax => self.by_age_per_producer(),
+            MetricId::RequestsPerProducerSecondMax => self.greatest(Asker::Producers, |over| over.per_client_second_max),
+            MetricId::EndToEnd(quantile) => self.end_to_end(quantile),
+            MetricId::ConsumersRecords => self.consumed(),
+            MetricId::RequestersOk => self.of_requesters(|finding| finding.ok),
+            MetricId::RequestersFailed => self.of_requesters(|finding| finding.failed),
+            MetricId::Layer(layer, point) => self.layer(layer, point),
+            MetricId::GrowthCached(point) => self.growth(point, |growth| growth.cached_ms),
+            MetricId::GrowthFirstUse(point) => self.growth(point, |growth| growth.first_use_ms),
+            MetricId::GrowthNever => self.growth_never(),
+            MetricId::FirstAck(stage, point) => self.first_ack(stage, point),
+            MetricId::PartitionsCachedMin => self.cached(|counts| counts.map(|(least, _)| least).min()),
+            MetricId::PartitionsCachedMax => self.cached(|counts| counts.map(|(_, greatest)| greatest).max()),
+            MetricId::BlockedMetadata => self.blocked(|group| group.blocked_metadata_ms),
+            MetricId::BlockedMemory => self.blocked(|group| group.blocked_memory_ms),
+            MetricId::BrokerCpuPercent => self.cpu().map(|(mean, _)| mean),
+            MetricId::BrokerCpuPercentMax => self.cpu().map(|(_, max)| max),
+            MetricId::GeneratorLateness(quantile) => self.lateness(quantile),
+            MetricId::Group(metric) => self.of_groups(metric),
         }
     }
 

@@ -1,6 +1,6 @@
 //! Every figure of a run that can be asked for by name, group and window: what expectations are held against and what comparisons compare.
 //!
-//! The names are `plan::model::Metric`s. A figure is a number, or the reason why there is none: unknown is never 0. Windows in seconds take
+//! The names are those of `MetricId`. A figure is a number, or the reason why there is none: unknown is never 0. Windows in seconds take
 //! whole ones: a second belongs to the last step that was requested in it or before. Not here: what a figure should be (`expect`), and whether two
 //! of them differ.
 
@@ -18,7 +18,6 @@ mod tests;
 mod whole;
 
 use std::collections::BTreeSet;
-use std::fmt;
 
 use self::cut::Cut;
 pub(crate) use self::cut::Measured;
@@ -26,27 +25,24 @@ use self::selection::Selection;
 use crate::analyze::Analysis;
 use crate::analyze::findings::Findings;
 use crate::analyze::parts::STEPS_MAX;
-use crate::model::{GroupMetric, Groups, Metric, Unit, Window};
+pub use crate::compat::metric::{Figure, FigureKey};
+use crate::model::{Groups, MetricId, Window};
 use crate::record::course::Effect;
 
-/// Which figure.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct FigureKey {
-    /// What is measured.
-    pub metric: Metric,
-    /// Of which group; `None`: of all groups together, or the metric is of no group.
-    pub group: Option<String>,
-    /// Over which window.
-    pub window: Window,
+/// A metric of one group and window.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct MetricKey {
+    pub(crate) metric: MetricId,
+    /// `None`: of all groups together, or the metric is of no group.
+    pub(crate) group: Option<String>,
+    pub(crate) window: Window,
 }
 
-/// A figure of a run.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Figure {
-    /// Which.
-    pub key: FigureKey,
-    /// The number in the metric's unit, or why there is none.
-    pub value: Result<f64, Unknown>,
+pub(crate) struct MetricValue {
+    pub(crate) key: MetricKey,
+    /// In the metric's unit.
+    pub(crate) value: Result<f64, Unknown>,
 }
 
 /// Why a figure has no value.
@@ -91,60 +87,21 @@ pub enum Unknown {
     Never(&'static str),
 }
 
-impl Figure {
-    /// The number; `None`: unknown.
-    #[must_use]
-    pub fn known(&self) -> Option<f64> {
-        self.value.as_ref().ok().copied()
-    }
-
-    /// What it is counted in.
-    #[must_use]
-    pub fn unit(&self) -> Unit {
-        self.key.metric.info().unit
-    }
-}
-
-impl FigureKey {
-    /// A metric over all groups and its usual window.
-    #[must_use]
-    pub fn of(metric: Metric) -> Self {
-        Self { metric, group: None, window: metric.info().window.clone() }
-    }
-
-    /// Whether its window is the one that is meant where none is given.
-    #[must_use]
-    pub fn is_usual(&self) -> bool {
-        self.window == self.metric.info().window
-    }
-}
-
-/// `outage.max (steady) in step 2`; the usual window is not named.
-impl fmt::Display for FigureKey {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.metric.name())?;
-        self.group.iter().try_for_each(|group| write!(f, " ({group})"))?;
-        if self.is_usual() { Ok(()) } else { write!(f, " in {}", self.window) }
-    }
-}
-
 impl Analysis {
-    /// All figures of the run, known or not: each metric over all groups and for each of them, over every window that it knows. Steps have windows
-    /// of their own up to the first 50. `findings` are this analysis's own.
-    #[must_use]
-    pub fn figures(&self, findings: &Findings) -> Vec<Figure> {
+    /// Every metric, known or not, for each of its groups and windows. `findings` are this analysis's own.
+    pub(crate) fn metrics(&self, findings: &Findings) -> Vec<MetricValue> {
         let measured = Measured::of(self, findings);
-        let has_groups = !self.settings.consumer_groups.is_empty() || !self.settings.transactions.is_empty();
+        let has_groups = self.settings.plan.as_ref().is_some_and(|plan| !plan.groups.is_empty() || !plan.transactions.is_empty());
         let mut figures = Vec::new();
         for window in self.windows() {
             let selection = self.select(&window, &[]);
             for groups in [Groups::None, Groups::Producers, Groups::Requesters, Groups::Consumers] {
                 for group in self.group_choices(findings, groups) {
                     let cut = Cut::new(&measured, &window, &selection, group);
-                    let metrics = Metric::all().iter().filter(|info| info.groups == groups && info.windows.know(&window));
-                    let metrics = metrics.filter(|info| has_groups || GroupMetric::of(info.metric).is_none());
-                    figures.extend(metrics.map(|info| Figure {
-                        key: FigureKey { metric: info.metric, group: group.map(str::to_owned), window: window.clone() },
+                    let metrics = MetricId::all().iter().filter(|info| info.groups == groups && info.windows.know(&window));
+                    let metrics = metrics.filter(|info| has_groups || !matches!(info.metric, MetricId::Group(_)));
+                    figures.extend(metrics.map(|info| MetricValue {
+                        key: MetricKey { metric: info.metric, group: group.map(str::to_owned), window: window.clone() },
                         value: cut.value(info.metric),
                     }));
                 }

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use proptest::prelude::*;
 
 use super::*;
+use crate::compat::metric::Metric;
 use crate::record::broker::Usage;
 use crate::record::fact::{Fact, StepOutcome, Totals};
 use crate::record::histogram::LatencyHistogram;
@@ -23,13 +24,13 @@ fn analysis(stream: &Sample) -> (Analysis, Findings) {
 fn check(stream: &Sample, table: &[(&str, &str, &str, Result<f64, &str>)]) {
     let (analysis, findings) = analysis(stream);
     for (metric, group, window, expected) in table {
-        let metric = Metric::find(metric).unwrap_or_else(|| panic!("no metric {metric}"));
+        let metric = MetricId::find(metric).unwrap_or_else(|| panic!("no metric {metric}"));
         let group = (!group.is_empty()).then(|| (*group).to_owned());
-        let key = FigureKey { metric, group, window: Window::read(window) };
+        let key = MetricKey { metric, group, window: Window::read(window) };
         match (Measured::of(&analysis, &findings).figure(&key, &[]), expected) {
-            (Ok(value), Ok(expected)) => assert!((value - expected).abs() < 1e-9, "{key}: {value}, not {expected}"),
-            (Err(unknown), Err(why)) => assert!(unknown.to_string().contains(why), "{key}: {unknown}"),
-            (value, expected) => panic!("{key}: {value:?}, not {expected:?}"),
+            (Ok(value), Ok(expected)) => assert!((value - expected).abs() < 1e-9, "{key:?}: {value}, not {expected}"),
+            (Err(unknown), Err(why)) => assert!(unknown.to_string().contains(why), "{key:?}: {unknown}"),
+            (value, expected) => panic!("{key:?}: {value:?}, not {expected:?}"),
         }
     }
 }
@@ -124,7 +125,7 @@ proptest! {
         let (analysis, findings) = analysis(&stream.end(38_000));
         let measured = Measured::of(&analysis, &findings);
         let value = |window: &Window, except: &[Window]| {
-            let key = FigureKey { window: window.clone(), ..FigureKey::of(Metric::find("records.failed").unwrap()) };
+            let key = MetricKey { metric: MetricId::find("records.failed").unwrap(), group: None, window: window.clone() };
             measured.figure(&key, except).unwrap_or(0.0)
         };
         let sum = |windows: &[Window]| windows.iter().map(|window| value(window, &[])).sum::<f64>();
@@ -262,11 +263,11 @@ fn what_happened_in_windows_that_do_not_count_is_not_counted() {
     ];
     for (stream, metric, window, except, expected) in table {
         let (analysis, findings) = analysis(stream);
-        let key = FigureKey { metric: Metric::find(metric).unwrap(), group: None, window: Window::read(window) };
+        let key = MetricKey { metric: MetricId::find(metric).unwrap(), group: None, window: Window::read(window) };
         let except: Vec<Window> = except.iter().map(|window| Window::read(window)).collect();
         match (Measured::of(&analysis, &findings).figure(&key, &except), expected) {
-            (Err(unknown), Err(why)) => assert!(unknown.to_string().contains(why), "{key}: {unknown}"),
-            (value, expected) => assert_eq!(value.ok(), expected.ok(), "{key} except {except:?}"),
+            (Err(unknown), Err(why)) => assert!(unknown.to_string().contains(why), "{key:?}: {unknown}"),
+            (value, expected) => assert_eq!(value.ok(), expected.ok(), "{key:?} except {except:?}"),
         }
     }
 }
@@ -381,8 +382,8 @@ fn all_figures_are_listed_once_and_are_what_they_are_alone() {
     let listed = ["step 1", "step 2", "kill", "start", "restart", "step 3", "wait"].map(has);
     assert_eq!(listed, [true, true, true, true, true, false, false]);
     let measured = Measured::of(&analysis, &findings);
-    for figure in figures.iter().step_by(7) {
-        assert_eq!(measured.figure(&figure.key, &[]), figure.value, "{}", figure.key);
+    for figure in analysis.metrics(&findings).iter().step_by(7) {
+        assert_eq!(measured.figure(&figure.key, &[]), figure.value, "{:?}", figure.key);
     }
 }
 

@@ -70,7 +70,7 @@ impl Analysis {
             let steps = steps.filter(|step| self.concerns(step, spec)).collect();
             Some(Builder { analysis: self, spec, timeline, windows: &windows, steps, baseline_us: self.baseline_us(spec) }.group())
         };
-        self.group_results.get_or_init(|| self.settings.consumer_groups.iter().filter_map(of_spec).collect())
+        self.group_results.get_or_init(|| self.settings.consumer_groups().iter().filter_map(of_spec).collect())
     }
 
     /// The p99 end-to-end latency before faults. It is capped, so that a group that is already behind does not hide its own pauses.

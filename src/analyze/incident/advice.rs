@@ -32,11 +32,11 @@ impl Trial {
     pub(super) fn advice(self, settings: &Settings, change: &str, trade_off: &str) -> Advice {
         let Self { setting, value, changes } = self;
         // A comparison can neither reconfigure an existing cluster nor repeat what was watched.
-        let is_fixed = settings.existing.is_some() && changes.iter().any(|change| change.starts_with("cluster."));
-        let can_compare = !changes.is_empty() && !is_fixed && !settings.written.contains_key("watch");
+        let is_fixed = settings.existing().is_some() && changes.iter().any(|change| change.starts_with("cluster."));
+        let can_compare = !changes.is_empty() && !is_fixed && settings.plan.as_ref().is_some_and(|plan| plan.watch.is_none());
         let command = settings.plan.as_ref().filter(|_| can_compare).map(|plan| {
             let (path, text) = (quoted(&plan.source.path), &plan.source.text);
-            let unprefixed = |change: &String| settings.existing.iter().fold(change.clone(), |change, of| change.replace(&of.prefix, ""));
+            let unprefixed = |change: &String| settings.existing().iter().fold(change.clone(), |change, of| change.replace(&of.prefix, ""));
             let varied: Vec<String> = changes.iter().map(|change| quoted(&unprefixed(change))).collect();
             format!("chaos compare {path}{} --vary {}{}", overrides(text, &changes), varied.join(" --along "), additions(settings, text))
         });
@@ -58,7 +58,7 @@ fn additions(settings: &Settings, text: &str) -> String {
     let ((planned, typed), (_, topics)) = (added("apps", COMMAND_MARK), added("topic", TOPIC_MARK));
     let mut words: Vec<&str> = topics.iter().filter_map(|topic| Some(["--topic", topic.get("name")?.as_str()?])).flatten().collect();
     // The user adds the permissions for an existing cluster, so that no pasted command has them unread.
-    words.extend(settings.existing.iter().flat_map(|cluster| &cluster.options).map(String::as_str));
+    words.extend(settings.existing().iter().flat_map(|cluster| &cluster.options).map(String::as_str));
     let has_image = settings.plan.as_ref().is_some_and(|plan| plan.cluster.own_image().is_some());
     words.extend((has_image || !planned.is_empty()).then_some("--allow-exec"));
     if let Some(command) = typed.last().and_then(|app| app.get("command")?.as_array()) {
@@ -301,7 +301,8 @@ mod tests {
     #[test]
     fn a_suggested_comparison_repeats_the_overrides_that_it_does_not_vary() {
         let text = format!("name = 'p'\nproducers = []\n{SET_MARK}cluster.nodes=5\n{SET_MARK}cluster.config.broker.session.timeout.ms=6s");
-        let settings = Settings { plan: Some(Box::new(crate::plan::parse("p.toml", &text).unwrap().plan)), ..Settings::default() };
+        let settings =
+            Settings { plan: Some(std::sync::Arc::new(crate::plan::read("p.toml", &text).unwrap().plan)), ..Settings::default() };
         let advice = lowered("cluster", settings.session_timeout(), Some(6_000), |now| now / 2).advice(&settings, "", "");
         let expected = "chaos compare p.toml --vary cluster.nodes=5 --vary 'cluster.config.\"broker.session.timeout.ms\"=6000,3000'";
         assert_eq!(advice.command.as_deref(), Some(expected));

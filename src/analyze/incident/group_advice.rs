@@ -106,11 +106,16 @@ impl Subject<'_> {
 
     fn against_open_transactions(&self) -> Option<Suggestion> {
         let copiers =
-            self.settings.consumer_groups.iter().filter(|other| other.output.iter().any(|topic| self.spec.topics.contains(topic)));
+            self.settings.consumer_groups().iter().filter(|other| other.output.iter().any(|topic| self.spec.topics.contains(topic)));
         let writes =
             |name| self.settings.group(name).is_some_and(|group| group.topics.iter().any(|topic| self.spec.topics.contains(topic)));
-        let producers =
-            self.settings.transactions.iter().filter(|(name, _)| writes(name)).map(|(name, spec)| (entry("producers", name), *spec));
+        let producers = self
+            .settings
+            .plan
+            .iter()
+            .flat_map(|plan| &plan.transactions)
+            .filter(|(name, _)| writes(name))
+            .map(|(name, spec)| (entry("producers", name), *spec));
         let writers = copiers.filter_map(|other| Some((entry("consumer-groups", &other.name), other.transaction?))).chain(producers);
         let (owner, spec) = writers.max_by_key(|(_, spec)| (spec.duration, spec.timeout))?;
         let trial = |setting, now: std::time::Duration, then: std::time::Duration| {
@@ -190,9 +195,9 @@ cluster = { nodes = 1 }
 
     #[test]
     fn shorter_transactions_are_advised_only_if_their_duration_explains_the_pause() {
-        let plan = crate::plan::parse("plan.toml", PLAN).unwrap().plan;
-        let Scenario { groups, transactions, .. } = Scenario::of(&plan);
-        let settings = Settings { plan: Some(Box::new(plan)), transactions, ..Settings::default() };
+        let plan = crate::plan::read("plan.toml", PLAN).unwrap().plan;
+        let Scenario { groups, .. } = plan.clone();
+        let settings = Settings { plan: Some(plan.into()), ..Settings::default() };
         let totals = History::default().totals(&|_| true);
         let advised = |cause_ms| {
             let subject = Subject { settings: &settings, spec: &groups[0], totals: &totals, triggers: &[], cause_ms };

@@ -33,7 +33,6 @@ pub(crate) mod stuck;
 pub(crate) mod words;
 
 use crate::analyze::outage::{GroupBasis, Hit, Stretches};
-use crate::analyze::settings::Settings;
 use crate::analyze::window::StepWindow;
 use crate::ids::{BrokerId, PartitionIndex, TopicName};
 use crate::record::fact::{Fact, Stamped};
@@ -72,7 +71,7 @@ pub(crate) struct Layers {
     cost: cost::Cost,
     interruptions: interruptions::Interruptions,
     /// Then the log holds the observed changes of znodes, and no node fetches it.
-    uses_zookeeper: bool,
+    pub(super) uses_zookeeper: bool,
 }
 
 /// What else an analysis knows.
@@ -125,7 +124,6 @@ impl Layers {
             }
             Fact::RunStarted(run) => {
                 run.groups.iter().for_each(|group| _ = self.index.groups.number(&group.name));
-                self.uses_zookeeper = Settings::of(run).uses_zookeeper();
             }
             Fact::App(fact) => self.interruptions.fold(stamped.time_us, fact),
             Fact::Second(second) => self.ends.fold_clients(second),

@@ -4,16 +4,16 @@ use std::time::Duration;
 
 use crate::analyze::compare::refresh::{self, Schedule};
 use crate::analyze::compare::{runs_min, runs_needed};
-use crate::plan::vary::Cell;
-use crate::run::compare::{Manifest, Pace, Role, RunEntry, State, load_of, time_words};
+use crate::plan::vary::Variant;
+use crate::run::compare::{Manifest, Pace, Role, RunEntry, State, time_words};
 
 /// Main figures that most plans have.
 const MAIN_FIGURES: f64 = 15.0;
 
 /// The text, with a line end. `states` are those of the runs that are there, empty if it was not begun; `again`: those that cannot be used are
 /// made anew.
-pub(super) fn text(manifest: &Manifest, cells: &[Cell], states: &[State], again: bool) -> String {
-    let loads: Vec<Duration> = cells.iter().map(|cell| load_of(&cell.checked.plan)).collect();
+pub(super) fn text(manifest: &Manifest, cells: &[Variant], states: &[State], again: bool) -> String {
+    let loads: Vec<Duration> = cells.iter().map(|cell| cell.checked.plan.timeline().end_at.expected).collect();
     let is_left = |run: &RunEntry| states.get(place(run)).is_none_or(|state| state.is_missing(again));
     let left: Vec<Duration> = manifest.runs.iter().filter(|run| is_left(run)).map(|run| loads[run.cell]).collect();
     let time = if left.is_empty() { Duration::ZERO } else { Pace::new(manifest.one_cluster).expects(left.iter().copied(), true) };
@@ -61,7 +61,7 @@ pub(super) fn text(manifest: &Manifest, cells: &[Cell], states: &[State], again:
 }
 
 /// Flaws of the variants' plans that are worth fixing before the runs start.
-pub(super) fn warnings(cells: &[Cell]) -> Vec<String> {
+pub(super) fn warnings(cells: &[Variant]) -> Vec<String> {
     refresh::warnings(&cells.iter().map(|cell| Schedule::of(&cell.checked.plan)).collect::<Vec<_>>())
 }
 
@@ -111,7 +111,6 @@ mod tests {
     use super::*;
     use crate::analyze::findings::Verdict;
     use crate::plan::{self, vary};
-    use crate::run::compare::Design;
 
     const PLAN: &str = "name = \"p\"\n[[topic]]\nname = \"a\"\npartitions = 1\nreplication = 1\n[[producers]]\nname = \"g\"\ntopics = [\"a\"]\nrate = \"1/s\"\n";
 
@@ -120,8 +119,8 @@ mod tests {
     }
 
     fn text_with(changes: &[vary::Change], states: &[State], again: bool) -> String {
-        let (plan, cells) = (plan::parse("p.toml", PLAN).unwrap().plan, vary::cells("p.toml", PLAN, changes).unwrap());
-        text(&Manifest::new(Design { plan: &plan, changes, repeats: 2, seed: Some(3) }, &cells), &cells, states, again)
+        let (plan, cells) = (plan::read("p.toml", PLAN).unwrap().plan, vary::variants("p.toml", PLAN, changes).unwrap());
+        text(&Manifest::of(&plan, changes, 2, Some(3), &cells), &cells, states, again)
     }
 
     #[test]

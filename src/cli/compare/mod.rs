@@ -21,10 +21,10 @@ use super::kubernetes::WorkerArgs;
 use super::{Exit, Globals, Output, UsageError};
 use crate::analyze::compare::model::CellRuns;
 use crate::clock::Clock;
-use crate::plan::vary::{self, Cell, Change};
+use crate::plan::vary::{self, Change, Variant};
 use crate::plan::{self, PlanError, config_files};
-use crate::run::compare::{self, CellOfFolders, CompareError, Design, Manifest, Opened, Series, State};
-use crate::run::{Existing, Site, Stop};
+use crate::run::compare::{self, CellOfFolders, CompareError, Manifest, Opened, Runs, State};
+use crate::run::{Existing, Permissions, Site, Stop};
 use crate::ui::Screen;
 use crate::ui::colour::Tone;
 use crate::worker::Workers;
@@ -141,11 +141,12 @@ pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Resul
 
 /// A plan with other values.
 async fn of_plan(path: &Path, arguments: &Arguments, globals: Globals) -> anyhow::Result<Exit> {
-    let existing = arguments.cluster.connect(arguments.apps.allow_exec).await?;
+    let existing = arguments.cluster.connect().await?;
     let text = arguments.apps.text(path, existing.as_ref().map(|existing| existing.survey.brokers.len()))?;
     let text = existing.iter().fold(text, |text, existing| existing.additions.apply(&text));
-    let loaded = plan::parse(&path.display().to_string(), &text).map_err(PlanError::from)?;
-    arguments.apps.permit_for(&loaded.plan);
+    let loaded = plan::read(&path.display().to_string(), &text).map_err(PlanError::from)?;
+    let mut permissions = arguments.cluster.permissions(arguments.apps.allow_exec);
+    permissions.programs |= arguments.apps.is_only_program(&loaded.plan);
     if !arguments.quiet {
         super::plan::print_notes(&loaded.warnings);
     }
@@ -159,23 +160,22 @@ async fn of_plan(path: &Path, arguments: &Arguments, globals: Globals) -> anyhow
     }
     // A variant may name another `config-file`. The stored plan must hold them all.
     let text = config_files::embed_for(path, &source.text, &vary::texts(&source.text, &changes)).map_err(PlanError::from)?;
-    let base = plan::parse(&source.path, &text).map_err(PlanError::from)?.plan;
-    let mut cells = vary::cells(&base.source.path, &base.source.text, &changes)?;
+    let base = plan::read(&source.path, &text).map_err(PlanError::from)?.plan;
+    let mut cells = vary::variants(&base.source.path, &base.source.text, &changes)?;
     // An unreadable manifest is reported when the directory is opened.
     if let Some(Ok(Some(begun))) = arguments.out.as_deref().map(Manifest::read) {
         cells = begun.as_begun(&base, &changes, cells);
     }
-    let design = Design { plan: &base, changes: &changes, repeats: arguments.repeat.unwrap_or(REPEATS), seed: arguments.seed };
-    let manifest = Manifest::new(design, &cells);
+    let manifest = Manifest::of(&base, &changes, arguments.repeat.unwrap_or(REPEATS), arguments.seed, &cells);
     if arguments.dry_run {
         let begun = arguments.out.as_deref().map(|out| compare::begun(out, &manifest)).transpose()?;
         return dry_run(&manifest, &cells, &begun.unwrap_or_default(), false);
     }
-    cells.iter().try_for_each(|cell| crate::run::check_permission(&cell.checked.plan))?;
-    cells.iter().try_for_each(|cell| crate::run::check_cluster(existing.as_ref(), &cell.checked.plan))?;
+    cells.iter().try_for_each(|cell| permissions.check_programs(&cell.checked.plan))?;
+    cells.iter().try_for_each(|cell| crate::run::check_cluster(existing.as_ref(), permissions, &cell.checked.plan))?;
     let clock = Clock::real();
     let opened = Opened::make(arguments.out.as_deref(), manifest, clock.wall_time_of(clock.now()))?;
-    carry_out(opened, &cells, existing, &clock, arguments, globals).await
+    carry_out(opened, &cells, existing, permissions, &clock, arguments, globals).await
 }
 
 /// A comparison that was begun.
@@ -183,25 +183,26 @@ async fn resume(folder: &Path, arguments: &Arguments, globals: Globals) -> anyho
     if arguments.dry_run {
         // Neither takes the folder nor makes anything in it: another process may be at work there.
         let manifest = Manifest::read(folder)?.ok_or_else(|| CompareError::NoComparison { folder: folder.to_owned() })?;
-        return dry_run(&manifest, &manifest.cells_of(folder)?, &compare::states(folder, &manifest)?, arguments.again);
+        return dry_run(&manifest, &manifest.variants(folder)?, &compare::states(folder, &manifest)?, arguments.again);
     }
     let opened = Opened::resume(folder)?;
-    let cells = opened.cells()?;
-    arguments.apps.permit();
-    cells.iter().try_for_each(|cell| crate::run::check_permission(&cell.checked.plan))?;
-    let existing = arguments.cluster.connect(arguments.apps.allow_exec).await?;
-    carry_out(opened, &cells, existing, &Clock::real(), arguments, globals).await
+    let cells = opened.manifest.variants(&opened.path)?;
+    let permissions = arguments.cluster.permissions(arguments.apps.allow_exec);
+    cells.iter().try_for_each(|cell| permissions.check_programs(&cell.checked.plan))?;
+    let existing = arguments.cluster.connect().await?;
+    carry_out(opened, &cells, existing, permissions, &Clock::real(), arguments, globals).await
 }
 
-fn dry_run(manifest: &Manifest, cells: &[Cell], states: &[State], again: bool) -> anyhow::Result<Exit> {
+fn dry_run(manifest: &Manifest, cells: &[Variant], states: &[State], again: bool) -> anyhow::Result<Exit> {
     write!(Output::stdout(), "{}", dry::text(manifest, cells, states, again))?;
     Ok(Exit::Success)
 }
 
 async fn carry_out(
     opened: Opened,
-    cells: &[Cell],
+    cells: &[Variant],
     existing: Option<Existing>,
+    permissions: Permissions,
     clock: &Clock,
     arguments: &Arguments,
     globals: Globals,
@@ -215,9 +216,10 @@ async fn carry_out(
         dry::warnings(cells).iter().for_each(|warning| screen.note(Tone::Warning, warning));
     }
     let Opened { path, manifest, .. } = &opened;
-    let series = Series { folder: path, manifest, cells, again: arguments.again, screen: &screen, clock, stop: &stop };
-    let carried = series.carry_out_at(Site { existing: existing.as_ref(), workers: arguments.workers()?.as_ref() }).await;
-    if let Err(error) = carried {
+    let workers = arguments.workers()?;
+    let site = Site { existing: existing.as_ref(), workers: workers.as_ref() };
+    let runs = Runs { folder: path, manifest, cells, again: arguments.again, site, permissions, screen: &screen, clock, stop: &stop };
+    if let Err(error) = runs.carry_out().await {
         // Whether anything is left the error says.
         let _ = opened.remove_if_empty();
         return Err(error.into());

@@ -10,8 +10,7 @@ use serde_json::{Value, json};
 
 use crate::cli::Exit;
 use crate::model::units;
-use crate::plan::timeline::Timeline;
-use crate::plan::{self, Checked, built_in};
+use crate::plan::{self, Parsed, built_in};
 use crate::report::text::format::wrapped;
 use crate::ui::colour::{Painter, Tone};
 
@@ -39,8 +38,8 @@ struct Sound {
 }
 
 impl Sound {
-    fn of(Checked { plan, .. }: Checked) -> Self {
-        let length = Timeline::of(&plan).end_at.expected;
+    fn of(Parsed { plan, .. }: Parsed) -> Self {
+        let length = plan.timeline().end_at.expected;
         Self { name: plan.name, about: plan.about, length }
     }
 }
@@ -52,7 +51,7 @@ impl Sound {
 pub(super) fn run(dir: Option<&Path>, json: bool, out: &mut dyn Write, colour: bool) -> anyhow::Result<Exit> {
     let rows = match dir {
         Some(dir) => rows(dir)?,
-        None => built_in::all().map(|(name, text)| Row { file: name.into(), sound: plan::parse(name, text).ok().map(Sound::of) }).collect(),
+        None => built_in::all().map(|(name, text)| Row { file: name.into(), sound: plan::read(name, text).ok().map(Sound::of) }).collect(),
     };
     if json {
         writeln!(out, "{:#}", Value::from_iter(rows.iter().map(value)))?;
@@ -69,7 +68,7 @@ fn rows(dir: &Path) -> anyhow::Result<Vec<Row>> {
     let mut files: Vec<PathBuf> = entries.filter_map(|entry| Some(entry.ok()?.path())).collect();
     files.retain(|file| file.extension() == Some(OsStr::new("toml")));
     files.sort();
-    Ok(files.into_iter().map(|file| Row { sound: plan::load(&file).ok().map(Sound::of), file }).collect())
+    Ok(files.into_iter().map(|file| Row { sound: plan::read_file(&file).ok().map(Sound::of), file }).collect())
 }
 
 /// Columns of the terminal, within reason.

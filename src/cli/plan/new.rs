@@ -71,7 +71,7 @@ fn source(from: &str) -> anyhow::Result<(String, String)> {
         };
         return Err(UsageError(format!("`{from}` is neither a template nor a file; {hint}")).into());
     }
-    let plan = plan::load(Path::new(from))?.plan;
+    let plan = plan::read_file(Path::new(from))?.plan;
     // The new plan names the same files, and must not hold a stale copy of them.
     Ok((plan.name, plan::own_text_of(Path::new(from))?))
 }

@@ -6,7 +6,6 @@ use super::dry_run::part;
 use crate::cluster::ClusterError;
 use crate::cluster::kubernetes::{self, Target, brokers};
 use crate::digits::grouped;
-use crate::model::Plan;
 use crate::plan::Scenario;
 use crate::report::text::style::Style;
 use crate::report::text::table::Table;
@@ -22,9 +21,9 @@ pub(super) struct Preview {
 }
 
 impl Preview {
-    pub(super) fn of(plan: &Plan, workers: Option<&Workers>, target: &Target) -> Result<Self, ClusterError> {
+    pub(super) fn of(plan: &Scenario, workers: Option<&Workers>, target: &Target) -> Result<Self, ClusterError> {
         let mut preview = Self::default();
-        if let Some(pods) = Scenario::of(plan).node_map.pods {
+        if let Some(pods) = &plan.node_map.pods {
             let namespace = pods.namespace.as_ref().or(target.namespace.as_ref());
             preview.manifests.push(kubernetes::role("chaos-faults", namespace.map(String::as_str), &brokers::rules(true)));
         }

@@ -11,10 +11,10 @@ use super::dry_fleet::Preview;
 use crate::cli::Exit;
 use crate::cluster::ports_wanted;
 use crate::digits::{bytes, grouped};
+use crate::fault::operation::{Timed, Work};
 use crate::model::describe::join;
-use crate::model::{Action, EngineKind, Estimate, NetworkMode, Plan, Step, units};
+use crate::model::{EngineKind, Estimate, NetworkMode, units};
 use crate::plan::forecast::{Forecast, GroupForecast, RequesterForecast};
-use crate::plan::timeline::Timeline;
 use crate::plan::{Scenario, show, show_groups};
 use crate::report::text::format::wrapped;
 use crate::report::text::style::Style;
@@ -29,7 +29,7 @@ const IN_PEACE: &str = "Metadata requests are steady-state estimates: one per to
 /// # Errors
 /// If `out` cannot be written to.
 pub(super) fn run(
-    plan: &Plan,
+    plan: &Scenario,
     warnings: &[String],
     fleet: &Preview,
     json: bool,
@@ -44,29 +44,28 @@ pub(super) fn run(
     Ok(Exit::Success)
 }
 
-fn text(plan: &Plan, warnings: &[String], style: Style) -> String {
-    let forecast = Forecast::of(plan);
+fn text(plan: &Scenario, warnings: &[String], style: Style) -> String {
+    let forecast = Forecast::of_scenario(plan);
     let mut lines = vec![style.heading(&format!("{}: dry run; nothing is started or written", plan.name))];
-    let scenario = Scenario::of(plan);
-    if scenario.needs_existing_cluster() {
-        let cluster = scenario.existing.as_ref().map(|of| format!(" {} with brokers {}", of.cluster_id, join(&of.brokers)));
+    if plan.needs_existing_cluster() {
+        let cluster = plan.existing.as_ref().map(|of| format!(" {} with brokers {}", of.cluster_id, join(&of.brokers)));
         lines.push(format!("{}, seed {}, on an existing cluster{}", plan.source.path, plan.seed, cluster.unwrap_or_default()));
     } else {
-        let nodes = plan.cluster.layout.describe(plan.cluster.uses_zookeeper());
+        let nodes = plan.cluster.layout.describe(plan.cluster.uses_zookeeper);
         lines.push(format!("{}, seed {}, {}: {nodes}", plan.source.path, plan.seed, plan.cluster.release()));
         lines.extend(wrapped(&needs(plan, &forecast), WIDTH));
     }
-    part(&mut lines, "Nodes", show_groups::node_text(&scenario.node_map).iter().map(|line| format!("  {line}")).collect(), style);
+    part(&mut lines, "Nodes", show_groups::node_text(&plan.node_map).iter().map(|line| format!("  {line}")).collect(), style);
     part(&mut lines, "Timeline from the start of the load", time_line(plan).lines(style), style);
     part(&mut lines, "Load", load(&forecast).lines(style), style);
-    let groups = scenario.groups.iter().flat_map(show_groups::text).map(|line| format!("  {line}")).collect();
+    let groups = plan.groups.iter().flat_map(show_groups::text).map(|line| format!("  {line}")).collect();
     part(&mut lines, "Consumer groups", groups, style);
-    let apps = scenario.apps.iter().flat_map(show_groups::app_text).map(|line| format!("  {line}")).collect();
+    let apps = plan.apps.iter().flat_map(show_groups::app_text).map(|line| format!("  {line}")).collect();
     part(&mut lines, "Applications", apps, style);
     part(&mut lines, "Requesters", requesters(&forecast).lines(style), style);
     let expected = plan.expectations.iter().map(|expectation| format!("  {expectation}")).collect();
     part(&mut lines, "Expectations", expected, style);
-    part(&mut lines, "Aborts if", scenario.abort_if.iter().map(|condition| format!("  {condition}")).collect(), style);
+    part(&mut lines, "Aborts if", plan.abort_if.iter().map(|condition| format!("  {condition}")).collect(), style);
     lines.push(String::new());
     lines.extend(wrapped(IN_PEACE, WIDTH));
     for warning in warnings {
@@ -83,7 +82,7 @@ pub(super) fn part(lines: &mut Vec<String>, title: &str, body: Vec<String>, styl
     }
 }
 
-fn needs(plan: &Plan, forecast: &Forecast) -> String {
+fn needs(plan: &Scenario, forecast: &Forecast) -> String {
     let ports = ports_wanted(&plan.cluster);
     let network = match plan.cluster.network {
         NetworkMode::Bridge => "a dedicated network",
@@ -97,9 +96,8 @@ fn needs(plan: &Plan, forecast: &Forecast) -> String {
         grouped(forecast.clients()),
         grouped(forecast.connections_max()),
     );
-    let groups = Scenario::of(plan).groups;
     let engines =
-        plan.producers.iter().map(|group| (&group.name, group.engine)).chain(groups.iter().map(|group| (&group.name, group.engine)));
+        plan.producers.iter().map(|group| (&group.name, group.engine)).chain(plan.groups.iter().map(|group| (&group.name, group.engine)));
     let foreign: Vec<&str> = engines.filter(|(_, engine)| *engine == EngineKind::Java).map(|(name, _)| name.as_str()).collect();
     if !foreign.is_empty() {
         text.push_str(&format!(" The clients of {} run in separate JVMs, which need additional memory.", foreign.join(", ")));
@@ -107,15 +105,15 @@ fn needs(plan: &Plan, forecast: &Forecast) -> String {
     text
 }
 
-fn time_line(plan: &Plan) -> Table {
-    let timeline = Timeline::of(plan);
+fn time_line(plan: &Scenario) -> Table {
+    let timeline = plan.timeline();
     let mut table = Table::new(&["expected", "<range", "<event"]);
     let row = |at: Estimate, what: String| [about(at), range(at), what];
     table.row(row(Estimate::default(), format!("warm-up for {}", units::show_duration(plan.phases.warmup))));
     let steady = format!("steady state for {} (baseline)", units::show_duration(plan.phases.steady));
     table.row(row(Estimate::exactly(timeline.steady_at), steady));
     for ((at, step), number) in timeline.steps.iter().zip(1..) {
-        table.row(row(*at, format!("{} (step {number}, line {})", step.action, step.line)));
+        table.row(row(*at, format!("{} (step {number}, line {})", step.operation.summary, step.line)));
         rounds(&mut table, step, 1);
     }
     table.row(row(timeline.recovery_at, format!("recovery for {}", units::show_duration(plan.phases.recovery))));
@@ -124,10 +122,10 @@ fn time_line(plan: &Plan) -> Table {
 }
 
 /// Steps inside `repeat`, with their times within a round.
-fn rounds(table: &mut Table, step: &Step, depth: usize) {
-    let Action::Repeat { steps, .. } = &step.action else { return };
+fn rounds(table: &mut Table, step: &Timed, depth: usize) {
+    let Work::Repeat(_, steps) = &step.operation.work else { return };
     for inner in steps {
-        let what = format!("{:width$}{} (line {})", "", inner.action, inner.line, width = 2 * depth);
+        let what = format!("{:width$}{} (line {})", "", inner.operation.summary, inner.line, width = 2 * depth);
         table.row([format!("+{}", units::show_duration(inner.at)), "in each round".to_owned(), what]);
         rounds(table, inner, depth + 1);
     }
@@ -178,9 +176,9 @@ fn requesters(forecast: &Forecast) -> Table {
 }
 
 /// What `chaos plan show --json` says, and beside it the figures.
-fn value(plan: &Plan, warnings: &[String]) -> Value {
-    let forecast = Forecast::of(plan);
-    let mut value = show::json(plan);
+fn value(plan: &Scenario, warnings: &[String]) -> Value {
+    let forecast = Forecast::of_scenario(plan);
+    let mut value = show::to_json(plan);
     value["warnings"] = warnings.into();
     value["needs"] = json!({
         "nodes": forecast.nodes,
@@ -260,8 +258,8 @@ metric = "records.failed"
 is = "== 0"
 "#;
 
-    fn plan() -> Plan {
-        plan::parse("plans/dry.toml", PLAN).unwrap_or_else(|problems| panic!("{problems}")).plan
+    fn plan() -> Scenario {
+        plan::read("plans/dry.toml", PLAN).unwrap_or_else(|problems| panic!("{problems}")).plan
     }
 
     #[test]

@@ -11,18 +11,14 @@ use crate::cluster::janitor::{self, Fate};
 use crate::cluster::remove::{LastResort, Leash};
 use crate::cluster::{Cluster, ClusterError, Node, NodeState, Progress, Relay, RunId, labels};
 use crate::ids::{BrokerId, HostPort};
-use crate::model::ClusterSpec;
+use crate::model::ClusterConfig;
 
 impl DockerCluster {
-    /// Attaches to the youngest kept cluster that was started from an equal spec and that no other process made and still owns: starts
-    /// nodes that are down, thaws paused ones, brings back those that are off the network, takes limits away, waits until it is ready. `None` if there is no such cluster. It stays kept.
-    ///
-    /// # Errors
-    /// No engine, or a cluster that was found but cannot be made ready; it is left as it is.
-    pub async fn attach(spec: &ClusterSpec, options: &UpOptions) -> Result<Option<Self>, ClusterError> {
+    /// Attaches to the youngest kept cluster of an equal configuration that no other process uses, and undoes its faults.
+    pub(crate) async fn find_kept(spec: &ClusterConfig, options: &UpOptions) -> Result<Option<Self>, ClusterError> {
         let daemon = Daemon::connect().await?;
         let began = options.clock.now();
-        let digest = labels::spec_digest(spec, options.request_log);
+        let digest = labels::digest(spec, options.request_log);
         let runs = inventory::all(&daemon).await?;
         let Some((run, objects)) = runs.into_iter().filter(|(_, objects)| fits(objects, spec, &digest)).max_by_key(|(_, run)| age_key(run))
         else {
@@ -36,11 +32,8 @@ impl DockerCluster {
         Ok(Some(cluster))
     }
 
-    /// Makes a cluster that a run has used as it was at its start, as [`Self::attach`] does with a kept one, and takes cut links away.
-    ///
-    /// # Errors
-    /// As [`Self::attach`]; an added, upgraded or moved broker cannot be undone, and is [`ClusterError::NotAsStarted`].
-    pub async fn make_whole(&self, spec: &ClusterSpec, options: &UpOptions) -> Result<(), ClusterError> {
+    /// Undoes the faults of a run. Fails if the run can have added, upgraded or moved a broker.
+    pub(crate) async fn restore(&self, spec: &ClusterConfig, options: &UpOptions) -> Result<(), ClusterError> {
         if !spec.is_reusable() {
             return Err(ClusterError::NotAsStarted(self.run.to_string()));
         }
@@ -57,7 +50,13 @@ impl DockerCluster {
         self.ready(options).await
     }
 
-    fn from_objects(daemon: Daemon, run: &str, objects: &RunObjects, spec: ClusterSpec, options: &UpOptions) -> Result<Self, ClusterError> {
+    fn from_objects(
+        daemon: Daemon,
+        run: &str,
+        objects: &RunObjects,
+        spec: ClusterConfig,
+        options: &UpOptions,
+    ) -> Result<Self, ClusterError> {
         let run = RunId::new(run)?;
         let leash = Leash(LastResort::armed(daemon.address(), &run));
         // It was kept by whoever made it; this process has nothing to remove.
@@ -96,7 +95,7 @@ impl DockerCluster {
 }
 
 /// Whether a run's objects are a whole kept cluster of this spec that is not in use and can be reset.
-fn fits(objects: &RunObjects, spec: &ClusterSpec, digest: &str) -> bool {
+fn fits(objects: &RunObjects, spec: &ClusterConfig, digest: &str) -> bool {
     let is_whole = objects.nodes().count() == spec.layout.nodes().len();
     is_whole && spec.is_reusable() && objects.label(labels::SPEC) == Some(digest) && janitor::fate_of(objects) == Fate::Kept
 }
@@ -137,12 +136,12 @@ mod tests {
     use crate::cluster::owner::Owner;
     use crate::model::{Layout, NetworkMode};
 
-    fn spec() -> ClusterSpec {
+    fn spec() -> ClusterConfig {
         crate::cluster::fixtures::spec(Layout::Dedicated { brokers: 1, controllers: 1 }, NetworkMode::Bridge)
     }
 
     fn container(own: &[(&str, &str)], keep: &str, owner: &Owner) -> Container {
-        let digest = labels::spec_digest(&spec(), false);
+        let digest = labels::digest(&spec(), false);
         let shared = [(labels::RUN, "r1"), (labels::KEEP, keep), (labels::SPEC, digest.as_str())];
         let mut all: HashMap<String, String> =
             shared.iter().chain(own).map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
@@ -161,12 +160,12 @@ mod tests {
     #[test]
     fn only_a_whole_kept_cluster_of_the_same_spec_fits() {
         let dead = Owner { start_ticks: 1, ..Owner::current() };
-        let digest = labels::spec_digest(&spec(), false);
+        let digest = labels::digest(&spec(), false);
         assert!(fits(&kept_by("true", &dead), &spec(), &digest));
         assert!(!fits(&kept_by("true", &Owner::current()), &spec(), &digest), "in use");
         assert!(!fits(&kept_by("false", &dead), &spec(), &digest), "not kept");
-        assert!(!fits(&kept_by("true", &dead), &spec(), &labels::spec_digest(&spec(), true)), "other spec");
-        let joined = ClusterSpec { joining: 1, ..spec() };
+        assert!(!fits(&kept_by("true", &dead), &spec(), &labels::digest(&spec(), true)), "other spec");
+        let joined = ClusterConfig { joining: 1, ..spec() };
         let mut with_joiner = kept_by("true", &dead);
         with_joiner.containers.push(container(&[(labels::NODE, "3"), (labels::CLIENT_PORT, "20003")], "true", &dead));
         assert!(!fits(&with_joiner, &joined, &digest), "a broker may have joined it");

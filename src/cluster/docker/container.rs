@@ -15,7 +15,7 @@ use crate::cluster::properties::{self, Wiring};
 use crate::cluster::subnet::Subnet;
 use crate::cluster::{RunId, labels};
 use crate::ids::BrokerId;
-use crate::model::{ClusterSpec, NetworkMode};
+use crate::model::{ClusterConfig, NetworkMode};
 
 /// What the engine keeps of a node's log: four files of so much.
 const LOG_FILE_SIZE: &str = "64m";
@@ -31,7 +31,7 @@ const FORMAT_EMPTY_DISK: &str =
 
 /// What all containers of a run share.
 pub(super) struct Common<'a> {
-    pub(super) spec: &'a ClusterSpec,
+    pub(super) spec: &'a ClusterConfig,
     pub(super) run: &'a RunId,
     pub(super) image: &'a str,
     /// Labels of the whole run.
@@ -105,7 +105,7 @@ pub(super) fn node(common: &Common<'_>, node: &Wiring, environment: BTreeMap<Str
 }
 
 /// A disk in memory, which whoever runs Kafka in the image may write to.
-fn small_disk(spec: &ClusterSpec, node: &Wiring) -> Option<HashMap<String, String>> {
+fn small_disk(spec: &ClusterConfig, node: &Wiring) -> Option<HashMap<String, String>> {
     let size_bytes = spec.disk.filter(|_| properties::has_small_disk(spec, node))?.size_bytes;
     Some(HashMap::from([(properties::SMALL_DISK.to_owned(), format!("size={size_bytes},mode=1777"))]))
 }

@@ -38,7 +38,7 @@ use super::daemon::Daemon;
 use super::remove::{self, Leash};
 use super::{Access, Cluster, ClusterError, GuestHost, Limits, Node, NodeState, NodeUsage, Relay, Replacement, RunId};
 use crate::ids::{BrokerId, HostPort};
-use crate::model::ClusterSpec;
+use crate::model::ClusterConfig;
 
 pub(super) use handle::Handle;
 pub use logs::{SavedLog, SavedLogs};
@@ -56,7 +56,7 @@ pub struct DockerCluster {
     is_kept: bool,
     is_reused: bool,
     /// What it was started from.
-    spec: ClusterSpec,
+    spec: ClusterConfig,
     network: RunNetwork,
     /// The logs of the containers that nodes had before. Write-locked while a container's name passes to its replacement.
     recreated: RwLock<BTreeMap<BrokerId, logs::End>>,
@@ -223,7 +223,7 @@ impl Cluster for DockerCluster {
     }
 
     fn zookeeper(&self) -> Vec<HostPort> {
-        let servers = self.nodes.iter().filter(|_| self.spec.uses_zookeeper());
+        let servers = self.nodes.iter().filter(|_| self.spec.uses_zookeeper);
         servers.filter_map(|node| node.controller_listener).map(HostPort::from).collect()
     }
 

@@ -4,12 +4,12 @@ use super::{DockerCluster, UpOptions};
 use crate::cluster::daemon::Daemon;
 use crate::cluster::{ClusterError, image};
 use crate::kafka::admin::Admin;
-use crate::model::ClusterSpec;
+use crate::model::ClusterConfig;
 
 /// Returns the image that the nodes start from. Those of upgrades are pulled now too, so that no node is down during a pull.
-pub(super) async fn obtain_images(daemon: &Daemon, spec: &ClusterSpec, options: &UpOptions) -> Result<String, ClusterError> {
-    for release in spec.upgrades() {
-        image::obtain(daemon, &release, options.pull_within, &*options.progress).await?;
+pub(super) async fn obtain_images(daemon: &Daemon, spec: &ClusterConfig, options: &UpOptions) -> Result<String, ClusterError> {
+    for release in &spec.upgrades {
+        image::obtain(daemon, release, options.pull_within, &*options.progress).await?;
     }
     image::obtain(daemon, &spec.release(), options.pull_within, &*options.progress).await
 }
@@ -17,7 +17,7 @@ pub(super) async fn obtain_images(daemon: &Daemon, spec: &ClusterSpec, options: 
 impl DockerCluster {
     /// Results state the plan's version, and `--kafka` can change it without changing the plan's image.
     pub(super) async fn verify_own_image(&self, options: &UpOptions) -> Result<(), ClusterError> {
-        let Some(image) = self.spec.release().image else { return Ok(()) };
+        let Some(image) = self.spec.image.clone() else { return Ok(()) };
         let admin = Admin::new(self.bootstrap(), self.access.clients.named("chaos-admin"), options.clock.clone());
         let features = admin.features().await.map_err(|error| format!("could not be verified: {error}"));
         let checked = features.and_then(|features| features.check_release(&self.spec.kafka));

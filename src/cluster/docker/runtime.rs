@@ -6,13 +6,13 @@ use std::sync::Arc;
 use super::{DockerCluster, SavedLogs, UpOptions};
 use crate::cluster::runtime::{Capability, Deployment, Operation, Runtime};
 use crate::cluster::{GuestHost, RunId};
-use crate::model::{ClusterSpec, NetworkMode};
+use crate::model::{ClusterConfig, NetworkMode};
 
 /// Runs each node in a container on this machine.
 pub(in crate::cluster) struct DockerRuntime;
 
 impl Runtime for DockerRuntime {
-    fn supports(&self, spec: &ClusterSpec, capability: Capability) -> bool {
+    fn supports(&self, spec: &ClusterConfig, capability: Capability) -> bool {
         match capability {
             Capability::Restart | Capability::Pause | Capability::Limit | Capability::ClientContainers => true,
             Capability::Replace => true,
@@ -26,12 +26,12 @@ impl Runtime for DockerRuntime {
         }
     }
 
-    fn start<'a>(&'a self, spec: &'a ClusterSpec, run: &'a RunId, options: &'a UpOptions) -> Operation<'a, Arc<dyn Deployment>> {
-        Box::pin(async { Ok(Arc::new(DockerCluster::up(spec, run, options).await?) as _) })
+    fn start<'a>(&'a self, spec: &'a ClusterConfig, run: &'a RunId, options: &'a UpOptions) -> Operation<'a, Arc<dyn Deployment>> {
+        Box::pin(async { Ok(Arc::new(DockerCluster::create(spec, run, options).await?) as _) })
     }
 
-    fn attach<'a>(&'a self, spec: &'a ClusterSpec, options: &'a UpOptions) -> Operation<'a, Option<Arc<dyn Deployment>>> {
-        Box::pin(async { Ok(DockerCluster::attach(spec, options).await?.map(|cluster| Arc::new(cluster) as _)) })
+    fn attach<'a>(&'a self, spec: &'a ClusterConfig, options: &'a UpOptions) -> Operation<'a, Option<Arc<dyn Deployment>>> {
+        Box::pin(async { Ok(DockerCluster::find_kept(spec, options).await?.map(|cluster| Arc::new(cluster) as _)) })
     }
 }
 
@@ -56,8 +56,8 @@ impl Deployment for DockerCluster {
         self.is_reused
     }
 
-    fn reset<'a>(&'a self, spec: &'a ClusterSpec, options: &'a UpOptions) -> Operation<'a, ()> {
-        Box::pin(self.make_whole(spec, options))
+    fn reset<'a>(&'a self, spec: &'a ClusterConfig, options: &'a UpOptions) -> Operation<'a, ()> {
+        Box::pin(self.restore(spec, options))
     }
 
     fn collect_logs<'a>(&'a self, folder: &'a Path) -> Operation<'a, SavedLogs> {

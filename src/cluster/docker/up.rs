@@ -25,7 +25,7 @@ use crate::cluster::remove::{self, LastResort, Leash};
 use crate::cluster::security::{Secrets, tarball};
 use crate::cluster::subnet::Subnet;
 use crate::cluster::{ClusterError, Progress, ProgressFn, Relay, RunId, image, inventory, janitor, labels, ports, ready, zookeeper};
-use crate::model::{ClusterSpec, NODES_MAX, NetworkMode, ZOOKEEPER, supports_zookeeper};
+use crate::model::{ClusterConfig, NODES_MAX, NetworkMode, supports_zookeeper};
 
 /// How often other ports are tried.
 const PORT_ATTEMPTS: u32 = 5;
@@ -74,13 +74,8 @@ impl std::fmt::Debug for UpOptions {
 }
 
 impl DockerCluster {
-    /// Starts a cluster and waits until it is ready. Removes first what dead runs have left.
-    ///
-    /// May be cancelled at any point: dropping the future removes what was made so far (and blocks meanwhile).
-    ///
-    /// # Errors
-    /// No engine, no image, no ports, a node that ended, or not ready in time. Nothing is left then either.
-    pub async fn up(spec: &ClusterSpec, run: &RunId, options: &UpOptions) -> Result<Self, ClusterError> {
+    /// Starts a cluster and waits until it is ready. Leaves nothing behind if it fails or is cancelled.
+    pub(crate) async fn create(spec: &ClusterConfig, run: &RunId, options: &UpOptions) -> Result<Self, ClusterError> {
         check(spec, run)?;
         if options.keep && spec.security.is_some() {
             return Err(ClusterError::SecuredCannotStay);
@@ -138,7 +133,7 @@ impl DockerCluster {
     /// Makes network and containers, starts them and waits until they are ready.
     async fn make(
         &self,
-        spec: &ClusterSpec,
+        spec: &ClusterConfig,
         wirings: &[Wiring],
         secrets: Option<&Secrets>,
         options: &UpOptions,
@@ -149,7 +144,7 @@ impl DockerCluster {
         let mut labels = labels::of_run(&self.run, &Owner::current());
         labels.insert(labels::KAFKA.to_owned(), spec.kafka.clone());
         labels.insert(labels::IMAGE.to_owned(), self.image.clone());
-        labels.insert(labels::SPEC.to_owned(), labels::spec_digest(spec, options.request_log));
+        labels.insert(labels::SPEC.to_owned(), labels::digest(spec, options.request_log));
         let common = Common { spec, run: &self.run, image: &self.image, labels };
         if spec.network == NetworkMode::Bridge {
             let subnet = self.make_network(common.labels.clone()).await?;
@@ -161,7 +156,7 @@ impl DockerCluster {
             let (request, properties, logging) = node_container(&common, wirings, node, options.request_log)?;
             warnings.extend(self.make_container(name, request).await?);
             // A ZooKeeper server would log the properties that it does not know.
-            let secrets = secrets.filter(|_| node.client.is_some() || !spec.uses_zookeeper());
+            let secrets = secrets.filter(|_| node.client.is_some() || !spec.uses_zookeeper);
             let security = secrets.map(|secrets| secrets.server_properties(&self.run, node.id)).transpose()?;
             // The plan's properties come last, and so override the generated ones.
             let file = [security.as_ref().map_or("", |lines| lines.expose()), &properties].concat();
@@ -259,29 +254,29 @@ fn node_container(
     request_log: bool,
 ) -> Result<(ContainerCreateBody, String, String), ClusterError> {
     let Common { spec, run, .. } = common;
-    if !spec.uses_zookeeper() {
+    if !spec.uses_zookeeper {
         let request = container::node(common, node, properties::environment(spec, run, all, node, request_log)?);
         return Ok((request, properties::file(spec), properties::logging(&spec.kafka).1.to_owned()));
     }
     let launch = zookeeper::launch(spec, run, all, node, request_log)?;
     let mut request = ContainerCreateBody { cmd: Some(launch.command), ..container::node(common, node, launch.environment) };
     if node.client.is_none() {
-        request.labels.get_or_insert_default().insert(labels::ROLES.to_owned(), ZOOKEEPER.to_owned());
+        request.labels.get_or_insert_default().insert(labels::ROLES.to_owned(), "zookeeper".to_owned());
     }
     Ok((request, launch.properties, launch.logging))
 }
 
 /// What can be known to be wrong before the engine is asked.
-fn check(spec: &ClusterSpec, run: &RunId) -> Result<(), ClusterError> {
+fn check(spec: &ClusterConfig, run: &RunId) -> Result<(), ClusterError> {
     let (brokers, controllers) = (spec.layout.brokers().len(), spec.layout.controllers().len());
     if brokers == 0 || controllers == 0 || spec.layout.nodes().len() + usize::from(spec.joining) > NODES_MAX {
         return Err(ClusterError::BadLayout { brokers, controllers, max: NODES_MAX });
     }
-    if spec.uses_zookeeper() && !supports_zookeeper(&spec.kafka) {
+    if spec.uses_zookeeper && !supports_zookeeper(&spec.kafka) {
         return Err(ClusterError::NoZooKeeperMode(spec.kafka.clone()));
     }
     // A plan's check ensures this, but `chaos cluster up --set` can also select the mode.
-    if spec.uses_zookeeper() && spec.layout.brokers() == spec.layout.controllers() {
+    if spec.uses_zookeeper && spec.layout.brokers() == spec.layout.controllers() {
         return Err(ClusterError::Unsupported("run ZooKeeper on combined nodes".to_owned()));
     }
     let wirings = properties::wire(spec, &vec![1; properties::ports_wanted(spec)]);
@@ -289,7 +284,7 @@ fn check(spec: &ClusterSpec, run: &RunId) -> Result<(), ClusterError> {
 }
 
 /// Nodes with ports that are free now and that no container of ours, running or not, counts on. Another `seed` finds other ones.
-async fn wired(daemon: &Daemon, spec: &ClusterSpec, seed: &str) -> Result<Vec<Wiring>, ClusterError> {
+async fn wired(daemon: &Daemon, spec: &ClusterConfig, seed: &str) -> Result<Vec<Wiring>, ClusterError> {
     let taken = inventory::all(daemon).await?.values().flat_map(RunObjects::ports).collect();
     let chosen = ports::choose(properties::ports_wanted(spec), &ports::usable_range(), &taken, seed, ports::is_free)?;
     Ok(properties::wire(spec, &chosen))
@@ -354,8 +349,8 @@ mod tests {
     #[test]
     fn an_overridden_version_must_have_zookeeper_mode() {
         let mut spec = crate::cluster::fixtures::spec(Layout::Dedicated { brokers: 1, controllers: 1 }, NetworkMode::Bridge);
-        spec.config.insert(crate::model::METADATA.into(), ZOOKEEPER.into());
-        let checked = |kafka: &str| check(&ClusterSpec { kafka: kafka.into(), ..spec.clone() }, &RunId::new("r1").unwrap());
+        spec.uses_zookeeper = true;
+        let checked = |kafka: &str| check(&ClusterConfig { kafka: kafka.into(), ..spec.clone() }, &RunId::new("r1").unwrap());
         assert!(checked("3.9.2").is_ok());
         let error = checked("4.3.0").unwrap_err();
         assert!(error.is_request_fault() && error.to_string().starts_with("Kafka 4.3.0 has no ZooKeeper mode"), "{error}");

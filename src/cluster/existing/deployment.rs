@@ -19,7 +19,7 @@ use crate::cluster::{
 };
 use crate::ids::{BrokerId, HostPort};
 use crate::kafka::admin::ConfigChange;
-use crate::model::{ClusterSpec, NodeAction, NodeControl};
+use crate::model::{ClusterConfig, NodeAction, NodeControl};
 
 /// Dropping it without a teardown leaves the journal for `chaos clean`.
 #[derive(Debug)]
@@ -258,7 +258,7 @@ impl Deployment for ExistingCluster {
         true
     }
 
-    fn reset(&self, _: &ClusterSpec, _: &UpOptions) -> Operation<'_, ()> {
+    fn reset(&self, _: &ClusterConfig, _: &UpOptions) -> Operation<'_, ()> {
         ready(Err(ClusterError::Unsupported("reset the cluster".to_owned()))).boxed()
     }
 

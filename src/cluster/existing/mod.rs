@@ -31,7 +31,7 @@ use super::runtime::{Capability, Deployment, Operation, Runtime};
 use super::{ClusterError, Progress, Relay, RunId, UpOptions};
 use crate::ids::{BrokerId, TopicName};
 use crate::kafka::admin::Admin;
-use crate::model::{ClusterSpec, NodeAction, NodeControl, NodeMap};
+use crate::model::{ClusterConfig, NodeAction, NodeControl, NodeMap};
 
 /// Begins every run's prefix, so that one prefixed ACL covers all runs.
 const PREFIX_START: &str = "chaos-";
@@ -74,15 +74,15 @@ pub(crate) struct ExistingRuntime<'a> {
 }
 
 impl Runtime for ExistingRuntime<'_> {
-    fn supports(&self, _: &ClusterSpec, capability: Capability) -> bool {
+    fn supports(&self, _: &ClusterConfig, capability: Capability) -> bool {
         supports(capability)
     }
 
-    fn start<'a>(&'a self, spec: &'a ClusterSpec, run: &'a RunId, options: &'a UpOptions) -> Operation<'a, Arc<dyn Deployment>> {
+    fn start<'a>(&'a self, spec: &'a ClusterConfig, run: &'a RunId, options: &'a UpOptions) -> Operation<'a, Arc<dyn Deployment>> {
         Box::pin(async { Ok(Arc::new(self.connect(spec, run, options).await?) as _) })
     }
 
-    fn attach<'a>(&'a self, _: &'a ClusterSpec, _: &'a UpOptions) -> Operation<'a, Option<Arc<dyn Deployment>>> {
+    fn attach<'a>(&'a self, _: &'a ClusterConfig, _: &'a UpOptions) -> Operation<'a, Option<Arc<dyn Deployment>>> {
         Box::pin(async { Ok(None) })
     }
 }
@@ -113,7 +113,7 @@ pub(crate) fn check_mapping(faults: &BTreeSet<(BrokerId, NodeAction)>, map: &Nod
 
 impl ExistingRuntime<'_> {
     /// Changes nothing in the cluster.
-    async fn connect(&self, spec: &ClusterSpec, run: &RunId, options: &UpOptions) -> Result<ExistingCluster, ClusterError> {
+    async fn connect(&self, spec: &ClusterConfig, run: &RunId, options: &UpOptions) -> Result<ExistingCluster, ClusterError> {
         let Self { endpoint, expected, node_map, kubernetes, needs, journals } = self;
         let survey = endpoint.survey().await?;
         if (&survey.cluster_id, survey.broker_ids()) != (&expected.cluster_id, expected.broker_ids()) {

@@ -13,7 +13,7 @@ use crate::clock::Clock;
 use crate::cluster::{ClusterError, Node};
 use crate::ids::{BrokerId, HostPort, TopicName};
 use crate::kafka::admin::{Admin, AdminError, BrokerView, ClusterView, ConfigResource, RpcError, Security};
-use crate::model::{METADATA, ZOOKEEPER};
+use crate::model::ClusterConfig;
 
 const RESPONSE_WITHIN: Duration = Duration::from_secs(4);
 
@@ -53,7 +53,7 @@ pub(crate) struct Survey {
     /// Empty under ZooKeeper, or without the Describe ACL on the cluster.
     pub(crate) voters: Vec<BrokerId>,
     /// Empty without the DescribeConfigs ACL on the cluster.
-    pub(crate) config: BTreeMap<String, String>,
+    pub(crate) config: ClusterConfig,
 }
 
 impl Endpoint {
@@ -114,20 +114,19 @@ fn failures(what: &str, errors: &[AdminError], hint: &str) -> ClusterError {
 }
 
 /// The quorum's voters and the broker properties, as far as the cluster reports them to this client.
-async fn settings(admin: &Admin, server: &HostPort, brokers: &[BrokerView]) -> (Vec<BrokerId>, BTreeMap<String, String>) {
+async fn settings(admin: &Admin, server: &HostPort, brokers: &[BrokerView]) -> (Vec<BrokerId>, ClusterConfig) {
     let voters: Vec<BrokerId> = admin.quorum_of(server).await.iter().flat_map(|quorum| &quorum.voters).map(|voter| voter.id).collect();
     let voter = brokers.iter().find(|broker| voters.contains(&broker.id));
-    let Some(broker) = voter.or(brokers.first()) else { return (voters, BTreeMap::new()) };
+    let Some(broker) = voter.or(brokers.first()) else { return (voters, ClusterConfig::default()) };
     let names = [&BROKER_PROPERTIES[..], if voter.is_some() { &CONTROLLER_PROPERTIES } else { &ZOOKEEPER_PROPERTIES }].concat();
     let reported = admin.configs_of(&broker.listener, &ConfigResource::Broker(broker.id), Some(&names)).await.unwrap_or_default();
     let mut config: BTreeMap<_, _> = reported.into_iter().filter_map(|(name, property)| Some((name, property.value?))).collect();
     let [connect, session_timeout] = ZOOKEEPER_PROPERTIES;
-    if config.remove(connect).is_some_and(|servers| !servers.is_empty()) && voters.is_empty() {
-        config.insert(METADATA.to_owned(), ZOOKEEPER.to_owned());
-    } else {
+    let uses_zookeeper = config.remove(connect).is_some_and(|servers| !servers.is_empty()) && voters.is_empty();
+    if !uses_zookeeper {
         config.remove(session_timeout);
     }
-    (voters, config)
+    (voters, ClusterConfig { uses_zookeeper, config, ..ClusterConfig::default() })
 }
 
 impl Survey {

@@ -19,9 +19,6 @@ use crate::kafka::net::security::{self, ClientCertificate, ClientFiles, Credenti
 use crate::kafka::properties::property_line;
 use crate::model::{CLIENT_NAME, Login, PasswordSource, SecuritySpec};
 
-/// Begins `AccessParts::authority` if host names are not verified. The released struct cannot gain a field, and PEM allows such a line.
-const ANY_HOST: &str = "# Host names are not verified.\n";
-
 /// How clients of this machine get in.
 #[derive(Clone, Debug, Default)]
 pub struct Access {
@@ -48,14 +45,23 @@ impl Access {
     /// To a cluster that has these client settings.
     pub(crate) fn of(security: &Security) -> Self {
         let (stores, credentials) = (security.stores(), security.credentials().cloned());
-        let authority = stores.map(|stores| [if stores.verifies_host { "" } else { ANY_HOST }, &stores.authorities].concat());
+        let authority = stores.map(|stores| stores.authorities.clone());
         let parts = AccessParts { authority, certificate: stores.and_then(|stores| stores.client.clone()), credentials };
         Self { clients: security.clone(), controllers: security.clone(), parts: Some(parts) }
     }
 
+    /// The client properties for the Java client. Some are secret.
+    pub(crate) fn java_properties(&self) -> Vec<(&'static str, Secret)> {
+        self.parts.iter().flat_map(|parts| parts.for_java(self.clients.verifies_host())).collect()
+    }
+
+    pub(crate) fn librdkafka_properties(&self) -> Vec<(&'static str, Secret)> {
+        self.parts.iter().flat_map(|parts| parts.for_librdkafka(self.clients.verifies_host())).collect()
+    }
+
     /// The clients' access, for a worker.
     pub(crate) fn client_files(&self) -> ClientFiles {
-        let properties = self.parts.iter().flat_map(AccessParts::java_properties).map(|(name, value)| property_line(name, value.expose()));
+        let properties = self.java_properties().into_iter().map(|(name, value)| property_line(name, value.expose()));
         self.clients.source().cloned().unwrap_or_else(|| ClientFiles::inline(properties.collect()))
     }
 
@@ -67,16 +73,11 @@ impl Access {
 }
 
 impl AccessParts {
-    /// The trusted certificates, and whether host names are verified.
-    fn trust(&self) -> Option<(&str, bool)> {
-        self.authority.as_deref().map(|pem| pem.strip_prefix(ANY_HOST).map_or((pem, true), |pem| (pem, false)))
-    }
-
     /// The same access in librdkafka's property names.
-    pub(crate) fn librdkafka_properties(&self) -> Vec<(&'static str, Secret)> {
+    fn for_librdkafka(&self, verifies_host: bool) -> Vec<(&'static str, Secret)> {
         let mut properties =
             vec![("security.protocol", Secret::new(security::protocol(self.authority.is_some(), self.credentials.is_some())))];
-        if let Some((authority, verifies_host)) = self.trust() {
+        if let Some(authority) = self.authority.as_deref() {
             properties.push(("ssl.ca.pem", Secret::new(authority)));
             properties.extend((!verifies_host).then(|| ("ssl.endpoint.identification.algorithm", Secret::new("none"))));
         }
@@ -90,12 +91,11 @@ impl AccessParts {
         properties
     }
 
-    /// What a client of Kafka's own is told, beside where to go: properties, some of which are secret.
-    #[must_use]
-    pub fn java_properties(&self) -> Vec<(&'static str, Secret)> {
+    /// The same in the Java client's property names.
+    pub(crate) fn for_java(&self, verifies_host: bool) -> Vec<(&'static str, Secret)> {
         let protocol = security::protocol(self.authority.is_some(), self.credentials.is_some());
         let mut properties = vec![("security.protocol", Secret::new(protocol))];
-        if let Some((authority, verifies_host)) = self.trust() {
+        if let Some(authority) = self.authority.as_deref() {
             properties.extend([("ssl.truststore.type", Secret::new("PEM")), ("ssl.truststore.certificates", Secret::new(authority))]);
             properties.extend((!verifies_host).then(|| ("ssl.endpoint.identification.algorithm", Secret::new(""))));
         }

@@ -23,7 +23,7 @@ use crate::clock::Moment;
 use crate::cluster::runtime::Capability;
 use crate::ids::{BrokerId, HostPort};
 use crate::member::control::Control;
-use crate::model::{AppSpec, Plan};
+use crate::model::AppSpec;
 use crate::plan::Scenario;
 use crate::record::apps::APP_ENGINE;
 use crate::record::fact::{GroupInfo, RunStarted};
@@ -47,14 +47,19 @@ struct Apps {
     thread: Mutex<Option<Thread>>,
 }
 
-pub(super) fn workloads(plan: &Plan) -> Workloads<'_> {
-    let scenario = Scenario::of(plan);
-    let (prefix, specs) = (scenario.prefix(), scenario.apps);
-    if specs.is_empty() {
+pub(super) fn workloads(plan: &Scenario) -> Workloads<'_> {
+    if plan.apps.is_empty() {
         return Vec::new();
     }
     let topics = plan.topics.iter().take(TOPICS_MAX).map(|topic| topic.name.to_string()).collect();
-    vec![Ok(Box::new(Apps { specs, seed: plan.seed, prefix, topics, launched: OnceLock::new(), thread: Mutex::default() }))]
+    vec![Ok(Box::new(Apps {
+        specs: plan.apps.clone(),
+        seed: plan.seed,
+        prefix: plan.prefix(),
+        topics,
+        launched: OnceLock::new(),
+        thread: Mutex::default(),
+    }))]
 }
 
 fn failed(spec: &AppSpec, reason: String, is_plan_fault: bool) -> EngineError {

@@ -28,7 +28,8 @@ use crate::engine::apart::Work;
 use crate::engine::workload::{Starting, Workload, Workloads};
 use crate::engine::{EngineContext, EngineError, GroupHandle};
 use crate::ids::{BrokerId, HostPort};
-use crate::model::{ConsumerGroup, Plan};
+use crate::model::ConsumerGroup;
+use crate::plan::Scenario;
 use crate::record::fact::{ConsumerInfo, RunStarted};
 
 /// At the end, a consumer to which nothing has come for so long has read what there is.
@@ -45,7 +46,7 @@ struct Shared {
 }
 
 /// All consumers form one workload, because they share a thread.
-pub(super) fn workloads(plan: &Plan) -> Workloads<'_> {
+pub(super) fn workloads(plan: &Scenario) -> Workloads<'_> {
     if plan.consumers.is_empty() { Vec::new() } else { vec![Ok(Box::new(plan.consumers.as_slice()))] }
 }
 

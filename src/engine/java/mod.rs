@@ -23,12 +23,13 @@ use crate::cluster::java_image::JavaImage;
 use crate::engine::java::book::{Book, Schedule};
 use crate::engine::java::handle::{JavaHandle, Start};
 use crate::engine::java::program::{Program, ProgramError};
+use crate::engine::producers::Transactions;
 use crate::engine::recorder::second::SecondTeller;
 use crate::engine::recorder::tells::Tells;
 use crate::engine::recorder::{GroupRecorder, lock};
 use crate::engine::workload::Starting;
 use crate::engine::{Engine, EngineContext, EngineError, GroupHandle, Stage, schedule};
-use crate::model::{ProducerGroup, TransactionSpec};
+use crate::model::ProducerGroup;
 use crate::record::fact::Fact;
 
 /// Most producers of a group: each has a thread of its own in the JVM, because `send` may block, and most have a client with another one.
@@ -47,12 +48,12 @@ const HEAP_BYTES_MAX: u64 = 8 << 30;
 pub struct JavaEngine {
     prepared: Mutex<Option<Program>>,
     version: OnceLock<String>,
-    transaction: Option<TransactionSpec>,
+    transactions: Option<Transactions>,
 }
 
 impl JavaEngine {
-    pub(super) fn new(transaction: Option<TransactionSpec>) -> Self {
-        Self { transaction, ..Self::default() }
+    pub(super) fn new(transactions: Option<Transactions>) -> Self {
+        Self { transactions, ..Self::default() }
     }
 }
 
@@ -90,7 +91,7 @@ impl Engine for JavaEngine {
 
     fn prepare<'a>(&'a self, group: &'a ProducerGroup, stage: &'a Stage) -> BoxFuture<'a, Result<(), EngineError>> {
         async move {
-            let program = prepare(group, self.transaction, stage).await?;
+            let program = prepare(group, self.transactions.as_ref(), stage).await?;
             // The same client, whoever set it first.
             let _ = self.version.set(program.version.clone());
             *lock(&self.prepared) = Some(program);
@@ -108,7 +109,7 @@ impl Engine for JavaEngine {
     }
 }
 
-async fn prepare(group: &ProducerGroup, transaction: Option<TransactionSpec>, stage: &Stage) -> Result<Program, EngineError> {
+async fn prepare(group: &ProducerGroup, transactions: Option<&Transactions>, stage: &Stage) -> Result<Program, EngineError> {
     let of_engine = |source| EngineError::Container { group: group.name.clone(), source };
     let image = image(&group.name, &stage.guests, &stage.kafka).await?;
     let heap = heap_bytes(group);
@@ -117,12 +118,8 @@ async fn prepare(group: &ProducerGroup, transaction: Option<TransactionSpec>, st
     let guest = stage.guests.start(&request).await.map_err(of_engine)?;
     let remover = guest.end.remover();
     let bootstrap = group.bootstrap.as_ref().unwrap_or(&stage.bootstrap);
-    let greeted = Program::greet(
-        guest,
-        settings::text(group, transaction, bootstrap, stage.access.parts.as_ref(), stage.seed).expose(),
-        &stage.clock,
-    )
-    .await;
+    let greeted =
+        Program::greet(guest, settings::text(group, transactions, bootstrap, &stage.access, stage.seed).expose(), &stage.clock).await;
     match greeted {
         Ok(program) => Ok(program),
         Err(error) => {

@@ -1,19 +1,20 @@
 //! What the Java producer program is told of its group: lines of a Java properties file, then an empty one. Pure.
 
-use crate::cluster::AccessParts;
+use crate::cluster::Access;
+use crate::engine::producers::Transactions;
 use crate::engine::schedule;
 use crate::ids::HostPort;
 use crate::kafka::net::security::Secret;
 use crate::kafka::properties::property_line;
 use crate::member::protocol::java_transaction;
-use crate::model::{Arrivals, Load, ProducerGroup, TransactionSpec};
+use crate::model::{Arrivals, Load, ProducerGroup};
 
 /// The settings of a group. They may hold what it takes to get into a secured cluster.
 pub(super) fn text(
     group: &ProducerGroup,
-    transaction: Option<TransactionSpec>,
+    transactions: Option<&Transactions>,
     bootstrap: &[HostPort],
-    access: Option<&AccessParts>,
+    access: &Access,
     seed: u64,
 ) -> Secret {
     let mut lines = String::new();
@@ -36,14 +37,18 @@ pub(super) fn text(
     set("ramp", &group.ramp.as_micros().to_string());
     set("size", &group.record.size_bytes.to_string());
     set("keys", &group.record.keys.map_or(0, std::num::NonZeroU32::get).to_string());
-    transaction.iter().flat_map(java_transaction).for_each(|(name, value)| set(name, &value));
+    if let Some(Transactions { spec, id_prefix }) = transactions {
+        java_transaction(spec).into_iter().for_each(|(name, value)| set(name, &value));
+        // The driver appends each client's ID.
+        set("config.transactional.id", id_prefix);
+    }
     for (place, topic) in group.topics.iter().enumerate() {
         set(&format!("topic.{place}"), topic.as_str());
     }
     for (key, value) in &group.config {
         set(&format!("config.{key}"), value);
     }
-    for (key, value) in access.iter().flat_map(|access| access.java_properties()) {
+    for (key, value) in access.java_properties() {
         set(&format!("config.{key}"), value.expose());
     }
     let bootstrap: Vec<String> = bootstrap.iter().map(ToString::to_string).collect();
@@ -64,7 +69,7 @@ mod tests {
         group.ramp = std::time::Duration::from_millis(2_500);
         group.config.insert("metric.reporters".into(), "a=\"ü\" \n;".into());
         let bootstrap = [HostPort::new("127.0.0.1", 20_001), HostPort::new("127.0.0.1", 20_003)];
-        let text = text(&group, None, &bootstrap, None, u64::MAX);
+        let text = text(&group, None, &bootstrap, &Access::default(), u64::MAX);
         let expected = "group=steady\nseed=18446744073709551615\nproducers=2\nshare=1\nload=OPEN\npoisson=true\nrate=0.30000000000000004\n\
                         wait=0\nevery=0\nramp=2500000\nsize=100\nkeys=0\ntopic.0=orders\n\
                         config.metric.reporters=a=\"\\u00fc\" \\n;\n\
@@ -75,8 +80,8 @@ mod tests {
     #[test]
     fn what_it_takes_to_get_in_is_among_them_and_not_shown() {
         let credentials = Credentials { mechanism: Mechanism::ScramSha512, user: "ann".into(), password: Secret::new("pen\"cil") };
-        let access = AccessParts { authority: Some("authority".into()), certificate: None, credentials: Some(credentials) };
-        let text = text(&group(Load::Max), None, &[], Some(&access), 1);
+        let parts = crate::cluster::AccessParts { authority: Some("authority".into()), certificate: None, credentials: Some(credentials) };
+        let text = text(&group(Load::Max), None, &[], &Access { parts: Some(parts), ..Access::default() }, 1);
         let lines: Vec<&str> = text.expose().lines().filter(|line| line.starts_with("config.s")).collect();
         assert_eq!(
             lines[..3],

@@ -18,15 +18,15 @@ use futures_util::future::ready;
 use rdkafka::config::{ClientConfig, RDKafkaLogLevel};
 use rdkafka::producer::BaseProducer;
 
-use crate::cluster::{Access, AccessParts};
+use crate::cluster::Access;
 use crate::engine::group::start_group;
 use crate::engine::librdkafka::client::MakeLibrdkafka;
 use crate::engine::librdkafka::poller::Pollers;
-use crate::engine::producers::TRANSACTIONAL_PREFIX;
+use crate::engine::producers::Transactions;
 use crate::engine::workload::Starting;
 use crate::engine::{Engine, EngineContext, EngineError, GroupHandle, schedule};
 use crate::ids::HostPort;
-use crate::model::{ProducerGroup, TransactionSpec};
+use crate::model::ProducerGroup;
 use crate::properties::producer_config::librdkafka::{ALWAYS, translate};
 
 /// The engine of librdkafka.
@@ -36,23 +36,23 @@ pub struct LibrdkafkaEngine;
 /// The engine with a group's transactions and its cluster's credentials, for which the public unit struct has no room.
 #[derive(Debug)]
 pub(super) struct Configured {
-    transaction: Option<TransactionSpec>,
-    access: OnceLock<Option<AccessParts>>,
+    transactions: Option<Transactions>,
+    access: OnceLock<Access>,
 }
 
 static PLAIN: Configured = Configured::new(None);
 
 impl Configured {
-    pub(super) const fn new(transaction: Option<TransactionSpec>) -> Self {
-        Self { transaction, access: OnceLock::new() }
+    pub(super) const fn new(transactions: Option<Transactions>) -> Self {
+        Self { transactions, access: OnceLock::new() }
     }
 
     fn settings(&self, group: &ProducerGroup, bootstrap: &[HostPort]) -> ClientConfig {
         let mut config = settings(group, bootstrap);
-        for (key, value) in self.access.get().into_iter().flatten().flat_map(AccessParts::librdkafka_properties) {
+        for (key, value) in self.access.get().into_iter().flat_map(Access::librdkafka_properties) {
             config.set(key, value.expose());
         }
-        if let Some(spec) = self.transaction {
+        if let Some(Transactions { spec, .. }) = &self.transactions {
             // Each client replaces the ID by its own.
             config.set("transactional.id", &group.name).set("transaction.timeout.ms", spec.timeout.as_millis().to_string());
         }
@@ -76,7 +76,7 @@ impl Engine for LibrdkafkaEngine {
 
 impl Engine for Configured {
     fn set_access(&self, access: &Access) {
-        self.access.get_or_init(|| access.parts.clone());
+        self.access.get_or_init(|| access.clone());
     }
 
     /// Makes a client that connects nowhere: only librdkafka itself knows which of its settings go together.
@@ -95,8 +95,8 @@ impl Engine for Configured {
         let started = Pollers::start(&group.name, clients, &context.clock).map(|pollers| {
             let make = MakeLibrdkafka {
                 settings: self.settings(group, bootstrap),
-                transaction: self.transaction,
-                transactional_prefix: group.config.get(TRANSACTIONAL_PREFIX).cloned().unwrap_or_default(),
+                transaction: self.transactions.as_ref().map(|of| of.spec),
+                transactional_prefix: self.transactions.as_ref().map(|of| of.id_prefix.clone()).unwrap_or_default(),
                 clock: context.clock.clone(),
                 block_max: client::block_max(group),
                 pollers,

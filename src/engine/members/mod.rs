@@ -31,12 +31,12 @@ use super::wire::{self, Role, Wire};
 use super::workload::{Setting, Starting, Workload, Workloads};
 use super::{EngineContext, EngineError, java, registry};
 use crate::cluster::runtime::Capability;
-use crate::cluster::{AccessParts, load_bootstrap};
+use crate::cluster::{Access, load_bootstrap};
 use crate::ids::{BrokerId, HostPort, PartitionIndex, TopicName, TopicPartition};
 use crate::kafka::net::security::Secret;
 use crate::member::control::{Act, Control, Members};
 use crate::member::launch::Launcher;
-use crate::model::{EngineKind, GroupSpec, Plan};
+use crate::model::{EngineKind, GroupSpec};
 use crate::plan::Scenario;
 use crate::properties::consumer_config;
 use crate::record::fact::{ConsumerInfo, RunStarted};
@@ -51,22 +51,19 @@ const FORM_WITHIN: Duration = Duration::from_secs(70);
 
 #[derive(Debug)]
 struct Groups<'a> {
-    plan: &'a Plan,
-    prefix: String,
-    specs: Vec<GroupSpec>,
+    plan: &'a Scenario,
+    specs: &'a [GroupSpec],
     /// Topics that transactional clients write to.
     transactional: Vec<TopicName>,
     pause_min: Duration,
-    /// The groups with `observe = "wire"`, and their proxies.
-    observed: Vec<String>,
+    /// The proxies of the groups with `observe = "wire"`.
     wires: Mutex<Vec<Wire>>,
     formed: OnceLock<Vec<Arc<Group>>>,
     thread: Mutex<Option<Thread>>,
 }
 
-pub(super) fn workloads(plan: &Plan) -> Workloads<'_> {
-    let scenario = Scenario::of(plan);
-    let (prefix, Scenario { groups: specs, transactions, outage_threshold, observed, .. }) = (scenario.prefix(), scenario);
+pub(super) fn workloads(plan: &Scenario) -> Workloads<'_> {
+    let Scenario { groups: specs, transactions, outage_threshold, .. } = plan;
     if specs.is_empty() {
         return Vec::new();
     }
@@ -74,7 +71,7 @@ pub(super) fn workloads(plan: &Plan) -> Workloads<'_> {
     let transactional = specs.iter().filter_map(|spec| spec.transaction.and(spec.output.as_ref())).chain(produced).cloned().collect();
     let pause_min = outage_threshold.map_or(PAUSE_MIN, |threshold| threshold.min(PAUSE_MIN));
     let (wires, formed, thread) = Default::default();
-    vec![Ok(Box::new(Groups { plan, prefix, specs, transactional, pause_min, observed, wires, formed, thread }))]
+    vec![Ok(Box::new(Groups { plan, specs, transactional, pause_min, wires, formed, thread }))]
 }
 
 fn failed(spec: &GroupSpec, reason: String) -> EngineError {
@@ -83,7 +80,7 @@ fn failed(spec: &GroupSpec, reason: String) -> EngineError {
 
 impl Workload for Groups<'_> {
     fn check(&self) -> Result<Vec<String>, EngineError> {
-        for spec in &self.specs {
+        for spec in self.specs {
             registry::engine(spec.engine)?;
             let rejected = |reason| EngineError::ConsumerGroup { group: spec.name.clone(), reason, is_plan_fault: true };
             // `--kafka` can have changed the version since the plan was checked.
@@ -145,26 +142,26 @@ impl Groups<'_> {
 
     async fn form(&self, spec: &GroupSpec, setting: Setting<'_>, thread: &Thread) -> Result<Arc<Group>, EngineError> {
         let Setting { cluster, clock, workers, .. } = setting;
-        let (launcher, security): (_, fn(&AccessParts) -> _) = if spec.engine == EngineKind::Java {
+        let (launcher, security): (_, fn(&Access) -> _) = if spec.engine == EngineKind::Java {
             let host = cluster.guests().ok_or_else(|| failed(spec, "this cluster cannot run client containers".to_owned()))?;
             let image = java::image(&spec.name, &host, &self.plan.cluster.kafka).await?;
-            (Launcher::Container { host: Box::new(host), image }, AccessParts::java_properties)
+            (Launcher::Container { host: Box::new(host), image }, Access::java_properties)
         } else if let Some(workers) = workers.filter(|workers| workers.runs(&spec.name)) {
             // A worker adds its own credentials.
             (Launcher::Remote(Arc::clone(workers)), |_| Vec::new())
         } else {
-            (Launcher::local(), AccessParts::librdkafka_properties)
+            (Launcher::local(), Access::librdkafka_properties)
         };
         let (mut bootstrap, mut access) = (load_bootstrap(cluster.nodes()), cluster.access());
         if let Some(own) = &spec.bootstrap {
             bootstrap = super::bootstrap::resolve(own, cluster.nodes()).map_err(|error| failed(spec, format!("`bootstrap`: {error}")))?;
         }
-        if self.observed.contains(&spec.name) {
+        if self.plan.observed.contains(&spec.name) {
             let wire = Wire::start(cluster, &spec.name, Role::Complete, self.plan.seed, clock)?;
             (bootstrap, access) = (wire.bootstrap(None)?, access.behind_proxy());
             lock(&self.wires).push(wire);
         }
-        let mut connection = access.parts.as_ref().map_or_else(Vec::new, security);
+        let mut connection = security(&access);
         let bootstrap: Vec<String> = bootstrap.iter().map(ToString::to_string).collect();
         connection.push(("bootstrap.servers", Secret::new(bootstrap.join(","))));
         let mut partitions = Vec::new();
@@ -172,11 +169,11 @@ impl Groups<'_> {
             let indexes = (0..topic.partitions.cast_signed()).map(PartitionIndex);
             partitions.extend(indexes.map(|partition| TopicPartition { topic: topic.name.clone(), partition }));
         }
-        let id = Witness::new(cluster, clock).establish(&format!("{}{}", self.prefix, spec.name), &partitions).await;
+        let id = Witness::new(cluster, clock).establish(&format!("{}{}", self.plan.prefix(), spec.name), &partitions).await;
         let group = Arc::new(Group {
             id: id.map_err(|error| failed(spec, format!("cannot commit its initial offsets: {error}")))?,
             spec: spec.clone(),
-            prefix: self.prefix.clone(),
+            prefix: self.plan.prefix(),
             has_transactions: spec.topics.iter().any(|topic| self.transactional.contains(topic)),
             launcher,
             connection,

@@ -31,7 +31,8 @@ use crate::engine::{EngineContext, EngineError, GroupHandle};
 use crate::ids::{BrokerId, HostPort, ProducerIndex};
 use crate::kafka::admin::MetadataQuestion;
 use crate::load::arrivals::DueTimes;
-use crate::model::{Plan, RequesterGroup, TopicList};
+use crate::model::{RequesterGroup, TopicList};
+use crate::plan::Scenario;
 use crate::record::fact::{RequesterInfo, RunStarted};
 
 /// What all requesters of a group share.
@@ -60,7 +61,7 @@ impl Shared {
 }
 
 /// All requester groups form one workload, because they share a thread.
-pub(super) fn workloads(plan: &Plan) -> Workloads<'_> {
+pub(super) fn workloads(plan: &Scenario) -> Workloads<'_> {
     if plan.requesters.is_empty() { Vec::new() } else { vec![Ok(Box::new(plan.requesters.as_slice()))] }
 }
 

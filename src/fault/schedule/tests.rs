@@ -2,9 +2,9 @@ use std::time::Duration;
 
 use super::*;
 use crate::clock::Clock;
-use crate::compat::fault::What;
-use crate::compat::fault::{StepInfo, info};
-use crate::model::{Action, ClientFault, Condition, Down, LinkAct, Step};
+use crate::compat::action::{Action, Condition, Step, Target};
+use crate::compat::fault::{StepInfo, What, info};
+use crate::model::{ClientFault, Down, LinkAct};
 
 const BROKERS: [BrokerId; 3] = [BrokerId(1), BrokerId(2), BrokerId(3)];
 

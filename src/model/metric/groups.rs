@@ -1,7 +1,7 @@
-//! The metrics of consumer groups and transactions. The public `Metric` cannot gain variants, so each is a `Layer` with its full name.
+//! The metrics of consumer groups and transactions.
 
 use super::Unit::{Count, Ms};
-use super::{Groups, Metric, MetricInfo, Point, Windows};
+use super::{Groups, MetricId, MetricRow, Windows};
 use crate::model::Window;
 
 macro_rules! metrics {
@@ -9,14 +9,8 @@ macro_rules! metrics {
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
         pub(crate) enum GroupMetric { $($variant),* }
 
-        impl GroupMetric {
-            pub(crate) fn of(metric: Metric) -> Option<Self> {
-                match metric { $(Metric::Layer($name, _) => Some(Self::$variant),)* _ => None }
-            }
-        }
-
-        pub(super) static METRICS: &[MetricInfo] = &[$(MetricInfo {
-            metric: Metric::Layer($name, Point::Max),
+        pub(super) static METRICS: &[MetricRow] = &[$(MetricRow {
+            metric: MetricId::Group(GroupMetric::$variant),
             name: $name,
             unit: $unit,
             windows: Windows::$windows,

@@ -1,9 +1,9 @@
 //! All metrics with their names, units, windows and a line on each.
 
 use super::Asker::{Producers, Requesters};
-use super::Metric::*;
+use super::MetricId::*;
 use super::Unit::*;
-use super::{Asked, Audited as A, Fate, Groups, Metric, MetricInfo, Point, Quantile, Since, Stage, Unit, Windows};
+use super::{Asked, Audited as A, Fate, Groups, MetricId, MetricRow, Point, Quantile, Since, Stage, Unit, Windows};
 use crate::model::Window;
 
 /// Windows and groups that many metrics have in common.
@@ -37,18 +37,18 @@ const CLUSTER: Scope = Scope { groups: Groups::None, ..BASELINE };
 const CLUSTER_STEPS: Scope = Scope { groups: Groups::None, ..STEPS };
 const GENERATOR: Scope = Scope { windows: Windows::Phases, usual: Usual::Baseline, groups: Groups::None };
 
-const fn row(metric: Metric, name: &'static str, unit: Unit, scope: Scope, about: &'static str) -> MetricInfo {
+const fn row(metric: MetricId, name: &'static str, unit: Unit, scope: Scope, about: &'static str) -> MetricRow {
     let Scope { windows, usual, groups } = scope;
     let window = match usual {
         Usual::Run => Window::Run,
         Usual::Baseline => Window::Baseline,
         Usual::Steps => Window::Steps,
     };
-    MetricInfo { metric, name, unit, windows, window, groups, about }
+    MetricRow { metric, name, unit, windows, window, groups, about }
 }
 
 /// All metrics, in the order of the documentation.
-pub(super) static METRICS: [MetricInfo; 120] = [
+pub(super) static METRICS: &[MetricRow] = &[
     row(Records(Fate::Due), "records.due", Count, RUN, "records scheduled for sending"),
     row(Records(Fate::Sent), "records.sent", Count, RUN, "records passed to the client"),
     row(Records(Fate::Ok), "records.ok", Count, RUN, "acknowledged records"),
@@ -441,8 +441,8 @@ mod tests {
 
     #[test]
     fn every_name_leads_to_one_metric_and_back() {
-        for info in Metric::all() {
-            assert_eq!(Metric::find(info.name), Some(info.metric), "{}", info.name);
+        for info in MetricId::all() {
+            assert_eq!(MetricId::find(info.name), Some(info.metric), "{}", info.name);
             assert_eq!(info.metric.name(), info.name);
             assert!(info.windows.know(&info.window), "{}", info.name);
             assert!(!info.about.is_empty());

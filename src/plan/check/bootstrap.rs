@@ -5,27 +5,26 @@ use std::net::IpAddr;
 use crate::grammar::problem::Problem;
 use crate::grammar::raw::{At, Fields};
 use crate::grammar::words;
-use crate::ids::HostPort;
-use crate::model::BootstrapBroker;
+use crate::model::BootstrapServer;
 use crate::step::scene::Scene;
 
 /// Reads the list. Its addresses must be on loopback, unless it names no broker and `allows_remote`.
-pub(super) fn read(fields: &Fields<'_>, allows_remote: bool, scene: &Scene<'_>) -> Option<Vec<HostPort>> {
+pub(super) fn read(fields: &Fields<'_>, allows_remote: bool, scene: &Scene<'_>) -> Option<Vec<BootstrapServer>> {
     let texts = fields.texts("bootstrap")?;
     if texts.is_empty() {
         let problem = Problem::error(fields.span_of("bootstrap"), "`bootstrap` must not be empty");
         scene.report(problem.hint("omit it to use the cluster's bootstrap servers"));
     }
-    let allows_remote = allows_remote && texts.iter().all(|text| BootstrapBroker::parse(text.value).is_none());
+    let allows_remote = allows_remote && texts.iter().all(|text| BootstrapServer::broker_in(text.value).is_none());
     Some(texts.into_iter().filter_map(|text| entry(text, allows_remote, scene)).collect())
 }
 
-fn entry(text: At<&str>, allows_remote: bool, scene: &Scene<'_>) -> Option<HostPort> {
-    if let Some(broker) = BootstrapBroker::parse(text.value) {
-        return scene.broker(&At { value: broker.0.0.unsigned_abs().into(), span: text.span }).map(|_| broker.address());
+fn entry(text: At<&str>, allows_remote: bool, scene: &Scene<'_>) -> Option<BootstrapServer> {
+    if let Some(broker) = BootstrapServer::broker_in(text.value) {
+        return scene.broker(&At { value: broker.into(), span: text.span }).map(BootstrapServer::Broker);
     }
     let (message, hint) = match words::host_port(text.value) {
-        Some(address) if allows_remote || is_loopback(&address.host) => return Some(address),
+        Some(address) if allows_remote || is_loopback(&address.host) => return Some(BootstrapServer::Address(address)),
         Some(_) => ("is not a loopback address", "for a dead address, use a closed local port such as \"127.0.0.1:9\""),
         None => ("is not a valid address", "write host:port, as in \"127.0.0.1:9092\" or \"[::1]:9092\", or a broker, as in \"broker(1)\""),
     };

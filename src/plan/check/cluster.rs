@@ -7,66 +7,50 @@ use crate::grammar::problem::{Problem, Severity};
 use crate::grammar::raw::Fields;
 use crate::model::secret::holds_secret;
 use crate::model::units::show_size;
-use crate::model::{ClusterSpec, INTERNAL_PREFIX, Layout, LinkNeeds, NetworkMode, RACKS, SmallDisk};
+use crate::model::{ClusterConfig, Layout, NetworkMode, SmallDisk};
 use crate::properties::{self, Context, Files, Scope};
 use crate::step::scene::release::{image, kafka};
 
 use super::security;
 use crate::grammar::words;
 
-/// Nodes of a cluster that does not say.
-const NODES_DEFAULT: u16 = 3;
-
 /// The section, with what other sections ask of it.
 #[derive(Debug)]
 pub(super) struct Cluster {
-    pub(super) spec: ClusterSpec,
+    pub(super) spec: ClusterConfig,
     /// `None`: broken.
     pub(super) layout: Option<Layout>,
 }
 
 pub(super) fn read(fields: &Fields<'_>, files: &Files) -> Cluster {
     let layout = layout(fields);
-    let (kafka, security) = (kafka(fields).unwrap_or_default(), security::read(fields));
-    let mut config = config(fields, Context { files, kafka: &kafka, security: security.as_ref() });
+    let mut spec = ClusterConfig { kafka: kafka(fields).unwrap_or_default(), security: security::read(fields), ..ClusterConfig::default() };
+    // Released plans can also list their racks among the properties.
+    crate::compat::cluster::decode(config(fields, Context { files, kafka: &spec.kafka, security: spec.security.as_ref() }), &mut spec);
     if let Some(racks) = fields.texts("racks").filter(|racks| !racks.is_empty()) {
-        if config.contains_key("broker.rack") {
+        if spec.config.contains_key("broker.rack") {
             let problem = Problem::error(fields.key_span("racks"), "`racks` and `broker.rack` are mutually exclusive");
             fields.problems.push(problem.hint("remove `broker.rack` from `config`"));
         }
-        let names: Vec<&str> = racks.iter().filter_map(|rack| words::name(rack, "racks", fields.problems)).collect();
-        config.insert(RACKS.to_owned(), names.join(","));
+        spec.racks = racks.iter().filter_map(|rack| words::name(rack, "racks", fields.problems)).map(str::to_owned).collect();
     }
-    let (memory_bytes, heap_bytes) = memory(fields);
-    let network = match fields.choice("network") {
-        Some("host") => NetworkMode::Host,
-        _ => NetworkMode::Bridge,
-    };
-    let mut spec = ClusterSpec {
-        kafka,
-        layout: layout.unwrap_or(Layout::Combined { nodes: NODES_DEFAULT }),
-        config,
-        memory_bytes,
-        heap_bytes,
-        network,
-        joining: 0,
-        links: LinkNeeds::default(),
-        disk: layout.and_then(|layout| disk(fields, layout)),
-        security,
-    };
-    if let Some(image) = image(fields) {
-        spec.set_image(image);
+    (spec.memory_bytes, spec.heap_bytes) = memory(fields);
+    if fields.choice("network") == Some("host") {
+        spec.network = NetworkMode::Host;
     }
+    if let Some(layout) = layout {
+        spec.layout = layout;
+        spec.disk = disk(fields, layout);
+    }
+    spec.image = image(fields).map(str::to_owned);
     Cluster { spec, layout }
 }
 
 /// Prepares the cluster for what a step needs.
-pub(super) fn provide(need: Capability, spec: &mut ClusterSpec) {
+pub(super) fn provide(need: Capability, spec: &mut ClusterConfig) {
     spec.links.nodes |= need == Capability::NodeLinks;
     spec.links.clients |= matches!(need, Capability::ClientLinks | Capability::NewAddress);
-    if matches!(need, Capability::Upgrade | Capability::Features | Capability::NewAddress) {
-        spec.set_single_use();
-    }
+    spec.is_single_use |= matches!(need, Capability::Upgrade | Capability::Features | Capability::NewAddress);
     if need == Capability::Acls {
         security::enable_authorizer(spec);
     }
@@ -76,7 +60,7 @@ fn layout(fields: &Fields<'_>) -> Option<Layout> {
     let count = |key| fields.integer(key).and_then(|count| u16::try_from(count).ok());
     let (nodes, brokers, controllers) = (count("nodes"), count("brokers"), count("controllers"));
     match (fields.has("nodes"), fields.has("brokers"), fields.has("controllers")) {
-        (false, false, false) => Some(Layout::Combined { nodes: NODES_DEFAULT }),
+        (false, false, false) => Some(ClusterConfig::default().layout),
         (true, false, false) => Some(Layout::Combined { nodes: nodes? }),
         (false, true, true) => Some(Layout::Dedicated { brokers: brokers?, controllers: controllers? }),
         (true, _, _) => None,
@@ -91,16 +75,17 @@ fn layout(fields: &Fields<'_>) -> Option<Layout> {
 
 fn config(fields: &Fields<'_>, context: Context<'_>) -> BTreeMap<String, String> {
     let merged = properties::merged(fields, Scope::Broker, context);
-    let (secrets, others): (Vec<_>, Vec<_>) = merged.into_iter().partition(|property| holds_secret(&property.key));
+    let (secrets, mut others): (Vec<_>, Vec<_>) = merged.into_iter().partition(|property| holds_secret(&property.key));
     for property in secrets {
         let message = format!("`{}` is a secret and cannot be set in a plan", property.key);
         fields.problems.push(Problem::error(property.key_span, message).hint("configure TLS and SASL with `[cluster.security]`"));
     }
-    let (internal, others): (Vec<_>, Vec<_>) = others.into_iter().partition(|property| property.key.starts_with(INTERNAL_PREFIX));
-    for property in internal {
-        let problem = Problem::error(property.key_span, format!("`{}` is not a broker property", property.key));
-        fields.problems.push(problem.hint(format!("remove it; names that begin with `{INTERNAL_PREFIX}` are reserved")));
-    }
+    others.retain(|property| {
+        let Some(prefix) = crate::compat::cluster::reserved_prefix(&property.key) else { return true };
+        let problem = Problem::error(property.key_span.clone(), format!("`{}` is not a broker property", property.key));
+        fields.problems.push(problem.hint(format!("remove it; names that begin with `{prefix}` are reserved")));
+        false
+    });
     properties::values(&properties::examined(fields, others, Scope::Broker, context.kafka, Severity::Error))
 }
 

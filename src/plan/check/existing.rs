@@ -7,7 +7,7 @@ use crate::grammar::problem::Problem;
 use crate::grammar::raw::Fields;
 use crate::ids::BrokerId;
 use crate::model::{
-    ExistingSpec, Layout, NetworkMode, NodeAction, NodeControl, NodeMap, PodSelector, WatchSpec, check_kubernetes_name, secret,
+    ClusterConfig, ExistingSpec, Layout, NodeAction, NodeControl, NodeMap, PodSelector, WatchSpec, check_kubernetes_name, secret,
 };
 use crate::properties;
 
@@ -26,15 +26,18 @@ pub(super) fn read(root: &Fields<'_>, cluster: &mut Cluster) -> Option<ExistingS
         options,
     };
     let spec = &mut cluster.spec;
-    if !spec.config.is_empty() || spec.disk.is_some() || spec.security.is_some() {
+    let has_settings = !spec.config.is_empty() || !spec.racks.is_empty() || spec.uses_zookeeper;
+    if has_settings || spec.image.is_some() || spec.disk.is_some() || spec.security.is_some() {
         root.problems.push(Problem::note(root.key_span("cluster"), "the settings in [cluster] are not applied to an existing cluster"));
     }
     let count = |ids: &[BrokerId]| u16::try_from(ids.len()).unwrap_or(u16::MAX);
     let brokers = count(&existing.brokers);
     let is_combined = existing.controllers.iter().all(|id| existing.brokers.contains(id));
     let dedicated = Layout::Dedicated { brokers, controllers: count(&existing.controllers) };
-    spec.layout = if is_combined { Layout::Combined { nodes: brokers } } else { dedicated };
-    (spec.config, spec.network, spec.disk, spec.security) = (properties::values(&fields.config("config")), NetworkMode::Bridge, None, None);
+    let layout = if is_combined { Layout::Combined { nodes: brokers } } else { dedicated };
+    let ClusterConfig { kafka, memory_bytes, heap_bytes, .. } = std::mem::take(spec);
+    *spec = ClusterConfig { kafka, layout, memory_bytes, heap_bytes, ..ClusterConfig::default() };
+    crate::compat::cluster::decode(properties::values(&fields.config("config")), spec);
     Some(existing)
 }
 

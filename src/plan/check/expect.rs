@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use crate::fault::operation::Timed;
 use crate::grammar::problem::Problem;
 use crate::grammar::raw::{At, Fields};
-use crate::model::{AuditSpec, Expectation, GroupMetric, GroupSpec, Groups, Metric, TransactionSpec, Unit, Window, units};
+use crate::model::{AuditSpec, Expectation, GroupMetric, GroupSpec, Groups, MetricId, TransactionSpec, Unit, Window, units};
 
 use super::expect_windows::PlanWindows;
 use crate::grammar::words;
@@ -48,7 +48,7 @@ pub(super) fn read(
 /// Reads an `[[abort-if]]`. It covers the whole run so far, if its metric can.
 pub(super) fn abort_condition(fields: &Fields<'_>, groups: GroupLists<'_>, scene: &Scene<'_>) -> Option<Expectation> {
     let metric = metric(fields, AuditSpec { is_on: true, within: std::time::Duration::ZERO }, scene);
-    if let Some(metric) = metric.filter(|metric| needs_audit(*metric) || *metric == Metric::OutageHang) {
+    if let Some(metric) = metric.filter(|metric| needs_audit(*metric) || *metric == MetricId::OutageHang) {
         let problem = Problem::error(fields.span_of("metric"), format!("`{}` is known only at the end of a run", metric.name()));
         scene.report(problem.hint("use a live metric, such as `outage.max` or `records.failed`, or move it to [[expect]]"));
     }
@@ -58,9 +58,9 @@ pub(super) fn abort_condition(fields: &Fields<'_>, groups: GroupLists<'_>, scene
     Some(Expectation { metric, group, window, except: Vec::new(), comparison, value, line: scene.line(&fields.span) })
 }
 
-fn group(fields: &Fields<'_>, metric: Option<Metric>, groups: GroupLists<'_>, scene: &Scene<'_>) -> Option<String> {
+fn group(fields: &Fields<'_>, metric: Option<MetricId>, groups: GroupLists<'_>, scene: &Scene<'_>) -> Option<String> {
     let group = fields.text("group");
-    if let Some(metric) = metric.filter(|metric| GroupMetric::of(*metric).is_some()) {
+    if let Some(metric) = metric.filter(|metric| matches!(metric, MetricId::Group(_))) {
         check_subject(fields, metric, groups, scene);
     } else if let Some(group) = &group {
         check_group(group, metric, groups, scene);
@@ -68,16 +68,16 @@ fn group(fields: &Fields<'_>, metric: Option<Metric>, groups: GroupLists<'_>, sc
     group.map(|group| group.value.to_owned())
 }
 
-fn needs_audit(metric: Metric) -> bool {
-    matches!(metric, Metric::Audited(_)) || GroupMetric::of(metric).is_some_and(GroupMetric::needs_audit)
+fn needs_audit(metric: MetricId) -> bool {
+    matches!(metric, MetricId::Audited(_)) || matches!(metric, MetricId::Group(metric) if metric.needs_audit())
 }
 
-fn metric(fields: &Fields<'_>, audit: AuditSpec, scene: &Scene<'_>) -> Option<Metric> {
+fn metric(fields: &Fields<'_>, audit: AuditSpec, scene: &Scene<'_>) -> Option<MetricId> {
     let text = fields.text("metric")?;
-    let found = Metric::find(text.value);
+    let found = MetricId::find(text.value);
     if found.is_none() {
         let problem = Problem::error(text.span.clone(), format!("unknown metric `{}`", text.value));
-        scene.report(problem.did_you_mean(text.value, Metric::all().iter().map(|info| info.name)));
+        scene.report(problem.did_you_mean(text.value, MetricId::all().iter().map(|info| info.name)));
     }
     if found.is_some_and(needs_audit) && !audit.is_on {
         let problem = Problem::error(text.span, format!("`{}` requires the audit, which is disabled", text.value));
@@ -86,12 +86,12 @@ fn metric(fields: &Fields<'_>, audit: AuditSpec, scene: &Scene<'_>) -> Option<Me
     found
 }
 
-fn check_group(group: &At<&str>, metric: Option<Metric>, groups: GroupLists<'_>, scene: &Scene<'_>) {
+fn check_group(group: &At<&str>, metric: Option<MetricId>, groups: GroupLists<'_>, scene: &Scene<'_>) {
     let kind = metric.map_or(Groups::Producers, |metric| metric.info().groups);
     let (Some(producers), Some(all)) = (groups.producers, groups.all) else { return };
     let (noun, known): (&str, Vec<&str>) = match kind {
         Groups::None => {
-            let name = metric.map_or("", Metric::name);
+            let name = metric.map_or("", MetricId::name);
             let problem = Problem::error(group.span.clone(), format!("`{name}` is not measured per group"));
             return scene.report(problem.hint("remove `group`; this metric covers the whole cluster or load generator"));
         }
@@ -109,7 +109,7 @@ fn check_group(group: &At<&str>, metric: Option<Metric>, groups: GroupLists<'_>,
 }
 
 /// The bound of a time may have a unit, else it is in milliseconds; so may one of bytes.
-fn comparison(text: &At<&str>, metric: Option<Metric>, scene: &Scene<'_>) -> Option<(crate::model::Comparison, f64)> {
+fn comparison(text: &At<&str>, metric: Option<MetricId>, scene: &Scene<'_>) -> Option<(crate::model::Comparison, f64)> {
     let Some((comparison, bound)) = words::comparison(text.value) else {
         let problem = Problem::error(text.span.clone(), format!("`is` = \"{}\" is not a valid comparison", text.value));
         scene.report(problem.hint("use ==, !=, <, <=, > or >= followed by a value, such as \"== 0\""));
@@ -133,8 +133,8 @@ fn comparison(text: &At<&str>, metric: Option<Metric>, scene: &Scene<'_>) -> Opt
 }
 
 /// A metric of consumer groups or transactions needs a group that can have it.
-fn check_subject(fields: &Fields<'_>, metric: Metric, lists: GroupLists<'_>, scene: &Scene<'_>) {
-    let needs_output = matches!(GroupMetric::of(metric), Some(GroupMetric::OutputDuplicated | GroupMetric::OutputLost));
+fn check_subject(fields: &Fields<'_>, metric: MetricId, lists: GroupLists<'_>, scene: &Scene<'_>) {
+    let needs_output = matches!(metric, MetricId::Group(GroupMetric::OutputDuplicated | GroupMetric::OutputLost));
     let (noun, known): (_, Vec<&str>) = if metric.info().groups == Groups::Producers {
         ("producer group with `transaction`", lists.transactions.keys().map(String::as_str).collect())
     } else {

@@ -3,7 +3,7 @@
 use crate::fault::operation::Timed;
 use crate::grammar::problem::{Problem, list};
 use crate::grammar::raw::{At, Fields};
-use crate::model::{Metric, Window, Windows};
+use crate::model::{MetricId, Window, Windows};
 use crate::record::course::Effect;
 
 use super::extent::{Extent, Places};
@@ -22,7 +22,7 @@ impl<'a> PlanWindows<'a> {
     }
 
     /// The window of an expectation; absent, the metric's usual one.
-    pub(super) fn read(&self, fields: &Fields<'_>, metric: Option<Metric>, scene: &Scene<'_>) -> Option<Window> {
+    pub(super) fn read(&self, fields: &Fields<'_>, metric: Option<MetricId>, scene: &Scene<'_>) -> Option<Window> {
         let Some(text) = fields.text("window") else {
             return metric.filter(|_| !fields.has("window")).and_then(|metric| self.usual(fields, metric, scene));
         };
@@ -34,7 +34,7 @@ impl<'a> PlanWindows<'a> {
     }
 
     /// A metric's usual window, if the plan has it.
-    fn usual(&self, fields: &Fields<'_>, metric: Metric, scene: &Scene<'_>) -> Option<Window> {
+    fn usual(&self, fields: &Fields<'_>, metric: MetricId, scene: &Scene<'_>) -> Option<Window> {
         let info = metric.info();
         if info.window != Window::Steps || self.steps.is_none() || !self.places.is_empty() {
             return Some(info.window.clone());
@@ -49,7 +49,7 @@ impl<'a> PlanWindows<'a> {
     pub(super) fn read_exceptions(
         &self,
         fields: &Fields<'_>,
-        metric: Option<Metric>,
+        metric: Option<MetricId>,
         from: Option<&Window>,
         scene: &Scene<'_>,
     ) -> Vec<Window> {
@@ -72,7 +72,7 @@ impl<'a> PlanWindows<'a> {
     }
 
     /// Each must leave something out, and all together something in.
-    fn check_exceptions(&self, texts: &[At<&str>], windows: &[Window], (metric, from): (Metric, &Window), scene: &Scene<'_>) {
+    fn check_exceptions(&self, texts: &[At<&str>], windows: &[Window], (metric, from): (MetricId, &Window), scene: &Scene<'_>) {
         let whole = self.places.extent(from);
         let mut left_out = Extent::default();
         for (text, window) in texts.iter().zip(windows) {
@@ -123,8 +123,8 @@ impl<'a> PlanWindows<'a> {
     }
 }
 
-fn is_of_outages(metric: Metric) -> bool {
-    matches!(metric, Metric::Outage(_) | Metric::OutageStalled | Metric::OutageHang)
+fn is_of_outages(metric: MetricId) -> bool {
+    matches!(metric, MetricId::Outage(_) | MetricId::OutageStalled | MetricId::OutageHang)
 }
 
 /// The steps by number.

@@ -9,7 +9,7 @@ use super::group_names::GroupNames;
 use crate::grammar::problem::Problem;
 use crate::grammar::raw::Fields;
 use crate::ids::TopicName;
-use crate::model::{ClusterSpec, Commit, EngineKind, GroupSpec, ProducerGroup, RACKS, TransactionSpec};
+use crate::model::{ClusterConfig, Commit, EngineKind, GroupSpec, ProducerSpec, TransactionSpec};
 use crate::plan::sections::TRANSACTION;
 use crate::properties::{self, Context, Scope, consumer_config};
 use crate::step::scene::Scene;
@@ -23,7 +23,7 @@ const IDENTITY_BYTES: usize = 20;
 pub(super) fn read(
     fields: &Fields<'_>,
     names: &mut GroupNames,
-    cluster: &ClusterSpec,
+    cluster: &ClusterConfig,
     context: Context<'_>,
     scene: &Scene<'_>,
 ) -> GroupSpec {
@@ -52,8 +52,8 @@ pub(super) fn read(
     for rejection in consumer_config::examine(&group, &cluster.kafka, &cluster.config) {
         scene.report(Problem::error(place(&rejection.key), rejection.message).hint(rejection.hint));
     }
-    let racks = cluster.config.get(RACKS).or(cluster.config.get("broker.rack"));
-    if let Some(rack) = group.property("client.rack").filter(|rack| racks.is_none_or(|racks| !racks.split(',').any(|one| one == *rack))) {
+    let mut racks = cluster.racks.iter().chain(cluster.config.get("broker.rack"));
+    if let Some(rack) = group.property("client.rack").filter(|rack| racks.all(|one| one != rack)) {
         let problem = Problem::warning(place("client.rack"), format!("no broker is in rack `{rack}`, so the group fetches from leaders"));
         scene.report(problem.hint("list it in [cluster] `racks`"));
     }
@@ -82,7 +82,7 @@ fn output(fields: &Fields<'_>, inputs: &[TopicName], scene: &Scene<'_>) -> Optio
     Some(name.value.into())
 }
 
-fn transaction(owner: &Fields<'_>, cluster: &ClusterSpec) -> TransactionSpec {
+fn transaction(owner: &Fields<'_>, cluster: &ClusterConfig) -> TransactionSpec {
     let (empty, table) = (DeTable::new(), owner.table("transaction"));
     let fields = table.unwrap_or_else(|| Fields::new(&TRANSACTION, &empty, owner.span.clone(), owner.problems));
     let timeout = fields.duration("timeout");
@@ -103,8 +103,8 @@ fn transaction(owner: &Fields<'_>, cluster: &ClusterSpec) -> TransactionSpec {
 }
 
 /// The transactional producer groups, by name.
-pub(super) fn of_producers(groups: &[ProducerGroup], sections: &[Fields<'_>], cluster: &ClusterSpec) -> BTreeMap<String, TransactionSpec> {
-    let read = |(group, fields): (&ProducerGroup, &Fields<'_>)| {
+pub(super) fn of_producers(groups: &[ProducerSpec], sections: &[Fields<'_>], cluster: &ClusterConfig) -> BTreeMap<String, TransactionSpec> {
+    let read = |(group, fields): (&ProducerSpec, &Fields<'_>)| {
         let has = |key, values: &[&str]| group.config.get(key).is_some_and(|value| values.contains(&value.trim().to_lowercase().as_str()));
         let is_not_idempotent = has("acks", &["0", "1"]) || has("enable.idempotence", &["false"]) || has("retries", &["0"]);
         let limit = format!("a transactional group has at most {TRANSACTIONAL_PRODUCERS_MAX} producers");

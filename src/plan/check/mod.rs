@@ -1,7 +1,7 @@
 //! From raw values to a checked plan: everything that needs more than one value to be found out.
 //!
 //! Pure. Each part reads its section, adds to the same bag of problems and goes on; what a broken section would have told the others
-//! stays unknown to them, so that one mistake is reported once. Called by `plan::parse` alone.
+//! stays unknown to them, so that one mistake is reported once. Called by `plan::read` alone.
 
 mod apps;
 mod bootstrap;
@@ -31,7 +31,7 @@ use crate::grammar::NAME_BYTES_MAX;
 use crate::grammar::problem::{Collector, Problem};
 use crate::grammar::raw::Fields;
 use crate::model::secret::mask_text;
-use crate::model::{AuditSpec, ExistingSpec, Phases, Plan, PlanSource};
+use crate::model::{AuditSpec, ExistingSpec, Phases, PlanSource};
 use crate::properties;
 use crate::step::scene::{Scene, members, nodes, topics};
 use crate::step::{self, sequence};
@@ -40,7 +40,7 @@ use crate::step::{self, sequence};
 const OUTAGE_THRESHOLD_MIN: Duration = Duration::from_millis(100);
 
 /// Checks a whole plan. What could not be read has a stand-in: the result counts only if no error was found.
-pub(super) fn check(root: &Fields<'_>, source: PlanSource) -> (Plan, Scenario) {
+pub(super) fn check(root: &Fields<'_>, source: PlanSource) -> Scenario {
     let empty = DeTable::new();
     let cluster_fields = root.table("cluster").unwrap_or_else(|| Fields::new(&CLUSTER, &empty, 0..0, root.problems));
     let files = properties::Files::read(root);
@@ -54,7 +54,6 @@ pub(super) fn check(root: &Fields<'_>, source: PlanSource) -> (Plan, Scenario) {
     let phase_fields = root.table("phases").unwrap_or_else(|| Fields::new(&PHASES, &empty, 0..0, root.problems));
     let audit_fields = root.table("audit").unwrap_or_else(|| Fields::new(&AUDIT, &empty, 0..0, root.problems));
     let audit = audit(&audit_fields);
-    check_outage_threshold(root);
 
     let (producer_fields, app_fields) = (root.tables("producers"), root.tables("apps"));
     if !root.has("apps") {
@@ -63,7 +62,7 @@ pub(super) fn check(root: &Fields<'_>, source: PlanSource) -> (Plan, Scenario) {
     let mut scene = Scene::new(root.problems, &source.text, layout, &cluster.spec);
     scene.has_producers = !producer_fields.is_empty() || !app_fields.is_empty();
     if let Some(ExistingSpec { brokers, controllers, .. }) = existing.clone() {
-        scene.nodes = nodes::Nodes::of(brokers, controllers).with_zookeeper(cluster.spec.uses_zookeeper());
+        scene.nodes = nodes::Nodes::of(brokers, controllers).with_zookeeper(cluster.spec.uses_zookeeper);
     }
     scene.has_pods = node_map.pods.is_some();
     let topics = topics::read(&root.tables("topic"), &mut scene);
@@ -75,7 +74,7 @@ pub(super) fn check(root: &Fields<'_>, source: PlanSource) -> (Plan, Scenario) {
     let step_fields = root.tables("step");
     let steps = sequence::read(&step_fields, &mut scene);
     operation::flatten(&steps).iter().filter_map(|step| step.operation.needs).for_each(|need| cluster::provide(need, &mut cluster.spec));
-    cluster.spec.set_upgrades(&scene.releases.installed);
+    cluster.spec.upgrades.extend(scene.releases.installed.clone());
     // More than fit is a problem by now.
     cluster.spec.joining = u16::try_from(operation::joining(&steps)).unwrap_or(u16::MAX);
     let context = properties::Context { files: &files, kafka: &cluster.spec.kafka, security: cluster.spec.security.as_ref() };
@@ -104,7 +103,7 @@ pub(super) fn check(root: &Fields<'_>, source: PlanSource) -> (Plan, Scenario) {
     let all_read = steps.len() == step_fields.len() && root.has("step") == root.is_list("step");
     let expectations = expect::read(&root.tables("expect"), lists, all_read.then_some(&steps), audit, &scene);
     let abort_if = root.tables("abort-if").iter().filter_map(|fields| expect::abort_condition(fields, lists, &scene)).collect();
-    let plan = Plan {
+    let plan = Scenario {
         name: name(root).unwrap_or_default().to_owned(),
         about: root.text("about").map(|text| mask_text(text.value)).unwrap_or_default(),
         seed: root.integer("seed").unwrap_or_default(),
@@ -113,19 +112,25 @@ pub(super) fn check(root: &Fields<'_>, source: PlanSource) -> (Plan, Scenario) {
         producers,
         requesters,
         consumers,
+        groups,
+        apps,
+        observed,
+        transactions,
         phases: phases(&phase_fields, &steps),
-        steps: crate::compat::step::to_released(&steps),
+        steps,
         expectations,
+        abort_if,
         audit,
+        outage_threshold: outage_threshold(root),
+        gzip_events: root.choice("event-compression") == Some("gzip"),
+        existing,
+        node_map,
+        watch,
         source,
     };
-    security::check(&plan, &cluster_fields);
-    let outage_threshold = root.duration("outage-threshold");
-    let gzip_events = root.choice("event-compression") == Some("gzip");
-    let scenario =
-        Scenario { steps, groups, apps, observed, transactions, outage_threshold, gzip_events, abort_if, existing, node_map, watch };
-    ramps::check(&plan, &scenario, &producer_fields, root.problems);
-    (plan, scenario)
+    security::check(&plan.cluster, &cluster_fields);
+    ramps::check(&plan, &producer_fields, root.problems);
+    plan
 }
 
 /// The problems of a file that has only `[[node]]` tables.
@@ -147,13 +152,14 @@ fn name<'p>(root: &Fields<'p>) -> Option<&'p str> {
     None
 }
 
-/// `Plan` has no field for the threshold; the analysis reads it from the stored plan text.
-fn check_outage_threshold(root: &Fields<'_>) {
-    if root.duration("outage-threshold").is_some_and(|threshold| threshold < OUTAGE_THRESHOLD_MIN) {
+fn outage_threshold(root: &Fields<'_>) -> Option<Duration> {
+    let threshold = root.duration("outage-threshold");
+    if threshold.is_some_and(|threshold| threshold < OUTAGE_THRESHOLD_MIN) {
         let message = format!("`outage-threshold` must be at least {OUTAGE_THRESHOLD_MIN:?}");
         let hint = "shorter outages are not recorded; raise the threshold, or check `latency.max` in an [[expect]]";
         root.problems.push(Problem::error(root.span_of("outage-threshold"), message).hint(hint));
     }
+    threshold
 }
 
 fn audit(fields: &Fields<'_>) -> AuditSpec {

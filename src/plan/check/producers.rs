@@ -8,7 +8,7 @@ use crate::grammar::problem::{Problem, Severity};
 use crate::grammar::raw::{At, Fields, Property};
 use crate::ids::TopicName;
 use crate::model::units::{self, Rate};
-use crate::model::{Active, Arrivals, EngineKind, Load, ProducerGroup, RecordSpec};
+use crate::model::{Active, Arrivals, EngineKind, Load, ProducerGroup, ProducerSpec, RecordSpec};
 use crate::properties::{self, Context, Scope, producer_config};
 
 use super::bootstrap;
@@ -17,17 +17,17 @@ use crate::grammar::words;
 use crate::step::scene::Scene;
 
 /// Reads all groups, and their names.
-pub(super) fn read(sections: &[Fields<'_>], context: Context<'_>, scene: &Scene<'_>) -> (Vec<ProducerGroup>, GroupNames) {
+pub(super) fn read(sections: &[Fields<'_>], context: Context<'_>, scene: &Scene<'_>) -> (Vec<ProducerSpec>, GroupNames) {
     let mut names = GroupNames::new();
     let groups = sections.iter().map(|fields| group(&names.read(fields, scene), fields, context, scene)).collect();
     (groups, names)
 }
 
-fn group(name: &str, fields: &Fields<'_>, context: Context<'_>, scene: &Scene<'_>) -> ProducerGroup {
+fn group(name: &str, fields: &Fields<'_>, context: Context<'_>, scene: &Scene<'_>) -> ProducerSpec {
     let count = fields.integer("count").and_then(|count| u32::try_from(count).ok()).unwrap_or(1);
     let engine = fields.choice("engine").and_then(EngineKind::of_name).unwrap_or(EngineKind::Native);
     let active = active(fields, scene);
-    ProducerGroup {
+    let group = ProducerGroup {
         name: name.to_owned(),
         count,
         engine,
@@ -38,8 +38,9 @@ fn group(name: &str, fields: &Fields<'_>, context: Context<'_>, scene: &Scene<'_
         active,
         ramp: ramp(active, fields, scene),
         config: config(&properties::merged(fields, Scope::Producer(engine), context), engine, scene),
-        bootstrap: bootstrap::read(fields, true, scene),
-    }
+        bootstrap: None,
+    };
+    ProducerSpec { group, bootstrap: bootstrap::read(fields, true, scene) }
 }
 
 fn share(count: u32, fields: &Fields<'_>, scene: &Scene<'_>) -> Option<NonZeroU32> {

@@ -4,15 +4,14 @@ use std::time::Duration;
 
 use crate::grammar::problem::{Collector, Problem};
 use crate::grammar::raw::Fields;
+use crate::model::ProducerGroup;
 use crate::model::units::show_duration;
-use crate::model::{Plan, ProducerGroup};
 use crate::plan::Scenario;
-use crate::plan::timeline::Timeline;
 
 /// Warns of ramps that last too long. `sections` are those of the plan's producers.
-pub(super) fn check(plan: &Plan, scenario: &Scenario, sections: &[Fields<'_>], problems: &Collector) {
+pub(super) fn check(plan: &Scenario, sections: &[Fields<'_>], problems: &Collector) {
     let steady_at = plan.phases.warmup;
-    let end_at = Timeline::with(plan, scenario).end_at.expected;
+    let end_at = plan.timeline().end_at.expected;
     for (group, fields) in plan.producers.iter().zip(sections) {
         let last_at = start_of_last(group);
         let warning = |message: String| Problem::warning(fields.span_of("ramp"), message);

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use crate::grammar::problem::Problem;
 use crate::grammar::raw::Fields;
-use crate::model::{ClusterSpec, Login, NODE_USER, PasswordSource, Plan, SecuritySpec};
+use crate::model::{ClusterConfig, Login, NODE_USER, PasswordSource, SecuritySpec};
 
 /// End of the name of the property that bounds sessions (KIP-368).
 const SESSION_LENGTH: &str = "connections.max.reauth.ms";
@@ -54,7 +54,7 @@ fn login(fields: &Fields<'_>) -> Option<Login> {
 }
 
 /// Turns the authorizer on, so that a resource without ACLs stays open. The plan's own properties win.
-pub(super) fn enable_authorizer(spec: &mut ClusterSpec) {
+pub(super) fn enable_authorizer(spec: &mut ClusterConfig) {
     for (name, value) in [
         ("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer".to_owned()),
         // Traffic between brokers is not authenticated.
@@ -66,14 +66,14 @@ pub(super) fn enable_authorizer(spec: &mut ClusterSpec) {
 }
 
 /// What a secured cluster cannot be used with.
-pub(super) fn check(plan: &Plan, cluster: &Fields<'_>) {
-    let Some(security) = &plan.cluster.security else { return };
-    if security.login.is_some() && plan.cluster.config.keys().any(|name| name.ends_with(SESSION_LENGTH)) {
+pub(super) fn check(spec: &ClusterConfig, cluster: &Fields<'_>) {
+    let Some(security) = &spec.security else { return };
+    if security.login.is_some() && spec.config.keys().any(|name| name.ends_with(SESSION_LENGTH)) {
         let message = format!("with `{SESSION_LENGTH}`, brokers close producer connections when the SASL session expires");
         let problem = Problem::warning(cluster.span_of("config"), message);
         cluster.problems.push(problem.hint("the Java client re-authenticates on the open connection, but the native producer does not"));
     }
-    if security.tls && plan.cluster.links.clients {
+    if security.tls && spec.links.clients {
         let message = "client link faults are not supported with TLS, because the proxy cannot read client IDs".to_owned();
         let problem = Problem::error(cluster.key_span("security"), message);
         cluster

@@ -3,7 +3,7 @@
 use super::cluster::Cluster;
 use crate::grammar::problem::Problem;
 use crate::grammar::raw::Fields;
-use crate::model::{ClusterSpec, Layout, METADATA, NetworkMode, ZOOKEEPER, supports_zookeeper};
+use crate::model::{ClusterConfig, Layout, NetworkMode, supports_zookeeper};
 
 /// Prefixes of the properties that describe the connection to another ensemble, as a production `server.properties` does.
 const SET_BY_RUN: [&str; 4] = ["zookeeper.ssl.", "zookeeper.set.acl", "zookeeper.clientcnxnsocket", "zookeeper.metadata.migration."];
@@ -12,7 +12,7 @@ const CONNECT: &str = "zookeeper.connect";
 /// Switches the cluster to ZooKeeper mode if the section asks for it.
 pub(super) fn apply(fields: &Fields<'_>, cluster: &mut Cluster) {
     let spec = &mut cluster.spec;
-    if fields.choice("metadata") != Some(ZOOKEEPER) {
+    if fields.choice("metadata") != Some("zookeeper") {
         return;
     }
     if let Layout::Combined { nodes } = spec.layout {
@@ -21,10 +21,10 @@ pub(super) fn apply(fields: &Fields<'_>, cluster: &mut Cluster) {
     }
     reject_unsupported(fields, spec);
     check_properties(fields, spec);
-    spec.config.insert(METADATA.to_owned(), ZOOKEEPER.to_owned());
+    spec.uses_zookeeper = true;
 }
 
-fn reject_unsupported(fields: &Fields<'_>, spec: &ClusterSpec) {
+fn reject_unsupported(fields: &Fields<'_>, spec: &ClusterConfig) {
     let reject = |key, message: String, hint: &str| fields.problems.push(Problem::error(fields.span_of(key), message).hint(hint));
     // An invalid version is empty, and has been reported.
     if !spec.kafka.is_empty() && !supports_zookeeper(&spec.kafka) {
@@ -40,7 +40,7 @@ fn reject_unsupported(fields: &Fields<'_>, spec: &ClusterSpec) {
     }
 }
 
-fn check_properties(fields: &Fields<'_>, spec: &mut ClusterSpec) {
+fn check_properties(fields: &Fields<'_>, spec: &mut ClusterConfig) {
     let place = fields.span_of("metadata");
     spec.config.retain(|name, _| {
         let is_set_by_run = name == CONNECT || SET_BY_RUN.iter().any(|prefix| name.starts_with(prefix));

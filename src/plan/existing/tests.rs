@@ -1,7 +1,7 @@
 use super::*;
 use crate::fault::operation::flatten;
 use crate::model::{NodeAction, NodeControl};
-use crate::plan::{Scenario, built_in, parse};
+use crate::plan::{Scenario, built_in, read};
 
 const PREFIX: &str = "chaos-1a2b3c4d-";
 const PLAN_TEXT: &str = "name = 'p'\n[[topic]]\nname = 't'\npartitions = 1\nreplication = 1\n\
@@ -10,11 +10,12 @@ const PLAN_TEXT: &str = "name = 'p'\n[[topic]]\nname = 't'\npartitions = 1\nrepl
 fn additions(brokers: &[i32]) -> Additions {
     let brokers: Vec<BrokerId> = brokers.iter().copied().map(BrokerId).collect();
     let cluster = ExistingSpec { cluster_id: "id".to_owned(), controllers: brokers.clone(), brokers, ..ExistingSpec::default() };
-    Additions { cluster, config: [("broker.session.timeout.ms".to_owned(), "6000".to_owned())].into(), ..Additions::default() }
+    let config = [("broker.session.timeout.ms".to_owned(), "6000".to_owned())].into();
+    Additions { cluster, config: ClusterConfig { config, ..ClusterConfig::default() }, ..Additions::default() }
 }
 
 fn problems(more: &str) -> String {
-    parse("p.toml", &additions(&[0, 1001]).apply(&format!("{PLAN_TEXT}{more}"))).err().map(|found| found.to_string()).unwrap_or_default()
+    read("p.toml", &additions(&[0, 1001]).apply(&format!("{PLAN_TEXT}{more}"))).err().map(|found| found.to_string()).unwrap_or_default()
 }
 
 /// A topic name that the walk missed would refer to a topic that the plan no longer has, which is an error.
@@ -23,9 +24,9 @@ fn every_topic_of_every_built_in_plan_gets_the_prefix() {
     let mut checked = 0;
     for (name, text) in built_in::all() {
         let text = additions(&[1, 2, 3, 4, 5, 6]).apply(text);
-        let Ok(written) = parse(name, &text) else { continue };
+        let Ok(written) = read(name, &text) else { continue };
         let plan = with_prefix(&written.plan, PREFIX).unwrap();
-        let steps = Scenario::of(&plan).steps;
+        let steps = plan.steps;
         let of_steps = flatten(&steps).into_iter().filter_map(|step| step.operation.subject.topic().cloned());
         let of_clients = plan.producers.iter().flat_map(|group| group.topics.clone());
         for topic in plan.topics.iter().map(|topic| topic.name.clone()).chain(of_steps).chain(of_clients) {
@@ -40,9 +41,9 @@ fn every_topic_of_every_built_in_plan_gets_the_prefix() {
 #[test]
 fn the_reported_cluster_replaces_the_planned_one_and_a_plan_cannot_choose_its_prefix() {
     let written = format!("{PLAN_TEXT}[cluster]\nconfig.num.io.threads = 2\n[existing]\ncluster-id = 'x'\nbrokers = [7]\nprefix = 'prod'");
-    let checked = parse("p.toml", &additions(&[0, 1001]).apply(&written)).unwrap();
-    assert_eq!(checked.plan.cluster.config, additions(&[]).config);
-    assert_eq!(Scenario::of(&checked.plan).existing, Some(additions(&[0, 1001]).cluster));
+    let checked = read("p.toml", &additions(&[0, 1001]).apply(&written)).unwrap();
+    assert_eq!(checked.plan.cluster.config, additions(&[]).config.config);
+    assert_eq!(checked.plan.existing, Some(additions(&[0, 1001]).cluster));
     assert_eq!(with_prefix(&checked.plan, PREFIX).unwrap().topics[0].name.as_str(), "chaos-1a2b3c4d-t");
 }
 
@@ -80,7 +81,7 @@ fn the_command_line_replaces_the_node_map_and_link_faults_put_groups_behind_the_
     );
     let nodes = Some("[[node]]\nid = 1001\nstart = ['up', '--password', 'made-up']".to_owned());
     let text = Additions { compose: Some("new".to_owned()), nodes, ..additions(&[0, 1001]) }.apply(&written);
-    let Scenario { node_map, observed, .. } = Scenario::of(&parse("p.toml", &text).unwrap().plan);
+    let Scenario { node_map, observed, .. } = read("p.toml", &text).unwrap().plan;
     let commands = [(NodeAction::Start, ["up", "--password", "made-up"].map(str::to_owned).to_vec())].into();
     assert_eq!(node_map.nodes, [(BrokerId(1001), NodeControl::Commands { commands, secrets: vec!["made-up".to_owned()] })].into());
     assert_eq!((node_map.compose.as_deref(), observed), (Some("new"), vec!["g".to_owned()]));

@@ -21,8 +21,10 @@ use self::patch::Aliases;
 use self::path::KeyPath;
 pub(crate) use self::set::set;
 use self::value::KeyValue;
-use super::{Checked, Problems};
+use super::{Parsed, Problems};
 use crate::model::secret;
+
+pub use crate::compat::plan::{Cell, cells};
 
 /// How many cells a comparison may have.
 pub const CELLS_MAX: usize = 100;
@@ -58,13 +60,12 @@ pub struct Setting {
 
 /// A plan with one value for each key that varies.
 #[derive(Clone, Debug)]
-pub struct Cell {
-    /// The values of what varies by itself, joined with `, `; empty if it is the only cell.
-    pub name: String,
+pub(crate) struct Variant {
+    /// The values of the keys that vary by themselves, joined with `, `. Empty if it is the only variant.
+    pub(crate) name: String,
     /// Every key that varies, in the order of the command line.
-    pub settings: Vec<Setting>,
-    /// The plan.
-    pub checked: Checked,
+    pub(crate) settings: Vec<Setting>,
+    pub(crate) checked: Parsed,
 }
 
 /// Why a plan cannot be varied so. The arguments' fault, all of it.
@@ -139,12 +140,8 @@ struct Varied {
 #[derive(Debug)]
 struct Axis(Vec<Varied>);
 
-/// Every combination of values as a plan of its own; the last key of the command line changes fastest. `path` is what problems call the plan.
-/// A plan of which nothing varies is the only cell.
-///
-/// # Errors
-/// What is wrong with the arguments, or with the plans that they make; of the latter everything.
-pub fn cells(plan_path: &str, text: &str, changes: &[Change]) -> Result<Vec<Cell>, VaryError> {
+/// Every combination of values as a plan of its own. The last key of the command line changes fastest.
+pub(crate) fn variants(plan_path: &str, text: &str, changes: &[Change]) -> Result<Vec<Variant>, VaryError> {
     if let Some(change) = changes.iter().find(|(Change::Vary(text) | Change::Along(text))| masked(text).is_some()) {
         let why = "a secret cannot be varied, because values appear in variant names, directory names and reports".to_owned();
         return Err(VaryError::Unfit { change: change.to_string(), why });
@@ -153,16 +150,16 @@ pub fn cells(plan_path: &str, text: &str, changes: &[Change]) -> Result<Vec<Cell
 }
 
 /// The cells of a stored comparison. Format 1 allowed secrets to vary, and such a comparison must still resume.
-pub(crate) fn stored_cells(plan_path: &str, text: &str, changes: &[Change]) -> Result<Vec<Cell>, VaryError> {
+pub(crate) fn stored_cells(plan_path: &str, text: &str, changes: &[Change]) -> Result<Vec<Variant>, VaryError> {
     cells_with(plan_path, text, changes, Aliases::Remove)
 }
 
 /// The cells with the texts that the first release gave them: it left other spellings of a varied property in place.
-pub(crate) fn released_cells(plan_path: &str, text: &str, changes: &[Change]) -> Result<Vec<Cell>, VaryError> {
+pub(crate) fn released_cells(plan_path: &str, text: &str, changes: &[Change]) -> Result<Vec<Variant>, VaryError> {
     cells_with(plan_path, text, changes, Aliases::Keep)
 }
 
-fn cells_with(plan_path: &str, text: &str, changes: &[Change], aliases: Aliases) -> Result<Vec<Cell>, VaryError> {
+fn cells_with(plan_path: &str, text: &str, changes: &[Change], aliases: Aliases) -> Result<Vec<Variant>, VaryError> {
     let axes = axes(changes)?;
     let count = count(&axes)?;
     let (mut cells, mut misses, mut problems) = (Vec::new(), BTreeSet::new(), Vec::new());
@@ -185,7 +182,7 @@ fn cells_with(plan_path: &str, text: &str, changes: &[Change], aliases: Aliases)
     Ok(cells)
 }
 
-/// The unchecked text of each variant. It has none for invalid changes, which [`cells`] reports.
+/// The unchecked text of each variant. It has none for invalid changes, which [`variants`] reports.
 pub(crate) fn texts(text: &str, changes: &[Change]) -> Vec<String> {
     let axes = axes(changes).unwrap_or_default();
     (0..count(&axes).unwrap_or(0))
@@ -294,15 +291,15 @@ fn patched(text: &str, axes: &[Axis], chosen: &[usize], aliases: Aliases) -> Res
     if misses.is_empty() { Ok(document.to_string()) } else { Err(misses) }
 }
 
-fn cell(plan_path: &str, text: &str, axes: &[Axis], chosen: &[usize]) -> Result<Cell, Problems> {
+fn cell(plan_path: &str, text: &str, axes: &[Axis], chosen: &[usize]) -> Result<Variant, Problems> {
     // A key with a single value tells no cells apart.
     let telling = axes.iter().zip(chosen).filter(|(axis, _)| axis.0[0].values.len() > 1);
     let name = telling.map(|(axis, index)| axis.0[0].values[*index].text.clone()).collect::<Vec<_>>().join(", ");
     let shown = if name.is_empty() { plan_path.to_owned() } else { format!("{plan_path} with {name}") };
-    let mut checked = super::parse(&shown, text)?;
+    let mut checked = super::read(&shown, text)?;
     plan_path.clone_into(&mut checked.plan.source.path);
     let settings = settings(axes, chosen).map(|(path, value)| Setting { path: path.to_string(), value: value.text.clone() }).collect();
-    Ok(Cell { name, settings, checked })
+    Ok(Variant { name, settings, checked })
 }
 
 #[cfg(test)]

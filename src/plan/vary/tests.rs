@@ -29,8 +29,8 @@ fn along(text: &str) -> Change {
     Change::Along(text.to_owned())
 }
 
-fn cells_of(changes: &[Change]) -> Result<Vec<Cell>, VaryError> {
-    cells("p.toml", PLAN, changes)
+fn cells_of(changes: &[Change]) -> Result<Vec<Variant>, VaryError> {
+    variants("p.toml", PLAN, changes)
 }
 
 fn error_of(changes: &[Change]) -> String {
@@ -114,7 +114,7 @@ fn what_is_set_is_recorded_as_arguments_that_vary_accepts() {
     let (text, _) = set(PLAN, &assignments).unwrap();
     let recorded: Vec<Change> = text.lines().filter_map(|line| line.strip_prefix(crate::plan::command::SET_MARK)).map(vary).collect();
     assert_eq!(recorded.len(), 3, "{text}");
-    for plan in [crate::plan::parse("p.toml", &text).unwrap().plan, cells_of(&recorded).unwrap().remove(0).checked.plan] {
+    for plan in [crate::plan::read("p.toml", &text).unwrap().plan, cells_of(&recorded).unwrap().remove(0).checked.plan] {
         assert_eq!((plan.seed, plan.topics[0].config["cleanup.policy"].as_str()), (3, "compact,delete"));
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::analyze::compare::model::{CellRuns, FigureName, LatencyPoints, RunFigure};
-use crate::analyze::figures::{Figure, FigureKey};
+use crate::analyze::figures::{MetricKey, MetricValue};
 use crate::model::{Groups, Window};
 
 /// Latencies that make the points of a curve.
@@ -18,32 +18,32 @@ const CURVE: [(&str, f64); 6] = [
 
 /// All figures, the main ones first, and of the latencies the points of curves. What a single group says again of itself is left out: every
 /// figure is a question more, and makes the others' answers less certain.
-pub(super) fn of_run(figures: &[Figure]) -> (Vec<RunFigure>, Vec<LatencyPoints>) {
+pub(super) fn of_run(figures: &[MetricValue]) -> (Vec<RunFigure>, Vec<LatencyPoints>) {
     let names = |kind: Groups| {
         let of_kind = figures.iter().filter(move |figure| figure.key.metric.info().groups == kind);
         of_kind.filter_map(|figure| figure.key.group.as_deref()).collect::<BTreeSet<&str>>()
     };
     let is_alone = |kind: Groups| names(kind).len() == 1;
     let alone = [Groups::Producers, Groups::Requesters].into_iter().filter(|kind| is_alone(*kind)).collect::<Vec<_>>();
-    let figures: Vec<&Figure> =
+    let figures: Vec<&MetricValue> =
         figures.iter().filter(|figure| figure.key.group.is_none() || !alone.contains(&figure.key.metric.info().groups)).collect();
     let mut all: Vec<RunFigure> = figures.iter().map(|figure| of_figure(figure)).collect();
     all.sort_by_key(|figure| figure.name.main_place().unwrap_or(usize::MAX));
     (all, curves(&figures))
 }
 
-fn of_figure(figure: &Figure) -> RunFigure {
+fn of_figure(figure: &MetricValue) -> RunFigure {
     let name = name_of(&figure.key);
     RunFigure {
-        unit: figure.unit(),
-        value: figure.known().filter(|value| value.is_finite()),
+        unit: figure.key.metric.info().unit,
+        value: figure.value.clone().ok().filter(|value| value.is_finite()),
         is_main: name.is_main(),
         about: figure.key.metric.info().about.to_owned(),
         name,
     }
 }
 
-fn name_of(key: &FigureKey) -> FigureName {
+fn name_of(key: &MetricKey) -> FigureName {
     FigureName { metric: key.metric.name().to_owned(), group: key.group.clone(), window: key.window.to_string() }
 }
 
@@ -51,11 +51,11 @@ fn name_of(key: &FigureKey) -> FigureName {
 type Scope = (Option<String>, Window);
 
 /// One curve for each group and window of which every point is known.
-fn curves(figures: &[&Figure]) -> Vec<LatencyPoints> {
+fn curves(figures: &[&MetricValue]) -> Vec<LatencyPoints> {
     let mut curves: BTreeMap<Scope, Vec<(f64, f64)>> = BTreeMap::new();
     for (metric, percentile) in CURVE {
         for figure in figures.iter().filter(|figure| figure.key.metric.name() == metric) {
-            if let Some(value) = figure.known() {
+            if let Some(value) = figure.value.clone().ok() {
                 curves.entry((figure.key.group.clone(), figure.key.window.clone())).or_default().push((percentile, value));
             }
         }
@@ -84,10 +84,10 @@ mod tests {
     use crate::analyze::Analysis;
     use crate::analyze::compare::model::RunFigures;
     use crate::analyze::findings::Verdict;
-    use crate::model::{Metric, Unit};
+    use crate::model::{MetricId, Unit};
     use crate::record::sample::{Pair, Sample};
 
-    fn figures(groups: &[&str]) -> Vec<Figure> {
+    fn figures(groups: &[&str]) -> Vec<MetricValue> {
         let groups: Vec<(&str, u32)> = groups.iter().map(|name| (*name, 1)).collect();
         let stream = Sample::new(&groups).pairs("steady", 1, 2).load("steady", -2, 20).step(1, "kill", "2", 10_000).gap(
             Pair("steady", 0, 0),
@@ -96,13 +96,13 @@ mod tests {
         );
         let mut analysis = Analysis::new();
         stream.end(20_000).facts.iter().for_each(|fact| analysis.fold(fact));
-        analysis.figures(&analysis.finish())
+        analysis.metrics(&analysis.finish())
     }
 
     #[test]
     fn points_of_curves_are_metrics() {
         for (name, _) in CURVE {
-            assert!(Metric::find(name).is_some(), "{name}");
+            assert!(MetricId::find(name).is_some(), "{name}");
         }
     }
 

@@ -8,7 +8,6 @@ use super::CompareError;
 use super::lock::Lock;
 use super::manifest::{LOGS, MANIFEST, Manifest, RUNS};
 use super::state::{State, states};
-use crate::plan::vary::Cell;
 use crate::record::folder::RunFolder;
 
 /// A comparison's folder, which this process holds until it is dropped.
@@ -52,14 +51,6 @@ impl Opened {
     pub fn resume(folder: &Path) -> Result<Self, CompareError> {
         let manifest = Manifest::read(folder)?.ok_or_else(|| CompareError::NoComparison { folder: folder.to_owned() })?;
         Self::take(folder, manifest, true)
-    }
-
-    /// The cells, made from the manifest's plan.
-    ///
-    /// # Errors
-    /// As [`Manifest::cells_of`].
-    pub fn cells(&self) -> Result<Vec<Cell>, CompareError> {
-        self.manifest.cells_of(&self.path)
     }
 
     fn take(path: &Path, manifest: Manifest, is_resumed: bool) -> Result<Self, CompareError> {
@@ -112,14 +103,13 @@ mod tests {
 
     use super::*;
     use crate::plan::{self, vary};
-    use crate::run::compare::Design;
 
     const PLAN: &str = "name = \"p\"\n[[topic]]\nname = \"a\"\npartitions = 1\nreplication = 1\n[[producers]]\nname = \"g\"\ntopics = [\"a\"]\nrate = \"1/s\"\n";
 
     fn manifest(repeats: u32) -> Manifest {
-        let plan = plan::parse("p.toml", PLAN).unwrap().plan;
-        let cells = vary::cells("p.toml", PLAN, &[]).unwrap();
-        Manifest::new(Design { plan: &plan, changes: &[], repeats, seed: None }, &cells)
+        let plan = plan::read("p.toml", PLAN).unwrap().plan;
+        let cells = vary::variants("p.toml", PLAN, &[]).unwrap();
+        Manifest::of(&plan, &[], repeats, None, &cells)
     }
 
     #[test]

@@ -7,12 +7,10 @@ use std::path::{Path, PathBuf};
 
 use jiff::Timestamp;
 
-use super::CompareError;
-use super::figures;
 use super::manifest::{CellEntry, Manifest, RUNS};
 use super::order::Role;
-use super::seconds;
 use super::state::states;
+use super::{CompareError, figures, seconds};
 use crate::analyze::compare::model::{CellRuns, RunFigures};
 use crate::analyze::findings::CheckFinding;
 use crate::report::replay::{Replay, ReplayError};
@@ -73,7 +71,7 @@ fn empty(cell: &CellEntry, is_control: bool) -> CellRuns {
 pub(super) fn run_figures(folder: &Path, order: u32, common_plan_sha256: Option<String>) -> Result<(RunFigures, u64), CompareError> {
     let replay = Replay::read(folder)?;
     let run = replay.run().ok_or_else(|| ReplayError::NoRun { folder: PathBuf::from(folder) })?;
-    let (figures, latencies) = figures::of_run(&replay.figures());
+    let (figures, latencies) = figures::of_run(&replay.analysis().metrics(replay.findings()));
     let figures = RunFigures {
         name: folder.file_name().map_or_else(|| folder.display().to_string(), |name| name.to_string_lossy().into_owned()),
         order,

@@ -1,7 +1,7 @@
 //! A comparison: the same plan with other values, each of them run several times, in an order that gives drift of the machine no say.
 //!
 //! ```text
-//! plan::vary (cells) -> manifest (order) -> folder (new or resumed) -> series -> run::run, once per run
+//! plan::vary (cells) -> manifest (order) -> folder (new or resumed) -> series -> run_at, once per run
 //!                                                                         \-> state: what is finished, what is set aside
 //! folders of runs -> load -> analyze::compare::model
 //! ```
@@ -23,13 +23,14 @@ mod seconds;
 mod series;
 mod state;
 
+pub use crate::compat::run::{Design, Series, load_of};
 pub use error::CompareError;
 pub use folder::{Opened, begun, empty_folder};
 pub use grouping::{CellOfFolders, of_cells, of_folders};
 pub use load::{Loaded, load};
-pub use manifest::{CellEntry, Design, MANIFEST, Manifest, RUNS, RunEntry};
+pub use manifest::{CellEntry, MANIFEST, Manifest, RUNS, RunEntry};
 pub use order::Role;
-pub use pace::{Pace, load_of, words as time_words};
+pub use pace::{Pace, words as time_words};
 pub(crate) use schedules::schedules;
-pub use series::Series;
+pub(crate) use series::Runs;
 pub use state::{State, count_set_aside, states};

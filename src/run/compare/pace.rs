@@ -2,9 +2,6 @@
 
 use std::time::Duration;
 
-use crate::model::Plan;
-use crate::plan::timeline::Timeline;
-
 /// From nothing to a cluster that is ready, and its removal.
 const CLUSTER: Duration = Duration::from_secs(20);
 /// What a run takes beyond its load: topics, clients, what is in flight at the end, a cluster made whole, files read.
@@ -18,12 +15,6 @@ pub struct Pace {
     /// The time that runs took, less that of their plans, and how many they were.
     beyond: Duration,
     runs: u32,
-}
-
-/// How long a plan's load will be.
-#[must_use]
-pub fn load_of(plan: &Plan) -> Duration {
-    Timeline::of(plan).end_at.expected
 }
 
 impl Pace {

@@ -15,7 +15,7 @@ pub(crate) fn schedules(folders: &[PathBuf]) -> BTreeMap<String, Schedule> {
             Fact::RunStarted(run) => Some(run),
             _ => None,
         })?;
-        let plan = plan::parse(&run.plan_path, &run.plan_text).ok()?.plan;
+        let plan = plan::read(&run.plan_path, &run.plan_text).ok()?.plan;
         Some((run.plan_sha256, Schedule::of(&plan)))
     };
     folders.iter().filter_map(of_run).collect()
@@ -36,7 +36,7 @@ mod tests {
                  [[producers]]\nname = 'g'\ntopics = ['t']\nrate = '1/s'\n{group}\nramp = '{ramp}s'\n\
                  config = {{ 'metadata.max.age.ms' = {age}000 }}\n"
             );
-            Schedule::of(&plan::parse("p.toml", &text).unwrap().plan)
+            Schedule::of(&plan::read("p.toml", &text).unwrap().plan)
         }))
     }
 

@@ -109,7 +109,7 @@ fn number(count: u64) -> f64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::{Metric, Window};
+    use crate::model::{MetricId, Window};
     use crate::record::sample::Sample;
 
     /// Series of a run whose baseline lasts 10 s; by name.
@@ -149,7 +149,7 @@ mod tests {
     fn series_are_seconds_of_figures_that_exist() {
         let stream = Sample::new(&[("a", 1)]).load("a", -2, 12);
         for metric in series_of(stream).keys() {
-            assert!(Metric::find(metric).unwrap().info().windows.know(&Window::Baseline), "{metric}");
+            assert!(MetricId::find(metric).unwrap().info().windows.know(&Window::Baseline), "{metric}");
         }
     }
 }

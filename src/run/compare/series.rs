@@ -19,59 +19,42 @@ use super::pace::{self, Pace};
 use super::state::{State, set_aside, state_of, states};
 use crate::clock::Clock;
 use crate::cluster::RunId;
-use crate::cluster::runtime::{self, Deployment, Runtime};
-use crate::plan::vary::Cell;
-use crate::run::conductor::{Source, run_on, up_options};
-use crate::run::{Ended, Existing, Request, RunError, Site, Stop, capabilities, existing};
+use crate::cluster::runtime::{self, Deployment};
+use crate::plan::vary::Variant;
+use crate::run::conductor::up_options;
+use crate::run::{Ended, Permissions, RunError, RunOptions, Site, Stop, capabilities, existing};
 use crate::ui::Screen;
 use crate::ui::colour::Tone;
-use crate::worker::Workers;
 
 /// How often a run is tried.
 const ATTEMPTS: u32 = 2;
 
-/// What is to be carried out, and with what.
+/// The runs of a comparison, and what they need.
 #[derive(Debug)]
-pub struct Series<'a> {
-    /// The comparison's folder.
-    pub folder: &'a Path,
-    /// What the comparison is.
-    pub manifest: &'a Manifest,
-    /// Its cells, in the manifest's order.
-    pub cells: &'a [Cell],
-    /// Whether finished runs that no comparison uses are made anew.
-    pub again: bool,
-    /// Where it is told; of the runs themselves only what is no ordinary progress.
-    pub screen: &'a Screen,
-    /// The clock.
-    pub clock: &'a Clock,
-    /// The request to stop.
-    pub stop: &'a Stop,
+pub(crate) struct Runs<'a> {
+    pub(crate) folder: &'a Path,
+    pub(crate) manifest: &'a Manifest,
+    /// In the manifest's order.
+    pub(crate) cells: &'a [Variant],
+    /// Whether finished but unusable runs are repeated.
+    pub(crate) again: bool,
+    /// Each run restores an existing cluster, and has its own workers.
+    pub(crate) site: Site<'a>,
+    pub(crate) permissions: Permissions,
+    pub(crate) screen: &'a Screen,
+    pub(crate) clock: &'a Clock,
+    pub(crate) stop: &'a Stop,
 }
 
-/// The runtime of all runs, and the cluster that they share while there is one.
-struct Shared<'a> {
-    runtime: &'a dyn Runtime,
-    /// Used instead of the runtime.
-    existing: Option<&'a Existing>,
-    workers: Option<&'a Workers>,
-    cluster: Option<Arc<dyn Deployment>>,
-}
+/// The cluster that the runs share, while there is one.
+type Shared = Option<Arc<dyn Deployment>>;
 
-impl Series<'_> {
-    /// Carries out all runs that are not finished. Ends early, without an error, when it is stopped. The cluster is gone afterwards.
-    ///
-    /// # Errors
-    /// A run could not be carried out, or the cluster not be removed.
-    pub async fn carry_out(&self) -> Result<(), CompareError> {
-        self.carry_out_at(Site::default()).await
-    }
-
-    /// The same at any site. Each run restores an existing cluster, and has its own workers.
-    pub(crate) async fn carry_out_at(&self, Site { existing, workers }: Site<'_>) -> Result<(), CompareError> {
-        let mut shared = Shared { runtime: runtime::DEFAULT, existing, workers, cluster: None };
+impl Runs<'_> {
+    /// Carries out all runs that are not finished, until it is stopped. The cluster is gone afterwards.
+    pub(crate) async fn carry_out(&self) -> Result<(), CompareError> {
+        let mut shared = None;
         let outcome = self.runs(&mut shared).await;
-        let down = match shared.cluster.take() {
+        let down = match shared.take() {
             Some(cluster) => {
                 self.screen.stage("removing the cluster");
                 cluster.teardown().await
@@ -90,22 +73,22 @@ impl Series<'_> {
         }
     }
 
-    async fn runs(&self, shared: &mut Shared<'_>) -> Result<(), CompareError> {
+    async fn runs(&self, shared: &mut Shared) -> Result<(), CompareError> {
         for plan in self.cells.iter().map(|cell| &cell.checked.plan) {
-            existing::check(shared.existing, plan)?;
-            shared.workers.map(|workers| workers.divide(plan)).transpose()?;
-            if shared.existing.is_none() {
-                capabilities::check(plan, |capability| shared.runtime.supports(&plan.cluster, capability))?;
+            existing::check(self.site.existing, self.permissions, plan)?;
+            self.site.workers.map(|workers| workers.divide(plan)).transpose()?;
+            if self.site.existing.is_none() {
+                capabilities::check(plan, |capability| runtime::DEFAULT.supports(&plan.cluster, capability))?;
             }
         }
         let missing = self.missing()?;
         let mut pace = Pace::new(self.manifest.one_cluster);
-        let loads: Vec<_> = missing.iter().map(|run| pace::load_of(&self.cells[run.cell].checked.plan)).collect();
+        let loads: Vec<_> = missing.iter().map(|run| self.cells[run.cell].checked.plan.timeline().end_at.expected).collect();
         for (index, run) in missing.iter().enumerate() {
             if self.stop.cause().is_some() {
                 break;
             }
-            let left = pace.expects(loads[index..].iter().copied(), shared.cluster.is_none() && shared.existing.is_none());
+            let left = pace.expects(loads[index..].iter().copied(), shared.is_none() && self.site.existing.is_none());
             self.screen.note(Tone::Plain, &format!("{}: starting, about {} left", self.head(run), pace::words(left)));
             let Some((ended, took)) = self.make(run, shared).await? else { break };
             pace.took(loads[index], took);
@@ -141,7 +124,7 @@ impl Series<'_> {
 
     /// Makes a run, and makes it once more if the environment did not allow it; with the time that it took, the start of a shared cluster
     /// and an attempt in vain left out. `None`: it was stopped before it began.
-    async fn make(&self, run: &RunEntry, shared: &mut Shared<'_>) -> Result<Option<(Ended, Duration)>, CompareError> {
+    async fn make(&self, run: &RunEntry, shared: &mut Shared) -> Result<Option<(Ended, Duration)>, CompareError> {
         let folder = self.folder.join(RUNS).join(&run.folder);
         let mut attempt = 1;
         loop {
@@ -149,7 +132,7 @@ impl Series<'_> {
                 Ok(ended) => return Ok(ended),
                 Err(source) => source,
             };
-            if attempt == ATTEMPTS || shared.existing.is_some() || source.is_request_fault() || self.stop.cause().is_some() {
+            if attempt == ATTEMPTS || self.site.existing.is_some() || source.is_request_fault() || self.stop.cause().is_some() {
                 let finished = states(self.folder, self.manifest)?.iter().filter(|state| state.is_finished()).count();
                 return Err(CompareError::Run { run: self.head(run), finished, folder: self.folder.to_owned(), source: Box::new(source) });
             }
@@ -163,28 +146,20 @@ impl Series<'_> {
         }
     }
 
-    async fn attempt(&self, run: &RunEntry, folder: &Path, shared: &mut Shared<'_>) -> Result<Option<(Ended, Duration)>, RunError> {
-        let checked = &self.cells[run.cell].checked;
-        let source = if self.manifest.one_cluster && shared.existing.is_none() {
+    async fn attempt(&self, run: &RunEntry, folder: &Path, shared: &mut Shared) -> Result<Option<(Ended, Duration)>, RunError> {
+        let mut options = RunOptions::new(&self.cells[run.cell].checked, self.site, self.permissions, Some(folder.to_owned()));
+        if self.manifest.one_cluster && self.site.existing.is_none() {
             let Some(cluster) = self.cluster(shared).await? else { return Ok(None) };
-            Source::Lent(cluster)
-        } else {
-            Source::Runtime(shared.runtime)
-        };
-        let request = Request::of(checked, Some(folder.to_owned()));
+            options.lent = Some(cluster);
+        }
         let began = self.clock.now();
-        let screen = self.screen.of_a_part();
-        let Shared { existing, workers, .. } = *shared;
-        let ended = match existing {
-            Some(_) => existing::run_at(Site { existing, workers }, &request, &screen, self.clock, self.stop).await?,
-            None => run_on(source, workers, RunId::fresh(self.clock), &request, &screen, self.clock, self.stop).await?,
-        };
+        let ended = existing::run_at(&options, &self.screen.of_a_part(), self.clock, self.stop).await?;
         Ok(Some((ended, self.clock.now().since(began))))
     }
 
     /// The cluster that all runs share, started if need be. `None`: stopped meanwhile.
-    async fn cluster(&self, shared: &mut Shared<'_>) -> Result<Option<Arc<dyn Deployment>>, RunError> {
-        if shared.cluster.is_none() {
+    async fn cluster(&self, shared: &mut Shared) -> Result<Option<Arc<dyn Deployment>>, RunError> {
+        if shared.is_none() {
             let (plan, id) = (&self.cells[0].checked.plan, RunId::fresh(self.clock));
             let mut options = up_options(self.screen, self.clock);
             options.seed = plan.seed;
@@ -192,15 +167,15 @@ impl Series<'_> {
             let logs = self.folder.join(LOGS);
             let are_new = !logs.exists() || std::fs::remove_dir_all(&logs).is_ok();
             options.logs_on_failure = Some(logs);
-            let up = shared.runtime.start(&plan.cluster, &id, &options);
+            let up = runtime::DEFAULT.start(&plan.cluster, &id, &options);
             let cluster = tokio::select! {
                 biased;
                 () = self.stop.requested() => return Ok(None),
                 cluster = up => cluster.inspect_err(|_| self.tell_logs(are_new))?,
             };
-            shared.cluster = Some(cluster);
+            *shared = Some(cluster);
         }
-        Ok(shared.cluster.clone())
+        Ok(shared.clone())
     }
 
     /// Where the logs of a cluster are that did not start, if it left any: those of an earlier one that could not be removed are no word of it.
@@ -212,8 +187,8 @@ impl Series<'_> {
     }
 
     /// Removes the shared cluster, so that the next run starts another one.
-    async fn give_up(&self, shared: &mut Shared<'_>) {
-        if let Some(cluster) = shared.cluster.take()
+    async fn give_up(&self, shared: &mut Shared) {
+        if let Some(cluster) = shared.take()
             && let Err(error) = cluster.teardown().await
         {
             self.screen.note(Tone::Bad, &error.to_string());

@@ -14,7 +14,6 @@ use crate::engine::workload::Workload;
 use crate::fault::{Guards, StepRunner};
 use crate::member::control::Control;
 use crate::model::WatchSpec;
-use crate::plan::Scenario;
 use crate::probe::BrokerProbe;
 use crate::record::fact::Fact;
 use crate::record::sink::FactSink;
@@ -34,7 +33,7 @@ impl Run<'_> {
         ledger: &Arc<Ledger>,
         facts: FactSink,
     ) -> Result<(), RunError> {
-        let plan = &self.request.plan;
+        let plan = &self.options.plan;
         let security = cluster.access().clients;
         let context = EngineContext {
             clock: self.clock.clone(),
@@ -56,15 +55,14 @@ impl Run<'_> {
         let refused_before = cluster.relay().map_or(0, Relay::refused);
         let runner =
             StepRunner::of(Arc::clone(cluster) as _, self.clock.clone(), plan.seed, Arc::clone(&guards), Arc::clone(&step_facts) as _);
-        let scenario = Scenario::of(plan);
-        let mut members = Control { prefix: scenario.prefix(), ..Control::default() };
+        let mut members = Control { prefix: plan.prefix(), ..Control::default() };
         self.workloads.iter().for_each(|workload| workload.register(&mut members));
         let runner = runner.with_members(members);
         let steps = async {
-            match scenario.watch {
+            match plan.watch {
                 Some(watch) => self.watch(watch).await,
                 // What failed is in the facts, and with them in the verdict.
-                None => _ = runner.with_ledger(Arc::clone(ledger)).run_timed(&scenario.steps, steps_at).await,
+                None => _ = runner.with_ledger(Arc::clone(ledger)).run_timed(&plan.steps, steps_at).await,
             }
         };
         let led = BrokerProbe::new(scope::watched(plan).0, brokers::WITHIN, &security, self.clock.clone(), prober.traffic());

@@ -4,7 +4,7 @@ use super::*;
 use crate::cluster::runtime::{Capability, Operation};
 use crate::cluster::{GuestHost, SavedLogs};
 use crate::fault::fake::FakeCluster;
-use crate::model::ClusterSpec;
+use crate::model::ClusterConfig;
 use crate::ui::Style;
 
 /// Provides one cluster, and calls the function when it starts it.
@@ -16,14 +16,14 @@ fn record<T: Send + 'static>(cluster: &FakeCluster, call: &str, value: T) -> Ope
 }
 
 impl Runtime for FakeRuntime<'_> {
-    fn supports(&self, _: &ClusterSpec, capability: Capability) -> bool {
+    fn supports(&self, _: &ClusterConfig, capability: Capability) -> bool {
         self.0.supports(capability)
     }
-    fn start(&self, _: &ClusterSpec, _: &RunId, _: &UpOptions) -> Operation<'_, Arc<dyn Deployment>> {
+    fn start(&self, _: &ClusterConfig, _: &RunId, _: &UpOptions) -> Operation<'_, Arc<dyn Deployment>> {
         self.1();
         record(&self.0, "start", Arc::clone(&self.0) as _)
     }
-    fn attach(&self, _: &ClusterSpec, _: &UpOptions) -> Operation<'_, Option<Arc<dyn Deployment>>> {
+    fn attach(&self, _: &ClusterConfig, _: &UpOptions) -> Operation<'_, Option<Arc<dyn Deployment>>> {
         record(&self.0, "attach", None)
     }
 }
@@ -44,7 +44,7 @@ impl Deployment for FakeCluster {
     fn is_attached(&self) -> bool {
         false
     }
-    fn reset(&self, _: &ClusterSpec, _: &UpOptions) -> Operation<'_, ()> {
+    fn reset(&self, _: &ClusterConfig, _: &UpOptions) -> Operation<'_, ()> {
         record(self, "reset", ())
     }
     fn collect_logs(&self, _: &std::path::Path) -> Operation<'_, SavedLogs> {
@@ -73,12 +73,12 @@ async fn a_run_starts_only_what_is_supported_and_tears_down_only_what_it_started
         ("engine = 'java'", false, vec![], "", "needs to run clients in containers"),
     ] {
         let (folder, clock, stop) = (tempfile::tempdir().unwrap(), Clock::real(), Stop::without_panic_hook());
-        let (plan, out) = (crate::plan::parse("p.toml", &[PLAN, more].concat()).unwrap().plan, Some(folder.path().join("run")));
-        let request = Request { plan, warnings: Vec::new(), out, keep: false, reuse: true, lent: None, request_log: false, metrics: None };
+        let parsed = crate::plan::read("p.toml", &[PLAN, more].concat()).unwrap();
+        let out = Some(folder.path().join("run"));
+        let options = RunOptions { reuse: true, ..RunOptions::new(&parsed, Default::default(), Default::default(), out) };
         let runtime = FakeRuntime(Arc::default(), &|| stops.iter().for_each(|cause| stop.request(cause.clone())));
         let source = if is_lent { Source::Lent(Arc::clone(&runtime.0) as _) } else { Source::Runtime(&runtime) };
-        let outcome =
-            run_on(source, None, RunId::fresh(&clock), &request, &Screen::new(Style::Quiet, false, clock.clone()), &clock, &stop).await;
+        let outcome = run_on(source, RunId::fresh(&clock), &options, &Screen::new(Style::Quiet, false, clock.clone()), &clock, &stop).await;
         assert_eq!(outcome.as_ref().is_err_and(RunError::is_request_fault), calls.is_empty(), "{outcome:?}");
         let outcome = outcome.map_or_else(|error| error.to_string(), |ended| ended.interrupted.unwrap().to_owned());
         assert!(outcome.contains(end), "{outcome}");

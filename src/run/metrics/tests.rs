@@ -200,7 +200,8 @@ async fn the_reader_of_the_facts_sets_the_page() {
     let folder = RunFolder::exactly(&keep.path().join("out")).unwrap();
     let (facts, source) = sink::channel(Moment(0), 0, sink::CAPACITY);
     let screen = Screen::new(Style::Quiet, false, Clock::real());
-    let supervisor = crate::run::supervisor::Supervisor::new(Default::default(), Clock::real());
+    let plan = crate::plan::read("p.toml", "name = 'p'\nproducers = []").unwrap().plan;
+    let supervisor = crate::run::supervisor::Supervisor::new(&plan, Clock::real());
     let results = crate::report::results::Results::create(folder).unwrap();
     let intake = Intake::start(results, source, screen, Stop::default(), Some(endpoint.page()), supervisor).unwrap();
     for stamped in Sample::new(&[("steady", 1)]).load("steady", 0, 3).facts {

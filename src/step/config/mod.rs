@@ -116,7 +116,10 @@ pub(crate) fn of_broker(target: Target, change: PropertyChange) -> Operation {
     let operation = node::each(KIND.kind(), &target, &format!(": {change}"), move |broker| {
         Call::new(configure_broker, (broker, each.clone())).public(Primitive::ConfigureBroker { broker, change: each.clone() })
     });
-    operation.details(format!("({change})")).takes(Length::admin_change()).public(Action::ConfigureBroker { target, change })
+    operation
+        .details(format!("({change})"))
+        .takes(Length::admin_change())
+        .public(target.released().map(|target| Action::ConfigureBroker { target, change }))
 }
 
 async fn configure_topic(step: Attempt, (topic, change): (TopicName, PropertyChange)) -> Confirmed {

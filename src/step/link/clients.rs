@@ -143,7 +143,7 @@ pub(crate) fn operation(to: Target, group: Option<String>, fault: ClientFault, l
         .on(format!("{clients} -> {}", text::target(&to)))
         .about(Subject::ClientLinks { group: group.clone() })
         .repairs_if(fault == ClientFault::None && lasts.is_none())
-        .public(Action::ClientLink { to, group, fault, lasts })
+        .public(to.released().map(|to| Action::ClientLink { to, group, fault, lasts }))
 }
 
 async fn perform(step: Attempt, (to, group, fault): (Vec<BrokerId>, Option<String>, ClientFault)) -> Confirmed {

@@ -108,7 +108,7 @@ fn ends_are_sound(from: &Target, to: &Target, act: LinkAct, arguments: &Fields<'
         scene.report(Problem::error(arguments.span_of(key), message).hint(hint));
         false
     };
-    if let Some((key, _)) = [("from", from), ("to", to)].iter().find(|(_, end)| Rack::of(end).is_some()) {
+    if let Some((key, _)) = [("from", from), ("to", to)].iter().find(|(_, end)| matches!(end, Target::Rack(_))) {
         return refuse(key, "a link between nodes cannot name a rack".to_owned(), "use `disconnect` to isolate a rack");
     }
     if *from == Target::All {
@@ -151,7 +151,7 @@ pub(crate) fn operation(from: Target, to: Target, act: LinkAct, lasts: Option<Du
         .on(format!("{} -> {}", text::target(&from), text::target(&to)))
         .about(Subject::NodeLinks)
         .repairs_if(act == LinkAct::Mend && lasts.is_none())
-        .public(Action::NodeLink { from, to, act, lasts })
+        .public(from.released().zip(to.released()).map(|(from, to)| Action::NodeLink { from, to, act, lasts }))
 }
 
 /// Empty `to` means every other node.

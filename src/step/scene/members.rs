@@ -49,10 +49,10 @@ impl Scene<'_> {
     }
 
     /// Whether the client behind a role exists; reports a problem if not.
-    pub(crate) fn has_coordinator(&self, role: Coordinator<'_>, place: &At<&str>) -> bool {
+    pub(crate) fn has_coordinator(&self, role: &Coordinator, place: &At<&str>) -> bool {
         let (group, index) = match role {
-            Coordinator::Group(value) => return self.group(&At { value, span: place.span.clone() }).is_some(),
-            Coordinator::Transaction(group, index) => (group, index as usize),
+            Coordinator::Group(value) => return self.group(&At { value: value.as_str(), span: place.span.clone() }).is_some(),
+            Coordinator::Transaction(group, index) => (group, *index as usize),
         };
         let count = self.members.transactional.get(group).map(|count| self.members.groups.get(group).map_or(*count, Vec::len));
         if count <= Some(index) {

@@ -15,7 +15,7 @@ use crate::grammar::diagnostic::position;
 use crate::grammar::problem::{Collector, Problem};
 use crate::grammar::raw::At;
 use crate::ids::BrokerId;
-use crate::model::{ClusterSpec, Layout, NetworkMode, RACKS, SecuritySpec, describe};
+use crate::model::{ClusterConfig, Layout, NetworkMode, SecuritySpec, describe};
 use crate::step::Releases;
 use crate::step::link::{clients::Clients, nodes::Links};
 
@@ -33,8 +33,7 @@ pub(crate) struct Scene<'p> {
     pub(crate) network: NetworkMode,
     /// The Kafka version. Empty if it is invalid.
     pub(crate) kafka: String,
-    /// `[cluster] racks`, joined with commas.
-    pub(crate) racks: Option<String>,
+    pub(crate) racks: Vec<String>,
     /// JVM heap of each node.
     pub(crate) heap_bytes: u64,
     /// The brokers' own `min.insync.replicas`.
@@ -78,7 +77,7 @@ pub(crate) struct Topics {
 }
 
 impl<'p> Scene<'p> {
-    pub(crate) fn new(problems: &'p Collector, text: &'p str, layout: Option<Layout>, cluster: &ClusterSpec) -> Self {
+    pub(crate) fn new(problems: &'p Collector, text: &'p str, layout: Option<Layout>, cluster: &ClusterConfig) -> Self {
         let topics = Topics {
             existing: BTreeMap::new(),
             replicas: BTreeMap::new(),
@@ -88,14 +87,14 @@ impl<'p> Scene<'p> {
             complete: true,
         };
         let (nodes, links, client_links) =
-            (Nodes::new(layout).with_zookeeper(cluster.uses_zookeeper()), Links::new(layout), Clients::default());
+            (Nodes::new(layout).with_zookeeper(cluster.uses_zookeeper), Links::new(layout), Clients::default());
         Self {
             problems,
             text,
             layout,
             network: cluster.network,
             kafka: cluster.kafka.clone(),
-            racks: cluster.config.get(RACKS).cloned(),
+            racks: cluster.racks.clone(),
             heap_bytes: cluster.heap_bytes,
             min_in_sync_replicas: cluster.config.get("min.insync.replicas").and_then(|value| value.trim().parse().ok()),
             security: cluster.security.clone(),

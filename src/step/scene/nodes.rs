@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use crate::ids::BrokerId;
-use crate::model::{Ceiling, Layout, LimitChange, Rack, Target};
+use crate::model::{Ceiling, Layout, LimitChange, Target};
 
 /// What is known of a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -159,7 +159,8 @@ impl Nodes {
     pub(crate) fn named(&self, target: &Target) -> Vec<BrokerId> {
         match target {
             Target::Node(node) => vec![*node],
-            _ => Rack::of(target).map(|rack| rack.select(&self.brokers)).unwrap_or_default(),
+            Target::Rack(rack) => rack.select(&self.brokers),
+            _ => Vec::new(),
         }
     }
 

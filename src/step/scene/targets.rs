@@ -23,6 +23,13 @@ const ROLES: [&str; 8] = [
     "rack(NAME)",
 ];
 
+/// The same for the schema.
+pub(crate) const ROLE_PATTERN: &str =
+    r"^(controller|random|all|(leader|follower)-of\([A-Za-z0-9._-]+/[0-9]+\)|((transaction-)?coordinator-of|rack)\(.+\))$";
+/// The roles that are one node, or all clients.
+pub(crate) const SENDER_PATTERN: &str =
+    r"^(clients|controller|random|(leader|follower)-of\([A-Za-z0-9._-]+/[0-9]+\)|(transaction-)?coordinator-of\(.+\))$";
+
 /// A node or a role under `key`; nodes that are controllers only count too.
 pub(crate) fn node_or_role(key: &str, fields: &Fields<'_>, scene: &Scene<'_>) -> Option<Target> {
     let found = fields.target(key)?;
@@ -70,7 +77,7 @@ fn role(text: &At<&str>, scene: &Scene<'_>) -> Option<Target> {
         return Some(target.clone());
     }
     if let Some(role) = Coordinator::parse(text.value) {
-        return scene.has_coordinator(role, text).then(|| role.target());
+        return scene.has_coordinator(&role, text).then_some(Target::Coordinator(role));
     }
     if let Some(name) = Rack::parse(text.value) {
         return rack(name, text, scene);
@@ -91,20 +98,20 @@ fn role(text: &At<&str>, scene: &Scene<'_>) -> Option<Target> {
 
 fn rack(name: &str, place: &At<&str>, scene: &Scene<'_>) -> Option<Target> {
     let problem = |message| Problem::error(place.span.clone(), message);
-    let Some(all) = scene.racks.as_deref() else {
+    if scene.racks.is_empty() {
         scene.report(problem("the cluster has no racks".to_owned()).hint("add `racks = [\"a\", \"b\", \"c\"]` to [cluster]"));
         return None;
-    };
-    let rack = Rack { name, all };
-    if !all.split(',').any(|known| known == name) {
-        scene.report(problem(format!("unknown rack `{name}`")).did_you_mean(name, all.split(',')));
+    }
+    let rack = Rack { name: name.to_owned(), all: scene.racks.clone() };
+    if !rack.all.contains(&rack.name) {
+        scene.report(problem(format!("unknown rack `{name}`")).did_you_mean(name, rack.all.iter().map(String::as_str)));
         return None;
     }
     if scene.layout.is_some() && rack.select(scene.nodes.brokers()).is_empty() {
         scene.report(problem(format!("rack `{name}` has no broker at this step")).hint("racks are assigned in turn; add more brokers"));
         return None;
     }
-    Some(rack.target())
+    Some(Target::Rack(rack))
 }
 
 pub(crate) fn existing_partition(topic: &str, partition: u32, place: &At<&str>, scene: &Scene<'_>) -> Option<TopicPartition> {

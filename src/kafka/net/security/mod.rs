@@ -101,6 +101,11 @@ impl Security {
         self.stores.as_deref()
     }
 
+    /// False only if a properties file turns host name verification off.
+    pub(crate) fn verifies_host(&self) -> bool {
+        self.stores().is_none_or(|stores| stores.verifies_host)
+    }
+
     /// The files that it was read from, if it was.
     pub(crate) fn source(&self) -> Option<&ClientFiles> {
         self.source.as_deref()

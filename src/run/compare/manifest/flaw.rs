@@ -48,7 +48,6 @@ fn is_plain(name: &str) -> bool {
 mod tests {
     use super::*;
     use crate::plan::{self, vary};
-    use crate::run::compare::Design;
 
     const PLAN: &str = "name = \"p\"\n[[topic]]\nname = \"a\"\npartitions = 1\nreplication = 1\n[[producers]]\nname = \"g\"\ntopics = [\"a\"]\nrate = \"1/s\"\n";
 
@@ -56,9 +55,9 @@ mod tests {
 
     #[test]
     fn a_manifest_that_leads_astray_is_none() {
-        let plan = plan::parse("p.toml", PLAN).unwrap().plan;
-        let cells = vary::cells("p.toml", PLAN, &[]).unwrap();
-        let whole = Manifest::new(Design { plan: &plan, changes: &[], repeats: 3, seed: None }, &cells);
+        let plan = plan::read("p.toml", PLAN).unwrap().plan;
+        let cells = vary::variants("p.toml", PLAN, &[]).unwrap();
+        let whole = Manifest::of(&plan, &[], 3, None, &cells);
         assert_eq!(flaw(&whole), None);
         let rows: [Row; 8] = [
             (|manifest| manifest.cells.clear(), "it has no variants"),

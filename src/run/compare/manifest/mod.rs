@@ -12,9 +12,8 @@ use serde::{Deserialize, Serialize};
 use self::flaw::flaw;
 use super::CompareError;
 use super::order::{Role, Slot, order};
-use crate::model::Plan;
-use crate::plan::vary::{Cell, Change, Setting, VaryError};
-use crate::plan::{self, vary};
+use crate::plan::vary::{Change, Setting, Variant, VaryError};
+use crate::plan::{self, Scenario, vary};
 use crate::record::files::replace;
 use crate::record::format::{FORMAT, Versioned, unversioned};
 
@@ -80,24 +79,10 @@ pub struct RunEntry {
     pub folder: String,
 }
 
-/// How a comparison is to be made.
-#[derive(Clone, Copy, Debug)]
-pub struct Design<'a> {
-    /// The plan, before anything varied.
-    pub plan: &'a Plan,
-    /// What varies.
-    pub changes: &'a [Change],
-    /// How often each cell is run.
-    pub repeats: u32,
-    /// Seed of the order; `None`: the plan's.
-    pub seed: Option<u64>,
-}
-
 impl Manifest {
-    /// Of a comparison that has not begun.
-    #[must_use]
-    pub fn new(design: Design<'_>, cells: &[Cell]) -> Self {
-        let seed = design.seed.unwrap_or(design.plan.seed);
+    /// Of a comparison that has not begun. `seed` is that of the order; `None`: the plan's.
+    pub(crate) fn of(plan: &Scenario, changes: &[Change], repeats: u32, seed: Option<u64>, cells: &[Variant]) -> Self {
+        let seed = seed.unwrap_or(plan.seed);
         let run = |slot: Slot| {
             let (name, is_control) = (&cells[slot.cell].name, slot.role == Role::Control);
             RunEntry { number: slot.number, cell: slot.cell, role: slot.role, folder: folder_name(slot.number, name, is_control) }
@@ -105,11 +90,11 @@ impl Manifest {
         Self {
             format: FORMAT,
             chaos: env!("CARGO_PKG_VERSION").to_owned(),
-            plan: design.plan.name.clone(),
-            plan_path: design.plan.source.path.clone(),
-            plan_sha256: design.plan.source.sha256.clone(),
-            changes: design.changes.to_vec(),
-            repeats: design.repeats,
+            plan: plan.name.clone(),
+            plan_path: plan.source.path.clone(),
+            plan_sha256: plan.source.sha256.clone(),
+            changes: changes.to_vec(),
+            repeats,
             seed,
             one_cluster: can_share(cells),
             cells: cells
@@ -120,8 +105,8 @@ impl Manifest {
                     plan_sha256: cell.checked.plan.source.sha256.clone(),
                 })
                 .collect(),
-            runs: order(cells.len(), design.repeats, seed).into_iter().map(run).collect(),
-            plan_text: crate::model::secret::mask_plan(&design.plan.source.text),
+            runs: order(cells.len(), repeats, seed).into_iter().map(run).collect(),
+            plan_text: crate::model::secret::mask_plan(&plan.source.text),
         }
     }
 
@@ -159,13 +144,10 @@ impl Manifest {
         Ok(replace(&path, text.as_bytes())?)
     }
 
-    /// The cells, made from its plan.
-    ///
-    /// # Errors
-    /// Its plan is not the one that it was made of, or cannot be varied so any more: it was with another version of `chaos`.
-    pub fn cells_of(&self, folder: &Path) -> Result<Vec<Cell>, CompareError> {
+    /// The variants, made from its plan. Fails if the plan was changed, or if this version would vary it differently.
+    pub(crate) fn variants(&self, folder: &Path) -> Result<Vec<Variant>, CompareError> {
         let cells = vary::stored_cells(&self.plan_path, &self.plan_text, &self.changes)?;
-        let base = plan::parse(&self.plan_path, &self.plan_text).map_err(VaryError::from)?.plan;
+        let base = plan::read(&self.plan_path, &self.plan_text).map_err(VaryError::from)?.plan;
         if base.source.sha256 != self.plan_sha256 {
             if self.plan_text.contains("***") {
                 let why = format!("secrets are masked in the stored plan; repeat the original command with --out {}", folder.display());
@@ -174,17 +156,16 @@ impl Manifest {
             return Err(CompareError::Flawed { path: folder.join(MANIFEST), what: "the text of its plan was changed".to_owned() });
         }
         let cells = self.as_begun(&base, &self.changes, cells);
-        let design = Design { plan: &base, changes: &self.changes, repeats: self.repeats, seed: Some(self.seed) };
-        match Self::new(design, &cells).differs(self) {
+        match Self::of(&base, &self.changes, self.repeats, Some(self.seed), &cells).differs(self) {
             Some(_) => Err(CompareError::MadeOtherwise { folder: folder.to_owned(), chaos: self.chaos.clone() }),
             None => Ok(cells),
         }
     }
 
     /// The cells to resume with: those of the first release if this comparison has their texts, otherwise `cells`.
-    pub(crate) fn as_begun(&self, plan: &Plan, changes: &[Change], cells: Vec<Cell>) -> Vec<Cell> {
+    pub(crate) fn as_begun(&self, plan: &Scenario, changes: &[Change], cells: Vec<Variant>) -> Vec<Variant> {
         let hashes = || self.cells.iter().map(|cell| &cell.plan_sha256);
-        let are_stored = |cells: &Vec<Cell>| hashes().eq(cells.iter().map(|cell| &cell.checked.plan.source.sha256));
+        let are_stored = |cells: &Vec<Variant>| hashes().eq(cells.iter().map(|cell| &cell.checked.plan.source.sha256));
         if are_stored(&cells) {
             return cells;
         }
@@ -213,7 +194,7 @@ impl Manifest {
 }
 
 /// Whether one cluster can serve all cells, one after the other: it is the same for all, and no plan leaves it another.
-fn can_share(cells: &[Cell]) -> bool {
+fn can_share(cells: &[Variant]) -> bool {
     let specs = cells.iter().map(|cell| &cell.checked.plan.cluster);
     cells.first().is_some_and(|first| specs.into_iter().all(|spec| *spec == first.checked.plan.cluster && spec.is_reusable()))
 }

@@ -2,8 +2,8 @@
 
 use super::*;
 
-fn cells(plan_text: &str, changes: &[Change]) -> (Plan, Vec<Cell>) {
-    (plan::parse("p.toml", plan_text).unwrap().plan, vary::cells("p.toml", plan_text, changes).unwrap())
+fn cells(plan_text: &str, changes: &[Change]) -> (Scenario, Vec<Variant>) {
+    (plan::read("p.toml", plan_text).unwrap().plan, vary::variants("p.toml", plan_text, changes).unwrap())
 }
 
 fn plan_text(steps: &str) -> String {
@@ -15,7 +15,7 @@ fn plan_text(steps: &str) -> String {
 fn manifest(changes: &[&str], repeats: u32, steps: &str) -> Manifest {
     let changes: Vec<Change> = changes.iter().map(|text| Change::Vary((*text).to_owned())).collect();
     let (plan, cells) = cells(&plan_text(steps), &changes);
-    Manifest::new(Design { plan: &plan, changes: &changes, repeats, seed: None }, &cells)
+    Manifest::of(&plan, &changes, repeats, None, &cells)
 }
 
 #[test]
@@ -42,10 +42,10 @@ fn the_file_reads_back() {
 #[test]
 fn a_stored_comparison_that_varied_a_secret_still_resumes() {
     let (text, changes) = (plan_text(""), [Change::Vary("cluster.config.plugin.token=one,two".to_owned())]);
-    assert!(vary::cells("p.toml", &text, &changes).is_err());
-    let (plan, cells) = (plan::parse("p.toml", &text).unwrap().plan, vary::stored_cells("p.toml", &text, &changes).unwrap());
-    let stored = Manifest::new(Design { plan: &plan, changes: &changes, repeats: 1, seed: None }, &cells);
-    assert_eq!(stored.cells_of(Path::new("stored")).unwrap().len(), 2);
+    assert!(vary::variants("p.toml", &text, &changes).is_err());
+    let (plan, cells) = (plan::read("p.toml", &text).unwrap().plan, vary::stored_cells("p.toml", &text, &changes).unwrap());
+    let stored = Manifest::of(&plan, &changes, 1, None, &cells);
+    assert_eq!(stored.variants(Path::new("stored")).unwrap().len(), 2);
 }
 
 #[test]
@@ -54,21 +54,21 @@ fn a_released_comparison_that_varied_another_spelling_of_a_property_still_resume
     let changes = [Change::Vary("cluster.config.num.io.threads=4,5".to_owned())];
     let (plan, current) = cells(&text(""), &changes);
     assert!(current.iter().all(|cell| !cell.checked.plan.source.text.contains("KAFKA_")));
-    let mut stored = Manifest::new(Design { plan: &plan, changes: &changes, repeats: 1, seed: None }, &current);
-    assert_eq!(stored.cells_of(Path::new("stored")).unwrap()[0].checked.plan.source.text, current[0].checked.plan.source.text);
+    let mut stored = Manifest::of(&plan, &changes, 1, None, &current);
+    assert_eq!(stored.variants(Path::new("stored")).unwrap()[0].checked.plan.source.text, current[0].checked.plan.source.text);
 
     // The release appended the property and kept the variable.
     let released = [4, 5].map(|threads| text(&format!("\"num.io.threads\" = {threads}\n")));
     for (cell, text) in stored.cells.iter_mut().zip(&released) {
-        cell.plan_sha256 = plan::parse("p.toml", text).unwrap().plan.source.sha256;
+        cell.plan_sha256 = plan::read("p.toml", text).unwrap().plan.source.sha256;
     }
-    for resumed in [stored.cells_of(Path::new("stored")).unwrap(), stored.as_begun(&plan, &changes, current)] {
-        let plans: Vec<&Plan> = resumed.iter().map(|cell| &cell.checked.plan).collect();
+    for resumed in [stored.variants(Path::new("stored")).unwrap(), stored.as_begun(&plan, &changes, current)] {
+        let plans: Vec<&Scenario> = resumed.iter().map(|cell| &cell.checked.plan).collect();
         assert_eq!([&plans[0].source.text, &plans[1].source.text], [&released[0], &released[1]]);
         assert_eq!([&plans[0].cluster.config["num.io.threads"], &plans[1].cluster.config["num.io.threads"]], ["4", "5"]);
     }
     stored.cells[1].plan_sha256 = "0".repeat(64);
-    assert!(matches!(stored.cells_of(Path::new("stored")), Err(CompareError::MadeOtherwise { .. })));
+    assert!(matches!(stored.variants(Path::new("stored")), Err(CompareError::MadeOtherwise { .. })));
 }
 
 #[test]
@@ -81,7 +81,7 @@ fn a_damaged_manifest_is_told_as_such() {
     let said = |text: &str| {
         fs::write(&path, text).unwrap();
         let read = Manifest::read(folder.path()).map(Option::unwrap);
-        read.and_then(|manifest| manifest.cells_of(folder.path()).map(drop)).unwrap_err().to_string()
+        read.and_then(|manifest| manifest.variants(folder.path()).map(drop)).unwrap_err().to_string()
     };
     for (damaged, expected) in [
         (text[..text.len() / 2].to_owned(), "is not a valid comparison manifest: EOF"),

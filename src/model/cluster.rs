@@ -1,0 +1,177 @@
+//! `[cluster]`, and what the plan's steps need of it.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use super::{LinkNeeds, SecuritySpec};
+use crate::ids::BrokerId;
+
+/// The cluster that a plan runs on.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct ClusterConfig {
+    pub(crate) kafka: String,
+    /// `None`: the default image of the version.
+    pub(crate) image: Option<String>,
+    pub(crate) layout: Layout,
+    /// If so, the layout is `Dedicated`, and its controllers are the ZooKeeper servers.
+    pub(crate) uses_zookeeper: bool,
+    /// Assigned to the brokers in turn.
+    pub(crate) racks: Vec<String>,
+    /// Properties for every node's `server.properties`.
+    pub(crate) config: BTreeMap<String, String>,
+    /// The limit of each node.
+    pub(crate) memory_bytes: u64,
+    pub(crate) heap_bytes: u64,
+    pub(crate) network: NetworkMode,
+    pub(crate) disk: Option<SmallDisk>,
+    pub(crate) security: Option<SecuritySpec>,
+    /// The number of brokers that steps add. They are created with the others, and have the next IDs.
+    pub(crate) joining: u16,
+    pub(crate) links: LinkNeeds,
+    /// The releases that steps install.
+    pub(crate) upgrades: Vec<Release>,
+    /// Whether steps change it for good.
+    pub(crate) is_single_use: bool,
+}
+
+/// Three combined nodes. The version and the memory have their defaults in the grammar.
+impl Default for ClusterConfig {
+    fn default() -> Self {
+        Self {
+            kafka: String::new(),
+            image: None,
+            layout: Layout::Combined { nodes: 3 },
+            uses_zookeeper: false,
+            racks: Vec::new(),
+            config: BTreeMap::new(),
+            memory_bytes: 0,
+            heap_bytes: 0,
+            network: NetworkMode::Bridge,
+            disk: None,
+            security: None,
+            joining: 0,
+            links: LinkNeeds::default(),
+            upgrades: Vec::new(),
+            is_single_use: false,
+        }
+    }
+}
+
+impl ClusterConfig {
+    /// The IDs of the brokers that steps add, in order.
+    pub(crate) fn joiners(&self) -> Vec<BrokerId> {
+        (self.layout.first_free().0..).take(self.joining.into()).map(BrokerId).collect()
+    }
+
+    /// What the nodes run at the start.
+    pub(crate) fn release(&self) -> Release {
+        Release { kafka: self.kafka.clone(), image: self.image.clone() }
+    }
+
+    /// Whether it can be reset to its initial state for another run.
+    pub(crate) fn is_reusable(&self) -> bool {
+        self.joining == 0 && !self.is_single_use
+    }
+
+    /// The first image that the plan itself names. Running it needs the user's permission.
+    pub(crate) fn own_image(&self) -> Option<&String> {
+        self.image.as_ref().or_else(|| self.upgrades.iter().find_map(|release| release.image.as_ref()))
+    }
+}
+
+/// A Kafka version and where it comes from.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Release {
+    pub(crate) kafka: String,
+    /// `None`: the default image of the version.
+    pub(crate) image: Option<String>,
+}
+
+impl fmt::Display for Release {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "Kafka {}", self.kafka)?;
+        self.image.iter().try_for_each(|image| write!(f, " from image {image}"))
+    }
+}
+
+/// Whether this Kafka version can run with ZooKeeper. Kafka 4.0 removed the mode.
+pub(crate) fn supports_zookeeper(kafka: &str) -> bool {
+    kafka.starts_with("3.")
+}
+
+/// A second log directory of one broker, on a disk of its own that is small enough to be filled. It lives in memory, and is empty again when the
+/// broker's container starts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct SmallDisk {
+    /// Whose.
+    pub broker: BrokerId,
+    /// How large.
+    pub size_bytes: u64,
+}
+
+/// Most nodes of a cluster, those that join included.
+pub const NODES_MAX: usize = 100;
+
+/// Nodes of a cluster at its start. Brokers have ids 1 to n; dedicated controllers follow, from n + 1.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Layout {
+    /// Every node is broker and controller.
+    Combined {
+        /// How many.
+        nodes: u16,
+    },
+    /// Brokers and controllers are apart.
+    Dedicated {
+        /// Broker nodes.
+        brokers: u16,
+        /// Controller nodes.
+        controllers: u16,
+    },
+}
+
+impl Layout {
+    /// Ids of the nodes that are brokers.
+    #[must_use]
+    pub fn brokers(self) -> Vec<BrokerId> {
+        let count = match self {
+            Self::Combined { nodes } => nodes,
+            Self::Dedicated { brokers, .. } => brokers,
+        };
+        (1..=i32::from(count)).map(BrokerId).collect()
+    }
+
+    /// Ids of the nodes that vote in the metadata quorum.
+    #[must_use]
+    pub fn controllers(self) -> Vec<BrokerId> {
+        match self {
+            Self::Combined { .. } => self.brokers(),
+            Self::Dedicated { brokers, controllers } => {
+                (1..=i32::from(controllers)).map(|offset| BrokerId(i32::from(brokers) + offset)).collect()
+            }
+        }
+    }
+
+    /// Ids of all nodes, in order.
+    #[must_use]
+    pub fn nodes(self) -> Vec<BrokerId> {
+        match self {
+            Self::Combined { .. } => self.brokers(),
+            Self::Dedicated { .. } => self.brokers().into_iter().chain(self.controllers()).collect(),
+        }
+    }
+
+    /// The id of a node that comes after all of these.
+    #[must_use]
+    pub fn first_free(self) -> BrokerId {
+        BrokerId(1 + self.nodes().last().map_or(0, |last| last.0))
+    }
+}
+
+/// How containers are joined to the host.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum NetworkMode {
+    /// A network of the run's own; listeners published on 127.0.0.1.
+    Bridge,
+    /// The host's network (Linux): no proxy and no address translation, for high rates.
+    Host,
+}

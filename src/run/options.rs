@@ -1,0 +1,83 @@
+//! What to run, where, and with which permissions.
+
+use std::net::SocketAddr;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use super::{Existing, RunError};
+use crate::cluster::ClusterError;
+use crate::cluster::runtime::Deployment;
+use crate::engine::EngineError;
+use crate::model::ClusterConfig;
+use crate::plan::{Parsed, Scenario};
+use crate::worker::Workers;
+
+#[derive(Clone, Debug)]
+pub(crate) struct RunOptions<'a> {
+    /// With the command line's overrides.
+    pub(crate) plan: Scenario,
+    /// The plan's problems that do not prevent a run.
+    pub(crate) warnings: Vec<String>,
+    pub(crate) site: Site<'a>,
+    pub(crate) permissions: Permissions,
+    /// `None`: a new directory in `results/`.
+    pub(crate) out: Option<PathBuf>,
+    /// Leave the cluster running.
+    pub(crate) keep: bool,
+    /// Use a kept cluster that matches, if there is one.
+    pub(crate) reuse: bool,
+    /// A cluster that was started from the plan's `[cluster]`. The run resets it, and its owner removes it.
+    pub(crate) lent: Option<Arc<dyn Deployment>>,
+    pub(crate) request_log: bool,
+    /// The address of the Prometheus endpoint.
+    pub(crate) metrics: Option<SocketAddr>,
+}
+
+impl<'a> RunOptions<'a> {
+    pub(crate) fn new(parsed: &Parsed, site: Site<'a>, permissions: Permissions, out: Option<PathBuf>) -> Self {
+        let warnings = parsed.warnings.lines();
+        Self {
+            plan: parsed.plan.clone(),
+            warnings,
+            site,
+            permissions,
+            out,
+            keep: false,
+            reuse: false,
+            lent: None,
+            request_log: false,
+            metrics: None,
+        }
+    }
+}
+
+/// Where a run happens. By default, this process starts a cluster and runs all clients.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Site<'a> {
+    pub(crate) existing: Option<&'a Existing>,
+    pub(crate) workers: Option<&'a Workers>,
+}
+
+/// What the user has allowed. Plans get shared, so this never comes from a plan. The default allows nothing.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Permissions {
+    /// Running the plan's applications and images on this machine.
+    pub(crate) programs: bool,
+    /// Running the commands of `[[node]]`.
+    pub(crate) node_commands: bool,
+    /// Node faults and changes of broker properties on an existing cluster.
+    pub(crate) faults: bool,
+}
+
+impl Permissions {
+    pub(crate) fn check_images(self, cluster: &ClusterConfig) -> Result<(), ClusterError> {
+        cluster.own_image().filter(|_| !self.programs).map_or(Ok(()), |image| Err(ClusterError::ImageNotAllowed(image.clone())))
+    }
+
+    pub(crate) fn check_programs(self, plan: &Scenario) -> Result<(), RunError> {
+        self.check_images(&plan.cluster)?;
+        let Some(app) = plan.apps.first().filter(|_| !self.programs) else { return Ok(()) };
+        let reason = "the plan runs a command or an image on this machine; review it with --dry-run, then add --allow-exec".to_owned();
+        Err(EngineError::App { app: app.name.clone(), reason, is_plan_fault: true }.into())
+    }
+}
