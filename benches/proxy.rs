@@ -7,6 +7,9 @@
 
 #![allow(clippy::unwrap_used, clippy::print_stdout, reason = "a benchmark may panic, and prints what it measured")]
 
+#[path = "../tests/support/fake_broker/mod.rs"]
+mod fake_broker;
+
 use std::io::{self, Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::path::{Path, PathBuf};
@@ -25,10 +28,10 @@ use kafka_chaos::kafka::admin::{Admin, NewTopic, Placement};
 use kafka_chaos::kafka::wire::batch::BatchBuilder;
 use kafka_chaos::kafka::wire::frame::{decode_response, encode_request};
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
-use kafka_protocol::messages::produce_response::{PartitionProduceResponse, TopicProduceResponse};
-use kafka_protocol::messages::{ProduceRequest, ProduceResponse, RequestHeader, ResponseHeader, TopicName};
-use kafka_protocol::protocol::{Decodable, Encodable};
+use kafka_protocol::messages::{ProduceRequest, TopicName};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+
+use self::fake_broker::{Call, Reply, listen_on_thread, messages};
 
 const TOPIC: &str = "bench-proxy";
 const VERSION: i16 = 9;
@@ -70,7 +73,7 @@ fn main() {
         on_real_broker();
     } else {
         println!("Smoke test against a fake broker: the figures and verdicts are not measurements.");
-        compare(&fake_broker(), SMOKE);
+        compare(&listen_on_thread(|| acknowledge).into(), SMOKE);
     }
 }
 
@@ -359,31 +362,10 @@ impl Drop for Toxiproxy {
 }
 
 /// Acknowledges every Produce request, and supports nothing else.
-fn fake_broker() -> HostPort {
-    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-    let address = listener.local_addr().unwrap();
-    thread::spawn(move || {
-        for stream in listener.incoming() {
-            thread::spawn(move || acknowledge(&mut stream?));
-        }
-    });
-    address.into()
-}
-
-fn acknowledge(stream: &mut TcpStream) -> io::Result<()> {
+#[expect(clippy::needless_pass_by_value, reason = "the signature of a handler")]
+fn acknowledge(call: Call) -> Reply {
     // The proxy counts a batch once per offset.
     static NEXT_OFFSET: AtomicI64 = AtomicI64::new(0);
-    stream.set_nodelay(true)?;
-    loop {
-        let mut frame = read_frame(stream)?;
-        let header = RequestHeader::decode(&mut frame, 2).unwrap();
-        let topic = ProduceRequest::decode(&mut frame, VERSION).unwrap().topic_data.remove(0);
-        let offset = NEXT_OFFSET.fetch_add(1 << 20, Ordering::Relaxed);
-        let partition = PartitionProduceResponse::default().with_index(topic.partition_data[0].index).with_base_offset(offset);
-        let topic = TopicProduceResponse::default().with_name(topic.name).with_partition_responses(vec![partition]);
-        let mut body = Vec::new();
-        ResponseHeader::default().with_correlation_id(header.correlation_id).encode(&mut body, 1).unwrap();
-        ProduceResponse::default().with_responses(vec![topic]).encode(&mut body, VERSION).unwrap();
-        stream.write_all(&[&u32::try_from(body.len()).unwrap().to_be_bytes()[..], &body].concat())?;
-    }
+    let offset = NEXT_OFFSET.fetch_add(1 << 20, Ordering::Relaxed);
+    call.produce(|request| messages::produced(request, |_, _, response| response.with_base_offset(offset)))
 }

@@ -3,27 +3,20 @@
 use std::future::Future;
 use std::io;
 
-use bytes::{Buf, BufMut, Bytes, BytesMut};
 use kafka_chaos::ids::HostPort;
 use kafka_chaos::kafka::net::connector::Connector;
-use kafka_protocol::messages::api_versions_response::ApiVersion;
-use kafka_protocol::messages::metadata_response::{MetadataResponseBroker, MetadataResponsePartition, MetadataResponseTopic};
-use kafka_protocol::messages::produce_response::{PartitionProduceResponse, TopicProduceResponse};
-use kafka_protocol::messages::{
-    ApiKey, ApiVersionsResponse, BrokerId, InitProducerIdResponse, MetadataRequest, MetadataResponse, ProduceRequest, ProduceResponse,
-    ProducerId, RequestHeader, ResponseHeader,
-};
-use kafka_protocol::protocol::{Decodable, Encodable, StrBytes};
-use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream};
+use kafka_protocol::messages::{ApiKey, InitProducerIdResponse, MetadataRequest, MetadataResponse, ProducerId};
+use tokio::io::DuplexStream;
 
 use super::cluster::TOPIC;
+use super::fake_broker::{Call, Reply, messages, serve};
 
 /// Bytes on their way in one direction.
 const PIPE_BYTES: usize = 1 << 20;
 
 /// What the broker speaks: api key, lowest and highest version. Produce below 13 needs no topic ids.
 const VERSIONS: [(ApiKey, i16, i16); 4] =
-    [(ApiKey::Produce, 3, 9), (ApiKey::Metadata, 4, 9), (ApiKey::ApiVersions, 0, 3), (ApiKey::InitProducerId, 0, 4)];
+    [(ApiKey::Produce, 3, 9), (ApiKey::Metadata, 4, 9), (ApiKey::ApiVersions, 0, 4), (ApiKey::InitProducerId, 0, 4)];
 
 /// Connects to a broker of its own for each connection; all lead the same partitions.
 #[derive(Clone, Debug)]
@@ -36,85 +29,28 @@ impl Connector for InMemory {
 
     fn connect(&self, _address: HostPort, _attempt: u32) -> impl Future<Output = io::Result<DuplexStream>> + Send + 'static {
         let (near, far) = tokio::io::duplex(PIPE_BYTES);
-        tokio::spawn(serve(far, self.partitions));
+        let partitions = self.partitions;
+        tokio::spawn(async move { serve(far, move |call: Call| reply(&call, partitions)).await.unwrap() });
         std::future::ready(Ok(near))
     }
 }
 
-async fn serve(mut stream: DuplexStream, partitions: i32) {
-    while let Ok(bytes) = stream.read_i32().await {
-        let mut frame = vec![0; usize::try_from(bytes).unwrap()];
-        if stream.read_exact(&mut frame).await.is_err() {
-            return;
-        }
-        let Some(answer) = answer(Bytes::from(frame), partitions) else { continue };
-        if stream.write_all(&answer).await.is_err() {
-            return;
-        }
-    }
-}
-
-fn answer(mut frame: Bytes, partitions: i32) -> Option<BytesMut> {
-    let api = ApiKey::try_from((&frame[..2]).get_i16()).unwrap();
-    let version = (&frame[2..4]).get_i16();
-    let header = RequestHeader::decode(&mut frame, api.request_header_version(version)).unwrap();
-    let mut out = BytesMut::new();
-    out.put_i32(0);
-    let response_header = ResponseHeader::default().with_correlation_id(header.correlation_id);
-    response_header.encode(&mut out, api.response_header_version(version)).unwrap();
-    match api {
-        ApiKey::ApiVersions => api_versions().encode(&mut out, version).unwrap(),
-        ApiKey::Metadata => {
-            metadata(MetadataRequest::decode(&mut frame, version).unwrap(), partitions).encode(&mut out, version).unwrap();
-        }
-        ApiKey::InitProducerId => {
-            InitProducerIdResponse::default().with_producer_id(ProducerId(1)).with_producer_epoch(0).encode(&mut out, version).unwrap();
-        }
-        ApiKey::Produce => {
-            let request = ProduceRequest::decode(&mut frame, version).unwrap();
-            if request.acks == 0 {
-                return None;
-            }
-            produce(&request).encode(&mut out, version).unwrap();
-        }
+fn reply(call: &Call, partitions: i32) -> Reply {
+    match call.api {
+        ApiKey::ApiVersions => call.negotiate(&messages::api_versions(&VERSIONS)),
+        ApiKey::Metadata => call.respond(|request| metadata(&request, partitions)),
+        ApiKey::InitProducerId => call.reply(&InitProducerIdResponse::default().with_producer_id(ProducerId(1)).with_producer_epoch(0)),
+        ApiKey::Produce => call.produce(messages::acknowledged),
         other => panic!("{other:?} is not in the broker's versions"),
     }
-    let bytes = i32::try_from(out.len() - 4).unwrap();
-    out[..4].copy_from_slice(&bytes.to_be_bytes());
-    Some(out)
 }
 
-fn api_versions() -> ApiVersionsResponse {
-    let api =
-        |(key, min, max): (ApiKey, i16, i16)| ApiVersion::default().with_api_key(key as i16).with_min_version(min).with_max_version(max);
-    ApiVersionsResponse::default().with_api_keys(VERSIONS.into_iter().map(api).collect())
-}
-
-fn metadata(request: MetadataRequest, partitions: i32) -> MetadataResponse {
-    let node = BrokerId(1);
-    let broker = MetadataResponseBroker::default().with_node_id(node).with_host(StrBytes::from_static_str("in-memory")).with_port(9092);
-    let partition = |index| {
-        MetadataResponsePartition::default()
-            .with_partition_index(index)
-            .with_leader_id(node)
-            .with_leader_epoch(0)
-            .with_replica_nodes(vec![node])
-            .with_isr_nodes(vec![node])
-    };
-    let topics = request
-        .topics
-        .unwrap_or_default()
-        .into_iter()
-        .map(|topic| MetadataResponseTopic::default().with_name(topic.name).with_partitions((0..partitions).map(partition).collect()));
-    MetadataResponse::default().with_brokers(vec![broker]).with_topics(topics.collect())
-}
-
-fn produce(request: &ProduceRequest) -> ProduceResponse {
-    let responses = request.topic_data.iter().map(|topic| {
-        let partitions = topic.partition_data.iter().map(|data| PartitionProduceResponse::default().with_index(data.index));
-        TopicProduceResponse::default().with_name(topic.name.clone()).with_partition_responses(partitions.collect())
+fn metadata(request: &MetadataRequest, partitions: i32) -> MetadataResponse {
+    let topics = request.topics.iter().flatten().map(|topic| {
+        let partitions = (0..partitions).map(|index| messages::partition(index, 1, 0, &[1]));
+        messages::topic(topic.name.as_ref().unwrap()).with_partitions(partitions.collect())
     });
-    ProduceResponse::default().with_responses(responses.collect())
+    MetadataResponse::default().with_brokers(vec![messages::broker(1, "in-memory", 9092)]).with_topics(topics.collect())
 }
 
 /// The address that clients are given.

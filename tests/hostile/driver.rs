@@ -11,18 +11,14 @@ use kafka_chaos::kafka::core::config::ProducerConfig;
 use kafka_chaos::kafka::event::{BatchDelivery, ClientEvent, ClientObserver, Outcome};
 use kafka_chaos::kafka::net::connector::Connector;
 use kafka_chaos::kafka::net::producer::{Producer, Record};
-use kafka_protocol::messages::produce_response::{PartitionProduceResponse, TopicProduceResponse};
-use kafka_protocol::messages::{
-    ApiVersionsRequest, InitProducerIdRequest, InitProducerIdResponse, MetadataRequest, ProduceRequest, ProduceResponse, ProducerId,
-    RequestHeader,
-};
-use kafka_protocol::protocol::{Decodable, HeaderVersion};
+use kafka_protocol::messages::{ApiKey, InitProducerIdResponse, ProducerId};
 use rand::seq::IndexedRandom;
 use rand::{Rng, RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
-use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream};
+use tokio::io::DuplexStream;
 
-use super::samples::{api_versions, frame_of, metadata, prefixed};
+use super::fake_broker::{Call, Reply, messages, prefixed, serve};
+use super::samples::{api_versions, metadata};
 use super::{alone, peak_bytes_of};
 
 /// Memory that a client may take beside its buffers, whatever its brokers send.
@@ -43,55 +39,43 @@ impl Connector for HostileConnector {
     type Stream = DuplexStream;
 
     fn connect(&self, _address: HostPort, _attempt: u32) -> impl Future<Output = io::Result<DuplexStream>> + Send + 'static {
-        let random = ChaCha8Rng::seed_from_u64(self.random.lock().unwrap().next_u64());
-        let (honesty, produce_max, absurd) = (self.honesty, self.produce_max, Arc::clone(&self.absurd));
+        let mut random = ChaCha8Rng::seed_from_u64(self.random.lock().unwrap().next_u64());
+        let this = self.clone();
         async move {
             let (client, broker) = tokio::io::duplex(64 * 1024);
-            tokio::spawn(serve(broker, random, honesty, produce_max, absurd));
+            tokio::spawn(async move {
+                let absurd = Arc::clone(&this.absurd);
+                let served = serve(broker, move |call: Call| this.reply(&call, &mut random)).await;
+                absurd.lock().unwrap().extend(served.err());
+            });
             Ok(client)
         }
     }
 }
 
-async fn serve(mut stream: DuplexStream, mut random: ChaCha8Rng, honesty: f64, produce_max: i16, absurd: Arc<Mutex<Vec<String>>>) {
-    while let Ok(length) = stream.read_i32().await {
-        let mut request = vec![0; usize::try_from(length).unwrap()];
-        if stream.read_exact(&mut request).await.is_err() {
-            return;
-        }
-        let [api, version] = [0, 2].map(|at| i16::from_be_bytes([request[at], request[at + 1]]));
-        let correlation_id = i32::from_be_bytes(request[4..8].try_into().unwrap());
-        let honest = match api {
-            18 => frame_of::<ApiVersionsRequest>(correlation_id, version, &api_versions(produce_max)),
-            3 => frame_of::<MetadataRequest>(correlation_id, version, &metadata(3)),
-            22 => {
-                let given = InitProducerIdResponse::default().with_producer_id(ProducerId(7_000));
-                frame_of::<InitProducerIdRequest>(correlation_id, version, &given)
+impl HostileConnector {
+    fn reply(&self, call: &Call, random: &mut ChaCha8Rng) -> Reply {
+        let honest = match self.honest_reply(call) {
+            Ok(honest) => honest,
+            Err(why) => {
+                self.absurd.lock().unwrap().push(why);
+                return Reply::close();
             }
-            0 => match all_taken(version, request.into()) {
-                Ok(taken) => frame_of::<ProduceRequest>(correlation_id, version, &taken),
-                Err(why) => return absurd.lock().unwrap().push(why),
-            },
-            other => return absurd.lock().unwrap().push(format!("a request of kind {other}")),
         };
-        tokio::time::sleep(Duration::from_millis(1)).await;
-        let bytes = if random.random_bool(honesty) { prefixed(&honest) } else { spoilt(&honest, &mut random) };
-        if stream.write_all(&bytes).await.is_err() || random.random_ratio(1, 20) {
-            return;
+        let reply = if random.random_bool(self.honesty) { honest } else { Reply::raw(spoilt(&honest.frame(), random)) };
+        let reply = reply.after(Duration::from_millis(1));
+        if random.random_ratio(1, 20) { reply.then_close() } else { reply }
+    }
+
+    fn honest_reply(&self, call: &Call) -> Result<Reply, String> {
+        match call.api {
+            ApiKey::ApiVersions => Ok(call.reply(&api_versions(self.produce_max))),
+            ApiKey::Metadata => Ok(call.reply(&metadata(3))),
+            ApiKey::InitProducerId => Ok(call.reply(&InitProducerIdResponse::default().with_producer_id(ProducerId(7_000)))),
+            ApiKey::Produce => Ok(call.reply(&messages::acknowledged(&call.try_request()?))),
+            other => Err(format!("a request of kind {other:?}")),
         }
     }
-}
-
-/// The answer that everything in a Produce request is in the log.
-fn all_taken(version: i16, mut request: Bytes) -> Result<ProduceResponse, String> {
-    let unreadable = |error| format!("a Produce request that cannot be read: {error}");
-    RequestHeader::decode(&mut request, ProduceRequest::header_version(version)).map_err(unreadable)?;
-    let request = ProduceRequest::decode(&mut request, version).map_err(unreadable)?;
-    let topics = request.topic_data.into_iter().map(|topic| {
-        let partitions = topic.partition_data.iter().map(|partition| PartitionProduceResponse::default().with_index(partition.index));
-        TopicProduceResponse::default().with_name(topic.name).with_topic_id(topic.topic_id).with_partition_responses(partitions.collect())
-    });
-    Ok(ProduceResponse::default().with_responses(topics.collect()))
 }
 
 /// What a hostile broker sends instead.

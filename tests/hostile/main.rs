@@ -5,6 +5,8 @@
 #![allow(clippy::unwrap_used, reason = "a test may panic")]
 
 mod driver;
+#[path = "../support/fake_broker/mod.rs"]
+mod fake_broker;
 mod frames;
 mod log;
 mod samples;

@@ -1,10 +1,10 @@
 //! Well-formed responses of every kind, to be spoilt.
 
-use bytes::{BufMut, Bytes, BytesMut};
+use bytes::Bytes;
 use kafka_chaos::kafka::wire::frame::decode_response;
 use kafka_protocol::messages::alter_partition_reassignments_response::{ReassignablePartitionResponse, ReassignableTopicResponse};
 use kafka_protocol::messages::alter_user_scram_credentials_response::AlterUserScramCredentialsResult;
-use kafka_protocol::messages::api_versions_response::{ApiVersion, FinalizedFeatureKey, SupportedFeatureKey};
+use kafka_protocol::messages::api_versions_response::{FinalizedFeatureKey, SupportedFeatureKey};
 use kafka_protocol::messages::create_partitions_response::CreatePartitionsTopicResult;
 use kafka_protocol::messages::create_topics_response::{CreatableTopicConfigs, CreatableTopicResult};
 use kafka_protocol::messages::delete_acls_response::DeleteAclsFilterResult;
@@ -32,7 +32,7 @@ use kafka_protocol::messages::produce_response::{
 };
 use kafka_protocol::messages::{
     AlterPartitionReassignmentsRequest, AlterPartitionReassignmentsResponse, AlterUserScramCredentialsRequest,
-    AlterUserScramCredentialsResponse, ApiVersionsRequest, ApiVersionsResponse, BrokerId, ConsumerGroupDescribeRequest,
+    AlterUserScramCredentialsResponse, ApiKey, ApiVersionsRequest, ApiVersionsResponse, BrokerId, ConsumerGroupDescribeRequest,
     ConsumerGroupDescribeResponse, CreateAclsRequest, CreateAclsResponse, CreatePartitionsRequest, CreatePartitionsResponse,
     CreateTopicsRequest, CreateTopicsResponse, DeleteAclsRequest, DeleteAclsResponse, DeleteGroupsRequest, DeleteGroupsResponse,
     DeleteRecordsRequest, DeleteRecordsResponse, DeleteTopicsRequest, DeleteTopicsResponse, DescribeAclsRequest, DescribeAclsResponse,
@@ -42,12 +42,14 @@ use kafka_protocol::messages::{
     FindCoordinatorRequest, FindCoordinatorResponse, IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse,
     InitProducerIdRequest, InitProducerIdResponse, ListGroupsRequest, ListGroupsResponse, ListOffsetsRequest, ListOffsetsResponse,
     ListPartitionReassignmentsRequest, ListPartitionReassignmentsResponse, MetadataRequest, MetadataResponse, OffsetCommitRequest,
-    OffsetCommitResponse, OffsetFetchRequest, OffsetFetchResponse, ProduceRequest, ProduceResponse, ResponseHeader,
-    SaslAuthenticateRequest, SaslAuthenticateResponse, SaslHandshakeRequest, SaslHandshakeResponse, TopicName, UpdateFeaturesRequest,
-    UpdateFeaturesResponse,
+    OffsetCommitResponse, OffsetFetchRequest, OffsetFetchResponse, ProduceRequest, ProduceResponse, SaslAuthenticateRequest,
+    SaslAuthenticateResponse, SaslHandshakeRequest, SaslHandshakeResponse, TopicName, UpdateFeaturesRequest, UpdateFeaturesResponse,
 };
-use kafka_protocol::protocol::{Encodable, HeaderVersion, Request, StrBytes};
+use kafka_protocol::protocol::Request;
 use uuid::Uuid;
+
+use super::fake_broker::encode;
+use super::fake_broker::messages::{self, text};
 
 /// A response frame without its length prefix, and what reads it.
 pub(crate) struct Sample {
@@ -66,19 +68,7 @@ impl Sample {
 
 /// A response with its header and correlation id.
 pub(crate) fn frame_of<R: Request>(correlation_id: i32, version: i16, response: &R::Response) -> Bytes {
-    let mut frame = BytesMut::new();
-    let header = ResponseHeader::default().with_correlation_id(correlation_id);
-    header.encode(&mut frame, R::Response::header_version(version)).unwrap();
-    response.encode(&mut frame, version).unwrap();
-    frame.freeze()
-}
-
-/// The same behind its length.
-pub(crate) fn prefixed(frame: &[u8]) -> Bytes {
-    let mut bytes = BytesMut::with_capacity(frame.len() + 4);
-    bytes.put_i32(i32::try_from(frame.len()).unwrap());
-    bytes.put_slice(frame);
-    bytes.freeze()
+    encode(correlation_id, version, response).slice(4..)
 }
 
 fn sample<R: Request>(version: i16, response: &R::Response) -> Sample {
@@ -90,10 +80,6 @@ fn sample<R: Request>(version: i16, response: &R::Response) -> Sample {
     }
 }
 
-pub(crate) fn text(of: &str) -> StrBytes {
-    StrBytes::from_string(of.to_owned())
-}
-
 /// The id of `orders`.
 const ORDERS: Uuid = Uuid::from_u128(7);
 
@@ -103,8 +89,12 @@ fn name(of: &str) -> TopicName {
 
 /// What a broker speaks, Produce up to this version.
 pub(crate) fn api_versions(produce_max: i16) -> ApiVersionsResponse {
-    let range = |key, max| ApiVersion::default().with_api_key(key).with_min_version(0).with_max_version(max);
-    ApiVersionsResponse::default().with_api_keys(vec![range(0, produce_max), range(3, 13), range(18, 4), range(22, 5)])
+    messages::api_versions(&[
+        (ApiKey::Produce, 0, produce_max),
+        (ApiKey::Metadata, 0, 13),
+        (ApiKey::ApiVersions, 0, 4),
+        (ApiKey::InitProducerId, 0, 5),
+    ])
 }
 
 /// Three brokers that lead `partitions` partitions of `orders`.

@@ -6,13 +6,11 @@ mod acls;
 mod changes;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use bytes::{Bytes, BytesMut};
-use kafka_protocol::messages::api_versions_response::{ApiVersion, FinalizedFeatureKey, SupportedFeatureKey};
+use kafka_protocol::messages::api_versions_response::{FinalizedFeatureKey, SupportedFeatureKey};
 use kafka_protocol::messages::create_acls_request::AclCreation;
 use kafka_protocol::messages::create_partitions_response::CreatePartitionsTopicResult;
 use kafka_protocol::messages::create_topics_response::CreatableTopicResult;
@@ -23,19 +21,17 @@ use kafka_protocol::messages::describe_topic_partitions_response::{
     DescribeTopicPartitionsResponsePartition, DescribeTopicPartitionsResponseTopic,
 };
 use kafka_protocol::messages::list_offsets_response::{ListOffsetsPartitionResponse, ListOffsetsTopicResponse};
-use kafka_protocol::messages::metadata_response::{MetadataResponseBroker, MetadataResponsePartition, MetadataResponseTopic};
+use kafka_protocol::messages::metadata_response::MetadataResponsePartition;
 use kafka_protocol::messages::{
-    ApiKey, ApiVersionsRequest, ApiVersionsResponse, BrokerId, CreatePartitionsRequest, CreatePartitionsResponse, CreateTopicsRequest,
-    CreateTopicsResponse, DeleteTopicsRequest, DeleteTopicsResponse, DescribeClusterRequest, DescribeClusterResponse,
-    DescribeQuorumRequest, DescribeQuorumResponse, DescribeTopicPartitionsRequest, DescribeTopicPartitionsResponse, ListOffsetsRequest,
-    ListOffsetsResponse, MetadataRequest, MetadataResponse, ResponseHeader, TopicName, UpdateFeaturesRequest,
+    ApiKey, ApiVersionsResponse, BrokerId, CreatePartitionsRequest, CreatePartitionsResponse, CreateTopicsRequest, CreateTopicsResponse,
+    DeleteTopicsRequest, DeleteTopicsResponse, DescribeClusterRequest, DescribeClusterResponse, DescribeQuorumRequest,
+    DescribeQuorumResponse, DescribeTopicPartitionsRequest, DescribeTopicPartitionsResponse, ListOffsetsRequest, ListOffsetsResponse,
+    MetadataRequest, MetadataResponse, TopicName, UpdateFeaturesRequest,
 };
-use kafka_protocol::protocol::{Encodable, HeaderVersion, Request, StrBytes, decode_request_header_from_buffer};
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::{TcpListener, TcpStream};
-use tokio::task::{JoinHandle, JoinSet};
 
 use crate::ids::HostPort;
+use crate::kafka::wire::fake_broker::messages::{self, text};
+use crate::kafka::wire::fake_broker::{Call, Handler, Listener, Reply};
 
 /// What all brokers of a fake cluster know.
 #[derive(Debug, Default)]
@@ -99,44 +95,45 @@ pub(crate) fn shared(controller: i32) -> Shared {
 /// One broker; gone with its connections when it is dropped.
 #[derive(Debug)]
 pub(crate) struct FakeBroker {
-    id: i32,
-    state: Shared,
-    address: SocketAddr,
-    is_frozen: Arc<AtomicBool>,
-    serving: JoinHandle<()>,
+    node: Node,
+    listener: Listener,
 }
 
-impl Drop for FakeBroker {
-    fn drop(&mut self) {
-        self.serving.abort();
-    }
+#[derive(Clone, Debug)]
+struct Node {
+    id: i32,
+    state: Shared,
+    is_frozen: Arc<AtomicBool>,
 }
 
 impl FakeBroker {
     /// Serves on `port` (0: any), and is listed from now on.
     pub(crate) async fn start(id: i32, port: u16, state: &Shared) -> Self {
         crate::clock::loopback::pace_time();
-        let listener = TcpListener::bind(("127.0.0.1", port)).await.unwrap();
-        let address = listener.local_addr().unwrap();
-        state.lock().unwrap().brokers.insert(id, address.port());
-        let is_frozen = Arc::new(AtomicBool::new(false));
-        let serving = tokio::spawn(serve(id, listener, Arc::clone(state), Arc::clone(&is_frozen)));
-        Self { id, state: Arc::clone(state), address, is_frozen, serving }
+        let node = Node { id, state: Arc::clone(state), is_frozen: Arc::default() };
+        let handler = node.clone();
+        let connect = move || {
+            handler.state.lock().unwrap().connections += 1;
+            handler.clone()
+        };
+        let listener = Listener::start(port, connect).await;
+        state.lock().unwrap().brokers.insert(id, listener.address.port());
+        Self { node, listener }
     }
 
     pub(crate) fn host_port(&self) -> HostPort {
-        HostPort::new("127.0.0.1", self.address.port())
+        self.listener.address.into()
     }
 
     /// A frozen broker takes connections and requests, and does not answer before it is thawed.
     pub(crate) fn freeze(&self, is_frozen: bool) {
-        self.is_frozen.store(is_frozen, Ordering::Relaxed);
+        self.node.is_frozen.store(is_frozen, Ordering::Relaxed);
     }
 
     /// Freezes it, and thaws it after a while.
     pub(crate) fn freeze_for(&self, span: Duration) {
         self.freeze(true);
-        let is_frozen = Arc::clone(&self.is_frozen);
+        let is_frozen = Arc::clone(&self.node.is_frozen);
         tokio::spawn(async move {
             tokio::time::sleep(span).await;
             is_frozen.store(false, Ordering::Relaxed);
@@ -145,60 +142,31 @@ impl FakeBroker {
 
     /// Ends this one and returns another on the same port.
     pub(crate) async fn restart(self) -> Self {
-        let (id, port, state) = (self.id, self.address.port(), Arc::clone(&self.state));
-        self.stop().await;
-        Self::start(id, port, &state).await
+        let port = self.listener.address.port();
+        self.listener.stop().await;
+        Self::start(self.node.id, port, &self.node.state).await
     }
 
     /// Ends it; returns when its listener is closed.
-    pub(crate) async fn stop(mut self) {
-        self.serving.abort();
-        let _ = (&mut self.serving).await;
+    pub(crate) async fn stop(self) {
+        self.listener.stop().await;
     }
 }
 
-async fn serve(id: i32, listener: TcpListener, state: Shared, is_frozen: Arc<AtomicBool>) {
-    let mut connections = JoinSet::new();
-    loop {
-        let (stream, _) = listener.accept().await.unwrap();
-        stream.set_nodelay(true).unwrap();
-        state.lock().unwrap().connections += 1;
-        connections.spawn(converse(id, stream, Arc::clone(&state), Arc::clone(&is_frozen)));
-    }
-}
-
-async fn converse(id: i32, mut stream: TcpStream, state: Shared, is_frozen: Arc<AtomicBool>) {
-    while let Ok(length) = stream.read_i32().await {
-        let mut frame = vec![0; usize::try_from(length).unwrap()];
-        stream.read_exact(&mut frame).await.unwrap();
-        while is_frozen.load(Ordering::Relaxed) {
+impl Handler for Node {
+    async fn handle(&mut self, call: Call) -> Reply {
+        while self.is_frozen.load(Ordering::Relaxed) {
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
-        let Some(answer) = answer(id, Bytes::from(frame), &mut state.lock().unwrap()) else { return };
-        if stream.write_i32(i32::try_from(answer.len()).unwrap()).await.is_err() || stream.write_all(&answer).await.is_err() {
-            return;
-        }
+        reply(self.id, &call, &mut self.state.lock().unwrap())
     }
 }
 
-/// The response frame; `None` closes the connection.
-fn answer(id: i32, mut frame: Bytes, state: &mut FakeState) -> Option<BytesMut> {
-    let header = decode_request_header_from_buffer(&mut frame).unwrap();
-    let (version, correlation_id) = (header.request_api_version, header.correlation_id);
-    let api = ApiKey::try_from(header.request_api_key).unwrap();
-    state.asked.push((header.client_id.unwrap_or_default().to_string(), api, version));
-    let call = Call { correlation_id, version, frame };
+fn reply(id: i32, call: &Call, state: &mut FakeState) -> Reply {
+    state.asked.push((call.client_id.to_string(), call.api, call.version));
     let before = (state.topics.clone(), state.leaders.clone(), state.configs.clone());
-    let answer = match api {
-        ApiKey::ApiVersions if version > state.api_versions_max => {
-            let refused = ApiVersionsResponse::default().with_error_code(35).with_api_keys(vec![range(
-                ApiKey::ApiVersions,
-                0,
-                state.api_versions_max,
-            )]);
-            encode::<ApiVersionsRequest>(correlation_id, 0, &refused)
-        }
-        ApiKey::ApiVersions => call.respond::<ApiVersionsRequest>(|_| with_features(api_versions(state), id, state)),
+    let reply = match call.api {
+        ApiKey::ApiVersions => call.negotiate(&with_features(api_versions(state), id, state)),
         ApiKey::Metadata => call.respond(|request| metadata(id, &request, state)),
         ApiKey::DescribeCluster => call.respond::<DescribeClusterRequest>(|_| describe_cluster(state)),
         ApiKey::DescribeQuorum => call.respond::<DescribeQuorumRequest>(|_| describe_quorum(state)),
@@ -223,55 +191,30 @@ fn answer(id: i32, mut frame: Bytes, state: &mut FakeState) -> Option<BytesMut> 
     };
     let is_lost =
         before != (state.topics.clone(), state.leaders.clone(), state.configs.clone()) && std::mem::take(&mut state.loses_response);
-    (!is_lost).then_some(answer)
-}
-
-struct Call {
-    correlation_id: i32,
-    version: i16,
-    frame: Bytes,
-}
-
-impl Call {
-    fn respond<R: Request>(mut self, answer: impl FnOnce(R) -> R::Response) -> BytesMut {
-        let request = R::decode(&mut self.frame, self.version).unwrap();
-        encode::<R>(self.correlation_id, self.version, &answer(request))
-    }
-}
-
-fn encode<R: Request>(correlation_id: i32, version: i16, response: &R::Response) -> BytesMut {
-    let mut frame = BytesMut::new();
-    let header = ResponseHeader::default().with_correlation_id(correlation_id);
-    header.encode(&mut frame, R::Response::header_version(version)).unwrap();
-    response.encode(&mut frame, version).unwrap();
-    frame
-}
-
-fn range(api: ApiKey, min: i16, max: i16) -> ApiVersion {
-    ApiVersion::default().with_api_key(api as i16).with_min_version(min).with_max_version(max)
+    if is_lost { Reply::close() } else { reply }
 }
 
 fn api_versions(state: &FakeState) -> ApiVersionsResponse {
-    ApiVersionsResponse::default().with_api_keys(vec![
-        range(ApiKey::ApiVersions, 0, state.api_versions_max),
-        range(ApiKey::ListOffsets, 1, 11),
-        range(ApiKey::Metadata, 0, 13),
-        range(ApiKey::CreateTopics, 2, 7),
-        range(ApiKey::DeleteTopics, 1, 6),
-        range(ApiKey::CreatePartitions, 0, 3),
+    messages::api_versions(&[
+        (ApiKey::ApiVersions, 0, state.api_versions_max),
+        (ApiKey::ListOffsets, 1, 11),
+        (ApiKey::Metadata, 0, 13),
+        (ApiKey::CreateTopics, 2, 7),
+        (ApiKey::DeleteTopics, 1, 6),
+        (ApiKey::CreatePartitions, 0, 3),
         // As Kafka 3.9, which cannot tell of fenced brokers.
-        range(ApiKey::DescribeCluster, 0, 1),
-        range(ApiKey::DescribeQuorum, 0, 2),
-        range(ApiKey::DescribeTopicPartitions, 0, 0),
-        range(ApiKey::ElectLeaders, 0, 2),
-        range(ApiKey::AlterPartitionReassignments, 0, 1),
-        range(ApiKey::ListPartitionReassignments, 0, 0),
-        range(ApiKey::DescribeConfigs, 1, 4),
-        range(ApiKey::IncrementalAlterConfigs, 0, 1),
-        range(ApiKey::UpdateFeatures, 0, 2),
-        range(ApiKey::CreateAcls, 1, 3),
-        range(ApiKey::DeleteAcls, 1, 3),
-        range(ApiKey::DescribeAcls, 1, 3),
+        (ApiKey::DescribeCluster, 0, 1),
+        (ApiKey::DescribeQuorum, 0, 2),
+        (ApiKey::DescribeTopicPartitions, 0, 0),
+        (ApiKey::ElectLeaders, 0, 2),
+        (ApiKey::AlterPartitionReassignments, 0, 1),
+        (ApiKey::ListPartitionReassignments, 0, 0),
+        (ApiKey::DescribeConfigs, 1, 4),
+        (ApiKey::IncrementalAlterConfigs, 0, 1),
+        (ApiKey::UpdateFeatures, 0, 2),
+        (ApiKey::CreateAcls, 1, 3),
+        (ApiKey::DeleteAcls, 1, 3),
+        (ApiKey::DescribeAcls, 1, 3),
     ])
 }
 
@@ -283,15 +226,9 @@ fn with_features(response: ApiVersionsResponse, id: i32, state: &FakeState) -> A
         .with_finalized_features(vec![FinalizedFeatureKey::default().with_name(name()).with_max_version_level(state.level)])
 }
 
-fn text(of: &str) -> StrBytes {
-    StrBytes::from_string(of.to_owned())
-}
-
 fn metadata(id: i32, request: &MetadataRequest, state: &FakeState) -> MetadataResponse {
     assert!(!request.allow_auto_topic_creation, "asking must not create");
-    let brokers = state.brokers.iter().map(|(broker, port)| {
-        MetadataResponseBroker::default().with_node_id(BrokerId(*broker)).with_host(text("127.0.0.1")).with_port(i32::from(*port))
-    });
+    let brokers = state.brokers.iter().map(|(broker, port)| messages::broker(*broker, "127.0.0.1", *port));
     let names: Vec<String> = match &request.topics {
         Some(asked) => asked.iter().map(|topic| topic.name.as_ref().unwrap().to_string()).collect(),
         None if state.blind.contains(&id) => vec![],
@@ -299,7 +236,7 @@ fn metadata(id: i32, request: &MetadataRequest, state: &FakeState) -> MetadataRe
     };
     let topics = names.iter().map(|name| {
         let id_of = state.topic_ids.get(name).map_or(uuid::Uuid::nil(), |id| uuid::Uuid::from_u128(*id));
-        let topic = MetadataResponseTopic::default().with_name(Some(TopicName(text(name)))).with_topic_id(id_of);
+        let topic = messages::topic(name).with_topic_id(id_of);
         match state.topics.get(name).filter(|_| !state.blind.contains(&id)) {
             None => topic.with_error_code(3),
             Some(partitions) => {
@@ -313,12 +250,8 @@ fn metadata(id: i32, request: &MetadataRequest, state: &FakeState) -> MetadataRe
 fn partition(topic: &str, index: i32, replicas: &[i32], state: &FakeState) -> MetadataResponsePartition {
     let in_sync = replicas.iter().filter(|replica| !state.out_of_sync.contains(*replica));
     let leader = state.leaders.get(&(topic.to_owned(), index)).or(replicas.first()).copied().unwrap_or(-1);
-    MetadataResponsePartition::default()
-        .with_partition_index(index)
-        .with_leader_id(BrokerId(leader))
-        .with_leader_epoch(state.epochs.get(&(topic.to_owned(), index)).copied().unwrap_or(-1))
-        .with_replica_nodes(replicas.iter().copied().map(BrokerId).collect())
-        .with_isr_nodes(in_sync.copied().map(BrokerId).collect())
+    let epoch = state.epochs.get(&(topic.to_owned(), index)).copied().unwrap_or(-1);
+    messages::partition(index, leader, epoch, replicas).with_isr_nodes(in_sync.copied().map(BrokerId).collect())
 }
 
 fn describe_cluster(state: &FakeState) -> DescribeClusterResponse {

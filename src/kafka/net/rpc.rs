@@ -369,44 +369,27 @@ fn is_unsupported_version(frame: &Bytes) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use kafka_protocol::messages::api_versions_response::ApiVersion;
     use kafka_protocol::messages::{ApiKey, MetadataRequest};
-    use kafka_protocol::protocol::Encodable;
-    use tokio::net::TcpListener;
 
     use super::*;
+    use crate::kafka::wire::fake_broker::{Call, Listener, Reply, messages};
 
     const TIMEOUT: Duration = Duration::from_secs(1);
 
-    /// A peer that answers ApiVersions, and the next request with these bytes (and then nothing more).
-    async fn connected(then: &'static [u8]) -> (Rpc, tokio::task::JoinHandle<TcpStream>) {
+    /// A peer that supports only Metadata, and sends this reply to it.
+    async fn connected(reply: Reply) -> (Rpc, Listener) {
         crate::clock::loopback::pace_time();
-        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let address = HostPort::new("127.0.0.1", listener.local_addr().unwrap().port());
-        let peer = tokio::spawn(async move {
-            let (mut stream, _) = listener.accept().await.unwrap();
-            stream.set_nodelay(true).unwrap();
-            let metadata = ApiVersion::default().with_api_key(ApiKey::Metadata as i16).with_max_version(13);
-            let mut answer = BytesMut::from(&[0, 0, 0, 1][..]);
-            ApiVersionsResponse::default().with_api_keys(vec![metadata]).encode(&mut answer, 4).unwrap();
-            read_request(&mut stream).await;
-            stream.write_i32(i32::try_from(answer.len()).unwrap()).await.unwrap();
-            stream.write_all(&answer).await.unwrap();
-            read_request(&mut stream).await;
-            stream.write_all(then).await.unwrap();
-            stream
-        });
-        (Rpc::connect(&address, &"test".into(), TIMEOUT, &Clock::real(), &Traffic::default()).await.unwrap(), peer)
-    }
-
-    async fn read_request(stream: &mut TcpStream) {
-        let mut frame = vec![0; usize::try_from(stream.read_i32().await.unwrap()).unwrap()];
-        stream.read_exact(&mut frame).await.unwrap();
+        let handler = move |call: Call| match call.api {
+            ApiKey::ApiVersions => call.negotiate(&messages::api_versions(&[(ApiKey::Metadata, 0, 13)])),
+            _ => reply.clone(),
+        };
+        let peer = Listener::start(0, move || handler.clone()).await;
+        (Rpc::connect(&peer.address.into(), &"test".into(), TIMEOUT, &Clock::real(), &Traffic::default()).await.unwrap(), peer)
     }
 
     #[tokio::test(start_paused = true)]
     async fn a_request_that_the_broker_does_not_know_leaves_the_connection_usable() {
-        let (mut rpc, _peer) = connected(&[]).await;
+        let (mut rpc, _peer) = connected(Reply::silence()).await;
         let refused = rpc.call(&ApiVersionsRequest::default(), TIMEOUT).await.unwrap_err();
         assert!(matches!(refused, RpcError::Unsupported { .. }) && !refused.is_ambiguous());
         assert!(rpc.is_usable());
@@ -421,7 +404,7 @@ mod tests {
             (&[0, 0, 0, 1], "malformed response: invalid frame length 1 "),
         ];
         for (bytes, text) in rows {
-            let (mut rpc, _peer) = connected(bytes).await;
+            let (mut rpc, _peer) = connected(Reply::raw(bytes)).await;
             let error = rpc.call(&MetadataRequest::default(), TIMEOUT).await.unwrap_err();
             assert!(error.to_string().contains(text), "{error}");
             assert!(error.is_ambiguous(), "{error}");
@@ -431,9 +414,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_peer_that_closes_is_told_from_one_that_is_silent() {
-        let (mut rpc, peer) = connected(&[]).await;
-        let request = MetadataRequest::default();
-        let (outcome, ()) = tokio::join!(rpc.call(&request, TIMEOUT), async { drop(peer.await) });
+        let (mut rpc, _peer) = connected(Reply::close()).await;
+        let outcome = rpc.call(&MetadataRequest::default(), TIMEOUT).await;
         assert!(matches!(outcome, Err(RpcError::Closed { .. })), "{outcome:?}");
     }
 }

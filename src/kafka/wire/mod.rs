@@ -21,4 +21,7 @@ mod shape;
 pub mod versions;
 
 #[cfg(test)]
+#[path = "../../../tests/support/fake_broker/mod.rs"]
+pub(crate) mod fake_broker;
+#[cfg(test)]
 mod tests;

@@ -3,13 +3,9 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use bytes::{Buf, Bytes, BytesMut};
-use kafka_protocol::messages::api_versions_response::ApiVersion;
-use kafka_protocol::messages::produce_response::{PartitionProduceResponse, TopicProduceResponse};
-use kafka_protocol::messages::{
-    ApiVersionsResponse, InitProducerIdResponse, ProduceRequest, ProduceResponse, ProducerId, RequestHeader, ResponseHeader,
-};
-use kafka_protocol::protocol::{Decodable, Encodable, HeaderVersion, StrBytes};
+use bytes::Bytes;
+use kafka_protocol::messages::{ApiKey, InitProducerIdResponse, MetadataRequest, MetadataResponse, ProduceRequest, ProducerId};
+use kafka_protocol::protocol::{Encodable, HeaderVersion};
 use kafka_protocol::records::RecordBatchDecoder;
 
 use crate::clock::Moment;
@@ -21,6 +17,7 @@ use crate::kafka::core::connections::ConnectionId;
 use crate::kafka::core::output::Action;
 use crate::kafka::event::{ClientEvent, Outcome, RecordTag};
 use crate::kafka::wire::error::ErrorCode;
+use crate::kafka::wire::fake_broker::{Call, messages};
 use crate::kafka::wire::messages::{MetadataAnswer, PartitionAnswer, TopicAnswer};
 
 pub(super) const START: Moment = Moment(86_400_000_000);
@@ -91,9 +88,7 @@ pub(super) struct Written {
     pub(super) node: BrokerId,
     pub(super) connection: ConnectionId,
     pub(super) api_key: i16,
-    pub(super) version: i16,
-    pub(super) correlation_id: i32,
-    pub(super) body: Bytes,
+    pub(super) call: Call,
 }
 
 impl Lab {
@@ -203,7 +198,7 @@ impl Lab {
             }
             Action::Write { connection, frame } => {
                 let node = self.node_of(connection);
-                let written = read_request(node, connection, frame.to_bytes());
+                let written = read_request(node, connection, &frame.to_bytes());
                 if self.is_stalled {
                     return;
                 }
@@ -292,50 +287,32 @@ impl Lab {
     }
 }
 
-pub(super) fn read_request(node: BrokerId, connection: ConnectionId, mut frame: Bytes) -> Written {
-    frame.advance(4);
-    let (api_key, version) = (i16::from_be_bytes([frame[0], frame[1]]), i16::from_be_bytes([frame[2], frame[3]]));
-    let api = kafka_protocol::messages::ApiKey::try_from(api_key).unwrap();
-    let header = RequestHeader::decode(&mut frame, api.request_header_version(version)).unwrap();
-    Written { node, connection, api_key, version, correlation_id: header.correlation_id, body: frame }
+pub(super) fn read_request(node: BrokerId, connection: ConnectionId, frame: &Bytes) -> Written {
+    let call = Call::decode(frame.slice(4..)).unwrap();
+    Written { node, connection, api_key: call.api as i16, call }
 }
 
 pub(super) fn response<R: Encodable + HeaderVersion>(written: &Written, body: &R) -> Bytes {
-    let mut frame = BytesMut::new();
-    ResponseHeader::default().with_correlation_id(written.correlation_id).encode(&mut frame, R::header_version(written.version)).unwrap();
-    body.encode(&mut frame, written.version).unwrap();
-    frame.freeze()
+    written.call.reply(body).frame()
 }
 
 pub(super) fn api_versions_frame(written: &Written, has_producer_ids: bool) -> Bytes {
-    let range = |key, min, max| ApiVersion::default().with_api_key(key).with_min_version(min).with_max_version(max);
-    let mut keys = vec![range(0, 3, 12), range(3, 0, 12), range(18, 0, 4)];
-    keys.extend(has_producer_ids.then(|| range(22, 0, 4)));
-    response(written, &ApiVersionsResponse::default().with_api_keys(keys))
+    let mut ranges = vec![(ApiKey::Produce, 3, 12), (ApiKey::Metadata, 0, 12), (ApiKey::ApiVersions, 0, 4)];
+    ranges.extend(has_producer_ids.then_some((ApiKey::InitProducerId, 0, 4)));
+    response(written, &messages::api_versions(&ranges))
 }
 
 pub(super) fn metadata_frame(written: &Written, cluster: &MetadataAnswer) -> Bytes {
-    use kafka_protocol::messages::metadata_response::{MetadataResponseBroker, MetadataResponsePartition, MetadataResponseTopic};
-    use kafka_protocol::messages::{BrokerId as CodecBroker, MetadataRequest, MetadataResponse};
-    let request = MetadataRequest::decode(&mut written.body.clone(), written.version).unwrap();
+    let request: MetadataRequest = written.call.request();
     let asked: Vec<String> = request.topics.unwrap().into_iter().map(|topic| topic.name.unwrap().0.as_str().to_owned()).collect();
-    let brokers = cluster.brokers.iter().map(|(id, address)| {
-        MetadataResponseBroker::default()
-            .with_node_id(CodecBroker(id.0))
-            .with_host(StrBytes::from_string(address.host.to_string()))
-            .with_port(i32::from(address.port))
-    });
+    let brokers = cluster.brokers.iter().map(|(id, address)| messages::broker(id.0, &address.host, address.port));
     let partition = |partition: &PartitionAnswer| {
-        MetadataResponsePartition::default()
+        messages::partition(partition.index.0, partition.leader.map_or(-1, |id| id.0), partition.epoch.map_or(-1, |epoch| epoch.0), &[])
             .with_error_code(partition.error.map_or(0, |code| code.0))
-            .with_partition_index(partition.index.0)
-            .with_leader_id(CodecBroker(partition.leader.map_or(-1, |id| id.0)))
-            .with_leader_epoch(partition.epoch.map_or(-1, |epoch| epoch.0))
     };
     let topics = cluster.topics.iter().filter(|topic| asked.iter().any(|name| name == topic.name.as_str())).map(|topic| {
-        MetadataResponseTopic::default()
+        messages::topic(topic.name.as_str())
             .with_error_code(topic.error.map_or(0, |code| code.0))
-            .with_name(Some(kafka_protocol::messages::TopicName(StrBytes::from_string(topic.name.to_string()))))
             .with_topic_id(topic.id.map_or_else(uuid::Uuid::nil, |id| id.0))
             .with_partitions(topic.partitions.iter().map(partition).collect())
     });
@@ -359,7 +336,7 @@ pub(super) struct SentBatch {
 impl Written {
     /// The batches of a Produce request, with their checksums proved.
     pub(super) fn batches(&self) -> Vec<SentBatch> {
-        let request = ProduceRequest::decode(&mut self.body.clone(), self.version).unwrap();
+        let request: ProduceRequest = self.call.request();
         let parts = request.topic_data.into_iter().flat_map(|topic| topic.partition_data);
         parts.map(|part| sent_batch(part.index, part.records.unwrap())).collect()
     }
@@ -387,14 +364,9 @@ pub(super) fn produce_frame(written: &Written, code: i16) -> Bytes {
 }
 
 fn produce_frame_with(written: &Written, mut answer: impl FnMut(&SentBatch) -> (i16, i64), log_start_offset: i64) -> Bytes {
-    let request = ProduceRequest::decode(&mut written.body.clone(), written.version).unwrap();
-    let responses = request.topic_data.into_iter().map(|topic| {
-        let partitions = topic.partition_data.into_iter().map(|data| {
-            let (code, base_offset) = answer(&sent_batch(data.index, data.records.unwrap()));
-            let response = PartitionProduceResponse::default().with_index(data.index).with_error_code(code);
-            response.with_base_offset(base_offset).with_log_start_offset(log_start_offset)
-        });
-        TopicProduceResponse::default().with_name(topic.name).with_partition_responses(partitions.collect())
+    let produced = messages::produced(&written.call.request(), |_, data, response| {
+        let (code, base_offset) = answer(&sent_batch(data.index, data.records.clone().unwrap()));
+        response.with_error_code(code).with_base_offset(base_offset).with_log_start_offset(log_start_offset)
     });
-    response(written, &ProduceResponse::default().with_responses(responses.collect()))
+    response(written, &produced)
 }

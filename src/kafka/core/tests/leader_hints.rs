@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use kafka_protocol::messages::produce_response::{LeaderIdAndEpoch, NodeEndpoint, PartitionProduceResponse, TopicProduceResponse};
 use kafka_protocol::messages::{BrokerId as CodecBroker, ProduceRequest, ProduceResponse};
-use kafka_protocol::protocol::{Decodable, StrBytes};
+use kafka_protocol::protocol::StrBytes;
 
 use super::lab::{Lab, Written, ms, response, topic};
 use crate::ids::{BrokerId, HostPort, LeaderEpoch, PartitionIndex, UpdateVersion};
@@ -30,7 +30,7 @@ fn asked(lab: &mut Lab) -> Written {
 
 /// The answer to a Produce request that says so of each of its partitions.
 pub(super) fn hinting_frame(written: &Written, says: Says) -> Bytes {
-    let request = ProduceRequest::decode(&mut written.body.clone(), written.version).unwrap();
+    let request: ProduceRequest = written.call.request();
     let hint = LeaderIdAndEpoch::default().with_leader_id(CodecBroker(says.leader)).with_leader_epoch(says.epoch);
     let responses = request.topic_data.into_iter().map(|topic| {
         let partition =

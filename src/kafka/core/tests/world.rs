@@ -289,7 +289,7 @@ impl World {
                 Action::Connect(attempt) => self.connecting.push(attempt),
                 Action::Write { connection, frame } => {
                     let link = self.links.iter_mut().find(|link| link.id == connection).expect("a connection that is up");
-                    link.unwritten.push_back(read_request(link.node, connection, frame.to_bytes()));
+                    link.unwritten.push_back(read_request(link.node, connection, &frame.to_bytes()));
                 }
                 Action::Close { connection } => {
                     self.connecting.retain(|attempt| attempt.id != connection);

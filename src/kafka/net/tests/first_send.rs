@@ -26,7 +26,7 @@ async fn the_first_acknowledgement_takes_four_round_trips_and_linger() {
 async fn topics_are_named_by_id_from_version_13_on() {
     let cluster = FakeCluster::new(1);
     cluster.add_topic("orders", &[1]);
-    cluster.state().versions.insert(ApiKey::Produce as i16, (3, 13));
+    cluster.state().produce_max = 13;
     let client = Client::start(&cluster, &[]);
     client.send(0, 1).await.unwrap();
     let told = client.wait_for_outcomes(1, Duration::from_secs(1)).await;
@@ -38,7 +38,7 @@ async fn topics_are_named_by_id_from_version_13_on() {
 async fn a_broker_that_does_not_know_the_newest_api_versions_is_asked_again_in_its_own() {
     let cluster = FakeCluster::new(1);
     cluster.add_topic("orders", &[1]);
-    cluster.state().versions.insert(ApiKey::ApiVersions as i16, (0, 2));
+    cluster.state().api_versions_max = 2;
     let client = Client::start(&cluster, &[]);
     client.send(0, 1).await.unwrap();
     assert_eq!(client.elapsed_ms(), 30, "one round trip more");

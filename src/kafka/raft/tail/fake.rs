@@ -3,22 +3,15 @@
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use bytes::{Bytes, BytesMut};
-use kafka_protocol::messages::api_versions_response::ApiVersion;
+use bytes::Bytes;
 use kafka_protocol::messages::describe_quorum_response::{PartitionData as QuorumPartition, TopicData};
 use kafka_protocol::messages::fetch_response::{EpochEndOffset, FetchableTopicResponse, PartitionData};
-use kafka_protocol::messages::{
-    ApiKey, ApiVersionsRequest, ApiVersionsResponse, BrokerId as WireBrokerId, DescribeQuorumRequest, DescribeQuorumResponse, FetchRequest,
-    FetchResponse, ResponseHeader,
-};
-use kafka_protocol::protocol::{Encodable, HeaderVersion, Request, decode_request_header_from_buffer};
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::{TcpListener, TcpStream};
-use tokio::task::{JoinHandle, JoinSet};
+use kafka_protocol::messages::{ApiKey, BrokerId as WireBrokerId, DescribeQuorumResponse, FetchRequest, FetchResponse};
 
 use crate::ids::{BrokerId, HostPort};
 use crate::kafka::raft::record::ControlRecord;
 use crate::kafka::raft::sample::{batch, control_batch, topic};
+use crate::kafka::wire::fake_broker::{Call, Handler, Listener, Reply, messages};
 
 /// What all controllers know.
 #[derive(Debug, Default)]
@@ -55,68 +48,35 @@ pub(crate) type Shared = Arc<Mutex<Quorum>>;
 #[derive(Debug)]
 pub(crate) struct FakeController {
     pub(crate) address: HostPort,
-    serving: JoinHandle<()>,
-}
-
-impl Drop for FakeController {
-    fn drop(&mut self) {
-        self.serving.abort();
-    }
+    _listener: Listener,
 }
 
 impl FakeController {
     pub(crate) async fn start(place: usize, quorum: &Shared) -> Self {
         crate::clock::loopback::pace_time();
-        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let address = HostPort::new("127.0.0.1", listener.local_addr().unwrap().port());
-        let quorum = Arc::clone(quorum);
-        let serving = tokio::spawn(async move {
-            let mut connections = JoinSet::new();
-            loop {
-                let (stream, _) = listener.accept().await.unwrap();
-                stream.set_nodelay(true).unwrap();
-                connections.spawn(converse(place, stream, Arc::clone(&quorum)));
-            }
-        });
-        Self { address, serving }
+        let voter = Voter { place, quorum: Arc::clone(quorum) };
+        let listener = Listener::start(0, move || voter.clone()).await;
+        Self { address: listener.address.into(), _listener: listener }
     }
 }
 
-async fn converse(place: usize, mut stream: TcpStream, quorum: Shared) {
-    while let Ok(length) = stream.read_i32().await {
-        let mut frame = vec![0; usize::try_from(length).unwrap()];
-        stream.read_exact(&mut frame).await.unwrap();
-        let answer = answer(place, Bytes::from(frame), &quorum).await;
-        if stream.write_i32(i32::try_from(answer.len()).unwrap()).await.is_err() || stream.write_all(&answer).await.is_err() {
-            return;
-        }
-    }
+#[derive(Clone)]
+struct Voter {
+    place: usize,
+    quorum: Shared,
 }
 
-async fn answer(place: usize, mut frame: Bytes, quorum: &Shared) -> BytesMut {
-    let header = decode_request_header_from_buffer(&mut frame).unwrap();
-    let (version, id) = (header.request_api_version, header.correlation_id);
-    match ApiKey::try_from(header.request_api_key).unwrap() {
-        ApiKey::ApiVersions => {
-            let fetch_max = quorum.lock().unwrap().fetch_max;
-            let range = |api: ApiKey, max| ApiVersion::default().with_api_key(api as i16).with_max_version(max);
-            let keys = vec![range(ApiKey::ApiVersions, 4), range(ApiKey::Fetch, fetch_max), range(ApiKey::DescribeQuorum, 2)];
-            encoded::<ApiVersionsRequest>(id, version, &ApiVersionsResponse::default().with_api_keys(keys))
+impl Handler for Voter {
+    async fn handle(&mut self, call: Call) -> Reply {
+        let fetch_max = self.quorum.lock().unwrap().fetch_max;
+        let ranges = [(ApiKey::ApiVersions, 0, 4), (ApiKey::Fetch, 0, fetch_max), (ApiKey::DescribeQuorum, 0, 2)];
+        match call.api {
+            ApiKey::ApiVersions => call.negotiate(&messages::api_versions(&ranges)),
+            ApiKey::DescribeQuorum => call.reply(&describe_quorum(self.place, &self.quorum.lock().unwrap())),
+            ApiKey::Fetch => call.reply(&fetch(self.place, call.version, &call.request(), &self.quorum).await),
+            other => panic!("a controller does not serve {other:?}"),
         }
-        ApiKey::DescribeQuorum => encoded::<DescribeQuorumRequest>(id, version, &describe_quorum(place, &quorum.lock().unwrap())),
-        ApiKey::Fetch => {
-            let request = <FetchRequest as kafka_protocol::protocol::Decodable>::decode(&mut frame, version).unwrap();
-            encoded::<FetchRequest>(id, version, &fetch(place, version, &request, quorum).await)
-        }
-        other => panic!("nobody answers {other:?}"),
     }
-}
-
-fn encoded<R: Request>(correlation_id: i32, version: i16, response: &R::Response) -> BytesMut {
-    let mut frame = BytesMut::new();
-    ResponseHeader::default().with_correlation_id(correlation_id).encode(&mut frame, R::Response::header_version(version)).unwrap();
-    response.encode(&mut frame, version).unwrap();
-    frame
 }
 
 fn describe_quorum(place: usize, quorum: &Quorum) -> DescribeQuorumResponse {

@@ -5,16 +5,10 @@ use std::sync::{Arc, Mutex};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
-use bytes::{Buf, Bytes, BytesMut};
-use kafka_protocol::messages::api_versions_response::ApiVersion;
-use kafka_protocol::messages::{
-    ApiKey, ApiVersionsResponse, RequestHeader, SaslAuthenticateRequest, SaslAuthenticateResponse, SaslHandshakeRequest,
-    SaslHandshakeResponse,
-};
-use kafka_protocol::protocol::{Decodable, Encodable, StrBytes};
+use kafka_protocol::messages::{ApiKey, SaslAuthenticateRequest, SaslAuthenticateResponse, SaslHandshakeRequest, SaslHandshakeResponse};
+use kafka_protocol::protocol::StrBytes;
 use ring::{digest, hmac, pbkdf2};
-use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, DuplexStream};
-use tokio::net::TcpListener;
+use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream};
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::rustls::crypto::ring::default_provider;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
@@ -24,8 +18,8 @@ use tokio_rustls::rustls::sign::{CertifiedKey, SingleCertAndKey};
 use tokio_rustls::rustls::{RootCertStore, ServerConfig};
 
 use super::certificates::Authority;
-use crate::ids::HostPort;
 use crate::kafka::net::security::{Mechanism, Stream};
+use crate::kafka::wire::fake_broker::{Call, Handler, Listener, Reply, messages, serve};
 use crate::kafka::wire::messages::encode_api_versions;
 
 const ITERATIONS: u32 = 4096;
@@ -96,79 +90,50 @@ impl Broker {
     /// The client's end of a connection to it.
     pub(super) fn start(self) -> DuplexStream {
         let (near, far) = tokio::io::duplex(16 * 1024);
+        let acceptor = self.tls.as_ref().map(|server| TlsAcceptor::from(Arc::new(server.config())));
+        let handler = Arc::new(self).handler();
         tokio::spawn(async move {
-            match &self.tls {
-                None => self.serve(far).await,
-                Some(server) => {
-                    if let Ok(stream) = TlsAcceptor::from(Arc::new(server.config())).accept(far).await {
-                        self.serve(stream).await;
-                    }
-                }
+            match acceptor {
+                None => serve(far, handler).await,
+                Some(acceptor) => serve(acceptor.accept(far).await.map_err(|error| error.to_string())?, handler).await,
             }
         });
         near
     }
 
-    /// Where it listens for one connection.
-    pub(super) async fn listen(self) -> HostPort {
-        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let address = HostPort::new("127.0.0.1", listener.local_addr().unwrap().port());
-        tokio::spawn(async move { self.serve(listener.accept().await.unwrap().0).await });
-        address
+    /// Serves on a loopback port, without TLS.
+    pub(super) async fn listen(self) -> Listener {
+        let broker = Arc::new(self);
+        Listener::start(0, move || Arc::clone(&broker).handler()).await
     }
 
-    /// `None` of an answer: the connection is closed.
-    async fn serve<S: AsyncRead + AsyncWrite + Unpin>(&self, mut stream: S) {
+    fn handler(self: Arc<Self>) -> impl Handler {
         let mut conversation = Conversation::default();
-        while let Some((header, body)) = read_request(&mut stream).await {
-            let Some(answer) = self.answer(&header, body, &mut conversation) else { return };
-            let length = u32::try_from(answer.len()).unwrap();
-            stream.write_u32(length).await.unwrap();
-            stream.write_all(&answer).await.unwrap();
-            stream.flush().await.unwrap();
-        }
+        move |call: Call| self.reply(&call, &mut conversation)
     }
 
-    fn answer(&self, header: &RequestHeader, mut body: Bytes, conversation: &mut Conversation) -> Option<BytesMut> {
-        let version = header.request_api_version;
-        let mut frame = BytesMut::from(&header.correlation_id.to_be_bytes()[..]);
-        let api = ApiKey::try_from(header.request_api_key).ok()?;
-        self.requests.lock().unwrap().push(api);
-        match api {
-            ApiKey::ApiVersions => {
-                let range = |key: ApiKey, max| ApiVersion::default().with_api_key(key as i16).with_max_version(max);
-                let keys = vec![range(ApiKey::ApiVersions, 4), range(ApiKey::SaslHandshake, 1), range(ApiKey::SaslAuthenticate, 2)];
-                ApiVersionsResponse::default().with_api_keys(keys).encode(&mut frame, version).unwrap();
-            }
-            ApiKey::SaslHandshake if self.bearer.is_some() => SaslHandshakeResponse::default().encode(&mut frame, version).unwrap(),
-            ApiKey::SaslHandshake if !self.mechanisms.is_empty() => {
-                let asked = SaslHandshakeRequest::decode(&mut body, version).unwrap().mechanism.to_string();
-                conversation.mechanism = self.mechanisms.iter().copied().find(|mechanism| mechanism.name() == asked);
+    fn reply(&self, call: &Call, conversation: &mut Conversation) -> Reply {
+        self.requests.lock().unwrap().push(call.api);
+        let ranges = [(ApiKey::ApiVersions, 0, 4), (ApiKey::SaslHandshake, 0, 1), (ApiKey::SaslAuthenticate, 0, 2)];
+        match call.api {
+            ApiKey::ApiVersions => call.negotiate(&messages::api_versions(&ranges)),
+            ApiKey::SaslHandshake if self.bearer.is_some() => call.reply(&SaslHandshakeResponse::default()),
+            ApiKey::SaslHandshake if !self.mechanisms.is_empty() => call.respond(|request: SaslHandshakeRequest| {
+                conversation.mechanism = self.mechanisms.iter().copied().find(|mechanism| mechanism.name() == request.mechanism.as_str());
                 conversation.logins += 1;
                 let code = if conversation.mechanism.is_none() { 33 } else { 0 };
                 let names = self.mechanisms.iter().map(|mechanism| StrBytes::from_static_str(mechanism.name())).collect();
-                SaslHandshakeResponse::default().with_error_code(code).with_mechanisms(names).encode(&mut frame, version).unwrap();
-            }
-            ApiKey::SaslAuthenticate => {
-                // A flexible version's header has tagged fields.
-                if version >= 2 {
-                    frame.extend_from_slice(&[0]);
+                SaslHandshakeResponse::default().with_error_code(code).with_mechanisms(names)
+            }),
+            ApiKey::SaslAuthenticate => call.respond(|request: SaslAuthenticateRequest| {
+                let response = SaslAuthenticateResponse::default();
+                match conversation.answer(self, std::str::from_utf8(&request.auth_bytes).unwrap()) {
+                    Ok(token) => response.with_auth_bytes(token.into()).with_session_lifetime_ms(self.lifetime_ms),
+                    Err(text) => response.with_error_code(58).with_error_message(Some(StrBytes::from_string(text))),
                 }
-                let token = SaslAuthenticateRequest::decode(&mut body, version).unwrap().auth_bytes;
-                let told = conversation.answer(self, std::str::from_utf8(&token).unwrap());
-                let answer = match told {
-                    Ok(token) => {
-                        SaslAuthenticateResponse::default().with_auth_bytes(Bytes::from(token)).with_session_lifetime_ms(self.lifetime_ms)
-                    }
-                    Err(text) => {
-                        SaslAuthenticateResponse::default().with_error_code(58).with_error_message(Some(StrBytes::from_string(text)))
-                    }
-                };
-                answer.encode(&mut frame, version).unwrap();
-            }
-            _ => return None,
+            }),
+            _ => Reply::close(),
         }
-        Some(frame)
     }
 }
 
@@ -221,17 +186,6 @@ impl Conversation {
         let server_key = if broker.is_impostor { b"made up".to_vec() } else { sign(&salted, b"Server Key") };
         Ok(format!("v={}", BASE64.encode(sign(&server_key, auth_message.as_bytes()))))
     }
-}
-
-async fn read_request<S: AsyncRead + Unpin>(stream: &mut S) -> Option<(RequestHeader, Bytes)> {
-    let mut frame = vec![0; usize::try_from(stream.read_u32().await.ok()?).unwrap()];
-    stream.read_exact(&mut frame).await.ok()?;
-    let mut frame = Bytes::from(frame);
-    let (key, version) = (i16::from_be_bytes([frame[0], frame[1]]), i16::from_be_bytes([frame[2], frame[3]]));
-    let api = ApiKey::try_from(key).ok()?;
-    let header = RequestHeader::decode(&mut frame, api.request_header_version(version)).ok()?;
-    let rest = frame.copy_to_bytes(frame.remaining());
-    Some((header, rest))
 }
 
 /// Whether a request is answered over this stream.

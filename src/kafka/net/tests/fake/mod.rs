@@ -5,14 +5,12 @@
 //! request is kept with its moment. Not here: TCP, what authentication is made of, fetching.
 
 mod answers;
-mod serve;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 use std::io;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-use bytes::Bytes;
 use kafka_protocol::messages::ApiKey;
 use tokio::io::DuplexStream;
 use tokio_util::sync::CancellationToken;
@@ -21,33 +19,8 @@ use crate::clock::{Clock, Moment};
 use crate::ids::HostPort;
 use crate::kafka::net::connector::Connector;
 use crate::kafka::net::security::HandshakeError;
-
-/// What a broker does with a request instead of answering it well.
-#[derive(Clone, Debug)]
-pub(crate) enum Reaction {
-    /// Answers so much later; requests behind it on the connection wait too.
-    Delay(Duration),
-    /// Never answers this request, nor any after it on the connection.
-    Silence,
-    /// Closes the connection without a word.
-    Disconnect,
-    /// Writes so many bytes of the answer, then closes the connection.
-    CutAfter(usize),
-    /// Writes the answer in pieces of so many bytes, with a pause before each piece but the first.
-    Drip { bytes: usize, every: Duration },
-    /// Writes these bytes, length prefix and all, instead of the answer.
-    Raw(Bytes),
-    /// Answers with another request's correlation id.
-    CorrelationId(i32),
-    /// Produce: refuses all batches with this code. Metadata: the error of every topic. ApiVersions: its error, told in version 0.
-    Refuse(i16),
-    /// Answers well, and asks for silence.
-    Throttle(Duration),
-    /// Metadata: asks the client to go back to its bootstrap list (error 129, version 13).
-    Rebootstrap,
-    /// Metadata: names no brokers, as one that is still starting.
-    NoBrokers,
-}
+pub(crate) use crate::kafka::wire::fake_broker::Reaction;
+use crate::kafka::wire::fake_broker::{Call, Hooks, Reply, serve_pipelined};
 
 /// What becomes of attempts to connect.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -105,10 +78,7 @@ pub(crate) struct FakeBroker {
     pub(crate) is_listed: bool,
     /// What its Metadata answers say of topics instead of the truth: a broker that has fallen behind.
     pub(crate) stale_topics: Option<BTreeMap<String, FakeTopic>>,
-    /// What it does with the next requests of an API, first come first served.
-    pub(crate) scripts: BTreeMap<i16, VecDeque<Reaction>>,
-    /// What it does with all requests of an API for which no script is left.
-    pub(crate) standing: BTreeMap<i16, Reaction>,
+    hooks: Hooks,
     /// Ends all its connections.
     pub(crate) life: CancellationToken,
 }
@@ -120,8 +90,10 @@ pub(crate) struct State {
     pub(crate) brokers: BTreeMap<i32, FakeBroker>,
     /// By name.
     pub(crate) topics: BTreeMap<String, FakeTopic>,
-    /// API key -> lowest and highest version of every broker.
-    pub(crate) versions: BTreeMap<i16, (i16, i16)>,
+    /// The highest version of Produce.
+    pub(crate) produce_max: i16,
+    /// The highest version of ApiVersions.
+    pub(crate) api_versions_max: i16,
     /// From a request to its answer.
     pub(crate) latency: Duration,
     /// How many bytes fit into a pipe until the other side reads: fewer than a frame make writes partial.
@@ -147,13 +119,11 @@ impl FakeCluster {
     /// Brokers 1 to `brokers`, all up, without topics. To be made inside the test's runtime.
     pub(crate) fn new(brokers: i32) -> Self {
         let broker = |id| (id, FakeBroker { is_listed: true, ..FakeBroker::default() });
-        let key = |api: ApiKey, min, max| (api as i16, (min, max));
-        let versions =
-            [key(ApiKey::Produce, 0, 12), key(ApiKey::Metadata, 0, 13), key(ApiKey::ApiVersions, 0, 4), key(ApiKey::InitProducerId, 0, 5)];
         let state = State {
             brokers: (1..=brokers).map(broker).collect(),
             topics: BTreeMap::new(),
-            versions: versions.into(),
+            produce_max: 12,
+            api_versions_max: 4,
             latency: Duration::from_millis(10),
             pipe_bytes: 64 * 1024,
             tells_leaders: false,
@@ -227,17 +197,12 @@ impl FakeCluster {
 
     /// Scripts what a broker does with its next request of this API (behind what is scripted already).
     pub(crate) fn script(&self, node: i32, api: ApiKey, reaction: Reaction) {
-        self.state().brokers.get_mut(&node).unwrap().scripts.entry(api as i16).or_default().push_back(reaction);
+        self.state().brokers.get_mut(&node).unwrap().hooks.once(api, reaction);
     }
 
     /// Sets what a broker does with every request of this API; `None`: answers well.
     pub(crate) fn always(&self, node: i32, api: ApiKey, reaction: Option<Reaction>) {
-        let mut state = self.state();
-        let standing = &mut state.brokers.get_mut(&node).unwrap().standing;
-        match reaction {
-            Some(reaction) => standing.insert(api as i16, reaction),
-            None => standing.remove(&(api as i16)),
-        };
+        self.state().brokers.get_mut(&node).unwrap().hooks.always(api, reaction);
     }
 
     /// The requests of one API so far.
@@ -249,18 +214,22 @@ impl FakeCluster {
     pub(crate) fn log(&self, topic: &str, partition: usize) -> Vec<Vec<u8>> {
         self.state().topics[topic].partitions[partition].log.clone()
     }
+
+    fn reply(&self, node: i32, call: &Call) -> Reply {
+        let mut state = self.state();
+        state.asked.push(Asked { at: self.clock.now(), node, api: call.api, version: call.version });
+        let reply = match state.brokers.get_mut(&node).unwrap().hooks.take(call.api) {
+            Some(reaction) => reaction.apply(call, |call| answers::reply(&mut state, node, call)),
+            None => answers::reply(&mut state, node, call),
+        };
+        reply.after(state.latency)
+    }
 }
 
 impl State {
     /// The broker behind an address.
     fn node_at(&self, address: &HostPort) -> Option<i32> {
         self.brokers.keys().copied().find(|node| FakeCluster::address(*node) == *address)
-    }
-
-    fn reaction(&mut self, node: i32, api: ApiKey) -> Option<Reaction> {
-        let broker = self.brokers.get_mut(&node)?;
-        let scripted = broker.scripts.get_mut(&(api as i16)).and_then(VecDeque::pop_front);
-        scripted.or_else(|| broker.standing.get(&(api as i16)).cloned())
     }
 }
 
@@ -281,8 +250,8 @@ impl Connector for FakeCluster {
             match door {
                 Door::Open => {
                     let (client, broker) = tokio::io::duplex(pipe_bytes);
-                    let serving = serve::serve(cluster, node, broker);
-                    tokio::spawn(async move { life.run_until_cancelled(serving).await });
+                    let serving = serve_pipelined(broker, move |call: Call| cluster.reply(node, &call));
+                    tokio::spawn(async move { life.run_until_cancelled(serving).await.transpose().unwrap() });
                     Ok(client)
                 }
                 Door::Shut => Err(refused()),

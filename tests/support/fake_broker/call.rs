@@ -1,0 +1,125 @@
+//! A request with its header decoded, and what the broker does in return.
+
+use std::time::Duration;
+
+use bytes::{BufMut, Bytes, BytesMut};
+use kafka_protocol::messages::{ApiKey, ResponseHeader};
+use kafka_protocol::protocol::{Decodable, Encodable, HeaderVersion, Request, StrBytes, decode_request_header_from_buffer};
+
+/// One request.
+#[derive(Clone, Debug)]
+pub(crate) struct Call {
+    pub(crate) api: ApiKey,
+    pub(crate) version: i16,
+    pub(crate) correlation_id: i32,
+    pub(crate) client_id: StrBytes,
+    body: Bytes,
+}
+
+impl Call {
+    /// Reads a frame without its length prefix.
+    pub(crate) fn decode(mut frame: Bytes) -> Result<Self, String> {
+        // The decoder looks at the API key and the version without checking the length.
+        if frame.len() < 4 {
+            return Err(format!("a request of {} bytes", frame.len()));
+        }
+        let header = decode_request_header_from_buffer(&mut frame).map_err(|error| format!("a malformed request header: {error}"))?;
+        Ok(Self {
+            api: ApiKey::try_from(header.request_api_key).unwrap(),
+            version: header.request_api_version,
+            correlation_id: header.correlation_id,
+            client_id: header.client_id.unwrap_or_default(),
+            body: frame,
+        })
+    }
+
+    pub(crate) fn try_request<R: Decodable>(&self) -> Result<R, String> {
+        R::decode(&mut self.body.clone(), self.version).map_err(|error| format!("a malformed {:?} request: {error}", self.api))
+    }
+
+    pub(crate) fn request<R: Decodable>(&self) -> R {
+        self.try_request().unwrap()
+    }
+
+    pub(crate) fn reply(&self, response: &(impl Encodable + HeaderVersion)) -> Reply {
+        Reply::raw(encode(self.correlation_id, self.version, response))
+    }
+
+    /// Replies with the response that a function computes from the request.
+    pub(crate) fn respond<R: Request>(&self, respond: impl FnOnce(R) -> R::Response) -> Reply {
+        self.reply(&respond(self.request()))
+    }
+
+    /// The same call in version 0, in which Kafka reports the errors of ApiVersions.
+    pub(super) fn in_version_0(&self) -> Self {
+        Self { version: 0, ..self.clone() }
+    }
+}
+
+/// What becomes of the connection after a reply.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) enum Then {
+    #[default]
+    Continue,
+    Close,
+    /// It stays open, but no further request is handled.
+    Ignore,
+}
+
+/// The bytes that the broker writes, and how. The default writes nothing, as for Produce with `acks=0`.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Reply {
+    /// With the length prefix.
+    pub(super) bytes: Bytes,
+    pub(super) delay: Duration,
+    /// The size of each write, and the pause between two writes.
+    pub(super) pieces: Option<(usize, Duration)>,
+    pub(super) then: Then,
+}
+
+impl Reply {
+    /// Writes exactly these bytes.
+    pub(crate) fn raw(bytes: impl Into<Bytes>) -> Self {
+        Self { bytes: bytes.into(), ..Self::default() }
+    }
+
+    /// Closes the connection without a response.
+    pub(crate) fn close() -> Self {
+        Self::default().then_close()
+    }
+
+    /// Responds neither to this request nor to any later one.
+    pub(crate) fn silence() -> Self {
+        Self { then: Then::Ignore, ..Self::default() }
+    }
+
+    pub(crate) fn then_close(self) -> Self {
+        Self { then: Then::Close, ..self }
+    }
+
+    /// Adds to the delay.
+    pub(crate) fn after(self, delay: Duration) -> Self {
+        Self { delay: self.delay + delay, ..self }
+    }
+
+    /// The response without its length prefix.
+    pub(crate) fn frame(&self) -> Bytes {
+        self.bytes.slice(4..)
+    }
+}
+
+/// A response with its length prefix and header.
+pub(crate) fn encode<R: Encodable + HeaderVersion>(correlation_id: i32, version: i16, response: &R) -> Bytes {
+    let mut frame = BytesMut::new();
+    frame.put_u32(0);
+    ResponseHeader::default().with_correlation_id(correlation_id).encode(&mut frame, R::header_version(version)).unwrap();
+    response.encode(&mut frame, version).unwrap();
+    let length = u32::try_from(frame.len() - 4).unwrap();
+    frame[..4].copy_from_slice(&length.to_be_bytes());
+    frame.freeze()
+}
+
+/// Any bytes behind a correct length prefix.
+pub(crate) fn prefixed(frame: &[u8]) -> Bytes {
+    [&u32::try_from(frame.len()).unwrap().to_be_bytes(), frame].concat().into()
+}
