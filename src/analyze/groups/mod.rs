@@ -5,6 +5,8 @@
 pub(crate) mod model;
 mod pauses;
 mod rebalances;
+#[cfg(test)]
+mod tests;
 mod timeline;
 
 use std::collections::BTreeMap;
