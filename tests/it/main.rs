@@ -13,6 +13,7 @@ mod documents;
 mod fleet;
 mod groups;
 mod installed;
+mod lateness;
 mod licences;
 mod page;
 mod plan_apps;

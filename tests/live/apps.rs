@@ -5,7 +5,8 @@ use std::process::Command;
 
 use serde_json::{Value, json};
 
-use crate::program::{chaos, left_of, run_text, text};
+use crate::program::{chaos, left_of, run_text, run_text_once, text};
+use crate::repeats;
 use crate::results::Results;
 use crate::support::{self, KAFKA};
 
@@ -55,10 +56,19 @@ fn outages(gaps: impl Iterator<Item = Value>) -> BTreeMap<String, i64> {
 #[tokio::test]
 async fn protocol_faults_apply_on_a_secured_broker_and_failed_applications_are_named() {
     let _turn = support::turn(1).await;
-    let results = run_text(include_str!("../data/apps/faults.toml"), &["--allow-exec"]);
+    let provoked = ["app_never_connected", "app_crashed", "records.duplicated", "app.duplicated"];
+    let run = |_| with_faults_checked(run_text_once(include_str!("../data/apps/faults.toml"), &["--allow-exec"]));
+    let results = repeats::until_on_time(&provoked, run);
     results.assert_verdict("UNKNOWN", 4);
+    assert_eq!(results.run["reason_codes"], json!(FAULT_CODES), "{}", results.run["reasons"]);
+}
+
+const FAULT_CODES: [&str; 3] = ["app_never_connected", "app_never_connected", "app_crashed"];
+
+fn with_faults_checked(results: Results) -> Results {
     let run = &results.run;
-    assert_eq!(run["reason_codes"], json!(["app_never_connected", "app_never_connected", "app_crashed"]), "{}", run["reasons"]);
+    let codes = run["reason_codes"].as_array().unwrap().iter().map(|code| code.as_str().unwrap());
+    assert!(codes.filter(|code| !repeats::is_lateness(code)).eq(FAULT_CODES), "{}", run["reasons"]);
     let crash = &app(run, "crasher")["exits"][0];
     assert_eq!(json!([crash["code"], crash["last_output"]]), json!([3, ["cannot log in with ********"]]));
     assert_eq!(app(run, "silent")["exits"].as_array().unwrap().iter().map(|exit| &exit["code"]).collect::<Vec<_>>(), [137]);
@@ -76,6 +86,7 @@ async fn protocol_faults_apply_on_a_secured_broker_and_failed_applications_are_n
     ["idempotent", "plain"]
         .into_iter()
         .for_each(|name| assert_eq!(app(run, name)["acknowledged"], results.group(name)["totals"]["ok"], "{name}"));
+    results
 }
 
 mod full {

@@ -6,7 +6,7 @@ use std::process::Command;
 
 use crate::program::{Running, chaos, text};
 use crate::results::run_json;
-use crate::{plans, priority, support};
+use crate::{plans, repeats, support};
 
 #[tokio::test]
 async fn a_comparison_is_interrupted_killed_resumed_and_told_again() {
@@ -55,15 +55,23 @@ async fn a_comparison_is_interrupted_killed_resumed_and_told_again() {
     assert_told(Path::new(out), &repeat_late_runs(out, table));
 }
 
-/// Returns the last summary.
+/// Returns the last summary. `--again` discards every run that is UNKNOWN, so each run must have passed or be repeatable.
 fn repeat_late_runs(out: &str, mut table: String) -> String {
-    let runs = || std::fs::read_dir(Path::new(out).join("runs")).unwrap().map(|run| run_json(&run.unwrap().path()));
-    let mut attempt = 1;
-    while runs().any(|run| priority::must_repeat(&run, attempt)) {
+    let mut pending: Vec<_> = std::fs::read_dir(Path::new(out).join("runs")).unwrap().map(|run| run.unwrap().path()).collect();
+    for attempt in 1.. {
+        pending.retain(|folder| {
+            let run = run_json(folder);
+            let repeats = repeats::must_repeat(&run, &[], attempt);
+            assert!(repeats || run["verdict"] == "PASS", "{}: {}", folder.display(), run["reasons"]);
+            repeats
+        });
+        if pending.is_empty() {
+            break;
+        }
         let mut running = Running::start(&["compare", "--resume", out, "--again"]);
         let (status, summary) = running.end();
         assert_eq!(status.code(), Some(0), "{}", running.said);
-        (table, attempt) = (summary, attempt + 1);
+        table = summary;
     }
     table
 }

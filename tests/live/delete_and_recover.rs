@@ -1,8 +1,9 @@
 //! `delete-records` and `clients-recovered` on a real broker.
 
 use crate::plans::steps;
-use crate::program::{left_of, run_text};
-use crate::support;
+use crate::program::{left_of, run_text_once};
+use crate::results::Results;
+use crate::{repeats, support};
 
 const HEAD: &str = r#"
 name = "delete-and-recover"
@@ -33,8 +34,12 @@ const STEPS: &[(&str, &str, &str)] = &[
 #[tokio::test(flavor = "multi_thread")]
 async fn deleted_records_are_not_lost_and_stalled_clients_have_not_recovered() {
     let _turn = support::turn(1).await;
-    let results = run_text(&format!("{HEAD}\n{}", steps(STEPS.iter().map(|(action, ..)| *action))), &[]);
+    let plan = format!("{HEAD}\n{}", steps(STEPS.iter().map(|(action, ..)| *action)));
+    let results = repeats::until_on_time(&["step_failed"], |_| checked(run_text_once(&plan, &[])));
     results.assert_verdict("FAIL", 1);
+}
+
+fn checked(results: Results) -> Results {
     let rows = results.rows("steps.csv");
     assert_eq!(rows.len(), STEPS.len(), "{rows:?}");
     for ((action, outcome, detail), row) in STEPS.iter().zip(&rows) {
@@ -48,4 +53,5 @@ async fn deleted_records_are_not_lost_and_stalled_clients_have_not_recovered() {
     let reader = &results.run["consumers"][0];
     assert_eq!(reader["errors"]["1"], 1, "one OFFSET_OUT_OF_RANGE: {reader}");
     assert_eq!(left_of(&results.run), [""; 0]);
+    results
 }

@@ -5,7 +5,8 @@ use std::process::Command;
 use serde_json::{Value, json};
 
 use crate::plans::one_node;
-use crate::program::{Kept, Running, left_of, run_command, run_text, text};
+use crate::program::{Kept, Running, left_of, run_command, run_text, run_text_once, text};
+use crate::repeats;
 use crate::results::{Results, number};
 use crate::support;
 
@@ -93,8 +94,11 @@ async fn rebalances_and_lag_agree_with_kafka() {
 async fn transactions_of_both_engines_are_atomic_and_exactly_once() {
     // Three JVMs, and four librdkafka processes that count as one more.
     let _turn = support::turn(4).await;
-    let results = run_text(include_str!("../data/groups/transactions.toml"), &[]);
-    results.assert_passed();
+    let run = |_| with_transactions_checked(run_text_once(include_str!("../data/groups/transactions.toml"), &[]));
+    repeats::until_on_time(&["group.reprocessed", "group.aborted-seen"], run).assert_passed();
+}
+
+fn with_transactions_checked(results: Results) -> Results {
     let (run, processed) = (&results.run, |group| count(group, "processed") - count(group, "reprocessed") + count(group, "unread"));
     for name in ["librdkafka-writer", "java-writer"] {
         let counts = &run["transactions"][name];
@@ -112,6 +116,7 @@ async fn transactions_of_both_engines_are_atomic_and_exactly_once() {
     assert!(count(group(run, "reader"), "processed") > 0 && count(group(run, "reader"), "longest_blocked_ms") > 0);
     assert_eq!((&run["audit"]["totals"]["found"], &run["audit"]["foreign"]), (&run["totals"]["ok"], &json!(0)), "copies are not counted");
     assert_eq!(left_of(run), [""; 0]);
+    results
 }
 
 mod full {

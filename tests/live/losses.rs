@@ -5,9 +5,9 @@ use std::process::Command;
 use serde_json::Value;
 
 use crate::plans::steps;
-use crate::program::{Running, run_command, run_text, text};
+use crate::program::{Running, run_command, run_text, run_text_once, text};
 use crate::results::{Results, number, run_json};
-use crate::{audit, support};
+use crate::{audit, repeats, support};
 
 /// A topic with one partition, and a group of the same name that sends 40 records per second to it.
 fn load(name: &str, replicas: &str, topic: &str, producer: &str) -> String {
@@ -47,10 +47,16 @@ pub(crate) fn lose_records(kafka: &str) {
             "wait = { for = 'clients-recovered' }",
         ]),
     ];
-    let results = run_text(&plan.concat(), &["--kafka", kafka]);
+    // The kill can also make `hasty`, which is not idempotent, repeat or reorder batches.
+    let results = repeats::until_on_time(&["records.lost", "records.duplicated", "records.out-of-order"], |_| {
+        let results = run_text_once(&plan.concat(), &["--kafka", kafka]);
+        assert_lost_with_acks_1(&results);
+        assert_lost_in_an_unclean_election(&results, 3);
+        let mut idempotent = results.run["audit"]["groups"].as_array().unwrap().iter().filter(|group| group["name"] != "hasty");
+        assert!(idempotent.all(|group| group["duplicated"] == 0 && group["out_of_order"] == 0), "{}", results.run["audit"]);
+        results
+    });
     results.assert_passed();
-    assert_lost_with_acks_1(&results);
-    assert_lost_in_an_unclean_election(&results, 3);
     let named = |list: &Value, name: &str| list.as_array().unwrap().iter().find(|item| item["name"] == name).unwrap().clone();
     let found = |group| named(&results.run["audit"]["groups"], group)["found"].as_f64().unwrap();
     // What `hasty` lost was never committed, so no consumer saw it.

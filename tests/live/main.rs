@@ -32,6 +32,7 @@ mod plans;
 mod priority;
 mod program;
 mod refresh;
+mod repeats;
 mod results;
 mod runs;
 mod security;

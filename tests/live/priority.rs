@@ -1,16 +1,11 @@
 //! Keeps other tests from disturbing a run's measurements.
 //!
 //! Starting JVMs take all the CPU time they can get, so a run under load gets priority over them. That cannot prevent a pause of the whole
-//! machine: a run that reports a late generator is repeated, never accepted.
+//! machine: see `repeats`.
 
 use std::process::Command;
 
 use kafka_chaos::cluster::DockerCluster;
-use serde_json::Value;
-
-use crate::support::progress;
-
-const ATTEMPTS: u32 = 3;
 
 /// Raises the CPU weight of the containers with this label, all alike: a Java client that spins must not starve its brokers. The run may
 /// be over by now, so errors are ignored.
@@ -34,15 +29,4 @@ pub(crate) fn raise_generator(pid: u32) {
             let _ = Command::new("chrt").args(["--reset-on-fork", "--rr", "--pid", "1"]).arg(thread.file_name()).output();
         }
     }
-}
-
-/// Whether to repeat the run with this `run.json` after this attempt, counted from 1. After the last one the test sees the UNKNOWN
-/// verdict and fails.
-pub(crate) fn must_repeat(run: &Value, attempt: u32) -> bool {
-    let reasons = run["reasons"].to_string();
-    let repeats = attempt < ATTEMPTS && reasons.contains("the load generator was late");
-    if repeats {
-        progress(&format!("repeating the run of {}: {reasons}", run["plan"]));
-    }
-    repeats
 }

@@ -12,7 +12,7 @@ use serde_json::Value;
 
 pub(crate) use crate::command::{chaos, signal, text};
 use crate::results::Results;
-use crate::{plans, priority};
+use crate::{plans, priority, repeats};
 
 /// Longest life of a child, whether or not it keeps printing.
 const LIFE_MAX: Duration = Duration::from_secs(400);
@@ -159,19 +159,28 @@ pub(crate) fn run_text(plan: &str, more: &[&str]) -> Results {
     run_plan(&plans::write(tempfile::tempdir().unwrap().path(), plan), more)
 }
 
-/// Runs a plan file, as it is, to its end. See [`priority`] for when it is repeated; a run on a kept cluster never is.
+/// One attempt of [`run_text`], for tests that call [`repeats::until_on_time`] themselves.
+pub(crate) fn run_text_once(plan: &str, more: &[&str]) -> Results {
+    run_once(&plans::write(tempfile::tempdir().unwrap().path(), plan), more)
+}
+
+/// Runs a plan file, as it is, to its end. See [`repeats`] for when it is repeated; a run on a kept cluster never is.
 pub(crate) fn run_plan(plan: &Path, more: &[&str]) -> Results {
-    let is_kept = more.contains(&"--keep") || more.contains(&"--reuse");
-    let attempt = |attempt| {
-        let mut folder = tempfile::tempdir().unwrap();
-        let out = folder.path().join("out");
-        // A run that fails before its load has broker logs, but no results.
-        folder.disable_cleanup(true);
-        let results = Running::of(chaos(&["run", plan.to_str().unwrap(), "--out", out.to_str().unwrap()]).args(more)).results(&out);
-        folder.disable_cleanup(false);
-        (is_kept || !priority::must_repeat(&results.run, attempt)).then(|| results.owning(folder))
-    };
-    (1..).find_map(attempt).unwrap()
+    if more.contains(&"--keep") || more.contains(&"--reuse") {
+        return run_once(plan, more);
+    }
+    repeats::until_on_time(&[], |_| run_once(plan, more))
+}
+
+/// One attempt of [`run_plan`].
+pub(crate) fn run_once(plan: &Path, more: &[&str]) -> Results {
+    let mut folder = tempfile::tempdir().unwrap();
+    let out = folder.path().join("out");
+    // A run that fails before its load has broker logs, but no results.
+    folder.disable_cleanup(true);
+    let results = Running::of(chaos(&["run", plan.to_str().unwrap(), "--out", out.to_str().unwrap()]).args(more)).results(&out);
+    folder.disable_cleanup(false);
+    results.owning(folder)
 }
 
 /// Containers and networks that carry a run's label.

@@ -8,7 +8,7 @@ pub(crate) mod secured;
 use kafka_chaos::run::Stop;
 
 use self::secured::Secured;
-use crate::{priority, support};
+use crate::{priority, repeats, support};
 
 /// Starts a secured cluster on which a run must pass and `chaos trace` must succeed. `log_is_read`: controllers accept the clients'
 /// credentials, so that `chaos trace` can read the metadata log.
@@ -19,7 +19,7 @@ async fn run_and_trace(security: &str, config: &str, log_is_read: bool) -> Secur
     let mut attempt = 1;
     let results = loop {
         let results = secured.run("3s", &Stop::default()).await;
-        if !priority::must_repeat(&results.run, attempt) {
+        if !repeats::must_repeat(&results.run, &[], attempt) {
             break results;
         }
         std::fs::remove_dir_all(&results.folder).unwrap();

@@ -56,7 +56,7 @@ fn idle_time() -> Duration {
     Duration::from_secs_f64(uptime.split_whitespace().nth(1).unwrap().parse().unwrap())
 }
 
-/// A test's share of the machine. Prints the test's duration when it is dropped.
+/// A test's share of the machine. Prints the test's duration and the process's count of repeats when it is dropped.
 #[derive(Debug)]
 pub(crate) struct Turn {
     nodes: u32,
@@ -67,7 +67,8 @@ pub(crate) struct Turn {
 impl Drop for Turn {
     fn drop(&mut self) {
         QUEUE.lock().unwrap().running -= self.nodes;
-        progress(&format!("{:>5} s x {}  {}", CLOCK.now().since(self.began).as_secs(), self.nodes, self.name));
+        let seconds = CLOCK.now().since(self.began).as_secs();
+        progress(&format!("{seconds:>5} s x {}  {}  ({} so far)", self.nodes, self.name, crate::repeats::count()));
     }
 }
 

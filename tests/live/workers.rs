@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use crate::existing::project::Project;
 use crate::program::{Running, text};
 use crate::results::{Results, Row, number};
-use crate::support;
+use crate::{repeats, support};
 
 /// Without steps, the number of records does not depend on timing.
 pub(crate) fn plan(replicas: u32, more: &str) -> String {
@@ -63,11 +63,12 @@ pub(crate) fn assert_second_is_lost(results: &Results, why: &str) {
     assert!(results.rows("steps.csv").iter().all(|step| step["outcome"] == "done"), "{}", results.stdout);
 }
 
-/// A run that passes. It is repeated if its generator was late, as in `program::run_plan`.
+/// A run that passes.
 fn run(project: &Project, name: &str, options: &str) -> Results {
-    let run = |out: &str| project.results(project.spawn(&format!("run {name}.toml --out {out}{options}")), out);
-    let mut attempts = (1..).map(|attempt| (run(&format!("{name}{attempt}")), attempt));
-    let (results, _) = attempts.find(|(results, attempt)| !crate::priority::must_repeat(&results.run, *attempt)).unwrap();
+    let results = repeats::until_on_time(&[], |attempt| {
+        let out = format!("{name}{attempt}");
+        project.results(project.spawn(&format!("run {name}.toml --out {out}{options}")), &out)
+    });
     results.assert_passed();
     results
 }

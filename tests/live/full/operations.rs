@@ -4,9 +4,9 @@ use kafka_chaos::cluster::daemon::Daemon;
 use kafka_chaos::cluster::image;
 
 use crate::plans::{one_node, steps};
-use crate::program::{left_of, run_command, run_text};
+use crate::program::{left_of, run_command, run_text_once};
 use crate::results::Results;
-use crate::support;
+use crate::{repeats, support};
 
 async fn image_of(kafka: &str) -> String {
     image::find(&Daemon::connect().await.unwrap(), kafka).await.unwrap().unwrap()
@@ -60,7 +60,8 @@ async fn a_secured_cluster_is_rolled_back_upgraded_and_replaced() {
         "link = { from = 'clients', to = 2, delay = '5ms', for = '1s' }",
         "elect-leaders = { topic = 'orders' }",
     ];
-    let results = run_text(&(UPGRADED.replace("IMAGE", &old) + &steps(actions)), &["--allow-exec", "--request-log"]);
+    let plan = UPGRADED.replace("IMAGE", &old) + &steps(actions);
+    let results = repeats::until_on_time(&["records.lost"], |_| run_text_once(&plan, &["--allow-exec", "--request-log"]));
     let starts = details(&results, "start");
     let levels =
         [(1, 30), (1, 21), (3, 30), (1, 30), (2, 30)].map(|(node, level)| format!("node {node} supports metadata.version up to {level}"));
@@ -106,7 +107,10 @@ security = { protocol = "SSL" }
 #[tokio::test]
 async fn a_revoked_permission_fails_only_its_records_and_is_restored_for_the_audit() {
     let _turn = support::turn(2).await;
-    let results = run_text(DENIED, &[]);
+    repeats::until_on_time(&["records.failed"], |_| with_denial_checked(run_text_once(DENIED, &[]))).assert_passed();
+}
+
+fn with_denial_checked(results: Results) -> Results {
     assert_eq!(details(&results, "acl").iter().filter(|detail| detail.ends_with("deny User:CN=chaos")).count(), 3);
     let errors = results.rows_with("errors.csv", "kind", "TopicAuthorizationException");
     assert!(!errors.is_empty() && errors.iter().all(|row| row["group"] == "denied"), "{errors:?}");
@@ -119,7 +123,7 @@ async fn a_revoked_permission_fails_only_its_records_and_is_restored_for_the_aud
     assert_eq!((incident["cause"].as_str(), incident["group"].as_str()), (Some("not_authorized"), Some("denied")), "{incident}");
     results.assert_all_acknowledged("other");
     results.assert_all_acknowledged("java");
-    results.assert_passed();
+    results
 }
 
 #[tokio::test]

@@ -4,8 +4,9 @@ use std::panic::catch_unwind;
 use std::path::Path;
 
 use crate::plans::shipped;
-use crate::program::{left_of, run_plan};
-use crate::{losses, refresh, support};
+use crate::program::{left_of, run_once};
+use crate::results::Results;
+use crate::{losses, refresh, repeats, support};
 
 /// The plans that `CHAOS_TEST_PLANS` names, else all.
 fn names() -> Vec<String> {
@@ -19,8 +20,14 @@ fn names() -> Vec<String> {
 }
 
 fn check(name: &str) {
-    let results = run_plan(&shipped(name), if name == "refresh-rate" { &["--request-log"] } else { &[] });
-    results.assert_passed();
+    // A count for which the plan has an expectation is the plan's to judge: an unmet expectation prevents a repeat.
+    let plan: toml::Table = std::fs::read_to_string(shipped(name)).unwrap().parse().unwrap();
+    let expected: Vec<&str> = plan["expect"].as_array().unwrap().iter().map(|expect| expect["metric"].as_str().unwrap()).collect();
+    let more: &[&str] = if name == "refresh-rate" { &["--request-log"] } else { &[] };
+    repeats::until_on_time(&expected, |_| checked(name, run_once(&shipped(name), more))).assert_passed();
+}
+
+fn checked(name: &str, results: Results) -> Results {
     assert_eq!(left_of(&results.run), [""; 0]);
     match name {
         "acks-1-loss" => losses::assert_lost_with_acks_1(&results),
@@ -33,6 +40,7 @@ fn check(name: &str) {
         }
         _ => {}
     }
+    results
 }
 
 #[tokio::test]

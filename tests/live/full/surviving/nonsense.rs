@@ -5,8 +5,9 @@ mod misbehaving;
 
 use self::misbehaving::{MANNERS, start};
 use crate::plans::one_node;
-use crate::program::{left_of, run_text};
-use crate::support;
+use crate::program::{left_of, run_text_once};
+use crate::results::Results;
+use crate::{repeats, support};
 
 #[tokio::test]
 async fn clients_that_meet_nothing_else_are_told_of_and_others_do_not_suffer() {
@@ -23,8 +24,12 @@ async fn clients_that_meet_nothing_else_are_told_of_and_others_do_not_suffer() {
         "[[producers]]\nname = 'java'\nengine = 'java'\ntopics = ['orders']\nrate = '20/s'\nbootstrap = ['{}.invalid:9092']\n",
         "x".repeat(64)
     );
-    let results = run_text(&one_node("0s", &(misled.concat() + &unresolved)).replace("warmup = \"1s\"", "warmup = \"8s\""), &[]);
-    results.assert_verdict("HANG", 1);
+    let plan = one_node("0s", &(misled.concat() + &unresolved)).replace("warmup = \"1s\"", "warmup = \"8s\"");
+    let provoked = ["not_recovered", "nothing_acknowledged", "records.failed"];
+    repeats::until_on_time(&provoked, |_| checked(run_text_once(&plan, &[]))).assert_verdict("HANG", 1);
+}
+
+fn checked(results: Results) -> Results {
     let reasons = results.run["reasons"].to_string();
     for (name, ..) in MANNERS {
         let totals = &results.group(name)["totals"];
@@ -42,4 +47,5 @@ async fn clients_that_meet_nothing_else_are_told_of_and_others_do_not_suffer() {
     assert!(!errors.is_empty());
     assert!(errors.iter().all(|row| row["code"].is_empty() && row["text"].contains("No resolvable bootstrap urls")), "{errors:?}");
     assert_eq!(left_of(&results.run), [""; 0]);
+    results
 }
