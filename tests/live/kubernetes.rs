@@ -8,12 +8,22 @@ use tempfile::TempDir;
 
 use crate::existing::incidents;
 use crate::program::{Running, chaos, text};
+use crate::repeats;
 use crate::results::{Results, number};
 use crate::support::{progress, run_id, until};
-use crate::workers::{OTHER_CLIENTS, WAIT, assert_second_is_lost, assert_whole, identities, plan};
+use crate::workers::{OTHER_CLIENTS, WAIT, assert_second_is_lost, assert_whole, identities};
 
 const PROPERTIES: &str =
     "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\nsasl.jaas.config=m required username=app password=pencil;\n";
+
+/// A test cannot raise the priority of a pod, so the plan has no baseline whose lateness would be judged. It needs none, because it sets
+/// the outage threshold. A stall of a worker is still reported.
+fn plan(replicas: u32, more: &str) -> String {
+    let mut plan: toml_edit::DocumentMut = crate::workers::plan(replicas, more).parse().unwrap();
+    plan["phases"]["warmup"] = toml_edit::value("4s");
+    plan["phases"]["steady"] = toml_edit::value("0s");
+    plan.to_string()
+}
 
 /// A namespace with three brokers. It is deleted when this is dropped.
 struct Namespace {
@@ -79,7 +89,10 @@ impl Namespace {
     fn run(&self, name: &str, plan: &str, options: &str) -> Results {
         progress(&format!("kubernetes: {name}"));
         self.write("plan.toml", plan);
-        Running::of(&mut self.chaos(&format!("run plan.toml --out {name} {options}"))).results(&self.folder.path().join(name))
+        repeats::until_on_time(&[], |attempt| {
+            let out = format!("{name}-{attempt}");
+            Running::of(&mut self.chaos(&format!("run plan.toml --out {out} {options}"))).results(&self.folder.path().join(out))
+        })
     }
 
     fn leftovers(&self) -> String {
@@ -190,9 +203,15 @@ fn the_coordinator_runs_in_a_pod_with_the_printed_role(namespace: &Namespace) {
     // The private cluster has no kube-proxy to route the API server's Service.
     let own_server = format!("KUBERNETES_SERVICE_HOST={} KUBERNETES_SERVICE_PORT=6443 ", namespace.node_ip);
     let (server, cluster) = (if namespace.context == "private" { &own_server } else { "" }, namespace.cluster_options());
-    let words = format!("exec chaos -- env {server}chaos run quiet.toml {cluster} --workers 2 --on kubernetes --worker-cpu 200m");
-    let summary = text(&namespace.try_kubectl(&words, ""));
-    assert!(summary.contains("2 of 2 finished") && summary.contains("(1 of 1 expectations)"), "{summary}");
+    let words = format!("exec chaos -- env {server}chaos run quiet.toml {cluster} --workers 2 --on kubernetes --worker-cpu 200m --json");
+    let attempt = |attempt| {
+        let output = namespace.try_kubectl(&words, "");
+        let run: Value = serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{}", text(&output)));
+        (!repeats::must_repeat(&run, &[], attempt)).then_some(run)
+    };
+    let run = (1..).find_map(attempt).unwrap();
+    assert!(run["verdict"] == "PASS" && run["expectations"][0]["met"] == true, "{}", run["reasons"]);
+    assert_eq!(run["workers"].as_array().unwrap().iter().map(|worker| &worker["state"]).collect::<Vec<_>>(), ["finished"; 2]);
 }
 
 fn brokers_are_restarted(namespace: &Namespace) {

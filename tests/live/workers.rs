@@ -37,10 +37,10 @@ pub(crate) fn identities(results: &Results) -> Vec<String> {
     results.rows("audit.csv").into_iter().map(row).collect()
 }
 
-/// Every worker finished, and their rows add up to a clean audit. Lateness is not judged: a test cannot raise the priority of a pod.
+/// The run passed, every worker finished, and their rows add up to a clean audit.
 pub(crate) fn assert_whole(results: &Results, count: usize) {
-    let is_only_late = results.run["reason_codes"].as_array().unwrap().iter().all(|code| code == "generator_late");
-    assert!(is_only_late && results.run["expectations"][0]["met"] == true, "{}", results.stdout);
+    results.assert_passed();
+    assert_eq!(results.run["expectations"][0]["met"], true, "{}", results.stdout);
     results.assert_all_acknowledged("native");
     let (workers, audit) = (results.run["workers"].as_array().unwrap(), &results.run["audit"]);
     assert_eq!(workers.iter().map(|worker| worker["state"].as_str().unwrap()).collect::<Vec<_>>(), vec!["finished"; count]);
