@@ -1,11 +1,13 @@
-//! The README's demo, with one JVM option that saves CPU time. `full::shipped` runs it unchanged.
+//! The README's demo, with one JVM option that saves CPU time, and at the ordinary priority that a user's run has.
+//! `full::shipped` runs it unchanged.
 
 use std::collections::BTreeSet;
 
 use crate::plans::{QUICK_JIT, shipped, with_broker_defaults};
-use crate::program::{chaos, left_of, run_plan, text};
+use crate::priority::Priority;
+use crate::program::{chaos, left_of, run_at, text};
 use crate::results::{Results, number};
-use crate::{audit, kill, support};
+use crate::{audit, kill, repeats, support};
 
 #[tokio::test]
 async fn the_demo_passes_and_every_kill_stalls_all_pairs_until_the_broker_is_fenced() {
@@ -16,7 +18,7 @@ async fn the_demo_passes_and_every_kill_stalls_all_pairs_until_the_broker_is_fen
     let folder = tempfile::tempdir().unwrap();
     let (plan, demo) = (folder.path().join("demo.toml"), std::fs::read_to_string(shipped("rolling-restart")).unwrap());
     std::fs::write(&plan, with_broker_defaults(&demo, &[QUICK_JIT])).unwrap();
-    let results = run_plan(&plan, &[]);
+    let results = repeats::until_on_time(&[], |_| run_at(Priority::Ordinary, &plan, &[]));
     results.assert_passed();
     results.assert_all_acknowledged("steady");
     audit::nothing_is_lost(&results);

@@ -7,6 +7,14 @@ use std::process::Command;
 
 use kafka_chaos::cluster::DockerCluster;
 
+/// Whether a run is raised above other processes when its load starts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Priority {
+    Raised,
+    /// As users run it. Only for tests that have the machine to themselves.
+    Ordinary,
+}
+
 /// Raises the CPU weight of the containers with this label, all alike: a Java client that spins must not starve its brokers. The run may
 /// be over by now, so errors are ignored.
 pub(crate) fn raise_containers(label: &str) {

@@ -11,8 +11,9 @@ use kafka_chaos::ids::HostPort;
 use serde_json::Value;
 
 pub(crate) use crate::command::{chaos, signal, text};
+use crate::priority::{self, Priority};
 use crate::results::Results;
-use crate::{plans, priority, repeats};
+use crate::{plans, repeats};
 
 /// Longest life of a child, whether or not it keeps printing.
 const LIFE_MAX: Duration = Duration::from_secs(400);
@@ -32,6 +33,7 @@ pub(crate) struct Running {
     lines: Receiver<(Stream, String)>,
     clock: Clock,
     deadline: Moment,
+    priority: Priority,
     stdout: String,
     /// Its standard error so far.
     pub(crate) said: String,
@@ -54,7 +56,15 @@ impl Running {
         forward(Stream::Out, child.stdout.take().unwrap(), tx.clone());
         forward(Stream::Error, child.stderr.take().unwrap(), tx);
         let clock = Clock::real();
-        Self { child, lines, deadline: clock.now() + LIFE_MAX, clock, stdout: String::new(), said: String::new() }
+        Self {
+            child,
+            lines,
+            deadline: clock.now() + LIFE_MAX,
+            clock,
+            priority: Priority::Raised,
+            stdout: String::new(),
+            said: String::new(),
+        }
     }
 
     /// The next line of either stream; `None` once both are closed.
@@ -64,7 +74,7 @@ impl Running {
             received => received?,
         };
         eprintln!("  {line}");
-        if line.contains(" warm-up: ") {
+        if self.priority == Priority::Raised && line.contains(" warm-up: ") {
             let pid = self.pid();
             std::thread::spawn(move || {
                 priority::raise_generator(pid);
@@ -174,11 +184,18 @@ pub(crate) fn run_plan(plan: &Path, more: &[&str]) -> Results {
 
 /// One attempt of [`run_plan`].
 pub(crate) fn run_once(plan: &Path, more: &[&str]) -> Results {
+    run_at(Priority::Raised, plan, more)
+}
+
+/// One attempt at this priority.
+pub(crate) fn run_at(priority: Priority, plan: &Path, more: &[&str]) -> Results {
     let mut folder = tempfile::tempdir().unwrap();
     let out = folder.path().join("out");
     // A run that fails before its load has broker logs, but no results.
     folder.disable_cleanup(true);
-    let results = Running::of(chaos(&["run", plan.to_str().unwrap(), "--out", out.to_str().unwrap()]).args(more)).results(&out);
+    let mut running = Running::of(chaos(&["run", plan.to_str().unwrap(), "--out", out.to_str().unwrap()]).args(more));
+    running.priority = priority;
+    let results = running.results(&out);
     folder.disable_cleanup(false);
     results.owning(folder)
 }
