@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use crate::model::{EngineKind, ExistingSpec, GroupSpec, ProducerSpec, TopicSpec, TransactionSpec};
+use crate::model::{EngineKind, ExistingSpec, GroupSpec, ProducerSpec, TopicSpec};
 use crate::plan::Scenario;
 use crate::record::fact::RunStarted;
 
@@ -44,10 +44,6 @@ impl Settings {
 
     pub(crate) fn consumer_groups(&self) -> &[GroupSpec] {
         self.plan.as_ref().map_or(&[], |plan| &plan.groups)
-    }
-
-    pub(crate) fn transaction(&self, producers: &str) -> Option<&TransactionSpec> {
-        self.plan.as_ref()?.transactions.get(producers)
     }
 
     pub(crate) fn existing(&self) -> Option<&ExistingSpec> {

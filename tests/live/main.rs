@@ -28,6 +28,7 @@ mod kubernetes;
 mod layers;
 mod librdkafka;
 mod losses;
+mod operations;
 mod plans;
 mod priority;
 mod program;

@@ -1,22 +1,15 @@
-//! Upgrades, replacements, ACLs, bootstrap lists and a plan's own image, beyond what the shipped plans cover.
+//! Upgrades, replacements and a plan's own image, beyond what the shipped plans and `crate::operations` cover.
 
 use kafka_chaos::cluster::daemon::Daemon;
 use kafka_chaos::cluster::image;
 
+use crate::operations::details;
 use crate::plans::{one_node, steps};
 use crate::program::{left_of, run_command, run_text_once};
-use crate::results::Results;
 use crate::{repeats, support};
 
 async fn image_of(kafka: &str) -> String {
     image::find(&Daemon::connect().await.unwrap(), kafka).await.unwrap().unwrap()
-}
-
-/// The details of the steps with this action, all of which are done.
-fn details(results: &Results, action: &str) -> Vec<String> {
-    let rows = results.rows_with("steps.csv", "action", action);
-    assert!(rows.iter().all(|row| row["outcome"] == "done"), "{rows:?}");
-    rows.into_iter().map(|row| row["detail"].clone()).collect()
 }
 
 const UPGRADED: &str = r#"
@@ -72,58 +65,6 @@ async fn a_secured_cluster_is_rolled_back_upgraded_and_replaced() {
     assert!(log.contains("Kafka version: 3.9.2") && log.contains("Kafka version: 4.3.0"), "the log of the first container is kept");
     assert_eq!(left_of(&results.run), [""; 0]);
     results.assert_passed();
-}
-
-const DENIED: &str = r#"
-name = "denied"
-topic = [{ name = "orders", partitions = 1, replication = 1 }, { name = "other", partitions = 1, replication = 1 }]
-producers = [
-    { name = "denied", topics = ["orders"], rate = "10/s", bootstrap = ["127.0.0.1:9", "broker(1)"] },
-    { name = "other", topics = ["other"], rate = "10/s", bootstrap = ["127.0.0.1:9", "broker(1)"], engine = "librdkafka" },
-    { name = "java", topics = ["other"], rate = "10/s", bootstrap = ["127.0.0.1:9", "broker(1)"], engine = "java" },
-]
-consumer-groups = [{ name = "billing", topics = ["other"], bootstrap = ["127.0.0.1:9", "broker(1)"] }]
-phases = { warmup = "3s", steady = "2s", recovery = "1s" }
-step = [
-    # The Java client may still be starting.
-    { at = "0s", wait = { for = "clients-recovered" } },
-    { at = "0s", acl = { revoke = "write", topic = "orders", for = "2s" } },
-    { at = "0s", wait = { for = "clients-recovered" } },
-    { at = "0s", acl = { revoke = "read", group = "billing" } },
-    { at = "0s", acl = { grant = "read", group = "billing" } },
-    { at = "0s", acl = { revoke = "read", topic = "orders" } },
-]
-expect = [
-    { metric = "records.failed", group = "denied", is = "> 0" },
-    { metric = "records.lost", is = "== 0" },
-]
-
-[cluster]
-nodes = 1
-security = { protocol = "SSL" }
-"#;
-
-/// `records.lost` is known only if the audit may read `orders`, which the last step denies.
-#[tokio::test]
-async fn a_revoked_permission_fails_only_its_records_and_is_restored_for_the_audit() {
-    let _turn = support::turn(2).await;
-    repeats::until_on_time(&["records.failed"], |_| with_denial_checked(run_text_once(DENIED, &[]))).assert_passed();
-}
-
-fn with_denial_checked(results: Results) -> Results {
-    assert_eq!(details(&results, "acl").iter().filter(|detail| detail.ends_with("deny User:CN=chaos")).count(), 3);
-    let errors = results.rows_with("errors.csv", "kind", "TopicAuthorizationException");
-    assert!(!errors.is_empty() && errors.iter().all(|row| row["group"] == "denied"), "{errors:?}");
-    let incident = results.run["incidents"]
-        .as_array()
-        .unwrap()
-        .iter()
-        .find(|incident| incident["name"] == "acl write on topic orders revoked")
-        .unwrap();
-    assert_eq!((incident["cause"].as_str(), incident["group"].as_str()), (Some("not_authorized"), Some("denied")), "{incident}");
-    results.assert_all_acknowledged("other");
-    results.assert_all_acknowledged("java");
-    results
 }
 
 #[tokio::test]
