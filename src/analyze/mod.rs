@@ -46,7 +46,7 @@ mod spread;
 pub mod storm;
 pub(crate) mod summary;
 mod unplanned;
-mod verdict;
+pub(crate) mod verdict;
 mod warnings;
 mod window;
 pub(crate) mod workers;
@@ -67,11 +67,10 @@ use crate::analyze::incident::model::Diagnosis;
 use crate::analyze::layers::path::Explainer;
 use crate::analyze::outage::{GroupBasis, OutageReport, Stretches};
 use crate::analyze::parts::Part;
-use crate::analyze::verdict::Reasons;
 use crate::analyze::window::StepWindow;
 use crate::compat::stored;
 use crate::ids::TopicName;
-use crate::record::apps::{app_of_reader, owner_of};
+use crate::record::apps::app_of_reader;
 use crate::record::course::{EndCause, RunEvent};
 use crate::record::error_sums::ErrorLedger;
 use crate::record::fact::{Fact, GroupInfo, Phase, RunStarted, Stamped, Totals};
@@ -265,10 +264,13 @@ impl Analysis {
         }
         let workers = self.workers.findings(&self.generator);
         findings.warnings.extend(warnings::of_clocks(&workers));
-        let reason_codes = self.reasons(&findings, &outages, &workers).decide(&mut findings);
+        let decision = verdict::decide(&verdict::Evidence { analysis: self, findings: &findings, outages: &outages, workers: &workers });
+        findings.verdict = decision.verdict;
+        findings.reasons = decision.reasons;
+        findings.checks = decision.checks;
         let incidents = incident::incidents(self, &explainer, &findings.layers);
         let diagnosis = Diagnosis {
-            reason_codes,
+            reason_codes: decision.reason_codes,
             apps: self.apps(&explainer, &findings, &incidents),
             incidents,
             traffic: self.loads.traffic(&self.settings),
@@ -294,26 +296,6 @@ impl Analysis {
     #[must_use]
     pub fn errors(&self) -> &ErrorLedger {
         &self.errors
-    }
-
-    fn reasons(&self, findings: &Findings, outages: &OutageReport, workers: &[workers::Worker]) -> Reasons {
-        let mut reasons = Reasons::default();
-        reasons.interruption(self.ended.is_some(), self.ended.as_ref().and_then(|(_, by)| by.as_deref()), self.end_cause);
-        let groups = self.loads.unreadable + self.requesters.unreadable + self.consumers.unreadable;
-        let unreadable = groups + self.storm.unreadable + self.generator.unreadable;
-        let needs_baseline = !self.steps.is_empty() && self.loads.iter().any(|(_, load)| load.counts(Part::Baseline).due > 0);
-        reasons.workers(workers);
-        reasons.trust(findings, unreadable, needs_baseline);
-        for group in &findings.groups {
-            let numbers = self.stretches.groups.iter().filter(|(_, name)| owner_of(name) == group.name);
-            let never = numbers.filter_map(|(number, _)| outages.never.get(&number)).map(BTreeSet::len).sum();
-            reasons.recovery(group, never, &self.expected);
-        }
-        self.consumer_groups().iter().for_each(|group| reasons.consumer_group(group, &self.expected));
-        self.apps.iter().filter(|app| app.is_process()).for_each(|app| reasons.app(app));
-        reasons.steps(&self.steps);
-        findings.expectations.iter().for_each(|expectation| reasons.expectation(expectation));
-        reasons
     }
 
     fn attribution(&self) -> &Attribution {

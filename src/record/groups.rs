@@ -111,6 +111,7 @@ pub(crate) struct MemberFailure {
     pub(crate) last_output: Vec<String>,
 }
 
+/// Each kind needs an entry in `analyze::verdict::checks`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum FailureKind {

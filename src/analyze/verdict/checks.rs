@@ -1,0 +1,276 @@
+//! Every check that decides the verdict of a run.
+
+use std::collections::BTreeSet;
+
+use super::Rank::{Aborted, Distrust, Fail, Hang, Interrupted, Unmeasured};
+use super::{Evidence, LATENESS_MAX_US, LATENESS_P99_MAX_US, Rank, Subject, step_name};
+use crate::analyze::apps::model::App;
+use crate::analyze::findings::{ExpectationFinding, GroupFinding, UnplannedFinding};
+use crate::analyze::groups::model::{ConsumerGroup, Failure};
+use crate::analyze::parts::Part;
+use crate::analyze::summary::pairs;
+use crate::analyze::workers::Worker;
+use crate::record::apps::{APP_ENGINE, owner_of};
+use crate::record::course::EndCause;
+use crate::record::fact::StepOutcome;
+use crate::record::groups::FailureKind;
+
+/// The stable code, the rank and the rule of each check. Reasons of one rank and subject are listed in this order.
+pub(super) const CHECKS: &[(&str, Rank, Rule)] = &[
+    ("aborted", Aborted, Rule::End(aborted)),
+    ("interrupted", Interrupted, Rule::End(interrupted)),
+    ("incomplete_recording", Interrupted, Rule::End(incomplete_recording)),
+    ("worker_lost", Distrust, Rule::Worker(worker_lost)),
+    ("events_lost", Distrust, Rule::Measurements(events_lost)),
+    ("proxy_file_limit", Distrust, Rule::Measurements(proxy_file_limit)),
+    ("tracking_limit", Distrust, Rule::Measurements(tracking_limit)),
+    ("client_file_limit", Distrust, Rule::Measurements(client_file_limit)),
+    ("unreadable_histogram", Distrust, Rule::Measurements(unreadable_histogram)),
+    ("generator_late", Distrust, Rule::MeasurementsAndWorker(generator_late, worker_late)),
+    ("generator_stalled", Distrust, Rule::Measurements(generator_stalled)),
+    ("worker_clock", Distrust, Rule::Worker(worker_clock)),
+    ("unplanned_fault", Distrust, Rule::Measurements(|run| run.findings.unplanned.iter().map(UnplannedFinding::words).collect())),
+    ("nothing_sent", Distrust, Rule::Measurements(nothing_sent)),
+    ("outcomes_missing", Distrust, Rule::Measurements(outcomes_missing)),
+    ("no_baseline", Distrust, Rule::Measurements(no_baseline)),
+    ("member_crashed", Distrust, Rule::Member(FailureKind::Crashed)),
+    ("member_unresponsive", Distrust, Rule::Member(FailureKind::Unresponsive)),
+    ("member_invalid_output", Distrust, Rule::Member(FailureKind::InvalidOutput)),
+    ("app_never_connected", Distrust, Rule::AppSetup(app_never_connected)),
+    ("app_unknown_topic", Distrust, Rule::AppSetup(app_unknown_topic)),
+    ("not_recovered", Hang, Rule::Producers(not_recovered)),
+    ("nothing_acknowledged", Hang, Rule::Producers(nothing_acknowledged)),
+    ("group_not_resumed", Hang, Rule::ConsumerGroup(group_not_resumed)),
+    ("app_crashed", Fail, Rule::App(app_crashed)),
+    ("step_no_op", Fail, Rule::Step(Some(StepOutcome::NoOp), "changed nothing")),
+    ("step_failed", Fail, Rule::Step(Some(StepOutcome::Failed), "failed")),
+    ("step_not_observed", Fail, Rule::Step(Some(StepOutcome::NotObserved), "was not confirmed in time")),
+    ("step_cancelled", Fail, Rule::Step(Some(StepOutcome::Cancelled), "was cancelled: the run ended first")),
+    ("step_unfinished", Fail, Rule::Step(None, "did not end")),
+    ("expectation_not_met", Fail, Rule::Expectation(expectation_not_met)),
+    ("expectation_not_measured", Unmeasured, Rule::Expectation(expectation_not_measured)),
+];
+
+/// How a check finds its reasons, by the kind of [`Subject`] that it applies to.
+#[derive(Clone, Copy)]
+pub(super) enum Rule {
+    End(fn(&Evidence<'_>) -> Vec<String>),
+    Worker(fn(&Worker) -> Vec<String>),
+    Measurements(fn(&Evidence<'_>) -> Vec<String>),
+    MeasurementsAndWorker(fn(&Evidence<'_>) -> Vec<String>, fn(&Worker) -> Vec<String>),
+    Producers(fn(&Evidence<'_>, &GroupFinding) -> Vec<String>),
+    /// A member failed by itself in this way, which spoils the experiment.
+    Member(FailureKind),
+    ConsumerGroup(fn(&Evidence<'_>, &ConsumerGroup) -> Vec<String>),
+    /// An application that never got to work was not tested.
+    AppSetup(fn(&App) -> Vec<String>),
+    App(fn(&App) -> Vec<String>),
+    /// A step had this outcome, which the text describes.
+    Step(Option<StepOutcome>, &'static str),
+    Expectation(fn(&ExpectationFinding) -> Vec<String>),
+}
+
+impl Rule {
+    pub(super) fn apply(self, run: &Evidence<'_>, subject: Subject<'_>) -> Vec<String> {
+        match (self, subject) {
+            (Self::End(find), Subject::End) => find(run),
+            (Self::Worker(find) | Self::MeasurementsAndWorker(_, find), Subject::Worker(worker)) => find(worker),
+            (Self::Measurements(find) | Self::MeasurementsAndWorker(find, _), Subject::Measurements) => find(run),
+            (Self::Producers(find), Subject::Producers(group)) => find(run, group),
+            (Self::Member(kind), Subject::Member(group, Failure { at_ms, failure })) if failure.kind == kind => {
+                vec![format!("at {:.1} s, {}", *at_ms as f64 / 1e3, failure.describe(&group.name))]
+            }
+            (Self::ConsumerGroup(find), Subject::ConsumerGroup(group)) => find(run, group),
+            (Self::AppSetup(find), Subject::AppSetup(app)) | (Self::App(find), Subject::App(app)) => find(app),
+            (Self::Step(outcome, what), Subject::Step(step)) if step.outcome == outcome => {
+                let detail = if step.detail.is_empty() { String::new() } else { format!(" ({})", step.detail) };
+                vec![format!("{} {what}{detail}", step_name(step))]
+            }
+            (Self::Expectation(find), Subject::Expectation(expectation)) => find(expectation),
+            _ => Vec::new(),
+        }
+    }
+}
+
+fn reason_if(holds: bool, text: impl Into<String>) -> Vec<String> {
+    if holds { vec![text.into()] } else { Vec::new() }
+}
+
+fn aborted(run: &Evidence<'_>) -> Vec<String> {
+    let Some((_, Some(by))) = &run.analysis.ended else { return Vec::new() };
+    reason_if(run.analysis.end_cause == Some(EndCause::AbortIf), format!("the run was {by}"))
+}
+
+fn interrupted(run: &Evidence<'_>) -> Vec<String> {
+    let Some((_, Some(by))) = &run.analysis.ended else { return Vec::new() };
+    reason_if(run.analysis.end_cause != Some(EndCause::AbortIf), format!("the run was interrupted: {by}"))
+}
+
+fn incomplete_recording(run: &Evidence<'_>) -> Vec<String> {
+    reason_if(run.analysis.ended.is_none(), "the recording is incomplete: chaos was killed or could not write")
+}
+
+fn worker_lost(worker: &Worker) -> Vec<String> {
+    let Some((at_ms, reason)) = worker.lost_at_ms.zip(worker.lost_reason.as_ref()) else { return Vec::new() };
+    vec![format!("{} was lost at {:.1} s: {reason}; its records are not audited", worker.title(), at_ms as f64 / 1e3)]
+}
+
+fn events_lost(run: &Evidence<'_>) -> Vec<String> {
+    let count = run.findings.facts_lost;
+    reason_if(count > 0, format!("{count} events were lost: the writer could not keep up"))
+}
+
+const FILE_LIMIT: &str = "too many open files (`chaos doctor` shows the limit)";
+
+fn proxy_file_limit(run: &Evidence<'_>) -> Vec<String> {
+    let count = run.findings.relay_refused;
+    reason_if(count > 0, format!("the proxy could not accept or forward {count} connections: {FILE_LIMIT}"))
+}
+
+fn tracking_limit(run: &Evidence<'_>) -> Vec<String> {
+    let count = run.findings.stretches_not_kept;
+    let advice = "use fewer producers or partitions, or shorten the run";
+    reason_if(count > 0, format!("{count} producer-partition pairs or outages exceeded the tracking limit; {advice}"))
+}
+
+fn client_file_limit(run: &Evidence<'_>) -> Vec<String> {
+    let count = run.findings.generator.refused_connections;
+    reason_if(count > 0, format!("{count} connections to brokers failed: {FILE_LIMIT}"))
+}
+
+fn unreadable_histogram(Evidence { analysis, .. }: &Evidence<'_>) -> Vec<String> {
+    let of_clients = analysis.loads.unreadable + analysis.requesters.unreadable + analysis.consumers.unreadable;
+    let count = of_clients + analysis.storm.unreadable + analysis.generator.unreadable;
+    reason_if(count > 0, format!("{count} histograms cannot be read"))
+}
+
+fn generator_late(run: &Evidence<'_>) -> Vec<String> {
+    let Some(lateness) = run.findings.generator.baseline_lateness else { return Vec::new() };
+    let [late, limit] = [lateness.p99_us, LATENESS_P99_MAX_US].map(|us| us / 1000);
+    let text = format!("the load generator was late: p99 {late} ms in the baseline, the limit is {limit} ms");
+    reason_if(lateness.p99_us > LATENESS_P99_MAX_US, text)
+}
+
+/// The pooled send delay would hide one late worker among many.
+fn worker_late(worker: &Worker) -> Vec<String> {
+    let Some(late_us) = worker.usage.baseline_lateness_p99_us.filter(|us| *us > LATENESS_P99_MAX_US) else { return Vec::new() };
+    vec![format!("the load generator was late on {}: p99 {} ms in the baseline; add workers or CPU", worker.title(), late_us / 1000)]
+}
+
+fn generator_stalled(run: &Evidence<'_>) -> Vec<String> {
+    let generator = &run.findings.generator;
+    let windows = [generator.baseline_lateness, generator.after_lateness];
+    let late_us = windows.iter().flatten().map(|lateness| lateness.max_us).fold(generator.standstill_max_us, u64::max);
+    let [late, limit] = [late_us, LATENESS_MAX_US].map(|us| us / 1000);
+    let text = format!("the load generator was late: it stalled for {late} ms (limit {limit} ms), which can look like an outage");
+    reason_if(late_us > LATENESS_MAX_US, text)
+}
+
+fn worker_clock(worker: &Worker) -> Vec<String> {
+    let error_ms = worker.clock_error_us / 1000;
+    let text = format!("the times of {} can be off by {error_ms} ms, too much to match outages to causes", worker.title());
+    reason_if(worker.clock_error_us > LATENESS_MAX_US, text)
+}
+
+fn nothing_sent(run: &Evidence<'_>) -> Vec<String> {
+    let is_silent = |group: &&GroupFinding| group.engine != APP_ENGINE && (group.totals.due == 0 || group.totals.sent == 0);
+    run.findings.groups.iter().filter(is_silent).map(|group| format!("group `{}` never sent", group.name)).collect()
+}
+
+/// An audit that reached its own limit is reported by the metrics that depend on it.
+fn outcomes_missing(run: &Evidence<'_>) -> Vec<String> {
+    let Some(audit) = run.findings.audit.as_ref().filter(|audit| audit.refused == 0) else { return Vec::new() };
+    let text = format!("clients reported the outcome of {} records, but {} were sent", audit.outcomes, audit.sent);
+    reason_if(audit.outcomes != audit.sent, text)
+}
+
+fn no_baseline(Evidence { analysis, findings, .. }: &Evidence<'_>) -> Vec<String> {
+    let is_needed = !analysis.steps.is_empty() && analysis.loads.iter().any(|(_, load)| load.counts(Part::Baseline).due > 0);
+    let exists = findings.groups.iter().any(|group| group.latency.baseline.response.or(group.latency.baseline.service).is_some());
+    reason_if(is_needed && !exists, "no record was acknowledged in the baseline: outages cannot be distinguished from normal latency")
+}
+
+fn app_never_connected(app @ App { name, counts, .. }: &App) -> Vec<String> {
+    let text = match app.protocol_errors.first() {
+        Some(why) => format!("`{name}` connected, but the proxy closed the connection: {why}"),
+        None if counts.connections > 0 => format!("`{name}` connected, but no request of it got a response; see apps/{name}-0.log"),
+        None => format!(
+            "`{name}` never connected; make it read KAFKA_BOOTSTRAP_SERVERS, or pass {{bootstrap}} in its arguments, and see apps/{name}-0.log"
+        ),
+    };
+    reason_if(counts.responses == 0, text)
+}
+
+fn app_unknown_topic(app @ App { name, counts, .. }: &App) -> Vec<String> {
+    let Some(topic) = app.unknown_topics.first() else { return Vec::new() };
+    let text = format!("`{name}` asked for the topic {:?}, which does not exist; create it with --topic or [[topic]]", topic.as_str());
+    reason_if(counts.responses > 0 && app.topics.is_empty(), text)
+}
+
+impl Evidence<'_> {
+    fn unrecovered_pairs(&self, group: &GroupFinding) -> usize {
+        let numbers = self.analysis.stretches.groups.iter().filter(|(_, name)| owner_of(name) == group.name);
+        numbers.filter_map(|(number, _)| self.outages.never.get(&number)).map(BTreeSet::len).sum()
+    }
+
+    /// Whether an expectation decides what a hang of this group means.
+    fn expects_hangs(&self, group: &str) -> bool {
+        self.analysis.expected.iter().any(|expected| expected.speaks_of_hangs(group))
+    }
+
+    /// Whether an expectation decides what it means if this group gets no acknowledgement.
+    fn expects_acks(&self, group: &str) -> bool {
+        self.analysis.expected.iter().any(|expected| expected.speaks_of_acks(group))
+    }
+}
+
+fn is_unacknowledged(group: &GroupFinding) -> bool {
+    group.totals.sent > 0 && group.totals.ok == 0
+}
+
+fn not_recovered(run: &Evidence<'_>, group @ GroupFinding { name, .. }: &GroupFinding) -> Vec<String> {
+    let count = run.unrecovered_pairs(group);
+    let is_expected = run.expects_hangs(name) || (is_unacknowledged(group) && run.expects_acks(name));
+    reason_if(count > 0 && !is_expected, format!("{} of group `{name}` had not recovered by the end", pairs(count as u64)))
+}
+
+fn nothing_acknowledged(run: &Evidence<'_>, group @ GroupFinding { name, .. }: &GroupFinding) -> Vec<String> {
+    let holds = is_unacknowledged(group) && run.unrecovered_pairs(group) == 0 && !run.expects_acks(name);
+    reason_if(holds, format!("no record of group `{name}` was acknowledged"))
+}
+
+/// A group that is merely behind, or has no members, does not hang.
+fn group_not_resumed(run: &Evidence<'_>, ConsumerGroup { name, history, .. }: &ConsumerGroup) -> Vec<String> {
+    let count = history.pauses.iter().filter(|(_, pause)| pause.is_hang()).count();
+    let text = format!("consumer group `{name}` had not resumed {count} of its partitions by the end");
+    reason_if(count > 0 && !run.expects_hangs(name), text)
+}
+
+fn app_crashed(app: &App) -> Vec<String> {
+    let crashes = app.exits.iter().filter(|exit| exit.what.is_crash);
+    crashes.map(|crash| format!("at {:.1} s, {}", crash.at_ms as f64 / 1e3, crash.what.describe(&app.name))).collect()
+}
+
+fn expectation_not_met(ExpectationFinding { text, met, value_in_words, .. }: &ExpectationFinding) -> Vec<String> {
+    reason_if(*met == Some(false), format!("expected {text}, but it is {value_in_words}"))
+}
+
+fn expectation_not_measured(ExpectationFinding { text, met, unknown, .. }: &ExpectationFinding) -> Vec<String> {
+    let why = unknown.as_ref().map_or_else(String::new, |why| format!(": {why}"));
+    reason_if(met.is_none(), format!("expected {text}, but it could not be measured{why}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn codes_are_unique_and_the_manual_lists_each_with_its_verdict() {
+        let (_, section) = include_str!("../../../docs/reference/output.md").split_once("### Reason codes").unwrap();
+        let rows = section.lines().take_while(|line| !line.starts_with('#')).filter_map(|line| line.strip_prefix("| ")?.split_once(" | "));
+        let listed = rows.flat_map(|(verdict, codes)| codes.split('`').skip(1).step_by(2).map(move |code| (code, verdict)));
+        let table = CHECKS.iter().map(|(code, rank, _)| (*code, rank.verdict().word()));
+        assert_eq!(listed.collect::<BTreeSet<_>>(), table.collect());
+        assert_eq!(CHECKS.iter().map(|(code, ..)| code).collect::<BTreeSet<_>>().len(), CHECKS.len());
+    }
+}
