@@ -19,5 +19,6 @@ pub(crate) mod markdown;
 pub mod replay;
 pub mod results;
 pub(crate) mod scorecard;
+mod sections;
 pub(crate) mod summary;
 pub mod text;

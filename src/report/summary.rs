@@ -9,7 +9,7 @@ use crate::record::fact::RunStarted;
 use crate::report::headline::Headline;
 use crate::report::html::REPORT;
 use crate::report::markdown::{self, escape};
-use crate::report::text::consumer_groups::{OVERVIEW, overview};
+use crate::report::sections::{SECTIONS, Section};
 use crate::report::text::format::{moment_ms, wrapped};
 use crate::report::text::style::Style;
 use crate::report::text::table::{Table, fitted};
@@ -18,11 +18,15 @@ use crate::report::text::{self, Place};
 const WIDTH: usize = 100;
 const LABEL_WIDTH: usize = 12;
 const NAME_WIDTH: usize = 42;
+const INCIDENT_COLUMNS: [&str; 4] = ["<Incident", "Stalled", "Longest", "<Cause"];
 
 /// What fits one screen. `--details` has no limits.
 const INCIDENTS_MAX: usize = 6;
 const CAUSES_MAX: usize = 2;
 const ITEMS_MAX: usize = 3;
+
+/// Lines, grouped into paragraphs.
+pub(super) type Paragraphs = Vec<Vec<String>>;
 
 /// How a run is printed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -45,9 +49,26 @@ impl Summary<'_> {
     pub(crate) fn render(self, colour: bool) -> String {
         let diagnosis = &self.diagnosis.in_rows();
         let this = Summary { diagnosis, ..self };
-        let paragraphs = if self.view == View::Markdown { this.markdown() } else { this.text(Style { colour }) };
+        let style = Style { colour };
+        let mut paragraphs: Paragraphs = SECTIONS.iter().flat_map(|section| this.section(section, style)).collect();
+        if self.view == View::Details {
+            paragraphs.push(text::details(self.run, self.findings, diagnosis, style));
+        }
+        if self.view != View::Markdown {
+            paragraphs.push(this.ending_text(style));
+        }
         let paragraphs: Vec<String> = paragraphs.iter().filter(|lines| !lines.is_empty()).map(|lines| lines.join("\n")).collect();
         paragraphs.join("\n\n") + "\n"
+    }
+
+    fn section(self, section: &Section, style: Style) -> Paragraphs {
+        match (section, self.view) {
+            (Section::SummaryTable(of), View::Markdown) => vec![markdown_lines(&of(self.diagnosis))],
+            (Section::SummaryTable(of), _) => vec![text_lines(of(self.diagnosis), style)],
+            (Section::Prose(_, markdown), View::Markdown) => markdown(self),
+            (Section::Prose(text, _), _) => text(self, style),
+            (Section::Table(..) | Section::Tables(..) | Section::Text(_) | Section::Html(..) | Section::Chart(..), _) => Vec::new(),
+        }
     }
 
     fn name(&self) -> &str {
@@ -93,80 +114,86 @@ impl Summary<'_> {
         incidents.into_iter().filter(|incident| causes.insert(incident.cause)).take(self.limit(CAUSES_MAX)).collect()
     }
 
-    fn text(self, style: Style) -> Vec<Vec<String>> {
-        let (findings, headline) = (self.findings, Headline::of(self.findings, self.diagnosis));
-        let mut top = vec![format!("{}  {} ({})", style.heading(self.name()), style.verdict(findings.verdict), headline.qualifier)];
-        for row in &headline.rows {
-            top.extend(labelled(row.label, &row.text).map(|line| if row.is_alarming { style.bad(&line) } else { line }));
-        }
-        top.extend(
-            self.limited(findings.reasons.clone()).iter().flat_map(|reason| labelled("Reason", reason)).map(|line| style.bad(&line)),
-        );
-        let mut groups = Table::new(&OVERVIEW).within(WIDTH + 2);
-        self.diagnosis.consumer_groups.iter().for_each(|group| groups.row(overview(group)));
-        let prose = |sentences: Vec<String>| sentences.iter().flat_map(|sentence| wrapped(sentence, WIDTH)).collect::<Vec<_>>();
-        let (listed, remarks) = self.listed();
-        let mut paragraphs = vec![
-            top,
-            prose(self.notes()),
-            groups.lines(style).iter().map(|line| line.replacen("  ", "", 1)).collect(),
-            [table(&listed, style), prose(remarks)].concat(),
-        ];
-        let explained = self.explained();
-        for incident in &explained {
-            let mut lines: Vec<String> = labelled(&format!("Incident {}", incident.incident), &incident.explanation).collect();
-            for advice in incident.advice.iter().take(self.limit(CAUSES_MAX / explained.len())) {
-                lines.extend(labelled("Advice", &sentences(advice)));
-                lines.extend(advice.command.iter().flat_map(|command| command_lines(command)));
-            }
-            paragraphs.push(lines);
-        }
-        if self.view == View::Details {
-            paragraphs.push(text::details(self.run, findings, self.diagnosis, style));
-        }
-        let warnings = self.limited(text::head::all_warnings(findings));
+    fn ending_text(self, style: Style) -> Vec<String> {
+        let warnings = self.limited(text::head::all_warnings(self.findings));
         let mut end: Vec<String> =
             warnings.iter().flat_map(|warning| labelled("Warning", warning)).map(|line| style.warning(&line)).collect();
         let Place { folder, has_page } = self.place;
         let (label, path) = if has_page { ("Report", folder.join(REPORT)) } else { ("Files", folder.to_path_buf()) };
         end.push(format!("{label:LABEL_WIDTH$}{}", path.display()));
         end.extend((self.view == View::Screen).then(|| style.faint("For all tables, run `chaos report --details` on that directory.")));
-        paragraphs.push(end);
-        paragraphs
+        end
     }
+}
 
-    fn markdown(self) -> Vec<Vec<String>> {
-        let (findings, headline) = (self.findings, Headline::of(self.findings, self.diagnosis));
-        let item = |label: &str, text: &str| format!("- **{label}:** {}", escape(text));
-        let items = |label: &str, texts: Vec<String>| texts.iter().map(|text| item(label, text)).collect::<Vec<_>>();
-        let mut top: Vec<String> = headline.rows.iter().map(|row| item(row.label, &row.text)).collect();
-        top.extend(items("Reason", findings.reasons.clone()));
-        top.extend(items("Note", self.notes()));
-        top.extend(items("Warning", text::head::all_warnings(findings)));
-        let mut paragraphs = vec![vec![format!("## {}: {} ({})", escape(self.name()), findings.verdict.word(), headline.qualifier)], top];
-        let (listed, remarks) = self.listed();
-        let groups: Vec<Vec<String>> = self.diagnosis.consumer_groups.iter().map(overview).collect();
-        if !groups.is_empty() {
-            paragraphs
-                .push(markdown::table(&OVERVIEW.map(|title| title.trim_start_matches('<')), &groups).lines().map(str::to_owned).collect());
-        }
-        if !listed.is_empty() {
-            let rows: Vec<Vec<String>> = listed.iter().map(|incident| cells(incident, usize::MAX).into()).collect();
-            paragraphs.push(markdown::table(&["Incident", "Stalled", "Longest", "Cause"], &rows).lines().map(str::to_owned).collect());
-        }
-        paragraphs.push(remarks.iter().map(|remark| escape(remark)).collect());
-        for incident in self.explained() {
-            paragraphs.push(vec![format!("**Incident {}.** {}", incident.incident, escape(&incident.explanation))]);
-            for advice in &incident.advice {
-                paragraphs.push(vec![escape(&sentences(advice))]);
-                // An indented code block has no fence that a path could close.
-                paragraphs.push(
-                    advice.command.iter().flat_map(|command| command.split(['\n', '\r'])).map(|line| format!("    {line}")).collect(),
-                );
-            }
-        }
-        paragraphs
+pub(super) fn opening_text(summary: Summary<'_>, style: Style) -> Paragraphs {
+    let (findings, headline) = (summary.findings, Headline::of(summary.findings, summary.diagnosis));
+    let mut top = vec![format!("{}  {} ({})", style.heading(summary.name()), style.verdict(findings.verdict), headline.qualifier)];
+    for row in &headline.rows {
+        top.extend(labelled(row.label, &row.text).map(|line| if row.is_alarming { style.bad(&line) } else { line }));
     }
+    top.extend(summary.limited(findings.reasons.clone()).iter().flat_map(|reason| labelled("Reason", reason)).map(|line| style.bad(&line)));
+    vec![top, prose(&summary.notes())]
+}
+
+pub(super) fn incidents_text(summary: Summary<'_>, style: Style) -> Paragraphs {
+    let (listed, remarks) = summary.listed();
+    let mut paragraphs = vec![[text_lines(table(&listed), style), prose(&remarks)].concat()];
+    let explained = summary.explained();
+    for incident in &explained {
+        let mut lines: Vec<String> = labelled(&format!("Incident {}", incident.incident), &incident.explanation).collect();
+        for advice in incident.advice.iter().take(summary.limit(CAUSES_MAX / explained.len())) {
+            lines.extend(labelled("Advice", &sentences(advice)));
+            lines.extend(advice.command.iter().flat_map(|command| command_lines(command)));
+        }
+        paragraphs.push(lines);
+    }
+    paragraphs
+}
+
+pub(super) fn opening_markdown(summary: Summary<'_>) -> Paragraphs {
+    let (findings, headline) = (summary.findings, Headline::of(summary.findings, summary.diagnosis));
+    let item = |label: &str, text: &str| format!("- **{label}:** {}", escape(text));
+    let items = |label: &str, texts: Vec<String>| texts.iter().map(|text| item(label, text)).collect::<Vec<_>>();
+    let mut top: Vec<String> = headline.rows.iter().map(|row| item(row.label, &row.text)).collect();
+    top.extend(items("Reason", findings.reasons.clone()));
+    top.extend(items("Note", summary.notes()));
+    top.extend(items("Warning", text::head::all_warnings(findings)));
+    vec![vec![format!("## {}: {} ({})", escape(summary.name()), findings.verdict.word(), headline.qualifier)], top]
+}
+
+pub(super) fn incidents_markdown(summary: Summary<'_>) -> Paragraphs {
+    let (listed, remarks) = summary.listed();
+    let mut table = Table::new(&INCIDENT_COLUMNS);
+    listed.iter().for_each(|incident| table.row(cells(incident, usize::MAX)));
+    let mut paragraphs = vec![markdown_lines(&table), remarks.iter().map(|remark| escape(remark)).collect()];
+    for incident in summary.explained() {
+        paragraphs.push(vec![format!("**Incident {}.** {}", incident.incident, escape(&incident.explanation))]);
+        for advice in &incident.advice {
+            paragraphs.push(vec![escape(&sentences(advice))]);
+            // An indented code block has no fence that a path could close.
+            paragraphs
+                .push(advice.command.iter().flat_map(|command| command.split(['\n', '\r'])).map(|line| format!("    {line}")).collect());
+        }
+    }
+    paragraphs
+}
+
+/// Tables are indented by two columns, and those of the summary are not.
+fn text_lines(table: Table, style: Style) -> Vec<String> {
+    table.within(WIDTH + 2).lines(style).iter().map(|line| line.replacen("  ", "", 1)).collect()
+}
+
+fn markdown_lines(table: &Table) -> Vec<String> {
+    if table.rows().is_empty() {
+        return Vec::new();
+    }
+    let titles: Vec<&str> = table.columns().iter().map(|(title, _)| title.as_ref()).collect();
+    markdown::table(&titles, table.rows()).lines().map(str::to_owned).collect()
+}
+
+fn prose(sentences: &[String]) -> Vec<String> {
+    sentences.iter().flat_map(|sentence| wrapped(sentence, WIDTH)).collect()
 }
 
 fn labelled(label: &str, text: &str) -> impl Iterator<Item = String> + use<> {
@@ -194,12 +221,11 @@ fn command_lines(command: &str) -> Vec<String> {
     format!("{start}{next}--vary {options}{application}").lines().map(str::to_owned).collect()
 }
 
-fn table(incidents: &[&Incident], style: Style) -> Vec<String> {
-    let titles = ["<Incident", "Stalled", "Longest", "<Cause"];
+fn table(incidents: &[&Incident]) -> Table {
+    let titles = INCIDENT_COLUMNS;
     let width = |at: usize| incidents.iter().map(|incident| cells(incident, 0)[at].chars().count()).fold(titles[at].len(), usize::max) + 2;
     let room = WIDTH.saturating_sub(width(0) + width(1) + width(2));
-    // Tables are indented by two columns, and this one is not.
-    let mut table = Table::new(&titles).within(WIDTH + 2);
+    let mut table = Table::new(&titles);
     for incident in incidents {
         let mut row = cells(incident, room);
         for term in std::mem::take(&mut row[3]).split(" + ") {
@@ -211,7 +237,7 @@ fn table(incidents: &[&Incident], style: Style) -> Vec<String> {
         }
         table.row(row);
     }
-    table.lines(style).iter().map(|line| line.replacen("  ", "", 1)).collect()
+    table
 }
 
 fn cells(incident: &Incident, room: usize) -> [String; 4] {

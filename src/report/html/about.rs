@@ -9,7 +9,7 @@ use crate::digits::bytes;
 const PLAN_MAX: usize = 100_000;
 
 /// The section.
-pub(super) fn section(content: Content<'_>) -> Markup {
+pub(crate) fn section(content: Content<'_>) -> Markup {
     let run = content.run;
     let machine = run.machine.iter().map(|(name, value)| (name.as_str(), machine_value(name, value)));
     let versions = run.versions.iter().map(|(name, value)| (name.as_str(), value.clone()));

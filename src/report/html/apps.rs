@@ -1,14 +1,13 @@
-//! Applications: their tables, and the fetch position of each reader against its committed offset. Static SVG, as for consumer groups.
+//! Applications: the fetch position of each reader against its committed offset. Static SVG, as for consumer groups.
 
 use std::fmt::Write;
 
 use maud::{Markup, html};
 
-use super::table::{Look, more, shortened, table};
+use super::table::{more, shortened};
 use crate::analyze::apps::model::{App, Offsets};
 use crate::analyze::incident::model::Diagnosis;
 use crate::ids::TopicPartition;
-use crate::report::text::apps::tables;
 
 const APPS_MAX: usize = 10;
 const POINTS_MAX: usize = 1_000;
@@ -18,7 +17,7 @@ const LEFT: f64 = 130.0;
 const TOP: f64 = 10.0;
 const BASE: f64 = 170.0;
 
-pub(super) fn section(diagnosis: &Diagnosis) -> Markup {
+pub(crate) fn section(diagnosis: &Diagnosis) -> Markup {
     let readers: Vec<&App> = diagnosis.apps.iter().filter(|app| app.is_process() && !app.offsets.is_empty()).collect();
     html! {
         @for app in readers.iter().take(APPS_MAX) {
@@ -28,7 +27,6 @@ pub(super) fn section(diagnosis: &Diagnosis) -> Markup {
             @if let Some((partition, samples)) = shown { (figure(&app.name, partition, samples)) }
         }
         (more(readers.len().saturating_sub(APPS_MAX), "applications"))
-        @for (id, titled) in &tables(diagnosis) { (table(titled, Look::plain(id))) }
     }
 }
 

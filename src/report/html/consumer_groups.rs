@@ -6,12 +6,11 @@ use std::ops::Range;
 
 use maud::{Markup, html};
 
-use super::table::{Look, more, shortened, table};
+use super::table::{more, shortened};
 use crate::analyze::groups::model::{ConsumerGroup, History, code, length_ms};
 use crate::analyze::incident::model::Diagnosis;
 use crate::digits::grouped;
 use crate::record::groups::Sample;
-use crate::report::text::consumer_groups::tables;
 use crate::report::text::format::span_ms;
 use crate::report::text::table::fitted;
 
@@ -29,11 +28,10 @@ const LANE: usize = 15;
 const LAG_HEIGHT: usize = 90;
 const GAP: usize = 16;
 
-pub(super) fn section(diagnosis: &Diagnosis) -> Markup {
+pub(crate) fn section(diagnosis: &Diagnosis) -> Markup {
     html! {
         @for group in diagnosis.consumer_groups.iter().take(GROUPS_MAX) { (figure(group)) }
         (more(diagnosis.consumer_groups.len().saturating_sub(GROUPS_MAX), "groups"))
-        @for (id, titled) in &tables(diagnosis) { (table(titled, Look::plain(id))) }
     }
 }
 

@@ -50,14 +50,14 @@ pub(super) fn overview(incidents: &[Incident]) -> Markup {
 }
 
 /// The explanations of the incidents in [`overview`].
-pub(super) fn causes(incidents: &[Incident]) -> Markup {
+pub(crate) fn causes(incidents: &[Incident]) -> Markup {
     html! {
         @if !incidents.is_empty() { (explanations(&ranked(incidents, 0..FIRST_MAX))) }
     }
 }
 
 /// Bars and explanations of the incidents that [`overview`] omits.
-pub(super) fn others(incidents: &[Incident]) -> Markup {
+pub(crate) fn others(incidents: &[Incident]) -> Markup {
     let others = ranked(incidents, FIRST_MAX..SHOWN_MAX);
     html! {
         @if !others.is_empty() {
@@ -69,7 +69,7 @@ pub(super) fn others(incidents: &[Incident]) -> Markup {
 }
 
 /// Each distinct piece of advice once, starting with that of the most severe incident.
-pub(super) fn advice(incidents: &[Incident]) -> Markup {
+pub(crate) fn advice(incidents: &[Incident]) -> Markup {
     let mut seen = BTreeSet::new();
     let mut distinct: Vec<_> = by_severity(incidents).into_iter().flat_map(|incident| &incident.advice).collect();
     distinct.retain(|&advice| seen.insert((&advice.setting, &advice.value, &advice.change, &advice.command)));

@@ -26,7 +26,7 @@ const ROWS_MAX: usize = 30;
 const BARS: usize = 5;
 
 /// The section.
-pub(super) fn section(content: Content<'_>) -> Markup {
+pub(crate) fn section(content: Content<'_>) -> Markup {
     let findings = content.findings;
     let shown = shown(findings);
     html! {

@@ -11,19 +11,19 @@
 //! pictures are drawn (`assets/`), and figures that `analyze` could compute. Called by `results` and `replay`; the page of a comparison
 //! (`compare::html`) uses the same frame, tables and assets.
 
-mod about;
-mod apps;
+pub(super) mod about;
+pub(super) mod apps;
 pub(crate) mod assets;
-mod consumer_groups;
+pub(super) mod consumer_groups;
 mod data;
 pub(crate) mod figure;
 pub(crate) mod frame;
 pub(crate) mod head;
-mod incidents;
-mod layers;
-mod overview;
-mod sections;
-mod steps;
+pub(super) mod incidents;
+pub(super) mod layers;
+pub(super) mod overview;
+pub(super) mod sections;
+pub(super) mod steps;
 pub(crate) mod summary;
 pub(crate) mod table;
 pub(crate) mod words;
@@ -33,6 +33,7 @@ mod tests;
 
 use self::assets::RUN_SCRIPTS;
 use self::frame::{Page, document};
+use self::sections::{CHAPTERS, FIRST_FOLDED, Input};
 use crate::analyze::findings::Findings;
 use crate::analyze::incident::model::Diagnosis;
 use crate::analyze::series::findings::SeriesFinding;
@@ -73,13 +74,14 @@ fn render(content: Content<'_>, diagnosis: Option<&Diagnosis>) -> Result<String,
     let Content { run, findings, .. } = content;
     let headline = diagnosis.map(|diagnosis| Headline::of(findings, diagnosis));
     let incidents = diagnosis.map(|diagnosis| diagnosis.incidents.as_slice());
-    let rows = diagnosis.map(Diagnosis::in_rows);
+    let rows = diagnosis.map(Diagnosis::in_rows).unwrap_or_default();
+    let input = Input { content, diagnosis: &rows, headline: headline.as_ref(), incidents: diagnosis.and(Some(&rows.incidents)) };
     let page = Page {
         title: format!("{}: {}", run.plan, findings.verdict.word()),
         version: head::version(run, "chaos"),
         masthead: head::masthead(content, headline.as_ref()),
-        sections: sections::open(content, headline.as_ref(), rows.as_ref()),
-        folded: sections::folded(content, rows.as_ref()),
+        sections: sections::chapters(&CHAPTERS[..FIRST_FOLDED], input),
+        folded: sections::chapters(&CHAPTERS[FIRST_FOLDED..], input),
         colophon: head::colophon(run),
         data: &data::json(content, incidents)?,
         scripts: RUN_SCRIPTS,

@@ -13,7 +13,7 @@ use crate::report::headline::{Headline, Row};
 /// Lines for the verdict's reasons, or for the sentences that replace the key numbers on a page without a diagnosis.
 const LINES_MAX: usize = 2;
 
-pub(super) fn section(content: Content<'_>, headline: Option<&Headline>, incidents: Option<&[Incident]>) -> Markup {
+pub(crate) fn section(content: Content<'_>, headline: Option<&Headline>, incidents: Option<&[Incident]>) -> Markup {
     let findings = content.findings;
     html! {
         (reasons(&findings.reasons))
@@ -28,7 +28,7 @@ pub(super) fn section(content: Content<'_>, headline: Option<&Headline>, inciden
     }
 }
 
-pub(super) fn has_load(content: Content<'_>) -> bool {
+pub(crate) fn has_load(content: Content<'_>) -> bool {
     !content.series.timeline.time_ms.is_empty() && !content.series.timeline.groups.is_empty()
 }
 

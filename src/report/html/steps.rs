@@ -19,19 +19,16 @@ const STEPS: Look = Look {
 };
 
 /// The section.
-pub(super) fn section(content: Content<'_>) -> Markup {
+pub(crate) fn section(content: Content<'_>) -> Markup {
     let findings = content.findings;
     let shown = shown(findings);
     let all = findings.steps.iter().filter(|step| is_of_interest(step)).count();
-    let [outside, warm_up] = steps::outside(findings);
     html! {
         (table(&steps::steps(findings, |step| shown.contains(&step.step)), STEPS))
         (more(all - shown.len(), "steps with shorter outages"))
         @if !content.series.outages.steps.is_empty() {
             (figure("outages", "Outages by producer and partition, for each step", "recovery.csv"))
         }
-        (table(&outside, Look::plain("table-stalls-outside")))
-        (table(&warm_up, Look::plain("table-stalls-warm-up")))
     }
 }
 

@@ -20,7 +20,7 @@ pub(crate) fn list(class: &str, items: &[String], what: &str) -> Markup {
 }
 
 /// The reasons for the verdict, and the result of each expectation.
-pub(super) fn verdict(findings: &Findings) -> Markup {
+pub(crate) fn verdict(findings: &Findings) -> Markup {
     html! {
         (list("reasons", &findings.reasons, "reasons"))
         @if !findings.expectations.is_empty() {

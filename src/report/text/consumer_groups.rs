@@ -16,12 +16,14 @@ fn known(count: Option<u64>) -> String {
 }
 
 /// The table of the one-screen summary.
-pub(crate) const OVERVIEW: [&str; 8] = ["<Group", "Processed", "Reprocessed", "Skipped", "Unread", "Rebalances", "Revoked", "Pause"];
-
-pub(crate) fn overview(ConsumerGroup { name, totals, unread, .. }: &ConsumerGroup) -> Vec<String> {
-    let counts = [Some(totals.processed), totals.reprocessed, totals.skipped, *unread, Some(totals.rebalances), Some(totals.revoked)];
-    let pause = or_dash((totals.longest_pause_ms > 0).then(|| moment_ms(totals.longest_pause_ms)));
-    [name.clone()].into_iter().chain(counts.map(known)).chain([pause]).collect()
+pub(crate) fn overview(diagnosis: &Diagnosis) -> Table {
+    let mut table = Table::new(&["<Group", "Processed", "Reprocessed", "Skipped", "Unread", "Rebalances", "Revoked", "Pause"]);
+    for ConsumerGroup { name, totals, unread, .. } in &diagnosis.consumer_groups {
+        let counts = [Some(totals.processed), totals.reprocessed, totals.skipped, *unread, Some(totals.rebalances), Some(totals.revoked)];
+        let pause = or_dash((totals.longest_pause_ms > 0).then(|| moment_ms(totals.longest_pause_ms)));
+        table.row([name.clone()].into_iter().chain(counts.map(known)).chain([pause]));
+    }
+    table
 }
 
 /// Each with its HTML ID.

@@ -31,7 +31,7 @@ pub(super) fn identity(page: &mut Page, run: Option<&RunStarted>) {
     }
 }
 
-pub(super) fn expectations(page: &mut Page, findings: &Findings) {
+pub(crate) fn expectations(page: &mut Page, findings: &Findings) {
     let mut table = Table::new(&["<", "<expected", "<measured"]);
     for expectation in &findings.expectations {
         let met = match expectation.met {

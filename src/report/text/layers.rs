@@ -20,7 +20,7 @@ const BAR: i64 = 34;
 /// Nodes that follow the first within this share a line.
 const TOGETHER_MS: i64 = 100;
 
-pub(super) fn layers(page: &mut Page, findings: &Findings) {
+pub(crate) fn layers(page: &mut Page, findings: &Findings) {
     let mut lines = Vec::new();
     for layers in held_longest(findings, SHOWN_MAX) {
         lines.extend(step(page, findings, layers));
@@ -236,7 +236,7 @@ fn words(layer: Layer) -> &'static str {
     }
 }
 
-pub(super) fn probes(page: &mut Page, findings: &Findings) {
+pub(crate) fn probes(page: &mut Page, findings: &Findings) {
     let Some(probes) = &findings.probes else { return };
     let mut lines: Vec<String> = probe_costs(probes).iter().map(|line| format!("  {line}")).collect();
     lines.extend(gave_up(probes).flat_map(|what| item("  ", &what)));

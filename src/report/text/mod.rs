@@ -24,6 +24,7 @@ use std::path::Path;
 use crate::analyze::findings::Findings;
 use crate::analyze::incident::model::Diagnosis;
 use crate::record::fact::RunStarted;
+use crate::report::sections::{SECTIONS, Section};
 use style::Style;
 use table::Titled;
 
@@ -56,32 +57,19 @@ pub(crate) fn details(run: Option<&RunStarted>, findings: &Findings, diagnosis: 
 
 fn tables(page: &mut Page, run: Option<&RunStarted>, findings: &Findings, diagnosis: &Diagnosis) {
     head::identity(page, run);
-    head::expectations(page, findings);
-    page.table(&steps::steps(findings, |_| true));
-    steps::outside(findings).iter().for_each(|table| page.table(table));
-    layers::layers(page, findings);
-    page.table(&groups::records(findings));
-    page.table(&audit::audit(findings));
-    page.table(&audit::lost(findings));
-    page.table(&groups::latency(findings));
-    page.table(&consumers::consumers(findings));
-    page.table(&consumers::errors(&diagnosis.consumer_errors));
-    consumer_groups::tables(diagnosis).iter().for_each(|(_, table)| page.table(table));
-    apps::tables(diagnosis).iter().for_each(|(_, table)| page.table(table));
-    page.table(&groups::requests(findings));
-    page.table(&requesters::requesters(findings));
-    storm::storm(findings).iter().for_each(|table| page.table(table));
-    page.table(&groups::growth(findings));
-    page.table(&groups::first_ack(findings));
-    page.part("Load generator", groups::generator(findings).iter().map(|line| format!("  {line}")));
-    page.table(&workers::table(&diagnosis.workers));
-    page.part("Client processes", groups::processes(findings).iter().map(|line| format!("  {line}")));
-    layers::probes(page, findings);
+    for section in SECTIONS {
+        match section {
+            Section::Table(_, _, of) => page.table(&of(findings, diagnosis)),
+            Section::Tables(_, of) => of(findings, diagnosis).iter().for_each(|(_, table)| page.table(table)),
+            Section::Text(write) => write(page, findings),
+            Section::SummaryTable(_) | Section::Prose(..) | Section::Html(..) | Section::Chart(..) => {}
+        }
+    }
 }
 
 /// The page so far.
 #[derive(Debug)]
-struct Page {
+pub(crate) struct Page {
     style: Style,
     lines: Vec<String>,
 }
@@ -98,7 +86,11 @@ impl Page {
         self.lines.extend(lines);
     }
 
-    fn table(&mut self, titled: &Titled) {
+    pub(super) fn list(&mut self, title: &str, items: &[String]) {
+        self.part(title, items.iter().map(|item| format!("  {item}")));
+    }
+
+    pub(super) fn table(&mut self, titled: &Titled) {
         let mut lines = titled.table.lines(self.style);
         if !lines.is_empty() {
             lines.extend(titled.notes.iter().map(|note| self.style.faint(&format!("  {note}"))));

@@ -105,8 +105,11 @@ fn notes(findings: &Findings) -> impl Iterator<Item = &'static str> {
 }
 
 /// Stalls that are no step's.
-pub(crate) fn outside(findings: &Findings) -> [Titled; 2] {
-    [stalls("Stalls that no step explains", &findings.outside_steps), stalls("Stalls in the warm-up", &findings.warm_up_stalls)]
+pub(crate) fn outside(findings: &Findings) -> Vec<(&'static str, Titled)> {
+    vec![
+        ("table-stalls-outside", stalls("Stalls that no step explains", &findings.outside_steps)),
+        ("table-stalls-warm-up", stalls("Stalls in the warm-up", &findings.warm_up_stalls)),
+    ]
 }
 
 fn stalls(title: &'static str, stalls: &[OutageFigures]) -> Titled {

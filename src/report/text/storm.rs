@@ -14,11 +14,12 @@ const SHOWN_MAX: usize = 14;
 const NODES_MAX: usize = 8;
 
 /// The tables; of a run without steps and requesters there is nothing to set against each other.
-pub(crate) fn storm(findings: &Findings) -> Vec<Titled> {
+pub(crate) fn storm(findings: &Findings) -> Vec<(&'static str, Titled)> {
+    let by_time = ("table-requests-by-time", requests(findings));
     match (findings.steps.is_empty(), findings.requesters.is_empty()) {
         (true, true) => Vec::new(),
-        (false, true) => vec![requests(findings)],
-        (_, false) => vec![requests(findings), round_trips(findings), cpu(findings)],
+        (false, true) => vec![by_time],
+        (_, false) => vec![by_time, ("table-round-trips", round_trips(findings)), ("table-cpu", cpu(findings))],
     }
 }
 

@@ -1,0 +1,103 @@
+//! The sections of a run's report. The terminal text, Markdown and HTML are all produced from [`SECTIONS`].
+
+use maud::Markup;
+
+use self::Section::{Chart, Html, Prose, SummaryTable, Table, Tables, Text};
+use super::html::sections::{self as page, Input};
+use super::html::{self, Content};
+use super::summary::{self, Paragraphs, Summary};
+use super::text::style::Style;
+use super::text::table::{self, Titled};
+use super::text::{Page, apps, audit, consumer_groups, consumers, groups, head, layers, requesters, steps, storm, workers};
+use crate::analyze::findings::Findings;
+use crate::analyze::incident::model::Diagnosis;
+
+/// The ID of one of the [`page::CHAPTERS`] of the HTML report.
+type Chapter = &'static str;
+
+/// A table with its HTML ID.
+type Named = (&'static str, Titled);
+
+/// The variant decides which formats show a section. An empty section is omitted.
+pub(super) enum Section {
+    /// In `--details` and HTML, where it has this ID.
+    Table(Chapter, &'static str, fn(&Findings, &Diagnosis) -> Titled),
+    /// In `--details` and HTML.
+    Tables(Chapter, fn(&Findings, &Diagnosis) -> Vec<Named>),
+    /// In the one-screen summary and Markdown.
+    SummaryTable(fn(&Diagnosis) -> table::Table),
+    /// In the one-screen summary and Markdown, with a renderer for each.
+    Prose(fn(Summary<'_>, Style) -> Paragraphs, fn(Summary<'_>) -> Paragraphs),
+    /// Only in `--details`.
+    Text(fn(&mut Page, &Findings)),
+    /// Only in HTML.
+    Html(Chapter, fn(Input<'_>) -> Markup),
+    /// Only in HTML: the chart's name in the scripts, its caption, the file that has its data, and whether there is any.
+    Chart(Chapter, &'static str, &'static str, &'static str, fn(Content<'_>) -> bool),
+}
+
+/// In the order of the terminal and Markdown. HTML keeps this order within each chapter.
+pub(super) const SECTIONS: &[Section] = &[
+    Prose(summary::opening_text, summary::opening_markdown),
+    Html("overview", |run| html::overview::section(run.content, run.headline, run.incidents)),
+    SummaryTable(consumer_groups::overview),
+    Prose(summary::incidents_text, summary::incidents_markdown),
+    Html("causes", |run| html::incidents::causes(run.incidents.unwrap_or_default())),
+    Html("advice", |run| html::incidents::advice(run.incidents.unwrap_or_default())),
+    Html("other-incidents", |run| html::incidents::others(run.incidents.unwrap_or_default())),
+    Html("warnings", |run| html::summary::list("warnings", &head::all_warnings(run.content.findings), "warnings")),
+    Html("summary", |run| html::summary::list("lines", &run.content.findings.summary, "observations")),
+    Text(head::expectations),
+    Html("expectations", |run| html::summary::verdict(run.content.findings)),
+    Text(|page, findings| page.table(&steps::steps(findings, |_| true))),
+    Html("steps", |run| html::steps::section(run.content)),
+    Tables("steps", |findings, _| steps::outside(findings)),
+    Text(layers::layers),
+    Html("layers", |run| html::layers::section(run.content)),
+    Chart("timeline", "in-flight", "Records in flight and stalled pairs", "seconds.csv", html::overview::has_load),
+    Table("timeline", "table-records", |findings, _| groups::records(findings)),
+    Table("audit", "table-audit", |findings, _| audit::audit(findings)),
+    Table("audit", "table-lost", |findings, _| audit::lost(findings)),
+    Html("latency", page::latency),
+    Table("latency", "table-latency", |findings, _| groups::latency(findings)),
+    Table("latency", "table-consumers", |findings, _| consumers::consumers(findings)),
+    Html("cluster", |run| page::cluster(run.content)),
+    Html("errors", |run| page::errors(run.content)),
+    Table("errors", "table-consumer-errors", |_, diagnosis| consumers::errors(&diagnosis.consumer_errors)),
+    Html("consumer-groups", |run| html::consumer_groups::section(run.diagnosis)),
+    Tables("consumer-groups", |_, diagnosis| consumer_groups::tables(diagnosis).into()),
+    Html("apps", |run| html::apps::section(run.diagnosis)),
+    Tables("apps", |_, diagnosis| apps::tables(diagnosis).into()),
+    Chart("clients", "metadata-requests", "Metadata requests per second, by reason", "seconds.csv", page::has_requests),
+    Table("clients", "table-metadata-requests", |findings, _| groups::requests(findings)),
+    Table("clients", "table-requesters", |findings, _| requesters::requesters(findings)),
+    Tables("clients", |findings, _| storm::storm(findings)),
+    Chart("clients", "caches", "Producer metadata caches", "layers.csv", page::has_caches),
+    Table("clients", "table-growth", |findings, _| groups::growth(findings)),
+    Chart("clients", "first-ack", "Producer startup: time to the first acknowledgement", "run.json", page::has_first_ack),
+    Table("clients", "table-first-ack", |findings, _| groups::first_ack(findings)),
+    Chart("generator", "generator", "Send delay, CPU and memory", "facts.jsonl", page::has_generator),
+    Text(|page, findings| page.list("Load generator", &groups::generator(findings))),
+    Html("generator", |run| page::lines("Load generator", &groups::generator(run.content.findings))),
+    Table("generator", "table-workers", |_, diagnosis| workers::table(&diagnosis.workers)),
+    Text(|page, findings| page.list("Client processes", &groups::processes(findings))),
+    Html("generator", |run| page::lines("External client processes", &groups::processes(run.content.findings))),
+    Text(layers::probes),
+    Html("generator", |run| page::probes(run.content.findings)),
+    Html("about", |run| html::about::section(run.content)),
+];
+
+impl Section {
+    pub(super) fn chapter(&self) -> Option<Chapter> {
+        match self {
+            Table(chapter, ..) | Tables(chapter, _) | Html(chapter, _) | Chart(chapter, ..) => Some(chapter),
+            SummaryTable(_) | Prose(..) | Text(_) => None,
+        }
+    }
+}
+
+#[test]
+fn every_section_is_in_a_chapter_and_every_chapter_has_a_section() {
+    let used: std::collections::BTreeSet<Chapter> = SECTIONS.iter().filter_map(Section::chapter).collect();
+    assert_eq!(used, page::CHAPTERS.iter().map(|(id, _)| *id).collect());
+}
