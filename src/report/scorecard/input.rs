@@ -5,6 +5,8 @@ use std::collections::BTreeMap;
 use serde::Deserialize;
 
 use super::FAULTS;
+use crate::analyze::findings::{CheckFinding, Verdict};
+use crate::analyze::verdict::app_setup_case;
 
 /// Reason codes that void the run for every application.
 const DISTRUST: [&str; 9] = [
@@ -18,9 +20,6 @@ const DISTRUST: [&str; 9] = [
     "outcomes_missing",
     "no_baseline",
 ];
-
-/// Reason codes that void the run for the application that the reason names.
-const DISTRUST_APP: [&str; 2] = ["app_never_connected", "app_unknown_topic"];
 
 /// Reason codes shown as warnings. Applications are measured on the wire, so a late load generator does not void their results.
 const WARNINGS: [&str; 6] =
@@ -44,7 +43,7 @@ impl Run {
     /// If it is not one.
     pub(crate) fn parse(number: u32, json: &str) -> Result<Self, serde_json::Error> {
         let file: RunFile = serde_json::from_str(json)?;
-        Ok(Self { number, file: (file.verdict != "INTERRUPTED").then_some(file) })
+        Ok(Self { number, file: (file.verdict != Verdict::Interrupted).then_some(file) })
     }
 
     /// A run that has no result.
@@ -60,11 +59,13 @@ impl Run {
 
 #[derive(Debug, Deserialize)]
 pub(super) struct RunFile {
-    verdict: String,
+    verdict: Verdict,
     #[serde(default)]
     reasons: Vec<String>,
     #[serde(default)]
     reason_codes: Vec<String>,
+    #[serde(default)]
+    checks: Vec<CheckFinding>,
     #[serde(default)]
     pub(super) versions: BTreeMap<String, String>,
     #[serde(default)]
@@ -157,9 +158,8 @@ pub(super) struct Sample {
 impl RunFile {
     /// Why this run proves nothing about the application; empty if it can be trusted.
     pub(super) fn distrust(&self, app: &App) -> Vec<String> {
-        let names = |reason: &str, app: &App| reason.contains(&format!("`{}`", app.name));
-        let applies = |reason: &&str| names(reason, app) || !self.apps.iter().any(|other| names(reason, other));
-        let mut own: Vec<&str> = self.reasons_with(&DISTRUST_APP).into_iter().filter(applies).collect();
+        let setup = self.checks.iter().filter(|check| check.name == app_setup_case(&app.name));
+        let mut own: Vec<&str> = setup.flat_map(|check| &check.reasons).map(String::as_str).collect();
         if own.is_empty() && app.connections == 0 {
             own.push("the application never connected");
         }

@@ -124,10 +124,12 @@ fn a_stepless_outage_belongs_to_its_time_slot() {
 fn reasons_void_only_what_they_concern() {
     for (code, reason, expected) in [
         ("events_lost", "5 events were lost", [Verdict::Unknown, Verdict::Unknown]),
-        ("app_unknown_topic", "application `other` uses an unknown topic", [Verdict::Pass, Verdict::Unknown]),
+        ("app_unknown_topic", "it shares a topic with `app`", [Verdict::Pass, Verdict::Unknown]),
         ("generator_stalled", "the load generator was late", [Verdict::Pass, Verdict::Pass]),
     ] {
         let mut run = with_reason(code, reason);
+        let case = if code == "app_unknown_topic" { "`other` used the cluster" } else { "the figures can be trusted" };
+        run["checks"] = json!([{"check": "trust", "name": case, "verdict": "UNKNOWN", "reasons": [reason]}]);
         let mut other = run["apps"][0].clone();
         other["name"] = json!("other");
         run["apps"].as_array_mut().unwrap().push(other);
