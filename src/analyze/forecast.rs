@@ -60,10 +60,11 @@ impl Measurement {
         }
         let per_second = |sum: u64| sum as f64 / seconds as f64;
         let requests = baseline.requests.ok_or_else(|| format!("`{group}` does not count its Metadata requests"))?;
-        let steps = findings.storm.iter().filter(|part| part.part.contains("step")).flat_map(|part| &part.clients);
-        let steps = steps.filter(|of| of.group == group && !of.is_requesters);
-        let response_bytes_per_second = steps.clone().filter_map(|of| of.response_bytes_per_second_max).max().map(|bytes| bytes as f64);
-        let peak = steps.filter_map(|of| of.requests_per_second_max).max();
+        let parts = analysis.storm.clients.parts().filter(|part| matches!(part, Part::Step(_) | Part::MoreSteps));
+        let steps = parts.flat_map(|part| analysis.storm.clients.findings(part));
+        let steps: Vec<_> = steps.filter(|of| of.group == group && !of.is_requesters).collect();
+        let response_bytes_per_second = steps.iter().filter_map(|of| of.response_bytes_per_second_max).max().map(|bytes| bytes as f64);
+        let peak = steps.iter().filter_map(|of| of.requests_per_second_max).max();
         Ok(Self {
             run,
             plan: started.plan.clone(),

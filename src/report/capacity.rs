@@ -12,6 +12,7 @@ use super::text::format::{span_ms, span_us, wrapped};
 use super::text::style::Style;
 use super::text::table::{Table, Titled};
 use crate::analyze::capacity::{Outcome, Point, Search};
+use crate::analyze::groups::model::code;
 use crate::digits::grouped;
 use crate::record::error::Result;
 use crate::record::files::{replace, replace_table};
@@ -71,7 +72,7 @@ pub(crate) fn json(search: &Search) -> String {
 pub(crate) fn write(search: &Search, folder: &Path) -> Result<()> {
     let row = |point: &Point| {
         let (rate, latency) = (point.records_per_second.map(|rate| rate.to_string()), point.latency_p99_us.map(|us| us.to_string()));
-        let (load, outcome, outage) = (point.load.to_string(), label(point.outcome).replace(' ', "_"), point.longest_outage_ms.to_string());
+        let (load, outcome, outage) = (point.load.to_string(), code(point.outcome), point.longest_outage_ms.to_string());
         [point.run.clone(), load, outcome, rate.unwrap_or_default(), latency.unwrap_or_default(), outage]
     };
     replace_table(&folder.join("capacity.csv"), COLUMNS, search.runs.iter().map(row))?;

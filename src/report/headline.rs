@@ -136,23 +136,24 @@ fn consumers(findings: &Findings, diagnosis: &Diagnosis) -> Option<Row> {
 fn groups(all: &[ConsumerGroup]) -> Option<Row> {
     let sum = |of: fn(&ConsumerGroup) -> Option<u64>| all.iter().filter_map(of).reduce(|sum, count| sum + count);
     let mut text = format!("{} processed", grouped(sum(|group| Some(group.totals.processed))?));
+    // The count, its name, whether zero is shown, and whether more than zero is alarming.
     let findings = [
-        (sum(|group| group.totals.skipped), "skipped", true),
-        (sum(|group| group.totals.reprocessed), "reprocessed", true),
-        (sum(|group| group.output_lost), "lost in output", true),
-        (sum(|group| group.output_duplicated), "duplicated in output", true),
-        (sum(|group| group.totals.out_of_order), "out of order", false),
-        (sum(|group| group.totals.truncated), "read and later truncated", false),
-        (sum(|group| Some(group.totals.two_owners)), "processed by a former owner", false),
-        (sum(|group| group.totals.aborted_seen), "read from aborted transactions", false),
-        (sum(|group| Some(group.totals.uncertain_reports)), "batches uncertain after a kill", false),
+        (sum(|group| group.totals.skipped), "skipped", true, true),
+        (sum(|group| group.totals.reprocessed), "reprocessed", true, false),
+        (sum(|group| group.output_lost), "lost in output", true, true),
+        (sum(|group| group.output_duplicated), "duplicated in output", true, true),
+        (sum(|group| group.totals.out_of_order), "out of order", false, true),
+        (sum(|group| group.totals.truncated), "read and later truncated", false, true),
+        (sum(|group| Some(group.totals.two_owners)), "processed by a former owner", false, true),
+        (sum(|group| group.totals.aborted_seen), "read from aborted transactions", false, true),
+        (sum(|group| Some(group.totals.uncertain_reports)), "batches uncertain after a kill", false, true),
     ];
-    for (count, name, is_always_shown) in findings {
+    for (count, name, is_always_shown, _) in findings {
         text.extend(count.filter(|count| is_always_shown || *count > 0).map(|count| format!(", {} {name}", grouped(count))));
     }
     let unaudited: Vec<&str> = all.iter().filter(|group| group.not_audited.is_some()).map(|group| group.name.as_str()).collect();
     text.extend((!unaudited.is_empty()).then(|| format!("; skipped and reprocessed unknown for {} (not audited)", unaudited.join(", "))));
-    Some(Row { label: "Groups", text, is_alarming: findings.iter().any(|(count, name, _)| *count > Some(0) && *name != "reprocessed") })
+    Some(Row { label: "Groups", text, is_alarming: findings.iter().any(|&(count, .., is_alarming)| is_alarming && count > Some(0)) })
 }
 
 fn transactions(diagnosis: &Diagnosis) -> Option<Row> {

@@ -5,18 +5,19 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use serde::{Serialize, Serializer};
+use serde::Serialize;
 
 use crate::analyze::apps::model::App;
 use crate::analyze::consumers::ConsumerError;
-use crate::analyze::groups::model::{ConsumerGroup, Totals};
+use crate::analyze::groups::model::{ConsumerGroup, Totals, code};
 use crate::analyze::load::Traffic;
 use crate::analyze::workers::Worker;
 use crate::ids::TopicName;
 use crate::record::groups::TransactionCounts;
 
 /// Why records were not acknowledged, or not processed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "snake_case")]
 pub(crate) enum Cause {
     SessionTimeout,
     ControllerElection,
@@ -85,13 +86,7 @@ impl Cause {
     }
 
     pub(crate) fn code(self) -> String {
-        self.label().replace(' ', "_")
-    }
-}
-
-impl Serialize for Cause {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.serialize_str(&self.code())
+        code(self)
     }
 }
 

@@ -76,6 +76,9 @@ pub struct Waterfall {
     pub segments: Vec<SegmentFinding>,
 }
 
+/// The `what` of a leader that no probe asked. [`StageFinding`] has no other field for that.
+pub(crate) const NOT_ASKED: &str = "not asked";
+
 /// A stage of a change: a layer, at a node or for a group.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct StageFinding {

@@ -1,6 +1,7 @@
 //! What did not follow although all that it depends on had, whether or not a record waited for it: the quorum, a node, a broker's cache, a
 //! leader, or a group's caches of a topic that grew.
 
+use super::findings::NOT_ASKED;
 use super::index::Part;
 use super::log::{Change, Kind};
 use super::stages::{Stage, Stages};
@@ -105,7 +106,7 @@ fn of_node<'a>(layers: &Layers, step: &Step<'_>, stages: &Stages, at: usize, sta
         if !layers.nodes.is_settled(node, since_us) || layers.nodes.was_down(node, since_us, until_us.unwrap_or(step.end_us)) {
             return None;
         }
-        if stage.layer == Layer::Servable && stage.what == "not asked" {
+        if stage.layer == Layer::Servable && stage.what == NOT_ASKED {
             return None;
         }
     }

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::Layers;
 use super::caches::Serving;
 use super::clients::Learned;
+use super::findings::NOT_ASKED;
 use super::index::Who;
 use super::log::{Change, Event, Kind, Noticed};
 use super::order::{Observed, Placed, Sight, place};
@@ -88,7 +89,7 @@ pub(crate) fn of_change(layers: &Layers, step: &Step<'_>, change: &Change) -> St
         let (sight, what) = match layers.caches.serving(change) {
             Serving::Since(sight) => (Some(sight), "accepts requests".to_owned()),
             Serving::Refused(code) => (None, format!("returns {}", ErrorCode(code))),
-            Serving::NotAsked => (None, "not asked".to_owned()),
+            Serving::NotAsked => (None, NOT_ASKED.to_owned()),
         };
         let after: Vec<usize> = leader_cache.into_iter().chain([committed]).collect();
         servable = stages.put(Some(stage(Layer::Servable, Some(leader), what)), sight, &after);

@@ -205,7 +205,7 @@ impl Clients {
     }
 
     /// The groups that told of this part.
-    pub(super) fn findings(&self, part: Part) -> Vec<ClientFinding> {
+    pub(crate) fn findings(&self, part: Part) -> Vec<ClientFinding> {
         self.groups.iter().filter_map(|group| Some(group.finding(group.parts.get(&part)?))).collect()
     }
 }

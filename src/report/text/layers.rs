@@ -7,7 +7,7 @@ use super::Page;
 use super::format::{moment_ms, span_ms, wrapped};
 use super::table::{Table, WIDTH};
 use crate::analyze::findings::{Findings, StepFinding};
-use crate::analyze::layers::findings::{LayerFinding, ProbeFinding, StageFinding, Waterfall};
+use crate::analyze::layers::findings::{LayerFinding, NOT_ASKED, ProbeFinding, StageFinding, Waterfall};
 use crate::digits::{bytes, grouped};
 use crate::record::layer::Layer;
 
@@ -147,7 +147,7 @@ fn merged(waterfall: &Waterfall) -> Vec<Row> {
         let nodes = waterfall.stages.iter().filter(|stage| stage.layer == layer && stage.is_down).filter_map(|stage| stage.node);
         nodes.map(|node| node.to_string()).collect::<Vec<_>>().join(", ")
     };
-    let unasked = |stage: &&StageFinding| stage.layer == Layer::Servable && stage.time_ms.is_none() && stage.what == "not asked";
+    let unasked = |stage: &&StageFinding| stage.layer == Layer::Servable && stage.time_ms.is_none() && stage.what == NOT_ASKED;
     for stage in waterfall.stages.iter().filter(|stage| !stage.is_down && !unasked(stage)) {
         let is_of_nodes = matches!(stage.layer, Layer::Fetched | Layer::BrokerCache);
         let together = first.get(&stage.layer).copied().filter(|_| is_of_nodes).and_then(|at| rows.get_mut(at));
