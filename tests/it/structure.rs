@@ -224,6 +224,19 @@ fn only_the_clock_reads_time() {
     assert!(readers.is_empty(), "only clock.rs may read time, not {readers:?}");
 }
 
+#[test]
+fn every_cause_has_its_own_colour() {
+    let (_, variants) = include_str!("../../src/analyze/incident/model.rs").split_once("enum Cause {").unwrap();
+    let variants = code_of(variants.split_once('}').unwrap().0).to_lowercase();
+    // `None` and `Unknown` keep the neutral grey of `.cause`.
+    let causes: BTreeSet<String> =
+        variants.split(',').map(str::trim).filter(|name| !["", "none", "unknown"].contains(name)).map(str::to_owned).collect();
+    let styles = include_str!("../../src/report/html/assets/overview.css").lines();
+    let rules: Vec<(&str, &str)> = styles.filter_map(|line| line.strip_prefix(".cause-")?.split_once(" { background: ")).collect();
+    assert_eq!(causes, rules.iter().map(|(code, _)| code.replace('_', "")).collect());
+    assert_eq!(rules.iter().map(|(_, colour)| colour).collect::<BTreeSet<_>>().len(), causes.len(), "two causes share a colour");
+}
+
 /// The checker itself: each row is a file, its text, and the offences that it must name.
 #[test]
 fn the_checker_sees_bad_edges() {
