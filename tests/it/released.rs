@@ -1,11 +1,15 @@
-//! Plans, runs and comparisons of release 0.1.0 (`tests/data/released`) still open with the same counts. No cluster is needed.
+//! The plans and results that the releases `d360d67` and `0c850cb` wrote (`tests/data/released`) keep their meaning. No cluster is needed.
 
+mod collections;
 mod comparison;
 mod format;
+mod plans;
+mod reports;
 mod runs;
 
+use std::collections::BTreeMap;
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
 use serde_json::Value;
@@ -37,6 +41,26 @@ fn read_json(path: &Path) -> Value {
     serde_json::from_slice(&fs::read(path).unwrap()).unwrap()
 }
 
+/// Every file below a folder, with its content.
+fn files(path: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
+    if path.is_file() {
+        return BTreeMap::from([(path.to_owned(), fs::read(path).unwrap())]);
+    }
+    fs::read_dir(path).unwrap().flat_map(|entry| files(&entry.unwrap().path())).collect()
+}
+
+/// Asserts that `found` is the content of a stored file. A failure shows the first line that differs.
+#[track_caller]
+fn assert_stored(what: &str, stored: &Path, found: impl AsRef<[u8]>) {
+    let stored = fs::read_to_string(stored).unwrap_or_else(|error| panic!("{what} is not stored: {error}"));
+    let found = str::from_utf8(found.as_ref()).unwrap();
+    let mut found_lines = found.split_inclusive('\n');
+    for (index, line) in stored.split_inclusive('\n').enumerate() {
+        assert_eq!(found_lines.next(), Some(line), "{what}, line {}: the left is new, the right is stored", index + 1);
+    }
+    assert_eq!(found_lines.next(), None, "{what} has more lines than the stored file");
+}
+
 /// Asserts that `found` has every field of `stored` with the same value; it may have more fields.
 ///
 /// A field whose path ends with an entry of `unpinned` need only exist. Integers are exact. Fractions agree to eight digits, because
@@ -61,17 +85,5 @@ fn assert_keeps(path: &str, stored: &Value, found: &Value, unpinned: &[&str]) {
             assert!((found - stored).abs() <= stored.abs() * 1e-8, "{path} is {found}, was {stored}");
         }
         _ => assert_eq!(found, stored, "{path}"),
-    }
-}
-
-#[test]
-fn released_plans_mean_the_same() {
-    let folder = unpack("plans");
-    let names = fs::read_dir(&folder).unwrap().map(|entry| entry.unwrap().file_name().into_string().unwrap());
-    let plans: Vec<String> = names.filter(|name| name.ends_with(".toml")).collect();
-    assert_eq!(plans.len(), 29);
-    for plan in plans {
-        let stored = read_json(&folder.path().join(&plan).with_extension("json"));
-        assert_keeps(&plan, &stored, &printed_json(folder.path(), &["plan", "show", "--json", &plan]), &[]);
     }
 }

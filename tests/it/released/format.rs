@@ -1,8 +1,7 @@
 //! The format version: written, optional when read, and rejected by every command when it is newer.
 
-use std::collections::BTreeMap;
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use kafka_chaos::record::folder::RunFolder;
 use kafka_chaos::record::read::FactReader;
@@ -10,18 +9,10 @@ use kafka_chaos::report::results::Results;
 use kafka_chaos::run::compare::Manifest;
 use serde_json::Value;
 
-use super::{chaos_in, read_json, unpack};
+use super::{chaos_in, files, read_json, unpack};
 use crate::program::text;
 
 const RUN: &str = "runs/001-2s-control";
-
-/// Every file below a folder, with its content.
-fn files(path: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
-    if path.is_file() {
-        return BTreeMap::from([(path.to_owned(), fs::read(path).unwrap())]);
-    }
-    fs::read_dir(path).unwrap().flat_map(|entry| files(&entry.unwrap().path())).collect()
-}
 
 /// Replaces a file with one of format 2 that has no other known field; each command must reject it and change nothing.
 fn assert_rejected(folder: &Path, file: &str, commands: &[&[&str]], code: i32) {

@@ -1,0 +1,64 @@
+//! The suite, the capacity search and the comparison that `0c850cb` wrote, each read as a whole. `reports` checks their runs.
+
+use std::fs;
+
+use kafka_chaos::run::compare::Manifest;
+
+use super::{assert_keeps, assert_stored, chaos_in, printed_json, read_json, unpack};
+use crate::program::text;
+
+#[test]
+fn a_suite_gives_the_same_scorecard() {
+    const FILES: [&str; 3] = ["scorecard.json", "scorecard.md", "scorecard.xml"];
+    let stored = unpack("0c850cb/suite");
+    let folder = unpack("0c850cb/suite");
+    for file in FILES {
+        fs::remove_file(folder.path().join(file)).unwrap();
+    }
+    let output = chaos_in(folder.path(), &["suite", "--report", "."]);
+    // The application has a client bug.
+    assert_eq!(output.status.code(), Some(1), "{}", text(&output));
+    for file in FILES {
+        assert_stored(file, &stored.path().join(file), fs::read(folder.path().join(file)).unwrap());
+    }
+}
+
+#[test]
+fn a_capacity_search_gives_the_same_forecast() {
+    let folder = unpack("0c850cb/capacity");
+    let reports = unpack("0c850cb/reports");
+    let output = chaos_in(folder.path(), &["forecast", ".", "--clients", "1000", "--json"]);
+    assert!(output.status.success(), "{}", text(&output));
+    assert_stored("the forecast", &reports.path().join("0c850cb/capacity/forecast.json"), output.stdout);
+}
+
+#[test]
+fn a_finished_comparison_resumes_with_the_same_results() {
+    const TABLES: [&str; 3] = ["compare.csv", "differences.csv", "runs.csv"];
+    let stored = unpack("0c850cb/comparison");
+    let folder = unpack("0c850cb/comparison");
+    for file in TABLES.iter().chain(&["compare.json"]) {
+        fs::remove_file(folder.path().join(file)).unwrap();
+    }
+    let found = printed_json(folder.path(), &["compare", "--resume", ".", "--json"]);
+    let expected = read_json(&stored.path().join("compare.json"));
+    assert_keeps("compare.json", &expected, &found, &[]);
+    for file in TABLES.iter().chain(&["comparison.json"]) {
+        assert_stored(file, &stored.path().join(file), fs::read(folder.path().join(file)).unwrap());
+    }
+}
+
+#[test]
+fn an_unfinished_comparison_resumes_with_the_same_plans() {
+    let folder = unpack("0c850cb/comparison");
+    let manifest = Manifest::read(folder.path()).unwrap().unwrap();
+    let variants = manifest.cells_of(folder.path()).unwrap();
+    let hashes: Vec<&String> = variants.iter().map(|variant| &variant.checked.plan.source.sha256).collect();
+    assert_eq!(hashes, [&manifest.cells[0].plan_sha256, &manifest.cells[1].plan_sha256]);
+
+    fs::remove_dir_all(folder.path().join("runs/004-1s-control")).unwrap();
+    let output = chaos_in(folder.path(), &["compare", "--resume", "."]);
+    let printed = text(&output);
+    assert!(printed.contains("3 of 4 runs are finished"), "{printed}");
+    assert!(output.status.code() == Some(3) && printed.contains("cannot reach a container engine"), "{printed}");
+}

@@ -1,0 +1,71 @@
+//! Stored plans give what their release gave: the output of `chaos plan show`, the public `Plan` and the digest of the cluster.
+
+use std::fmt::Write;
+use std::fs;
+use std::path::Path;
+
+use kafka_chaos::cluster::labels::spec_digest;
+use kafka_chaos::plan;
+use kafka_chaos::plan::model::Plan;
+
+use super::{assert_keeps, assert_stored, chaos_in, printed_json, read_json, unpack};
+use crate::program::text;
+
+/// The 42 shipped plans of `0c850cb`, and 9 that use the features which the public types encode in strings.
+const PLANS: usize = 51;
+
+/// The file names of the plans in a folder, in order.
+fn plans_in(folder: &Path, count: usize) -> Vec<String> {
+    let names = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().file_name().into_string().unwrap());
+    let mut plans: Vec<String> = names.filter(|name| name.ends_with(".toml")).collect();
+    plans.sort();
+    assert_eq!(plans.len(), count);
+    plans
+}
+
+fn parse(folder: &Path, name: &str) -> Plan {
+    let text = fs::read_to_string(folder.join(name)).unwrap();
+    plan::parse(name, &text).unwrap_or_else(|problems| panic!("{problems}")).plan
+}
+
+#[test]
+fn the_plans_of_the_first_release_mean_the_same() {
+    let folder = unpack("plans");
+    for name in plans_in(folder.path(), 29) {
+        let stored = read_json(&folder.path().join(&name).with_extension("json"));
+        assert_keeps(&name, &stored, &printed_json(folder.path(), &["plan", "show", "--json", &name]), &[]);
+    }
+}
+
+#[test]
+fn plans_are_shown_as_before() {
+    let folder = unpack("0c850cb/plans");
+    for name in plans_in(folder.path(), PLANS) {
+        for (flags, extension) in [(&["--json"][..], "json"), (&[], "txt")] {
+            let output = chaos_in(folder.path(), &[&["plan", "show", &name], flags].concat());
+            assert!(output.status.success(), "{name}: {}", text(&output));
+            assert_stored(&format!("{name} as {extension}"), &folder.path().join(&name).with_extension(extension), output.stdout);
+        }
+    }
+}
+
+#[test]
+fn library_users_get_the_same_plan() {
+    let folder = unpack("0c850cb/plans");
+    for name in plans_in(folder.path(), PLANS) {
+        let plan = parse(folder.path(), &name);
+        assert_stored(&name, &folder.path().join(&name).with_extension("debug"), format!("{plan:#?}\n"));
+    }
+}
+
+/// `--reuse` finds a kept cluster by this digest.
+#[test]
+fn clusters_keep_their_digest() {
+    let folder = unpack("0c850cb/plans");
+    let mut digests = String::new();
+    for name in plans_in(folder.path(), PLANS) {
+        let cluster = parse(folder.path(), &name).cluster;
+        writeln!(digests, "{name} {} {}", spec_digest(&cluster, false), spec_digest(&cluster, true)).unwrap();
+    }
+    assert_stored("spec-digests.txt", &folder.path().join("spec-digests.txt"), digests);
+}

@@ -1,0 +1,165 @@
+//! Every stored run gives exactly the reports that `chaos report` of `0c850cb` gives for it. Nothing is exempt.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use kafka_chaos::record::folder::RunFolder;
+use kafka_chaos::record::read::FactReader;
+use kafka_chaos::report::results::Results;
+
+use super::{assert_stored, chaos_in, files, unpack};
+
+/// The directories of the runs below a folder, relative to it.
+fn runs_in(folder: &Path) -> BTreeSet<PathBuf> {
+    let events = files(folder).into_keys().filter(|path| path.ends_with("facts.jsonl") || path.ends_with("facts.jsonl.gz"));
+    events.map(|path| path.parent().unwrap().strip_prefix(folder).unwrap().to_owned()).collect()
+}
+
+/// Compares each report of each of an archive's `count` runs with the one in `0c850cb/reports`.
+fn assert_reports(archive: &str, count: usize) {
+    let folder = unpack(archive);
+    let reports = unpack("0c850cb/reports");
+    let runs = runs_in(folder.path());
+    assert_eq!(runs.len(), count, "runs in {archive}");
+    for run in runs {
+        let name = Path::new(archive).join(&run);
+        let run = folder.path().join(run);
+        let assert_file = |file: &str, found: &[u8]| {
+            assert_stored(&name.join(file).display().to_string(), &reports.path().join(&name).join(file), found);
+        };
+        let assert_printed = |file: &str, flags: &[&str]| {
+            let output = chaos_in(&run, &[&["report", "."], flags].concat());
+            assert_eq!(String::from_utf8_lossy(&output.stderr), "", "{}", name.display());
+            assert_file(file, &output.stdout);
+            assert_file("exit-code", format!("{}\n", output.status.code().unwrap()).as_bytes());
+        };
+        assert_printed("run.json", &["--json", "--junit", "junit.xml"]);
+        assert_printed("summary.txt", &[]);
+        assert_printed("details.txt", &["--details", "--no-html"]);
+        assert_printed("report.md", &["--markdown", "--no-html"]);
+        for file in ["junit.xml", "incidents.csv"] {
+            assert_file(file, &fs::read(run.join(file)).unwrap());
+        }
+    }
+}
+
+/// Writes the events of an archive's runs into new directories, which must get the data files that the live runs wrote.
+fn assert_files(archive: &str) {
+    let folder = unpack(archive);
+    for run in runs_in(folder.path()) {
+        let stored = folder.path().join(&run);
+        let new = tempfile::tempdir().unwrap();
+        let mut results = Results::create(RunFolder::exactly(new.path()).unwrap()).unwrap();
+        for event in FactReader::open(&stored).unwrap() {
+            results.write(&event.unwrap()).unwrap();
+        }
+        results.finish().unwrap();
+
+        let paths = fs::read_dir(&stored).unwrap().map(|entry| entry.unwrap().path());
+        let is_data = |path: &PathBuf| path.extension().is_some_and(|end| end == "csv" || end == "hlog" || end == "json");
+        let paths: Vec<PathBuf> = paths.filter(is_data).collect();
+        assert!(paths.contains(&stored.join("run.json")) && paths.contains(&stored.join("steps.csv")), "{paths:?}");
+        for path in paths {
+            let file = path.file_name().unwrap();
+            let name = Path::new(archive).join(&run).join(file).display().to_string();
+            let found = fs::read(new.path().join(file)).unwrap_or_else(|error| panic!("{name} is not written: {error}"));
+            assert_stored(&name, &path, found);
+        }
+    }
+}
+
+/// For the archives that `0c850cb` wrote itself.
+fn assert_reports_and_files(archive: &str, count: usize) {
+    let archive = format!("0c850cb/{archive}");
+    assert_reports(&archive, count);
+    assert_files(&archive);
+}
+
+#[test]
+fn runs_of_the_first_release() {
+    let names = [
+        "duplicates",
+        "graceful-roll",
+        "isolated-broker",
+        "lag-then-half-open",
+        "only-broker-down",
+        "rolling-kill",
+        "stuck-record",
+        "throughput",
+        "two-groups",
+    ];
+    for name in names {
+        assert_reports(&format!("runs/{name}"), 1);
+    }
+}
+
+#[test]
+fn compared_runs_of_the_first_release() {
+    assert_reports("comparisons/max-age", 14);
+}
+
+#[test]
+fn recordings_of_groups_applications_and_blind_rounds() {
+    assert_reports("0c850cb/recordings", 29);
+}
+
+#[test]
+fn consumer_groups_with_transactions_and_racks() {
+    assert_reports_and_files("runs/groups", 1);
+}
+
+#[test]
+fn applications_with_protocol_faults() {
+    assert_reports_and_files("runs/apps", 1);
+}
+
+#[test]
+fn workers_with_link_faults_and_topic_changes() {
+    assert_reports_and_files("runs/workers", 1);
+}
+
+#[test]
+fn acl_changes_interrupted_by_a_signal() {
+    assert_reports_and_files("runs/acl", 1);
+}
+
+#[test]
+fn zookeeper_mode() {
+    assert_reports_and_files("runs/zookeeper", 1);
+}
+
+#[test]
+fn an_upgrade_and_failed_steps() {
+    assert_reports_and_files("runs/upgrade", 1);
+}
+
+#[test]
+fn an_existing_cluster() {
+    assert_reports_and_files("runs/existing", 1);
+}
+
+#[test]
+fn a_run_that_abort_if_stopped() {
+    assert_reports_and_files("runs/aborted", 1);
+}
+
+#[test]
+fn a_watch() {
+    assert_reports_and_files("runs/watch", 1);
+}
+
+#[test]
+fn the_run_of_a_suite() {
+    assert_reports_and_files("suite", 1);
+}
+
+#[test]
+fn the_runs_of_a_capacity_search() {
+    assert_reports_and_files("capacity", 3);
+}
+
+#[test]
+fn the_runs_of_a_comparison() {
+    assert_reports_and_files("comparison", 4);
+}
