@@ -9,7 +9,7 @@ PLAN ?= plans/rolling-restart.toml
 CARGO_TEST_FLAGS ?=
 # Selects live tests by name, e.g. make test-live ONLY=security.
 ONLY ?=
-# The release that "make compat" and "make bench" compare with.
+# The release that "make bench" compares with.
 RELEASED := d360d67
 # The browser that the tests of report.html drive: 1 finds one, 0 leaves them out, else the program.
 CHAOS_TEST_BROWSER ?= 1
@@ -49,7 +49,8 @@ BENCH := $(TARGET)/release/examples/bench
 RESULTS_REPEAT ?= 6
 RESULTS_WORK ?= $(TARGET)/results
 
-BASH_SCRIPTS := scripts/optimise-library scripts/clippy-and-compile .ci/run scripts/setup scripts/kubernetes images/kafka/build clients/java/build examples/build
+BASH_SCRIPTS := scripts/optimise-library scripts/clippy-and-compile .ci/run scripts/setup scripts/kubernetes \
+  scripts/api scripts/compat images/kafka/build clients/java/build examples/build
 SH_SCRIPTS := clients/java/run $(addprefix images/kafka/root/, etc/kafka/docker/run \
   $(addprefix opt/kafka/bin/, kafka-run-class.sh log-options make-class-archive tool))
 
@@ -102,9 +103,27 @@ live-setup:
 	scripts/setup java 4.3.0
 
 .PHONY: compat
-compat: c-toolchain ## check that the public Rust API of the release still works
+compat: api compat-tests compat-semver ## check that code written for the releases still works: the next three targets
+
+.PHONY: api
+api: c-toolchain ## compare the public Rust API with tools/api/listing.txt and with the released listing
+	$(OPTIMISED) scripts/api check
+
+.PHONY: compat-tests
+compat-tests: c-toolchain ## compile and run the last release's tests, benchmarks and tools against this tree
+	scripts/setup test-tools
+	$(if $(filter-out 0,$(CHAOS_TEST_BROWSER)),CHAOS_TEST_BROWSER='$(CHAOS_TEST_BROWSER)' scripts/setup browser)
+	$(OPTIMISED) scripts/compat build
+	CHAOS_TEST_BROWSER='$(CHAOS_TEST_BROWSER)' $(OPTIMISED) scripts/compat test
+
+.PHONY: compat-semver
+compat-semver: c-toolchain ## run cargo-semver-checks against each release
 	scripts/setup compat
-	cargo semver-checks --baseline-rev $(RELEASED) --release-type minor --all-features
+	scripts/compat semver
+
+.PHONY: api-update
+api-update: c-toolchain ## rewrite tools/api/listing.txt after an addition to the public Rust API
+	$(OPTIMISED) scripts/api update
 
 .PHONY: blind
 blind: live-setup ## diagnose 40 faults whose kind is hidden from the analysis (15 minutes)
@@ -216,12 +235,13 @@ lint: lint-format c-toolchain ## run rustfmt, shellcheck, clippy with and withou
 	cargo clippy $(LOCKED) --all-features --all-targets -- -D warnings
 	cargo clippy $(LOCKED) --all-features --test live --bench observers --bench members -- -D warnings
 	cargo clippy $(LOCKED) --no-default-features --examples -- -D warnings
+	cargo clippy --locked --manifest-path tools/api/Cargo.toml --target-dir $(TARGET)/api -- -D warnings
 	RUSTDOCFLAGS='-D warnings' cargo doc $(LOCKED) --all-features --lib --no-deps --quiet
 
 .PHONY: lint-format
 lint-format:
 	cargo fmt --check
-	rustfmt --check --edition 2024 fuzz/fuzz_targets/*.rs
+	rustfmt --check --edition 2024 fuzz/fuzz_targets/*.rs tools/api/main.rs
 	@for script in $(BASH_SCRIPTS); do bash -n $$script || exit 1; done
 	@for script in $(SH_SCRIPTS); do sh -n $$script || exit 1; done
 	@if command -v shellcheck >/dev/null; then shellcheck $(BASH_SCRIPTS) $(SH_SCRIPTS); \

@@ -37,12 +37,12 @@ jobs:
 
   compat:
     runs-on: ubuntu-24.04
-    timeout-minutes: 45
+    timeout-minutes: 90
     steps:
       - uses: actions/checkout@v5
         with:
           fetch-depth: 0
-      - run: make compat
+      - run: sudo -E env "PATH=$PATH" make compat
 
   test-full:
     if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
