@@ -87,7 +87,7 @@ test-kubernetes: live-setup test-build ## test workers and brokers in pods, on a
 
 .PHONY: test-long
 test-long: live-setup ## test every shipped plan and older Kafka versions; run the torture and blind tests (over an hour)
-	scripts/setup image 3.9.2 4.0.2
+	scripts/setup image 4.0.2
 	scripts/setup clock
 	$(if $(SKIP_ROOT),@echo 'not root: leaving out the tests named as_root_*')
 	$(LIVE) full::$(ONLY)
@@ -99,7 +99,7 @@ test-build: c-toolchain
 .PHONY: live-setup
 live-setup:
 	scripts/setup librdkafka
-	scripts/setup all 4.3.0
+	scripts/setup all 4.3.0 3.9.2
 	scripts/setup java 4.3.0
 
 .PHONY: compat
