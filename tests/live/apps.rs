@@ -66,6 +66,7 @@ async fn protocol_faults_apply_on_a_secured_broker_and_failed_applications_are_n
 const FAULT_CODES: [&str; 3] = ["app_never_connected", "app_never_connected", "app_crashed"];
 
 fn with_faults_checked(results: Results) -> Results {
+    crate::descriptions::assert_irrelevant(&results);
     let run = &results.run;
     let codes = run["reason_codes"].as_array().unwrap().iter().map(|code| code.as_str().unwrap());
     assert!(codes.filter(|code| !repeats::is_lateness(code)).eq(FAULT_CODES), "{}", run["reasons"]);

@@ -125,6 +125,7 @@ async fn every_step_is_done_and_seen() {
     let _turn = support::turn(5).await;
     let results = run_text(&format!("{HEAD}\n{}", steps(STEPS.iter().map(|(action, _)| *action))), &["--keep"]);
     let kept = Kept(results.run["run_id"].as_str().unwrap().to_owned());
+    crate::descriptions::assert_irrelevant(&results);
     let (parts, rows): (Vec<_>, Vec<_>) = results.rows("steps.csv").into_iter().partition(|row| !row["parent"].is_empty());
     for part in &parts {
         assert_eq!(part["outcome"], "done", "{part:?}");

@@ -99,6 +99,7 @@ async fn transactions_of_both_engines_are_atomic_and_exactly_once() {
 }
 
 fn with_transactions_checked(results: Results) -> Results {
+    crate::descriptions::assert_irrelevant(&results);
     let (run, processed) = (&results.run, |group| count(group, "processed") - count(group, "reprocessed") + count(group, "unread"));
     for name in ["librdkafka-writer", "java-writer"] {
         let counts = &run["transactions"][name];

@@ -16,6 +16,7 @@ mod command;
 mod compare;
 mod delete_and_recover;
 mod demo;
+mod descriptions;
 mod every_step;
 #[path = "../it/documents/examples.rs"]
 mod examples;
