@@ -7,7 +7,8 @@
 //!
 //! | module | what it is |
 //! |---|---|
-//! | [`plan`] | the plan language: parsing, checking, the checked model |
+//! | `model`, `grammar`, `properties` | the parts of a checked plan, the reader of its TOML, and Kafka's properties |
+//! | [`plan`] | the plan language: its sections, checks and variants |
 //! | [`kafka`] | the producer (a sans-IO core and its driver), the wire, admin requests; knows no plans, Docker or reports |
 //! | [`cluster`] | Kafka nodes in containers: up, ready, down, faults on a node |
 //! | `step` | one module per kind of step: grammar, checks, injection, confirmation, undo |
@@ -23,6 +24,7 @@
 //! | [`ui`] | progress while the run goes |
 //! | [`run`] | the conductor: the only one that knows all; comparisons, run by run |
 //! | [`cli`] | one file per command |
+//! | `compat` | the released types and encodings, converted at the public entry points |
 
 pub mod analyze;
 pub mod audit;

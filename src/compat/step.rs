@@ -1,4 +1,4 @@
-//! The public [`Step`] and [`Action`] on top of operations.
+//! Converts between the released [`Step`] and operations.
 //!
 //! `Action` is closed. A step that it cannot express keeps its place in `Plan::steps` as a placeholder: a wait for a topic with an illegal
 //! name, which holds the step's description. The step is restored from the plan's source; without that it fails when it fires.

@@ -1,4 +1,4 @@
-//! The figures of a run that can be asked for by name: in expectations of a plan, in comparisons of runs.
+//! The metrics of a run that expectations and comparisons can name.
 //!
 //! Only their names and what they are; `analyze::figures` measures them. Names are an interface: plans, facts and result files hold them.
 

@@ -1,6 +1,6 @@
 //! The spellings of Kafka properties, and which properties a run sets itself. Pure.
 //!
-//! A plan holds each property under its Java name. Not here: merging and reporting (`check::properties`).
+//! A plan holds each property under its Java name. Not here: merging and reporting (`merge`).
 
 pub(crate) mod consumer_config;
 mod merge;
@@ -10,7 +10,7 @@ pub(crate) mod server_config;
 pub(crate) use merge::{Context, Files, examined, inline, merged, values};
 
 use self::producer_config::librdkafka_names;
-use super::model::{EngineKind, RESERVED_PROPERTIES};
+use crate::model::{EngineKind, RESERVED_PROPERTIES};
 
 /// What a property configures.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

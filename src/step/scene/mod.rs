@@ -1,6 +1,6 @@
 //! What is true at a point of the plan: which nodes and topics there are, and which nodes are down.
 //!
-//! Walked forward by `steps`; read by everything that names a node, a topic or a partition. Not here: how a section is read.
+//! Walked forward by `sequence`; read by everything that names a node, a topic or a partition. Not here: how a section is read.
 
 pub(crate) mod members;
 pub(crate) mod nodes;
