@@ -1,32 +1,25 @@
-//! `src/run` reaches clusters and clients only through the runtime and workload traits.
+//! `src/run` reaches clusters and clients only through the runtime and workload traits. Any name that is not listed here fails.
 
-use std::fs;
-use std::path::Path;
+use crate::structure::names_used;
 
-/// The lines of code below `src/run` that contain one of `names`, ignoring case.
-fn lines_naming(names: &[&str]) -> Vec<String> {
-    let mut paths = vec![Path::new(env!("CARGO_MANIFEST_DIR")).join("src/run")];
-    let mut found = Vec::new();
-    while let Some(path) = paths.pop() {
-        if path.is_dir() {
-            paths.extend(fs::read_dir(path).unwrap().map(|entry| entry.unwrap().path()));
-        } else if path.extension().is_some_and(|extension| extension == "rs") {
-            let text = fs::read_to_string(path).unwrap();
-            let code = text.lines().map(str::trim).filter(|line| !line.starts_with("//"));
-            found.extend(code.filter(|line| names.iter().any(|name| line.to_lowercase().contains(name))).map(str::to_owned));
-        }
-    }
-    found
+fn unlisted(module: &str, listed: &[&[&str]]) -> Vec<String> {
+    let used = names_used("run", module);
+    assert!(used.contains(listed[0][0]), "{used:?}");
+    used.into_iter().filter(|name| !listed.concat().contains(&name.as_str())).collect()
 }
 
 #[test]
-fn run_names_docker_only_in_the_public_field_for_a_lent_cluster() {
-    let found = lines_naming(&["docker", "bollard", "daemon", "janitor", "inventory"]);
-    assert_eq!(found, ["pub lent: Option<Arc<cluster::DockerCluster>>,"]);
+fn run_knows_no_runtime_by_its_types() {
+    let traits = ["runtime", "Cluster"];
+    let values =
+        ["Access", "ClusterError", "Node", "NodeState", "NodeUsage", "Progress", "Relay", "RunId", "SavedLog", "SavedLogs", "UpOptions"];
+    let addresses = ["bootstrap", "load_bootstrap", "load_listeners"];
+    // `run_at` selects the runtime for `--bootstrap`.
+    let existing = ["existing", "kubernetes"];
+    assert_eq!(unlisted("cluster", &[&traits, &values, &addresses, &existing]), Vec::<String>::new());
 }
 
 #[test]
-fn run_starts_no_kind_of_workload_by_name() {
-    let found = lines_naming(&["consumers::start", "requesters::start", "registry::engine", "dyn engine"]);
-    assert_eq!(found, Vec::<String>::new());
+fn run_knows_no_kind_of_workload() {
+    assert_eq!(unlisted("engine", &[&["workload", "EngineContext", "EngineError", "GroupHandle", "generator"]]), Vec::<String>::new());
 }

@@ -185,6 +185,19 @@ fn only_compat_knows_the_released_encodings_and_entry_points() {
     assert_eq!(offences, Vec::<String>::new());
 }
 
+/// The first names below `used::` that the product code of a top-level module has, in imports or in expressions.
+pub(crate) fn names_used(module: &str, used: &str) -> BTreeSet<String> {
+    let head = format!("{used}::");
+    let mut paths = Vec::new();
+    for (_, text) in sources().iter().filter(|(file, _)| file.starts_with(module) && !is_test(file)) {
+        let code = code_of(without_tests(text));
+        for (start, _) in code.match_indices(&head) {
+            expand(&code[start + head.len()..], "", &mut paths);
+        }
+    }
+    paths.iter().filter_map(|path| path.split("::").next()).filter(|name| *name != "self").map(str::to_owned).collect()
+}
+
 fn is_test(file: &Path) -> bool {
     file.with_extension("").iter().any(|part| part == "tests")
 }
