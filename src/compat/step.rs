@@ -44,15 +44,15 @@ fn operation(action: &Action, source: &[Timed]) -> Operation {
         return restored.map_or(failing, |step| step.operation.clone());
     }
     match action.clone() {
-        Action::Kill { target } => process::take_down(target.internal(), Down::Kill),
-        Action::Stop { target, grace } => process::take_down(target.internal(), Down::Stop { grace }),
-        Action::Start { target } => process::start(target.internal()),
-        Action::Restart { target, how, down } => restart::operation(target.internal(), how, down),
-        Action::Pause { target } => pause::pause(target.internal()),
-        Action::Unpause { target } => pause::unpause(target.internal()),
-        Action::Disconnect { target } => network::disconnect(target.internal()),
-        Action::Connect { target } => network::connect(target.internal()),
-        Action::Limit { target, change } => limit::operation(target.internal(), change),
+        Action::Kill { target } => process::take_down(&target.internal(), Down::Kill),
+        Action::Stop { target, grace } => process::take_down(&target.internal(), Down::Stop { grace }),
+        Action::Start { target } => process::start(&target.internal()),
+        Action::Restart { target, how, down } => restart::operation(&target.internal(), how, down),
+        Action::Pause { target } => pause::pause(&target.internal()),
+        Action::Unpause { target } => pause::unpause(&target.internal()),
+        Action::Disconnect { target } => network::disconnect(&target.internal()),
+        Action::Connect { target } => network::connect(&target.internal()),
+        Action::Limit { target, change } => limit::operation(&target.internal(), change),
         Action::AddBroker => add_broker::operation(),
         Action::Rolling { brokers, how, down, then, within } => {
             rolling::operation(brokers, how, down, then.as_ref().map(Condition::internal), within)
@@ -60,13 +60,13 @@ fn operation(action: &Action, source: &[Timed]) -> Operation {
         Action::AddPartitions { topic, to } => add_partitions::operation(topic, to),
         Action::CreateTopic { topic } => create_topic::operation(topic),
         Action::DeleteTopic { topic } => delete_topic::operation(topic),
-        Action::NodeLink { from, to, act, lasts } => link::nodes::operation(from.internal(), to.internal(), act, lasts),
-        Action::ClientLink { to, group, fault, lasts } => link::clients::operation(to.internal(), group, fault, lasts),
+        Action::NodeLink { from, to, act, lasts } => link::nodes::operation(&from.internal(), &to.internal(), act, lasts),
+        Action::ClientLink { to, group, fault, lasts } => link::clients::operation(&to.internal(), group, fault, lasts),
         Action::RecreateTopic { topic, shape } => recreate_topic::operation(topic, shape),
         Action::ElectLeaders { topic, partition, election } => elect_leaders::operation(topic, partition, election),
         Action::Reassign { topic, to, within } => reassign::operation(topic, to, within),
         Action::ConfigureTopic { topic, change } => config::of_topic(topic, change),
-        Action::ConfigureBroker { target, change } => config::of_broker(target.internal(), change),
+        Action::ConfigureBroker { target, change } => config::of_broker(&target.internal(), change),
         Action::Wait { until, within } => wait::operation(&until.internal(), within),
         Action::Repeat { times, steps } => repeat::operation(times, from_released(&steps, source)),
     }

@@ -96,7 +96,7 @@ mod tests {
     use crate::record::step::StepLedger;
     use crate::step::process::take_down;
 
-    fn stop_of(target: Target, number: u32) -> NumberedStep {
+    fn stop_of(target: &Target, number: u32) -> NumberedStep {
         let operation = take_down(target, Down::Stop { grace: Duration::from_secs(30) });
         NumberedStep { number: StepNumber(number), scope: Scope::default(), is_group: false, line: 7, operation }
     }
@@ -107,8 +107,8 @@ mod tests {
         let facts = StepFacts::new(sink, None);
         let node = ResolvedNode { id: BrokerId(2), was_controller: Some(true), led: None };
         let at = Moment(1_500_000);
-        facts.requested(&stop_of(Target::Controller, 1), vec![node], at);
-        facts.requested(&stop_of(Target::Node(BrokerId(3)), 2), vec![], at);
+        facts.requested(&stop_of(&Target::Controller, 1), vec![node], at);
+        facts.requested(&stop_of(&Target::Node(BrokerId(3)), 2), vec![], at);
         facts.finished(StepNumber(1), at, Outcome::NoOp("down already".into()));
         facts.cancel_open(Moment(3_000_000));
         facts.cancel_open(Moment(3_000_000));

@@ -44,12 +44,12 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
         scene.nodes.forget_all();
         return None;
     }
-    node::read(arguments, Change::Limit(change), scene).map(|target| operation(target, change))
+    node::read(arguments, Change::Limit(change), scene).map(|target| operation(&target, change))
 }
 
-pub(crate) fn operation(target: Target, change: LimitChange) -> Operation {
+pub(crate) fn operation(target: &Target, change: LimitChange) -> Operation {
     let call = move |node| Call::new(perform, (node, change)).public(Primitive::Node { act: NodeAct::Limit(change), node });
-    let operation = node::each(KIND.kind(), &target, &format!(": {change}"), call).needs(Capability::Limit);
+    let operation = node::each(KIND.kind(), target, &format!(": {change}"), call).needs(Capability::Limit);
     let is_lifted = [change.cpu_thousandths, change.memory_bytes].into_iter().flatten().all(|ceiling| ceiling == Ceiling::Usual);
     operation.repairs_if(is_lifted).details(format!("({change})")).public(target.released().map(|target| Action::Limit { target, change }))
 }

@@ -15,11 +15,11 @@ pub(super) static CONNECT: Definition =
         .about("Reconnects a node at its previous address.");
 
 fn read_disconnect(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
-    read(arguments, Change::Disconnect, scene).map(disconnect)
+    read(arguments, Change::Disconnect, scene).as_ref().map(disconnect)
 }
 
 fn read_connect(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
-    read(arguments, Change::Connect, scene).map(connect)
+    read(arguments, Change::Connect, scene).as_ref().map(connect)
 }
 
 /// An action on a node's place on the network, which must be the run's own.
@@ -31,16 +31,16 @@ fn read(arguments: &Fields<'_>, change: Change, scene: &mut Scene<'_>) -> Option
     node::read(arguments, change, scene)
 }
 
-pub(crate) fn disconnect(target: Target) -> Operation {
+pub(crate) fn disconnect(target: &Target) -> Operation {
     let call = |node| Call::new(perform, (node, false)).public(Primitive::Node { act: NodeAct::Disconnect, node });
-    node::each(DISCONNECT.kind(), &target, "", call)
+    node::each(DISCONNECT.kind(), target, "", call)
         .needs(Capability::Disconnect)
         .public(target.released().map(|target| Action::Disconnect { target }))
 }
 
-pub(crate) fn connect(target: Target) -> Operation {
+pub(crate) fn connect(target: &Target) -> Operation {
     let call = |node| Call::new(perform, (node, true)).public(Primitive::Node { act: NodeAct::Connect, node });
-    node::each(CONNECT.kind(), &target, "", call)
+    node::each(CONNECT.kind(), target, "", call)
         .needs(Capability::Disconnect)
         .public(target.released().map(|target| Action::Connect { target }))
 }

@@ -18,26 +18,24 @@ fn read_pause(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation
     if arguments.has("member") {
         return member::read(arguments, Act::Pause, scene);
     }
-    node::read(arguments, Change::Pause, scene).map(pause)
+    node::read(arguments, Change::Pause, scene).as_ref().map(pause)
 }
 
 fn read_unpause(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     if arguments.has("member") {
         return member::read(arguments, Act::Unpause, scene);
     }
-    node::read(arguments, Change::Unpause, scene).map(unpause)
+    node::read(arguments, Change::Unpause, scene).as_ref().map(unpause)
 }
 
-pub(crate) fn pause(target: Target) -> Operation {
+pub(crate) fn pause(target: &Target) -> Operation {
     let call = |node| Call::new(inject, node).public(Primitive::Node { act: NodeAct::Pause, node });
-    node::each(PAUSE.kind(), &target, "", call).needs(Capability::Pause).public(target.released().map(|target| Action::Pause { target }))
+    node::each(PAUSE.kind(), target, "", call).needs(Capability::Pause).public(target.released().map(|target| Action::Pause { target }))
 }
 
-pub(crate) fn unpause(target: Target) -> Operation {
+pub(crate) fn unpause(target: &Target) -> Operation {
     let call = |node| Call::new(repair, node).public(Primitive::Node { act: NodeAct::Unpause, node });
-    node::each(UNPAUSE.kind(), &target, "", call)
-        .needs(Capability::Pause)
-        .public(target.released().map(|target| Action::Unpause { target }))
+    node::each(UNPAUSE.kind(), target, "", call).needs(Capability::Pause).public(target.released().map(|target| Action::Unpause { target }))
 }
 
 async fn inject(step: Attempt, node: BrokerId) -> Confirmed {

@@ -40,7 +40,7 @@ fn read_stop(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation>
 /// A pod does not stay down, so its fault is a restart.
 fn read_fault(arguments: &Fields<'_>, how: Option<Down>, scene: &mut Scene<'_>) -> Option<Operation> {
     let target = node::read(arguments, if scene.has_pods { Change::Restart } else { Change::TakeDown }, scene)?;
-    Some(if scene.has_pods { super::restart::operation(target, how?, Duration::ZERO) } else { take_down(target, how?) })
+    Some(if scene.has_pods { super::restart::operation(&target, how?, Duration::ZERO) } else { take_down(&target, how?) })
 }
 
 fn read_start(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
@@ -52,26 +52,26 @@ fn read_start(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation
         scene.report(problem.hint("remove this step; `kill` and `stop` wait for the pod's return"));
         return None;
     }
-    node::read(arguments, Change::Start, scene).map(start)
+    node::read(arguments, Change::Start, scene).as_ref().map(start)
 }
 
-pub(crate) fn take_down(target: Target, how: Down) -> Operation {
+pub(crate) fn take_down(target: &Target, how: Down) -> Operation {
     let call = move |node| Call::new(inject, (node, how)).public(Primitive::Node { act: how.into(), node });
     let Down::Stop { grace } = how else {
-        return node::each(KILL.kind(), &target, "", call)
+        return node::each(KILL.kind(), target, "", call)
             .needs(Capability::Restart)
             .public(target.released().map(|target| Action::Kill { target }));
     };
-    node::each(STOP.kind(), &target, &format!(", grace {}", show_duration(grace)), call)
+    node::each(STOP.kind(), target, &format!(", grace {}", show_duration(grace)), call)
         .needs(Capability::Restart)
         .details(format!("(grace {})", text::duration(grace)))
         .takes(Length::both(Estimate::between(SHUTDOWN, grace)))
         .public(target.released().map(|target| Action::Stop { target, grace }))
 }
 
-pub(crate) fn start(target: Target) -> Operation {
+pub(crate) fn start(target: &Target) -> Operation {
     let call = |node| Call::new(repair, node).public(Primitive::Node { act: NodeAct::Start, node });
-    node::each(START.kind(), &target, "", call)
+    node::each(START.kind(), target, "", call)
         .needs(Capability::Restart)
         .takes(Length::start())
         .public(target.released().map(|target| Action::Start { target }))

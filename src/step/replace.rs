@@ -71,7 +71,7 @@ fn operation(target: &Target, replacement: Replacement, how: Down, down: Duratio
     let then = Arc::new(move |nodes: Vec<BrokerId>| {
         let (target, replacement) = (node::pinned(&role, &nodes), replacement.clone());
         let start = node::each(super::process::START.kind(), &target, "", move |node| Call::new(perform, (node, replacement.clone())));
-        Ok(Work::temporary(take_down(target, how), down, start.details(&details)))
+        Ok(Work::temporary(take_down(&target, how), down, start.details(&details)))
     });
     let work = Work::Resolve { targets: vec![target.clone()], is_fault: false, then };
     restarting(Operation::new(KIND.kind(), summary, work), how, down).on(text::target(target)).needs(needs)

@@ -29,7 +29,7 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     if target == Target::All {
         warn_if_all_restart(arguments.span_of("broker"), scene);
     }
-    Some(operation(target, how?, down?))
+    Some(operation(&target, how?, down?))
 }
 
 /// How long nodes stay down. Kubernetes restarts a pod as soon as it can.
@@ -64,21 +64,21 @@ fn warn_if_all_restart(place: Range<usize>, scene: &Scene<'_>) {
     }
 }
 
-pub(crate) fn operation(target: Target, how: Down, down: Duration) -> Operation {
+pub(crate) fn operation(target: &Target, how: Down, down: Duration) -> Operation {
     let role = target.clone();
     let then = Arc::new(move |nodes: Vec<BrokerId>| {
         let target = node::pinned(&role, &nodes);
-        Ok(Work::temporary(take_down(target.clone(), how), down, start(target)))
+        Ok(Work::temporary(take_down(&target, how), down, start(&target)))
     });
     // The part that takes the node down records its roles.
     let work = Work::Resolve { targets: vec![target.clone()], is_fault: false, then };
     let operation = Operation::new(KIND.kind(), format!("{target}: {how}, {} down", show_duration(down)), work);
-    restarting(operation, how, down).on(text::target(&target)).public(target.released().map(|target| Action::Restart { target, how, down }))
+    restarting(operation, how, down).on(text::target(target)).public(target.released().map(|target| Action::Restart { target, how, down }))
 }
 
 /// Gives an operation the parts, details and length of one restart.
 pub(super) fn restarting(operation: Operation, how: Down, down: Duration) -> Operation {
-    let fault = take_down(Target::All, how);
+    let fault = take_down(&Target::All, how);
     let acknowledged = (fault.length)(1).acknowledged + Estimate::exactly(down);
     Operation { parts: vec![fault.kind, super::process::START.kind()], needs: fault.needs, ..operation }
         .details(format!("({}, down {})", fault.action(), text::duration(down)))

@@ -79,7 +79,7 @@ pub(crate) fn operation(brokers: Vec<BrokerId>, how: Down, down: Duration, then:
     let (listed, longest_wait) = (brokers.clone(), within * waits.len() as u32);
     let parts = Arc::new(move |all: Vec<BrokerId>| {
         let round = |(node, round): (&BrokerId, u32)| {
-            let restart = [(None, take_down(Target::Node(*node), how)), (Some(down), start(Target::Node(*node)))];
+            let restart = [(None, take_down(&Target::Node(*node), how)), (Some(down), start(&Target::Node(*node)))];
             let parts = restart.into_iter().chain(waits.clone().into_iter().map(|wait| (None, wait)));
             parts.map(move |(after, operation)| Part { after, round: Some(round), operation })
         };

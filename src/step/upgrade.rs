@@ -88,14 +88,14 @@ fn operation(
     (then, within): (&Condition, Duration),
 ) -> Operation {
     let (mut parts, mut total) = (Vec::new(), Estimate::default());
-    let (stop, startup) = (take_down(Target::All, how), Length::start().observed);
+    let (stop, startup) = (take_down(&Target::All, how), Length::start().observed);
     for (&(node, is_broker), round) in nodes.iter().zip(1..) {
         // ISRs say nothing about a dedicated controller.
         let until = if is_broker { then } else { &Condition::CaughtUp };
         let waits = rolling::waits(Some(until), within);
         let waited = wait::estimate(until, startup.expected + rolling::ISR_AFTER_STOP, within * waits.len() as u32);
         total = total + (stop.length)(1).acknowledged + Estimate::exactly(down) + waited;
-        let restart = [(None, take_down(Target::Node(node), how)), (Some(down), start(node, release.clone()))];
+        let restart = [(None, take_down(&Target::Node(node), how)), (Some(down), start(node, release.clone()))];
         let all = restart.into_iter().chain(waits.into_iter().map(|wait| (None, wait)));
         parts.extend(all.map(|(after, operation)| Part { after, round: Some(round), operation }));
     }

@@ -106,7 +106,7 @@ pub(crate) fn operation(until: &Condition, within: Duration) -> Operation {
 }
 
 pub(super) fn describe(until: &Condition, within: Duration) -> String {
-    if until.time().is_some() { until.to_string() } else { format!("{} within {}", until.to_string(), show_duration(within)) }
+    if until.time().is_some() { until.to_string() } else { format!("{until} within {}", show_duration(within)) }
 }
 
 pub(super) fn estimate(until: &Condition, expected: Duration, within: Duration) -> Estimate {

@@ -55,7 +55,7 @@ fn curves(figures: &[&MetricValue]) -> Vec<LatencyPoints> {
     let mut curves: BTreeMap<Scope, Vec<(f64, f64)>> = BTreeMap::new();
     for (metric, percentile) in CURVE {
         for figure in figures.iter().filter(|figure| figure.key.metric.name() == metric) {
-            if let Some(value) = figure.value.clone().ok() {
+            if let Ok(value) = figure.value {
                 curves.entry((figure.key.group.clone(), figure.key.window.clone())).or_default().push((percentile, value));
             }
         }

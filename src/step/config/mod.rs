@@ -60,7 +60,7 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     }
     let change = change?;
     dynamic::warn_of_static(arguments, scene);
-    Some(of_broker(target, change))
+    Some(of_broker(&target, change))
 }
 
 fn change(arguments: &Fields<'_>, scene: &Scene<'_>) -> Option<PropertyChange> {
@@ -111,9 +111,9 @@ pub(crate) fn of_topic(topic: TopicName, change: PropertyChange) -> Operation {
     operation.details(format!("({change})")).public(Action::ConfigureTopic { topic, change })
 }
 
-pub(crate) fn of_broker(target: Target, change: PropertyChange) -> Operation {
+pub(crate) fn of_broker(target: &Target, change: PropertyChange) -> Operation {
     let each = change.clone();
-    let operation = node::each(KIND.kind(), &target, &format!(": {change}"), move |broker| {
+    let operation = node::each(KIND.kind(), target, &format!(": {change}"), move |broker| {
         Call::new(configure_broker, (broker, each.clone())).public(Primitive::ConfigureBroker { broker, change: each.clone() })
     });
     operation

@@ -79,7 +79,7 @@ pub(super) fn read(fault: Option<&str>, lasts: Option<Duration>, arguments: &Fie
         let hint = if fault == ClientFault::None { "inject a fault first" } else { "restore the link first with fault = \"none\"" };
         scene.report(problem.hint(format!("{hint}; a step that has no effect fails the run")));
     }
-    Some(operation(to, group, fault, lasts.filter(|_| fault != ClientFault::None)))
+    Some(operation(&to, group, fault, lasts.filter(|_| fault != ClientFault::None)))
 }
 
 /// What is to be wrong with the link.
@@ -128,19 +128,19 @@ pub(crate) fn check_groups(scene: &mut Scene<'_>, names: Option<&[String]>) {
     }
 }
 
-pub(crate) fn operation(to: Target, group: Option<String>, fault: ClientFault, lasts: Option<Duration>) -> Operation {
+pub(crate) fn operation(to: &Target, group: Option<String>, fault: ClientFault, lasts: Option<Duration>) -> Operation {
     let clients = group.as_ref().map_or("clients".to_owned(), |group| format!("clients of {group}"));
     let (role, name) = (to.clone(), group.clone());
     let then = Arc::new(move |to: Vec<BrokerId>| {
-        let part = |fault| operation(node::pinned(&role, &to), name.clone(), fault, None);
+        let part = |fault| operation(&node::pinned(&role, &to), name.clone(), fault, None);
         let call = Call::new(perform, (to.clone(), name.clone(), fault));
         let call = call.public(Primitive::ClientLink { to: to.clone(), group: name.clone(), fault });
         Ok(lasts.map_or(Work::Call(call), |lasts| Work::temporary(part(fault), lasts, part(ClientFault::None))))
     });
     let work = Work::Resolve { targets: vec![to.clone()], is_fault: fault != ClientFault::None && lasts.is_none(), then };
-    let ends = format!("{clients} to {to}{}", if to == Target::All { " brokers" } else { "" });
+    let ends = format!("{clients} to {to}{}", if *to == Target::All { " brokers" } else { "" });
     super::operation(&ends, &fault.to_string(), lasts, Capability::ClientLinks, work)
-        .on(format!("{clients} -> {}", text::target(&to)))
+        .on(format!("{clients} -> {}", text::target(to)))
         .about(Subject::ClientLinks { group: group.clone() })
         .repairs_if(fault == ClientFault::None && lasts.is_none())
         .public(to.released().map(|to| Action::ClientLink { to, group, fault, lasts }))

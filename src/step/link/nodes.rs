@@ -73,7 +73,7 @@ pub(super) fn read(fault: Option<&str>, lasts: Option<Duration>, arguments: &Fie
         };
         scene.report(Problem::error(arguments.span.clone(), message).hint(hint));
     }
-    Some(operation(from, to, act, lasts.filter(|_| act == LinkAct::Cut)))
+    Some(operation(&from, &to, act, lasts.filter(|_| act == LinkAct::Cut)))
 }
 
 /// What is done to a link between nodes.
@@ -134,21 +134,21 @@ fn ends_are_sound(from: &Target, to: &Target, act: LinkAct, arguments: &Fields<'
     true
 }
 
-pub(crate) fn operation(from: Target, to: Target, act: LinkAct, lasts: Option<Duration>) -> Operation {
+pub(crate) fn operation(from: &Target, to: &Target, act: LinkAct, lasts: Option<Duration>) -> Operation {
     let then = Arc::new(move |nodes: Vec<BrokerId>| {
         let (&from, to) = nodes.split_first().ok_or(TargetError::NobodyRuns)?;
         if to.contains(&from) {
             return Err(TargetError::NoLinkToItself(from));
         }
-        let part = |act| operation(Target::Node(from), to.first().copied().map_or(Target::All, Target::Node), act, None);
+        let part = |act| operation(&Target::Node(from), &to.first().copied().map_or(Target::All, Target::Node), act, None);
         let call = Call::new(perform, (act, from, to.to_vec())).public(Primitive::NodeLink { act, from, to: to.to_vec() });
         Ok(lasts.map_or(Work::Call(call), |lasts| Work::temporary(part(act), lasts, part(LinkAct::Mend))))
     });
-    let targets = if to == Target::All { vec![from.clone()] } else { vec![from.clone(), to.clone()] };
+    let targets = if *to == Target::All { vec![from.clone()] } else { vec![from.clone(), to.clone()] };
     let work = Work::Resolve { targets, is_fault: act == LinkAct::Cut && lasts.is_none(), then };
-    let ends = format!("{from} to {to}{}", if to == Target::All { " others" } else { "" });
+    let ends = format!("{from} to {to}{}", if *to == Target::All { " others" } else { "" });
     super::operation(&ends, act.name(), lasts, Capability::NodeLinks, work)
-        .on(format!("{} -> {}", text::target(&from), text::target(&to)))
+        .on(format!("{} -> {}", text::target(from), text::target(to)))
         .about(Subject::NodeLinks)
         .repairs_if(act == LinkAct::Mend && lasts.is_none())
         .public(from.released().zip(to.released()).map(|(from, to)| Action::NodeLink { from, to, act, lasts }))
