@@ -60,5 +60,6 @@ fn an_unfinished_comparison_resumes_with_the_same_plans() {
     let output = chaos_in(folder.path(), &["compare", "--resume", "."]);
     let printed = text(&output);
     assert!(printed.contains("3 of 4 runs are finished"), "{printed}");
+    assert!(printed.contains("chaos 0.1.0 started this comparison"), "{printed}");
     assert!(output.status.code() == Some(3) && printed.contains("cannot reach a container engine"), "{printed}");
 }

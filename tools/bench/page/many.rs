@@ -45,7 +45,7 @@ pub(super) fn section(folder: &Path, about: &About) -> anyhow::Result<Section> {
         bar("memory each", 60.0, " KiB", of_ours(|row| row.memory_bytes_per_producer.map(|bytes| bytes / KIB))),
         bar("threads", about.cores as f64 + THREADS_BESIDE_CORES, "", of_ours(|row| row.threads_max.map(|threads| threads as f64))),
         bar("p99 lateness", 20.0, " ms", of_ours(|row| row.lateness_p99_us.map(|us| us as f64 / 1e3))),
-        bar("CPU relative to release 0.1.0", 0.6, "x", of_ours(|row| Some(row.cpu_percent? / row.released_cpu_percent?))),
+        bar("CPU relative to release d360d67", 0.6, "x", of_ours(|row| Some(row.cpu_percent? / row.released_cpu_percent?))),
     ];
     Ok(Section { text, bars })
 }
