@@ -218,7 +218,6 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::properties::producer_config::settings;
 
     #[test]
     fn only_the_secret_is_masked() {
@@ -234,9 +233,6 @@ mod tests {
         }
         for text in ["password = { env = 'A' }", "# password = { file = 'a' }", "name = 'password'", "# Set the password: see below"] {
             assert_eq!(mask_plan(text), text);
-        }
-        for setting in settings() {
-            assert_eq!(is_secret(setting.name), holds_secret(setting.name), "{}", setting.name);
         }
     }
 

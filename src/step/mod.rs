@@ -31,8 +31,6 @@ pub(crate) mod rolling;
 mod scale;
 pub(crate) mod scene;
 pub(crate) mod sequence;
-#[cfg(test)]
-mod tests;
 mod text;
 mod upgrade;
 pub(crate) mod wait;

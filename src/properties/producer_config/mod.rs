@@ -299,6 +299,14 @@ fn about_key(key: &str, severity: Severity, message: String, hint: String) -> Fi
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::model::secret::is_secret;
+
+    #[test]
+    fn exactly_the_properties_that_hold_secrets_are_masked() {
+        for setting in settings() {
+            assert_eq!(is_secret(setting.name), holds_secret(setting.name), "{}", setting.name);
+        }
+    }
 
     fn said(pairs: &[(&str, &str)]) -> Vec<String> {
         let config = pairs.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect();

@@ -1,10 +1,11 @@
-//! Steps that `Action` cannot express, from a plan's text to fake brokers.
+//! Steps, from a plan's text to fake brokers.
 
-use super::prelude::*;
+use std::sync::Arc;
+
+use super::read;
 use crate::clock::Clock;
 use crate::fault::fake::FakeCluster;
-use crate::fault::{Guards, StepEvent, StepRunner, StepSink};
-use crate::plan::read;
+use crate::fault::{Guards, Outcome, StepEvent, StepRunner, StepSink};
 
 #[derive(Debug)]
 struct Discard;
