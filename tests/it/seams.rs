@@ -14,9 +14,11 @@ fn run_knows_no_runtime_by_its_types() {
     let values =
         ["Access", "ClusterError", "Node", "NodeState", "NodeUsage", "Progress", "Relay", "RunId", "SavedLog", "SavedLogs", "UpOptions"];
     let addresses = ["bootstrap", "load_bootstrap", "load_listeners"];
+    // The lock of a comparison names its process as the labels of a cluster do.
+    let processes = ["owner"];
     // `run_at` selects the runtime for `--bootstrap`.
     let existing = ["existing", "kubernetes"];
-    assert_eq!(unlisted("cluster", &[&traits, &values, &addresses, &existing]), Vec::<String>::new());
+    assert_eq!(unlisted("cluster", &[&traits, &values, &addresses, &processes, &existing]), Vec::<String>::new());
 }
 
 #[test]
