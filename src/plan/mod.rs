@@ -25,8 +25,6 @@ pub(crate) mod show_groups;
 pub(crate) mod suite;
 mod syntax;
 pub mod template;
-#[cfg(test)]
-mod tests;
 pub mod timeline;
 pub mod vary;
 

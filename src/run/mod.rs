@@ -38,6 +38,8 @@ mod started;
 mod steps;
 mod stop;
 mod supervisor;
+#[cfg(test)]
+mod tests;
 mod topics;
 mod workers;
 

@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use super::read;
 use crate::clock::Clock;
 use crate::fault::fake::FakeCluster;
 use crate::fault::{Guards, Outcome, StepEvent, StepRunner, StepSink};
+use crate::plan::read;
 
 #[derive(Debug)]
 struct Discard;
