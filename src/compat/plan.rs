@@ -44,7 +44,7 @@ pub struct Plan {
     pub phases: Phases,
     /// Steps in order of `at`; equal times keep file order.
     ///
-    /// A step that [`Action`] cannot express is an opaque placeholder with the step's name and description. It can be moved, copied and
+    /// A step that `Action` cannot express is an opaque placeholder with the step's name and description. It can be moved, copied and
     /// removed. A run restores it from `source`; if it is not found there, the step fails.
     pub steps: Vec<Step>,
     /// Conditions that decide the verdict.
