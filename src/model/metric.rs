@@ -234,7 +234,7 @@ pub(crate) struct MetricRow {
 impl MetricId {
     /// In the order of the documentation.
     pub(crate) fn all() -> &'static [MetricRow] {
-        static ALL: LazyLock<Vec<MetricRow>> = LazyLock::new(|| [table::METRICS, groups::METRICS].concat());
+        static ALL: LazyLock<Vec<MetricRow>> = LazyLock::new(|| [table::metrics().as_slice(), groups::METRICS].concat());
         &ALL
     }
 
