@@ -20,8 +20,6 @@ pub(crate) struct Table {
     pub(crate) keys: &'static [Key],
     /// Keys that exclude each other.
     pub(crate) choices: &'static [OneOf],
-    /// Words that the language has, but this version does not.
-    pub(crate) later: &'static [&'static str],
 }
 
 /// A set of keys of which a table has at most one, or exactly one.
@@ -100,8 +98,6 @@ pub(crate) enum Kind {
     Choice {
         /// The words.
         words: &'static [&'static str],
-        /// Words that the language has, but this build does not.
-        later: &'static [&'static str],
     },
     /// A metric's name.
     Metric,
@@ -185,7 +181,7 @@ pub(crate) const fn arguments(
     keys: &'static [Key],
     choices: &'static [OneOf],
 ) -> Table {
-    Table { name, id, about, keys, choices, later: &[] }
+    Table { name, id, about, keys, choices }
 }
 
 /// Names of plans, topics and groups: what Kafka allows in a topic's name.

@@ -229,7 +229,7 @@ fn takes(kind: &Kind) -> String {
             let cores = |thousandths: &u64| *thousandths as f64 / 1000.0;
             format!("{} to {} cores, or `\"none\"`", cores(CPU_THOUSANDTHS.start()), cores(CPU_THOUSANDTHS.end()))
         }
-        Kind::Choice { words, .. } => words.iter().map(|word| format!("`\"{word}\"`")).collect::<Vec<_>>().join(", "),
+        Kind::Choice { words } => words.iter().map(|word| format!("`\"{word}\"`")).collect::<Vec<_>>().join(", "),
         Kind::List(item) => match **item {
             Kind::List(_) => "list of broker ID lists".to_owned(),
             _ => format!("{} list", takes(item)),

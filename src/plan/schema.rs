@@ -86,7 +86,7 @@ fn value(kind: &Kind, definitions: &mut Map<String, Value>) -> Value {
             let (least, most) = (cores(CPU_THOUSANDTHS.start()), cores(CPU_THOUSANDTHS.end()));
             json!({ "anyOf": [{ "const": "none" }, { "type": "number", "minimum": least, "maximum": most }] })
         }
-        Kind::Choice { words, .. } => json!({ "enum": words }),
+        Kind::Choice { words } => json!({ "enum": words }),
         Kind::Metric => json!({ "enum": MetricId::all().iter().map(|info| info.name).collect::<Vec<_>>() }),
         Kind::Window => {
             let actions = KINDS.iter().map(|definition| definition.kind()).filter(|kind| kind.effect != Effect::Wait).map(|kind| kind.name);

@@ -8,7 +8,7 @@ use crate::cluster::Cluster;
 use crate::fault::ADMIN_CLIENT_ID;
 use crate::kafka::admin::{Acl, AclOperation, AclPermission, AclResource, AclState};
 
-const OPERATION: Kind = Kind::Choice { words: &["write", "read"], later: &[] };
+const OPERATION: Kind = Kind::Choice { words: &["write", "read"] };
 static KEYS: Table = arguments(
     "`acl`",
     "acl",

@@ -55,7 +55,6 @@ macro_rules! table {
             about: "A step consists of `at` and exactly one action.",
             keys: &[kind::AT, $($definition.key(),)*],
             choices: &[OneOf { keys: &[$($definition.key().name,)*], required: true }],
-            later: &[],
         };
     };
 }

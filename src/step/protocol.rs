@@ -14,13 +14,7 @@ static KEYS: Table = arguments(
     "protocol",
     "Injects or removes a protocol fault for applications and groups with `observe = \"wire\"`.",
     &[
-        key(
-            "fault",
-            Kind::Choice { words: FAULTS, later: &[] },
-            Required,
-            "fault = \"drop-ack\"",
-            "The fault. It replaces an earlier one.",
-        ),
+        key("fault", Kind::Choice { words: FAULTS }, Required, "fault = \"drop-ack\"", "The fault. It replaces an earlier one."),
         key("group", NAME, Optional, "group = \"app\"", "Affected application or group. Default: all behind the proxy."),
         key("api", NAME_IN_QUOTES, Optional, "api = \"Produce\"", "API of `error` or `delay`."),
         key("error", NAME_IN_QUOTES, Optional, "error = \"NOT_ENOUGH_REPLICAS\"", "Kafka error that `error` returns."),

@@ -6,8 +6,8 @@ use super::process::{GRACE, start_as, take_down};
 use super::restart::{DOWN, HOW, down_by, restarting};
 use crate::cluster::Replacement;
 
-const DISK: Kind = Kind::Choice { words: &["empty", "same"], later: &[] };
-const ADDRESS: Kind = Kind::Choice { words: &["same", "new"], later: &[] };
+const DISK: Kind = Kind::Choice { words: &["empty", "same"] };
+const ADDRESS: Kind = Kind::Choice { words: &["same", "new"] };
 static KEYS: Table = arguments(
     "`replace`",
     "replace",

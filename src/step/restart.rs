@@ -8,7 +8,7 @@ use super::process::{GRACE, start, take_down};
 /// Time between down and up.
 pub(super) const DOWN: Key = key("down", Kind::Duration, Default("4s"), "down = \"4s\"", "How long it stays down.");
 /// Kill or stop.
-pub(super) const HOW: Kind = Kind::Choice { words: &["kill", "stop"], later: &[] };
+pub(super) const HOW: Kind = Kind::Choice { words: &["kill", "stop"] };
 static KEYS: Table = arguments(
     "`restart`",
     "restart",

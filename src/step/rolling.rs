@@ -42,10 +42,7 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     if arguments.has("group") {
         return super::member::read_rolling(&arguments.text("group")?, (how?, down?), then.as_ref().zip(within), scene);
     }
-    let each = match &brokers {
-        Some(brokers) => brokers.clone(),
-        None => scene.nodes.brokers().to_vec(),
-    };
+    let each = brokers.clone().unwrap_or_else(|| scene.nodes.brokers().to_vec());
     roll(&each, arguments.span_of("brokers"), scene);
     Some(operation(brokers.unwrap_or_default(), how?, down?, then, within?))
 }

@@ -70,10 +70,6 @@ impl<'p> Fields<'p> {
 
     fn unknown_key(&self, key: &str, span: Range<usize>) -> Problem {
         let name = self.grammar.name;
-        if self.grammar.later.contains(&key) {
-            return Problem::error(span, format!("`{key}` is not available yet in this version"))
-                .hint(format!("available in {name}: {}", list(&self.grammar.names())));
-        }
         let problem = Problem::error(span, format!("{name} has no key `{key}`")).label("unknown key");
         if self.grammar.keys.is_empty() {
             problem.hint("this table has no keys; write `{}`")

@@ -8,7 +8,7 @@ use std::time::Duration;
 use toml::de::DeValue;
 
 use super::{At, Fields, Value, found};
-use crate::grammar::problem::{Problem, list};
+use crate::grammar::problem::Problem;
 use crate::grammar::{Key, Kind, Need, Table};
 use crate::model::units::{self, UnitError};
 
@@ -79,16 +79,11 @@ impl<'p> Fields<'p> {
     /// One of the grammar's words, in any letter case, or the default.
     pub(crate) fn choice(&self, key: &str) -> Option<&'p str> {
         let At { value, span } = self.text(key)?;
-        let Some(Key { kind: Kind::Choice { words, later }, .. }) = self.grammar.key(key) else { return None };
+        let Some(Key { kind: Kind::Choice { words }, .. }) = self.grammar.key(key) else { return None };
         if let Some(word) = words.iter().find(|word| word.eq_ignore_ascii_case(value)) {
             return Some(word);
         }
-        let problem = if later.contains(&value) {
-            Problem::error(span, format!("`{value}` is not available in this build")).hint(format!("available: {}", list(words)))
-        } else {
-            Problem::error(span, format!("`{key}` cannot be \"{value}\"")).did_you_mean(value, words.iter().copied())
-        };
-        self.problems.push(problem);
+        self.problems.push(Problem::error(span, format!("`{key}` cannot be \"{value}\"")).did_you_mean(value, words.iter().copied()));
         None
     }
 

@@ -35,7 +35,7 @@ pub(super) static APPS: Table = arguments(
 
 pub(super) const OBSERVE: Key = key(
     "observe",
-    Kind::Choice { words: &["client", "wire"], later: &[] },
+    Kind::Choice { words: &["client", "wire"] },
     Default("client"),
     "observe = \"wire\"",
     "`wire` also measures the group through the protocol-aware proxy, and allows `protocol` steps.",

@@ -14,5 +14,4 @@ pub(super) static CONSUMERS: Table = Table {
         key("topics", Kind::List(&TOPIC_NAME), Required, "topics = [\"orders\"]", "Topics to read."),
     ],
     choices: &[],
-    later: &[],
 };

@@ -55,7 +55,7 @@ pub(in super::super) static PLAN: Table = Table {
         ),
         key(
             "event-compression",
-            Kind::Choice { words: &["none", "gzip"], later: &[] },
+            Kind::Choice { words: &["none", "gzip"] },
             Default("none"),
             "event-compression = \"gzip\"",
             "`gzip` writes `facts.jsonl.gz` instead of `facts.jsonl`. Use it with thousands of clients.",
@@ -80,7 +80,6 @@ pub(in super::super) static PLAN: Table = Table {
         key("config-files", Kind::Tables(&CONFIG_FILES), Optional, "[[config-files]]", "Added by chaos to the plan that a run stores."),
     ],
     choices: &[],
-    later: &[],
 };
 
 /// `[[config-files]]`.
@@ -118,7 +117,7 @@ pub(in super::super) static CLUSTER: Table = Table {
         KAFKA_IMAGE,
         key(
             "metadata",
-            Kind::Choice { words: &["kraft", "zookeeper"], later: &[] },
+            Kind::Choice { words: &["kraft", "zookeeper"] },
             Default("kraft"),
             "metadata = \"kraft\"",
             "Where Kafka stores its metadata. `zookeeper` requires Kafka 3.9: `nodes` then counts brokers and adds one ZooKeeper server, \
@@ -163,7 +162,7 @@ pub(in super::super) static CLUSTER: Table = Table {
         key("heap", Kind::Size { min: 64 << 20, max: 32 << 30 }, Default("384 MiB"), "heap = \"384 MiB\"", "JVM heap of each node."),
         key(
             "network",
-            Kind::Choice { words: &["bridge", "host"], later: &[] },
+            Kind::Choice { words: &["bridge", "host"] },
             Default("bridge"),
             "network = \"bridge\"",
             "`bridge` creates a network for the run and publishes listeners on 127.0.0.1. `host` uses the host network (Linux only).",
@@ -191,7 +190,6 @@ pub(in super::super) static CLUSTER: Table = Table {
         ),
     ],
     choices: &[OneOf { keys: &["nodes", "brokers"], required: false }, OneOf { keys: &["nodes", "controllers"], required: false }],
-    later: &[],
 };
 
 /// `disk`.
@@ -204,7 +202,6 @@ pub(super) static DISK: Table = Table {
         key("size", Kind::Size { min: 16 << 20, max: 16 << 30 }, Required, "size = \"64 MiB\"", "Disk capacity."),
     ],
     choices: &[],
-    later: &[],
 };
 
 /// `[[topic]]`.
@@ -227,7 +224,6 @@ static TOPIC: Table = Table {
         key("config", Kind::Config { producer: false }, Optional, "config = { \"min.insync.replicas\" = 2 }", "Topic properties."),
     ],
     choices: &[OneOf { keys: &["replication", "assignment"], required: true }],
-    later: &[],
 };
 
 /// `[[producers]]`.
@@ -237,7 +233,6 @@ static PRODUCERS: Table = Table {
     about: "A group of identical producers. Each is a separate client unless `share` is set.",
     keys: PRODUCER_KEYS,
     choices: &[OneOf { keys: &["rate", "closed"], required: true }],
-    later: &[],
 };
 
 /// Keys of `[[producers]]`.
@@ -246,7 +241,7 @@ const PRODUCER_KEYS: &[Key] = &[
     key("count", Kind::Integer { min: 1, max: PRODUCERS_MAX }, Default("1"), "count = 50", "Number of producers."),
     key(
         "engine",
-        Kind::Choice { words: &["native", "librdkafka", "java"], later: &[] },
+        Kind::Choice { words: &["native", "librdkafka", "java"] },
         Default("native"),
         "engine = \"native\"",
         "Client implementation. `native` is the built-in producer; `librdkafka` requires a build that includes it; \
@@ -277,7 +272,7 @@ const PRODUCER_KEYS: &[Key] = &[
     key("closed", Kind::Table(&CLOSED), Optional, "closed = { wait = \"4s\" }", "Closed-loop load, instead of `rate`."),
     key(
         "arrivals",
-        Kind::Choice { words: &["constant", "poisson"], later: &[] },
+        Kind::Choice { words: &["constant", "poisson"] },
         Default("constant"),
         "arrivals = \"poisson\"",
         "Distribution of scheduled send times for `rate`.",
@@ -320,7 +315,6 @@ static CLOSED: Table = Table {
         key("every", Kind::Duration, Default("0s"), "every = \"100ms\"", "Minimum interval between sends."),
     ],
     choices: &[],
-    later: &[],
 };
 
 /// `record`.
@@ -345,7 +339,6 @@ static RECORD: Table = Table {
         ),
     ],
     choices: &[],
-    later: &[],
 };
 
 /// `active`.
@@ -364,7 +357,6 @@ pub(super) static ACTIVE: Table = Table {
         ),
     ],
     choices: &[],
-    later: &[],
 };
 
 /// `[phases]`.
@@ -378,7 +370,6 @@ pub(in super::super) static PHASES: Table = Table {
         key("recovery", Kind::Duration, Default("30s"), "recovery = \"30s\"", "Load after the last step."),
     ],
     choices: &[],
-    later: &[],
 };
 
 /// `[audit]`.
@@ -389,7 +380,7 @@ pub(in super::super) static AUDIT: Table = Table {
     keys: &[
         key(
             "read",
-            Kind::Choice { words: &["all", "none"], later: &[] },
+            Kind::Choice { words: &["all", "none"] },
             Default("all"),
             "read = \"all\"",
             "`all` checks every record. `none` disables the audit, so loss and duplication are unknown.",
@@ -403,7 +394,6 @@ pub(in super::super) static AUDIT: Table = Table {
         ),
     ],
     choices: &[],
-    later: &[],
 };
 
 /// `[[expect]]`.
@@ -437,5 +427,4 @@ static EXPECT: Table = Table {
         ),
     ],
     choices: &[],
-    later: &[],
 };

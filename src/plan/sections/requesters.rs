@@ -41,5 +41,4 @@ pub(super) static REQUESTERS: Table = Table {
         ),
     ],
     choices: &[],
-    later: &[],
 };

@@ -11,14 +11,14 @@ pub(super) static SECURITY: Table = Table {
     keys: &[
         key(
             "protocol",
-            Kind::Choice { words: &["SSL", "SASL_PLAINTEXT", "SASL_SSL"], later: &[] },
+            Kind::Choice { words: &["SSL", "SASL_PLAINTEXT", "SASL_SSL"] },
             Required,
             "protocol = \"SASL_SSL\"",
             "`SSL` uses mutual TLS. `SASL_PLAINTEXT` uses a user name and password. `SASL_SSL` uses SASL over TLS.",
         ),
         key(
             "mechanism",
-            Kind::Choice { words: &["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"], later: &[] },
+            Kind::Choice { words: &["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"] },
             Optional,
             "mechanism = \"SCRAM-SHA-512\"",
             "SASL mechanism. Required with SASL.",
@@ -40,7 +40,6 @@ pub(super) static SECURITY: Table = Table {
         ),
     ],
     choices: &[],
-    later: &[],
 };
 
 /// `password`.
@@ -65,5 +64,4 @@ static PASSWORD: Table = Table {
         ),
     ],
     choices: &[OneOf { keys: &["env", "file"], required: true }],
-    later: &[],
 };

@@ -13,7 +13,6 @@ static LINK: Table = Table {
     about: "Injects or removes a network fault between nodes, or between clients and brokers.",
     keys: KEYS,
     choices: &[OneOf { keys: &["fault", "delay"], required: false }, OneOf { keys: &["fault", "rate"], required: false }],
-    later: &[],
 };
 
 pub(super) static KIND: Definition =
@@ -33,7 +32,7 @@ const KEYS: &[Key] = &[
     key("group", NAME, Optional, "group = \"steady\"", "Affected group. Client links only. Default: all clients."),
     key(
         "fault",
-        Kind::Choice { words: &["black-hole", "reset", "half-open", "none"], later: &[] },
+        Kind::Choice { words: &["black-hole", "reset", "half-open", "none"] },
         Optional,
         "fault = \"black-hole\"",
         "`black-hole` drops all traffic; `none` restores the link. \
