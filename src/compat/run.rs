@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::plan::{Cell, Plan, Timeline, to_cells, to_variants};
+use super::plan::{Cell, Plan, to_cells, to_variants};
 use crate::clock::Clock;
 use crate::cluster;
 use crate::plan::vary::Change;
@@ -66,7 +66,7 @@ pub fn remarks(plan: &Plan) -> Result<Vec<String>, RunError> {
 /// How long a plan's load will be.
 #[must_use]
 pub fn load_of(plan: &Plan) -> Duration {
-    Timeline::of(plan).end_at.expected
+    plan.scenario().timeline().end_at.expected
 }
 
 /// How a comparison is to be made.
