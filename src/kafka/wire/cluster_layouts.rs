@@ -1,18 +1,13 @@
 //! The layouts of responses about the cluster's features and ACLs; see `layouts`.
 
+use crate::kafka::wire::layouts::NAMED_RESULTS;
 use crate::kafka::wire::shape::Kind::{Array, Fixed, Struct, Text};
 use crate::kafka::wire::shape::{Field, since, within};
-
-const FEATURE_RESULTS: &[Field] = &[
-    since(0, Text),     // feature
-    since(0, Fixed(2)), // error code
-    since(0, Text),     // error message
-];
 
 pub(super) const UPDATE_FEATURES: &[Field] = &[
     since(0, Fixed(6)), // throttle time ms, error code
     since(0, Text),     // error message
-    within(0, 1, Array(&Struct(FEATURE_RESULTS))),
+    within(0, 1, Array(&Struct(NAMED_RESULTS))),
 ];
 
 /// Throttle time ms, and an error code and message for each ACL.

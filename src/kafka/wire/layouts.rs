@@ -53,15 +53,16 @@ pub(super) fn layout_of(api: ApiKey) -> Option<Layout> {
     Some(Layout { flexible_since, fields })
 }
 
-const USER_SCRAM_RESULTS: &[Field] = &[
-    since(0, Text),     // user
+/// The result for one user, topic or feature.
+pub(super) const NAMED_RESULTS: &[Field] = &[
+    since(0, Text),     // name
     since(0, Fixed(2)), // error code
     since(0, Text),     // error message
 ];
 
 const ALTER_USER_SCRAM_CREDENTIALS: &[Field] = &[
-    since(0, Fixed(4)),                           // throttle time ms
-    since(0, Array(&Struct(USER_SCRAM_RESULTS))), // results
+    since(0, Fixed(4)),                      // throttle time ms
+    since(0, Array(&Struct(NAMED_RESULTS))), // results
 ];
 
 const SASL_HANDSHAKE: &[Field] = &[
@@ -219,15 +220,9 @@ const DELETE_RECORDS: &[Field] = &[
     since(0, Array(&Struct(DELETE_RECORDS_TOPICS))), // topics
 ];
 
-const CREATE_PARTITIONS_RESULTS: &[Field] = &[
-    since(0, Text),     // name
-    since(0, Fixed(2)), // error code
-    since(0, Text),     // error message
-];
-
 const CREATE_PARTITIONS: &[Field] = &[
-    since(0, Fixed(4)),                                  // throttle time ms
-    since(0, Array(&Struct(CREATE_PARTITIONS_RESULTS))), // results
+    since(0, Fixed(4)),                      // throttle time ms
+    since(0, Array(&Struct(NAMED_RESULTS))), // results
 ];
 
 const DESCRIBE_CLUSTER_BROKERS: &[Field] = &[

@@ -17,7 +17,7 @@ pub mod produce_request;
 pub mod producer_id;
 mod proxy_layouts;
 pub mod records;
-mod shape;
+pub(crate) mod shape;
 pub mod versions;
 
 #[cfg(test)]

@@ -184,19 +184,7 @@ impl Walker<'_> {
     }
 
     fn varint(&mut self) -> Result<u32, String> {
-        let mut value = 0_u32;
-        for shift in [0, 7, 14, 21, 28] {
-            let [byte] = self.take()?;
-            let part = u32::from(byte & 0x7f);
-            if part << shift >> shift != part {
-                break;
-            }
-            value |= part << shift;
-            if byte & 0x80 == 0 {
-                return Ok(value);
-            }
-        }
-        Err("a number of more than 32 bits".to_owned())
+        varint(|| self.take())?.ok_or_else(|| "a number of more than 32 bits".to_owned())
     }
 
     fn take<const BYTES: usize>(&mut self) -> Result<[u8; BYTES], String> {
@@ -213,4 +201,21 @@ impl Walker<'_> {
     fn short(&self, what: &str, bytes: usize) -> String {
         format!("a {what} declares {bytes} bytes, but only {} remain", self.rest.len())
     }
+}
+
+/// Reads an unsigned varint byte by byte; `None`: it has more than 32 bits.
+pub(crate) fn varint<E>(mut next: impl FnMut() -> Result<[u8; 1], E>) -> Result<Option<u32>, E> {
+    let mut value = 0_u32;
+    for shift in [0, 7, 14, 21, 28] {
+        let [byte] = next()?;
+        let part = u32::from(byte & 0x7f);
+        if part << shift >> shift != part {
+            break;
+        }
+        value |= part << shift;
+        if byte & 0x80 == 0 {
+            return Ok(Some(value));
+        }
+    }
+    Ok(None)
 }

@@ -6,6 +6,7 @@ use uuid::Uuid;
 
 use super::RecordError;
 use crate::ids::BrokerId;
+use crate::kafka::wire::shape::varint;
 
 /// What is left of a record's body.
 #[derive(Clone, Copy, Debug)]
@@ -57,19 +58,7 @@ impl<'a> Fields<'a> {
 
     /// An unsigned varint of at most 32 bits.
     pub(super) fn varint(&mut self) -> Result<u32, RecordError> {
-        let mut value = 0_u32;
-        for shift in [0, 7, 14, 21, 28] {
-            let [byte] = self.take()?;
-            let part = u32::from(byte & 0x7f);
-            if part << shift >> shift != part {
-                break;
-            }
-            value |= part << shift;
-            if byte & 0x80 == 0 {
-                return Ok(value);
-            }
-        }
-        Err(RecordError::Number)
+        varint(|| self.take())?.ok_or(RecordError::Number)
     }
 
     /// A string that may be null.
