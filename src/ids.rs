@@ -152,3 +152,9 @@ impl fmt::Display for HostPort {
         if self.host.contains(':') { write!(f, "[{}]:{}", self.host, self.port) } else { write!(f, "{}:{}", self.host, self.port) }
     }
 }
+
+/// For tests: a partition of the topic `orders`.
+#[cfg(test)]
+pub(crate) fn orders(partition: i32) -> TopicPartition {
+    TopicPartition { topic: "orders".into(), partition: PartitionIndex(partition) }
+}

@@ -91,14 +91,12 @@ mod tests {
     use super::*;
     use crate::report::replay::sample_run;
 
+    fn args_for(dirs: Vec<PathBuf>) -> ReportArgs {
+        ReportArgs { view: ViewArgs::default(), dirs, json: false, junit: None, no_html: false }
+    }
+
     fn report(dirs: &[&Path], json: bool) -> (Exit, String) {
-        let args = ReportArgs {
-            view: ViewArgs::default(),
-            dirs: dirs.iter().map(|dir| dir.to_path_buf()).collect(),
-            json,
-            junit: None,
-            no_html: false,
-        };
+        let args = ReportArgs { json, ..args_for(dirs.iter().map(|dir| dir.to_path_buf()).collect()) };
         let (mut out, mut warnings) = (Vec::new(), Vec::new());
         let code = run(&args, &mut out, &mut warnings, false).unwrap();
         assert_eq!(String::from_utf8(warnings).unwrap(), "");
@@ -124,7 +122,7 @@ mod tests {
         sample_run(root.path(), true);
         std::fs::remove_file(root.path().join(REPORT)).unwrap();
         let dirs = vec![root.path().to_path_buf(), root.path().join("none")];
-        let args = ReportArgs { view: ViewArgs::default(), dirs, json: false, junit: None, no_html: false };
+        let args = args_for(dirs);
         let mut out = Vec::new();
         let error = run(&args, &mut out, &mut Vec::new(), false).unwrap_err().to_string();
         assert!(error.contains("none is not the folder of a run"), "{error}");
@@ -137,25 +135,13 @@ mod tests {
         sample_run(root.path(), true);
         let dir = root.path().to_path_buf();
         let file = root.path().join("junit.xml");
-        let args = ReportArgs {
-            view: ViewArgs::default(),
-            dirs: vec![dir.clone(), dir.clone()],
-            json: false,
-            junit: Some(file.clone()),
-            no_html: true,
-        };
+        let args = ReportArgs { junit: Some(file.clone()), no_html: true, ..args_for(vec![dir.clone(), dir.clone()]) };
         let mut out = Vec::new();
         assert_eq!(run(&args, &mut out, &mut Vec::new(), false).unwrap(), Exit::Success);
         assert!(String::from_utf8(out).unwrap().contains("sample  PASS"));
         let text = std::fs::read_to_string(file).unwrap();
         assert_eq!(text.matches("<testsuite ").count(), 2, "{text}");
-        let args = ReportArgs {
-            view: ViewArgs::default(),
-            dirs: vec![dir],
-            json: false,
-            junit: Some(root.path().join("no/such/folder.xml")),
-            no_html: true,
-        };
+        let args = ReportArgs { junit: Some(root.path().join("no/such/folder.xml")), no_html: true, ..args_for(vec![dir]) };
         let error = run(&args, &mut Vec::new(), &mut Vec::new(), false).unwrap_err().to_string();
         assert!(error.contains("no/such/folder.xml") && error.contains("--junit"), "{error}");
     }
@@ -168,7 +154,7 @@ mod tests {
         let write = |json, no_html| {
             let _ = std::fs::remove_file(&page);
             let (mut out, mut warnings) = (Vec::new(), Vec::new());
-            let args = ReportArgs { view: ViewArgs::default(), dirs: vec![root.path().to_path_buf()], json, junit: None, no_html };
+            let args = ReportArgs { json, no_html, ..args_for(vec![root.path().to_path_buf()]) };
             let code = run(&args, &mut out, &mut warnings, false).unwrap();
             (code, String::from_utf8(out).unwrap().contains("report.html"), page.exists())
         };
@@ -184,8 +170,7 @@ mod tests {
         // A folder of that name is in the way, for whomever the tests run as.
         std::fs::remove_file(root.path().join(REPORT)).unwrap();
         std::fs::create_dir(root.path().join(REPORT)).unwrap();
-        let args =
-            ReportArgs { view: ViewArgs::default(), dirs: vec![root.path().to_path_buf()], json: false, junit: None, no_html: false };
+        let args = args_for(vec![root.path().to_path_buf()]);
         let (mut out, mut warnings) = (Vec::new(), Vec::new());
         assert_eq!(run(&args, &mut out, &mut warnings, false).unwrap(), Exit::Success);
         let (out, warnings) = (String::from_utf8(out).unwrap(), String::from_utf8(warnings).unwrap());

@@ -132,15 +132,11 @@ pub(crate) mod tests {
         PartitionView { leader: leader.map(BrokerId), ..PartitionView::sample(index, (epoch >= 0).then_some(epoch), replicas, &[]) }
     }
 
-    pub(crate) fn orders(partitions: Vec<PartitionView>) -> TopicView {
-        TopicView { name: "orders".into(), id: None, is_internal: false, error: None, partitions }
-    }
-
     #[test]
     fn of_several_views_the_freshest_counts_and_none_of_a_topic_that_is_gone() {
         let view = |broker: i32, id: u128, epochs: &[i32]| {
             let partitions = epochs.iter().enumerate().map(|(index, epoch)| partition(index as i32, &[1, 2], Some(1), *epoch));
-            let topic = TopicView { id: Some(TopicId(uuid::Uuid::from_u128(id))), ..orders(partitions.collect()) };
+            let topic = TopicView { id: Some(TopicId(uuid::Uuid::from_u128(id))), ..TopicView::orders(partitions.collect()) };
             let listener = crate::ids::HostPort::new("localhost", 9092);
             let brokers = vec![admin::BrokerView { id: BrokerId(broker), listener, rack: None, is_fenced: false }];
             ClusterView { topics: vec![topic], brokers, ..ClusterView::default() }

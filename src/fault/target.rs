@@ -131,12 +131,8 @@ mod tests {
 
     use super::*;
     use crate::fault::inject::tests::ids;
-    use crate::ids::{HostPort, PartitionIndex};
+    use crate::ids::{HostPort, orders};
     use crate::kafka::admin::{BrokerView, TopicView};
-
-    fn orders(partition: i32) -> TopicPartition {
-        TopicPartition { topic: "orders".into(), partition: PartitionIndex(partition) }
-    }
 
     fn partition(index: i32, leader: Option<i32>, isr: &[i32]) -> PartitionView {
         PartitionView { leader: leader.map(BrokerId), ..PartitionView::sample(index, None, &[3, 1, 2], isr) }
@@ -144,7 +140,7 @@ mod tests {
 
     fn sight() -> Sight {
         let partitions = vec![partition(0, Some(3), &[2, 3, 1]), partition(1, None, &[1]), partition(2, Some(3), &[3])];
-        let orders = TopicView { name: "orders".into(), id: None, is_internal: false, error: None, partitions };
+        let orders = TopicView::orders(partitions);
         Sight {
             nodes: ids(&[1, 2, 3, 4]),
             brokers: ids(&[1, 2, 3]),

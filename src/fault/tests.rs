@@ -8,7 +8,7 @@ use super::*;
 use crate::clock::{Clock, Moment};
 use crate::cluster::Cluster;
 use crate::compat::action::{Action, Condition, Step, Target};
-use crate::ids::{BrokerId, PartitionIndex, TopicPartition};
+use crate::ids::{BrokerId, PartitionIndex, TopicPartition, orders};
 use crate::model::{
     Ceiling, ClientFault, Down, Election, LimitChange, LinkAct, Pace, PropertyChange, Reassignment, Replication, Reshape, TopicSpec,
 };
@@ -85,10 +85,6 @@ impl Run {
 
 fn node(id: i32) -> Target {
     Target::Node(BrokerId(id))
-}
-
-fn orders(partition: i32) -> TopicPartition {
-    TopicPartition { topic: "orders".into(), partition: PartitionIndex(partition) }
 }
 
 fn spec(name: &str, partitions: u32) -> TopicSpec {

@@ -123,12 +123,7 @@ mod tests {
 
     /// Id and log end (negative: unknown) of each node; node 1 leads, 1 and 2 vote, and node 9 has last fetched long ago.
     fn quorum(ends: &[(i32, i64)]) -> QuorumView {
-        let replica = |(id, end): &(i32, i64)| ReplicaView {
-            id: BrokerId(*id),
-            log_end_offset: (*end >= 0).then_some(*end),
-            last_fetch_ms: Some(if *id == 9 { 5_000 } else { 60_000 - i64::from(*id) }),
-            last_caught_up_ms: None,
-        };
+        let replica = |(id, end): &(i32, i64)| ReplicaView::sample(*id, *end, Some(if *id == 9 { 5_000 } else { 60_000 - i64::from(*id) }));
         let (voters, observers) = ends.iter().map(replica).partition(|replica| replica.id.0 <= 2);
         QuorumView { leader: BrokerId(1), leader_epoch: LeaderEpoch(1), high_watermark: 1, voters, observers }
     }

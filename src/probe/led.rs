@@ -90,7 +90,7 @@ mod tests {
     use kafka_protocol::messages::ApiKey;
 
     use super::*;
-    use crate::kafka::admin::fake::{FakeBroker, shared};
+    use crate::kafka::admin::fake::one_broker;
 
     const WITHIN: Duration = Duration::from_millis(500);
 
@@ -100,8 +100,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_broker_tells_what_it_leads_and_where_that_ends() {
-        let state = shared(1);
-        let broker = FakeBroker::start(1, 0, &state).await;
+        let (state, broker) = one_broker().await;
         {
             let mut state = state.lock().unwrap();
             state.topics.insert("orders".into(), vec![vec![1, 2], vec![2, 1], vec![1, 3]]);
@@ -124,8 +123,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_broker_that_leads_nothing_is_asked_for_no_offsets() {
-        let state = shared(1);
-        let broker = FakeBroker::start(1, 0, &state).await;
+        let (state, broker) = one_broker().await;
         state.lock().unwrap().topics.insert("orders".into(), vec![vec![2]]);
         let probe = BrokerProbe::new(vec![watched("orders", 1)], WITHIN, &Security::plaintext(), Clock::real(), Traffic::default());
         assert_eq!(probe.led_by(BrokerId(1), &broker.host_port()).await, Some(Led::default()));
@@ -134,8 +132,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_silent_broker_has_no_answer() {
-        let state = shared(1);
-        let broker = FakeBroker::start(1, 0, &state).await;
+        let (_, broker) = one_broker().await;
         broker.freeze(true);
         let probe = BrokerProbe::new(
             vec![watched("orders", 1)],

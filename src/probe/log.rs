@@ -171,8 +171,8 @@ mod tests {
     use crate::ids::PartitionIndex;
     use crate::kafka::raft::image::PartitionStep;
     use crate::kafka::raft::record::{MetadataRecord, PartitionRecord};
+    use crate::kafka::raft::sample::{partition_record, topic_id};
     use crate::kafka::raft::{LogEntry, TailRecord};
-    use crate::probe::sample::topic_id;
     use crate::record::sink::{self, FactSource};
 
     fn partition(leader: Option<i32>) -> Partition {
@@ -270,21 +270,7 @@ mod tests {
         let mut image = Image::default();
         for (name, id) in [("orders", 7), ("others", 8)] {
             let topic = topic_id(id);
-            let made = PartitionRecord {
-                partition: PartitionIndex(0),
-                topic,
-                replicas: vec![BrokerId(1)],
-                isr: vec![BrokerId(1)],
-                removing: Vec::new(),
-                adding: Vec::new(),
-                leader: BrokerId(1),
-                recovery: 0,
-                leader_epoch: 0,
-                partition_epoch: 0,
-                directories: Vec::new(),
-                elr: None,
-                last_known_elr: None,
-            };
+            let made = PartitionRecord { replicas: vec![BrokerId(1)], isr: vec![BrokerId(1)], ..partition_record(id, 0) };
             for record in [MetadataRecord::Topic { name: name.into(), id: topic }, MetadataRecord::Partition(made)] {
                 image.replay(&record).unwrap();
             }

@@ -309,12 +309,7 @@ mod tests {
     }
 
     fn quorum(ends: &[(i32, i64)]) -> QuorumView {
-        let voter = |(id, end): &(i32, i64)| ReplicaView {
-            id: BrokerId(*id),
-            log_end_offset: Some(*end),
-            last_fetch_ms: Some(1),
-            last_caught_up_ms: None,
-        };
+        let voter = |(id, end): &(i32, i64)| ReplicaView::sample(*id, *end, Some(1));
         let voters = ends.iter().map(voter).collect();
         QuorumView { leader: ONE, leader_epoch: LeaderEpoch(1), high_watermark: 1, voters, observers: Vec::new() }
     }

@@ -1,7 +1,8 @@
 //! For tests: answers of brokers and states of partitions, in short.
 
-use crate::ids::{BrokerId, HostPort, LeaderEpoch, PartitionIndex, TopicId};
+use crate::ids::{BrokerId, HostPort, LeaderEpoch, PartitionIndex};
 use crate::kafka::admin::{BrokerView, ClusterView, ErrorCode, PartitionView, TopicView};
+pub(super) use crate::kafka::raft::sample::topic_id;
 use crate::record::layer::{BrokerState, PartitionState};
 
 /// Name, number of its id (0: the topic is unknown), and leader and epoch of each partition. A leader of -1 is none.
@@ -61,8 +62,4 @@ pub(super) fn partitions(topics: &[TopicSample<'_>]) -> Vec<PartitionState> {
 pub(super) fn brokers(ids: &[i32]) -> Vec<BrokerState> {
     let state = |id: &i32| BrokerState { broker: BrokerId(id.abs()), broker_epoch: 1, is_fenced: *id < 0, in_controlled_shutdown: false };
     ids.iter().map(state).collect()
-}
-
-pub(super) fn topic_id(id: u128) -> TopicId {
-    TopicId(uuid::Uuid::from_u128(id))
 }

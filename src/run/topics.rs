@@ -161,7 +161,7 @@ mod tests {
     use super::*;
     use crate::clock::Clock;
     use crate::compat::action::{Action, Step};
-    use crate::kafka::admin::fake::{FakeBroker, shared};
+    use crate::kafka::admin::fake::one_broker;
     use crate::kafka::admin::{PartitionView, TopicView};
     use crate::model::Replication;
 
@@ -172,7 +172,7 @@ mod tests {
     fn view(isrs: &[&[i32]]) -> ClusterView {
         let partition = |(index, isr): (usize, &&[i32])| PartitionView::sample(index as i32, Some(0), &[1, 2], isr);
         let partitions = isrs.iter().enumerate().map(partition).collect();
-        let topic = TopicView { name: "orders".into(), id: None, is_internal: false, error: None, partitions };
+        let topic = TopicView::orders(partitions);
         ClusterView { cluster_id: None, controller: None, brokers: Vec::new(), topics: vec![topic] }
     }
 
@@ -193,8 +193,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_topic_is_made_when_its_leaders_serve_it() {
-        let state = shared(1);
-        let broker = FakeBroker::start(1, 0, &state).await;
+        let (state, broker) = one_broker().await;
         let node = crate::cluster::fixtures::node(1, Some(broker.host_port()));
         let serving = Arc::clone(&state);
         tokio::spawn(async move {

@@ -12,7 +12,7 @@ static KEYS: Table = arguments(
         key("partition", Kind::PartitionOrAll, Default("all"), "partition = 0", "Partition for which to elect a leader."),
         key(
             "election",
-            Kind::Choice { words: &["preferred", "unclean"], later: &[] },
+            Kind::Choice { words: &["preferred", "unclean"] },
             Default("preferred"),
             "election = \"preferred\"",
             "`preferred` elects the first replica if it is in sync. \
@@ -92,7 +92,7 @@ fn are_elected(name: &TopicName, before: &[Before], view: &ClusterView) -> Resul
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::fault::inject::tests::{orders, partition};
+    use crate::fault::inject::tests::partition;
 
     #[test]
     fn an_election_shows_by_a_risen_epoch_whoever_leads_by_then() {
@@ -106,7 +106,7 @@ mod tests {
             (None, partition(0, &[1, 2], Some(2), -1), "does not show the election result for orders/0"),
         ];
         for (before, shown, why) in rows {
-            let view = ClusterView { topics: vec![orders(vec![shown])], ..ClusterView::default() };
+            let view = ClusterView { topics: vec![TopicView::orders(vec![shown])], ..ClusterView::default() };
             let before = [(PartitionIndex(0), before.map(LeaderEpoch))];
             assert_eq!(are_elected(&"orders".into(), &before, &view).err().unwrap_or_default(), why);
         }

@@ -176,11 +176,12 @@ fn are_there(name: &TopicName, moving: &[Replicas], view: &ClusterView) -> Resul
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::fault::inject::tests::{ids, orders, partition};
+    use crate::fault::inject::tests::{ids, partition};
 
     #[test]
     fn partitions_are_spread_with_as_many_replicas_as_before() {
-        let topic = orders(vec![partition(0, &[1, 2], Some(1), 0), partition(1, &[2, 1], Some(2), 0), partition(2, &[3], Some(3), 0)]);
+        let topic =
+            TopicView::orders(vec![partition(0, &[1, 2], Some(1), 0), partition(1, &[2, 1], Some(2), 0), partition(2, &[3], Some(3), 0)]);
         let at = |to| {
             let rows = wanted(&to, &topic, &ids(&[1, 2, 3, 4]))?;
             Ok::<_, String>(rows.into_iter().map(|(_, row)| row.iter().map(|id| id.0).collect::<Vec<_>>()).collect::<Vec<_>>())
@@ -205,7 +206,7 @@ mod tests {
             (&[1, 2], "shows orders/0 on [1, 2] instead of [2, 1]"),
             (&[2, 1, 3], "shows orders/0 on [2, 1, 3] instead of [2, 1]"),
         ] {
-            let view = ClusterView { topics: vec![orders(vec![partition(0, replicas, Some(1), 0)])], ..ClusterView::default() };
+            let view = ClusterView { topics: vec![TopicView::orders(vec![partition(0, replicas, Some(1), 0)])], ..ClusterView::default() };
             assert_eq!(are_there(&"orders".into(), &moving, &view).err().unwrap_or_default(), why);
         }
     }

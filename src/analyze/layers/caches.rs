@@ -196,21 +196,15 @@ fn reflects(shown: &Shown, change: &Change) -> bool {
 mod tests {
     use super::*;
     use crate::analyze::layers::log::ControllerLog;
+    use crate::analyze::layers::log::tests::log;
     use crate::ids::TopicId;
     use crate::record::layer::ControllerChange;
     use crate::record::sample::Sample;
     use crate::record::sample::layers::Part as Partition;
 
     fn folded(stream: &Sample) -> (Caches, ControllerLog) {
-        let (mut caches, mut log, mut index) = (Caches::default(), ControllerLog::default(), Index::default());
-        for stamped in &stream.facts {
-            caches.fold(stamped, &mut index);
-            match &stamped.fact {
-                Fact::ControllerImage(image) => log.image(stamped.time_us, image, &mut index),
-                Fact::ControllerRecord(record) => log.record(stamped.time_us, record, &mut index),
-                _ => {}
-            }
-        }
+        let (mut caches, (log, mut index)) = (Caches::default(), log(stream));
+        stream.facts.iter().for_each(|stamped| caches.fold(stamped, &mut index));
         (caches, log)
     }
 

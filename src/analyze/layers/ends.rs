@@ -110,7 +110,6 @@ impl Ends {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::ids::{PartitionIndex, TopicName};
     use crate::record::broker::{Led, LogEnd};
 
     /// Second, end of the log, high watermark.
@@ -123,15 +122,7 @@ mod tests {
     fn continued(mut ends: Ends, looks: &[Look]) -> Ends {
         let mut index = Index::default();
         for (second, end, high_watermark) in looks {
-            let (topic, partition) = (TopicName::from("orders"), PartitionIndex(0));
-            let probed = vec![LogEnd {
-                topic,
-                partition,
-                leader_epoch: None,
-                replicas: None,
-                high_watermark: *high_watermark,
-                log_end_offset: Some(*end),
-            }];
+            let probed = vec![LogEnd::sample(0, *high_watermark, Some(*end))];
             let led = Some(Led { leaders: 1, under_replicated: 0, probed });
             let seen = BrokerSecond { second: *second, node: BrokerId(3), state: None, usage: None, led };
             ends.fold(&seen, &mut index);

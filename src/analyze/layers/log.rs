@@ -306,4 +306,4 @@ fn state_of(partition: &PartitionState, index: &mut Index) -> State {
 }
 
 #[cfg(test)]
-mod tests;
+pub(super) mod tests;

@@ -2,25 +2,16 @@ use super::cursor::Cursor;
 use super::positions::Positions;
 use super::second::Gathered;
 use crate::clock::Moment;
-use crate::ids::{BrokerId, LeaderEpoch, PartitionIndex, TopicId, TopicName, TopicPartition};
+use crate::ids::{BrokerId, LeaderEpoch, TopicId, TopicName, TopicPartition, orders};
 use crate::kafka::admin::{AdminError, ClusterView, Divergence, ErrorCode, FetchPosition, PartitionView, TopicView};
 
 const ORDERS: u128 = 7;
 
-fn orders(partition: i32) -> TopicPartition {
-    TopicPartition { topic: "orders".into(), partition: PartitionIndex(partition) }
-}
-
 /// A view of `orders`: id, and of each partition leader and epoch.
 fn view(id: u128, partitions: &[(i32, i32)]) -> ClusterView {
     let partition = |(index, (leader, epoch)): (i32, &(i32, i32))| PartitionView::sample(index, Some(*epoch), &[*leader], &[*leader]);
-    let topic = TopicView {
-        name: "orders".into(),
-        id: Some(TopicId(uuid::Uuid::from_u128(id))),
-        is_internal: false,
-        error: None,
-        partitions: (0..).zip(partitions).map(partition).collect(),
-    };
+    let topic =
+        TopicView { id: Some(TopicId(uuid::Uuid::from_u128(id))), ..TopicView::orders((0..).zip(partitions).map(partition).collect()) };
     ClusterView { topics: vec![topic], ..ClusterView::default() }
 }
 

@@ -128,7 +128,7 @@ mod tests {
 
     use super::*;
     use crate::ids::{BrokerId, PartitionIndex};
-    use crate::kafka::admin::fake::{FakeBroker, Shared, shared};
+    use crate::kafka::admin::fake::{FakeBroker, Shared, one_broker};
 
     fn caller(broker: &FakeBroker, within: Duration) -> Caller {
         Caller::new(broker.host_port(), "chaos-probe", within, Clock::real(), Traffic::default())
@@ -140,8 +140,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn one_connection_carries_all_questions() {
-        let state = shared(1);
-        let broker = FakeBroker::start(1, 0, &state).await;
+        let (state, broker) = one_broker().await;
         state.lock().unwrap().topics.insert("orders".into(), vec![vec![1], vec![1]]);
         state.lock().unwrap().ends.insert(("orders".into(), 1), (7, 9));
         let mut caller = caller(&broker, Duration::from_secs(2));
@@ -161,8 +160,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_connection_whose_question_failed_is_not_used_again() {
-        let state = shared(1);
-        let broker = FakeBroker::start(1, 0, &state).await;
+        let (state, broker) = one_broker().await;
         let mut caller = caller(&broker, Duration::from_millis(300));
         caller.connect().await.unwrap();
         broker.freeze(true);

@@ -92,6 +92,13 @@ pub(crate) fn shared(controller: i32) -> Shared {
     Arc::new(Mutex::new(FakeState { controller: Some(controller), api_versions_max: 4, ..FakeState::default() }))
 }
 
+/// A cluster of broker 1 alone.
+pub(crate) async fn one_broker() -> (Shared, FakeBroker) {
+    let state = shared(1);
+    let broker = FakeBroker::start(1, 0, &state).await;
+    (state, broker)
+}
+
 /// One broker; gone with its connections when it is dropped.
 #[derive(Debug)]
 pub(crate) struct FakeBroker {

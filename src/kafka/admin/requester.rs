@@ -84,7 +84,7 @@ fn counted(response: &MetadataResponse) -> AnswerCounts {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::kafka::admin::fake::{FakeBroker, shared};
+    use crate::kafka::admin::fake::{FakeBroker, one_broker, shared};
 
     const WITHIN: Duration = Duration::from_secs(5);
 
@@ -113,8 +113,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_request_that_is_not_answered_has_its_cost_too() {
-        let state = shared(1);
-        let broker = FakeBroker::start(1, 0, &state).await;
+        let (_, broker) = one_broker().await;
         let mut requester = MetadataRequester::connect(&broker.host_port(), &"storm-0".into(), WITHIN, &Clock::real()).await.unwrap();
         broker.freeze(true);
         let (answer, carried) = requester.ask(&MetadataQuestion::new(None), Duration::from_millis(50)).await;

@@ -2,7 +2,7 @@ use std::time::Duration;
 
 use kafka_protocol::messages::ApiKey;
 
-use super::fake::{FakeBroker, FakeState, Shared, shared};
+use super::fake::{FakeBroker, FakeState, Shared, one_broker, shared};
 use super::*;
 use crate::ids::{BrokerId, LeaderEpoch, PartitionIndex, TopicName, TopicPartition};
 
@@ -58,8 +58,7 @@ async fn a_view_is_the_very_brokers_own() {
 
 #[tokio::test(start_paused = true)]
 async fn connections_are_kept_and_replaced_when_they_died() {
-    let state = shared(1);
-    let broker = FakeBroker::start(1, 0, &state).await;
+    let (state, broker) = one_broker().await;
     let admin = admin(&[&broker]);
     let address = broker.host_port();
     for _ in 0..3 {
@@ -73,8 +72,7 @@ async fn connections_are_kept_and_replaced_when_they_died() {
 
 #[tokio::test(start_paused = true)]
 async fn calls_and_connections_are_counted() {
-    let state = shared(1);
-    let broker = FakeBroker::start(1, 0, &state).await;
+    let (_, broker) = one_broker().await;
     let traffic = Traffic::default();
     let admin = admin(&[&broker]).with_traffic(traffic.clone());
     for _ in 0..3 {
@@ -87,8 +85,7 @@ async fn calls_and_connections_are_counted() {
 
 #[tokio::test(start_paused = true)]
 async fn any_bootstrap_broker_that_answers_will_do() {
-    let state = shared(1);
-    let broker = FakeBroker::start(1, 0, &state).await;
+    let (state, broker) = one_broker().await;
     let bootstrap = vec![dead_address(&state).await, broker.host_port()];
     let admin = Admin::new(bootstrap, "chaos-admin", Clock::real());
     let quorum = admin.describe_quorum().await.unwrap();
@@ -99,8 +96,7 @@ async fn any_bootstrap_broker_that_answers_will_do() {
 
 #[tokio::test(start_paused = true)]
 async fn a_cluster_without_a_controller_is_asked_again_until_patience_is_over() {
-    let state = shared(1);
-    let broker = FakeBroker::start(1, 0, &state).await;
+    let (state, broker) = one_broker().await;
     state.lock().unwrap().controller = None;
     let hasty = admin(&[&broker]).with_patience(Duration::ZERO);
     assert_eq!(hasty.describe_quorum().await.unwrap_err().code(), Some(ErrorCode::NOT_LEADER_OR_FOLLOWER));
@@ -116,8 +112,7 @@ async fn a_cluster_without_a_controller_is_asked_again_until_patience_is_over() 
 
 #[tokio::test(start_paused = true)]
 async fn fenced_brokers_are_left_out_where_the_broker_cannot_tell() {
-    let state = shared(1);
-    let broker = FakeBroker::start(1, 0, &state).await;
+    let (state, broker) = one_broker().await;
     let cluster = admin(&[&broker]).describe_cluster().await.unwrap();
     assert_eq!((cluster.cluster_id.as_str(), cluster.brokers.len(), cluster.includes_fenced), ("fake", 1, false));
     assert_eq!(asked(&state.lock().unwrap(), ApiKey::DescribeCluster), [1]);
@@ -125,8 +120,7 @@ async fn fenced_brokers_are_left_out_where_the_broker_cannot_tell() {
 
 #[tokio::test(start_paused = true)]
 async fn a_broker_says_for_itself_what_it_serves_and_who_may_lead() {
-    let state = shared(1);
-    let broker = FakeBroker::start(1, 0, &state).await;
+    let (state, broker) = one_broker().await;
     state.lock().unwrap().ends.insert(("orders".into(), 0), (40, 45));
     state.lock().unwrap().eligible.extend([(("orders".into(), 0), vec![2]), (("orders".into(), 1), vec![3])]);
     let (admin, address) = (admin(&[&broker]), broker.host_port());
@@ -144,8 +138,7 @@ async fn a_broker_says_for_itself_what_it_serves_and_who_may_lead() {
 
 #[tokio::test(start_paused = true)]
 async fn only_what_is_still_passing_is_asked_again() {
-    let state = shared(1);
-    let broker = FakeBroker::start(1, 0, &state).await;
+    let (state, broker) = one_broker().await;
     // NOT_CONTROLLER for the first topic, INVALID_REPLICATION_FACTOR for the second.
     state.lock().unwrap().refusals.extend([41, 38, 0]);
     let error = admin(&[&broker]).create_topics(&[topic("a", 1), topic("b", 1), topic("c", 1)]).await.unwrap_err();
@@ -170,8 +163,7 @@ async fn a_change_reaches_the_only_broker_that_is_the_controller() {
 
 #[tokio::test(start_paused = true)]
 async fn a_topic_that_an_answer_leaves_out_is_asked_for_again() {
-    let state = shared(1);
-    let broker = FakeBroker::start(1, 0, &state).await;
+    let (state, broker) = one_broker().await;
     state.lock().unwrap().leaves_out = true;
     admin(&[&broker]).create_topics(&[topic("a", 1), topic("b", 1)]).await.unwrap();
     assert_eq!(asked(&state.lock().unwrap(), ApiKey::CreateTopics).len(), 2);
@@ -183,8 +175,7 @@ async fn a_topic_that_an_answer_leaves_out_is_asked_for_again() {
 
 #[tokio::test(start_paused = true)]
 async fn a_lost_response_counts_as_done_when_the_next_try_finds_it_done() {
-    let state = shared(1);
-    let broker = FakeBroker::start(1, 0, &state).await;
+    let (state, broker) = one_broker().await;
     let admin = admin(&[&broker]);
     let orders: TopicName = "orders".into();
     state.lock().unwrap().loses_response = true;
@@ -198,8 +189,7 @@ async fn a_lost_response_counts_as_done_when_the_next_try_finds_it_done() {
 
 #[tokio::test(start_paused = true)]
 async fn a_first_try_that_finds_it_done_is_an_error() {
-    let state = shared(1);
-    let broker = FakeBroker::start(1, 0, &state).await;
+    let (_, broker) = one_broker().await;
     let admin = admin(&[&broker]);
     let orders: TopicName = "orders".into();
     admin.create_topics(&[topic("orders", 3)]).await.unwrap();
@@ -211,8 +201,7 @@ async fn a_first_try_that_finds_it_done_is_an_error() {
 
 #[tokio::test(start_paused = true)]
 async fn an_assignment_is_sent_as_it_is() {
-    let state = shared(1);
-    let broker = FakeBroker::start(1, 0, &state).await;
+    let (state, broker) = one_broker().await;
     let placement = Placement::Assigned(vec![vec![BrokerId(2)], vec![BrokerId(3)]]);
     admin(&[&broker]).create_topics(&[NewTopic { name: "pinned".into(), placement, config: [].into() }]).await.unwrap();
     assert_eq!(state.lock().unwrap().topics["pinned"], [[2], [3]]);
@@ -234,8 +223,7 @@ async fn failures_name_the_address_and_the_reason() {
 
 #[tokio::test(start_paused = true)]
 async fn an_election_tells_which_partitions_it_changed() {
-    let state = shared(1);
-    let broker = FakeBroker::start(1, 0, &state).await;
+    let (state, broker) = one_broker().await;
     {
         let mut state = state.lock().unwrap();
         state.topics.insert("orders".into(), vec![vec![1, 2], vec![1, 2], vec![3, 1]]);

@@ -170,3 +170,18 @@ pub struct ReplicaView {
     /// Wall-clock time when it was last caught up in ms, by the controller's clock; `None`: unknown.
     pub last_caught_up_ms: Option<i64>,
 }
+
+#[cfg(test)]
+impl TopicView {
+    pub(crate) fn orders(partitions: Vec<PartitionView>) -> Self {
+        Self { name: "orders".into(), id: None, is_internal: false, error: None, partitions }
+    }
+}
+
+#[cfg(test)]
+impl ReplicaView {
+    /// A negative log end is unknown.
+    pub(crate) fn sample(id: i32, end: i64, last_fetch_ms: Option<i64>) -> Self {
+        Self { id: BrokerId(id), log_end_offset: (end >= 0).then_some(end), last_fetch_ms, last_caught_up_ms: None }
+    }
+}

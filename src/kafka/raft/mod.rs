@@ -17,7 +17,7 @@ mod ledger;
 mod machine;
 pub mod record;
 #[cfg(test)]
-mod sample;
+pub(crate) mod sample;
 mod search;
 mod snapshot;
 mod tail;

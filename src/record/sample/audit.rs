@@ -1,13 +1,9 @@
 //! What an audit found, by hand: topic `orders`, told at a moment of its own.
 
 use super::Sample;
-use crate::ids::{PartitionIndex, ProducerIndex, TopicName, TopicPartition};
+use crate::ids::{ProducerIndex, TopicPartition, orders};
 use crate::record::audit::{AuditCounts, AuditEnded, AuditPair, AuditPartition, LostPlace, LostRecords};
 use crate::record::fact::Fact;
-
-fn orders(partition: i32) -> TopicPartition {
-    TopicPartition { topic: TopicName::from("orders"), partition: PartitionIndex(partition) }
-}
 
 impl Sample {
     /// A partition that holds what its only producer, the group's first, has there.

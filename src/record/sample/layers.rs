@@ -3,6 +3,7 @@
 
 use super::{Pair, Sample};
 use crate::ids::{BrokerId, LeaderEpoch, PartitionIndex, ProducerIndex, TopicId, TopicName, UpdateVersion};
+use crate::record::broker::LogEnd;
 use crate::record::fact::Fact;
 use crate::record::layer::{BrokerShows, BrokerState, ControllerChange, ControllerImage, ControllerRecord, PartitionState, ProbeSecond};
 
@@ -300,4 +301,12 @@ pub(crate) struct Asked {
 /// One that was answered within a millisecond.
 pub(crate) fn answered(node: i32, reason: &'static str, version: u64) -> Asked {
     Asked { node, reason, outcome: "updated", took_ms: 1, version }
+}
+
+impl LogEnd {
+    /// Of `orders`, without an epoch or a replica count.
+    pub(crate) fn sample(partition: i32, high_watermark: Option<i64>, log_end_offset: Option<i64>) -> Self {
+        let (topic, partition) = ("orders".into(), PartitionIndex(partition));
+        Self { topic, partition, leader_epoch: None, replicas: None, high_watermark, log_end_offset }
+    }
 }

@@ -6,7 +6,7 @@ use crate::record::layer::ControllerChange;
 use crate::record::sample::Sample;
 use crate::record::sample::layers::{Part as Partition, fenced, registered, stopping, unfenced};
 
-fn log(stream: &Sample) -> (ControllerLog, Index) {
+pub(crate) fn log(stream: &Sample) -> (ControllerLog, Index) {
     let (mut log, mut index) = (ControllerLog::default(), Index::default());
     for stamped in &stream.facts {
         match &stamped.fact {

@@ -118,14 +118,7 @@ fn growth_that_all_caches_see_soon_is_held_up_by_nothing_and_late_by_their_age()
 /// A look at the log of `orders/0` on broker 3.
 fn log_of_new_leader(stream: Sample, second: i64, end: i64, high_watermark: i64) -> Sample {
     stream.broker(3, second, |seen| {
-        let partition = LogEnd {
-            topic: "orders".into(),
-            partition: crate::ids::PartitionIndex(0),
-            leader_epoch: None,
-            replicas: None,
-            high_watermark: Some(high_watermark),
-            log_end_offset: Some(end),
-        };
+        let partition = LogEnd::sample(0, Some(high_watermark), Some(end));
         seen.led = Some(Led { leaders: 2, under_replicated: 0, probed: vec![partition] });
     })
 }

@@ -166,6 +166,12 @@ impl Lab {
         self.step();
     }
 
+    /// Lets a millisecond pass, and answers only Metadata requests.
+    pub(super) fn tick_answering_metadata(&mut self) {
+        self.run_silent(ms(1));
+        self.take_written(3).iter().for_each(|metadata| self.answer_well(metadata));
+    }
+
     /// One pass: the core decides, the pretended network connects and writes at once.
     pub(super) fn step(&mut self) {
         loop {

@@ -127,14 +127,12 @@ fn expired_on_the_wire(in_flight_max: &str) -> (Lab, Written) {
     lab.cut(1);
     lab.append(0, 1);
     for _ in 0..1_000 {
-        lab.run_silent(ms(1));
-        lab.take_written(3).iter().for_each(|metadata| lab.answer_well(metadata));
+        lab.tick_answering_metadata();
     }
     lab.dead.clear();
     let mut written = Vec::new();
     while lab.outcomes.is_empty() {
-        lab.run_silent(ms(1));
-        lab.take_written(3).iter().for_each(|metadata| lab.answer_well(metadata));
+        lab.tick_answering_metadata();
         written.extend(lab.take_written(0));
     }
     assert!(matches!(&lab.take_outcomes()[..], [(1, Outcome::Indeterminate(_))]));

@@ -88,8 +88,7 @@ fn split_over_two_leaders() -> (Lab, Written) {
     let first = sent(&mut lab, 0, 1);
     lab.cluster = answer(2, vec![topic_answer("orders", 7, vec![partition(0, 2, 6), partition(1, 2, 5)])]);
     for _ in 0..1_100 {
-        lab.run_silent(ms(1));
-        lab.take_written(3).iter().for_each(|metadata| lab.answer_well(metadata));
+        lab.tick_answering_metadata();
     }
     let second = sent(&mut lab, 0, 2);
     let other = sent(&mut lab, 1, 3);
@@ -141,8 +140,7 @@ fn after_a_rejected_first_batch(in_flight: &str) -> Vec<(u64, Outcome, u64)> {
     lab.append(0, 3);
     let (mut outcomes, mut expected) = (Vec::new(), None);
     for _ in 0..12_000 {
-        lab.run_silent(ms(1));
-        lab.take_written(3).iter().for_each(|metadata| lab.answer_well(metadata));
+        lab.tick_answering_metadata();
         for written in lab.take_written(PRODUCE) {
             let (_, _, sequence, records) = written.numbers()[0];
             let is_accepted = expected.is_none_or(|expected| expected == sequence);
@@ -240,8 +238,7 @@ fn used_up_epochs_bring_another_id() {
     lab.core.use_topic(&super::lab::topic("orders"), lab.now);
     lab.run_silent(ms(1));
     for _ in 0..400 {
-        lab.run_silent(ms(1));
-        lab.take_written(3).iter().for_each(|metadata| lab.answer_well(metadata));
+        lab.tick_answering_metadata();
         lab.take_written(22).iter().for_each(|asked| lab.answer_producer_id(asked, 0, i16::MAX));
     }
     let request = sent_at_last(&mut lab, 0, 1);
@@ -294,8 +291,7 @@ fn a_late_acknowledgement_of_an_expired_batch_tells_a_gap_behind_it() {
         let lost = next_written(&mut lab).remove(0);
         let behind = sent(&mut lab, 0, 2);
         while lab.outcomes.is_empty() {
-            lab.run_silent(ms(1));
-            lab.take_written(3).iter().for_each(|metadata| lab.answer_well(metadata));
+            lab.tick_answering_metadata();
         }
         assert!(matches!(&lab.take_outcomes()[..], [(1, Outcome::Indeterminate(_))]));
         lab.answer_produce(&lost, code);

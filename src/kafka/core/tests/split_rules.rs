@@ -90,8 +90,7 @@ fn a_part_that_was_cut_off_before_it_was_split_may_be_in_the_log() {
     lab.cut(1);
     for code in [TOO_LARGE, TOO_LARGE, 87, 87] {
         for _ in 0..200 {
-            lab.run_silent(ms(1));
-            lab.take_written(3).iter().for_each(|metadata| lab.answer_well(metadata));
+            lab.tick_answering_metadata();
             if let Some(written) = lab.take_written(0).first() {
                 lab.answer_produce(written, code);
                 break;

@@ -7,25 +7,20 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::ids::{BrokerId, HostPort, LeaderEpoch, PartitionIndex, TopicId, TopicPartition};
+pub(crate) use crate::ids::orders;
+use crate::ids::{BrokerId, HostPort, LeaderEpoch, TopicId};
 use crate::kafka::admin::{BrokerView, ClusterDescription, EligibleReplicas, ErrorCode, PartitionView, QuorumView, ReplicaView, TopicView};
 use crate::kafka::raft::image::Image;
 use crate::kafka::raft::record::{BrokerRegistration, MetadataRecord, PartitionRecord};
+use crate::kafka::raft::sample;
 use crate::probe::trace::sighting::{ControllerLog, Heard, Served, Sighting, Silence, Unheard, View, Voice};
+pub(crate) use crate::record::sample::layers::nodes as ids;
 
 /// "Now" on the active controller's clock.
 pub(crate) const NOW_MS: i64 = 1_000_000;
 
 pub(crate) fn address(id: i32) -> HostPort {
     HostPort::new(&format!("b{id}"), 9092)
-}
-
-pub(crate) fn orders(index: i32) -> TopicPartition {
-    TopicPartition { topic: "orders".into(), partition: PartitionIndex(index) }
-}
-
-pub(crate) fn ids(ids: &[i32]) -> Vec<BrokerId> {
-    ids.iter().copied().map(BrokerId).collect()
 }
 
 pub(crate) fn unheard(why: Silence) -> Unheard {
@@ -216,7 +211,8 @@ fn image(sighting: &Sighting, change: impl Fn(&mut PartitionRecord)) -> Arc<Imag
     let mut records = vec![MetadataRecord::Topic { name: "orders".into(), id: topic_id }];
     records.extend([1, 2, 3].map(|id| MetadataRecord::RegisterBroker(registration(id, id == 3 && !is_listed))));
     for index in [0, 1, 2] {
-        let mut record = record_of(&partition(index), topic_id);
+        let mut record =
+            PartitionRecord { leader: BrokerId(index + 1), leader_epoch: 4, partition_epoch: 9, ..sample::partition_record(7, index) };
         if index == 0 {
             change(&mut record);
         }
@@ -236,35 +232,5 @@ pub(crate) fn logged_broker(sighting: &mut Sighting, id: i32, is_fenced: bool) {
 }
 
 fn registration(id: i32, is_fenced: bool) -> BrokerRegistration {
-    BrokerRegistration {
-        broker: BrokerId(id),
-        is_migrating: false,
-        incarnation: uuid::Uuid::nil(),
-        broker_epoch: 10 + i64::from(id),
-        endpoints: vec![],
-        features: vec![],
-        rack: None,
-        is_fenced,
-        in_controlled_shutdown: false,
-        directories: vec![],
-        cordoned: None,
-    }
-}
-
-fn record_of(view: &PartitionView, topic: TopicId) -> PartitionRecord {
-    PartitionRecord {
-        partition: view.partition,
-        topic,
-        replicas: view.replicas.clone(),
-        isr: view.isr.clone(),
-        removing: vec![],
-        adding: vec![],
-        leader: view.leader.unwrap(),
-        recovery: 0,
-        leader_epoch: view.leader_epoch.unwrap().0,
-        partition_epoch: 9,
-        directories: vec![],
-        elr: None,
-        last_known_elr: None,
-    }
+    BrokerRegistration { is_fenced, ..sample::registration(id, 10 + i64::from(id)) }
 }
