@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::analyze::findings::GrowthFinding;
 use crate::analyze::spread::Spread;
 use crate::ids::ProducerIndex;
-use crate::record::course::{Declarations, Subject, TopicChange};
+use crate::record::course::{Subject, TopicChange};
 use crate::record::fact::{Fact, Stamped};
 use crate::record::files::millis;
 use crate::record::step::{StepLedger, StepRecord};
@@ -34,7 +34,6 @@ struct Rise {
 /// All producers' views.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Growth {
-    declarations: Declarations,
     views: Views,
     /// Whether a step has added partitions: before it, first uses are of no interest.
     begun: bool,
@@ -42,9 +41,9 @@ pub(crate) struct Growth {
 
 impl Growth {
     /// Takes in a fact.
-    pub(crate) fn fold(&mut self, stamped: &Stamped) {
-        self.begun |= self.declarations.fold(&stamped.fact).is_some_and(|(_, subject)| Change::of(&subject).is_some());
+    pub(crate) fn fold(&mut self, stamped: &Stamped, steps: &StepLedger) {
         match &stamped.fact {
+            Fact::StepRequested { step, .. } => self.begun |= steps.find(*step).is_some_and(|step| Change::of(&step.subject).is_some()),
             Fact::PartitionCount { group, producer, topic, to, reason, .. } if *to > 0 => {
                 let producers = self.views.entry((group.clone(), topic.to_string())).or_default();
                 match producers.get_mut(producer) {

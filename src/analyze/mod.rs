@@ -17,6 +17,7 @@ pub mod audit;
 pub(crate) mod capacity;
 pub mod compare;
 pub(crate) mod consumers;
+mod ending;
 mod expect;
 pub mod figures;
 pub mod findings;
@@ -68,10 +69,8 @@ use crate::analyze::layers::path::Explainer;
 use crate::analyze::outage::{GroupBasis, OutageReport, Stretches};
 use crate::analyze::parts::Part;
 use crate::analyze::window::StepWindow;
-use crate::compat::stored;
 use crate::ids::TopicName;
 use crate::record::apps::app_of_reader;
-use crate::record::course::{EndCause, RunEvent};
 use crate::record::error_sums::ErrorLedger;
 use crate::record::fact::{Fact, GroupInfo, Phase, RunStarted, Stamped, Totals};
 use crate::record::files::{RecoveryRow, millis};
@@ -112,10 +111,7 @@ pub struct Analysis {
     last_us: i64,
     /// From then on no record was waited for.
     load_ended_us: Option<i64>,
-    /// End of the run, and what interrupted it.
-    ended: Option<(i64, Option<String>)>,
-    /// `None`: the run has not ended early.
-    end_cause: Option<EndCause>,
+    ending: ending::Ending,
     /// Computed on first use, and dropped with the next fact.
     attribution: OnceLock<Attribution>,
     group_results: OnceLock<Vec<groups::model::ConsumerGroup>>,
@@ -137,9 +133,10 @@ impl Analysis {
         let histograms = histograms::Histograms::of(&stamped.fact);
         self.series.fold(stamped, &histograms);
         self.generator.fold(stamped, &histograms);
-        self.parts.fold(stamped);
-        self.loads.fold(stamped, histograms, &self.parts);
+        // Before the folds that look a requested step up.
         self.steps.fold(stamped);
+        self.parts.fold(stamped, &self.steps);
+        self.loads.fold(stamped, histograms, &self.parts);
         self.stretches.fold(stamped);
         self.errors.fold(stamped);
         self.requests.fold(stamped);
@@ -148,13 +145,14 @@ impl Analysis {
         self.groups.fold(stamped);
         self.apps.fold(stamped);
         self.storm.fold(stamped, &self.parts);
-        self.growth.fold(stamped);
+        self.growth.fold(stamped, &self.steps);
         self.first_acks.fold(stamped);
         self.workers.fold(stamped);
         self.processes.fold(stamped);
-        self.layers.fold(stamped);
+        self.layers.fold(stamped, &self.steps);
         self.audit.fold(stamped);
-        self.unplanned.fold(stamped);
+        self.unplanned.fold(stamped, &self.steps);
+        self.ending.fold(stamped);
         self.expected.extend(Expected::from_fact(&stamped.fact));
         self.last_us = self.last_us.max(stamped.time_us);
         match &stamped.fact {
@@ -169,15 +167,6 @@ impl Analysis {
             Fact::FactsLost { count } => self.facts_lost += count,
             Fact::RelayRefused { connections } => self.relay_refused += connections,
             Fact::PhaseStarted { phase: Phase::End } => self.load_ended_us = Some(stamped.time_us),
-            Fact::Run(fact) => {
-                if let RunEvent::Stopped { cause } = fact.event {
-                    self.end_cause = Some(cause);
-                }
-            }
-            Fact::RunEnded { interrupted } => {
-                self.end_cause = self.end_cause.or_else(|| interrupted.as_deref().map(stored::end_cause));
-                self.ended = Some((stamped.time_us, interrupted.clone()));
-            }
             _ => {}
         }
     }
@@ -254,7 +243,7 @@ impl Analysis {
             facts_lost: self.facts_lost,
             relay_refused: self.relay_refused,
             warnings: warnings::of(self),
-            ended_ms: self.ended.as_ref().map(|(time_us, _)| millis(*time_us)),
+            ended_ms: self.ending.time_us().map(millis),
             groups,
         };
         let measured = Measured::of(self, &findings);
@@ -313,8 +302,7 @@ impl Analysis {
 
     /// End of the load, or of the facts. What comes after it, such as an audit that waits for partitions, lengthens no outage.
     fn end_us(&self) -> i64 {
-        let ended_us = self.ended.as_ref().map(|(time_us, _)| *time_us);
-        self.load_ended_us.or(ended_us).unwrap_or(self.last_us)
+        self.load_ended_us.or(self.ending.time_us()).unwrap_or(self.last_us)
     }
 
     fn basis(&self, group: &str) -> GroupBasis {
@@ -390,6 +378,15 @@ impl Analysis {
             has_parts: self.steps.steps().any(|other| other.parent == Some(step.step)),
             outages: if windows.is_empty() { Vec::new() } else { outages.by_step.get(&step.step).cloned().unwrap_or_default() },
         }
+    }
+}
+
+#[cfg(test)]
+impl Analysis {
+    pub(crate) fn of_sample(stream: &crate::record::sample::Sample) -> Self {
+        let mut analysis = Self::new();
+        stream.facts.iter().for_each(|fact| analysis.fold(fact));
+        analysis
     }
 }
 

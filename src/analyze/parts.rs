@@ -5,8 +5,9 @@
 
 use crate::analyze::window::{SECOND_US, Window};
 use crate::ids::StepNumber;
-use crate::record::course::{Declarations, Effect};
+use crate::record::course::Effect;
 use crate::record::fact::{Fact, Stamped};
+use crate::record::step::StepLedger;
 
 /// Steps beyond the first so many have no part of their own: each holds histograms.
 pub(crate) const STEPS_MAX: usize = 50;
@@ -52,20 +53,18 @@ impl Part {
 /// The steps so far.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Parts {
-    declarations: Declarations,
     steady_us: i64,
     /// Steps without parts that disturb, with the time of their request, in the order of firing.
     steps: Vec<(i64, StepNumber)>,
 }
 
 impl Parts {
-    pub(crate) fn fold(&mut self, stamped: &Stamped) {
-        let effect = self.declarations.effect(&stamped.fact);
+    pub(crate) fn fold(&mut self, stamped: &Stamped, steps: &StepLedger) {
         match &stamped.fact {
             Fact::RunStarted(run) => self.steady_us = run.phases_us[1],
             Fact::StepRequested { step, parent, .. } => {
                 self.steps.retain(|(_, known)| Some(*known) != *parent);
-                if effect != Some(Effect::Wait) {
+                if steps.find(*step).is_none_or(|step| step.effect != Effect::Wait) {
                     self.steps.push((stamped.time_us, *step));
                 }
             }
@@ -110,7 +109,7 @@ mod tests {
 
     fn parts(stream: &Sample) -> Parts {
         let mut parts = Parts::default();
-        stream.facts.iter().for_each(|fact| parts.fold(fact));
+        stream.replay(|fact, steps| parts.fold(fact, steps));
         parts
     }
 

@@ -7,9 +7,10 @@ use std::collections::BTreeMap;
 
 use crate::analyze::findings::UnplannedFinding;
 use crate::ids::{BrokerId, StepNumber};
-use crate::record::course::{Declarations, Effect, NodeEffect};
+use crate::record::course::NodeEffect;
 use crate::record::fact::{Fact, Stamped, StepOutcome};
 use crate::record::files::millis;
+use crate::record::step::StepLedger;
 
 /// What a step makes of a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -41,7 +42,6 @@ impl Default for Planned {
 /// Nodes that were found otherwise than steps had left them.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Unplanned {
-    declarations: Declarations,
     planned: BTreeMap<BrokerId, Planned>,
     /// The first of each node; that its container is gone says more than that it had ended.
     found: BTreeMap<BrokerId, UnplannedFinding>,
@@ -49,11 +49,10 @@ pub(crate) struct Unplanned {
 
 impl Unplanned {
     /// Takes in a fact. A step's request is told before its call, so what the call does is never seen first.
-    pub(crate) fn fold(&mut self, stamped: &Stamped) {
-        let effect = self.declarations.effect(&stamped.fact);
+    pub(crate) fn fold(&mut self, stamped: &Stamped, steps: &StepLedger) {
         match &stamped.fact {
             Fact::StepRequested { step, nodes, .. } => {
-                let state = match effect.map_or(NodeEffect::Unchanged, Effect::on_nodes) {
+                let state = match steps.find(*step).map_or(NodeEffect::Unchanged, |step| step.effect.on_nodes()) {
                     NodeEffect::Exited => State::Down,
                     NodeEffect::Paused => State::Frozen,
                     NodeEffect::Running => State::Up,
@@ -137,7 +136,7 @@ mod tests {
 
     fn found(stream: &Sample) -> Vec<(i32, String, i64)> {
         let mut unplanned = Unplanned::default();
-        stream.facts.iter().for_each(|fact| unplanned.fold(fact));
+        stream.replay(|fact, steps| unplanned.fold(fact, steps));
         unplanned.findings().into_iter().map(|found| (found.node, found.state, found.seen_ms)).collect()
     }
 

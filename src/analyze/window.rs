@@ -107,10 +107,7 @@ mod tests {
             .child(5, Some(1), Some(2), "kill", "2", 30_000)
             .child(6, None, None, "wait", "30s", 40_000)
             .child(7, None, None, "stop", "3", 70_000);
-        let mut ledger = StepLedger::default();
-        for fact in &stream.facts {
-            ledger.fold(fact);
-        }
+        let ledger = stream.replay(|_, _| {});
         let windows: Vec<_> = step_windows(&ledger).iter().map(|w| (w.step.0, w.requested_us / 1000, w.until_us / 1000)).collect();
         assert_eq!(windows, [(2, 10_000, 14_000), (3, 14_000, 30_000), (5, 30_000, 70_000), (7, 70_000, i64::MAX / 1000)]);
     }

@@ -1,54 +1,29 @@
 //! Growth as caches see it.
 
 use super::*;
-use crate::ids::{BrokerId, TopicName, UpdateVersion};
 use crate::record::sample::{Pair, Sample};
-
-trait Cache {
-    fn cache(self, group: &str, producer: u32, counts: (u32, u32), reason: &str, at_ms: i64) -> Self;
-}
-
-impl Cache for Sample {
-    fn cache(self, group: &str, producer: u32, (from, to): (u32, u32), reason: &str, at_ms: i64) -> Self {
-        let fact = Fact::PartitionCount {
-            group: group.to_owned(),
-            producer: ProducerIndex(producer),
-            topic: TopicName::from("orders"),
-            topic_id: None,
-            from,
-            to,
-            node: Some(BrokerId(1)),
-            reason: Some(reason.to_owned()),
-            update_version: Some(UpdateVersion(2)),
-        };
-        self.at(at_ms, fact)
-    }
-}
 
 /// Requested at 10.0 s, acknowledged at 10.1 s, observed at 10.2 s.
 fn grown(target: &str) -> Sample {
     Sample::new(&[("fast", 3), ("slow", 2)])
-        .cache("fast", 0, (0, 3), "start", -1_900)
-        .cache("fast", 1, (0, 3), "start", -1_900)
-        .cache("slow", 0, (0, 3), "start", -1_900)
-        .cache("slow", 1, (0, 3), "start", -1_900)
+        .counted(Pair("fast", 0, 0), (0, 3), "start", 2, -1_900)
+        .counted(Pair("fast", 1, 0), (0, 3), "start", 2, -1_900)
+        .counted(Pair("slow", 0, 0), (0, 3), "start", 2, -1_900)
+        .counted(Pair("slow", 1, 0), (0, 3), "start", 2, -1_900)
         .step(1, "add-partitions", target, 10_000)
-        .cache("fast", 0, (3, 6), "age", 10_150)
-        .cache("fast", 1, (3, 6), "age", 14_200)
+        .counted(Pair("fast", 0, 0), (3, 6), "age", 2, 10_150)
+        .counted(Pair("fast", 1, 0), (3, 6), "age", 2, 14_200)
         .first_used(Pair("fast", 0, 2), 10_500)
         .first_used(Pair("fast", 0, 4), 10_900)
         .first_used(Pair("fast", 1, 5), 14_300)
         // Made after the step: it has nothing to learn.
-        .cache("fast", 2, (0, 6), "start", 11_000)
-        .cache("slow", 1, (3, 6), "disconnect", 12_200)
+        .counted(Pair("fast", 2, 0), (0, 6), "start", 2, 11_000)
+        .counted(Pair("slow", 1, 0), (3, 6), "disconnect", 2, 12_200)
 }
 
 fn findings(stream: &Sample) -> Vec<GrowthFinding> {
-    let (mut growth, mut steps) = (Growth::default(), StepLedger::default());
-    for fact in &stream.facts {
-        growth.fold(fact);
-        steps.fold(fact);
-    }
+    let mut growth = Growth::default();
+    let steps = stream.replay(|fact, steps| growth.fold(fact, steps));
     growth.findings(&steps, &["fast".to_owned(), "slow".to_owned()])
 }
 

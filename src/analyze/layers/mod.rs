@@ -89,7 +89,7 @@ pub(crate) struct Scene<'a> {
 
 impl Layers {
     /// Takes in a fact.
-    pub(crate) fn fold(&mut self, stamped: &Stamped) {
+    pub(crate) fn fold(&mut self, stamped: &Stamped, steps: &StepLedger) {
         match &stamped.fact {
             Fact::ControllerImage(image) => self.log.image(stamped.time_us, image, &mut self.index),
             Fact::ControllerRecord(record) => {
@@ -113,13 +113,12 @@ impl Layers {
             }
             Fact::Servable { .. } => self.caches.fold(stamped, &mut self.index),
             Fact::Broker(seen) => {
-                self.nodes.fold(stamped);
+                self.nodes.fold(stamped, steps);
                 self.health.sampled(seen);
                 self.ends.fold(seen, &mut self.index);
             }
-            Fact::Run(_) => self.nodes.fold(stamped),
             Fact::StepRequested { .. } => {
-                self.nodes.fold(stamped);
+                self.nodes.fold(stamped, steps);
                 self.clients.fold(stamped, &mut self.index);
             }
             Fact::RunStarted(run) => {

@@ -6,8 +6,9 @@ use std::collections::BTreeMap;
 
 use crate::analyze::window::SECOND_US;
 use crate::ids::BrokerId;
-use crate::record::course::{Declarations, Effect, NodeEffect};
+use crate::record::course::NodeEffect;
 use crate::record::fact::{Fact, Stamped};
+use crate::record::step::StepLedger;
 
 /// A node that was started (or thawed) has caught up after so long, even if nobody says so.
 const SETTLED_AFTER_US: i64 = 15 * SECOND_US;
@@ -24,7 +25,6 @@ struct Mark {
 /// What is known of each node's life.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Nodes {
-    declarations: Declarations,
     /// Changes of each node's state, by time.
     marks: BTreeMap<BrokerId, Vec<Mark>>,
     /// When a broker was unfenced.
@@ -33,11 +33,10 @@ pub(crate) struct Nodes {
 
 impl Nodes {
     /// Takes in a fact.
-    pub(crate) fn fold(&mut self, stamped: &Stamped) {
-        let effect = self.declarations.effect(&stamped.fact);
+    pub(crate) fn fold(&mut self, stamped: &Stamped, steps: &StepLedger) {
         match &stamped.fact {
-            Fact::StepRequested { nodes, .. } => {
-                let is_up = match effect.map_or(NodeEffect::Unchanged, Effect::on_nodes) {
+            Fact::StepRequested { step, nodes, .. } => {
+                let is_up = match steps.find(*step).map_or(NodeEffect::Unchanged, |step| step.effect.on_nodes()) {
                     NodeEffect::Exited | NodeEffect::Paused | NodeEffect::Disconnected => false,
                     NodeEffect::Running | NodeEffect::Connected => true,
                     NodeEffect::Unchanged => return,
@@ -116,7 +115,7 @@ mod tests {
 
     fn nodes(stream: &Sample) -> Nodes {
         let mut nodes = Nodes::default();
-        stream.facts.iter().for_each(|fact| nodes.fold(fact));
+        stream.replay(|fact, steps| nodes.fold(fact, steps));
         nodes
     }
 

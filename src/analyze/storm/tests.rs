@@ -7,10 +7,10 @@ use crate::record::sample::Sample;
 
 fn findings(stream: &Sample) -> Vec<StormFinding> {
     let (mut storm, mut parts) = (Storm::default(), Parts::default());
-    for fact in &stream.facts {
-        parts.fold(fact);
+    stream.replay(|fact, steps| {
+        parts.fold(fact, steps);
         storm.fold(fact, &parts);
-    }
+    });
     assert_eq!((storm.unreadable, parts.left_out()), (0, 0));
     storm.findings()
 }

@@ -97,17 +97,17 @@ fn reason_if(holds: bool, text: impl Into<String>) -> Vec<String> {
 }
 
 fn aborted(run: &Evidence<'_>) -> Vec<String> {
-    let Some((_, Some(by))) = &run.analysis.ended else { return Vec::new() };
-    reason_if(run.analysis.end_cause == Some(EndCause::AbortIf), format!("the run was {by}"))
+    let Some((cause, by)) = run.analysis.ending.early() else { return Vec::new() };
+    reason_if(*cause == EndCause::AbortIf, format!("the run was {by}"))
 }
 
 fn interrupted(run: &Evidence<'_>) -> Vec<String> {
-    let Some((_, Some(by))) = &run.analysis.ended else { return Vec::new() };
-    reason_if(run.analysis.end_cause != Some(EndCause::AbortIf), format!("the run was interrupted: {by}"))
+    let Some((cause, by)) = run.analysis.ending.early() else { return Vec::new() };
+    reason_if(*cause != EndCause::AbortIf, format!("the run was interrupted: {by}"))
 }
 
 fn incomplete_recording(run: &Evidence<'_>) -> Vec<String> {
-    reason_if(run.analysis.ended.is_none(), "the recording is incomplete: chaos was killed or could not write")
+    reason_if(run.analysis.ending.time_us().is_none(), "the recording is incomplete: chaos was killed or could not write")
 }
 
 fn worker_lost(worker: &Worker) -> Vec<String> {

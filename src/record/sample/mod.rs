@@ -14,6 +14,7 @@ use crate::record::fact::{
     Stamped, StepOutcome, Totals,
 };
 use crate::record::histogram::LatencyHistogram;
+use crate::record::step::StepLedger;
 
 /// A producer's partition in a sample; the topic is always `orders`.
 #[derive(Clone, Copy, Debug)]
@@ -59,6 +60,16 @@ impl Sample {
     pub(crate) fn at(mut self, time_ms: i64, fact: Fact) -> Self {
         self.facts.push(Stamped { time_us: time_ms * 1000, worker: 0, fact });
         self
+    }
+
+    /// Passes each event to `fold`, with the steps up to and including it, and returns all steps.
+    pub(crate) fn replay(&self, mut fold: impl FnMut(&Stamped, &StepLedger)) -> StepLedger {
+        let mut steps = StepLedger::default();
+        for fact in &self.facts {
+            steps.fold(fact);
+            fold(fact, &steps);
+        }
+        steps
     }
 
     /// Another run: its first fact, changed.
