@@ -157,6 +157,15 @@ impl Subject {
         if let Self::Members { group, member } = self { Some((group, *member)) } else { None }
     }
 
+    /// The group whose members, links or permission the step acts on.
+    pub(crate) fn group(&self) -> Option<&str> {
+        match self {
+            Self::Members { group, .. } | Self::ClientLinks { group: Some(group) } => Some(group),
+            Self::Permission { resource, name, .. } if resource == "group" => Some(name),
+            _ => None,
+        }
+    }
+
     /// The topic whose partitions or records change.
     pub(crate) fn topic(&self) -> Option<&TopicName> {
         match self {

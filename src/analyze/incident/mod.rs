@@ -53,7 +53,8 @@ pub(super) fn incidents(analysis: &Analysis, explainer: &Explainer<'_>, layers: 
         let shares = by_episode.remove(&Some(at)).unwrap_or_default();
         let impacts = groups::impacts(analysis, Some(at));
         if !shares.is_empty() || !impacts.is_empty() || !matches!(episode.first.effect, Effect::Repair(_)) {
-            all.push((with_groups(builder.of_episode(at, &shares), impacts), shares));
+            let incident = Incident { named_group: episode.first.subject.group().map(str::to_owned), ..builder.of_episode(at, &shares) };
+            all.push((with_groups(incident, impacts), shares));
         }
     }
     all.extend(unexplained(by_episode.remove(&None).unwrap_or_default()).into_iter().map(|shares| (builder.without_step(&shares), shares)));
@@ -133,6 +134,7 @@ fn harmless(name: String, steps: Vec<u32>, start_us: i64, end_us: Option<i64>) -
         advice: Vec::new(),
         consumer_groups: Vec::new(),
         apps: BTreeMap::new(),
+        named_group: None,
         is_of_app: false,
     }
 }

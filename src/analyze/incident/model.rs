@@ -161,6 +161,9 @@ pub(crate) struct Incident {
     /// Of an entry in `apps`: it is an application, and gets a row of its own.
     #[serde(skip)]
     pub(crate) is_of_app: bool,
+    /// The group that the step acts on, which `name` therefore mentions.
+    #[serde(skip)]
+    pub(crate) named_group: Option<String>,
 }
 
 pub(crate) const GROUP_LAYER: &str = "consumer_group";
@@ -216,7 +219,7 @@ impl Incident {
     /// Rows for a report: the incident, then each affected application and group that it does not already describe.
     pub(crate) fn rows(&self) -> impl Iterator<Item = Self> {
         let groups = self.consumer_groups.iter().map(|impact| {
-            let is_named = self.name.split([' ', '/']).skip(2).any(|word| word == impact.name);
+            let is_named = self.named_group.as_ref() == Some(&impact.name);
             Self { name: if is_named { self.name.clone() } else { format!("{}: {}", impact.name, self.name) }, ..self.seen_by(impact) }
         });
         let apps = self.apps.iter().filter(|(_, own)| own.is_of_app && own.stalled_pairs < self.stalled_pairs);
