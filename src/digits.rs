@@ -1,4 +1,4 @@
-//! Counts, and counts of bytes, as people read them. Used wherever a number is shown; no times here.
+//! Counts, sizes and lists as people read them. Used wherever they are shown; no times here.
 
 /// A count with its thousands set apart: `1,234,567`.
 #[must_use]
@@ -29,6 +29,31 @@ pub fn bytes(bytes: u64) -> String {
         1_000_000..1_000_000_000 => format!("{} MB", tenths(1_000_000)),
         _ => format!("{} GB", tenths(1_000_000_000)),
     }
+}
+
+/// The items with a separator between them.
+pub(crate) fn joined(items: impl IntoIterator<Item = impl ToString>, separator: &str) -> String {
+    items.into_iter().map(|item| item.to_string()).collect::<Vec<_>>().join(separator)
+}
+
+/// `1`, `1 and 2`, `1, 2 and 3`.
+pub(crate) fn listed<T: std::fmt::Display>(items: &[T]) -> String {
+    match items {
+        [] => String::new(),
+        [only] => only.to_string(),
+        [first @ .., last] => format!("{} and {last}", joined(first, ", ")),
+    }
+}
+
+/// The text with its first letter in upper case.
+pub(crate) fn capital(text: &str) -> String {
+    let mut letters = text.chars();
+    letters.next().map_or_else(String::new, |first| first.to_uppercase().chain(letters).collect())
+}
+
+/// Two lower-case hexadecimal digits for each byte.
+pub(crate) fn hex(bytes: &[u8]) -> String {
+    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
 #[cfg(test)]

@@ -6,7 +6,8 @@ use crate::analyze::growth::accidents;
 use crate::analyze::incident::model::{Diagnosis, Incident, Overlap};
 use crate::analyze::layers::words::seconds;
 use crate::analyze::{audit, storm};
-use crate::digits::grouped;
+pub(super) use crate::digits::capital;
+use crate::digits::{grouped, joined};
 use crate::ids::TopicName;
 use crate::record::apps::APP_ENGINE;
 use crate::record::fact::Totals;
@@ -57,10 +58,9 @@ pub(crate) fn overlaps(diagnosis: &Diagnosis) -> Vec<String> {
     overlaps.sort_by_key(|overlap| -overlap.outage_ms);
     overlaps.dedup();
     let sentence = |overlap: &Overlap| {
-        let numbers: Vec<String> = overlap.incidents.iter().map(ToString::to_string).collect();
-        let (last, others) = numbers.split_last()?;
+        let (last, others) = overlap.incidents.split_last()?;
         let length = seconds(overlap.outage_ms * 1_000);
-        Some(format!("An outage of {length} s spans incidents {} and {last}; each shows only its share.", others.join(", ")))
+        Some(format!("An outage of {length} s spans incidents {} and {last}; each shows only its share.", joined(others, ", ")))
     };
     overlaps.into_iter().filter_map(sentence).collect()
 }
@@ -136,9 +136,4 @@ fn range_s(least_ms: i64, greatest_ms: i64) -> String {
     let text = |tenths: i64| format!("{}{}.{}", if tenths < 0 { "-" } else { "" }, tenths.abs() / 10, tenths.abs() % 10);
     let (least, greatest) = (tenths(least_ms), tenths(greatest_ms));
     if least == greatest { format!("{} s", text(least)) } else { format!("{} to {} s", text(least), text(greatest)) }
-}
-
-pub(super) fn capital(text: &str) -> String {
-    let mut letters = text.chars();
-    letters.next().map_or_else(String::new, |first| first.to_uppercase().chain(letters).collect())
 }

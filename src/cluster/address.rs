@@ -8,7 +8,7 @@ use serde_json::Value;
 use sha2::{Digest, Sha256};
 
 use super::ClusterError;
-use super::labels::hex;
+use crate::digits::hex;
 
 const DEFAULT_ADDRESS: &str = "unix:///var/run/docker.sock";
 

@@ -4,8 +4,8 @@
 use sha2::{Digest, Sha256};
 
 use super::daemon::{Daemon, could_not, status_of};
-use super::labels::hex;
 use super::{ClusterError, sources};
+use crate::digits::hex;
 
 /// The label that holds the digest of the sources.
 const SOURCES_LABEL: &str = "io.kafka-chaos.java-client";

@@ -11,6 +11,7 @@ use sha2::{Digest, Sha256};
 use super::ClusterError;
 use super::owner::{Owner, Place};
 use crate::clock::Clock;
+use crate::digits::hex;
 use crate::ids::BrokerId;
 use crate::model::{ClusterConfig, Layout, NetworkMode};
 
@@ -165,11 +166,6 @@ pub(crate) fn owner_of(labels: &HashMap<String, String>) -> Option<Owner> {
         start_ticks: labels.get(OWNER_START)?.parse().ok()?,
         place: Place::from_label(labels.get(OWNER_PLACE)?)?,
     })
-}
-
-/// Bytes in hexadecimal.
-pub(super) fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
 #[cfg(test)]

@@ -11,6 +11,7 @@ use futures_util::future::join_all;
 use super::docker::DockerCluster;
 use super::{Cluster, ClusterError, Node, NodeState, Progress, ProgressFn};
 use crate::clock::Clock;
+use crate::digits::joined;
 use crate::ids::{BrokerId, HostPort};
 use crate::kafka::admin::{Admin, ClusterView, QuorumView};
 use crate::kafka::net::security::Credentials;
@@ -112,12 +113,12 @@ fn missing(nodes: &[&Node], target: Option<i64>, round: &Round) -> Option<String
     let Some(quorum) = &round.quorum else { return Some("no active controller".into()) };
     let Some(target) = target else {
         let unseen = nodes.iter().map(|node| node.id).filter(|id| quorum.replicas().all(|replica| replica.id != *id));
-        return Some(format!("node {} is not yet known to the controller", join(&unseen.collect::<Vec<_>>())));
+        return Some(format!("node {} is not yet known to the controller", joined(unseen, ", ")));
     };
     let behind = quorum.replicas().filter(|replica| replica.log_end_offset.is_none_or(|offset| offset < target));
     let behind: Vec<BrokerId> = behind.map(|replica| replica.id).filter(|id| nodes.iter().any(|node| node.id == *id)).collect();
     if !behind.is_empty() {
-        return Some(format!("node {} has not reached offset {target} of the metadata log", join(&behind)));
+        return Some(format!("node {} has not reached offset {target} of the metadata log", joined(&behind, ", ")));
     }
     round.views.iter().find_map(|(broker, view)| view.as_ref().and_then(|view| missing_in(nodes, *broker, view)))
 }
@@ -127,7 +128,7 @@ fn missing_with_zookeeper(nodes: &[&Node], servers: &[Result<Status, String>], r
     let ids = nodes.iter().filter(|node| !node.is_broker).map(|node| node.id);
     let down: Vec<BrokerId> = ids.zip(servers).filter(|(_, status)| **status != Ok(Status::Serving)).map(|(id, _)| id).collect();
     if !down.is_empty() {
-        return Some(format!("ZooKeeper server {} is not serving", join(&down)));
+        return Some(format!("ZooKeeper server {} is not serving", joined(&down, ", ")));
     }
     let views = || round.views.iter().filter_map(|(broker, view)| Some((*broker, view.as_ref()?)));
     let controller = views().find_map(|(_, view)| view.controller);
@@ -139,23 +140,19 @@ fn missing_with_zookeeper(nodes: &[&Node], servers: &[Result<Status, String>], r
 
 fn silent(round: &Round) -> Option<String> {
     let silent: Vec<BrokerId> = round.views.iter().filter(|(_, view)| view.is_none()).map(|(id, _)| *id).collect();
-    (!silent.is_empty()).then(|| format!("no response from broker {}", join(&silent)))
+    (!silent.is_empty()).then(|| format!("no response from broker {}", joined(&silent, ", ")))
 }
 
 /// What is missing in one broker's own view.
 fn missing_in(nodes: &[&Node], broker: BrokerId, view: &ClusterView) -> Option<String> {
     let unlisted: Vec<BrokerId> = nodes.iter().filter(|node| node.is_broker && !view.lists(node.id)).map(|node| node.id).collect();
     if !unlisted.is_empty() {
-        return Some(format!("broker {broker} does not list broker {}", join(&unlisted)));
+        return Some(format!("broker {broker} does not list broker {}", joined(&unlisted, ", ")));
     }
     view.topics.iter().find_map(|topic| {
         let partition = topic.partitions.iter().find(|partition| !partition.is_full())?;
         Some(format!("{}/{} is under-replicated in broker {broker}'s view", topic.name, partition.partition))
     })
-}
-
-fn join(ids: &[BrokerId]) -> String {
-    ids.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
 }
 
 async fn all_telling_lines(cluster: &DockerCluster) -> String {
@@ -169,7 +166,7 @@ async fn all_telling_lines(cluster: &DockerCluster) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::ids::{LeaderEpoch, TopicName};
+    use crate::ids::LeaderEpoch;
     use crate::kafka::admin::{BrokerView, PartitionView, ReplicaView, TopicView};
 
     fn nodes() -> Vec<Node> {
@@ -178,19 +175,14 @@ mod tests {
     }
 
     fn quorum(offsets: &[(i32, i64)]) -> QuorumView {
-        let replica = |(id, offset): &(i32, i64)| ReplicaView {
-            id: BrokerId(*id),
-            log_end_offset: Some(*offset),
-            last_fetch_ms: None,
-            last_caught_up_ms: None,
-        };
+        let replica = |(id, offset): &(i32, i64)| ReplicaView::sample(*id, *offset, None);
         let (voters, observers): (Vec<_>, Vec<_>) = offsets.iter().map(replica).partition(|replica| replica.id == BrokerId(3));
         QuorumView { leader: BrokerId(3), leader_epoch: LeaderEpoch(1), high_watermark: 1, voters, observers }
     }
 
     fn view(brokers: &[i32], isr: &[i32]) -> ClusterView {
         let partition = PartitionView { leader: Some(BrokerId(1)), ..PartitionView::sample(0, None, &[1, 2], isr) };
-        let topic = TopicView { name: TopicName::from("orders"), id: None, is_internal: false, error: None, partitions: vec![partition] };
+        let topic = TopicView::orders(vec![partition]);
         let broker = |id: &i32| BrokerView { id: BrokerId(*id), listener: HostPort::new("127.0.0.1", 1), rack: None, is_fenced: false };
         ClusterView { cluster_id: None, controller: None, brokers: brokers.iter().map(broker).collect(), topics: vec![topic] }
     }

@@ -28,12 +28,12 @@ pub mod template;
 pub mod timeline;
 pub mod vary;
 
-use std::fmt::Write as _;
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
 use sha2::{Digest, Sha256};
 
+use crate::digits::hex;
 use crate::grammar::problem::Collector;
 use crate::grammar::raw::Fields;
 use crate::grammar::words;
@@ -150,11 +150,7 @@ pub(crate) fn read(path: &str, text: &str) -> Result<Parsed, Problems> {
 }
 
 fn sha256(text: &str) -> String {
-    Sha256::digest(text.as_bytes()).iter().fold(String::new(), |mut hex, byte| {
-        // Writing to a string cannot fail.
-        let _ = write!(hex, "{byte:02x}");
-        hex
-    })
+    hex(&Sha256::digest(text.as_bytes()))
 }
 
 /// Whether `chaos` can run this version of Kafka.

@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 
 use super::timeline::Times;
 use super::{Scenario, show_groups};
+use crate::clock::millis;
 use crate::compat::cluster::shown_properties;
 use crate::fault::operation::{Timed, Work};
 use crate::ids::TopicName;
@@ -80,7 +81,7 @@ fn security_json(security: &SecuritySpec) -> Value {
         "protocol": security.protocol(),
         "mechanism": security.login.as_ref().map(|login| login.mechanism),
         "user": security.login.as_ref().map(|login| &login.user),
-        "valid_ms": security.valid.map(ms),
+        "valid_ms": security.valid.map(millis),
     })
 }
 
@@ -246,8 +247,8 @@ pub(crate) fn to_json(plan: &Scenario) -> Value {
         "transactions": transactions,
         "apps": plan.apps.iter().map(show_groups::app_json).collect::<Vec<_>>(),
         "observed": plan.observed,
-        "audit": { "read": if plan.audit.is_on { "all" } else { "none" }, "within_ms": ms(plan.audit.within) },
-        "phases": { "steady_at_ms": ms(timeline.steady_at), "steps_at_ms": ms(timeline.steps_at) },
+        "audit": { "read": if plan.audit.is_on { "all" } else { "none" }, "within_ms": millis(plan.audit.within) },
+        "phases": { "steady_at_ms": millis(timeline.steady_at), "steps_at_ms": millis(timeline.steps_at) },
         "steps": timeline.steps.iter().map(|(at, step)| step_json(step, Some(*at))).collect::<Vec<_>>(),
         "recovery_at_ms": estimate_json(timeline.recovery_at),
         "end_at_ms": estimate_json(timeline.end_at),
@@ -275,7 +276,7 @@ fn requesters_json(group: &RequesterGroup) -> Value {
         "count": group.count,
         "rate_per_second": group.rate_per_second,
         "list": list,
-        "active": { "from_ms": ms(group.active.from), "until_ms": group.active.until.map(ms) },
+        "active": { "from_ms": millis(group.active.from), "until_ms": group.active.until.map(millis) },
     })
 }
 
@@ -287,8 +288,8 @@ fn group_json(group: &ProducerSpec) -> Value {
         "share": group.share,
         "topics": group.topics,
         "record": { "size_bytes": group.record.size_bytes, "keys": group.record.keys },
-        "active": { "from_ms": ms(group.active.from), "until_ms": group.active.until.map(ms) },
-        "ramp_ms": ms(group.ramp),
+        "active": { "from_ms": millis(group.active.from), "until_ms": group.active.until.map(millis) },
+        "ramp_ms": millis(group.ramp),
         "config": mask_properties(&group.config),
         "bootstrap": group.bootstrap.as_deref().map(BootstrapServer::texts),
     });
@@ -298,7 +299,7 @@ fn group_json(group: &ProducerSpec) -> Value {
             value["arrivals"] = json!(if arrivals == Arrivals::Poisson { "poisson" } else { "constant" });
         }
         Load::Max => value["rate_per_second"] = json!("max"),
-        Load::Closed { wait, every } => value["closed"] = json!({ "wait_ms": ms(wait), "every_ms": ms(every) }),
+        Load::Closed { wait, every } => value["closed"] = json!({ "wait_ms": millis(wait), "every_ms": millis(every) }),
     }
     value
 }
@@ -308,7 +309,7 @@ fn step_json(step: &Timed, at: Option<Estimate>) -> Value {
     let mut value = json!({ "action": step.operation.kind.name, "what": step.operation.summary, "line": step.line });
     match at {
         Some(at) => value["at_ms"] = estimate_json(at),
-        None => value["at_in_round_ms"] = json!(ms(step.at)),
+        None => value["at_in_round_ms"] = json!(millis(step.at)),
     }
     if let Work::Repeat(times, steps) = &step.operation.work {
         value["times"] = json!(times);
@@ -318,9 +319,5 @@ fn step_json(step: &Timed, at: Option<Estimate>) -> Value {
 }
 
 fn estimate_json(estimate: Estimate) -> Value {
-    json!({ "least": ms(estimate.least), "expected": ms(estimate.expected), "most": ms(estimate.most) })
-}
-
-pub(super) fn ms(time: Duration) -> u64 {
-    u64::try_from(time.as_millis()).unwrap_or(u64::MAX)
+    json!({ "least": millis(estimate.least), "expected": millis(estimate.expected), "most": millis(estimate.most) })
 }

@@ -2,7 +2,8 @@
 
 use serde_json::{Value, json};
 
-use super::show::{ms, properties};
+use super::show::properties;
+use crate::clock::millis;
 use crate::model::describe::join;
 use crate::model::secret::{mask_command, mask_properties};
 use crate::model::units::show_duration;
@@ -39,7 +40,7 @@ pub(super) fn json(group: &GroupSpec) -> Value {
         "engine": group.engine.name(),
         "config": mask_properties(&group.config),
         "process_us": group.process.as_micros() as u64,
-        "on_assign_ms": ms(group.on_assign),
+        "on_assign_ms": millis(group.on_assign),
         "commit": group.commit,
         "output": group.output,
         "bootstrap": group.bootstrap.as_deref().map(BootstrapServer::texts),
@@ -48,7 +49,7 @@ pub(super) fn json(group: &GroupSpec) -> Value {
 }
 
 pub(super) fn transaction_json(spec: &TransactionSpec) -> Value {
-    json!({ "duration_ms": ms(spec.duration), "abort_ratio": spec.abort_ratio, "timeout_ms": ms(spec.timeout) })
+    json!({ "duration_ms": millis(spec.duration), "abort_ratio": spec.abort_ratio, "timeout_ms": millis(spec.timeout) })
 }
 
 /// Arguments are quoted and escaped, since this is what a user reviews before `--allow-exec`.
@@ -67,7 +68,7 @@ pub(super) fn app_json(app: &AppSpec) -> Value {
         "command": mask_command(&app.command),
         "image": app.image,
         "env": mask_properties(&app.env),
-        "start_within_ms": ms(app.start_within),
+        "start_within_ms": millis(app.start_within),
     })
 }
 

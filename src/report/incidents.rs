@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use crate::analyze::incident::model::{Diagnosis, Incident};
+use crate::digits::joined;
 use crate::record::error::Result;
 use crate::record::files::{cell, replace_table};
 
@@ -21,10 +22,6 @@ pub(super) fn write(folder: &Path, diagnosis: &Diagnosis) -> Result<()> {
         super::app_files::write(folder, &diagnosis.apps)?;
     }
     replace_table(&folder.join(INCIDENTS), COLUMNS, diagnosis.incidents.iter().map(cells))
-}
-
-fn joined(items: impl IntoIterator<Item = impl ToString>, separator: &str) -> String {
-    items.into_iter().map(|item| item.to_string()).collect::<Vec<_>>().join(separator)
 }
 
 fn cells(incident: &Incident) -> [String; 19] {

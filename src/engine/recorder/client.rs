@@ -89,7 +89,7 @@ impl ClientRecorder {
             pair.bad(std::iter::once(mark::due(record.mark)), &mut Vec::new());
             self.keep(&mut pair.outcomes, Fate::Failed, &[record]);
             sender.complete(&[record]);
-            sender.count(Fate::Failed, 1);
+            Fate::Failed.count(&mut sender.totals, 1);
             self.record_latencies(at, Fate::Failed, &[record]);
         }
         lock(&self.group.record_errors).enter(at, "failed", failure, 1);
@@ -124,7 +124,7 @@ impl ClientRecorder {
             if !sender.waiting.as_mut().is_some_and(|waiting| waiting.give_up(record.mark)) {
                 return;
             }
-            sender.count(Fate::Indeterminate, 1);
+            Fate::Indeterminate.count(&mut sender.totals, 1);
             self.record_latencies(at, Fate::Indeterminate, &[record]);
         }
         let wait = self.group.closed_wait.unwrap_or_default();
@@ -275,7 +275,7 @@ impl ClientRecorder {
         self.keep(&mut sender.pair(topic, delivery.partition).outcomes, fate, records);
         facts.extend(told.into_iter().map(|(partition, fact)| self.pair_fact(producer, delivery.topic, partition, fact)));
         if sender.waiting.is_none() {
-            sender.count(fate, records.len() as u64);
+            fate.count(&mut sender.totals, records.len() as u64);
             self.record_latencies(at, fate, records);
             self.enter_errors(at, delivery.outcome, "", records.len());
         } else {
@@ -304,7 +304,7 @@ impl ClientRecorder {
     fn settle_waited(&self, sender: &mut SenderState, at: Moment, fate: Fate, outcome: &Outcome, records: &[RecordTag]) {
         let Some(waiting) = &mut sender.waiting else { return };
         let counted: Vec<RecordTag> = records.iter().filter(|record| waiting.settle(record.mark)).copied().collect();
-        sender.count(fate, counted.len() as u64);
+        fate.count(&mut sender.totals, counted.len() as u64);
         self.record_latencies(at, fate, &counted);
         self.enter_errors(at, outcome, "", counted.len());
         self.enter_errors(at, outcome, "late_", records.len() - counted.len());
@@ -332,7 +332,7 @@ impl ClientRecorder {
         let mut early = 0;
         {
             let mut figures = self.group.shards.mine();
-            figures.count(fate, records.len() as u64);
+            fate.count(&mut figures.totals, records.len() as u64);
             let (response, service) = figures.latencies(fate);
             // At high rates, consecutive records have the same times.
             let times = |record: &RecordTag| (mark::due(record.mark), record.sent_at);

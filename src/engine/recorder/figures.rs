@@ -40,6 +40,17 @@ pub(crate) enum Fate {
     Indeterminate,
 }
 
+impl Fate {
+    /// Counts records of this fate.
+    pub(crate) fn count(self, totals: &mut Totals, records: u64) {
+        *match self {
+            Self::Ok => &mut totals.ok,
+            Self::Failed => &mut totals.failed,
+            Self::Indeterminate => &mut totals.indeterminate,
+        } += records;
+    }
+}
+
 /// Names of the reasons for Metadata requests, in facts.
 pub(crate) const REASONS: [&str; 12] = [
     "start",
@@ -84,9 +95,8 @@ pub(crate) fn reason_index(reason: UpdateReason) -> (usize, Option<i16>) {
 /// Counts and histograms. Histograms are made when first needed: most groups never see a failure.
 #[derive(Debug, Default)]
 pub(crate) struct Figures {
-    pub(crate) ok: u64,
-    pub(crate) failed: u64,
-    pub(crate) indeterminate: u64,
+    /// Only the outcomes; `due` and `sent` are counted elsewhere.
+    pub(crate) totals: Totals,
     pub(crate) blocked_metadata: u64,
     pub(crate) blocked_memory: u64,
     pub(crate) partitions_used_max: u32,
@@ -112,15 +122,6 @@ impl Figures {
         (response.get_or_insert_with(Box::default), service.get_or_insert_with(Box::default))
     }
 
-    /// Counts records of a fate.
-    pub(crate) fn count(&mut self, fate: Fate, records: u64) {
-        *match fate {
-            Fate::Ok => &mut self.ok,
-            Fate::Failed => &mut self.failed,
-            Fate::Indeterminate => &mut self.indeterminate,
-        } += records;
-    }
-
     /// A partition was acknowledged.
     pub(crate) fn note_partition(&mut self, partition: PartitionIndex) {
         self.partitions_used_max = self.partitions_used_max.max(u32::try_from(partition.0 + 1).unwrap_or(0));
@@ -128,9 +129,7 @@ impl Figures {
 
     /// Adds another's figures.
     pub(crate) fn merge(&mut self, other: &Self) {
-        self.ok += other.ok;
-        self.failed += other.failed;
-        self.indeterminate += other.indeterminate;
+        self.totals.add(&other.totals);
         self.blocked_metadata += other.blocked_metadata;
         self.blocked_memory += other.blocked_memory;
         self.partitions_used_max = self.partitions_used_max.max(other.partitions_used_max);
@@ -158,8 +157,7 @@ impl Figures {
 
     /// Writes them into a second's fact, those that the group's clients tell.
     pub(crate) fn put_into(&self, second: &mut GroupSecond, tells: Tells) {
-        let Totals { ok, failed, indeterminate, .. } = &mut second.counts;
-        (*ok, *failed, *indeterminate) = (self.ok, self.failed, self.indeterminate);
+        second.counts = Totals { due: second.counts.due, sent: second.counts.sent, ..self.totals };
         second.blocked_metadata = tells.waits_for_metadata.then_some(self.blocked_metadata);
         second.blocked_memory = tells.waits_for_memory.then_some(self.blocked_memory);
         second.partitions_used_max = self.partitions_used_max;
@@ -238,7 +236,7 @@ mod tests {
         let shards = Shards::new();
         for value in [10, 20] {
             let mut mine = shards.mine();
-            mine.count(Fate::Ok, 1);
+            Fate::Ok.count(&mut mine.totals, 1);
             mine.metadata_requests[2] += 1;
             mine.latencies(Fate::Ok).0.record(value);
         }
@@ -252,6 +250,6 @@ mod tests {
         assert_eq!(second.histogram("response_ok").unwrap().unwrap().max_us(), 20);
         assert!(second.histogram("response_bad").unwrap().is_none());
         sum.reset();
-        assert_eq!((sum.ok, sum.series(Series::ResponseOk).count()), (0, 0));
+        assert_eq!((sum.totals.ok, sum.series(Series::ResponseOk).count()), (0, 0));
     }
 }

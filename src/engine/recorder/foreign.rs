@@ -1,9 +1,9 @@
 //! Metadata requests of a foreign client, which says when and to whom, but not why or how large.
 
-use crate::clock::Moment;
+use crate::clock::{Moment, micros};
 use crate::engine::recorder::client::ClientRecorder;
 use crate::engine::recorder::figures::{REASONS, Series};
-use crate::engine::recorder::life::{micros, outcome_name};
+use crate::engine::recorder::life::outcome_name;
 use crate::engine::recorder::{GroupRecorder, lock};
 use crate::ids::{BrokerId, ProducerIndex, UpdateVersion};
 use crate::kafka::event::MetadataOutcome;

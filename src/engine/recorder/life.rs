@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use crate::clock::Moment;
+use crate::clock::{Moment, micros};
 use crate::engine::recorder::errors::{BatchErrorKey, batch_error};
 use crate::engine::recorder::figures::{REASONS, Series, by_reason, reason_index};
 use crate::engine::recorder::foreign::ForeignRequest;
@@ -14,7 +14,7 @@ use crate::kafka::event::{BlockedOn, ClientEvent, DisconnectCause, MetadataOutco
 use crate::record::fact::{Fact, Totals};
 
 /// A client's life so far.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Life {
     made_at: Moment,
     connected: Option<Moment>,
@@ -49,22 +49,7 @@ struct Request {
 impl Life {
     /// A client that is being made.
     pub(crate) fn new(made_at: Moment) -> Self {
-        Self {
-            made_at,
-            connected: None,
-            ready: None,
-            metadata: None,
-            producer_id: None,
-            acknowledged: false,
-            metadata_requests: [0; REASONS.len()],
-            request: None,
-            foreign_request: None,
-            last_reason: None,
-            update_version: UpdateVersion(0),
-            blocked_metadata: Duration::ZERO,
-            blocked_memory: Duration::ZERO,
-            connecting: BTreeMap::new(),
-        }
+        Self { made_at, ..Self::default() }
     }
 
     /// The first acknowledgement, told once.
@@ -297,10 +282,6 @@ fn request_fact(
         update_version,
         outcome: outcome.to_owned(),
     }
-}
-
-pub(super) fn micros(span: Duration) -> u64 {
-    u64::try_from(span.as_micros()).unwrap_or(u64::MAX)
 }
 
 pub(super) fn outcome_name(outcome: MetadataOutcome) -> &'static str {

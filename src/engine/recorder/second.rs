@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::audit::service::GroupService;
-use crate::clock::{Clock, Moment};
+use crate::clock::{Clock, Moment, millis};
 use crate::engine::recorder::client::{ClientRecorder, Stalled, Unserved};
 use crate::engine::recorder::figures::Figures;
 use crate::engine::recorder::sender::NO_PARTITION;
@@ -164,8 +164,4 @@ fn known<T>(clients: &[SeenClient], of: impl Fn(&ClientFigures) -> Option<T>) ->
         return None;
     }
     clients.iter().map(|client| of(&client.figures)).collect()
-}
-
-fn millis(span: Duration) -> u64 {
-    u64::try_from(span.as_millis()).unwrap_or(u64::MAX)
 }

@@ -5,7 +5,6 @@ use std::sync::Arc;
 use tokio::sync::Notify;
 
 use crate::clock::Moment;
-use crate::engine::recorder::figures::Fate;
 use crate::engine::recorder::mark;
 use crate::engine::recorder::pair::{Pair, PairFact};
 use crate::ids::PartitionIndex;
@@ -125,15 +124,6 @@ impl SenderState {
     pub(crate) fn checkpoint(&mut self, sent: u64) -> u64 {
         self.checkpoint = sent;
         std::mem::replace(&mut self.outstanding, sent.saturating_sub(self.completed))
-    }
-
-    /// Counts records of a fate.
-    pub(crate) fn count(&mut self, fate: Fate, records: u64) {
-        *match fate {
-            Fate::Ok => &mut self.totals.ok,
-            Fate::Failed => &mut self.totals.failed,
-            Fate::Indeterminate => &mut self.totals.indeterminate,
-        } += records;
     }
 }
 

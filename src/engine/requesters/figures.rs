@@ -3,6 +3,7 @@
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use crate::clock::micros;
 use crate::ids::BrokerId;
 use crate::kafka::admin::{AnswerCounts, RpcError};
 use crate::record::histogram::LatencyHistogram;
@@ -96,10 +97,6 @@ impl Figures {
     fn error(&mut self, kind: &str) {
         *self.told.errors.entry(kind.to_owned()).or_default() += 1;
     }
-}
-
-fn micros(span: Duration) -> u64 {
-    u64::try_from(span.as_micros()).unwrap_or(u64::MAX)
 }
 
 #[cfg(test)]

@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use crate::digits::joined;
 use crate::ids::{TopicName, TopicPartition};
 use crate::kafka::net::rpc::RpcError;
 use crate::kafka::net::security::ScramError;
@@ -25,13 +26,13 @@ pub enum AdminError {
         message: Option<String>,
     },
     /// Some topics of the request failed; the others were done.
-    #[error("{}", join(failed))]
+    #[error("{}", joined(failed, "; "))]
     Topics {
         /// Which, and why.
         failed: Vec<TopicFailure>,
     },
     /// Some partitions of the request failed; the others were done.
-    #[error("{}", join(failed))]
+    #[error("{}", joined(failed, "; "))]
     Partitions {
         /// Which, and why.
         failed: Vec<PartitionFailure>,
@@ -112,8 +113,4 @@ impl fmt::Display for TopicFailure {
 
 fn told(message: Option<&str>) -> String {
     message.filter(|text| !text.is_empty()).map_or_else(String::new, |text| format!(": {text}"))
-}
-
-fn join(failed: &[impl fmt::Display]) -> String {
-    failed.iter().map(ToString::to_string).collect::<Vec<_>>().join("; ")
 }

@@ -176,6 +176,11 @@ pub struct Finding {
 }
 
 impl Finding {
+    /// About no node or partition in particular.
+    pub(super) fn new(cause: Cause, sentence: String, next: &str) -> Self {
+        Self { cause, nodes: Vec::new(), partitions: Vec::new(), partition_count: 0, sentence, next: next.to_owned() }
+    }
+
     /// Whether it is the same trouble at the same place; how long it lasts, and so the words, may differ.
     #[must_use]
     pub fn is_same(&self, other: &Self) -> bool {

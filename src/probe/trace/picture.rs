@@ -3,7 +3,6 @@
 //! The field names are an interface (docs/trace.md). Knows nothing of columns or colours.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use serde::Serialize;
 
@@ -12,6 +11,7 @@ use super::roll::{Node, Roll};
 use super::rows::{AddressRow, ControllerRow, FindingRow, LoggedRow, NodeRow, PartitionRow, QuorumRow, VersionRow};
 use super::sighting::{Heard, Sighting, Silence, Unheard, Voice};
 use super::survey::{self, Surveyed, Version};
+use crate::clock::millis;
 use crate::ids::{BrokerId, HostPort, TopicName};
 use crate::kafka::admin::{ErrorCode, PartitionView, QuorumView};
 use crate::record::layer::Layer;
@@ -145,10 +145,6 @@ impl Shown {
         rows.truncate(PARTITIONS_MAX);
         (rows, self.left_out + beyond)
     }
-}
-
-fn millis(span: Duration) -> u64 {
-    u64::try_from(span.as_millis()).unwrap_or(u64::MAX)
 }
 
 fn finding_row(finding: &Finding) -> FindingRow {

@@ -1,31 +1,23 @@
 //! Nodes, partitions and ages as a sentence has them.
 
-use crate::digits::{counted, grouped};
+use std::fmt::Display;
+
+use crate::digits::{counted, grouped, joined, listed};
 use crate::ids::{BrokerId, TopicPartition};
 
 use super::survey::Version;
 
-/// `a`, `a and b`, `a, b and c`.
-pub(super) fn listed<T: ToString>(items: &[T]) -> String {
-    let words: Vec<String> = items.iter().map(ToString::to_string).collect();
-    match words.as_slice() {
-        [] => String::new(),
-        [only] => only.clone(),
-        [first @ .., last] => format!("{} and {last}", first.join(", ")),
-    }
-}
-
 /// `broker 3`, `brokers 1 and 3`.
-pub(super) fn brokers<T: ToString>(ids: &[T]) -> String {
+pub(super) fn brokers<T: Display>(ids: &[T]) -> String {
     plural("broker", ids)
 }
 
 /// `controller 3`, `controllers 1 and 3`.
-pub(super) fn controllers<T: ToString>(ids: &[T]) -> String {
+pub(super) fn controllers<T: Display>(ids: &[T]) -> String {
     plural("controller", ids)
 }
 
-fn plural<T: ToString>(noun: &str, ids: &[T]) -> String {
+fn plural<T: Display>(noun: &str, ids: &[T]) -> String {
     format!("{noun}{} {}", if ids.len() == 1 { "" } else { "s" }, listed(ids))
 }
 
@@ -53,8 +45,7 @@ pub(super) fn number(value: i64) -> String {
 
 /// `1,2,3`; `none` of nobody.
 pub(super) fn ids(nodes: &[BrokerId]) -> String {
-    let words: Vec<String> = nodes.iter().map(ToString::to_string).collect();
-    if words.is_empty() { "none".to_owned() } else { words.join(",") }
+    if nodes.is_empty() { "none".to_owned() } else { joined(nodes, ",") }
 }
 
 /// What one version of a partition has that another has not: `leader 1 in epoch 5`, `ISR 1,2`.

@@ -1,5 +1,7 @@
 //! Figures as people read them: short, with a unit, never more digits than they are worth.
 
+use crate::analyze::layers::words::seconds;
+
 /// A span given in milliseconds: `0`, `830 ms`, `9.24 s`, `13.2 s`, `125 s`.
 pub(crate) fn span_ms(ms: i64) -> String {
     let sign = if ms < 0 { "-" } else { "" };
@@ -26,8 +28,7 @@ pub(crate) fn span_us(us: u64) -> String {
 
 /// A moment of the run given in milliseconds: `-1.9 s`, `12.0 s`.
 pub(crate) fn moment_ms(ms: i64) -> String {
-    let tenths = (ms + 50).div_euclid(100);
-    format!("{}{}.{} s", if tenths < 0 { "-" } else { "" }, tenths.abs() / 10, tenths.abs() % 10)
+    format!("{} s", seconds(ms.saturating_mul(1_000)))
 }
 
 /// Text broken into lines of at most so many characters.

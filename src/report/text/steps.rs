@@ -3,7 +3,7 @@
 use super::format::{moment_ms, span_ms};
 use super::table::{Table, Titled};
 use crate::analyze::findings::{Findings, OutageFigures, StepFinding};
-use crate::digits::grouped;
+use crate::digits::{grouped, joined};
 
 /// Each step for which `shown` holds, with a row for each group.
 pub(crate) fn steps(findings: &Findings, shown: impl Fn(&StepFinding) -> bool) -> Titled {
@@ -66,8 +66,7 @@ pub(crate) fn depth(findings: &Findings, step: &StepFinding) -> usize {
 
 /// `kill node 2`, `stop leader-of(orders/0) = node 3`.
 pub(crate) fn what(step: &StepFinding) -> String {
-    let nodes: Vec<String> = step.nodes.iter().map(ToString::to_string).collect();
-    let nodes = nodes.join(" ");
+    let nodes = joined(&step.nodes, " ");
     let named = step.target.split_whitespace().next() == Some(nodes.as_str());
     let resolved = if nodes.is_empty() || named || step.has_parts { String::new() } else { format!(" = node {nodes}") };
     let node = if named && step.nodes.len() == 1 { "node " } else { "" };

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::digits::counted;
 use crate::grammar::problem::{Problem, Severity};
 use crate::grammar::raw::{At, Fields, Property};
 use crate::ids::{BrokerId, TopicName};
@@ -106,7 +107,7 @@ fn factor(fields: &Fields<'_>, scene: &Scene<'_>) -> Option<Replication> {
     let factor = u16::try_from(fields.integer("replication")?).ok()?;
     let brokers = scene.nodes.brokers().len();
     if brokers > 0 && usize::from(factor) > brokers {
-        let message = format!("replication factor {factor} is too high for {}", count(brokers, "broker"));
+        let message = format!("replication factor {factor} is too high for {}", counted(brokers, "broker"));
         scene.report(Problem::error(fields.span_of("replication"), message).hint(scene.describe_nodes()));
         return None;
     }
@@ -194,12 +195,8 @@ fn check_min_in_sync(fields: &Fields<'_>, config: &[Property], replication: &Rep
         None => (scene.min_in_sync_replicas, fields.span_of(if fields.has("assignment") { "assignment" } else { "replication" })),
     };
     if let Some(least) = least.filter(|least| usize::try_from(*least).is_ok_and(|least| least > replicas)) {
-        let message = format!("`min.insync.replicas` = {least}, but a partition has only {}", count(replicas, "replica"));
+        let message = format!("`min.insync.replicas` = {least}, but a partition has only {}", counted(replicas, "replica"));
         let problem = Problem::warning(place, format!("{message}, so Kafka requires only {replicas}"));
         scene.report(problem.hint("raise the replication factor or lower `min.insync.replicas`"));
     }
-}
-
-fn count(number: usize, noun: &str) -> String {
-    if number == 1 { format!("1 {noun}") } else { format!("{number} {noun}s") }
 }

@@ -1,13 +1,13 @@
 //! Whether there is an active controller that can commit.
 
 use super::Case;
-use crate::digits::counted;
+use crate::digits::{capital, counted, listed};
 use crate::ids::BrokerId;
 use crate::kafka::admin::QuorumView;
 use crate::probe::trace::diagnosis::{Cause, Finding};
 use crate::probe::trace::roll::{FETCH_AGE_MS_MAX, Following, Node, fetched_ms_ago, has_majority, is_without_controller};
 use crate::probe::trace::sighting::{Silence, Unheard, Voice};
-use crate::probe::trace::words::{brokers, controllers, listed};
+use crate::probe::trace::words::{brokers, controllers};
 
 /// Controllers that are believed without a broker: one alone is mostly one of several, and another of them active.
 const CONTROLLERS_MIN: usize = 2;
@@ -90,39 +90,27 @@ fn no_active_controller(case: &Case<'_>) -> Option<Finding> {
     } else {
         ("There is no active controller", NOTHING_CHANGES)
     };
-    Some(Finding {
-        cause: Cause::NoActiveController,
-        nodes: vec![],
-        partitions: vec![],
-        partition_count: 0,
-        sentence: format!("{none}: {}. {consequence}.", evidence.join("; ")),
-        next: "Check that a majority of the voters are running and can reach each other. Start any that are down, then check their logs \
+    let next = "Check that a majority of the voters are running and can reach each other. Start any that are down, then check their logs \
              for an election, which takes 2 to 4 seconds. Use --controller to query each controller directly. If a gateway or managed service \
-             drops DescribeQuorum requests, the controllers may be healthy."
-            .to_owned(),
-    })
+             drops DescribeQuorum requests, the controllers may be healthy.";
+    Some(Finding::new(Cause::NoActiveController, format!("{none}: {}. {consequence}.", evidence.join("; ")), next))
 }
 
 fn no_majority(quorum: &QuorumView, stale: Vec<BrokerId>) -> Finding {
     let (all, left) = (quorum.voters.len(), quorum.voters.len() - stale.len());
-    Finding {
-        cause: Cause::NoMajority,
-        sentence: format!(
-            "Controller {} is active in epoch {} but has lost its majority: the quorum is down to {left} of {}, and {} not fetching. \
+    let sentence = format!(
+        "Controller {} is active in epoch {} but has lost its majority: the quorum is down to {left} of {}, and {} not fetching. \
              {NOTHING_CHANGES}.",
-            quorum.leader,
-            quorum.leader_epoch.0,
-            counted(all, "voter"),
-            controllers(&stale) + if stale.len() == 1 { " is" } else { " are" },
-        ),
-        next: format!(
-            "Start {}, or restore the network between the controllers. The active controller will resign within seconds.",
-            controllers(&stale)
-        ),
-        nodes: stale,
-        partitions: vec![],
-        partition_count: 0,
-    }
+        quorum.leader,
+        quorum.leader_epoch.0,
+        counted(all, "voter"),
+        controllers(&stale) + if stale.len() == 1 { " is" } else { " are" },
+    );
+    let next = format!(
+        "Start {}, or restore the network between the controllers. The active controller will resign within seconds.",
+        controllers(&stale)
+    );
+    Finding { nodes: stale, ..Finding::new(Cause::NoMajority, sentence, &next) }
 }
 
 /// A voter that is also a broker is reported as a broker, unless it still fetches as an observer.
@@ -130,22 +118,11 @@ fn voter_down(case: &Case<'_>, quorum: &QuorumView, stale: &[BrokerId]) -> Optio
     let is_broker = |id: &BrokerId| case.roll.node(*id).is_some_and(|node| node.is_broker() && node.follows(true) == Some(Following::Not));
     let only_voters: Vec<BrokerId> = stale.iter().copied().filter(|id| !is_broker(id)).collect();
     let spare = (quorum.voters.len() - stale.len()).saturating_sub(quorum.voters.len() / 2 + 1);
-    (!only_voters.is_empty()).then(|| Finding {
-        cause: Cause::VoterDown,
-        sentence: format!(
-            "{} not fetching from active controller {}; the quorum still has a majority and can lose {spare} more.",
-            capitalised(&controllers(&only_voters)) + if only_voters.len() == 1 { " is" } else { " are" },
-            quorum.leader,
-        ),
-        next: "Start the controller, or check its log for fetch errors. Use --controller to query it directly.".to_owned(),
-        nodes: only_voters,
-        partitions: vec![],
-        partition_count: 0,
-    })
-}
-
-/// A sentence begins with a capital letter.
-pub(super) fn capitalised(words: &str) -> String {
-    let mut letters = words.chars();
-    letters.next().map_or_else(String::new, |first| first.to_uppercase().chain(letters).collect())
+    let sentence = format!(
+        "{} not fetching from active controller {}; the quorum still has a majority and can lose {spare} more.",
+        capital(&controllers(&only_voters)) + if only_voters.len() == 1 { " is" } else { " are" },
+        quorum.leader,
+    );
+    let next = "Start the controller, or check its log for fetch errors. Use --controller to query it directly.";
+    (!only_voters.is_empty()).then(|| Finding { nodes: only_voters, ..Finding::new(Cause::VoterDown, sentence, next) })
 }

@@ -1,7 +1,8 @@
 //! How each broker is: whether it answers, whether clients are sent to it, whether it follows the controller's log.
 
 use super::Case;
-use super::controller::{capitalised, is_none_active, is_some_active};
+use super::controller::{is_none_active, is_some_active};
+use crate::digits::capital;
 use crate::ids::BrokerId;
 use crate::probe::trace::diagnosis::{Cause, Finding};
 use crate::probe::trace::roll::{CAUGHT_UP_AGE_MS_MAX, FETCH_AGE_MS_MAX, Following, LogCopy, Node, Role};
@@ -81,7 +82,7 @@ fn finding(case: &Case<'_>, cause: Cause, nodes: &[&Node<'_>]) -> Finding {
     let ids: Vec<BrokerId> = nodes.iter().map(|node| node.id).collect();
     let (is, it) = if ids.len() == 1 { ("is", "it") } else { ("are", "them") };
     let who = brokers(&ids);
-    let subject = capitalised(&who);
+    let subject = capital(&who);
     let details = described(cause, nodes, case.quorum.is_some());
     let is_registration_known = case.znodes.is_some_and(|znodes| znodes.after.is_ok());
     let (sentence, next) = match cause {

@@ -168,14 +168,8 @@ fn different_lists(case: &Case<'_>) -> Option<Finding> {
     let minority = lists.values().filter(|speakers| speakers.len() < most).flat_map(|speakers| node_ids(speakers)).collect();
     let verb = |speakers: &[Speaker]| if speakers.len() == 1 { "lists" } else { "list" };
     let told: Vec<String> = lists.iter().map(|(listed, who)| format!("{} {} {}", brokers(who), verb(who), ids(listed))).collect();
-    Some(Finding {
-        cause: Cause::BrokersDisagree,
-        nodes: minority,
-        partitions: vec![],
-        partition_count: 0,
-        sentence: format!("Brokers disagree about cluster membership: {}.", told.join("; ")),
-        next: DISAGREE_NEXT.to_owned(),
-    })
+    let sentence = format!("Brokers disagree about cluster membership: {}.", told.join("; "));
+    Some(Finding { nodes: minority, ..Finding::new(Cause::BrokersDisagree, sentence, DISAGREE_NEXT) })
 }
 
 const DISAGREE_NEXT: &str = "Retry in a second, because a change may still be propagating. If this persists, check the metadata log \
@@ -206,7 +200,7 @@ fn unknown_name(case: &Case<'_>, counts: &Counts) -> Option<Finding> {
         ),
         None => return None,
     };
-    Some(Finding { cause, nodes: vec![], partitions: vec![], partition_count: 0, sentence, next: next.to_owned() })
+    Some(Finding::new(cause, sentence, next))
 }
 
 fn finding(case: &Case<'_>, cause: Cause, trouble: Trouble) -> Finding {

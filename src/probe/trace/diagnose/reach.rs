@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 
 use super::Case;
+use crate::digits::listed;
 use crate::ids::HostPort;
 use crate::probe::trace::diagnosis::{Cause, Finding};
 use crate::probe::trace::sighting::{Silence, Unheard, Voice};
-use crate::probe::trace::words::listed;
 
 /// Addresses that a sentence names.
 const NAMED_MAX: usize = 6;
@@ -37,7 +37,7 @@ fn nobody(case: &Case<'_>) -> Finding {
         format!("None of {} responds", format_args!("the {} addresses", voices.len()))
     };
     let detail = handshake.map(|unheard| format!(" {}.", unheard.detail.trim_end_matches('.'))).unwrap_or_default();
-    finding(Cause::NobodyAnswers, format!("{who} as a broker: {}.{detail}", reasons(voices)), next)
+    Finding::new(Cause::NobodyAnswers, format!("{who} as a broker: {}.{detail}", reasons(voices)), next)
 }
 
 /// Ids of clusters, and who says so.
@@ -50,7 +50,7 @@ fn two_clusters(case: &Case<'_>) -> Option<Finding> {
     }
     let told: Vec<String> = clusters.iter().map(|(id, addresses)| format!("{} to {id}", listed(addresses))).collect();
     (clusters.len() > 1).then(|| {
-        finding(
+        Finding::new(
             Cause::TwoClusters,
             format!("The addresses belong to {} different clusters: {}.", clusters.len(), listed(&told)),
             "A client uses whichever cluster responds first. Remove the wrong addresses from bootstrap.servers, or fix their DNS records.",
@@ -65,7 +65,7 @@ fn bootstrap_silent(case: &Case<'_>) -> Option<Finding> {
         case.sighting.voices.iter().filter(given).filter(|voice| case.roll.is_nobodys(&voice.address)).cloned().collect();
     (!silent.is_empty()).then(|| {
         let (noun, verb) = if silent.len() == 1 { ("A bootstrap address", "does") } else { ("Bootstrap addresses", "do") };
-        finding(
+        Finding::new(
             Cause::BootstrapSilent,
             format!("{noun} {verb} not respond as a broker: {}.", reasons(&silent)),
             "A client with only this address cannot bootstrap. Correct its bootstrap.servers, or start the broker at that address.",
@@ -82,8 +82,4 @@ fn reasons(voices: &[Voice]) -> String {
         reasons.push(format!("{} more", voices.len() - NAMED_MAX));
     }
     listed(&reasons)
-}
-
-fn finding(cause: Cause, sentence: String, next: &str) -> Finding {
-    Finding { cause, nodes: vec![], partitions: vec![], partition_count: 0, sentence, next: next.to_owned() }
 }

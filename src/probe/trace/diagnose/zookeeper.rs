@@ -1,7 +1,7 @@
 //! Findings and advice for ZooKeeper mode, where a broker is the controller and sends its changes to the others.
 
 use super::Case;
-use super::controller::capitalised;
+use crate::digits::capital;
 use crate::ids::BrokerId;
 use crate::kafka::zookeeper::{Metadata, ReadError};
 use crate::probe::trace::diagnosis::{Cause, Finding};
@@ -17,12 +17,12 @@ const STALE_NEXT: &str = "Retry in a second, because the controller sends a chan
 pub(super) fn findings(case: &Case<'_>, znodes: &Znodes) -> Vec<Finding> {
     let ensemble = &znodes.ensemble;
     let found = match &znodes.after {
-        Err(Unusable::OtherCluster(id)) => Some(finding(
+        Err(Unusable::OtherCluster(id)) => Some(Finding::new(
             Cause::TwoClusters,
             format!("ZooKeeper at {ensemble} holds the cluster {id}, but the brokers belong to another."),
             "Give --zookeeper the brokers' value of zookeeper.connect, including its chroot path.",
         )),
-        Err(Unusable::Read(ReadError::NoQuorum)) => Some(finding(
+        Err(Unusable::Read(ReadError::NoQuorum)) => Some(Finding::new(
             Cause::NoMajority,
             format!("ZooKeeper at {ensemble} is running but has no quorum. {BLOCKED}"),
             "Start the ZooKeeper servers that are down, or restore the network between them. If only some servers were given, the \
@@ -34,15 +34,11 @@ pub(super) fn findings(case: &Case<'_>, znodes: &Znodes) -> Vec<Finding> {
     found.into_iter().collect()
 }
 
-fn finding(cause: Cause, sentence: String, next: &str) -> Finding {
-    Finding { cause, nodes: Vec::new(), partitions: Vec::new(), partition_count: 0, sentence, next: next.to_owned() }
-}
-
 fn of_controller(case: &Case<'_>, before: Option<&Metadata>, after: &Metadata) -> Option<Finding> {
     let Some(controller) = after.controller() else {
         let sentence = format!("There is no active controller: no broker has created /controller in ZooKeeper. {BLOCKED}");
         let next = "Check that brokers are running and can reach ZooKeeper, then check their controller.log for a failed election.";
-        return Some(finding(Cause::NoActiveController, sentence, next));
+        return Some(Finding::new(Cause::NoActiveController, sentence, next));
     };
     // Brokers cannot know of an election that took place while they were queried.
     before.filter(|before| (before.controller(), before.controller_epoch) == (Some(controller), after.controller_epoch))?;
@@ -52,9 +48,9 @@ fn of_controller(case: &Case<'_>, before: Option<&Metadata>, after: &Metadata) -
         after.is_registered(controller) && cluster.is_some_and(|cluster| cluster.controller != Some(controller))
     };
     let nodes: Vec<BrokerId> = case.roll.nodes().iter().filter(names_another).map(|node| node.id).collect();
-    let (subject, verb) = (capitalised(&brokers(&nodes)), if nodes.len() == 1 { "does" } else { "do" });
+    let (subject, verb) = (capital(&brokers(&nodes)), if nodes.len() == 1 { "does" } else { "do" });
     let sentence = format!("{subject} {verb} not know that broker {controller} is the controller.");
-    (!nodes.is_empty()).then(|| Finding { nodes, ..finding(Cause::BrokersDisagree, sentence, STALE_NEXT) })
+    (!nodes.is_empty()).then(|| Finding { nodes, ..Finding::new(Cause::BrokersDisagree, sentence, STALE_NEXT) })
 }
 
 /// Replaces the advice that assumes KRaft.
