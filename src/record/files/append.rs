@@ -5,55 +5,41 @@ use std::path::PathBuf;
 
 use crate::record::error::{RecordError, Result};
 
-/// A table with its header written.
+/// A table whose file begins with the header.
 #[derive(Debug)]
 pub(super) struct CsvFile {
     path: PathBuf,
-    writer: csv::Writer<File>,
-}
-
-/// A table that is made with its first row: there is no file if there is nothing to tell.
-#[derive(Debug)]
-pub(super) struct LateCsvFile {
-    path: PathBuf,
     columns: &'static str,
-    table: Option<CsvFile>,
-}
-
-impl LateCsvFile {
-    pub(super) fn new(path: PathBuf, columns: &'static str) -> Self {
-        Self { path, columns, table: None }
-    }
-
-    pub(super) fn row<C: AsRef<[u8]>>(&mut self, cells: impl IntoIterator<Item = C>) -> Result<()> {
-        let mut table = match self.table.take() {
-            Some(table) => table,
-            None => CsvFile::create(self.path.clone(), self.columns)?,
-        };
-        table.row(cells)?;
-        self.table = Some(table);
-        Ok(())
-    }
-
-    pub(super) fn flush(&mut self) -> Result<()> {
-        self.table.as_mut().map_or(Ok(()), CsvFile::flush)
-    }
+    writer: Option<csv::Writer<File>>,
 }
 
 impl CsvFile {
-    pub(super) fn create(path: PathBuf, columns: &str) -> Result<Self> {
-        let file = File::create(&path).map_err(RecordError::io("create", &path))?;
-        let mut table = Self { path, writer: csv::Writer::from_writer(file) };
-        table.row(columns.split(','))?;
-        table.flush()?;
+    /// The file is created with the first row, so a table without rows has none.
+    pub(super) fn on_first_row(path: PathBuf, columns: &'static str) -> Self {
+        Self { path, columns, writer: None }
+    }
+
+    pub(super) fn create(path: PathBuf, columns: &'static str) -> Result<Self> {
+        let mut table = Self::on_first_row(path, columns);
+        table.open()?;
         Ok(table)
     }
 
+    fn open(&mut self) -> Result<()> {
+        self.writer = Some(csv::Writer::from_writer(File::create(&self.path).map_err(RecordError::io("create", &self.path))?));
+        self.row(self.columns.split(','))?;
+        self.flush()
+    }
+
     pub(super) fn row<C: AsRef<[u8]>>(&mut self, cells: impl IntoIterator<Item = C>) -> Result<()> {
-        self.writer.write_record(cells).map_err(|source| RecordError::Csv { path: self.path.clone(), source })
+        if self.writer.is_none() {
+            self.open()?;
+        }
+        let written = self.writer.as_mut().map_or(Ok(()), |writer| writer.write_record(cells));
+        written.map_err(|source| RecordError::Csv { path: self.path.clone(), source })
     }
 
     pub(super) fn flush(&mut self) -> Result<()> {
-        self.writer.flush().map_err(RecordError::io("write", &self.path))
+        self.writer.as_mut().map_or(Ok(()), csv::Writer::flush).map_err(RecordError::io("write", &self.path))
     }
 }

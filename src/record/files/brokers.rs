@@ -1,36 +1,28 @@
 //! `brokers.csv`: what is seen of each node from outside, one row per second and node.
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
 
-use super::append::CsvFile;
 use super::cell;
 use crate::ids::BrokerId;
 use crate::record::broker::{BrokerSecond, Led, LogEnd, Usage};
-use crate::record::error::Result;
 
 pub(super) const COLUMNS: &str = "second,node,state,cpu_percent,memory_bytes,network_rx_bytes,network_tx_bytes,leaders,under_replicated,\
 partitions_probed,high_watermark_sum,log_end_offset_sum,uncommitted_sum";
 
-#[derive(Debug)]
-pub(super) struct BrokersFile {
-    table: CsvFile,
+#[derive(Debug, Default)]
+pub(super) struct BrokerRows {
     /// Each node's last usage, with its second.
     last: BTreeMap<BrokerId, (i64, Usage)>,
 }
 
-impl BrokersFile {
-    pub(super) fn create(path: PathBuf) -> Result<Self> {
-        Ok(Self { table: CsvFile::create(path, COLUMNS)?, last: BTreeMap::new() })
-    }
-
-    pub(super) fn write(&mut self, seen: &BrokerSecond) -> Result<()> {
+impl BrokerRows {
+    pub(super) fn row(&mut self, seen: &BrokerSecond) -> [String; 13] {
         let usage = seen.usage.unwrap_or_default();
         let before = self.last.insert(seen.node, (seen.second, usage));
         // A difference over a longer time would not be that of this second.
         let before = before.filter(|(second, _)| second + 1 == seen.second).map(|(_, usage)| usage).unwrap_or_default();
         let led = seen.led.as_ref();
-        self.table.row([
+        [
             seen.second.to_string(),
             seen.node.to_string(),
             cell(seen.state.as_ref()),
@@ -44,11 +36,7 @@ impl BrokersFile {
             cell(led.and_then(|led| sum(led, |end| end.high_watermark))),
             cell(led.and_then(|led| sum(led, |end| end.log_end_offset))),
             cell(led.and_then(uncommitted)),
-        ])
-    }
-
-    pub(super) fn flush(&mut self) -> Result<()> {
-        self.table.flush()
+        ]
     }
 }
 
@@ -122,12 +110,8 @@ mod tests {
         ];
         for (ends, expected) in rows {
             let end = |(replicas, high_watermark, end): &(Option<u32>, Option<i64>, i64)| LogEnd {
-                topic: "orders".into(),
-                partition: crate::ids::PartitionIndex(0),
-                leader_epoch: None,
                 replicas: *replicas,
-                high_watermark: *high_watermark,
-                log_end_offset: Some(*end),
+                ..LogEnd::sample(0, *high_watermark, Some(*end))
             };
             let led = Led { probed: ends.iter().map(end).collect(), ..Led::default() };
             assert_eq!(uncommitted(&led), expected, "{ends:?}");

@@ -1,29 +1,19 @@
 //! From a fact about a layer to the cells of `layers.csv`.
 
 use super::{cell, millis};
+use crate::digits::joined;
 use crate::ids::{BrokerId, LeaderEpoch, PartitionIndex, ProducerIndex, StepNumber, TopicId, TopicName};
 use crate::record::fact::{Fact, Stamped};
 use crate::record::layer::{BrokerShows, BrokerState, ControllerChange, ControllerImage, ControllerRecord, Layer, PartitionState};
 
-/// Who saw it.
-#[derive(Clone, Copy, Debug)]
-enum Source {
-    ControllerLog,
-    DescribeQuorum,
-    Metadata,
-    ListOffsets,
-    Client,
-}
-
-impl Source {
-    fn name(self) -> &'static str {
-        match self {
-            Self::ControllerLog => "controller_log",
-            Self::DescribeQuorum => "describe_quorum",
-            Self::Metadata => "metadata",
-            Self::ListOffsets => "list_offsets",
-            Self::Client => "client",
-        }
+/// Who sees the layer.
+fn source(layer: Layer) -> &'static str {
+    match layer {
+        Layer::Detected | Layer::Committed => "controller_log",
+        Layer::Fetched => "describe_quorum",
+        Layer::BrokerCache => "metadata",
+        Layer::Servable => "list_offsets",
+        Layer::ClientCache | Layer::Route | Layer::Delivery => "client",
     }
 }
 
@@ -32,7 +22,6 @@ impl Source {
 pub(super) struct Row<'a> {
     pub(super) time_us: i64,
     pub(super) layer: Layer,
-    source: Source,
     not_before_us: Option<i64>,
     controller_time_us: Option<i64>,
     node: Option<BrokerId>,
@@ -52,11 +41,10 @@ pub(super) struct Row<'a> {
 }
 
 impl<'a> Row<'a> {
-    fn new(time_us: i64, layer: Layer, source: Source) -> Self {
+    fn new(time_us: i64, layer: Layer) -> Self {
         Self {
             time_us,
             layer,
-            source,
             not_before_us: None,
             controller_time_us: None,
             node: None,
@@ -78,7 +66,7 @@ impl<'a> Row<'a> {
 
     /// A sighting by a producer.
     fn of_client(time_us: i64, layer: Layer, group: &'a str, producer: ProducerIndex, topic: &'a TopicName) -> Self {
-        Self { group, producer: Some(producer), topic: Some(topic), ..Self::new(time_us, layer, Source::Client) }
+        Self { group, producer: Some(producer), topic: Some(topic), ..Self::new(time_us, layer) }
     }
 
     fn partition(self, state: &'a PartitionState) -> Self {
@@ -99,7 +87,7 @@ impl<'a> Row<'a> {
         let error_words = |error: &Option<i16>| error.map_or_else(String::new, |code| format!(": error {code}"));
         match shows {
             BrokerShows::Nothing { why } => self.what = format!("no answer: {why}"),
-            BrokerShows::Brokers { brokers } => self.what = format!("brokers {}", nodes(brokers)),
+            BrokerShows::Brokers { brokers } => self.what = format!("brokers {}", joined(brokers, " ")),
             BrokerShows::Topic { topic, topic_id, partition_count, error } => {
                 (self.topic, self.topic_id, self.partition_count) = (Some(topic), *topic_id, Some(*partition_count));
                 self.what = format!("topic{}", error_words(error));
@@ -107,7 +95,7 @@ impl<'a> Row<'a> {
             BrokerShows::Partition { topic, topic_id, partition, leader, leader_epoch, isr, offline, error } => {
                 (self.topic, self.topic_id, self.partition) = (Some(topic), *topic_id, Some(*partition));
                 (self.leader, self.leader_epoch, self.isr) = (*leader, *leader_epoch, isr);
-                let offline = if offline.is_empty() { String::new() } else { format!(", offline {}", nodes(offline)) };
+                let offline = if offline.is_empty() { String::new() } else { format!(", offline {}", joined(offline, " ")) };
                 self.what = format!("partition{offline}{}", error_words(error));
             }
         }
@@ -120,7 +108,7 @@ impl<'a> Row<'a> {
             cell(self.not_before_us.map(millis)),
             cell(self.controller_time_us.map(millis)),
             self.layer.name().to_owned(),
-            self.source.name().to_owned(),
+            source(self.layer).to_owned(),
             cell(self.node),
             self.group.to_owned(),
             cell(self.producer.map(|producer| producer.0)),
@@ -132,16 +120,11 @@ impl<'a> Row<'a> {
             cell(self.leader),
             cell(self.leader_epoch.map(|epoch| epoch.0)),
             cell(self.partition_epoch),
-            nodes(self.isr),
-            nodes(self.elr),
+            joined(self.isr, " "),
+            joined(self.elr, " "),
             self.what.clone(),
         ]
     }
-}
-
-/// Several with spaces between.
-fn nodes(nodes: &[BrokerId]) -> String {
-    nodes.iter().map(ToString::to_string).collect::<Vec<_>>().join(" ")
 }
 
 /// Gives each row of a fact to `take`; none for facts that are not about layers.
@@ -154,32 +137,28 @@ pub(super) fn rows_of<'a>(stamped: &'a Stamped, mut take: impl FnMut(&Row<'a>)) 
             not_before_us: *not_before_us,
             offset: Some(high_watermark - 1),
             what: "committed up to here".to_owned(),
-            ..Row::new(time_us, Layer::Committed, Source::ControllerLog)
+            ..Row::new(time_us, Layer::Committed)
         }),
         Fact::ControllerTruncated { end_offset, records } => take(&Row {
             offset: Some(*end_offset),
             what: format!("gone from here on: {records} records that were not committed"),
-            ..Row::new(time_us, Layer::Detected, Source::ControllerLog)
+            ..Row::new(time_us, Layer::Detected)
         }),
         Fact::ControllerFollowed { node, epoch, detail } => {
             let found = node.map_or_else(|| "no active controller".to_owned(), |node| format!("active controller {node}"));
             let epoch = epoch.map_or_else(String::new, |epoch| format!(" in epoch {}", epoch.0));
             let detail = if detail.is_empty() { String::new() } else { format!(": {detail}") };
-            take(&Row {
-                node: *node,
-                what: format!("{found}{epoch}{detail}"),
-                ..Row::new(time_us, Layer::Committed, Source::ControllerLog)
-            });
+            take(&Row { node: *node, what: format!("{found}{epoch}{detail}"), ..Row::new(time_us, Layer::Committed) });
         }
         Fact::NodeFetched { node, is_voter, log_end_offset, not_before_us } => take(&Row {
             not_before_us: *not_before_us,
             node: Some(*node),
             offset: Some(log_end_offset - 1),
             what: if *is_voter { "voter has up to here" } else { "observer has up to here" }.to_owned(),
-            ..Row::new(time_us, Layer::Fetched, Source::DescribeQuorum)
+            ..Row::new(time_us, Layer::Fetched)
         }),
         Fact::BrokerShows { node, not_before_us, shows } => {
-            let mut row = Row::new(time_us, Layer::BrokerCache, Source::Metadata);
+            let mut row = Row::new(time_us, Layer::BrokerCache);
             (row.node, row.not_before_us) = (Some(*node), *not_before_us);
             row.put_shown(shows);
             take(&row);
@@ -194,7 +173,7 @@ pub(super) fn rows_of<'a>(stamped: &'a Stamped, mut take: impl FnMut(&Row<'a>)) 
                 partition: Some(*partition),
                 leader_epoch: Some(*leader_epoch),
                 what: format!("{answer}{high_watermark}"),
-                ..Row::new(time_us, Layer::Servable, Source::ListOffsets)
+                ..Row::new(time_us, Layer::Servable)
             });
         }
         _ => client_rows(stamped, take),
@@ -202,7 +181,7 @@ pub(super) fn rows_of<'a>(stamped: &'a Stamped, mut take: impl FnMut(&Row<'a>)) 
 }
 
 fn image_rows<'a>(time_us: i64, image: &'a ControllerImage, mut take: impl FnMut(&Row<'a>)) {
-    let row = || Row { offset: Some(image.offset), ..Row::new(time_us, Layer::Detected, Source::ControllerLog) };
+    let row = || Row { offset: Some(image.offset), ..Row::new(time_us, Layer::Detected) };
     for state in &image.brokers {
         take(&Row { node: Some(state.broker), what: format!("image: {}", broker_words(state)), ..row() });
     }
@@ -212,11 +191,8 @@ fn image_rows<'a>(time_us: i64, image: &'a ControllerImage, mut take: impl FnMut
 }
 
 fn record_row(time_us: i64, record: &ControllerRecord) -> Row<'_> {
-    let row = Row {
-        offset: Some(record.offset),
-        controller_time_us: Some(record.controller_time_us),
-        ..Row::new(time_us, Layer::Detected, Source::ControllerLog)
-    };
+    let row =
+        Row { offset: Some(record.offset), controller_time_us: Some(record.controller_time_us), ..Row::new(time_us, Layer::Detected) };
     match &record.change {
         ControllerChange::BrokerRegistered(state) => {
             Row { node: Some(state.broker), what: format!("registered: {}", broker_words(state)), ..row }

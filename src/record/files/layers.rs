@@ -2,14 +2,10 @@
 //!
 //! The cells are those of the facts; nothing is concluded here (`analyze` does). Up to a bound per layer and second.
 
-use std::path::PathBuf;
-
-use super::append::CsvFile;
 use super::layer_cells::{Row, rows_of};
 use super::metadata::RowBudget;
 use crate::ids::StepNumber;
 use crate::record::course::{Declarations, Effect};
-use crate::record::error::Result;
 use crate::record::fact::{Fact, Stamped};
 
 pub(super) const COLUMNS: &str = "step,time_ms,not_before_ms,controller_time_ms,layer,source,node,group,producer,topic,topic_id,partition,\
@@ -55,30 +51,6 @@ impl LayerRows {
 
     fn step_at(&self, time_us: i64) -> Option<StepNumber> {
         self.steps.iter().rev().find(|(requested_us, _)| *requested_us <= time_us).map(|(_, step)| *step)
-    }
-}
-
-#[derive(Debug)]
-pub(super) struct LayersFile {
-    table: CsvFile,
-    rows: LayerRows,
-}
-
-impl LayersFile {
-    pub(super) fn create(path: PathBuf) -> Result<Self> {
-        Ok(Self { table: CsvFile::create(path, COLUMNS)?, rows: LayerRows::default() })
-    }
-
-    pub(super) fn left_out(&self) -> u64 {
-        self.rows.left_out()
-    }
-
-    pub(super) fn write(&mut self, stamped: &Stamped) -> Result<()> {
-        self.rows.of(stamped).into_iter().try_for_each(|row| self.table.row(row))
-    }
-
-    pub(super) fn flush(&mut self) -> Result<()> {
-        self.table.flush()
     }
 }
 

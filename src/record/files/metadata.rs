@@ -1,11 +1,8 @@
 //! `metadata.csv`: one row per Metadata request of a producer, up to a bound per second.
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
 
-use super::append::CsvFile;
 use super::{cell, millis};
-use crate::record::error::Result;
 use crate::record::fact::{Fact, Stamped};
 
 pub(super) const COLUMNS: &str =
@@ -52,60 +49,41 @@ impl RowBudget {
     }
 }
 
-#[derive(Debug)]
-pub(super) struct MetadataFile {
-    table: CsvFile,
-    budget: RowBudget,
-}
-
-impl MetadataFile {
-    pub(super) fn create(path: PathBuf) -> Result<Self> {
-        Ok(Self { table: CsvFile::create(path, COLUMNS)?, budget: RowBudget::default() })
+/// `None` for other events, and beyond the budget.
+pub(super) fn row(stamped: &Stamped, budget: &mut RowBudget) -> Option<[String; 13]> {
+    let Fact::MetadataRequest {
+        group,
+        producer,
+        reason,
+        code: _,
+        full,
+        topics,
+        request_bytes,
+        response_bytes,
+        round_trip_us,
+        node,
+        update_version,
+        outcome,
+    } = &stamped.fact
+    else {
+        return None;
+    };
+    if !budget.admits(group, stamped.time_us) {
+        return None;
     }
-
-    pub(super) fn left_out(&self) -> u64 {
-        self.budget.left_out()
-    }
-
-    pub(super) fn write(&mut self, stamped: &Stamped) -> Result<()> {
-        let Fact::MetadataRequest {
-            group,
-            producer,
-            reason,
-            code: _,
-            full,
-            topics,
-            request_bytes,
-            response_bytes,
-            round_trip_us,
-            node,
-            update_version,
-            outcome,
-        } = &stamped.fact
-        else {
-            return Ok(());
-        };
-        if !self.budget.admits(group, stamped.time_us) {
-            return Ok(());
-        }
-        self.table.row([
-            millis(stamped.time_us).to_string(),
-            stamped.worker.to_string(),
-            group.clone(),
-            producer.0.to_string(),
-            reason.clone(),
-            cell(*full),
-            cell(*topics),
-            cell(*request_bytes),
-            cell(*response_bytes),
-            round_trip_us.to_string(),
-            node.to_string(),
-            update_version.0.to_string(),
-            outcome.clone(),
-        ])
-    }
-
-    pub(super) fn flush(&mut self) -> Result<()> {
-        self.table.flush()
-    }
+    Some([
+        millis(stamped.time_us).to_string(),
+        stamped.worker.to_string(),
+        group.clone(),
+        producer.0.to_string(),
+        reason.clone(),
+        cell(*full),
+        cell(*topics),
+        cell(*request_bytes),
+        cell(*response_bytes),
+        round_trip_us.to_string(),
+        node.to_string(),
+        update_version.0.to_string(),
+        outcome.clone(),
+    ])
 }

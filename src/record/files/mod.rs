@@ -1,4 +1,4 @@
-//! The files of a run that follow from its facts alone, one type per file.
+//! The files of a run that follow from its facts alone, one module per file.
 //!
 //! Appended files grow a line at a time; small tables are replaced whole by a rename. Both are on disk after each [`Files::tick`], so that
 //! a killed run leaves valid files. Columns are an interface: `docs/reference/output.md` explains each, a test holds them to the letter.
@@ -27,9 +27,13 @@ pub use recovery::{RecoveryRow, write_recovery};
 pub use replace::replace;
 pub(crate) use replace::replace_table;
 
+use self::append::CsvFile;
+use self::replace::ReplacedTable;
 use crate::record::error::Result;
+use crate::record::error_sums::ErrorLedger;
 use crate::record::fact::{Fact, Stamped};
 use crate::record::folder::RunFolder;
+use crate::record::step::StepLedger;
 
 /// Name of the stream of facts.
 pub const FACTS: &str = "facts.jsonl";
@@ -62,15 +66,22 @@ pub const RUN: &str = "run.json";
 #[derive(Debug)]
 pub struct Files {
     facts: facts::FactsFile,
-    seconds: seconds::SecondsFile,
-    steps: steps::StepsFile,
-    metadata: metadata::MetadataFile,
-    layers: layers::LayersFile,
-    brokers: brokers::BrokersFile,
-    requesters: requesters::RequestersFile,
-    consumers: consumers::ConsumersFile,
-    audit: audit::AuditFiles,
-    errors: errors::ErrorsFile,
+    seconds: CsvFile,
+    steps: ReplacedTable,
+    step_ledger: StepLedger,
+    metadata: CsvFile,
+    metadata_budget: RowBudget,
+    layers: CsvFile,
+    layer_rows: LayerRows,
+    brokers: CsvFile,
+    broker_rows: brokers::BrokerRows,
+    requesters: CsvFile,
+    consumers: CsvFile,
+    audit_pairs: CsvFile,
+    audit_partitions: CsvFile,
+    lost: CsvFile,
+    errors: ReplacedTable,
+    error_ledger: ErrorLedger,
     latency: IntervalLog,
 }
 
@@ -86,15 +97,22 @@ impl Files {
     pub(crate) fn with_compression(folder: &RunFolder, gzip_events: bool) -> Result<Self> {
         Ok(Self {
             facts: facts::FactsFile::create(folder.file(if gzip_events { FACTS_GZIP } else { FACTS }), gzip_events)?,
-            seconds: seconds::SecondsFile::create(folder.file(SECONDS))?,
-            steps: steps::StepsFile::create(folder.file(STEPS))?,
-            metadata: metadata::MetadataFile::create(folder.file(METADATA))?,
-            layers: layers::LayersFile::create(folder.file(LAYERS))?,
-            brokers: brokers::BrokersFile::create(folder.file(BROKERS))?,
-            requesters: requesters::RequestersFile::new(folder.file(REQUESTERS)),
-            consumers: consumers::ConsumersFile::new(folder.file(CONSUMERS)),
-            audit: audit::AuditFiles::new(folder),
-            errors: errors::ErrorsFile::create(folder.file(ERRORS))?,
+            seconds: CsvFile::create(folder.file(SECONDS), seconds::COLUMNS)?,
+            steps: ReplacedTable::create(folder.file(STEPS), steps::COLUMNS)?,
+            step_ledger: StepLedger::default(),
+            metadata: CsvFile::create(folder.file(METADATA), metadata::COLUMNS)?,
+            metadata_budget: RowBudget::default(),
+            layers: CsvFile::create(folder.file(LAYERS), layers::COLUMNS)?,
+            layer_rows: LayerRows::default(),
+            brokers: CsvFile::create(folder.file(BROKERS), brokers::COLUMNS)?,
+            broker_rows: brokers::BrokerRows::default(),
+            requesters: CsvFile::on_first_row(folder.file(REQUESTERS), requesters::COLUMNS),
+            consumers: CsvFile::on_first_row(folder.file(CONSUMERS), consumers::COLUMNS),
+            audit_pairs: CsvFile::on_first_row(folder.file(AUDIT), audit::PAIR_COLUMNS),
+            audit_partitions: CsvFile::on_first_row(folder.file(AUDIT_PARTITIONS), audit::PARTITION_COLUMNS),
+            lost: CsvFile::on_first_row(folder.file(LOST), audit::LOST_COLUMNS),
+            errors: ReplacedTable::create(folder.file(ERRORS), errors::COLUMNS)?,
+            error_ledger: ErrorLedger::default(),
             latency: IntervalLog::create(folder.file(LATENCY))?,
         })
     }
@@ -105,22 +123,22 @@ impl Files {
     /// If a file cannot be written, or a histogram in the fact cannot be read.
     pub fn write(&mut self, stamped: &Stamped) -> Result<()> {
         self.facts.write(stamped)?;
-        self.steps.fold(stamped);
-        self.errors.fold(stamped);
-        self.layers.write(stamped)?;
+        self.steps.has_changed |= self.step_ledger.fold(stamped);
+        self.errors.has_changed |= self.error_ledger.fold(stamped);
+        self.layer_rows.of(stamped).into_iter().try_for_each(|row| self.layers.row(row))?;
         match &stamped.fact {
             Fact::RunStarted(run) => self.latency.begin(run),
             Fact::Second(second) => {
-                self.seconds.write(stamped.worker, second)?;
+                self.seconds.row(seconds::row(stamped.worker, second)?)?;
                 self.latency.write_second(second)
             }
-            Fact::MetadataRequest { .. } => self.metadata.write(stamped),
-            Fact::Broker(seen) => self.brokers.write(seen),
-            Fact::RequesterSecond(second) => self.requesters.write(stamped.worker, second),
-            Fact::ConsumerSecond(second) => self.consumers.write(stamped.worker, second),
-            Fact::AuditPair(pair) => self.audit.pair(pair),
-            Fact::AuditPartition(partition) => self.audit.partition(partition),
-            Fact::LostRecords(lost) => self.audit.lost(lost),
+            Fact::MetadataRequest { .. } => metadata::row(stamped, &mut self.metadata_budget).map_or(Ok(()), |row| self.metadata.row(row)),
+            Fact::Broker(seen) => self.brokers.row(self.broker_rows.row(seen)),
+            Fact::RequesterSecond(second) => self.requesters.row(requesters::row(stamped.worker, second)?),
+            Fact::ConsumerSecond(second) => self.consumers.row(consumers::row(stamped.worker, second)?),
+            Fact::AuditPair(pair) => self.audit_pairs.row(audit::pair_row(pair)),
+            Fact::AuditPartition(partition) => self.audit_partitions.row(audit::partition_row(partition)),
+            Fact::LostRecords(lost) => self.lost.row(audit::lost_row(lost)),
             _ => Ok(()),
         }
     }
@@ -137,10 +155,12 @@ impl Files {
         self.brokers.flush()?;
         self.requesters.flush()?;
         self.consumers.flush()?;
-        self.audit.flush()?;
+        self.audit_pairs.flush()?;
+        self.audit_partitions.flush()?;
+        self.lost.flush()?;
         self.latency.flush()?;
-        self.steps.flush()?;
-        self.errors.flush()
+        self.steps.flush(self.step_ledger.steps().map(steps::row))?;
+        self.errors.flush(self.error_ledger.sums().map(errors::row))
     }
 
     /// Appends an interval that is known only at the end (outages) to the interval log.
@@ -154,13 +174,13 @@ impl Files {
     /// How many Metadata requests have no row of their own, because too many came in one second.
     #[must_use]
     pub fn metadata_rows_left_out(&self) -> u64 {
-        self.metadata.left_out()
+        self.metadata_budget.left_out()
     }
 
     /// The same of sightings of layers.
     #[must_use]
     pub fn layer_rows_left_out(&self) -> u64 {
-        self.layers.left_out()
+        self.layer_rows.left_out()
     }
 }
 

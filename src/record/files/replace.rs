@@ -1,7 +1,7 @@
 //! Files that are replaced whole: readers see the old one or the new one, never half of either.
 
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use crate::record::error::{RecordError, Result};
 
@@ -31,4 +31,27 @@ pub(crate) fn replace_table<C: AsRef<[u8]>, R: IntoIterator<Item = C>>(
     }
     let content = table.into_inner().map_err(|e| RecordError::io("write", path)(e.into_error()))?;
     replace(path, &content)
+}
+
+/// A table that is replaced whenever its rows have changed.
+#[derive(Debug)]
+pub(super) struct ReplacedTable {
+    path: PathBuf,
+    columns: &'static str,
+    pub(super) has_changed: bool,
+}
+
+impl ReplacedTable {
+    pub(super) fn create(path: PathBuf, columns: &'static str) -> Result<Self> {
+        replace_table(&path, columns, std::iter::empty::<[String; 0]>())?;
+        Ok(Self { path, columns, has_changed: false })
+    }
+
+    pub(super) fn flush<const N: usize>(&mut self, rows: impl Iterator<Item = [String; N]>) -> Result<()> {
+        if self.has_changed {
+            replace_table(&self.path, self.columns, rows)?;
+            self.has_changed = false;
+        }
+        Ok(())
+    }
 }

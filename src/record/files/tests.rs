@@ -89,13 +89,10 @@ fn leads(seen: &mut BrokerSecond, cpu_ms: u64, high_watermarks: [Option<i64>; 2]
         tx_bytes_total: Some(bytes),
     });
     let end = |(high_watermark, partition): (Option<i64>, i32)| LogEnd {
-        topic: TopicName::from("orders"),
-        partition: PartitionIndex(partition),
         leader_epoch: Some(LeaderEpoch(3)),
         // orders/1 has no follower.
         replicas: Some(if partition == 0 { 3 } else { 1 }),
-        high_watermark,
-        log_end_offset: Some(50),
+        ..LogEnd::sample(partition, high_watermark, Some(50))
     };
     seen.led = Some(Led { leaders: 3, under_replicated: 1, probed: high_watermarks.into_iter().zip(0..).map(end).collect() });
 }
@@ -111,6 +108,18 @@ fn timeouts(count: u64, first_ms: i64, last_ms: i64) -> Fact {
         first_us: first_ms * 1000,
         last_us: last_ms * 1000 + 400,
     }
+}
+
+/// The text of a table with these rows, after checking that it has no file before the first.
+pub(super) fn written_on_first_row(columns: &'static str, stream: &Sample, row: impl Fn(&Fact) -> Option<Vec<String>>) -> String {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("table.csv");
+    let mut file = CsvFile::on_first_row(path.clone(), columns);
+    file.flush().unwrap();
+    assert!(!path.exists());
+    stream.facts.iter().filter_map(|stamped| row(&stamped.fact)).for_each(|row| file.row(row).unwrap());
+    file.flush().unwrap();
+    fs::read_to_string(&path).unwrap()
 }
 
 /// Writes a stream as a run would, and gives each file's text.
