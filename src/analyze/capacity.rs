@@ -223,8 +223,7 @@ pub(crate) mod tests {
     fn a_late_generator_and_a_backlog_are_told_apart_from_a_pass() {
         let outcome = |lateness_us, unsent| {
             let load = Sample::new(&[("g", 1)]).load("g", -2, 19).second("g", 19, |second| second.counts.due += unsent);
-            let mut analysis = Analysis::new();
-            load.generator(-2, 20, lateness_us).end(20_000).facts.iter().for_each(|fact| analysis.fold(fact));
+            let analysis = Analysis::of_sample(&load.generator(-2, 20, lateness_us).end(20_000));
             Point::of(String::new(), 1, &analysis.finish(), analysis.diagnosis()).outcome
         };
         assert_eq!([outcome(1_000, 0), outcome(30_000, 0), outcome(1_000, 5)], [Outcome::Passed, Outcome::GeneratorLimit, Outcome::Failed]);

@@ -198,8 +198,7 @@ pub(crate) mod tests {
                 run = if second == 12 { run.step(1, "kill", "2", 12_000) } else { run };
                 run = run.asking("g", second, if second == 13 { 30 } else { 2 });
             }
-            let mut analysis = Analysis::new();
-            run.generator(-2, 20, 1_000).end(20_000).facts.iter().for_each(|fact| analysis.fold(fact));
+            let analysis = Analysis::of_sample(&run.generator(-2, 20, 1_000).end(20_000));
             Measurement::of("r".to_owned(), &analysis, None)
         };
         let Measurement { clients, steady, peak, .. } = measure(5_000).unwrap();

@@ -6,10 +6,8 @@ use crate::record::broker::BrokerSecond;
 use crate::record::fact::{ConsumerSecond, GroupSecond, Phase, StepOutcome, UNKNOWN_REASON};
 use crate::record::sample::{Pair, Sample};
 
-fn findings(stream: &Sample) -> Findings {
-    let mut analysis = Analysis::new();
-    stream.facts.iter().for_each(|fact| analysis.fold(fact));
-    analysis.finish()
+pub(super) fn findings(stream: &Sample) -> Findings {
+    Analysis::of_sample(stream).finish()
 }
 
 fn calm() -> Sample {
@@ -198,10 +196,9 @@ fn expectations_are_told_with_their_figures() {
         .gap(Pair("steady", 0, 0), 12_000, Some(21_000))
         .totals("steady", 0, Totals { due: 30, sent: 29, ok: 20, failed: 5, indeterminate: 4 }, &[("age", 3), ("start", 1)], 6)
         .end(60_000);
-    let mut analysis = Analysis::new();
     let metrics = ["records.failed", "outage.max", "latency.p99", "metadata-requests.per-producer", "partitions.cached.min", "records.new"];
     let stream = metrics.iter().fold(stream, |stream, name| stream.expect(name, ">", 1.0));
-    stream.facts.iter().for_each(|fact| analysis.fold(fact));
+    let analysis = Analysis::of_sample(&stream);
     let values: Vec<_> = analysis.finish().expectations.iter().map(|e| (e.text.clone(), e.value_in_words.clone())).collect();
     let expected = [
         ("records.failed > 1", "5"),

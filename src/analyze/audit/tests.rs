@@ -16,9 +16,7 @@ fn clean(acknowledged: u64) -> AuditCounts {
 }
 
 fn findings(sample: Sample) -> Findings {
-    let mut analysis = Analysis::new();
-    sample.end(22_000).facts.iter().for_each(|fact| analysis.fold(fact));
-    analysis.finish()
+    Analysis::of_sample(&sample.end(22_000)).finish()
 }
 
 fn audit(sample: Sample) -> AuditFinding {

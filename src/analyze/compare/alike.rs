@@ -52,27 +52,22 @@ pub(super) fn once<'a>(cells: &[UsedCell<'_>], figures: Vec<&'a RunFigure>) -> V
 mod tests {
     use super::*;
     use crate::analyze::compare::model::RunFigures;
-    use crate::analyze::compare::tests::noise::{name, run};
     use crate::model::Unit;
-
-    fn figure(metric: &str, unit: Unit, value: Option<f64>) -> RunFigure {
-        RunFigure { name: name(metric), unit, value, is_main: true, about: String::new() }
-    }
 
     #[test]
     fn only_the_very_same_values_in_the_same_unit_are_one_figure() {
         let run = |order: u32, varies: Option<f64>| {
             let other = if order == 2 { Some(7.0) } else { varies };
             let figures = vec![
-                figure("a", Unit::Ms, varies),
-                figure("b", Unit::Ms, varies),
-                figure("in another unit", Unit::Count, varies),
-                figure("once another", Unit::Ms, other),
-                figure("c", Unit::Ms, varies),
-                figure("never differs", Unit::Ms, Some(0.0)),
-                figure("nor does this", Unit::Ms, Some(0.0)),
+                RunFigure::sample("a", Unit::Ms, varies),
+                RunFigure::sample("b", Unit::Ms, varies),
+                RunFigure::sample("in another unit", Unit::Count, varies),
+                RunFigure::sample("once another", Unit::Ms, other),
+                RunFigure::sample("c", Unit::Ms, varies),
+                RunFigure::sample("never differs", Unit::Ms, Some(0.0)),
+                RunFigure::sample("nor does this", Unit::Ms, Some(0.0)),
             ];
-            run(order, figures)
+            RunFigures::sample(order, figures)
         };
         let runs: Vec<RunFigures> = vec![run(1, Some(1.0)), run(2, Some(2.0)), run(3, None)];
         let cells = [UsedCell { name: "x", runs: runs.iter().collect() }];

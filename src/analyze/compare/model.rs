@@ -152,3 +152,33 @@ pub struct LatencyPoints {
     /// Percentiles, such as 99.9, rising, with the latency in milliseconds; the same percentiles in every run.
     pub points: Vec<(f64, f64)>,
 }
+
+#[cfg(test)]
+impl RunFigures {
+    /// A run that passed.
+    pub(crate) fn sample(order: u32, figures: Vec<RunFigure>) -> Self {
+        Self {
+            name: format!("run-{order:03}"),
+            order,
+            started_at: format!("2026-01-01T00:{:02}:00Z", order % 60),
+            plan_sha256: "a".to_owned(),
+            common_plan_sha256: Some("b".to_owned()),
+            versions: BTreeMap::from([("kafka".to_owned(), "4.3.0".to_owned())]),
+            machine: BTreeMap::from([("cores".to_owned(), "2".to_owned())]),
+            verdict: Verdict::Pass,
+            unconfirmed: None,
+            figures,
+            series: Vec::new(),
+            latencies: Vec::new(),
+        }
+    }
+}
+
+#[cfg(test)]
+impl RunFigure {
+    /// A main metric of the whole run.
+    pub(crate) fn sample(metric: &str, unit: Unit, value: Option<f64>) -> Self {
+        let name = FigureName { metric: metric.to_owned(), group: None, window: "run".to_owned() };
+        Self { name, unit, value, is_main: true, about: String::new() }
+    }
+}

@@ -1,19 +1,12 @@
 //! Whole steps, made by hand: each round sticks one layer, and the answer must name it, from what was seen alone.
 
 use super::findings::{Held, LayerFinding};
-use crate::analyze::Analysis;
-use crate::analyze::findings::Findings;
+use crate::analyze::tests::findings;
 use crate::record::fact::Fact;
 use crate::record::layer::{BrokerShows, ControllerChange, Layer};
 use crate::record::sample::layers::{Part, answered, fenced, registered, stopping, unfenced};
 use crate::record::sample::scenes::{BEFORE, MOVED, STEADY, cluster, followed_by, killed, noticed_kill};
 use crate::record::sample::{Pair, Sample};
-
-fn findings(stream: &Sample) -> Findings {
-    let mut analysis = Analysis::new();
-    stream.facts.iter().for_each(|fact| analysis.fold(fact));
-    analysis.finish()
-}
 
 fn finding(stream: &Sample, step: u32) -> LayerFinding {
     findings(stream).layers.into_iter().find(|finding| finding.step == step).unwrap()

@@ -2,22 +2,13 @@
 
 use crate::analyze::Analysis;
 use crate::analyze::findings::{Findings, OutageFigures, Verdict};
+use crate::analyze::tests::findings;
 use crate::record::fact::{Fact, StepOutcome};
 use crate::record::sample::{Pair, Sample};
 
 /// A group of two producers on two partitions with a quiet baseline (p99 2 ms, so the threshold is 502 ms).
 fn quiet() -> Sample {
     Sample::new(&[("steady", 2)]).pairs("steady", 2, 2).load("steady", -2, 40)
-}
-
-fn analysis(stream: &Sample) -> Analysis {
-    let mut analysis = Analysis::new();
-    stream.facts.iter().for_each(|fact| analysis.fold(fact));
-    analysis
-}
-
-fn findings(stream: &Sample) -> Findings {
-    analysis(stream).finish()
 }
 
 fn outage(findings: &Findings, step: u32) -> &OutageFigures {
@@ -155,7 +146,7 @@ fn rows_hold_every_pair_of_every_step() {
         .gap(Pair("steady", 0, 0), 14_000, Some(15_000))
         .gap(Pair("steady", 0, 0), 17_000, None)
         .end(40_000);
-    let analysis = analysis(&stream);
+    let analysis = Analysis::of_sample(&stream);
     let row = |zeros| {
         let row = |row: &crate::record::files::RecoveryRow| (row.producer.0, row.partition.0, row.outage_us / 1000, row.recovered);
         analysis.recovery_rows(zeros).iter().map(row).collect::<Vec<_>>()

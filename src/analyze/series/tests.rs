@@ -13,9 +13,7 @@ use crate::record::sample::scenes::{cluster, killed};
 use crate::record::sample::{Pair, Sample};
 
 fn series(stream: &Sample) -> SeriesFinding {
-    let mut analysis = Analysis::new();
-    stream.facts.iter().for_each(|fact| analysis.fold(fact));
-    analysis.series()
+    Analysis::of_sample(stream).series()
 }
 
 fn numbers(line: &[Option<Number>]) -> Vec<Option<f64>> {
@@ -135,12 +133,9 @@ fn nodes_and_high_watermarks_are_unknown_where_nobody_knew() {
         leaders: 1,
         under_replicated: 0,
         probed: vec![LogEnd {
-            topic: "orders".into(),
-            partition: crate::ids::PartitionIndex(partition),
             leader_epoch: Some(crate::ids::LeaderEpoch(epoch)),
             replicas: Some(3),
-            high_watermark,
-            log_end_offset: None,
+            ..LogEnd::sample(partition, high_watermark, None)
         }],
     };
     let usage =

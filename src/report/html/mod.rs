@@ -29,7 +29,7 @@ pub(crate) mod table;
 pub(crate) mod words;
 
 #[cfg(test)]
-mod tests;
+pub(super) mod tests;
 
 use self::assets::RUN_SCRIPTS;
 use self::frame::{Page, document};

@@ -9,22 +9,16 @@ use serde_json::{Value, json};
 
 use super::*;
 use crate::analyze::Analysis;
-use crate::record::fact::{Fact, RunStarted};
+use crate::record::fact::Fact;
 use crate::record::sample::Sample;
 use crate::record::sample::scenes::killed;
-
-fn analysis(stream: &Sample) -> Analysis {
-    let mut analysis = Analysis::new();
-    stream.facts.iter().for_each(|fact| analysis.fold(fact));
-    analysis
-}
 
 fn page_of(stream: &Sample) -> String {
     page_with(stream, |_| {})
 }
 
 fn page_with(stream: &Sample, change: impl FnOnce(&mut Diagnosis)) -> String {
-    let analysis = analysis(stream);
+    let analysis = Analysis::of_sample(stream);
     let (findings, series, mut diagnosis) = (analysis.finish(), analysis.series(), analysis.diagnosis().clone());
     change(&mut diagnosis);
     let content = Content { run: analysis.run().unwrap(), findings: &findings, series: &series, errors: analysis.errors() };
@@ -36,18 +30,9 @@ fn markup(page: &str) -> String {
     assets::RUN_SCRIPTS.iter().chain(&assets::STYLES).fold(page.to_owned(), |page, asset| page.replace(asset, ""))
 }
 
-fn data(page: &str) -> Value {
+pub(crate) fn data(page: &str) -> Value {
     let (_, rest) = page.split_once("id=\"chaos-data\">").unwrap();
     serde_json::from_str(rest.split_once("</script>").unwrap().0).unwrap()
-}
-
-fn renamed(mut stream: Sample, change: impl Fn(&mut RunStarted)) -> Sample {
-    for stamped in &mut stream.facts {
-        if let Fact::RunStarted(run) = &mut stamped.fact {
-            change(run);
-        }
-    }
-    stream
 }
 
 fn lost(group: &str, text: &str) -> Fact {
@@ -110,7 +95,7 @@ fn every_link_within_the_page_has_a_place_and_every_id_is_its_own() {
     links_lead_somewhere(&markup(&page_of(&killed().end(40_000))));
 }
 
-fn links_lead_somewhere(page: &str) {
+pub(crate) fn links_lead_somewhere(page: &str) {
     let values = |before: &str| page.split(before).skip(1).map(|rest| rest.split('"').next().unwrap()).collect::<Vec<_>>();
     let mut ids = values(" id=\"");
     for link in values("href=\"#") {
@@ -122,9 +107,17 @@ fn links_lead_somewhere(page: &str) {
     assert_eq!(ids.len(), count, "an id is there twice");
 }
 
+pub(crate) const HOSTILE: &str = "</script></style></title><img src=x onerror=alert(1)>\"'><svg onload=alert(2)><!--\u{2028}";
+
+pub(crate) fn has_only_its_own_tags(markup: &str) {
+    for tag in ["<img", "<svg", "<!--"] {
+        assert!(!markup.contains(tag), "{tag} in the page");
+    }
+    assert_eq!(["<script", "</script", "<style", "</style", "</title"].map(|tag| markup.matches(tag).count()), [3, 3, 2, 2, 1]);
+}
+
 #[test]
 fn hostile_names_stay_text() {
-    const HOSTILE: &str = "</script></style></title><img src=x onerror=alert(1)>\"'><svg onload=alert(2)><!--\u{2028}";
     let stream = Sample::new(&[(HOSTILE, 1)])
         .load(HOSTILE, -2, 30)
         .step(1, HOSTILE, HOSTILE, 10_000)
@@ -132,7 +125,7 @@ fn hostile_names_stay_text() {
         .at(11_000, lost(HOSTILE, HOSTILE))
         .at(0, Fact::GroupStarted { group: HOSTILE.to_owned(), warnings: vec![HOSTILE.to_owned()] })
         .at(30_000, Fact::RunEnded { interrupted: Some(HOSTILE.to_owned()) });
-    let stream = renamed(stream, |run| {
+    let stream = stream.started(|run| {
         for text in [&mut run.plan, &mut run.plan_text, &mut run.plan_path, &mut run.steady_at, &mut run.run_id, &mut run.plan_sha256] {
             HOSTILE.clone_into(text);
         }
@@ -142,17 +135,17 @@ fn hostile_names_stay_text() {
     });
     let page = page_of(&stream);
     let markup = markup(&page);
-    for tag in ["<img", "<svg", "<!--"] {
-        assert!(!markup.contains(tag), "{tag} in the page");
-    }
-    assert_eq!(["<script", "</script", "<style", "</style", "</title"].map(|tag| markup.matches(tag).count()), [3, 3, 2, 2, 1]);
+    has_only_its_own_tags(&markup);
     assert!(markup.contains("&lt;img src=x onerror=alert(1)&gt;"));
     assert_eq!(data(&page)["timeline"]["groups"][0]["name"], HOSTILE);
 }
 
 #[test]
 fn a_policy_allows_only_what_the_page_carries() {
-    let page = page_of(&Sample::new(&[]).end(1_000));
+    has_a_strict_policy(&page_of(&Sample::new(&[]).end(1_000)));
+}
+
+pub(crate) fn has_a_strict_policy(page: &str) {
     let (_, policy) = page.split_once("http-equiv=\"Content-Security-Policy\" content=\"").unwrap();
     let policy = policy.split_once('"').unwrap().0;
     assert!(policy.starts_with("default-src 'none'; script-src 'sha256-") && !policy.contains("unsafe"), "{policy}");
@@ -163,7 +156,7 @@ fn a_policy_allows_only_what_the_page_carries() {
 #[test]
 fn the_data_have_the_keys_that_the_script_reads() {
     let stream = killed().step(2, "start", "2", 14_000).generator(-2, 40, 900).end(40_000);
-    let stream = renamed(stream, |run| run.groups[0].producers = 3);
+    let stream = stream.started(|run| run.groups[0].producers = 3);
     let data = data(&page_of(&stream));
     let keys = |pointer: &str| {
         let value = data.pointer(pointer).unwrap_or_else(|| panic!("no {pointer}"));

@@ -9,8 +9,7 @@ use crate::record::fact::Fact;
 use crate::record::sample::{Pair, Sample};
 
 fn told(stream: &Sample) -> String {
-    let mut analysis = Analysis::new();
-    stream.facts.iter().for_each(|fact| analysis.fold(fact));
+    let analysis = Analysis::of_sample(stream);
     let findings = analysis.finish();
     document([Suite { run: analysis.run(), findings: &findings, folder: Path::new("results/a run") }.told()])
 }
@@ -96,8 +95,7 @@ fn a_run_that_came_to_nothing_is_told_as_an_error() {
 
 #[test]
 fn several_runs_are_several_suites() {
-    let mut analysis = Analysis::new();
-    killed().end(20_000).facts.iter().for_each(|fact| analysis.fold(fact));
+    let analysis = Analysis::of_sample(&killed().end(20_000));
     let findings = analysis.finish();
     let suite = Suite { run: analysis.run(), findings: &findings, folder: Path::new("results") };
     let text = document([suite.told(), suite.told()]);

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use super::*;
 use crate::analyze::Analysis;
-use crate::ids::{BrokerId, ProducerIndex, TopicName, UpdateVersion};
+use crate::ids::ProducerIndex;
 use crate::record::broker::Usage;
 use crate::record::fact::{Fact, StepOutcome, Totals};
 use crate::record::histogram::LatencyHistogram;
@@ -12,8 +12,7 @@ use crate::record::sample::scenes::{STEADY, cluster, killed};
 use crate::record::sample::{Pair, Sample};
 
 fn page(stream: &Sample) -> String {
-    let mut analysis = Analysis::new();
-    stream.facts.iter().for_each(|fact| analysis.fold(fact));
+    let analysis = Analysis::of_sample(stream);
     render(
         analysis.run(),
         &analysis.finish(),
@@ -71,33 +70,19 @@ fn a_rolling_kill_reads_like_this() {
     insta::assert_snapshot!(page(&rolling()));
 }
 
-fn count(group: &str, producer: u32, counts: (u32, u32), reason: &str) -> Fact {
-    Fact::PartitionCount {
-        group: group.to_owned(),
-        producer: ProducerIndex(producer),
-        topic: TopicName::from("orders"),
-        topic_id: None,
-        from: counts.0,
-        to: counts.1,
-        node: Some(BrokerId(1)),
-        reason: Some(reason.to_owned()),
-        update_version: Some(UpdateVersion(2)),
-    }
-}
-
 #[test]
 fn growth_and_a_failure_read_like_this() {
     let mut stream = Sample::new(&[("fast", 2), ("slow", 2)]).expect("records.indeterminate", "==", 0.0);
     for group in ["fast", "slow"] {
         stream = stream.pairs(group, 2, 3).load(group, -2, 25);
-        stream = stream.at(-1_900, count(group, 0, (0, 3), "start")).at(-1_900, count(group, 1, (0, 3), "start"));
+        stream = stream.counted(Pair(group, 0, 0), (0, 3), "start", 2, -1_900).counted(Pair(group, 1, 0), (0, 3), "start", 2, -1_900);
     }
     let stream = stream
         .step(1, "add-partitions", "orders 3 -> 6", 10_000)
-        .at(11_400, count("fast", 0, (3, 6), "age"))
+        .counted(Pair("fast", 0, 0), (3, 6), "age", 2, 11_400)
         .first_used(Pair("fast", 0, 5), 11_700)
-        .at(14_900, count("fast", 1, (3, 6), "age"))
-        .at(12_900, count("slow", 1, (3, 6), "disconnect"))
+        .counted(Pair("fast", 1, 0), (3, 6), "age", 2, 14_900)
+        .counted(Pair("slow", 1, 0), (3, 6), "disconnect", 2, 12_900)
         .second("slow", 25, |second| second.counts.indeterminate = 2)
         .gap(Pair("slow", 0, 1), 3_000, Some(4_500))
         .end(26_000);
@@ -148,8 +133,7 @@ fn a_run_in_which_nothing_is_held_up_says_so() {
 #[test]
 fn no_line_is_wider_than_a_screen_and_colours_only_add_to_the_text() {
     for stream in [rolling(), layered(), storm()] {
-        let mut analysis = Analysis::new();
-        stream.facts.iter().for_each(|fact| analysis.fold(fact));
+        let analysis = Analysis::of_sample(&stream);
         let findings = analysis.finish();
         narrow_and_bare(&analysis, &findings);
     }

@@ -83,7 +83,6 @@ mod tests {
     use super::*;
     use crate::analyze::Analysis;
     use crate::analyze::compare::model::RunFigures;
-    use crate::analyze::findings::Verdict;
     use crate::model::{MetricId, Unit};
     use crate::record::sample::{Pair, Sample};
 
@@ -94,8 +93,7 @@ mod tests {
             10_000,
             Some(19_000),
         );
-        let mut analysis = Analysis::new();
-        stream.end(20_000).facts.iter().for_each(|fact| analysis.fold(fact));
+        let analysis = Analysis::of_sample(&stream.end(20_000));
         analysis.metrics(&analysis.finish())
     }
 
@@ -126,27 +124,8 @@ mod tests {
 
     #[test]
     fn a_figure_that_no_run_knows_is_left_out_of_all() {
-        let run = |figures: Vec<RunFigure>| RunFigures {
-            name: "r".into(),
-            order: 1,
-            started_at: String::new(),
-            plan_sha256: String::new(),
-            common_plan_sha256: None,
-            versions: BTreeMap::new(),
-            machine: BTreeMap::new(),
-            verdict: Verdict::Pass,
-            unconfirmed: None,
-            figures,
-            series: Vec::new(),
-            latencies: Vec::new(),
-        };
-        let figure = |metric: &str, value: Option<f64>| RunFigure {
-            name: FigureName { metric: metric.into(), group: None, window: "run".into() },
-            unit: Unit::Count,
-            value,
-            is_main: false,
-            about: String::new(),
-        };
+        let run = |figures| RunFigures::sample(1, figures);
+        let figure = |metric, value| RunFigure::sample(metric, Unit::Count, value);
         let cell = |runs: Vec<RunFigures>| CellRuns { name: "c".into(), settings: Vec::new(), is_control: false, runs };
         let mut cells =
             [cell(vec![run(vec![figure("a", None), figure("b", None)])]), cell(vec![run(vec![figure("a", Some(1.0)), figure("b", None)])])];

@@ -39,8 +39,7 @@ mod tests {
             10_000,
             Some(19_000),
         );
-        let mut analysis = Analysis::new();
-        stream.end(20_000).facts.iter().for_each(|fact| analysis.fold(fact));
+        let analysis = Analysis::of_sample(&stream.end(20_000));
         let (tone, line) = run_line(&analysis.finish());
         assert_eq!(tone, Tone::Good);
         assert!(line.starts_with("PASS; longest outage 9.0 s; 0 of "), "{line}");

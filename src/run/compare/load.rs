@@ -143,8 +143,7 @@ mod tests {
         ] {
             let stream =
                 Sample::new(&[("steady", 1)]).load("steady", -2, 20).child(1, None, None, "kill", "2", 10_000).done(1, 10_100, outcome);
-            let mut analysis = Analysis::new();
-            stream.end(20_000).facts.iter().for_each(|fact| analysis.fold(fact));
+            let analysis = Analysis::of_sample(&stream.end(20_000));
             let found = unconfirmed(&analysis.finish().checks);
             assert_eq!(found.is_some(), expected.is_some(), "{outcome:?}: {found:?}");
             assert!(expected.is_none_or(|words| found.unwrap().contains(words)), "{outcome:?}");

@@ -1,12 +1,9 @@
 //! Runs with the noise of real ones, made up from a seed: each figure has the spread and the shape that shipped plans show.
 
-use std::collections::BTreeMap;
-
 use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha12Rng;
 
 use crate::analyze::compare::model::{CellRuns, FigureName, RunFigure, RunFigures};
-use crate::analyze::findings::Verdict;
 use crate::model::Unit;
 
 /// How the values of a figure scatter from run to run.
@@ -100,15 +97,9 @@ pub(super) fn cells(figures: &[Figure], runs: usize, order: Order, rho: f64, see
                 noise => chance.value(noise),
             };
             let effect = if cell == 0 { 0.0 } else { figure.effect };
-            values.push(RunFigure {
-                name: name(figure.metric),
-                unit: figure.unit,
-                value: Some(value + effect),
-                is_main: figure.is_main,
-                about: String::new(),
-            });
+            values.push(RunFigure { is_main: figure.is_main, ..RunFigure::sample(figure.metric, figure.unit, Some(value + effect)) });
         }
-        cells[cell].push(run(u32::try_from(at).unwrap() + 1, values));
+        cells[cell].push(RunFigures::sample(u32::try_from(at).unwrap() + 1, values));
     }
     let [first, second] = cells;
     vec![cell("age 5s", first), cell("age 600s", second)]
@@ -117,23 +108,6 @@ pub(super) fn cells(figures: &[Figure], runs: usize, order: Order, rho: f64, see
 pub(super) fn cell(name: &str, runs: Vec<RunFigures>) -> CellRuns {
     let settings = vec![("metadata.max.age.ms".to_owned(), name.to_owned())];
     CellRuns { name: name.to_owned(), settings, is_control: false, runs }
-}
-
-pub(in crate::analyze::compare) fn run(order: u32, figures: Vec<RunFigure>) -> RunFigures {
-    RunFigures {
-        name: format!("run-{order:03}"),
-        order,
-        started_at: format!("2026-01-01T00:{:02}:00Z", order % 60),
-        plan_sha256: "a".to_owned(),
-        common_plan_sha256: Some("b".to_owned()),
-        versions: BTreeMap::from([("kafka".to_owned(), "4.3.0".to_owned())]),
-        machine: BTreeMap::from([("cores".to_owned(), "2".to_owned())]),
-        verdict: Verdict::Pass,
-        unconfirmed: None,
-        figures,
-        series: Vec::new(),
-        latencies: Vec::new(),
-    }
 }
 
 pub(in crate::analyze::compare) fn name(metric: &str) -> FigureName {

@@ -1,6 +1,6 @@
 //! What is said in which case: one rule, one test.
 
-use super::noise::{cell, cells, name, run};
+use super::noise::{cell, cells, name};
 use super::*;
 use crate::analyze::compare::findings::Drift;
 use crate::analyze::compare::model::{RunFigure, RunFigures, RunSeries};
@@ -9,17 +9,17 @@ use crate::analyze::findings::Verdict;
 /// Runs whose only figure has these values, at every other place from `first` on.
 fn runs(first: u32, values: &[f64]) -> Vec<RunFigures> {
     let orders = (0..).map(|at| first + 2 * at);
-    orders.zip(values).map(|(order, value)| run(order, vec![figure("outage.max", Some(*value))])).collect()
+    orders.zip(values).map(|(order, value)| RunFigures::sample(order, vec![figure("outage.max", Some(*value))])).collect()
 }
 
 /// Runs with these values, one in each round of so many cells.
 fn at_places(place: u32, cells: u32, values: &[f64]) -> Vec<RunFigures> {
     let orders = (0..).map(|round| 1 + place + cells * round);
-    orders.zip(values).map(|(order, value)| run(order, vec![figure("outage.max", Some(*value))])).collect()
+    orders.zip(values).map(|(order, value)| RunFigures::sample(order, vec![figure("outage.max", Some(*value))])).collect()
 }
 
 fn figure(metric: &str, value: Option<f64>) -> RunFigure {
-    RunFigure { name: name(metric), unit: Unit::Ms, value, is_main: true, about: String::new() }
+    RunFigure::sample(metric, Unit::Ms, value)
 }
 
 fn pair(first: &[f64], second: &[f64]) -> Vec<CellRuns> {
@@ -217,7 +217,7 @@ fn a_control_unlike_the_first_cell_shows_drift() {
     let mut cells = pair(&[10.0, 11.0, 10.5, 10.2, 10.8, 10.1], &[10.3, 11.0, 10.4, 10.2, 10.7, 10.1]);
     let mut controls = cell("5s", runs(0, &[10.4]));
     controls.is_control = true;
-    controls.runs.push(run(13, vec![figure("outage.max", Some(25.0))]));
+    controls.runs.push(RunFigures::sample(13, vec![figure("outage.max", Some(25.0))]));
     cells.push(controls);
     let found = compare(&cells, Options::default());
     assert_eq!((found.cells.len(), found.figures[0].cells[0].runs), (2, 6), "a control is in no cell");
@@ -286,8 +286,9 @@ fn the_same_runs_give_the_same_findings() {
 
 #[test]
 fn main_figures_come_first_and_are_known_by_name() {
-    let figures =
-        |order| run(order, vec![RunFigure { is_main: false, ..figure("latency.max", Some(1.0)) }, figure("outage.max", Some(2.0))]);
+    let figures = |order| {
+        RunFigures::sample(order, vec![RunFigure { is_main: false, ..figure("latency.max", Some(1.0)) }, figure("outage.max", Some(2.0))])
+    };
     let found = compare(&[cell("5s", vec![figures(1)])], Options::default());
     assert_eq!(found.figures.iter().map(|figure| figure.name.metric.as_str()).collect::<Vec<_>>(), ["outage.max", "latency.max"]);
     let named = |metric: &str, window: &str, group: Option<&str>| {

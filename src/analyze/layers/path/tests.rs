@@ -47,8 +47,7 @@ proptest! {
         let stream = cluster().step(1, "kill", "2", 10_000);
         let stream = sightings.into_iter().fold(stream, |stream, (which, node, at_ms)| sighting(stream, which, node, at_ms));
         let stream = stream.gap(STEADY, from_ms, length_ms.map(|length| from_ms + length)).end(40_000);
-        let mut analysis = Analysis::new();
-        stream.facts.iter().for_each(|fact| analysis.fold(fact));
+        let analysis = Analysis::of_sample(&stream);
         let findings = analysis.finish();
         let until_ms = length_ms.map_or(40_000, |length| from_ms + length);
         for finding in &findings.layers {

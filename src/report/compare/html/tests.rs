@@ -8,6 +8,7 @@ use crate::analyze::compare::model::{FigureName, Unit};
 use crate::analyze::findings::Verdict;
 use crate::report::compare::tests::found;
 use crate::report::html::assets::STYLES;
+use crate::report::html::tests::{HOSTILE, data as embedded_data, has_a_strict_policy, has_only_its_own_tags, links_lead_somewhere};
 
 const PLAN: ComparedPlan<'_> = ComparedPlan { name: "refresh-rate", path: "plans/refresh-rate.toml", seed: 7 };
 
@@ -18,11 +19,6 @@ fn page_of(findings: &ComparisonFindings) -> String {
 /// The page without its styles and scripts.
 fn markup(page: &str) -> String {
     COMPARE_SCRIPTS.iter().chain(&STYLES).fold(page.to_owned(), |page, asset| page.replace(asset, ""))
-}
-
-fn data_of(page: &str) -> Value {
-    let (_, rest) = page.split_once("id=\"chaos-data\">").unwrap();
-    serde_json::from_str(rest.split_once("</script>").unwrap().0).unwrap()
 }
 
 fn latency(group: Option<&str>, window: &str) -> CellLatency {
@@ -74,16 +70,7 @@ fn the_page_reads_without_its_script() {
 
 #[test]
 fn every_link_within_the_page_has_a_place_and_every_id_is_its_own() {
-    let page = markup(&page_of(&whole()));
-    let values = |before: &str| page.split(before).skip(1).map(|rest| rest.split('"').next().unwrap()).collect::<Vec<_>>();
-    let mut ids = values(" id=\"");
-    for link in values("href=\"#") {
-        assert!(ids.contains(&link), "{link} leads nowhere");
-    }
-    let count = ids.len();
-    ids.sort_unstable();
-    ids.dedup();
-    assert_eq!(ids.len(), count, "an id is there twice");
+    links_lead_somewhere(&markup(&page_of(&whole())));
 }
 
 #[test]
@@ -95,7 +82,6 @@ fn runs_that_are_elsewhere_have_no_link_and_cells_without_a_plan_name_the_page()
 
 #[test]
 fn hostile_names_stay_text() {
-    const HOSTILE: &str = "</script></style></title><img src=x onerror=alert(1)>\"'><svg onload=alert(2)><!--\u{2028}";
     let hostile = || HOSTILE.to_owned();
     let mut findings = whole();
     (findings.summary, findings.warnings) = (vec![hostile(); 8], vec![hostile()]);
@@ -116,12 +102,9 @@ fn hostile_names_stay_text() {
     let plan = ComparedPlan { name: HOSTILE, path: HOSTILE, seed: 1 };
     let page = page(Content { findings: &findings, plan: Some(plan), runs: Some("runs") }).unwrap();
     let markup = markup(&page);
-    for tag in ["<img", "<svg", "<!--"] {
-        assert!(!markup.contains(tag), "{tag} in the page");
-    }
-    assert_eq!(["<script", "</script", "<style", "</style", "</title"].map(|tag| markup.matches(tag).count()), [3, 3, 2, 2, 1]);
+    has_only_its_own_tags(&markup);
     assert!(markup.contains("&lt;img src=x onerror=alert(1)&gt;") && markup.contains("href=\"runs/%3C%2Fscript%3E"));
-    assert_eq!(data_of(&page)["cells"][1].as_str(), Some(HOSTILE));
+    assert_eq!(embedded_data(&page)["cells"][1].as_str(), Some(HOSTILE));
 }
 
 #[test]
@@ -133,11 +116,7 @@ fn a_folders_name_is_one_part_of_an_address() {
 
 #[test]
 fn a_policy_allows_only_what_the_page_carries() {
-    let page = page_of(&found(3));
-    let (_, policy) = page.split_once("http-equiv=\"Content-Security-Policy\" content=\"").unwrap();
-    let policy = policy.split_once('"').unwrap().0;
-    assert!(policy.starts_with("default-src 'none'; script-src 'sha256-") && !policy.contains("unsafe"), "{policy}");
-    assert!(page.find("Content-Security-Policy").unwrap() < page.find("<style").unwrap(), "the policy comes too late");
+    has_a_strict_policy(&page_of(&found(3)));
 }
 
 #[test]
@@ -172,7 +151,7 @@ fn every_judgement_is_said_in_words() {
 
 #[test]
 fn the_data_are_those_of_the_curve_and_of_the_windows_that_are_drawn() {
-    let data = data_of(&page_of(&whole()));
+    let data = embedded_data(&page_of(&whole()));
     assert_eq!(data["cells"], serde_json::json!(["5s", "600s"]));
     assert_eq!(data["curve"][0]["outage_ms"]["median"], 11_010.0);
     assert_eq!(data["curve"][0]["seen_ms"], Value::Null, "what was not measured");
@@ -221,5 +200,5 @@ fn the_page_of_a_comparison_at_all_bounds_is_below_five_megabytes() {
     {
         assert!(page.contains(left_out), "{left_out} is not told");
     }
-    assert!(data_of(&page)["latencies_left_out"].as_u64() > Some(0));
+    assert!(embedded_data(&page)["latencies_left_out"].as_u64() > Some(0));
 }

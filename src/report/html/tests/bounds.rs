@@ -1,6 +1,7 @@
 //! How large the page may get: everything at its bound at once is more than any run has.
 
-use super::{analysis, links_lead_somewhere, lost, markup};
+use super::{links_lead_somewhere, lost, markup};
+use crate::analyze::Analysis;
 use crate::analyze::findings::{Findings, GroupFinding, StepFinding};
 use crate::analyze::layers::findings::{SegmentFinding, StageFinding};
 use crate::analyze::series::findings::{
@@ -22,7 +23,7 @@ const TOPIC: &str = "orders-enriched.v2";
 
 #[test]
 fn the_page_of_a_run_at_all_bounds_is_below_five_megabytes() {
-    let analysis = analysis(&killed().gap(Pair("steady", 0, 1), 12_000, None).end(40_000));
+    let analysis = Analysis::of_sample(&killed().gap(Pair("steady", 0, 1), 12_000, None).end(40_000));
     let (mut findings, mut series) = (analysis.finish(), analysis.series());
     steps_at_bounds(&mut findings);
     layers_at_bounds(&mut findings);

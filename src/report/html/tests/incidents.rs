@@ -2,7 +2,8 @@
 
 use serde_json::json;
 
-use super::{analysis, data, links_lead_somewhere, markup, page_with};
+use super::{data, links_lead_somewhere, markup, page_with};
+use crate::analyze::Analysis;
 use crate::analyze::incident::model::{Advice, Cause, Incident, Segment};
 use crate::record::sample::scenes::killed;
 use crate::report::html::{Content, page};
@@ -75,7 +76,7 @@ fn repeated_advice_appears_once_and_stays_text() {
 
 #[test]
 fn a_page_without_a_diagnosis_marks_steps_and_makes_no_claim_about_incidents() {
-    let analysis = analysis(&killed().step(2, "wait", "isr-full", 14_000).end(40_000));
+    let analysis = Analysis::of_sample(&killed().step(2, "wait", "isr-full", 14_000).end(40_000));
     let (findings, series) = (analysis.finish(), analysis.series());
     let content = Content { run: analysis.run().unwrap(), findings: &findings, series: &series, errors: analysis.errors() };
     let page = markup(&page(content).unwrap());
