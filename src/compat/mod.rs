@@ -5,6 +5,7 @@
 
 pub(crate) mod action;
 pub(crate) mod cluster;
+mod compare;
 pub(crate) mod fault;
 pub(crate) mod metric;
 pub(crate) mod plan;

@@ -6,11 +6,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::analyze::compare::model::{CellRuns, RunFigures, Unit};
 use crate::analyze::compare::values::value;
-use crate::analyze::compare::words::{listed, named};
+use crate::analyze::compare::words::named;
 use crate::analyze::findings::Verdict;
-
-/// Prefix of the warnings that reports show before everything else.
-pub(crate) const INTEGRITY: &str = "Records ";
+use crate::digits::listed;
 
 /// A varied key that begins so may change the version of Kafka.
 const KAFKA_KEY: &str = "cluster.kafka";
@@ -36,14 +34,21 @@ pub(super) fn is_usable(run: &RunFigures) -> bool {
 
 /// All warnings, in a fixed order.
 pub(super) fn warnings(cells: &[CellRuns]) -> Vec<String> {
-    let kinds = [("records.lost", "lost"), ("records.duplicated", "duplicated"), ("records.out-of-order", "reordered")];
-    let mut warnings: Vec<String> = kinds.into_iter().filter_map(|(metric, what)| integrity(cells, metric, what)).collect();
+    let mut warnings = alerts(cells);
     warnings.extend(cells.iter().filter(|cell| !cell.is_control).flat_map(runs));
     warnings.extend(controls(cells));
     warnings.extend(plans(cells));
     warnings.extend(facts(cells, "version of", |run| &run.versions));
     warnings.extend(facts(cells, "machine:", |run| &run.machine));
     warnings
+}
+
+/// The warnings that reports show before everything else. Empty exactly if no run counted a lost, duplicated or reordered record.
+///
+/// The findings lack the counts of controls and excluded runs, so reports take this beside them.
+pub(crate) fn alerts(cells: &[CellRuns]) -> Vec<String> {
+    let kinds = [("records.lost", "lost"), ("records.duplicated", "duplicated"), ("records.out-of-order", "reordered")];
+    kinds.into_iter().filter_map(|(metric, what)| integrity(cells, metric, what)).collect()
 }
 
 /// Totals over all runs, including controls and excluded runs: a median would hide a loss in one of them.
@@ -55,7 +60,7 @@ fn integrity(cells: &[CellRuns], metric: &str, what: &str) -> Option<String> {
         (!counts.is_empty()).then(|| format!("{total} in variant {} ({} of {} {runs})", cell.name, counts.len(), cell.runs.len()))
     };
     let affected: Vec<String> = cells.iter().filter_map(of_variant).collect();
-    (!affected.is_empty()).then(|| format!("{INTEGRITY}{what}: {}", affected.join("; ")))
+    (!affected.is_empty()).then(|| format!("Records {what}: {}", affected.join("; ")))
 }
 
 fn runs(cell: &CellRuns) -> Vec<String> {

@@ -42,7 +42,7 @@ pub mod words;
 
 use std::collections::BTreeMap;
 
-pub(crate) use crate::analyze::compare::checks::INTEGRITY;
+pub(crate) use crate::analyze::compare::checks::alerts;
 use crate::analyze::compare::checks::{is_usable, left_out};
 use crate::analyze::compare::figures::UsedCell;
 use crate::analyze::compare::findings::{

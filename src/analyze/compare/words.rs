@@ -7,6 +7,7 @@ use crate::analyze::compare::findings::{Basis, CellFigure, ComparisonFindings, D
 use crate::analyze::compare::model::FigureName;
 use crate::analyze::compare::refresh::{LONG_RUN_RATE, is_superseded};
 use crate::analyze::compare::values::value;
+use crate::digits::listed;
 use crate::model::Unit;
 
 /// Figures that one sentence names.
@@ -209,15 +210,6 @@ pub(crate) fn named(names: &[&str]) -> String {
         return listed(names);
     }
     format!("{} and {} more", names[..NAMED_MAX].join(", "), names.len() - NAMED_MAX)
-}
-
-/// `a`, `a and b`, `a, b and c`.
-pub(crate) fn listed(names: &[&str]) -> String {
-    match names {
-        [] => String::new(),
-        [one] => (*one).to_owned(),
-        [first @ .., last] => format!("{} and {last}", first.join(", ")),
-    }
 }
 
 #[cfg(test)]

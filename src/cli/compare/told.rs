@@ -5,9 +5,9 @@ use std::path::{Path, PathBuf};
 
 use crate::analyze::compare::findings::ComparisonFindings;
 use crate::analyze::compare::model::CellRuns;
-use crate::analyze::compare::{Options, compare, refresh};
+use crate::analyze::compare::{Options, alerts, compare, refresh};
 use crate::cli::Exit;
-use crate::report::compare::html::{COMPARE, ComparedPlan, Content, page};
+use crate::report::compare::html::{COMPARE, ComparedPlan, Content, page_with_alerts};
 use crate::report::compare::{csv, json, markdown, screen, text};
 use crate::run::compare::{Manifest, RUNS, schedules};
 
@@ -71,9 +71,9 @@ pub(super) fn tell(cells: &[CellRuns], shown: Shown<'_>, out: &mut dyn Write, wa
     };
     let report = match shown.format {
         Format::Json => json::compare_json(&findings)?,
-        Format::Markdown => markdown::render(&findings, shown.details),
-        Format::Text if shown.details => text::render(&findings, shown.colours),
-        Format::Text => screen::render(&findings, shown.colours),
+        Format::Markdown => markdown::render(&findings, &alerts(cells), shown.details),
+        Format::Text if shown.details => text::with_alerts(&findings, &alerts(cells), shown.colours),
+        Format::Text => screen::render(&findings, &alerts(cells), shown.colours),
     };
     write!(out, "{report}")?;
     if let Some(folder) = written.filter(|_| shown.format == Format::Text) {
@@ -90,7 +90,7 @@ fn write_files(folder: &Path, cells: &[CellRuns], findings: &ComparisonFindings,
         ("differences.csv", csv::differences_csv(findings)?),
         ("runs.csv", csv::runs_csv(cells)?),
         ("compare.json", json::compare_json(findings)?),
-        (COMPARE, page(Content { findings, plan, runs })?),
+        (COMPARE, page_with_alerts(Content { findings, plan, runs }, &alerts(cells))?),
     ];
     for (name, content) in files {
         let path = folder.join(name);

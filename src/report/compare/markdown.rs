@@ -7,8 +7,8 @@ use crate::report::markdown::{self, escape};
 use crate::report::text::table::Table;
 
 /// The overview with every variant and warning; `details` appends the full tables.
-pub(crate) fn render(findings: &ComparisonFindings, details: bool) -> String {
-    let overview = Overview::of(findings);
+pub(crate) fn render(findings: &ComparisonFindings, alerts: &[String], details: bool) -> String {
+    let overview = Overview::of(findings, alerts);
     let paragraph = |text: &String| escape(text) + "\n";
     let mut blocks = vec![format!("### {}\n", escape(&overview.headline()))];
     blocks.extend(overview.alerts.iter().map(|alert| format!("**{}**\n", escape(alert))));

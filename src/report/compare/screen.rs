@@ -20,8 +20,8 @@ const TITLE_MAX: usize = 18;
 const COLUMNS_MAX: [usize; 2] = [10, 3];
 
 /// At most 29 lines of 100 columns.
-pub(crate) fn render(findings: &ComparisonFindings, colour: bool) -> String {
-    let (overview, style) = (Overview::of(findings), Style { colour });
+pub(crate) fn render(findings: &ComparisonFindings, alerts: &[String], colour: bool) -> String {
+    let (overview, style) = (Overview::of(findings, alerts), Style { colour });
     let mut lines = opening(findings, &overview, style);
     lines.push(String::new());
     let mut omitted = 0;

@@ -1,11 +1,9 @@
 //! Pages and tables of small made-up comparisons, to the letter.
 
-use std::collections::BTreeMap;
-
 use super::{csv, json, markdown, screen, text};
 use crate::analyze::compare::findings::{ComparisonFindings, Drift};
 use crate::analyze::compare::model::{CellRuns, FigureName, RunFigure, RunFigures, Unit};
-use crate::analyze::compare::{Options, compare};
+use crate::analyze::compare::{Options, alerts, compare};
 use crate::analyze::findings::Verdict;
 
 fn figure(metric: &str, window: &str, unit: Unit, value: Option<f64>) -> RunFigure {
@@ -15,24 +13,12 @@ fn figure(metric: &str, window: &str, unit: Unit, value: Option<f64>) -> RunFigu
 
 /// A run by its outage and its requests.
 fn run(order: u32, outage_ms: f64, requests: Option<f64>) -> RunFigures {
-    RunFigures {
-        name: format!("{order:03}"),
-        order,
-        started_at: format!("2026-01-01T00:{order:02}:00Z"),
-        plan_sha256: "aa".to_owned(),
-        common_plan_sha256: Some("cc".to_owned()),
-        versions: BTreeMap::new(),
-        machine: BTreeMap::new(),
-        verdict: Verdict::Pass,
-        unconfirmed: None,
-        figures: vec![
-            figure("outage.max", "steps", Unit::Ms, Some(outage_ms)),
-            figure("metadata-requests.per-second-per-1000-clients", "baseline", Unit::PerSecond, requests),
-            figure("latency.max", "baseline", Unit::Ms, Some(40.0 + outage_ms / 1e6)),
-        ],
-        series: Vec::new(),
-        latencies: Vec::new(),
-    }
+    let figures = vec![
+        figure("outage.max", "steps", Unit::Ms, Some(outage_ms)),
+        figure("metadata-requests.per-second-per-1000-clients", "baseline", Unit::PerSecond, requests),
+        figure("latency.max", "baseline", Unit::Ms, Some(40.0 + outage_ms / 1e6)),
+    ];
+    RunFigures { name: format!("{order:03}"), plan_sha256: "aa".to_owned(), ..RunFigures::sample(order, figures) }
 }
 
 /// Two cells, `runs` each: outages alike, requests a hundredfold apart, and in the second cell unknown once.
@@ -191,7 +177,7 @@ fn add(cells: &mut [CellRuns], metric: &str, window: &str, unit: Unit, value: im
 
 /// The default output with single spaces, after checking that it fits.
 fn screen_of(cells: &[CellRuns]) -> String {
-    let screen = screen::render(&compare(cells, Options::default()), false);
+    let screen = screen::render(&compare(cells, Options::default()), &alerts(cells), false);
     assert!(screen.lines().count() <= 29 && screen.lines().all(|line| line.chars().count() <= 100), "{screen}");
     screen.split_whitespace().collect::<Vec<_>>().join(" ")
 }
@@ -222,6 +208,21 @@ fn a_loss_in_one_run_is_at_the_top_even_if_that_run_is_excluded() {
         screen.starts_with("2 variants of metadata.max.age.ms, 11 runs Records lost: 17 in variant 600s (1 of 6 runs) Median"),
         "{screen}"
     );
+}
+
+#[test]
+fn rewording_the_warning_of_a_loss_does_not_clear_the_runs() {
+    for lost in [0.0, 17.0] {
+        let mut cells = cells(6);
+        add(&mut cells, "records.lost", "run", Unit::Count, |variant, at| Some(if (variant, at) == (1, 2) { lost } else { 0.0 }));
+        cells[1].runs[2].verdict = Verdict::Unknown;
+        let (mut found, mut alerts) = (compare(&cells, Options::default()), alerts(&cells));
+        assert_eq!(found.released_alerts(), alerts);
+        found.warnings.iter_mut().chain(&mut alerts).for_each(|warning| *warning = warning.replace("Records lost", "Missing"));
+        let screen = screen::render(&found, &alerts, false);
+        assert_eq!(screen.contains("No records were lost"), lost == 0.0, "{screen}");
+        assert_eq!(screen.contains("11 runs\nMissing: 17"), lost > 0.0, "{screen}");
+    }
 }
 
 #[test]
@@ -260,7 +261,7 @@ fn names_stay_text_in_markdown() {
     cells[1].name = "<b>|\n[x](y)".to_owned();
     cells[1].runs[0].verdict = Verdict::Fail;
     add(&mut cells, "records.lost", "run", Unit::Count, |variant, _| Some(f64::from(variant)));
-    let text = markdown::render(&compare(&cells, Options::default()), true);
+    let text = markdown::render(&compare(&cells, Options::default()), &[], true);
     assert!(text.contains(r"| Median over runs | 5s | \<b\>\| \[x\](y) | Result |") && text.contains("#### Differences"), "{text}");
     assert!(!text.contains("<b>") && !text.contains("[x]"), "{text}");
 }

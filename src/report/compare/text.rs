@@ -31,8 +31,12 @@ const NAME_WIDTH: usize = 60;
 /// The whole page; at most 140 characters wide as long as cells have names of ordinary length.
 #[must_use]
 pub fn render(findings: &ComparisonFindings, colour: bool) -> String {
+    with_alerts(findings, &findings.released_alerts(), colour)
+}
+
+pub(crate) fn with_alerts(findings: &ComparisonFindings, alerts: &[String], colour: bool) -> String {
     let style = Style { colour };
-    let overview = Overview::of(findings);
+    let overview = Overview::of(findings, alerts);
     let mut lines = screen::opening(findings, &overview, style);
     for Titled { title, table, notes } in tables(findings) {
         part(&mut lines, style, title, table.lines(style));

@@ -70,11 +70,11 @@ fn verdicts(findings: &ComparisonFindings) -> String {
 }
 
 /// The overview and its warnings; the findings for each metric and the drift are folded away.
-pub(super) fn section(findings: &ComparisonFindings) -> Markup {
-    let overview = Overview::of(findings);
+pub(super) fn section(findings: &ComparisonFindings, alerts: &[String]) -> Markup {
+    let overview = Overview::of(findings, alerts);
     let warnings: Vec<String> = overview.warnings.iter().map(|warning| format!("Warning: {warning}.")).collect();
     html! {
-        @for alert in &overview.alerts { p class="sentence bad" { strong { (shortened(alert)) } } }
+        @for alert in alerts { p class="sentence bad" { strong { (shortened(alert)) } } }
         @if let Some(audit) = overview.audit() { p class="note" { (audit) } }
         (table(&Titled::new("Key metrics by variant", overview.table(CELLS_MAX)), Look::plain("table-overview")))
         p class="sentence" { (shortened(&overview.sentence)) }

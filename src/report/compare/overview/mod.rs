@@ -6,10 +6,9 @@ mod rows;
 mod sentence;
 
 use self::rows::Row;
-use crate::analyze::compare::INTEGRITY;
 use crate::analyze::compare::findings::{Basis, ComparisonFindings, Judgement};
-use crate::analyze::compare::words::{self, listed};
-use crate::digits::counted;
+use crate::analyze::compare::words::{self};
+use crate::digits::{counted, listed};
 use crate::report::text::table::Table;
 
 #[derive(Debug)]
@@ -17,7 +16,7 @@ pub(super) struct Overview<'a> {
     findings: &'a ComparisonFindings,
     rows: Vec<Row<'a>>,
     /// Lost, duplicated and reordered records.
-    pub(super) alerts: Vec<String>,
+    pub(super) alerts: &'a [String],
     pub(super) sentence: String,
     /// What the table omits, and how to read it.
     pub(super) notes: Vec<String>,
@@ -25,7 +24,7 @@ pub(super) struct Overview<'a> {
 }
 
 impl<'a> Overview<'a> {
-    pub(super) fn of(findings: &'a ComparisonFindings) -> Self {
+    pub(super) fn of(findings: &'a ComparisonFindings, alerts: &'a [String]) -> Self {
         let mut too_few = sentence::too_few_runs(findings);
         let (rows, unchanged) = rows::select(findings, too_few.is_some());
         let sentence = sentence::trade_off(findings, &rows, too_few.is_some()).or_else(|| too_few.take());
@@ -43,7 +42,7 @@ impl<'a> Overview<'a> {
             let labels: Vec<&str> = unchanged.iter().map(|row| row.label.as_str()).collect();
             notes.push(format!("No significant difference: {}.", labels.join(", ")));
         }
-        let (alerts, warnings) = findings.warnings.iter().cloned().partition(|warning| warning.starts_with(INTEGRITY));
+        let warnings = findings.warnings.iter().filter(|warning| !alerts.contains(warning)).cloned().collect();
         Self { findings, rows, alerts, sentence, notes, warnings: with_drift_merged(findings, warnings) }
     }
 

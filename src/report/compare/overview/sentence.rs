@@ -3,9 +3,8 @@
 use super::rows::{REQUESTS, Row};
 use crate::analyze::compare::findings::ComparisonFindings;
 use crate::analyze::compare::values::value;
-use crate::analyze::compare::words::listed;
 use crate::analyze::compare::{can_differ, runs_min};
-use crate::digits::counted;
+use crate::digits::{counted, listed};
 
 /// Gains that the sentence names, and as many costs.
 const CLAUSES_MAX: usize = 2;
