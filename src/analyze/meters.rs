@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::ids::StepNumber;
-use crate::record::fact::{Fact, GeneratorSecond, GroupSecond, Phase, RequesterSecond, Stamped, StepOutcome};
+use crate::record::fact::{Fact, GeneratorSecond, GroupSecond, Phase, RequesterSecond, Stamped};
 use crate::record::histogram::LatencyHistogram;
 
 /// Most groups of either kind that are told of.
@@ -172,7 +172,7 @@ impl Meters {
                 self.steps.open.insert(*step);
             }
             Fact::StepFinished { step, outcome, .. } => {
-                *self.steps.finished.entry(outcome_word(*outcome)).or_default() += 1;
+                *self.steps.finished.entry(outcome.name()).or_default() += 1;
                 self.steps.open.remove(step);
             }
             Fact::Second(second) => self.second(second),
@@ -248,17 +248,6 @@ fn entry<T>(groups: &mut Vec<T>, is_meant: impl Fn(&T) -> bool, new: impl FnOnce
 fn word<'w>(counts: &'w mut BTreeMap<String, u64>, word: &str) -> &'w mut u64 {
     let is_room = counts.contains_key(word) || counts.len() < WORDS_MAX;
     counts.entry(if is_room { word } else { OTHER }.to_owned()).or_default()
-}
-
-/// An outcome as facts have it.
-fn outcome_word(outcome: StepOutcome) -> &'static str {
-    match outcome {
-        StepOutcome::Done => "done",
-        StepOutcome::NoOp => "no_op",
-        StepOutcome::Failed => "failed",
-        StepOutcome::NotObserved => "not_observed",
-        StepOutcome::Cancelled => "cancelled",
-    }
 }
 
 #[cfg(test)]

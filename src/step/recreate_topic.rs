@@ -38,10 +38,7 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     let before = scene.topic(&topic)?;
     let shape = topics::reshape(arguments, scene)?;
     let partitions = shape.partitions.or(before);
-    let replicas = match &shape.replication {
-        Some(replication) => Some(replication.count()),
-        None => scene.topics.replicas_of(topic.value),
-    };
+    let replicas = shape.replication.as_ref().map(Replication::count).or_else(|| scene.topics.replicas_of(topic.value));
     scene.topics.create(topic.value, partitions);
     scene.topics.set_replicas(topic.value, replicas);
     Some(operation(topic.value.into(), shape))

@@ -99,10 +99,7 @@ impl AuditFinding {
     /// Whether all of this group's records are known of (`None`: of all groups).
     #[must_use]
     pub fn is_complete(&self, group: Option<&str>) -> bool {
-        let is_identified = match group {
-            Some(group) => !self.unidentified.iter().any(|name| name == group),
-            None => self.unidentified.is_empty(),
-        };
+        let is_identified = !self.unidentified.iter().any(|name| group.is_none_or(|group| name == group));
         self.unread.is_empty() && self.refused == 0 && is_identified
     }
 

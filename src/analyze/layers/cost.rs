@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::findings::ProbeFinding;
+use crate::analyze::requesters::add_all;
 use crate::record::layer::ProbeSecond;
 
 /// Seconds with CPU time, and its sum; unknown as soon as one second's is.
@@ -32,12 +33,7 @@ impl Cost {
     /// Takes in a second.
     pub(crate) fn fold(&mut self, second: &ProbeSecond) {
         self.is_told = true;
-        for (name, count) in &second.requests {
-            match self.requests.get_mut(name) {
-                Some(sum) => *sum += count,
-                None => _ = self.requests.insert(name.clone(), *count),
-            }
-        }
+        add_all(&mut self.requests, &second.requests);
         self.request_bytes += second.request_bytes;
         self.response_bytes += second.response_bytes;
         if let Some(unsettled) = second.unsettled.as_ref().filter(|_| self.gave_up.len() < GAVE_UP_MAX) {

@@ -1,5 +1,6 @@
 //! Small numbers for what repeats a million times: partitions, topic ids, sets of replicas, words.
 
+use std::borrow::Borrow;
 use std::collections::BTreeMap;
 
 use crate::ids::{BrokerId, PartitionIndex, ProducerIndex, TopicId, TopicName};
@@ -19,13 +20,16 @@ impl<K> Default for Numbers<K> {
 
 impl<K: Ord + Clone> Numbers<K> {
     /// The value's number, given on first sight.
-    pub(crate) fn number(&mut self, value: &K) -> u32 {
+    pub(crate) fn number<Q: Ord + ToOwned<Owned = K> + ?Sized>(&mut self, value: &Q) -> u32
+    where
+        K: Borrow<Q>,
+    {
         if let Some(number) = self.numbers.get(value) {
             return *number;
         }
         let number = u32::try_from(self.values.len()).unwrap_or(u32::MAX);
-        self.values.push(value.clone());
-        self.numbers.insert(value.clone(), number);
+        self.values.push(value.to_owned());
+        self.numbers.insert(value.to_owned(), number);
         number
     }
 
@@ -110,11 +114,7 @@ impl Index {
     }
 
     pub(crate) fn who(&mut self, group: &str, producer: ProducerIndex) -> Who {
-        let group = match self.groups.numbers.get(group) {
-            Some(number) => *number,
-            None => self.groups.number(&group.to_owned()),
-        };
-        Who { group, producer: producer.0 }
+        Who { group: self.groups.number(group), producer: producer.0 }
     }
 
     pub(crate) fn group_name(&self, group: u32) -> &str {
@@ -133,10 +133,7 @@ impl Index {
     }
 
     pub(crate) fn word(&mut self, word: &str) -> u32 {
-        match self.words.numbers.get(word) {
-            Some(number) => *number,
-            None => self.words.number(&word.to_owned()),
-        }
+        self.words.number(word)
     }
 }
 

@@ -31,6 +31,21 @@ pub(crate) struct Late<'a> {
 }
 
 impl Late<'_> {
+    fn new(layer: Layer, since_us: i64, until_us: Option<i64>) -> Self {
+        Self {
+            layer,
+            node: None,
+            group: None,
+            change: None,
+            offset: None,
+            since_us,
+            until_us,
+            producers: (0, 0),
+            what: String::new(),
+            is_without_controller: false,
+        }
+    }
+
     pub(crate) fn part(&self) -> Option<Part> {
         self.change.map(|change| change.part)
     }
@@ -45,25 +60,13 @@ pub(crate) fn without_record<'a>(layers: &Layers, step: &Step<'a>) -> Option<Lat
     if !step.changes.is_empty() || !step.events.is_empty() {
         return None;
     }
-    let late = |layer, since_us, until_us| Late {
-        layer,
-        node: None,
-        group: None,
-        change: None,
-        offset: None,
-        since_us,
-        until_us,
-        producers: (0, 0),
-        what: String::new(),
-        is_without_controller: layer == Layer::Committed,
-    };
     if let Some(lost_us) = layers.quorum.lost_since_us().filter(|lost_us| *lost_us < step.until_us) {
-        let late = late(Layer::Committed, lost_us.max(step.began_us), None);
+        let late = Late { is_without_controller: true, ..Late::new(Layer::Committed, lost_us.max(step.began_us), None) };
         return (late.for_us(step) > QUIET_ORDINARY_US).then_some(late);
     }
     let is_refused = matches!(step.record.outcome, Some(StepOutcome::Failed | StepOutcome::NotObserved)) && step.record.nodes.is_empty();
     let until_us = Some(step.until_us).filter(|until_us| *until_us < step.end_us);
-    is_refused.then(|| late(Layer::Detected, step.began_us, until_us))
+    is_refused.then(|| Late::new(Layer::Detected, step.began_us, until_us))
 }
 
 /// What is late in a change's stages: of those that never followed the first layer, else the one that took longest.
@@ -112,18 +115,8 @@ fn of_node<'a>(layers: &Layers, step: &Step<'_>, stages: &Stages, at: usize, sta
     }
     let lost_us = layers.quorum.lost_since_us();
     let is_without_controller = stage.layer == Layer::Committed && until_us.is_none() && lost_us.is_some();
-    let late = Late {
-        layer: stage.layer,
-        node: stage.node,
-        group: None,
-        change: None,
-        offset: None,
-        since_us: if is_without_controller { since_us.max(lost_us.unwrap_or(since_us)) } else { since_us },
-        until_us,
-        producers: (0, 0),
-        what: stage.what.clone(),
-        is_without_controller,
-    };
+    let since_us = if is_without_controller { since_us.max(lost_us.unwrap_or(since_us)) } else { since_us };
+    let late = Late { node: stage.node, what: stage.what.clone(), is_without_controller, ..Late::new(stage.layer, since_us, until_us) };
     (late.for_us(step) > QUIET_ORDINARY_US).then_some(late)
 }
 
@@ -134,17 +127,7 @@ fn of_group<'a>(step: &Step<'_>, stages: &Stages, at: usize, stage: &Stage) -> O
     let committed = stages.shown().find(|(stage, _)| stage.layer == Layer::Committed).and_then(|(_, placed)| placed.no_later_us);
     let since_us = knew.or(committed)?;
     let until_us = stages.placed[at].time_us.filter(|_| stage.never == 0);
-    let late = Late {
-        layer: Layer::ClientCache,
-        node: None,
-        group: stage.group,
-        change: None,
-        offset: None,
-        since_us,
-        until_us,
-        producers: (stage.never, stage.never + stage.times_us.len() as u64),
-        what: String::new(),
-        is_without_controller: false,
-    };
+    let producers = (stage.never, stage.never + stage.times_us.len() as u64);
+    let late = Late { group: stage.group, producers, ..Late::new(Layer::ClientCache, since_us, until_us) };
     (late.for_us(step) > QUIET_ORDINARY_US).then_some(late)
 }

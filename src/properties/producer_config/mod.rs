@@ -219,7 +219,7 @@ fn wrong_value(setting: &Setting, value: &str, client: &str) -> Option<Finding> 
         Value::Text => return None,
     };
     let message = format!("`{}` {takes}", setting.name);
-    Some(Finding { key: setting.name.to_owned(), about_value: true, severity: Severity::Error, message, hint })
+    Some(about_value(setting.name, Severity::Error, message, hint))
 }
 
 /// A whole number of the plan, if it is there and one.
@@ -233,13 +233,9 @@ fn delivery_timeout_too_short(config: &BTreeMap<String, String>) -> Option<Findi
     let linger = number(config, "linger.ms").unwrap_or(5);
     let request = number(config, "request.timeout.ms").unwrap_or(30_000);
     let least = linger.saturating_add(request).min(i64::from(i32::MAX));
-    (delivery >= 0 && delivery < least).then(|| Finding {
-        key: "delivery.timeout.ms".to_owned(),
-        about_value: true,
-        severity: Severity::Error,
-        message: format!("`delivery.timeout.ms` is less than `linger.ms` + `request.timeout.ms` = {linger} + {request}"),
-        hint: format!("raise it to at least {least}, or lower `request.timeout.ms`"),
-    })
+    let message = format!("`delivery.timeout.ms` is less than `linger.ms` + `request.timeout.ms` = {linger} + {request}");
+    let hint = format!("raise it to at least {least}, or lower `request.timeout.ms`");
+    (delivery >= 0 && delivery < least).then(|| about_value("delivery.timeout.ms", Severity::Error, message, hint))
 }
 
 /// Java refuses what idempotence cannot live with, if it is asked for; too many requests in flight even if it is on by default alone.
@@ -248,13 +244,7 @@ fn unfit_for_idempotence(config: &BTreeMap<String, String>, engine: EngineKind) 
     let (asked, off) = (said.as_deref() == Some("true"), said.as_deref() == Some("false"));
     // librdkafka has it off by default.
     let off = off || engine == EngineKind::Librdkafka && !asked;
-    let error = |key: &str, message, hint: &str| Finding {
-        key: key.to_owned(),
-        about_value: true,
-        severity: Severity::Error,
-        message,
-        hint: hint.to_owned(),
-    };
+    let error = |key: &str, message, hint: &str| about_value(key, Severity::Error, message, hint.to_owned());
     let mut findings = Vec::new();
     if let Some(acks) = config.get("acks").map(|acks| acks.trim()).filter(|acks| asked && matches!(*acks, "0" | "1")) {
         let message = format!("`enable.idempotence` = true requires `acks` = \"all\", not {acks}");
@@ -275,13 +265,9 @@ fn unfit_for_idempotence(config: &BTreeMap<String, String>, engine: EngineKind) 
 /// The codec is C code, and not part of every build.
 fn zstd_not_built_in(config: &BTreeMap<String, String>, engine: EngineKind) -> Option<Finding> {
     let is_missing = engine == EngineKind::Native && !cfg!(feature = "zstd") && config.get("compression.type")?.trim() == "zstd";
-    is_missing.then(|| Finding {
-        key: "compression.type".to_owned(),
-        about_value: true,
-        severity: Severity::Error,
-        message: "this build does not include zstd compression".to_owned(),
-        hint: "use gzip, snappy or lz4, or build with `cargo build --release --features zstd`".to_owned(),
-    })
+    let message = "this build does not include zstd compression";
+    let hint = "use gzip, snappy or lz4, or build with `cargo build --release --features zstd`";
+    is_missing.then(|| about_value("compression.type", Severity::Error, message.to_owned(), hint.to_owned()))
 }
 
 /// A first delay above its own ceiling: Java warns, and uses the ceiling.
@@ -289,7 +275,11 @@ fn never_reached(config: &BTreeMap<String, String>, first: &str, ceiling: &str) 
     let (low, high) = (number(config, first)?, number(config, ceiling)?);
     let message = format!("`{first}` = {low} exceeds `{ceiling}` = {high}, so the maximum applies from the first attempt");
     let hint = format!("raise `{ceiling}`, or lower `{first}`");
-    (low > high).then(|| Finding { key: first.to_owned(), about_value: true, severity: Severity::Warning, message, hint })
+    (low > high).then(|| about_value(first, Severity::Warning, message, hint))
+}
+
+fn about_value(key: &str, severity: Severity, message: String, hint: String) -> Finding {
+    Finding { key: key.to_owned(), about_value: true, severity, message, hint }
 }
 
 fn about_key(key: &str, severity: Severity, message: String, hint: String) -> Finding {

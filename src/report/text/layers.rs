@@ -21,10 +21,7 @@ const BAR: i64 = 34;
 const TOGETHER_MS: i64 = 100;
 
 pub(crate) fn layers(page: &mut Page, findings: &Findings) {
-    let mut lines = Vec::new();
-    for layers in held_longest(findings, SHOWN_MAX) {
-        lines.extend(step(page, findings, layers));
-    }
+    let mut lines: Vec<String> = held_longest(findings, SHOWN_MAX).into_iter().flat_map(|layers| step(page, findings, layers)).collect();
     if findings.layers.len() > SHOWN_MAX {
         let more = findings.layers.len() - SHOWN_MAX;
         lines.push(page.style.faint(&format!("  {more} more steps are in run.json")));
@@ -115,10 +112,7 @@ pub(crate) fn rows(layers: &LayerFinding, waterfall: &Waterfall, end_ms: i64) ->
         if last_layer != Some(row.layer) || row.layer == Layer::Detected {
             (last_layer, reached_ms) = (Some(row.layer), reached_ms.max(layer_ms));
         }
-        let after = match row.time_ms {
-            Some(time_ms) => span_ms(time_ms - layers.began_ms),
-            None => "never".to_owned(),
-        };
+        let after = row.time_ms.map_or_else(|| "never".to_owned(), |time_ms| span_ms(time_ms - layers.began_ms));
         let within = row.time_ms.zip(row.not_before_ms).filter(|(time_ms, not_before_ms)| time_ms > not_before_ms);
         let within = within.map_or_else(String::new, |(time_ms, not_before_ms)| span_ms(time_ms - not_before_ms));
         let bar = bar(layers.began_ms, end_ms, reached_ms, &row);

@@ -32,20 +32,12 @@ pub(crate) const SENDER_PATTERN: &str =
 
 /// A node or a role under `key`; nodes that are controllers only count too.
 pub(crate) fn node_or_role(key: &str, fields: &Fields<'_>, scene: &Scene<'_>) -> Option<Target> {
-    let found = fields.target(key)?;
-    match found.value {
-        IdOrText::Id(id) => scene.node(&At { value: id, span: found.span }).map(Target::Node),
-        IdOrText::Text(text) => role(&At { value: text, span: found.span }, scene),
-    }
+    id_or_role(key, fields, scene, |id| scene.node(id).map(Target::Node))
 }
 
 /// A broker or a role under `key`.
 pub(crate) fn broker_or_role(key: &str, fields: &Fields<'_>, scene: &Scene<'_>) -> Option<Target> {
-    let found = fields.target(key)?;
-    match found.value {
-        IdOrText::Id(id) => scene.broker(&At { value: id, span: found.span }).map(Target::Node),
-        IdOrText::Text(text) => role(&At { value: text, span: found.span }, scene),
-    }
+    id_or_role(key, fields, scene, |id| scene.broker(id).map(Target::Node))
 }
 
 /// `broker = ...` or `node = ...`.
@@ -54,10 +46,14 @@ pub(crate) fn read(fields: &Fields<'_>, scene: &Scene<'_>) -> Option<Target> {
         let id = At { value: fields.integer("node")?, span: fields.span_of("node") };
         return scene.node(&id).map(Target::Node);
     }
-    let found = fields.target("broker")?;
-    match found.value {
-        IdOrText::Id(id) => broker(&At { value: id, span: found.span }, scene),
-        IdOrText::Text(text) => role(&At { value: text, span: found.span }, scene),
+    id_or_role("broker", fields, scene, |id| broker(id, scene))
+}
+
+fn id_or_role(key: &str, fields: &Fields<'_>, scene: &Scene<'_>, by_id: impl FnOnce(&At<u64>) -> Option<Target>) -> Option<Target> {
+    let At { value, span } = fields.target(key)?;
+    match value {
+        IdOrText::Id(value) => by_id(&At { value, span }),
+        IdOrText::Text(value) => role(&At { value, span }, scene),
     }
 }
 
