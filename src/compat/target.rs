@@ -1,7 +1,7 @@
 //! Targets and conditions to and from their released form.
 //!
-//! A rack or coordinator is released as the leader of partition -1 of a topic with an illegal name. A later variant has no released
-//! form: it converts to `None`, and a step that uses it becomes a placeholder.
+//! A rack or coordinator is released as the leader of partition -1 of a topic with an illegal name. Later variants have no released form,
+//! so a step that uses one becomes a placeholder.
 
 use std::fmt;
 
@@ -23,7 +23,8 @@ impl model::Target {
             Self::Random => Some(Target::Random),
             Self::All => Some(Target::All),
             Self::Rack(rack) => role(format!("{self} of {}", rack.all.join(","))),
-            Self::Coordinator(_) => role(self.to_string()),
+            // The wildcard lets a new target compile without a change to this file.
+            _ => matches!(self, Self::Coordinator(_)).then(|| self.to_string()).and_then(role),
         }
     }
 }
