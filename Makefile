@@ -89,6 +89,8 @@ test-kubernetes: live-setup test-build ## test workers and brokers in pods, on a
 test-long: live-setup ## test every shipped plan and older Kafka versions; run the torture and blind tests (over an hour)
 	scripts/setup image 4.0.2
 	scripts/setup clock
+	scripts/setup examples
+	examples/build confluent-kafka
 	$(if $(SKIP_ROOT),@echo 'not root: leaving out the tests named as_root_*')
 	$(LIVE) full::$(ONLY)
 
@@ -187,7 +189,7 @@ scorecard: setup build ## run "chaos suite" three times on the example clients; 
 	examples/build
 	rm -rf $(TARGET)/scorecard
 # Exit code 1 is a result: a client has failed.
-	$(CHAOS) suite --apps examples/apps.toml --allow-exec --kafka $(KAFKA) --repeat 3 --out $(TARGET)/scorecard || [ $$? = 1 ]
+	$(CHAOS) suite --apps examples/apps.toml --faults cluster --allow-exec --kafka $(KAFKA) --repeat 3 --out $(TARGET)/scorecard || [ $$? = 1 ]
 	cp $(TARGET)/scorecard/scorecard.md results/clients/README.md
 	cp $(TARGET)/scorecard/scorecard.json results/clients/
 

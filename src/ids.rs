@@ -153,6 +153,17 @@ impl fmt::Display for HostPort {
     }
 }
 
+/// How a member takes part in its group.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum GroupProtocol {
+    Classic,
+    /// KIP-848.
+    Consumer,
+    Streams,
+    Share,
+}
+
 /// For tests: a partition of the topic `orders`.
 #[cfg(test)]
 pub(crate) fn orders(partition: i32) -> TopicPartition {

@@ -2,7 +2,7 @@
 
 use crate::analyze::figures::{Measured, MetricKey, Unknown};
 use crate::analyze::findings::ExpectationFinding;
-use crate::model::{Comparison, Expectation, ExpectationText, Fate, GroupMetric, MetricId, Window, plain};
+use crate::model::{Audited, Comparison, Expectation, ExpectationText, Fate, GroupMetric, MetricId, Window, plain};
 use crate::record::fact::Fact;
 
 /// The event that records an expectation, so that the verdict follows from events alone.
@@ -62,6 +62,33 @@ impl Expected {
             _ => false,
         };
         speaks && self.group.as_deref() == Some(group) && self.is_of_the_run()
+    }
+
+    /// Whether it is about lost, duplicated, skipped or hanging records, which no lateness of the generator can cause.
+    pub(crate) fn is_about_damage(&self) -> bool {
+        use GroupMetric::{PausedAtEnd, Unread};
+        self.is_upper_bound()
+            && match self.metric {
+                Some(MetricId::Audited(what)) => {
+                    matches!(what, Audited::Lost | Audited::Duplicated | Audited::OutOfOrder | Audited::Corrupt)
+                }
+                Some(MetricId::Group(what)) => what == PausedAtEnd || (what.needs_audit() && what != Unread),
+                other => other == Some(MetricId::OutageHang),
+            }
+    }
+
+    pub(crate) fn group(&self) -> Option<&str> {
+        self.group.as_deref()
+    }
+
+    /// Whether it limits a metric of all groups, and this one alone exceeds the limit.
+    pub(crate) fn is_exceeded_by(&self, group: &str, measured: &Measured<'_>) -> bool {
+        let own = Self { group: Some(group.to_owned()), ..self.clone() };
+        self.group.is_none() && self.is_upper_bound() && own.check(measured).met == Some(false)
+    }
+
+    fn is_upper_bound(&self) -> bool {
+        self.comparison().is_some_and(|comparison| !comparison.holds(f64::MAX, self.value)) && self.allows_none()
     }
 
     /// Whether zero would meet it.

@@ -2,10 +2,12 @@
 //!
 //! Not the findings: figures here may lag by a second, and nothing here decides a verdict.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::analyze::outage::ABOVE_BASELINE_US;
-use crate::ids::StepNumber;
+use crate::ids::{StepNumber, TopicName};
+pub(crate) use crate::record::apps::Progress;
+use crate::record::apps::{APP_ENGINE, AppEvent, owner_of};
 use crate::record::course::{Declarations, Effect};
 use crate::record::fact::{Fact, GroupSecond, Stamped, Totals};
 use crate::record::workers::WorkerEvent;
@@ -37,9 +39,22 @@ pub struct LiveGroup {
     pub stalled_pairs: Option<u64>,
     /// How long the worst of them has been without.
     pub stalled_max_ms: Option<u64>,
+    pub(crate) role: LiveRole,
+    /// The topics that it writes, or that an application reads. Only in a run with applications.
+    topics: BTreeSet<TopicName>,
     /// The latest second of each worker.
     workers: BTreeMap<u32, GroupSecond>,
     stall: Stall,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum LiveRole {
+    #[default]
+    Producers,
+    /// Producers whose records an application reads.
+    Feeder,
+    /// With its progress, if it reads.
+    App(Option<Progress>),
 }
 
 /// A stall that has not been told as over.
@@ -80,14 +95,22 @@ impl Live {
     pub fn fold(&mut self, stamped: &Stamped) -> Option<Recovered> {
         let effect = self.declarations.effect(&stamped.fact);
         match &stamped.fact {
-            Fact::RunStarted(run) => run.groups.iter().for_each(|group| {
-                self.group(&group.name);
-            }),
+            Fact::RunStarted(run) => {
+                let (apps, producers): (Vec<_>, Vec<_>) = run.groups.iter().partition(|group| group.engine == APP_ENGINE);
+                apps.iter().for_each(|app| self.group(&app.name).role = LiveRole::App(None));
+                producers.iter().for_each(|group| _ = self.group(&group.name));
+            }
+            Fact::App(fact) => match &fact.event {
+                AppEvent::Progress(progress) => self.group(&fact.app).role = LiveRole::App(Some(*progress)),
+                AppEvent::Input { topic } => self.uses(&fact.app, topic),
+                _ => {}
+            },
+            Fact::PartitionFirstUsed { group, topic, .. } if self.is_beside_apps(owner_of(group)) => self.uses(group, topic),
             Fact::StepRequested { step, action, target, .. } if matches!(effect, Some(Effect::Fault(_) | Effect::AdminChange)) => {
                 self.step = Some(LiveStep { step: *step, label: format!("{action} {target}"), requested_us: stamped.time_us });
             }
             Fact::Gap { group, first_due_us, first_ok_us: Some(ok_us), .. } if ok_us - first_due_us > ABOVE_BASELINE_US => {
-                let stall = &mut self.group(group).stall;
+                let stall = &mut self.group(owner_of(group)).stall;
                 stall.open = true;
                 stall.ended += 1;
                 stall.longest_us = stall.longest_us.max(ok_us - first_due_us);
@@ -102,10 +125,23 @@ impl Live {
         None
     }
 
-    /// All groups in plan order.
+    /// The applications, and then the producer groups, in plan order.
     #[must_use]
     pub fn groups(&self) -> &[LiveGroup] {
         &self.groups
+    }
+
+    /// Whether this is a producer group in a run with applications.
+    fn is_beside_apps(&self, name: &str) -> bool {
+        let mut apps = self.groups.iter().take_while(|group| group.is_app()).peekable();
+        apps.peek().is_some() && apps.all(|app| app.name != name)
+    }
+
+    fn uses(&mut self, name: &str, topic: &TopicName) {
+        if self.group(name).topics.insert(topic.clone()) && self.groups.iter().any(|group| group.is_app() && group.topics.contains(topic)) {
+            let feeders = self.groups.iter_mut().filter(|group| !group.is_app() && group.topics.contains(topic));
+            feeders.for_each(|group| group.role = LiveRole::Feeder);
+        }
     }
 
     fn second(&mut self, worker: u32, second: &GroupSecond) -> Option<Recovered> {
@@ -140,6 +176,10 @@ impl Live {
 }
 
 impl LiveGroup {
+    fn is_app(&self) -> bool {
+        matches!(self.role, LiveRole::App(_))
+    }
+
     fn take(&mut self, worker: u32, second: &GroupSecond) {
         let latest = GroupSecond { histograms: BTreeMap::new(), histogram_max_us: BTreeMap::new(), ..second.clone() };
         self.workers.insert(worker, latest);

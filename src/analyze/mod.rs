@@ -29,6 +29,7 @@ mod growth;
 mod histograms;
 pub(crate) mod incident;
 mod known;
+pub(crate) mod labels;
 pub mod layers;
 pub mod live;
 mod load;
@@ -112,6 +113,7 @@ pub struct Analysis {
     /// From then on no record was waited for.
     load_ended_us: Option<i64>,
     ending: ending::Ending,
+    labels: labels::Labels,
     /// Computed on first use, and dropped with the next fact.
     attribution: OnceLock<Attribution>,
     group_results: OnceLock<Vec<groups::model::ConsumerGroup>>,
@@ -153,6 +155,7 @@ impl Analysis {
         self.audit.fold(stamped);
         self.unplanned.fold(stamped, &self.steps);
         self.ending.fold(stamped);
+        self.labels.fold(&stamped.fact);
         self.expected.extend(Expected::from_fact(&stamped.fact));
         self.last_us = self.last_us.max(stamped.time_us);
         match &stamped.fact {
@@ -253,20 +256,27 @@ impl Analysis {
         }
         let workers = self.workers.findings(&self.generator);
         findings.warnings.extend(warnings::of_clocks(&workers));
-        let decision = verdict::decide(&verdict::Evidence { analysis: self, findings: &findings, outages: &outages, workers: &workers });
-        findings.verdict = decision.verdict;
-        findings.reasons = decision.reasons;
-        findings.checks = decision.checks;
         let incidents = incident::incidents(self, &explainer, &findings.layers);
+        let mut apps = self.apps(&explainer, &findings, &incidents);
+        let evidence = verdict::Evidence { analysis: self, findings: &findings, outages: &outages, workers: &workers, apps: &apps };
+        let decision = verdict::decide(&evidence);
+        for (work, own) in apps.iter_mut().zip(decision.of_apps).filter_map(|(app, own)| Some((app.work.as_mut()?, own))) {
+            (work.verdict, work.reason_codes, work.reasons) = (own.verdict, own.reason_codes, own.reasons);
+        }
+        findings.verdict = decision.of_run.verdict;
+        findings.reasons = decision.of_run.reasons;
+        findings.checks = decision.checks;
         let diagnosis = Diagnosis {
-            reason_codes: decision.reason_codes,
-            apps: self.apps(&explainer, &findings, &incidents),
+            reason_codes: decision.of_run.reason_codes,
+            apps,
             incidents,
             traffic: self.loads.traffic(&self.settings),
             consumer_errors: self.consumers.errors(),
             consumer_groups: self.consumer_groups().to_vec(),
             transactions: self.groups.transactions.clone(),
             workers,
+            step_labels: self.labels.findings(&self.settings),
+            has_feeder: self.has_feeder(),
             deleted_topics: self.deleted_topics(),
         };
         findings.summary = summary::sentences(&findings, &diagnosis);
@@ -297,7 +307,7 @@ impl Analysis {
     }
 
     fn explainer(&self, outages: &[usize]) -> Explainer<'_> {
-        Explainer::new(&self.layers, &self.settings, &self.steps, &self.stretches, outages, self.end_us())
+        Explainer::new(&self.layers, &self.settings, &self.steps, &self.stretches, outages, self.end_us()).knowing(self.conduct())
     }
 
     /// End of the load, or of the facts. What comes after it, such as an audit that waits for partitions, lengthens no outage.

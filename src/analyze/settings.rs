@@ -46,6 +46,14 @@ impl Settings {
         self.plan.as_ref().map_or(&[], |plan| &plan.groups)
     }
 
+    pub(crate) fn is_job(&self, app: &str) -> bool {
+        self.plan.iter().flat_map(|plan| &plan.apps).any(|spec| spec.name == app && spec.is_job)
+    }
+
+    pub(crate) fn is_strict(&self) -> bool {
+        self.plan.as_ref().is_some_and(|plan| plan.is_strict)
+    }
+
     pub(crate) fn existing(&self) -> Option<&ExistingSpec> {
         self.plan.as_ref()?.existing.as_ref()
     }

@@ -49,7 +49,7 @@ fn verdicts_and_their_first_reasons() {
     let ended = |seen: &mut BrokerSecond| seen.state = Some("exited".to_owned());
     let out_of_files = |second, count, stream: Sample| stream.generator_second(second, |told| told.refused_connections = count);
     let damaged = |second: &mut ConsumerSecond| second.end_to_end = Some("none".to_owned());
-    let table: [(Sample, Verdict, &str); 28] = [
+    let table: [(Sample, Verdict, &str); 30] = [
         (calm().end(20_000), Verdict::Pass, ""),
         (killed().expect("records.failed", "==", 0.0).end(20_000), Verdict::Pass, ""),
         (unmet(killed()).end(20_000), Verdict::Fail, "expected records.ok >= 1000000000, but it is 2200"),
@@ -72,6 +72,9 @@ fn verdicts_and_their_first_reasons() {
             "the load generator was late: p99 30 ms in the baseline, the limit is 20 ms",
         ),
         (killed().generator(11, 12, 501_000).end(20_000), Verdict::Unknown, STOOD_STILL),
+        // A late generator casts doubt on times, not on a hang.
+        (hang(killed()).generator(11, 12, 501_000).end(20_000), Verdict::Hang, HANGS),
+        (unmet(killed()).generator(11, 12, 501_000).end(20_000), Verdict::Unknown, STOOD_STILL),
         (killed().generator(11, 12, 500_000).end(20_000), Verdict::Pass, ""),
         (killed().generator_second(18, |told| told.told_late_us = 501_000).end(20_000), Verdict::Unknown, STOOD_STILL),
         // A stall of the warm-up counts as far as it reaches into the baseline.

@@ -1,14 +1,19 @@
 //! The verdict: applies the [`CHECKS`] to each subject of a run. The reason of the highest rank decides.
 
+mod apps;
 mod checks;
 
 use self::checks::CHECKS;
 use super::Analysis;
 use super::apps::model::App;
+use super::expect::Expected;
+use super::figures::Measured;
 use super::findings::{Check, CheckFinding, ExpectationFinding, Findings, GroupFinding, Verdict};
 use super::groups::model::{ConsumerGroup, Failure};
 use super::outage::{ABOVE_BASELINE_US, OutageReport};
 use super::workers::Worker;
+use crate::record::course::EndCause;
+use crate::record::fact::StepOutcome;
 use crate::record::files::millis;
 use crate::record::step::StepRecord;
 
@@ -24,11 +29,16 @@ enum Rank {
     /// Whatever else is wrong with the run follows from its early end.
     Aborted,
     Interrupted,
-    /// The measurements of a run that lost events or sent late prove nothing.
-    Distrust,
+    /// It comes after `Void` in a run that has such a reason: a lost event or a broker that died by itself can look like a hang.
     Hang,
+    /// A crash, or records that were lost, skipped or duplicated. No doubt about the measurements undoes that.
+    Damage,
+    /// The measurements are incomplete, or the experiment was not the planned one.
+    Void,
+    /// Times cannot be trusted, or a client was not tested.
+    Doubt,
     Fail,
-    /// One expectation could not be measured, but the rest of the run is sound.
+    /// One expectation or strict check could not be measured, but the rest of the run is sound.
     Unmeasured,
 }
 
@@ -36,9 +46,9 @@ impl Rank {
     fn verdict(self) -> Verdict {
         match self {
             Self::Interrupted => Verdict::Interrupted,
-            Self::Distrust | Self::Unmeasured => Verdict::Unknown,
+            Self::Void | Self::Doubt | Self::Unmeasured => Verdict::Unknown,
             Self::Hang => Verdict::Hang,
-            Self::Fail | Self::Aborted => Verdict::Fail,
+            Self::Fail | Self::Damage | Self::Aborted => Verdict::Fail,
         }
     }
 }
@@ -49,6 +59,7 @@ pub(super) struct Evidence<'a> {
     pub(super) findings: &'a Findings,
     pub(super) outages: &'a OutageReport,
     pub(super) workers: &'a [Worker],
+    pub(super) apps: &'a [App],
 }
 
 /// What a check is applied to.
@@ -62,8 +73,10 @@ enum Subject<'a> {
     ConsumerGroup(&'a ConsumerGroup),
     AppSetup(&'a App),
     App(&'a App),
+    /// A producer group, consumer group or application of a strict run.
+    Strict(&'a str),
     Step(&'a StepRecord),
-    Expectation(&'a ExpectationFinding),
+    Expectation(&'a ExpectationFinding, &'a Expected),
 }
 
 /// An entry of `checks` in `run.json`. Its name identifies a JUnit test case and must not change.
@@ -78,10 +91,17 @@ pub(crate) fn app_setup_case(app: &str) -> String {
     format!("`{app}` used the cluster")
 }
 
-fn cases<'a>(&Evidence { analysis, findings, workers, .. }: &Evidence<'a>) -> Vec<Case<'a>> {
+fn cases<'a>(&Evidence { analysis, findings, workers, apps, .. }: &Evidence<'a>) -> Vec<Case<'a>> {
     let mut cases = Vec::new();
     let mut add = |kind, name, subjects| cases.push(Case { kind, name, subjects });
     add(Check::End, "the run came to its end".to_owned(), vec![Subject::End]);
+    let processes = || apps.iter().filter(|app| app.is_process());
+    let did_not_crash = |app: &App| format!("`{}` did not crash", app.name);
+    // Nothing else was measured.
+    if analysis.ending.early().is_some_and(|(cause, _)| *cause == EndCause::AppStart) {
+        processes().filter(|app| app.has_crashed()).for_each(|app| add(Check::Recovery, did_not_crash(app), vec![Subject::App(app)]));
+        return cases;
+    }
     if !workers.is_empty() {
         add(Check::Trust, "every worker finished on time".to_owned(), workers.iter().map(Subject::Worker).collect());
     }
@@ -89,20 +109,25 @@ fn cases<'a>(&Evidence { analysis, findings, workers, .. }: &Evidence<'a>) -> Ve
     for group in &findings.groups {
         add(Check::Recovery, format!("no hang in group `{}` but what the plan allows", group.name), vec![Subject::Producers(group)]);
     }
-    for group in analysis.consumer_groups() {
+    let groups = || analysis.consumer_groups().iter().filter(|group| !group.is_app);
+    for group in groups() {
         let failures = group.failures.iter().map(|failure| Subject::Member(group, failure));
         add(Check::Trust, format!("no member of `{}` failed", group.name), failures.collect());
         add(Check::Recovery, format!("consumer group `{}` resumed", group.name), vec![Subject::ConsumerGroup(group)]);
     }
-    for app in analysis.apps.iter().filter(|app| app.is_process()) {
+    for app in processes() {
         add(Check::Trust, app_setup_case(&app.name), vec![Subject::AppSetup(app)]);
-        add(Check::Recovery, format!("`{}` did not crash", app.name), vec![Subject::App(app)]);
+        add(Check::Recovery, did_not_crash(app), vec![Subject::App(app)]);
+    }
+    let names = findings.groups.iter().map(|group| &group.name).chain(groups().map(|group| &group.name));
+    for name in names.filter(|_| analysis.settings.is_strict()) {
+        add(Check::Expect, format!("no lost or skipped record and no client bug was found in `{name}`"), vec![Subject::Strict(name)]);
     }
     for step in analysis.steps.steps() {
         add(Check::Step, step_name(step), vec![Subject::Step(step)]);
     }
-    for expectation in &findings.expectations {
-        add(Check::Expect, expectation.text.clone(), vec![Subject::Expectation(expectation)]);
+    for (expectation, expected) in findings.expectations.iter().zip(&analysis.expected) {
+        add(Check::Expect, expectation.text.clone(), vec![Subject::Expectation(expectation, expected)]);
     }
     cases
 }
@@ -111,12 +136,33 @@ fn step_name(step: &StepRecord) -> String {
     format!("step {} `{} {}`", step.step, step.action, step.target)
 }
 
+impl Subject<'_> {
+    /// The clients that it is about.
+    fn clients(self, evidence: &Evidence<'_>) -> Vec<String> {
+        let one = match self {
+            Self::Producers(group) => Some(group.name.as_str()),
+            Self::AppSetup(app) | Self::App(app) => Some(app.name.as_str()),
+            Self::Strict(name) => Some(name),
+            Self::Expectation(finding, expected) if expected.group().is_none() && finding.met == Some(false) => {
+                let measured = Measured::of(evidence.analysis, evidence.findings);
+                return evidence.apps.iter().map(|app| app.name.clone()).filter(|name| expected.is_exceeded_by(name, &measured)).collect();
+            }
+            Self::Expectation(_, expected) => expected.group(),
+            Self::End | Self::Worker(_) | Self::Measurements | Self::Member(..) | Self::ConsumerGroup(_) | Self::Step(_) => None,
+        };
+        Vec::from_iter(one.map(str::to_owned))
+    }
+}
+
 impl Case<'_> {
     fn reasons(&self, evidence: &Evidence<'_>) -> Vec<Reason> {
         let mut reasons = Vec::new();
         for subject in &self.subjects {
             for &(code, rank, rule) in CHECKS {
-                reasons.extend(rule.apply(evidence, *subject).into_iter().map(|text| Reason { code, rank, text }));
+                let is_damage = rank == Rank::Fail && matches!(subject, Subject::Expectation(_, expected) if expected.is_about_damage());
+                let rank = if is_damage { Rank::Damage } else { rank };
+                let reason = |text| Reason { code, rank, text, clients: subject.clients(evidence) };
+                reasons.extend(rule.apply(evidence, *subject).into_iter().map(reason));
             }
         }
         reasons
@@ -129,22 +175,39 @@ impl Case<'_> {
     }
 }
 
+#[derive(Clone)]
 struct Reason {
     code: &'static str,
     rank: Rank,
     text: String,
+    clients: Vec<String>,
 }
 
 /// Sorts the reasons by precedence, keeping the order within a rank, and returns the verdict of the first.
 fn apply_precedence(reasons: &mut [Reason]) -> Verdict {
-    reasons.sort_by_key(|reason| reason.rank);
+    let is_void = reasons.iter().any(|reason| reason.rank == Rank::Void);
+    reasons.sort_by_key(|reason| if is_void && reason.rank == Rank::Hang { Rank::Doubt } else { reason.rank });
     reasons.first().map_or(Verdict::Pass, |reason| reason.rank.verdict())
 }
 
-pub(super) struct Decision {
+pub(super) struct Judgement {
     pub(super) verdict: Verdict,
     pub(super) reasons: Vec<String>,
     pub(super) reason_codes: Vec<&'static str>,
+}
+
+impl Judgement {
+    fn of(mut reasons: Vec<Reason>) -> Self {
+        let verdict = apply_precedence(&mut reasons);
+        let (reason_codes, reasons) = reasons.into_iter().map(|reason| (reason.code, reason.text)).unzip();
+        Self { verdict, reasons, reason_codes }
+    }
+}
+
+pub(super) struct Decision {
+    pub(super) of_run: Judgement,
+    /// In the order of [`Evidence::apps`].
+    pub(super) of_apps: Vec<Judgement>,
     pub(super) checks: Vec<CheckFinding>,
 }
 
@@ -158,7 +221,19 @@ pub(super) fn decide(evidence: &Evidence<'_>) -> Decision {
         checks.push(CheckFinding { check: case.kind, for_ms: case.duration_ms(), name: case.name, verdict, reasons });
         all.extend(own);
     }
-    let verdict = apply_precedence(&mut all);
-    let (reason_codes, reasons) = all.into_iter().map(|reason| (reason.code, reason.text)).unzip();
-    Decision { verdict, reasons, reason_codes, checks }
+    let of_apps = evidence.apps.iter().map(|app| of_app(evidence, &app.name, &all)).collect();
+    Decision { of_run: Judgement::of(all), of_apps, checks }
+}
+
+/// An application is measured on the wire, so a late generator does not concern it. One that passes a run whose steps failed or that was cut
+/// short has not been through the plan.
+fn of_app(evidence: &Evidence<'_>, name: &str, all: &[Reason]) -> Judgement {
+    let concerns = |reason: &&Reason| reason.rank == Rank::Void || reason.clients.iter().any(|client| client == name);
+    let mut own = Judgement::of(all.iter().filter(concerns).cloned().collect());
+    let has_failed_step = evidence.analysis.steps.steps().any(|step| !matches!(step.outcome, Some(StepOutcome::Done | StepOutcome::NoOp)));
+    let is_cut_short = evidence.analysis.ending.early().is_some() || evidence.analysis.ending.time_us().is_none();
+    if (is_cut_short && own.verdict != Verdict::Fail) || (has_failed_step && own.verdict == Verdict::Pass) {
+        own.verdict = Verdict::Unknown;
+    }
+    own
 }

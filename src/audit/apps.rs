@@ -12,12 +12,30 @@ use roaring::RoaringTreemap;
 use rustc_hash::{FxBuildHasher, FxHashMap, FxHashSet};
 
 use crate::ids::{TopicName, TopicPartition};
+use crate::kafka::wire::header::BatchHeader;
 use crate::kafka::wire::log::LogBatch;
 use crate::record::apps::{AppAudit, AppEvent};
 use crate::record::fact::Fact;
 
 /// Batches and reported values that are kept for one application: about 250 MB.
 const KEPT_MAX: usize = 5_000_000;
+
+/// Records of one application that are compared with each other: 400 MB.
+const RECORDS_MAX: u64 = 50_000_000;
+
+fn is_commit_marker(batch: &LogBatch) -> bool {
+    batch.records().flatten().next().is_some_and(|marker| marker.commits() == Some(true))
+}
+
+/// The records that have the key and value of another one in their topic.
+fn identical(seen: &[(&TopicName, &Seen)]) -> u64 {
+    let of_topic = |logs: &[(&TopicName, &Seen)]| {
+        let mut hashes: Vec<u64> = logs.iter().flat_map(|(_, seen)| &seen.records.sent).copied().collect();
+        hashes.sort_unstable();
+        hashes.windows(2).filter(|pair| pair[0] == pair[1]).count() as u64
+    };
+    seen.chunk_by(|one, next| one.0 == next.0).map(of_topic).sum()
+}
 
 fn value_hash(value: &[u8]) -> u64 {
     FxBuildHasher.hash_one(value)
@@ -33,20 +51,31 @@ pub(crate) struct AppClaims {
     has_repeats: bool,
     reprocessed: Option<u64>,
     kept: usize,
+    /// Acknowledged.
+    records: u64,
 }
 
 #[derive(Debug, Default)]
 struct PartitionClaims {
-    /// By base offset and fingerprint, which a truncated log can reuse: the number of records.
-    acknowledged: FxHashMap<(i64, u64), u32>,
+    /// By base offset and fingerprint, which a truncated log can reuse: the number of records, and the checksum of their contents.
+    acknowledged: FxHashMap<(i64, u64), (u32, u32)>,
+    /// Records of batches that repeated the sequence numbers of another. The broker acknowledges those as retries, and stores nothing.
+    displaced: u64,
     /// Fingerprints of batches that were rejected or got no response.
     doubtful: FxHashSet<u64>,
     consumed: RoaringTreemap,
 }
 
+impl PartitionClaims {
+    fn has_sent(&self, batch: &LogBatch) -> bool {
+        self.acknowledged.contains_key(&(batch.base_offset, batch.fingerprint)) || self.doubtful.contains(&batch.fingerprint)
+    }
+}
+
 #[derive(Clone, Copy, Debug)]
 struct Report {
-    is_acknowledged: bool,
+    /// How often the value was reported as acknowledged. A restarted process can use its values again.
+    acknowledged: u32,
     /// The process, and the value if it counts up as those of Kafka's verifiable producer do.
     sequence: Option<(u32, u64)>,
 }
@@ -57,9 +86,12 @@ impl AppClaims {
         self.kept <= KEPT_MAX
     }
 
-    pub(crate) fn acknowledged(&mut self, partition: &TopicPartition, offset: i64, fingerprint: u64, records: u32) {
+    pub(crate) fn acknowledged(&mut self, partition: &TopicPartition, offset: i64, batch: &BatchHeader) {
+        self.records += u64::from(batch.records);
         if self.has_room() {
-            self.partitions.entry(partition.clone()).or_default().acknowledged.insert((offset, fingerprint), records);
+            let claims = self.partitions.entry(partition.clone()).or_default();
+            let (_, content) = *claims.acknowledged.entry((offset, batch.fingerprint)).or_insert((batch.records, batch.content));
+            claims.displaced += if content == batch.content { 0 } else { u64::from(batch.records) };
         }
     }
 
@@ -72,8 +104,9 @@ impl AppClaims {
     pub(crate) fn reported(&mut self, process: u32, topic: TopicName, value: &str, is_acknowledged: bool) {
         let sequence = value.rsplit('.').next().and_then(|number| number.parse().ok()).map(|number| (process, number));
         if self.has_room() {
-            let report = Report { is_acknowledged, sequence };
-            self.has_repeats |= self.reported.entry(topic).or_default().insert(value_hash(value.as_bytes()), report).is_some();
+            let report =
+                self.reported.entry(topic).or_default().entry(value_hash(value.as_bytes())).and_modify(|_| self.has_repeats = true);
+            report.or_insert(Report { acknowledged: 0, sequence }).acknowledged += u32::from(is_acknowledged);
         }
     }
 
@@ -97,8 +130,10 @@ pub(crate) struct Apps {
 struct Seen {
     found: u64,
     written_without_ack: u64,
-    /// The hash of each record whose value it has reported.
-    values: Vec<u64>,
+    /// Of its records outside transactions and in committed ones.
+    records: Hashes,
+    /// By producer ID: of its records in a transaction whose marker is still to come.
+    pending: FxHashMap<i64, Hashes>,
     /// The highest number of each process so far.
     highest: FxHashMap<u32, u64>,
     first_copies: FxHashSet<u64>,
@@ -106,6 +141,14 @@ struct Seen {
     skipped: u64,
     has_transactions: bool,
     is_trimmed: bool,
+}
+
+#[derive(Debug, Default)]
+struct Hashes {
+    /// Of the key and value of each record that it has sent.
+    sent: Vec<u64>,
+    /// Of each value that it has reported.
+    values: Vec<u64>,
 }
 
 /// One pass over one log.
@@ -123,11 +166,21 @@ impl LogCheck<'_> {
             let (of_partition, reported) = (claims.partitions.get(self.partition), claims.reported.get(&self.partition.topic));
             seen.has_transactions |= batch.transaction_of.is_some();
             if batch.is_control {
+                let ended = batch.transaction_of.and_then(|producer| seen.pending.remove(&producer));
+                if let Some(ended) = ended.filter(|_| is_commit_marker(batch)) {
+                    seen.records.sent.extend(ended.sent);
+                    seen.records.values.extend(ended.values);
+                }
                 continue;
             }
+            let is_own = of_partition.is_some_and(|claims| claims.has_sent(batch)) && claims.records <= RECORDS_MAX;
+            let hashes = match batch.transaction_of {
+                Some(producer) => seen.pending.entry(producer).or_default(),
+                None => &mut seen.records,
+            };
             if let Some(claims) = of_partition {
                 match claims.acknowledged.get(&(batch.base_offset, batch.fingerprint)) {
-                    Some(records) => seen.found += u64::from(*records) * u64::from(batch.base_offset >= self.start),
+                    Some((records, _)) => seen.found += u64::from(*records) * u64::from(batch.base_offset >= self.start),
                     None if claims.doubtful.contains(&batch.fingerprint) => {
                         seen.written_without_ack += (batch.next_offset - batch.base_offset).unsigned_abs();
                     }
@@ -135,12 +188,13 @@ impl LogCheck<'_> {
                 }
             }
             let consumed = of_partition.and_then(|claims| Some((&claims.consumed, claims.consumed.min()?..claims.consumed.max()?)));
-            for record in batch.records().flatten().take_while(|_| reported.is_some() || consumed.is_some()) {
+            for record in batch.records().flatten().take_while(|_| is_own || reported.is_some() || consumed.is_some()) {
+                hashes.sent.extend(is_own.then(|| FxBuildHasher.hash_one((record.key, record.value))));
                 let offset = record.offset.unsigned_abs();
                 seen.skipped += u64::from(consumed.as_ref().is_some_and(|(read, span)| span.contains(&offset) && !read.contains(offset)));
                 let hash = record.value.map(value_hash);
                 let Some((hash, report)) = hash.zip(reported).and_then(|(hash, all)| Some((hash, all.get(&hash)?))) else { continue };
-                seen.values.push(hash);
+                hashes.values.push(hash);
                 if let Some((process, number)) = report.sequence.filter(|_| seen.first_copies.insert(hash)) {
                     let highest = seen.highest.entry(process).or_insert(number);
                     seen.out_of_order += u64::from(number < *highest);
@@ -154,8 +208,9 @@ impl LogCheck<'_> {
     pub(super) fn finish(mut self) {
         for (claims, seen) in self.apps.claims.values().zip(&mut self.seen) {
             let batches = claims.partitions.get(self.partition).into_iter().flat_map(|claims| &claims.acknowledged);
-            seen.found += batches.filter(|((offset, _), _)| *offset < self.start).map(|(_, records)| u64::from(*records)).sum::<u64>();
+            seen.found += batches.filter(|((offset, _), _)| *offset < self.start).map(|(_, (records, _))| u64::from(*records)).sum::<u64>();
             (seen.first_copies, seen.is_trimmed) = (FxHashSet::default(), self.start > 0);
+            seen.pending.clear();
         }
         self.apps.seen.lock().unwrap_or_else(PoisonError::into_inner).insert(self.partition.clone(), self.seen);
     }
@@ -164,6 +219,13 @@ impl LogCheck<'_> {
 impl Apps {
     pub(super) fn check<'a>(&'a self, partition: &'a TopicPartition, start: i64) -> LogCheck<'a> {
         LogCheck { apps: self, partition, start, seen: self.claims.values().map(|_| Seen::default()).collect() }
+    }
+
+    /// Whether an application wrote a batch, which can hold records that it has read from the plan's producers. The batches of one that
+    /// does not wait for acknowledgements are unknown, so on a partition that no producer uses, every batch counts.
+    pub(super) fn has_written(&self, partition: &TopicPartition, batch: &LogBatch, has_producers: bool) -> bool {
+        let has_sent = |claims: &AppClaims| claims.partitions.get(partition).is_some_and(|claims| claims.has_sent(batch));
+        self.claims.values().any(|claims| !has_producers || has_sent(claims))
     }
 
     pub(crate) fn topics(&self) -> BTreeSet<TopicName> {
@@ -188,15 +250,18 @@ impl Apps {
 
     fn audit(&self, claims: &AppClaims, seen: &[(&TopicName, &Seen)]) -> AppAudit {
         let sum = |of: fn(&Seen) -> u64| seen.iter().map(|(_, seen)| of(seen)).sum::<u64>();
-        let acknowledged: u64 =
-            claims.partitions.values().flat_map(|one| one.acknowledged.values()).map(|records| u64::from(*records)).sum();
+        let acknowledged =
+            |one: &PartitionClaims| one.acknowledged.values().map(|(records, _)| u64::from(*records)).sum::<u64>() + one.displaced;
+        let acknowledged: u64 = claims.partitions.values().map(acknowledged).sum();
+        let identical = (claims.records <= RECORDS_MAX).then(|| identical(seen));
         let (found, written_without_ack) = (sum(|seen| seen.found), sum(|seen| seen.written_without_ack));
         let mut audit = AppAudit {
             found: Some(found),
             lost: Some(acknowledged.saturating_sub(found)),
             written_without_ack: Some(written_without_ack),
-            // Without such records no retry can have made a copy.
-            duplicated: (written_without_ack == 0).then_some(0),
+            // An application can also send a record again itself, as after a restart. Only if all differ is there no copy.
+            duplicated: identical.filter(|identical| *identical == 0),
+            identical,
             reprocessed: claims.reprocessed,
             // A consumer rightly passes over aborted records.
             skipped: claims.reprocessed.filter(|_| !seen.iter().any(|(_, seen)| seen.has_transactions)).map(|_| sum(|seen| seen.skipped)),
@@ -206,24 +271,22 @@ impl Apps {
         let is_shared = |(topic, own): (&TopicName, &FxHashMap<u64, Report>)| {
             others().filter_map(|other| other.reported.get(topic)).any(|other| own.keys().any(|hash| other.contains_key(hash)))
         };
+        let mut copies: FxHashMap<(&TopicName, u64), u64> = FxHashMap::default();
+        seen.iter()
+            .flat_map(|(topic, seen)| seen.records.values.iter().map(|hash| (*topic, *hash)))
+            .for_each(|key| *copies.entry(key).or_default() += 1);
+        let reports = || claims.reported.iter().flat_map(|(topic, all)| all.iter().map(move |(hash, report)| ((topic, *hash), report)));
+        // Values that were deleted with the start of a log cannot be distinguished from lost ones.
+        if !seen.iter().any(|(_, seen)| seen.is_trimmed) {
+            let missing =
+                reports().map(|(key, report)| u64::from(report.acknowledged).saturating_sub(copies.get(&key).copied().unwrap_or(0)));
+            audit.lost = audit.lost.max(Some(missing.sum()));
+        }
         if claims.reported.is_empty() || claims.has_repeats || claims.reported.iter().any(is_shared) {
             return audit;
         }
-        let mut copies: FxHashMap<(&TopicName, u64), u64> = FxHashMap::default();
-        seen.iter()
-            .flat_map(|(topic, seen)| seen.values.iter().map(|hash| (*topic, *hash)))
-            .for_each(|key| *copies.entry(key).or_default() += 1);
-        let reports = || claims.reported.iter().flat_map(|(topic, all)| all.iter().map(move |(hash, report)| ((topic, *hash), report)));
-        let count = |is_acknowledged, is_in_log| {
-            reports().filter(|(key, report)| report.is_acknowledged == is_acknowledged && copies.contains_key(key) == is_in_log).count()
-                as u64
-        };
-        // Values that were deleted with the start of a log cannot be distinguished from lost ones.
-        if !seen.iter().any(|(_, seen)| seen.is_trimmed) {
-            audit.lost = audit.lost.max(Some(count(true, false)));
-        }
         audit.duplicated = Some(copies.values().map(|copies| copies - 1).sum());
-        audit.failed_found = Some(count(false, true));
+        audit.failed_found = Some(reports().filter(|(key, report)| report.acknowledged == 0 && copies.contains_key(key)).count() as u64);
         audit.out_of_order = reports().all(|(_, report)| report.sequence.is_some()).then(|| sum(|seen| seen.out_of_order));
         audit
     }

@@ -28,6 +28,8 @@ pub struct PartitionCheck {
     found: FxHashMap<usize, Found>,
     /// Only if the run has consumer groups or transactions.
     shape: Option<LogShape>,
+    /// Whether the plan's producers have used the partition; known from the first batch on.
+    has_producers: Option<bool>,
 }
 
 /// What there is of one producer.
@@ -58,7 +60,15 @@ impl PartitionCheck {
     #[must_use]
     pub fn new(partition: TopicPartition, log_start_offset: i64) -> Self {
         let summary = AuditPartition::empty(partition.clone(), log_start_offset);
-        Self { partition, topic_id: None, next_offset: log_start_offset, summary, found: FxHashMap::default(), shape: None }
+        Self {
+            partition,
+            topic_id: None,
+            next_offset: log_start_offset,
+            summary,
+            found: FxHashMap::default(),
+            shape: None,
+            has_producers: None,
+        }
     }
 
     /// Identifies the topic, so that records which the plan deleted from it do not count as lost.
@@ -85,6 +95,8 @@ impl PartitionCheck {
         let epoch = LeaderEpoch(batch.leader_epoch);
         self.epoch(epoch, batch.base_offset.max(self.next_offset));
         let mut seen = 0_u64;
+        let has_producers = *self.has_producers.get_or_insert_with(|| index.on(&self.partition).next().is_some());
+        let is_forwarded = index.claims.apps.has_written(&self.partition, batch, has_producers);
         for record in batch.records() {
             match record {
                 // The first batch of an answer, and of a log whose beginning was deleted, may begin earlier than was asked for.
@@ -98,7 +110,9 @@ impl PartitionCheck {
                         Some(shape) => shape.record(&record, batch.transaction_of),
                         None => {}
                     }
-                    if !batch.is_control && record.key.and_then(payload::source_of_copy).is_none() {
+                    if !batch.is_control && is_forwarded {
+                        self.summary.foreign += 1;
+                    } else if !batch.is_control && record.key.and_then(payload::source_of_copy).is_none() {
                         self.record(record.value, record.offset, epoch, index);
                     }
                 }

@@ -51,6 +51,17 @@ impl Service {
         self.reports().values().any(|group| group.overdue > 0)
     }
 
+    /// Whether each of these applications has reported no stall after `since`. An idle one has none.
+    pub(crate) fn unstalled_since(&self, since: Moment, apps: &[String]) -> Result<String, String> {
+        let objection = |name: &String| match self.of(name) {
+            GroupService { at, .. } if at < Some(since) => Some(format!("`{name}` has not reported")),
+            GroupService { stalled_pairs: 1.., .. } => Some(format!("`{name}` is stalled")),
+            _ => None,
+        };
+        let objections: Vec<String> = apps.iter().filter_map(objection).collect();
+        if objections.is_empty() { Ok("no application is stalled".to_owned()) } else { Err(objections.join("; ")) }
+    }
+
     /// The groups that are served, if every active one is, judged by records sent after `since`. Otherwise which groups are not, and why.
     pub(crate) fn served_since(&self, since: Moment) -> Result<String, String> {
         let (mut served, mut unserved) = (Vec::new(), Vec::new());
@@ -71,5 +82,23 @@ impl Service {
             return Err("no producer group is sending".to_owned());
         }
         if unserved.is_empty() { Ok(format!("no stall in {}", served.join(", "))) } else { Err(unserved.join("; ")) }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_stalled_feeder_does_not_keep_applications_from_counting_as_recovered() {
+        let (service, apps) = (Service::default(), ["billing".to_owned()]);
+        let report = |at, stalled_pairs| GroupService { at: Some(Moment(at)), stalled_pairs, ..GroupService::default() };
+        service.report("feed", report(5, 3));
+        service.report("billing", report(1, 0));
+        assert_eq!(service.unstalled_since(Moment(2), &apps).unwrap_err(), "`billing` has not reported");
+        service.report("billing", report(5, 1));
+        assert_eq!(service.unstalled_since(Moment(2), &apps).unwrap_err(), "`billing` is stalled");
+        service.report("billing", report(6, 0));
+        assert!(service.unstalled_since(Moment(2), &apps).is_ok() && service.served_since(Moment(2)).is_err());
     }
 }

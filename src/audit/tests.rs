@@ -7,6 +7,7 @@ use super::apps::{AppClaims, Apps};
 use super::check::{EPOCHS_MAX, PartitionCheck, PartitionFindings};
 use super::ledger::{Index, Ledger, NO_PARTITION, Outcomes, PairOutcomes, ProducerEntry};
 use crate::ids::{LeaderEpoch, PartitionIndex, ProducerIndex, TopicId, TopicPartition};
+use crate::kafka::wire::header::BatchHeader;
 use crate::kafka::wire::log::next_unpacked;
 use crate::load::payload::Payload;
 use crate::record::apps::{AppAudit, AppEvent};
@@ -329,15 +330,41 @@ fn app_audit(values: &[&str], start: i64, claim: impl Fn(&mut AppClaims, &[(i64,
     audit
 }
 
+fn header(fingerprint: u64, records: u32) -> BatchHeader {
+    BatchHeader { records, fingerprint, ..BatchHeader::default() }
+}
+
+#[test]
+fn different_batches_that_were_acknowledged_at_one_offset_are_lost() {
+    for (contents, lost) in [([1, 1, 1], 0), ([1, 2, 3], 2)] {
+        let audit = app_audit(&["0"], 0, |claims, log| {
+            contents.into_iter().for_each(|content| claims.acknowledged(&partition(), 0, &BatchHeader { content, ..header(log[0].1, 1) }));
+        });
+        assert_eq!([audit.found, audit.lost], [Some(1), Some(lost)]);
+    }
+}
+
+#[test]
+fn duplicates_are_unknown_if_any_records_are_identical() {
+    for (values, duplicated, identical) in [(["a", "b", "c"], Some(0), 0), (["a", "b", "a"], None, 1)] {
+        let audit = app_audit(&values, 0, |claims, log| {
+            log.iter().for_each(|(offset, fingerprint)| claims.acknowledged(&partition(), *offset, &header(*fingerprint, 1)));
+        });
+        assert_eq!((audit.duplicated, audit.identical), (duplicated, Some(identical)));
+    }
+}
+
 #[test]
 fn an_applications_batches_must_be_where_they_were_acknowledged() {
     for start in [0, 1] {
         let audit = app_audit(&["0", "1", "1", "9"], start, |claims, log| {
-            [log[0], log[2]].into_iter().for_each(|(offset, fingerprint)| claims.acknowledged(&partition(), offset, fingerprint, 1));
+            [log[0], log[2]]
+                .into_iter()
+                .for_each(|(offset, fingerprint)| claims.acknowledged(&partition(), offset, &header(fingerprint, 1)));
             claims.doubtful(&partition(), log[1].1);
             // Overwritten by another batch, and beyond the end.
-            claims.acknowledged(&partition(), 3, 7, 1);
-            claims.acknowledged(&partition(), 4, 8, 5);
+            claims.acknowledged(&partition(), 3, &header(7, 1));
+            claims.acknowledged(&partition(), 4, &header(8, 5));
         });
         assert_eq!([audit.found, audit.lost, audit.written_without_ack, audit.duplicated], [Some(2), Some(6), Some(1), None], "{start}");
     }
@@ -354,5 +381,7 @@ fn reported_values_get_the_full_audit_unless_they_repeat() {
     assert_eq!([audit.lost, audit.duplicated, audit.out_of_order, audit.failed_found, audit.reprocessed], [Some(1); 5]);
     assert_eq!(audit.skipped, Some(2));
     let repeated = app_audit(&["0", "0"], 0, |claims, _| (0..2).for_each(|process| claims.reported(process, "orders".into(), "0", true)));
-    assert_eq!([repeated.duplicated, repeated.out_of_order], [Some(0), None]);
+    assert_eq!([repeated.lost, repeated.duplicated, repeated.out_of_order], [Some(0), Some(0), None]);
+    let missing = app_audit(&["0"], 0, |claims, _| (0..2).for_each(|process| claims.reported(process, "orders".into(), "0", true)));
+    assert_eq!(missing.lost, Some(1));
 }

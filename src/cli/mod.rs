@@ -98,7 +98,7 @@ Examples:
   chaos setup                                  prepare the Kafka image
   chaos plan list                              list the plans
   chaos run rolling-restart                    start a cluster, generate load, inject faults and report the impact
-  chaos suite -- python my_service.py          test an application against eight standard faults
+  chaos suite -- python my_service.py          test an application against the standard faults
   chaos compare broker-kill --vary cluster.kafka=3.9.2,4.3.0
                                                compare two variants of a plan over repeated runs
   chaos watch --bootstrap 10.0.0.1:9092        measure the impact of maintenance on your own cluster
@@ -128,7 +128,7 @@ enum ColorArgument {
 enum Command {
     /// Run a plan on a Kafka cluster and report the results
     Run(run::Arguments),
-    /// Test applications against eight standard faults and print a scorecard
+    /// Test applications against the standard faults and print a scorecard
     Suite(suite::Arguments),
     /// Run and compare variants of a plan, or compare recorded runs
     Compare(compare::Arguments),

@@ -23,6 +23,9 @@ pub(super) struct PlanArgs {
     /// Override the plan's Kafka version
     #[arg(long, value_name = "VERSION", env = "CHAOS_KAFKA", value_parser = super::kafka_version)]
     kafka: Option<String>,
+    /// Also fail on lost or skipped records and on client bugs
+    #[arg(long)]
+    strict: bool,
     #[command(flatten)]
     apps: AppArgs,
     #[command(flatten)]
@@ -52,7 +55,8 @@ impl PlanArgs {
 
     /// The plan with the command line's overrides, and `more` of them. `--set` wins over `--seed`, `--kafka` and `CHAOS_KAFKA`.
     pub(super) async fn load(&self, more: &[String]) -> anyhow::Result<Prepared> {
-        let sets = [&self.set, more].concat();
+        let strict = Vec::from_iter(self.strict.then(|| "checks=strict".to_owned()));
+        let sets = [&self.set, more, &strict].concat();
         let (path, name) = (&self.plan, self.plan.display().to_string());
         let with_overrides = |brokers| -> anyhow::Result<(String, Vec<String>)> {
             let text = self.apps.text(path, brokers)?;

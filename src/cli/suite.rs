@@ -5,6 +5,7 @@ use std::io::{ErrorKind, Write};
 use std::path::{Path, PathBuf};
 
 use anyhow::Context;
+use clap::builder::PossibleValuesParser;
 
 use super::existing::ExistingArgs;
 use super::{Exit, Globals, Output, UsageError, junit};
@@ -27,10 +28,12 @@ const RUNS_MAX: u32 = 100;
 Examples:
   chaos suite -- python my_service.py
   chaos suite --feed payments -- ./consumer --brokers {bootstrap}
+  chaos suite --faults cluster -- python my_service.py
   chaos suite --apps apps.toml --allow-exec --repeat 3 --junit target/chaos.xml
   chaos suite --report results/my-suite --markdown
 
-Applications get the address in KAFKA_BOOTSTRAP_SERVERS and through {bootstrap} in their arguments. A run takes about 7 minutes.
+Applications get the address in KAFKA_BOOTSTRAP_SERVERS and through {bootstrap} in their arguments. A run of all faults takes
+5 to 8 minutes.
 Ctrl-C reports the finished runs and exits with code 130.")]
 pub(super) struct Arguments {
     /// Create this topic; repeatable [default with a command: orders]
@@ -45,6 +48,15 @@ pub(super) struct Arguments {
     /// Allow the commands and images in the --apps and --nodes files to run
     #[arg(long)]
     allow_exec: bool,
+    /// Inject only these faults or sets of faults, separated by commas [default: all]
+    #[arg(long, value_name = "NAME", value_delimiter = ',', value_parser = PossibleValuesParser::new(crate::model::suite::words()))]
+    faults: Vec<String>,
+    /// The command is a job, which may exit with 0 while input waits
+    #[arg(long, requires = "command")]
+    job: bool,
+    /// The command may fall silent after it has written regularly
+    #[arg(long, requires = "command")]
+    irregular: bool,
     /// Number of runs
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=i64::from(RUNS_MAX)))]
     repeat: u32,
@@ -58,7 +70,7 @@ pub(super) struct Arguments {
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
     /// Rebuild the scorecard from the runs in this directory instead of running anything
-    #[arg(long, value_name = "DIR", conflicts_with_all = ["topic", "feed", "apps", "repeat", "seed", "out", "dry_run", "command", "bootstrap"])]
+    #[arg(long, value_name = "DIR", conflicts_with_all = ["topic", "feed", "faults", "apps", "repeat", "seed", "out", "dry_run", "command", "bootstrap"])]
     report: Option<PathBuf>,
     /// Write the scorecard as JUnit XML to this file
     #[arg(long, value_name = "FILE")]
@@ -107,7 +119,11 @@ async fn measure(arguments: &Arguments, globals: Globals) -> anyhow::Result<Exit
     if let Some(brokers) = existing.as_ref().map(|existing| existing.survey.brokers.len()).filter(|brokers| *brokers < 3) {
         return Err(UsageError(format!("the suite needs three brokers, but the cluster has {brokers}; use `chaos run` with a plan")).into());
     }
+    let keys = [(arguments.job, "kind = \"job\"\n"), (arguments.irregular, "writes = \"irregular\"\n")];
+    let app_keys: String = keys.into_iter().filter_map(|(is_set, key)| is_set.then_some(key)).collect();
     let options = Options {
+        app_keys: &app_keys,
+        faults: &arguments.faults,
         topics: &arguments.topic,
         feeds: &arguments.feed,
         apps: apps.as_ref().map(|(path, text)| AppsFile { path, text }),
@@ -161,7 +177,7 @@ async fn run_all(
             break;
         }
         let screen = globals.screen(arguments.quiet, clock);
-        screen.note(Tone::Plain, &format!("run {number} of {}: eight faults, about 7 minutes", arguments.repeat));
+        screen.note(Tone::Plain, &format!("run {number} of {}", arguments.repeat));
         let mut options = RunOptions::new(checked, Site { existing, workers: None }, permissions, Some(folder.join(Run::folder(number))));
         options.plan.seed += u64::from(number - 1);
         let ended = run_at(&options, &screen, clock, &stop).await?;

@@ -24,6 +24,7 @@ pub mod requesters;
 mod schedule;
 pub(crate) mod share;
 pub mod wire;
+mod witness;
 pub(crate) mod workload;
 
 use std::fmt::Debug;

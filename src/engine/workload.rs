@@ -9,7 +9,7 @@ use std::sync::Arc;
 use futures_util::future::BoxFuture;
 
 use super::{EngineContext, EngineError, GroupHandle, apps, consumers, members, producers, requesters};
-use crate::clock::Clock;
+use crate::clock::{Clock, Moment};
 use crate::cluster::RunId;
 use crate::cluster::runtime::{Capability, Deployment};
 use crate::ids::{BrokerId, HostPort};
@@ -40,6 +40,21 @@ pub(crate) struct Setting<'a> {
     pub(crate) workers: Option<&'a Arc<dyn Remote>>,
 }
 
+/// The times that the end of the load depends on.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Ending {
+    pub(crate) steps_ended: Moment,
+    /// The end of the plan's recovery phase.
+    pub(crate) planned: Moment,
+}
+
+/// A client that has not recovered, and until when it may still do so.
+#[derive(Clone, Debug)]
+pub(crate) struct Awaited {
+    pub(crate) name: String,
+    pub(crate) until: Moment,
+}
+
 /// Clients that start and stop together.
 pub(crate) trait Workload: Debug + Send + Sync {
     /// Validates the configuration without starting anything, and returns warnings.
@@ -65,6 +80,19 @@ pub(crate) trait Workload: Debug + Send + Sync {
 
     /// Starts the clients. `brokers` are the listeners that they use.
     fn start<'a>(&'a self, brokers: &'a [(BrokerId, HostPort)], context: &'a EngineContext) -> Starting<'a>;
+
+    /// Whether it can ask for a grace period. The next two methods are called only then.
+    fn can_extend(&self) -> bool {
+        false
+    }
+
+    /// The clients for which the load should go on past its planned end.
+    fn awaited(&self, _now: Moment, _ending: Ending) -> Vec<Awaited> {
+        Vec::new()
+    }
+
+    /// The load is about to end: a client that has not recovered by now hangs.
+    fn conclude(&self, _now: Moment, _ending: Ending) {}
 }
 
 /// All workloads of a plan, in start order. Does no I/O.

@@ -25,9 +25,13 @@ impl Watch {
     pub(super) async fn find_coordinator(&self, target: Target, members: &Control) -> Result<Target, TargetError> {
         let Target::Coordinator(role) = &target else { return Ok(target) };
         let (key_type, key) = match role {
-            Coordinator::Group(name) => (KeyType::Group, members.groups.get(name).map_or(name.as_str(), |group| group.id()).to_owned()),
-            Coordinator::Transaction(group, index) => (KeyType::Transaction, format!("{}{group}-{index}", members.prefix)),
+            Coordinator::Group(name) => (KeyType::Group, members.groups.get(name).map_or(Some(name.clone()), |group| group.id())),
+            Coordinator::Transaction(name, index) => {
+                let of_producer = || Some(format!("{}{name}-{index}", members.prefix));
+                (KeyType::Transaction, members.groups.get(name).map_or_else(of_producer, |group| group.transactional_id(*index)))
+            }
         };
+        let key = key.ok_or_else(|| TargetError::NotUsed(target.to_string()))?;
         let find = || async {
             let brokers = self.running_brokers().await.unwrap_or_default();
             let requests = brokers.iter().map(|(_, listener)| Box::pin(self.probe.coordinator_of(listener, key_type, &key)) as _);

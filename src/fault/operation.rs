@@ -12,7 +12,7 @@ use crate::cluster::runtime::Capability;
 use crate::compat::mirror::{Action, Primitive};
 use crate::fault::target::TargetError;
 use crate::ids::BrokerId;
-use crate::model::{Length, Target};
+use crate::model::{Length, Target, Usage};
 use crate::record::course::{Effect, NodeEffect, Subject};
 
 /// The auto traits of the public `Schedule`, which holds operations.
@@ -57,6 +57,9 @@ pub(crate) struct Operation {
     pub(crate) needs: Option<Capability>,
     /// The partition count that it gives its topic.
     pub(crate) partitions: Option<u32>,
+    pub(crate) label: Option<String>,
+    /// The schedule skips it unless this holds when it is due.
+    pub(crate) only_if: Option<Usage>,
     pub(crate) work: Work,
     /// Its form in `Plan::steps`, if `Action` can express it.
     pub(crate) public: Option<Action>,
@@ -112,6 +115,8 @@ impl Operation {
             parts: Vec::new(),
             needs: None,
             partitions: None,
+            label: None,
+            only_if: None,
             work,
             public: None,
         }

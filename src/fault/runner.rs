@@ -157,7 +157,7 @@ impl Shift {
 
     /// Does what the schedule says; false when all is done.
     async fn turn(&mut self) -> bool {
-        match self.schedule.turn(self.crew.clock.now()) {
+        match self.schedule.turn_with(self.crew.clock.now(), &|usage| self.crew.hands.members.holds(usage)) {
             Turn::Fire(step, call, nodes) => {
                 self.tasks.spawn(self.crew.clone().perform(step, call, nodes, self.reporter.clone()));
             }

@@ -77,6 +77,9 @@ pub enum TargetError {
     /// The cluster and the plan disagree on whether this broker is in this rack.
     #[error("the cluster and the plan's `racks` disagree on whether broker {0} is in rack `{1}`")]
     WrongRack(BrokerId, String),
+    /// An application has used no group ID or transactional ID.
+    #[error("cannot resolve {0}: the application has not used such a coordinator")]
+    NotUsed(String),
 }
 
 /// The nodes that `target` stands for; at least one. A coordinator must have been replaced by its node.

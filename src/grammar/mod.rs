@@ -190,7 +190,7 @@ pub(crate) const NAME_PATTERN: &str = "^[A-Za-z0-9._-]{1,200}$";
 pub(crate) const NAME_BYTES_MAX: usize = 200;
 /// What `wait` and `then` wait for.
 pub(crate) const CONDITION_PATTERN: &str =
-    r"^(isr-full|caught-up|clients-recovered|groups-stable|leader-of\([A-Za-z0-9._-]+/[0-9]+\)|[0-9].*)$";
+    r"^(isr-full|caught-up|clients-recovered|apps-recovered|groups-stable|leader-of\([A-Za-z0-9._-]+/[0-9]+\)|[0-9].*)$";
 /// A duration.
 pub(crate) const DURATION_PATTERN: &str = r"^[0-9][0-9.,: a-zµ]*$";
 /// Bytes per second.

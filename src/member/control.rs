@@ -9,6 +9,7 @@ use futures_util::future::BoxFuture;
 
 use crate::clock::Moment;
 use crate::cluster::relay::Proxy;
+use crate::model::{Feature, Usage};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Act {
@@ -31,8 +32,16 @@ pub(crate) type Confirmation = BoxFuture<'static, Result<String, ActError>>;
 
 /// One group of processes.
 pub(crate) trait Members: Debug + Send + Sync {
-    /// Its `group.id`.
-    fn id(&self) -> &str;
+    /// Its `group.id`. `None`: an application has not used one.
+    fn id(&self) -> Option<String>;
+
+    /// A member's `transactional.id`. `None`: an application has not used one.
+    fn transactional_id(&self, member: u32) -> Option<String>;
+
+    /// Whether the wire has shown this of an application.
+    fn uses(&self, _: Feature) -> bool {
+        false
+    }
 
     fn act(self: Arc<Self>, member: u32, act: Act) -> Result<Confirmation, ActError>;
 
@@ -53,6 +62,10 @@ pub(crate) struct Control {
 }
 
 impl Control {
+    pub(crate) fn holds(&self, usage: &Usage) -> bool {
+        usage.apps.iter().filter_map(|name| self.groups.get(name)).any(|app| app.uses(usage.feature))
+    }
+
     pub(crate) fn stable_since(&self, since: Moment) -> Result<(), String> {
         self.groups.iter().try_for_each(|(name, group)| group.stable_since(since).map_err(|why| format!("group `{name}`: {why}")))
     }

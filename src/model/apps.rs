@@ -13,6 +13,43 @@ pub(crate) struct AppSpec {
     pub(crate) image: Option<String>,
     pub(crate) env: BTreeMap<String, String>,
     pub(crate) start_within: Duration,
+    /// It exits by itself when its work is done.
+    pub(crate) is_job: bool,
+    /// Its silence is no stall.
+    pub(crate) writes_irregularly: bool,
+    /// The longest extension of the run while it has not recovered.
+    pub(crate) grace: Duration,
     /// The parts of `command` and `env` that must appear in no output.
     pub(crate) secrets: Vec<String>,
+}
+
+/// The `if` of a step: something that one of these applications must have used on the wire.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Usage {
+    pub(crate) apps: Vec<String>,
+    pub(crate) feature: Feature,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Feature {
+    /// It has joined a group or committed offsets.
+    Group,
+    /// It has joined a group, so several instances share its partitions.
+    Subscription,
+    Transactions,
+}
+
+impl Usage {
+    pub(crate) const FORMS: [&str; 3] = ["uses-group(APP)", "subscribes(APP)", "uses-transactions(APP)"];
+
+    pub(crate) fn parse(text: &str) -> Option<Self> {
+        let (name, apps) = text.strip_suffix(')')?.split_once('(')?;
+        let feature = match name {
+            "uses-group" => Feature::Group,
+            "subscribes" => Feature::Subscription,
+            "uses-transactions" => Feature::Transactions,
+            _ => return None,
+        };
+        Some(Self { apps: apps.split(',').map(|app| app.trim().to_owned()).collect(), feature })
+    }
 }

@@ -15,6 +15,7 @@ impl fmt::Display for Condition {
             Self::CaughtUp => f.write_str("caught-up"),
             Self::Elapsed(time) => f.write_str(&show_duration(*time)),
             Self::ClientsRecovered => f.write_str("clients-recovered"),
+            Self::AppsRecovered(_) => f.write_str("apps-recovered"),
             Self::GroupsStable => f.write_str("groups-stable"),
         }
     }

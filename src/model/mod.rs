@@ -20,12 +20,13 @@ mod reserved;
 pub(crate) mod secret;
 mod security;
 mod step;
+pub(crate) mod suite;
 mod target;
 mod topic_change;
 pub mod units;
 mod window;
 
-pub(crate) use apps::AppSpec;
+pub(crate) use apps::{AppSpec, Feature, Usage};
 pub(crate) use bootstrap::BootstrapServer;
 pub use client_links::ClientLinks;
 pub(crate) use cluster::{ClusterConfig, Release, supports_zookeeper};

@@ -48,6 +48,8 @@ pub(crate) enum Condition {
     CaughtUp,
     Elapsed(Duration),
     ClientsRecovered,
+    /// None of these applications, which are all of the plan's, is stalled.
+    AppsRecovered(Vec<String>),
     /// Every consumer group is stable, and running members own all its partitions.
     GroupsStable,
 }

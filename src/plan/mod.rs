@@ -23,6 +23,7 @@ mod sections;
 pub mod show;
 pub(crate) mod show_groups;
 pub(crate) mod suite;
+mod suite_steps;
 mod syntax;
 pub mod template;
 pub mod timeline;

@@ -34,7 +34,7 @@ const VALUES: &str = "\
 | size | `\"100 B\"`, `\"16 KiB\"`, `\"384 MiB\"`, `\"1 MB\"`; kB (or KB), MB and GB are decimal |
 | name | Up to 200 letters, digits, `.`, `_` and `-` |
 | role | `\"leader-of(orders/0)\"`, `\"follower-of(orders/0)\"`, `\"coordinator-of(GROUP)\"`, `\"transaction-coordinator-of(GROUP/0)\"`, `\"controller\"`, `\"random\"`, `\"all\"`; resolved when the step runs |
-| condition | `\"isr-full\"`, `\"caught-up\"`, `\"clients-recovered\"`, `\"groups-stable\"`, `\"leader-of(orders/0)\"`, or a duration |
+| condition | `\"isr-full\"`, `\"caught-up\"`, `\"clients-recovered\"`, `\"apps-recovered\"`, `\"groups-stable\"`, `\"leader-of(orders/0)\"`, or a duration |
 | properties | `{ \"min.insync.replicas\" = 2 }`; see [Properties](../plans.md#properties). Values are strings, numbers or booleans. |
 ";
 

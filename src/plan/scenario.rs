@@ -35,6 +35,8 @@ pub(crate) struct Scenario {
     pub(crate) abort_if: Vec<Expectation>,
     pub(crate) audit: AuditSpec,
     pub(crate) outage_threshold: Option<Duration>,
+    /// Lost or skipped records and client bugs fail the run without an expectation.
+    pub(crate) is_strict: bool,
     pub(crate) gzip_events: bool,
     pub(crate) existing: Option<ExistingSpec>,
     pub(crate) node_map: NodeMap,

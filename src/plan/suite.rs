@@ -1,6 +1,4 @@
-//! The plan of `chaos suite`: eight standard faults against the user's applications.
-//!
-//! `report::scorecard` recognises the faults by the order of their actions, so the two modules change together. Called by `cli`.
+//! The plan of `chaos suite`: the selected faults against the user's applications. Called by `cli`.
 
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -9,9 +7,11 @@ use toml::de::{DeTable, DeValue};
 
 use super::command::{command_app, declared_topics, has_array_header, topic_table};
 use super::existing::Additions;
+use super::suite_steps::{Targets, steps};
 use super::{Parsed, Problems, syntax};
 use crate::grammar::problem::{Problem, Severity};
 use crate::model::secret;
+use crate::model::suite::selected;
 
 const DEFAULT_TOPIC: &str = "orders";
 const REFERENCE_TOPIC: &str = "chaos-reference";
@@ -19,11 +19,8 @@ const REFERENCE_TOPIC: &str = "chaos-reference";
 /// The cluster that the suite starts.
 const NODES: &str = r#"nodes = 3
 # Brokers that start without the optimising JIT compiler take less CPU time from the applications.
-config = { "offsets.topic.num.partitions" = 3, opts = "-XX:TieredStopAtLevel=1" }
+config = { "offsets.topic.num.partitions" = 3, "transaction.state.log.num.partitions" = 3, opts = "-XX:TieredStopAtLevel=1" }
 "#;
-
-/// Time from one fault to the next. It is fixed, so that a hung client cannot delay the remaining faults.
-const SLOT_SECONDS: usize = 40;
 
 /// What the user chose.
 #[derive(Clone, Copy, Debug, Default)]
@@ -36,6 +33,10 @@ pub(crate) struct Options<'a> {
     pub(crate) apps: Option<AppsFile<'a>>,
     /// The command of the application `app`; may be empty.
     pub(crate) command: &'a [String],
+    /// More keys for that application, one on each line.
+    pub(crate) app_keys: &'a str,
+    /// The words of `--faults`.
+    pub(crate) faults: &'a [String],
     pub(crate) kafka: Option<&'a str>,
     pub(crate) seed: Option<u64>,
     /// An existing cluster, with at least three brokers.
@@ -56,18 +57,19 @@ pub(crate) struct AppsFile<'a> {
 pub(crate) fn build(path: &str, options: Options<'_>) -> Result<Parsed, Problems> {
     let tables = options.apps.map(|file| only_tables(file.path, file.text, "--apps", &["apps", "topic"])).transpose()?.unwrap_or_default();
     let head = head(options, &declared_topics(&tables.parse().unwrap_or_default()));
-    let app = if options.command.is_empty() { String::new() } else { command_app(options.command) };
+    let app = if options.command.is_empty() { String::new() } else { command_app(options.command) + options.app_keys };
     let brokers = options.existing.and_then(|existing| existing.cluster.brokers.first_chunk()).map_or([1, 2, 3], |ids| ids.map(|id| id.0));
-    let parse = |topics: &[String]| {
-        let text = format!("{head}{tables}{}{app}", steps(topics, brokers));
+    let parse = |steps: &str| {
+        let text = format!("{head}{tables}{steps}{app}");
         super::read(path, &options.existing.map_or_else(|| text.clone(), |existing| existing.apply(&text))).map_err(|problems| {
             let in_file = options.apps.and_then(|file| relocated(&problems, head.len()..head.len() + tables.len(), file.path, &tables));
             in_file.unwrap_or(problems)
         })
     };
-    // Elections need the final topic names, which are known only after `count` has been expanded.
-    let topics: Vec<String> = parse(&[])?.plan.topics.iter().map(|topic| topic.name.to_string()).collect();
-    parse(&topics)
+    // The steps need the applications, and the topic names after `count` has been expanded.
+    let plan = parse("")?.plan;
+    let topics: Vec<String> = plan.topics.iter().map(|topic| topic.name.to_string()).collect();
+    parse(&steps(&selected(options.faults), Targets { brokers, topics: &topics, apps: &plan.apps }))
 }
 
 /// The text of the file of `option`, ready to be embedded. It is checked alone first, so that it cannot add keys to the surrounding plan.
@@ -116,16 +118,17 @@ fn head(options: Options<'_>, declared: &BTreeSet<&str>) -> String {
     let nodes = if options.existing.is_some() { "" } else { NODES };
     let mut text = format!(
         r#"name = "suite"
-about = "Runs applications through eight standard faults."
+about = "Runs applications through the standard faults."
 seed = {seed}
 outage-threshold = "1s"
+checks = "strict"
 
 [cluster]
 {kafka}{nodes}
 [phases]
-warmup = "20s"
+warmup = "15s"
 steady = "10s"
-recovery = "40s"
+recovery = "30s"
 "#
     );
     let needs_default = !options.command.is_empty() && options.topics.is_empty() && options.feeds.is_empty();
@@ -157,29 +160,6 @@ record = {{ keys = 1000 }}
 config = {{ acks = "all" }}
 "#
     )
-}
-
-fn steps(topics: &[String], [first, second, third]: [i32; 3]) -> String {
-    const ISR_FULL: &str = r#"wait = { for = "isr-full" }"#;
-    let elections: Vec<String> =
-        topics.iter().map(|topic| format!("elect-leaders = {{ topic = {}, election = \"preferred\" }}", quoted(topic))).collect();
-    let elections: Vec<&str> = elections.iter().map(String::as_str).collect();
-    let faults: [&[&str]; 8] = [
-        &[&format!(r#"restart = {{ broker = {first}, how = "stop", down = "5s" }}"#), ISR_FULL],
-        &[&format!(r#"restart = {{ broker = {second}, how = "kill", down = "15s" }}"#), ISR_FULL],
-        // A wait keeps the pause at its full length even if an earlier step delays its start.
-        &[&format!("pause = {{ broker = {third} }}"), r#"wait = { for = "15s" }"#, &format!("unpause = {{ broker = {third} }}"), ISR_FULL],
-        &elections,
-        &[&format!(r#"link = {{ from = "clients", to = {first}, fault = "black-hole", for = "15s" }}"#)],
-        &[r#"protocol = { fault = "drop-ack", share = 0.1, for = "8s" }"#],
-        &[r#"protocol = { fault = "error", api = "Produce", error = "NOT_ENOUGH_REPLICAS", for = "5s" }"#],
-        &[r#"protocol = { fault = "new-addresses" }"#],
-    ];
-    let mut text = String::new();
-    for (slot, actions) in faults.into_iter().enumerate() {
-        text.extend(actions.iter().map(|action| format!("\n[[step]]\nat = \"{}s\"\n{action}\n", slot * SLOT_SECONDS)));
-    }
-    text
 }
 
 fn distinct<'a>(names: impl Iterator<Item = &'a str>) -> Vec<&'a str> {
@@ -223,6 +203,22 @@ mod tests {
         let checked = with_file(&text).unwrap();
         assert_eq!(topics(&checked), ["chaos-reference", "t-0", "t-1"]);
         assert_eq!(checked.plan.source.text.matches("elect-leaders").count(), 3);
+    }
+
+    #[test]
+    fn faults_are_selected_by_name_or_set_and_those_of_the_application_come_first() {
+        let labels = |words: &[&str], app_keys| {
+            let (command, faults) = (["true".to_owned()], Vec::from_iter(words.iter().map(|word| (*word).to_owned())));
+            let plan = build("suite.toml", Options { command: &command, faults: &faults, app_keys, ..Options::default() }).unwrap().plan;
+            let mut labels: Vec<String> = plan.steps.iter().filter_map(|step| step.operation.label.clone()).collect();
+            labels.dedup();
+            labels.join(" ")
+        };
+        let cluster = "restart kill pause election black-hole drop-ack error addresses";
+        assert_eq!(labels(&["cluster"], ""), cluster);
+        assert_eq!(labels(&[], ""), format!("app-restart app-kill app-scale group-coord txn-coord {cluster}"));
+        assert_eq!(labels(&["pause", "app-kill"], ""), "app-kill pause");
+        assert_eq!(labels(&["pause", "app"], "kind = 'job'"), "pause");
     }
 
     #[test]

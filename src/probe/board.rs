@@ -8,9 +8,10 @@
 //! Not here: how anybody is asked (`quorum`, `broker`, `kafka::raft`). All of it runs on the probes' own thread, but for the call of a step.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use arc_swap::ArcSwap;
 use tokio::sync::Notify;
 use tokio::time::sleep_until;
 
@@ -26,19 +27,30 @@ use crate::record::fact::Fact;
 use crate::record::layer::BrokerShows;
 use crate::record::sink::FactSink;
 
+/// Topics that are watched although the plan does not name them.
+const ADOPTED_MAX: usize = 100;
+
 /// The shared state.
 #[derive(Debug)]
 pub(super) struct Board {
     pub(super) clock: Clock,
     pub(super) facts: FactSink,
-    /// Topics that are watched.
-    pub(super) topics: Vec<TopicName>,
-    pub(super) watched: BTreeSet<TopicName>,
+    watched: ArcSwap<Watched>,
+    /// New topics whose names begin with this are watched too.
+    pub(super) adopted_prefix: Option<String>,
     state: Mutex<State>,
     /// Wakes all who wait for their next look.
     pub(super) stirred: Notify,
     /// Wakes all who wait for an answer that is overdue.
     pub(super) mended: Notify,
+}
+
+/// The topics that are watched.
+#[derive(Clone, Debug)]
+pub(super) struct Watched {
+    pub(super) list: Vec<TopicName>,
+    pub(super) set: BTreeSet<TopicName>,
+    adopted: usize,
 }
 
 #[derive(Debug)]
@@ -54,12 +66,29 @@ pub(super) struct State {
 impl Board {
     pub(super) fn new(topics: Vec<TopicName>, clock: Clock, facts: FactSink) -> Self {
         let state = State { cadence: Cadence::new(clock.now()), picture: Picture::default(), controller: None, asked: BTreeMap::new() };
-        let watched = topics.iter().cloned().collect();
-        Self { clock, facts, topics, watched, state: Mutex::new(state), stirred: Notify::new(), mended: Notify::new() }
+        let watched = ArcSwap::from_pointee(Watched { set: topics.iter().cloned().collect(), list: topics, adopted: 0 });
+        Self { clock, facts, watched, adopted_prefix: None, state: Mutex::new(state), stirred: Notify::new(), mended: Notify::new() }
     }
 
     pub(super) fn state(&self) -> MutexGuard<'_, State> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(super) fn watched(&self) -> Arc<Watched> {
+        self.watched.load_full()
+    }
+
+    /// Starts to watch a topic that an application may have created.
+    pub(super) fn adopt(&self, topic: &TopicName) {
+        let is_of_run = self.adopted_prefix.as_ref().is_some_and(|prefix| topic.as_str().starts_with(prefix));
+        let known = self.watched();
+        if is_of_run && !topic.as_str().starts_with("__") && !known.set.contains(topic) && known.adopted < ADOPTED_MAX {
+            let mut watched = Watched::clone(&known);
+            watched.list.push(topic.clone());
+            watched.set.insert(topic.clone());
+            watched.adopted += 1;
+            self.watched.store(Arc::new(watched));
+        }
     }
 
     /// A step was asked for.

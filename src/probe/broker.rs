@@ -84,7 +84,7 @@ impl Look<'_> {
     async fn at(&self, caller: &mut Caller, last_word: &mut LastWord) -> Result<(), Failed> {
         self.patiently(caller.connect()).await?;
         let asked_at = self.board.clock.now();
-        let answer = self.patiently(caller.metadata(&self.board.topics)).await?;
+        let answer = self.patiently(caller.metadata(&self.board.watched().list)).await?;
         if !(last_word.holds(&answer) && self.board.broker_repeated(self.node, asked_at)) {
             let view = answer.read().map_err(Failed::Silent)?;
             let is_news = self.board.broker_showed(self.node, view, asked_at);

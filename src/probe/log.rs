@@ -14,10 +14,14 @@ impl TailObserver for Board {
     fn event(&self, at: Moment, event: &TailEvent<'_>) {
         match event {
             TailEvent::Image { image, offset, controller, why } => {
-                let image = ControllerImage { offset: *offset, controller: Some(*controller), ..image_of(image, &self.watched) };
+                image.topics().values().for_each(|topic| self.adopt(&topic.name));
+                let image = ControllerImage { offset: *offset, controller: Some(*controller), ..image_of(image, &self.watched().set) };
                 self.image(at, image, *why);
             }
             TailEvent::Record(record) => {
+                if let Change::TopicMade { topic, .. } = &record.change {
+                    self.adopt(topic);
+                }
                 let written_us = us_from(&self.clock, record.timestamp_ms, self.facts.origin());
                 self.record(at, (record.offset, record.controller_epoch), written_us, &record.change);
             }
@@ -49,7 +53,7 @@ impl Board {
     }
 
     pub(super) fn record(&self, at: Moment, (offset, controller_epoch): (i64, LeaderEpoch), controller_time_us: i64, change: &Change) {
-        let changes = changes_of(change, &self.watched);
+        let changes = changes_of(change, &self.watched().set);
         if changes.is_empty() {
             return;
         }

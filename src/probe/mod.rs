@@ -37,3 +37,4 @@ pub use prober::{ProbeConfig, ProbedNode, Prober, StepNudge};
 
 /// Client id of all probes: brokers' request logs tell them from producers and admin clients by it.
 pub const CLIENT_ID: &str = "chaos-probe";
+pub(crate) use prober::Extras;

@@ -52,6 +52,15 @@ pub struct ProbeConfig {
     pub facts: FactSink,
 }
 
+/// What [`ProbeConfig`] cannot hold.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Extras {
+    /// If there are servers, the controller's layers are read from them, and controller listeners are ignored.
+    pub(crate) zookeeper: Vec<HostPort>,
+    /// Topics in the metadata log whose names begin with this are probed too.
+    pub(crate) adopted_prefix: Option<String>,
+}
+
 /// The probes, at work. Ends when it is dropped.
 #[derive(Debug)]
 pub struct Prober {
@@ -83,20 +92,25 @@ impl Prober {
     /// # Errors
     /// The system gives none.
     pub fn start(config: ProbeConfig, clock: &Clock) -> io::Result<Self> {
-        Self::start_with_zookeeper(config, Vec::new(), clock)
+        Self::start_with(config, Extras::default(), clock)
     }
 
-    /// The same. If there are ZooKeeper servers, the controller's layers are read from them, and controller listeners are ignored.
-    pub(crate) fn start_with_zookeeper(config: ProbeConfig, zookeeper: Vec<HostPort>, clock: &Clock) -> io::Result<Self> {
+    pub(crate) fn start_with(config: ProbeConfig, extras: Extras, clock: &Clock) -> io::Result<Self> {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-        let (prober, work) = Self::split(config, zookeeper, clock);
+        let (prober, work) = Self::split(config, extras, clock);
         thread::Builder::new().name("chaos-probes".to_owned()).spawn(move || runtime.block_on(work))?;
         Ok(prober)
     }
 
     /// The handle, and the future that runs the probes.
-    pub(super) fn split(config: ProbeConfig, zookeeper: Vec<HostPort>, clock: &Clock) -> (Self, impl Future<Output = ()> + use<>) {
-        let board = Arc::new(Board::new(config.topics, clock.clone(), config.facts));
+    pub(super) fn split(
+        config: ProbeConfig,
+        Extras { zookeeper, adopted_prefix }: Extras,
+        clock: &Clock,
+    ) -> (Self, impl Future<Output = ()> + use<>) {
+        let mut board = Board::new(config.topics, clock.clone(), config.facts);
+        board.adopted_prefix = adopted_prefix;
+        let board = Arc::new(board);
         let stop = CancellationToken::new();
         let (tx, ended) = oneshot::channel();
         let traffic = Traffic::default();

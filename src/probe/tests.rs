@@ -85,7 +85,7 @@ async fn each_broker_is_followed_by_its_own_word() {
     let (one, two) = (FakeBroker::start(1, 0, &state).await, FakeBroker::start(2, 0, &state).await);
     let (facts, mut source) = sink(&clock);
     let nodes = vec![node(1, Some(one.host_port())), node(2, Some(two.host_port())), node(3, None)];
-    let (prober, work) = Prober::split(config(nodes, facts), Vec::new(), &clock);
+    let (prober, work) = Prober::split(config(nodes, facts), super::Extras::default(), &clock);
     tokio::spawn(work);
     let all = |id: i32| ["2 brokers", "orders with 1", "orders/0 led by 1 in 3"].map(|what| format!("{id} shows {what}"));
     let (first, second) = (all(1), all(2));
@@ -123,7 +123,7 @@ async fn a_broker_that_does_not_answer_keeps_its_one_question() {
     let one = FakeBroker::start(1, 0, &state).await;
     let (facts, mut source) = sink(&clock);
     let nodes = vec![node(1, Some(one.host_port()))];
-    let (prober, work) = Prober::split(config(nodes, facts), Vec::new(), &clock);
+    let (prober, work) = Prober::split(config(nodes, facts), Default::default(), &clock);
     tokio::spawn(work);
     let all = ["1 serves orders/0 in 3: up to 40", "1 shows 1 brokers", "1 shows orders with 1", "1 shows orders/0 led by 1 in 3"];
     assert_told(&mut source, &all).await;

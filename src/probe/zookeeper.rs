@@ -14,7 +14,7 @@ use crate::record::layer::ControllerImage;
 
 /// Follows the znodes until it is dropped.
 pub(super) async fn watch(board: Arc<Board>, servers: Vec<HostPort>) {
-    let scope = Scope { topics: Some(board.watched.clone()), configs: true };
+    let scope = Scope { topics: Some(board.watched().set.clone()), configs: true };
     let mut recorder = Recorder::default();
     zookeeper::follow(Ensemble { servers, chroot: String::new() }, scope, move |reading| recorder.observe(&board, reading.as_deref()))
         .await;
@@ -44,7 +44,7 @@ impl Recorder {
             match self.last.replace(metadata.clone()) {
                 Some(before) => self.record(board, &before, metadata),
                 None => {
-                    let image = ControllerImage { controller: metadata.controller(), ..image_of(&metadata.image(), &board.watched) };
+                    let image = ControllerImage { controller: metadata.controller(), ..image_of(&metadata.image(), &board.watched().set) };
                     board.image(at, image, ImageReason::First);
                 }
             }

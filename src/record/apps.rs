@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::fact::Fact;
-use crate::ids::{BrokerId, TopicName, TopicPartition};
+use crate::ids::{BrokerId, GroupProtocol, TopicName, TopicPartition};
 
 /// The `engine` of an application in `groups`.
 pub(crate) const APP_ENGINE: &str = "app";
@@ -45,6 +45,9 @@ pub(crate) enum AppEvent {
     /// Always the first event.
     Started {
         kind: AppKind,
+        /// Whether the events from `Input` on are recorded. They are not in runs of 0.1.0.
+        #[serde(default)]
+        tracks_progress: bool,
     },
     Process {
         instance: u32,
@@ -100,6 +103,65 @@ pub(crate) enum AppEvent {
     Observed {
         observed: Box<Fact>,
     },
+    /// A topic that it has subscribed to or fetched from, once that topic exists.
+    Input {
+        topic: TopicName,
+    },
+    /// The group that its `group.*` metrics describe, whenever more is known of it.
+    Group(GroupUse),
+    Progress(Progress),
+    /// A request has been without a response for this long, and has now ended or outlasted the run.
+    Unanswered {
+        instance: u32,
+        api: String,
+        node: BrokerId,
+        for_us: i64,
+    },
+    /// An instance lost its connection to its transaction coordinator this long ago, and has reached one again now or not at all.
+    CoordinatorLost {
+        node: BrokerId,
+        for_us: i64,
+    },
+    /// A transaction that took unusually long has ended now, or outlasted the run.
+    LongTransaction {
+        for_us: i64,
+    },
+    /// Acknowledged records of transactions that did not commit, and of those whose commit got no response.
+    Uncommitted {
+        records: u64,
+        #[serde(default)]
+        unknown: u64,
+    },
+    /// The run was extended until now for this long, because the application had not recovered.
+    Grace {
+        for_us: i64,
+    },
+    Stall(Box<Stall>),
+    /// A writer is about to exit with 0, and has written nothing since its last error or lost connection.
+    GaveUp {
+        instance: u32,
+    },
+    /// What a stalled instance had printed before it was stopped.
+    LastOutput {
+        instance: u32,
+        lines: Vec<String>,
+        /// The first line of the last series of errors, unless that was over before the stall.
+        error: Option<String>,
+    },
+    /// A commit moved the group's offset back, and the records were fetched again or the offset stayed there.
+    CommitRewound {
+        instance: u32,
+        partition: TopicPartition,
+        from: i64,
+        to: i64,
+    },
+    /// A Fetch request jumped over offsets that were neither committed nor ever fetched.
+    Jumped {
+        instance: u32,
+        partition: TopicPartition,
+        from: i64,
+        to: i64,
+    },
 }
 
 impl AppEvent {
@@ -137,6 +199,12 @@ pub(crate) struct Exit {
     pub(crate) last_output: Vec<String>,
 }
 
+impl Exit {
+    pub(crate) fn is_crash(&self) -> bool {
+        !self.is_planned && self.code != Some(0)
+    }
+}
+
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct Client {
     /// From ApiVersions; older clients do not send it.
@@ -162,6 +230,73 @@ pub(crate) struct Resumed {
     pub(crate) committed: Option<i64>,
 }
 
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct GroupUse {
+    /// `None`: it assigns partitions to itself and commits nothing.
+    pub(crate) id: Option<String>,
+    /// `None`: it has not joined the group.
+    pub(crate) protocol: Option<GroupProtocol>,
+    pub(crate) is_static: bool,
+    pub(crate) reads_committed: bool,
+    pub(crate) session_timeout_ms: Option<u64>,
+}
+
+/// Offsets, summed over the partitions that an application reads. `None`: a leader did not respond.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Progress {
+    /// Readable since it began to read.
+    pub(crate) input: Option<u64>,
+    /// Committed, or fetched where it does not commit.
+    pub(crate) done: u64,
+    /// Not fetched. On a partition that is stalled or behind, also fetched and not committed.
+    pub(crate) unread: Option<u64>,
+    /// Also `None` if it has committed nothing.
+    pub(crate) committed_lag: Option<u64>,
+}
+
+/// Reading or writing that had not resumed when the grace period ended.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Stall {
+    pub(crate) symptom: Symptom,
+    pub(crate) instance: Option<u32>,
+    pub(crate) for_us: i64,
+    pub(crate) partitions: Vec<TopicPartition>,
+    /// Of those partitions. `None`: a leader did not respond.
+    pub(crate) unread: Option<u64>,
+    /// The latest of each API and error, oldest first.
+    pub(crate) responses: Vec<Response>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Symptom {
+    NeverFetched,
+    /// It has fetched records that it does not commit.
+    CommitsStopped,
+    /// Its Fetch requests succeed, and its position stays.
+    FetchesNothing,
+    FetchesStopped,
+    /// A batch or another request is not acknowledged.
+    Unacknowledged,
+    InTransaction,
+    /// It gets no producer ID, cannot begin a transaction, or keeps looking for a broker.
+    CannotWrite,
+    Silent,
+}
+
+impl Symptom {
+    pub(crate) fn is_of_reads(self) -> bool {
+        self <= Self::FetchesStopped
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Response {
+    pub(crate) api: String,
+    pub(crate) error: Option<String>,
+    pub(crate) ago_us: i64,
+}
+
 /// One second of one instance.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
@@ -174,6 +309,9 @@ pub(crate) struct AppSecond {
     pub(crate) established: u64,
     /// The most connections to one broker that ended without any response.
     pub(crate) failed_connections_max: u64,
+    /// A listener refused connections, so the instance may have made attempts that are not counted.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_refusing: bool,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -232,6 +370,9 @@ pub(crate) struct AppAudit {
     /// In the log although their response never reached the client, or was an error. Sending them again made duplicates.
     pub(crate) written_without_ack: Option<u64>,
     pub(crate) duplicated: Option<u64>,
+    /// Committed records with the key and value of an earlier one. The wire does not show whether they are meant as copies.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) identical: Option<u64>,
     pub(crate) out_of_order: Option<u64>,
     /// Reported as failed, and in the log.
     pub(crate) failed_found: Option<u64>,

@@ -22,6 +22,8 @@ pub struct RunFact {
 pub(crate) enum RunEvent {
     /// Precedes `StepRequested`.
     Step { step: StepNumber, effect: Effect, subject: Subject },
+    /// The plan's `label` of a step.
+    Label { step: StepNumber, label: String },
     /// Precedes `BrokerShows::Nothing`, if the broker neither responded nor closed the connection.
     BrokerTimedOut { node: BrokerId },
     /// Precedes the `RunEnded` of a run that ended early.
@@ -45,6 +47,8 @@ pub(crate) enum EndCause {
     Signal,
     /// An `[[abort-if]]` held.
     AbortIf,
+    /// An application crashed before the end of the warm-up.
+    AppStart,
     /// A workload or chaos itself failed, or the results could not be written.
     Error,
 }

@@ -33,7 +33,15 @@ pub(super) fn write(folder: &Path, groups: &[ConsumerGroup]) -> Result<()> {
 
 fn samples(history: &History) -> Rows {
     let rows = history.samples.iter().map(|(source, one)| {
-        let counts = row![one.processed, one.reread, one.two_owners, one.commits, one.commit_failures, cell(one.from_followers)];
+        let known = |count| (!history.is_from_wire).then_some(count);
+        let counts = row![
+            one.processed,
+            cell(known(one.reread)),
+            cell(known(one.two_owners)),
+            one.commits,
+            one.commit_failures,
+            cell(one.from_followers)
+        ];
         [row![millis(source.at_us), cell(one.lag), cell(one.committed_lag)], counts].concat()
     });
     rows.collect()

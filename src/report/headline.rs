@@ -1,7 +1,7 @@
 //! The key numbers of a run, worded once for the terminal, Markdown and HTML.
 
 use crate::analyze::apps::model::App;
-use crate::analyze::findings::{Findings, GroupFinding};
+use crate::analyze::findings::{Findings, GroupFinding, Verdict};
 use crate::analyze::groups::model::ConsumerGroup;
 use crate::analyze::incident::model::Diagnosis;
 use crate::analyze::summary;
@@ -15,11 +15,18 @@ use crate::report::text::{apps, workers};
 /// A record is worth a line if it waited twice as long as any outage, and this much more.
 const SLOWEST_MARGIN_MS: i64 = 2_000;
 
+/// Of an application's reasons, and of the lines that it printed last.
+const LINES_MAX: usize = 3;
+
 #[derive(Debug)]
 pub(crate) struct Headline {
     /// What the verdict rests on, such as `3 of 3 expectations`.
     pub(crate) qualifier: String,
+    /// For each application. They come before the other rows.
+    pub(crate) apps: Vec<Vec<Row>>,
     pub(crate) rows: Vec<Row>,
+    /// The verdict's reasons that no application's rows give.
+    pub(crate) reasons: Vec<String>,
 }
 
 #[derive(Debug)]
@@ -41,7 +48,8 @@ impl Headline {
         let is_alarming = is_incomplete || findings.audit.as_ref().is_some_and(|audit| is_damaged(audit.totals));
         let has_partial_counts = diagnosis.workers.iter().any(|worker| worker.state != State::Finished);
         let text = summary::records(findings) + if has_partial_counts { "; the audit covers only the workers that finished" } else { "" };
-        let records = (!summary::has_only_apps(findings)).then_some(Row { label: "Records", text, is_alarming });
+        let label = if diagnosis.has_feeder { "Feeder" } else { "Records" };
+        let records = (!summary::has_only_apps(findings)).then_some(Row { label, text, is_alarming });
         let rows = [
             groups(&diagnosis.consumer_groups),
             transactions(diagnosis),
@@ -51,16 +59,42 @@ impl Headline {
             consumers(findings, diagnosis),
             workers::sentence(&diagnosis.workers).map(|text| Row { label: "Workers", text, is_alarming: has_partial_counts }),
         ];
-        Self { qualifier, rows: records.into_iter().chain(diagnosis.apps.iter().flat_map(app)).chain(rows.into_iter().flatten()).collect() }
+        let (processes, observed): (Vec<&App>, Vec<&App>) = diagnosis.apps.iter().partition(|app| app.is_process());
+        let is_given = |reason: &&String| processes.iter().flat_map(|app| &app.work).any(|work| work.reasons.contains(reason));
+        Self {
+            qualifier,
+            reasons: findings.reasons.iter().filter(|reason| !is_given(reason)).cloned().collect(),
+            rows: records.into_iter().chain(observed.into_iter().flat_map(bugs)).chain(rows.into_iter().flatten()).collect(),
+            apps: processes.into_iter().map(app).collect(),
+        }
     }
 }
 
-/// A group behind the proxy has its counts in the other rows.
 fn app(app: &App) -> Vec<Row> {
-    let (text, is_alarming) = apps::sentence(app);
-    let resumed = apps::resumed(app).map(|text| Row { label: "Offsets", text, is_alarming: false });
-    let own = [Row { label: "Application", text, is_alarming }].into_iter().chain(resumed).filter(|_| app.is_process());
-    own.chain(app.bugs.iter().map(|bug| Row { label: "Client bug", text: bug.evidence.clone(), is_alarming: true })).collect()
+    let alarm = |label, text| Row { label, text, is_alarming: true };
+    let remark = |label, text| Row { label, text, is_alarming: false };
+    let (text, is_damaged) = apps::sentence(app);
+    let has_failed = app.work.as_ref().is_some_and(|work| work.verdict != Verdict::Pass);
+    let mut rows = vec![Row { label: "Application", text, is_alarming: is_damaged || has_failed }];
+    let reasons = app.work.iter().flat_map(|work| work.reasons.iter().zip(&work.reason_codes)).filter(|(_, code)| **code != "client_bug");
+    rows.extend(reasons.clone().take(LINES_MAX).map(|(reason, _)| alarm("Reason", reason.clone())));
+    rows.extend(
+        reasons.count().checked_sub(LINES_MAX).filter(|more| *more > 0).map(|more| alarm("Reason", format!("{more} more in run.json"))),
+    );
+    if let Some(stall) = app.stalls().iter().max_by_key(|stall| stall.duration_ms) {
+        rows.extend((!stall.evidence.is_empty()).then(|| remark("Evidence", stall.evidence.join("; "))));
+        let last = &stall.last_output[stall.last_output.len().saturating_sub(LINES_MAX)..];
+        rows.extend(stall.logged_error.iter().filter(|line| !last.contains(line)).map(|line| remark("Logged", line.trim().to_owned())));
+        rows.extend((!last.is_empty()).then(|| remark("Last output", last.iter().map(|line| line.trim()).collect::<Vec<_>>().join(" | "))));
+    }
+    rows.extend(apps::lag(app).map(|text| remark("Lag", text)));
+    rows.extend(apps::resumed(app).map(|text| remark("Offsets", text)));
+    rows.extend(bugs(app));
+    rows
+}
+
+fn bugs(app: &App) -> impl Iterator<Item = Row> {
+    app.bugs.iter().map(|bug| Row { label: "Client bug", text: bug.evidence.clone(), is_alarming: true })
 }
 
 fn stuck(diagnosis: &Diagnosis) -> Option<Row> {
@@ -134,7 +168,8 @@ fn consumers(findings: &Findings, diagnosis: &Diagnosis) -> Option<Row> {
 
 /// Skipped and reprocessed records always appear; the rarer findings only when there are some.
 fn groups(all: &[ConsumerGroup]) -> Option<Row> {
-    let sum = |of: fn(&ConsumerGroup) -> Option<u64>| all.iter().filter_map(of).reduce(|sum, count| sum + count);
+    let sum =
+        |of: fn(&ConsumerGroup) -> Option<u64>| all.iter().filter(|group| !group.is_app).filter_map(of).reduce(|sum, count| sum + count);
     let mut text = format!("{} processed", grouped(sum(|group| Some(group.totals.processed))?));
     // The count, its name, whether zero is shown, and whether more than zero is alarming.
     let findings = [
@@ -144,7 +179,7 @@ fn groups(all: &[ConsumerGroup]) -> Option<Row> {
         (sum(|group| group.output_duplicated), "duplicated in output", true, true),
         (sum(|group| group.totals.out_of_order), "out of order", false, true),
         (sum(|group| group.totals.truncated), "read and later truncated", false, true),
-        (sum(|group| Some(group.totals.two_owners)), "processed by a former owner", false, true),
+        (sum(|group| group.totals.two_owners), "processed by a former owner", false, true),
         (sum(|group| group.totals.aborted_seen), "read from aborted transactions", false, true),
         (sum(|group| Some(group.totals.uncertain_reports)), "batches uncertain after a kill", false, true),
     ];

@@ -39,6 +39,7 @@ pub(super) enum Section {
 /// In the order of the terminal and Markdown. HTML keeps this order within each chapter.
 pub(super) const SECTIONS: &[Section] = &[
     Prose(summary::opening_text, summary::opening_markdown),
+    Html("application", |run| html::apps::overview(run.diagnosis, run.headline)),
     Html("overview", |run| html::overview::section(run.content, run.headline, run.incidents)),
     SummaryTable(consumer_groups::overview),
     Prose(summary::incidents_text, summary::incidents_markdown),

@@ -129,10 +129,10 @@ impl Summary<'_> {
 pub(super) fn opening_text(summary: Summary<'_>, style: Style) -> Paragraphs {
     let (findings, headline) = (summary.findings, Headline::of(summary.findings, summary.diagnosis));
     let mut top = vec![format!("{}  {} ({})", style.heading(summary.name()), style.verdict(findings.verdict), headline.qualifier)];
-    for row in &headline.rows {
+    for row in headline.apps.iter().flatten().chain(&headline.rows) {
         top.extend(labelled(row.label, &row.text).map(|line| if row.is_alarming { style.bad(&line) } else { line }));
     }
-    top.extend(summary.limited(findings.reasons.clone()).iter().flat_map(|reason| labelled("Reason", reason)).map(|line| style.bad(&line)));
+    top.extend(summary.limited(headline.reasons).iter().flat_map(|reason| labelled("Reason", reason)).map(|line| style.bad(&line)));
     vec![top, prose(&summary.notes())]
 }
 
@@ -155,8 +155,8 @@ pub(super) fn opening_markdown(summary: Summary<'_>) -> Paragraphs {
     let (findings, headline) = (summary.findings, Headline::of(summary.findings, summary.diagnosis));
     let item = |label: &str, text: &str| format!("- **{label}:** {}", escape(text));
     let items = |label: &str, texts: Vec<String>| texts.iter().map(|text| item(label, text)).collect::<Vec<_>>();
-    let mut top: Vec<String> = headline.rows.iter().map(|row| item(row.label, &row.text)).collect();
-    top.extend(items("Reason", findings.reasons.clone()));
+    let mut top: Vec<String> = headline.apps.iter().flatten().chain(&headline.rows).map(|row| item(row.label, &row.text)).collect();
+    top.extend(items("Reason", headline.reasons.clone()));
     top.extend(items("Note", summary.notes()));
     top.extend(items("Warning", text::head::all_warnings(findings)));
     vec![vec![format!("## {}: {} ({})", escape(summary.name()), findings.verdict.word(), headline.qualifier)], top]

@@ -200,9 +200,11 @@ impl Reader {
     }
 
     fn abort_if_due(&mut self) {
-        if let Some(reason) = self.supervisor.abort_reason(self.results.analysis(), &self.live).filter(|_| self.stop.cause().is_none()) {
+        if let Some((cause, reason)) =
+            self.supervisor.abort_reason(self.results.analysis(), &self.live).filter(|_| self.stop.cause().is_none())
+        {
             self.screen.note(Tone::Bad, &reason);
-            self.stop.abort(reason);
+            self.stop.abort(cause, reason);
         }
     }
 

@@ -4,15 +4,16 @@ use super::RunError;
 use crate::clock::Clock;
 use crate::cluster::runtime::Deployment;
 use crate::cluster::{Access, Node};
-use crate::ids::{BrokerId, HostPort, TopicName};
-use crate::probe::{ProbeConfig, ProbedNode, Prober};
+use crate::ids::{BrokerId, HostPort};
+use crate::plan::Scenario;
+use crate::probe::{Extras, ProbeConfig, ProbedNode, Prober};
 use crate::record::sink::FactSink;
 
 /// Starts to look at all layers of a cluster.
 ///
 /// # Errors
 /// The system gives no thread.
-pub(super) fn look(cluster: &dyn Deployment, topics: Vec<TopicName>, clock: &Clock, facts: FactSink) -> Result<Prober, RunError> {
+pub(super) fn look(cluster: &dyn Deployment, plan: &Scenario, clock: &Clock, facts: FactSink) -> Result<Prober, RunError> {
     let probed = |node: &Node| ProbedNode {
         id: node.id,
         client_listener: node.client_listener.clone(),
@@ -25,6 +26,7 @@ pub(super) fn look(cluster: &dyn Deployment, topics: Vec<TopicName>, clock: &Clo
         controller_listener: Some(listener.clone()),
     };
     let nodes = cluster.nodes().iter().map(probed).chain(cluster.other_controllers().iter().zip(1..).map(unknown)).collect();
-    let config = ProbeConfig { nodes, topics, clients, controllers, facts };
-    Prober::start_with_zookeeper(config, cluster.zookeeper(), clock).map_err(RunError::Thread)
+    let config = ProbeConfig { nodes, topics: super::scope::followed(plan).0, clients, controllers, facts };
+    let extras = Extras { zookeeper: cluster.zookeeper(), adopted_prefix: (!plan.apps.is_empty()).then(|| plan.prefix()) };
+    Prober::start_with(config, extras, clock).map_err(RunError::Thread)
 }

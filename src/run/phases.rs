@@ -5,6 +5,7 @@
 use std::time::Duration;
 
 use crate::clock::Moment;
+use crate::engine::workload::Ending;
 use crate::model;
 use crate::record::fact::Phase;
 
@@ -16,6 +17,9 @@ const DRAIN_AND_CLOSE_MAX: Duration = Duration::from_secs(15);
 
 /// From the end of the steps to the end of the load, at least: every group must have heard of it before.
 const END_LEAD: Duration = Duration::from_millis(100);
+
+/// How often a run in its grace period checks whether it can end.
+const RECHECK_EVERY: Duration = Duration::from_millis(250);
 
 /// What can move a run on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -39,6 +43,8 @@ pub(super) struct Phases {
     has_steps: bool,
     phase: Phase,
     until: Option<Moment>,
+    /// The recovery phase ends only after [`Phases::release`]. That is considered shortly before its planned end, and not before this.
+    held_until: Option<Moment>,
 }
 
 impl Phases {
@@ -48,7 +54,37 @@ impl Phases {
         let steady_at = load_start + plan.warmup;
         let steps_at = steady_at + plan.steady;
         let (phase, until) = if plan.warmup.is_zero() { (Phase::Steady, steps_at) } else { (Phase::Warmup, steady_at) };
-        Self { steady_at, steps_at, recovery: plan.recovery, has_steps, phase, until: Some(until) }
+        Self { steady_at, steps_at, recovery: plan.recovery, has_steps, phase, until: Some(until), held_until: None }
+    }
+
+    /// Makes the end of the load wait for [`Self::release`].
+    pub(super) fn hold(&mut self) {
+        self.held_until = Some(Moment(0));
+    }
+
+    /// When the phase ends by itself, or else when the end of the load must be decided.
+    pub(super) fn next_at(&self) -> Option<Moment> {
+        self.decision_at().or(self.until)
+    }
+
+    fn decision_at(&self) -> Option<Moment> {
+        let (until, held_until) = self.until.zip(self.held_until).filter(|_| self.phase == Phase::Recovery)?;
+        Some(held_until.max(until - 2 * END_LEAD))
+    }
+
+    /// `Some` if it is time to [`Self::extend`] or [`Self::release`].
+    pub(super) fn undecided(&self, now: Moment) -> Option<Ending> {
+        let planned = self.until.filter(|_| self.decision_at().is_some_and(|at| now >= at))?;
+        Some(Ending { steps_ended: planned - self.recovery, planned })
+    }
+
+    pub(super) fn extend(&mut self, now: Moment) {
+        self.held_until = Some(now + RECHECK_EVERY);
+    }
+
+    pub(super) fn release(&mut self, now: Moment) {
+        self.held_until = None;
+        self.until = self.until.max(Some(now + END_LEAD));
     }
 
     /// The phase that it is in.
@@ -79,6 +115,7 @@ impl Phases {
     #[must_use]
     pub(super) fn load_end(&self) -> Option<Moment> {
         match self.phase {
+            _ if self.held_until.is_some() => None,
             Phase::Recovery => self.until,
             _ if self.has_steps => None,
             _ => Some(self.steps_at + self.recovery),
@@ -97,7 +134,7 @@ impl Phases {
             // Counted from when it was due, so that a busy machine does not stretch the run.
             (Phase::Steady, _) if due => (Phase::Recovery, Some(self.steps_at + self.recovery)),
             (Phase::Steps, Input::StepsOver) => (Phase::Recovery, Some(now + self.recovery.max(END_LEAD))),
-            (Phase::Recovery, _) if due => (Phase::Drain, Some(now + DRAIN_AND_CLOSE_MAX)),
+            (Phase::Recovery, _) if due && self.held_until.is_none() => (Phase::Drain, Some(now + DRAIN_AND_CLOSE_MAX)),
             (Phase::Drain, _) if due => (Phase::End, None),
             _ => return None,
         };
@@ -166,6 +203,23 @@ mod tests {
         assert_eq!(with.load_end(), None);
         with.on(Input::StepsOver, clock.now());
         assert_eq!(with.load_end(), Some(clock.now() + END_LEAD));
+    }
+
+    #[test]
+    fn a_held_run_ends_only_when_it_is_released() {
+        let (clock, mut phases) = phases(0, 1, 5, false);
+        let planned = clock.now() + seconds(6);
+        phases.hold();
+        assert_eq!(tick(&clock, &mut phases, 5), [(1, Phase::Recovery)]);
+        assert!(phases.undecided(clock.now()).is_none() && phases.load_end().is_none());
+        assert_eq!(phases.next_at(), Some(planned - 2 * END_LEAD));
+        assert_eq!(tick(&clock, &mut phases, 9), []);
+        assert_eq!(phases.undecided(clock.now()).map(|ending| (ending.steps_ended, ending.planned)), Some((planned - seconds(5), planned)));
+        phases.extend(clock.now());
+        assert_eq!(phases.next_at(), Some(clock.now() + RECHECK_EVERY));
+        phases.release(clock.now());
+        assert_eq!(phases.load_end(), Some(clock.now() + END_LEAD));
+        assert_eq!(tick(&clock, &mut phases, 1), [(1, Phase::Drain)]);
     }
 
     #[test]

@@ -57,6 +57,9 @@ impl Observer for StepFacts {
         // The lock keeps another step's declaration from coming between the two events.
         let mut open = self.open();
         open.insert(step.number);
+        if let Some(label) = operation.label.clone() {
+            self.sink.emit(at, RunEvent::Label { step: step.number, label }.into_fact());
+        }
         self.sink.emit(at, RunEvent::Step { step: step.number, effect, subject: operation.subject.clone() }.into_fact());
         self.sink.emit(at, request);
     }

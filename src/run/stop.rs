@@ -68,9 +68,9 @@ impl Stop {
         self.stop(cause, end);
     }
 
-    /// Asks for the end, because an `[[abort-if]]` holds.
-    pub(super) fn abort(&self, reason: String) {
-        self.stop(StopCause::Results(reason), EndCause::AbortIf);
+    /// Asks for the end, because of what the results show.
+    pub(super) fn abort(&self, cause: EndCause, reason: String) {
+        self.stop(StopCause::Results(reason), cause);
     }
 
     fn stop(&self, cause: StopCause, end: EndCause) {

@@ -1,4 +1,4 @@
-//! What reacts to a run's events while it runs: `[[abort-if]]`, and the detection of a watch. Driven by `intake`.
+//! What reacts to a run's events while it runs: `[[abort-if]]`, an application that dies at start-up, and the detection of a watch. Driven by `intake`.
 
 use crate::analyze::Analysis;
 use crate::analyze::live::Live;
@@ -6,6 +6,8 @@ use crate::analyze::maintenance::Detector;
 use crate::clock::{Clock, Moment};
 use crate::model::Expectation;
 use crate::plan::Scenario;
+use crate::record::apps::AppEvent;
+use crate::record::course::EndCause;
 use crate::record::fact::{Fact, Phase, Stamped};
 
 /// The pause after a check, as a multiple of its duration. The analysis of a large run is slow, and must not keep events waiting.
@@ -18,11 +20,18 @@ pub(super) struct Supervisor {
     /// `None` in the warm-up and after the load.
     next_check: Option<Moment>,
     detector: Option<Detector>,
+    failed_start: Option<String>,
 }
 
 impl Supervisor {
     pub(super) fn new(scenario: &Scenario, clock: Clock) -> Self {
-        Self { clock, abort_if: scenario.abort_if.clone(), next_check: None, detector: scenario.watch.map(|_| Detector::default()) }
+        Self {
+            clock,
+            abort_if: scenario.abort_if.clone(),
+            next_check: None,
+            detector: scenario.watch.map(|_| Detector::default()),
+            failed_start: None,
+        }
     }
 
     /// Returns the events that the fact adds to the run.
@@ -30,14 +39,24 @@ impl Supervisor {
         if let Fact::PhaseStarted { phase } = stamped.fact {
             self.next_check = (Phase::Steady..=Phase::Recovery).contains(&phase).then(|| self.clock.now());
         }
+        if let Fact::App(fact) = &stamped.fact
+            && let AppEvent::Exit(exit) = &fact.event
+            && exit.is_crash()
+            && stamped.time_us <= 0
+        {
+            self.failed_start.get_or_insert_with(|| format!("`{}/{}` failed at start-up", fact.app, exit.instance));
+        }
         self.detector.as_mut().map(|detector| detector.fold(stamped)).unwrap_or_default()
     }
 
-    pub(super) fn abort_reason(&mut self, analysis: &Analysis, live: &Live) -> Option<String> {
+    pub(super) fn abort_reason(&mut self, analysis: &Analysis, live: &Live) -> Option<(EndCause, String)> {
+        if let Some(reason) = self.failed_start.take() {
+            return Some((EndCause::AppStart, reason));
+        }
         let began = self.clock.now();
         self.next_check.filter(|due| *due <= began && !self.abort_if.is_empty())?;
         let (reason, now) = (analysis.abort_reason(&self.abort_if, live.groups()), self.clock.now());
         self.next_check = Some(now + now.since(began) * PAUSE_PER_CHECK);
-        reason
+        reason.map(|reason| (EndCause::AbortIf, reason))
     }
 }

@@ -91,8 +91,8 @@ fn temporary(revoke: Operation, lasts: Duration, grant: Operation) -> Operation 
 /// Is acknowledged only once every broker enforces the change, so that the next `acl` step starts from a known state.
 async fn perform(step: Attempt, (mut deny, revokes): (Acl, bool)) -> Confirmed {
     let Hands { admin, guards, members, .. } = &step.hands;
-    if let Some(group) = members.groups.get(&deny.name).filter(|_| deny.resource == AclResource::Group) {
-        deny.name = group.id().to_owned();
+    if let Some(id) = members.groups.get(&deny.name).filter(|_| deny.resource == AclResource::Group).and_then(|group| group.id()) {
+        deny.name = id;
     }
     let query = || Look::after(states(&step.watch, &deny), async |states| Look::Seen(states));
     let (_, before) = step.watch.until(RETRY_EVERY, RETRY_FOR, query).await.map_err(Outcome::Failed)?;

@@ -42,6 +42,17 @@ pub(super) const AT: Key = key(
     "Start time, relative to the end of `steady` or to the start of the `repeat` iteration. A running step delays the next one.",
 );
 
+pub(super) const LABEL: Key = key("label", NAME, Optional, "label = \"failover\"", "Groups steps in `step_labels` of run.json.");
+
+pub(super) const IF: Key = key(
+    "if",
+    Kind::Text { what: "a condition", pattern: r"^(uses-group|subscribes|uses-transactions)\(.+\)$" },
+    Optional,
+    "if = \"uses-group(service)\"",
+    "Skips the step unless the wire has shown this of an application: uses-group(APP), subscribes(APP) or uses-transactions(APP). \
+     With several names, separated by commas, one is enough.",
+);
+
 /// Generates `KINDS` and the grammar of `[[step]]` from the list of definitions.
 macro_rules! table {
     ($($definition:path,)*) => {
@@ -53,7 +64,7 @@ macro_rules! table {
             name: "a step",
             id: "step",
             about: "A step consists of `at` and exactly one action.",
-            keys: &[kind::AT, $($definition.key(),)*],
+            keys: &[kind::AT, kind::LABEL, kind::IF, $($definition.key(),)*],
             choices: &[OneOf { keys: &[$($definition.key().name,)*], required: true }],
         };
     };

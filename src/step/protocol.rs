@@ -3,7 +3,8 @@
 //! It needs no undo, because the proxies end with the load. Its repair fails the run if the fault never applied to a request.
 
 use super::prelude::*;
-use crate::kafka::proxy::{self, ERROR_APIS, Fault, Injection};
+use crate::kafka::proxy::{ERROR_APIS, Fault, Injection};
+use crate::kafka::wire::names;
 
 const NAME_IN_QUOTES: Kind = Kind::Text { what: "a name in quotes", pattern: "^[A-Za-z_]+$" };
 const FAULTS: &[&str] =
@@ -50,11 +51,11 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
         "error" => {
             let (api, code) = (api(arguments, true, scene), error(arguments, scene));
             let (api, code) = api.zip(code)?;
-            (Some(Fault::Error { api, code }), format!("{} {}", proxy::api_name(api), code.name()))
+            (Some(Fault::Error { api, code }), format!("{} {}", names::api_name(api), code.name()))
         }
         "delay" => {
             let (api, delay) = api(arguments, false, scene).zip(delay)?;
-            (Some(Fault::Delay { api, delay }), format!("delay {} by {}", proxy::api_name(api), show_duration(delay)))
+            (Some(Fault::Delay { api, delay }), format!("delay {} by {}", names::api_name(api), show_duration(delay)))
         }
         "throttle" => (Some(Fault::Throttle(delay?)), format!("throttle {}", show_duration(delay?))),
         "drop-ack" => (Some(Fault::DropAck), name.to_owned()),
@@ -129,13 +130,13 @@ fn check_keys(fault: &str, arguments: &Fields<'_>, scene: &Scene<'_>) -> bool {
 
 fn api(arguments: &Fields<'_>, for_errors: bool, scene: &Scene<'_>) -> Option<i16> {
     let At { value, span } = arguments.text("api")?;
-    let Some(key) = proxy::api_key(value) else {
+    let Some(key) = names::api_key(value) else {
         scene.report(
-            Problem::error(span, format!("unknown API `{value}`")).did_you_mean(value, proxy::api_names().iter().map(String::as_str)),
+            Problem::error(span, format!("unknown API `{value}`")).did_you_mean(value, names::api_names().iter().map(String::as_str)),
         );
         return None;
     };
-    if for_errors && !ERROR_APIS.contains(&proxy::api_name(key).as_str()) {
+    if for_errors && !ERROR_APIS.contains(&names::api_name(key).as_str()) {
         scene.report(
             Problem::error(span, format!("`error` is not available for {value}")).hint(format!("use one of {}", ERROR_APIS.join(", "))),
         );
@@ -146,10 +147,10 @@ fn api(arguments: &Fields<'_>, for_errors: bool, scene: &Scene<'_>) -> Option<i1
 
 fn error(arguments: &Fields<'_>, scene: &Scene<'_>) -> Option<ErrorCode> {
     let At { value, span } = arguments.text("error")?;
-    let code = proxy::error_named(value);
+    let code = names::error_named(value);
     if code.is_none() {
         scene.report(
-            Problem::error(span, format!("unknown error `{value}`")).did_you_mean(value, proxy::error_names().iter().map(String::as_str)),
+            Problem::error(span, format!("unknown error `{value}`")).did_you_mean(value, names::error_names().iter().map(String::as_str)),
         );
     }
     code

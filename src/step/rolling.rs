@@ -66,7 +66,8 @@ pub(super) fn roll(brokers: &[BrokerId], place: Range<usize>, scene: &mut Scene<
 /// The waits after each broker's restart.
 pub(super) fn waits(then: Option<&Condition>, within: Duration) -> Vec<Operation> {
     // Clients recover before the restarted broker is back, and taking the next one down then would leave two down.
-    let rejoined = matches!(then, Some(Condition::ClientsRecovered | Condition::GroupsStable)).then_some(Condition::IsrFull);
+    let rejoined = matches!(then, Some(Condition::ClientsRecovered | Condition::AppsRecovered(_) | Condition::GroupsStable))
+        .then_some(Condition::IsrFull);
     rejoined.iter().chain(then).map(|until| wait::operation(until, within)).collect()
 }
 

@@ -5,8 +5,10 @@ use std::time::Duration;
 use super::scene::Scene;
 use crate::cluster::runtime::Capability;
 use crate::fault::operation::{Operation, Timed};
-use crate::grammar::raw::Fields;
-use crate::model::{Estimate, Length};
+use crate::grammar::problem::Problem;
+use crate::grammar::raw::{At, Fields};
+use crate::grammar::words;
+use crate::model::{Estimate, Length, Usage};
 use crate::step::KINDS;
 
 /// Reads the steps of the plan, or of a `repeat`.
@@ -39,7 +41,21 @@ fn operation(step: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
         let name = definition.kind().name;
         scene.require_kraft(step.key_span(name), &format!("`{name}`"), "remove the step, or use KRaft");
     }
-    Some(operation)
+    let label = step.text("label").and_then(|label| words::name(&label, "label", scene.problems)).map(str::to_owned);
+    Some(Operation { label, only_if: step.text("if").and_then(|text| usage(&text, scene)), ..operation })
+}
+
+fn usage(text: &At<&str>, scene: &Scene<'_>) -> Option<Usage> {
+    let problem = |message: String| Problem::error(text.span.clone(), message);
+    let Some(usage) = Usage::parse(text.value) else {
+        scene.report(problem(format!("`if` = \"{}\" is not a condition", text.value)).did_you_mean(text.value, Usage::FORMS));
+        return None;
+    };
+    for app in usage.apps.iter().filter(|app| !scene.members.apps.contains(*app)) {
+        let known = scene.members.apps.iter().map(String::as_str);
+        scene.report(problem(format!("unknown application `{app}`")).did_you_mean(app, known));
+    }
+    Some(usage)
 }
 
 /// The times at which steps fire, and the length of all of them.

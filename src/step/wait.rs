@@ -20,7 +20,7 @@ static KEYS: Table = arguments(
             CONDITION,
             Required,
             "for = \"isr-full\"",
-            "isr-full, caught-up, clients-recovered, groups-stable, leader-of(TOPIC/PARTITION), or a duration.",
+            "isr-full, caught-up, clients-recovered, apps-recovered, groups-stable, leader-of(TOPIC/PARTITION), or a duration.",
         ),
         key("is", NODE_ID, Optional, "is = 2", "Required leader for `leader-of`. Default: any broker."),
         WITHIN,
@@ -31,9 +31,10 @@ static KEYS: Table = arguments(
 pub(super) static KIND: Definition = define(&KEYS, Effect::Wait, read, "wait = { for = \"isr-full\" }");
 
 const CLIENTS_RECOVERED: &str = "clients-recovered";
+const APPS_RECOVERED: &str = "apps-recovered";
 const GROUPS_STABLE: &str = "groups-stable";
 /// Conditions as "did you mean" knows them.
-const CONDITIONS: [&str; 5] = ["isr-full", "caught-up", CLIENTS_RECOVERED, GROUPS_STABLE, "leader-of(TOPIC/PARTITION)"];
+const CONDITIONS: [&str; 6] = ["isr-full", "caught-up", CLIENTS_RECOVERED, APPS_RECOVERED, GROUPS_STABLE, "leader-of(TOPIC/PARTITION)"];
 
 /// A condition that a step waits for with nothing known about why.
 const EXPECTED: Duration = Duration::from_secs(5);
@@ -74,6 +75,13 @@ pub(super) fn condition(key: &str, fields: &Fields<'_>, scene: &Scene<'_>) -> Op
                 scene.report(problem.hint("add `[[consumer-groups]]`, or wait for \"clients-recovered\""));
             }
             return Some(Condition::GroupsStable);
+        }
+        APPS_RECOVERED => {
+            if scene.members.apps.is_empty() {
+                let problem = Problem::error(text.span, "`apps-recovered` requires an application, but the plan has none");
+                scene.report(problem.hint("add `[[apps]]`, or wait for \"clients-recovered\""));
+            }
+            return Some(Condition::AppsRecovered(scene.members.apps.iter().cloned().collect()));
         }
         CLIENTS_RECOVERED => {
             if !scene.has_producers {
@@ -136,13 +144,13 @@ async fn holds(Attempt { watch, hands, .. }: &Attempt, condition: &Condition, wi
             tokio::time::sleep_until(hands.clock.instant_of(since + *span)).await;
             Ok((hands.clock.now(), String::new()))
         }
-        Condition::ClientsRecovered | Condition::GroupsStable => {
+        Condition::ClientsRecovered | Condition::AppsRecovered(_) | Condition::GroupsStable => {
             let check = || {
                 hands.members.stable_since(since)?;
-                if *condition == Condition::GroupsStable {
-                    Ok("all groups are stable".to_owned())
-                } else {
-                    hands.ledger.service.served_since(since)
+                match condition {
+                    Condition::GroupsStable => Ok("all groups are stable".to_owned()),
+                    Condition::AppsRecovered(apps) => hands.ledger.service.unstalled_since(since, apps),
+                    _ => hands.ledger.service.served_since(since),
                 }
             };
             watch.until(LOOK_EVERY, within, || async { check().map_or_else(Look::NotYet, Look::Seen) }).await

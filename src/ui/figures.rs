@@ -1,12 +1,36 @@
 //! A group's live figures as one line of text.
 
 use super::colour::{Painter, Tone};
-use crate::analyze::live::LiveGroup;
+use crate::analyze::live::Progress;
+use crate::analyze::live::{LiveGroup, LiveRole};
 use crate::digits::grouped;
 
 /// The line, without the group's name.
 #[must_use]
 pub(super) fn text(group: &LiveGroup, painter: Painter) -> String {
+    let mut text = match group.role {
+        LiveRole::Producers => of_producers(group, painter),
+        LiveRole::Feeder => format!("feeder, {}", of_producers(group, painter)),
+        LiveRole::App(progress) => of_app(group, progress),
+    };
+    if let (Some(pairs @ 1..), Some(longest_ms)) = (group.stalled_pairs, group.stalled_max_ms) {
+        let tenths = (longest_ms + 50) / 100;
+        let part = format!("  STALLED: {} pairs, {}.{} s", grouped(pairs), tenths / 10, tenths % 10);
+        text.push_str(&painter.paint(Tone::Warning, &part));
+    }
+    text
+}
+
+fn of_app(group: &LiveGroup, progress: Option<Progress>) -> String {
+    let known = |count: Option<u64>| count.map_or_else(|| "?".to_owned(), grouped);
+    let read = progress.map(|Progress { input, done, .. }| {
+        format!("read {} of {}, lag {}", grouped(done), known(input), known(input.map(|input| input.saturating_sub(done))))
+    });
+    let wrote = (group.totals.sent > 0 || read.is_none()).then(|| format!("wrote {}", grouped(group.totals.ok)));
+    read.into_iter().chain(wrote).collect::<Vec<_>>().join(", ")
+}
+
+fn of_producers(group: &LiveGroup, painter: Painter) -> String {
     let totals = &group.totals;
     let mut text = format!("sent {}, ok {}", grouped(totals.sent), grouped(totals.ok));
     for (count, word) in [(totals.failed, "failed"), (totals.indeterminate, "indeterminate")] {
@@ -19,18 +43,23 @@ pub(super) fn text(group: &LiveGroup, painter: Painter) -> String {
         }
     }
     let requests = group.metadata_requests.map_or_else(|| "?".to_owned(), |count| count.to_string());
-    text.push_str(&format!(", {} in flight, {requests} metadata/s", grouped(group.in_flight)));
-    if let (Some(pairs @ 1..), Some(longest_ms)) = (group.stalled_pairs, group.stalled_max_ms) {
-        let tenths = (longest_ms + 50) / 100;
-        let part = format!("  STALLED: {} pairs, {}.{} s", grouped(pairs), tenths / 10, tenths % 10);
-        text.push_str(&painter.paint(Tone::Warning, &part));
-    }
-    text
+    format!("{text}, {} in flight, {requests} metadata/s", grouped(group.in_flight))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_application_shows_its_progress_and_its_feeder_is_named() {
+        let (mut group, painter) = (LiveGroup::default(), Painter { enabled: false });
+        group.role = LiveRole::App(Some(Progress { input: Some(1_500), done: 400, ..Progress::default() }));
+        assert_eq!(text(&group, painter), "read 400 of 1,500, lag 1,100");
+        group.role = LiveRole::App(None);
+        assert_eq!(text(&group, painter), "wrote 0");
+        group.role = LiveRole::Feeder;
+        assert!(text(&group, painter).starts_with("feeder, sent 0"));
+    }
 
     #[test]
     fn a_line_names_trouble_only_when_there_is_some() {

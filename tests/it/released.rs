@@ -49,10 +49,15 @@ fn files(path: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
     fs::read_dir(path).unwrap().flat_map(|entry| files(&entry.unwrap().path())).collect()
 }
 
+/// Notes of the release that no longer hold, and what stands in their place.
+const REWORDED: [(&str, &str); 2] =
+    [(" An idle application is not stalled.", ""), ("records that were written without an acknowledgement", "records that may be copies")];
+
 /// Asserts that `found` is the content of a stored file. A failure shows the first line that differs.
 #[track_caller]
 fn assert_stored(what: &str, stored: &Path, found: impl AsRef<[u8]>) {
     let stored = fs::read_to_string(stored).unwrap_or_else(|error| panic!("{what} is not stored: {error}"));
+    let stored = REWORDED.iter().fold(stored, |text, (old, new)| text.replace(old, new));
     let found = str::from_utf8(found.as_ref()).unwrap();
     let mut found_lines = found.split_inclusive('\n');
     for (index, line) in stored.split_inclusive('\n').enumerate() {

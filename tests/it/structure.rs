@@ -40,6 +40,7 @@ const ALLOWED: [(&str, &[&str]); 27] = [
             "record::course",
             "kafka::admin",
             "kafka::proxy",
+            "kafka::wire::names",
             "kafka::zookeeper",
             "member::control",
             "compat::mirror",
@@ -61,8 +62,11 @@ const ALLOWED: [(&str, &[&str]); 27] = [
     ),
     ("engine", &["audit", "kafka", "load", "record", "model", "properties", "plan::Scenario", "cluster", "member"]),
     ("worker", &["audit", "cluster", "engine", "kafka", "member", "model", "plan", "record"]),
-    ("analyze", &["record", "model", "plan::command", "plan::read", "plan::Scenario", "kafka::wire::error", "compat::stored"]),
-    ("report", &["analyze", "record"]),
+    (
+        "analyze",
+        &["record", "model", "plan::command", "plan::read", "plan::Scenario", "kafka::wire::error", "kafka::wire::names", "compat::stored"],
+    ),
+    ("report", &["analyze", "record", "model::suite"]),
     ("ui", &["analyze"]),
     (
         "run",

@@ -10,7 +10,7 @@ use crate::repeats;
 use crate::results::Results;
 use crate::support::{self, KAFKA};
 
-fn app<'a>(run: &'a Value, name: &str) -> &'a Value {
+pub(crate) fn app<'a>(run: &'a Value, name: &str) -> &'a Value {
     run["apps"].as_array().unwrap().iter().find(|app| app["name"] == name).unwrap_or_else(|| panic!("no {name} in {run}"))
 }
 
@@ -59,11 +59,11 @@ async fn protocol_faults_apply_on_a_secured_broker_and_failed_applications_are_n
     let provoked = ["app_never_connected", "app_crashed", "records.duplicated", "app.duplicated"];
     let run = |_| with_faults_checked(run_text_once(include_str!("../data/apps/faults.toml"), &["--allow-exec"]));
     let results = repeats::until_on_time(&provoked, run);
-    results.assert_verdict("UNKNOWN", 4);
+    results.assert_verdict("FAIL", 1);
     assert_eq!(results.run["reason_codes"], json!(FAULT_CODES), "{}", results.run["reasons"]);
 }
 
-const FAULT_CODES: [&str; 3] = ["app_never_connected", "app_never_connected", "app_crashed"];
+const FAULT_CODES: [&str; 3] = ["app_crashed", "app_never_connected", "app_never_connected"];
 
 fn with_faults_checked(results: Results) -> Results {
     crate::descriptions::assert_irrelevant(&results);

@@ -1,23 +1,26 @@
 //! Recognises known client bugs from what one instance did on the wire. Each limit lies well outside what the Java client does by default.
 
-use std::collections::BTreeMap;
 use std::ops::Range;
 
+use super::conduct::{Loop, by_instance};
 use super::model::{Bug, BugKind};
 use crate::analyze::incident::model::Cause;
 use crate::analyze::layers::path::{Segment, Why};
 use crate::analyze::window::SECOND_US;
 use crate::digits::grouped;
 use crate::ids::{BrokerId, TopicPartition};
-use crate::record::apps::AppSecond;
+use crate::record::apps::{AppEvent, AppSecond};
 
-/// Metadata requests, or failed connections to one broker, in one second. The Java client's backoffs allow 10 and 20.
+/// Metadata requests, or failed connections to one broker, in one second and for each client ID. The Java client's backoffs allow 10 and 20.
 const FLOOD_PER_SECOND: u64 = 50;
 
 const WRONG_LEADER_REQUESTS: u64 = 3;
 const WRONG_LEADER_US: i64 = 3 * SECOND_US;
 const NO_REFRESH_SECONDS: usize = 10;
 const NO_REBOOTSTRAP_SECONDS: usize = 15;
+
+/// Times that a member is expelled or leaves, without a fault or a commit between them.
+const EVICTIONS: usize = 3;
 
 /// An endless refresh is judged by the last seconds of the load, after some more without trouble.
 const LAST_SECONDS: i64 = 10;
@@ -49,19 +52,23 @@ pub(super) struct Stall {
 
 pub(super) struct Evidence<'a> {
     pub(super) app: &'a str,
+    /// How many client IDs it uses. A framework such as Kafka Streams has several clients in one process.
+    pub(super) clients: u64,
     pub(super) seconds: &'a [AppSecond],
     pub(super) misrouted: &'a [Misrouted],
     pub(super) stalls: &'a [Stall],
+    pub(super) loops: &'a [Loop],
+    /// When each step was requested.
+    pub(super) steps_us: &'a [i64],
     /// The first step, and the end of the load.
     pub(super) faults: Option<Range<i64>>,
 }
 
 /// The first finding of each kind.
 pub(super) fn of(evidence: &Evidence<'_>) -> Vec<Bug> {
-    let mut by_instance: BTreeMap<u32, Vec<&AppSecond>> = BTreeMap::new();
     // The first second also holds the whole start-up.
     let first = evidence.seconds.first().map(|one| one.second);
-    evidence.seconds.iter().filter(|one| Some(one.second) != first).for_each(|one| by_instance.entry(one.instance).or_default().push(one));
+    let by_instance = by_instance(evidence.seconds.iter().filter(|one| Some(one.second) != first));
     let all = by_instance.iter().map(|(index, seconds)| Instance {
         evidence,
         index: *index,
@@ -69,9 +76,36 @@ pub(super) fn of(evidence: &Evidence<'_>) -> Vec<Bug> {
         seconds,
     });
     let all: Vec<Instance<'_>> = all.collect();
-    let checks =
-        [Instance::wrong_leader, Instance::no_refresh, Instance::storm, Instance::endless, Instance::no_backoff, Instance::no_rebootstrap];
+    let checks = [
+        Instance::wrong_leader,
+        Instance::no_refresh,
+        Instance::storm,
+        Instance::endless,
+        Instance::no_backoff,
+        Instance::no_rebootstrap,
+        Instance::request_loop,
+        Instance::eviction_loop,
+    ];
     checks.into_iter().filter_map(|check| all.iter().find_map(check)).collect()
+}
+
+/// The bug that one event proves.
+pub(super) fn of_event(app: &str, at_us: i64, event: &AppEvent) -> Option<Bug> {
+    let second = at_us / SECOND_US;
+    match event {
+        AppEvent::CommitRewound { instance, partition, from, to } => {
+            let text = format!("`{app}/{instance}` moved the committed offset of {partition} back from {from} to {to}, at {second} s.");
+            bug(BugKind::CommitRewind, second, text)
+        }
+        AppEvent::Jumped { instance, partition, from, to } => {
+            let text = format!(
+                "`{app}/{instance}` went on with {partition} from offset {to} at {second} s, and never fetched {from} to {}.",
+                to - 1
+            );
+            bug(BugKind::OffsetJump, second, text)
+        }
+        _ => None,
+    }
 }
 
 struct Instance<'a> {
@@ -138,7 +172,7 @@ impl<'a> Instance<'a> {
             .seconds
             .iter()
             .max_by_key(|one| one.counts.metadata_requests)
-            .filter(|one| one.counts.metadata_requests >= FLOOD_PER_SECOND)?;
+            .filter(|one| one.counts.metadata_requests >= FLOOD_PER_SECOND * self.evidence.clients)?;
         let text =
             format!("{} sent {} Metadata requests in one second, at {} s.", self.name, grouped(peak.counts.metadata_requests), peak.second);
         bug(BugKind::MetadataStorm, peak.second, text)
@@ -170,7 +204,7 @@ impl<'a> Instance<'a> {
             .seconds
             .iter()
             .max_by_key(|one| one.failed_connections_max)
-            .filter(|one| one.failed_connections_max >= FLOOD_PER_SECOND)?;
+            .filter(|one| one.failed_connections_max >= FLOOD_PER_SECOND * self.evidence.clients)?;
         let text = format!(
             "{} made {} failed connections to one broker in one second, at {} s.",
             self.name,
@@ -198,6 +232,45 @@ impl<'a> Instance<'a> {
             bug(BugKind::NoRebootstrap, second, text)
         })
     }
+
+    /// A client may poll an idle topic quickly, or retry quickly while a fault lasts. It is a bug if the loop is why it is stalled.
+    fn request_loop(&self) -> Option<Bug> {
+        let is_cause = |found: &&Loop| {
+            let lasts = |stall: &Stall| {
+                stall.segment.clipped(found.during.start, found.during.end).is_some_and(|part| part.for_us() > 2 * SECOND_US)
+            };
+            self.stalls().any(|stall| stall.segment.reason.cause == Cause::RequestLoop && lasts(stall))
+        };
+        let own = self.evidence.loops.iter().filter(|found| found.instance == self.index && found.api != "Metadata");
+        let Loop { api, during, requests, .. } = own.filter(is_cause).max_by_key(|found| found.requests)?;
+        let [from, length] = [during.start, during.end - during.start].map(|us| us / SECOND_US);
+        let text =
+            format!("{} sent {} {api} requests in {length} s from {from} s on, and made no progress.", self.name, grouped(*requests));
+        bug(BugKind::RequestLoop, from, text)
+    }
+
+    fn eviction_loop(&self) -> Option<Bug> {
+        let is_evicted = |one: &AppSecond| {
+            let is_rejected = |key: &String| key.ends_with(" UNKNOWN_MEMBER_ID") || key.ends_with(" FENCED_MEMBER_EPOCH");
+            one.counts.requests.contains_key("LeaveGroup") || one.counts.errors.keys().any(is_rejected)
+        };
+        let is_excused = |one: &&AppSecond| {
+            let has_step = self.evidence.steps_us.iter().any(|step_us| step_us.div_euclid(SECOND_US) == one.second);
+            has_step || one.counts.commits + one.counts.lost_connections + one.counts.injected_faults > 0
+        };
+        self.seconds.split(is_excused).find_map(|calm| {
+            let mut evictions: Vec<i64> = calm.iter().filter(|one| is_evicted(one)).map(|one| one.second).collect();
+            evictions.dedup_by(|next, first| *next - *first < 2);
+            let (first, last) = evictions.first().zip(evictions.last()).filter(|_| evictions.len() >= EVICTIONS)?;
+            let text = format!(
+                "{} lost its place in the group {} times between {first} s and {last} s without a commit; a batch may take longer than its \
+                 poll interval or session.",
+                self.name,
+                evictions.len()
+            );
+            bug(BugKind::EvictionLoop, *first, text)
+        })
+    }
 }
 
 #[cfg(test)]
@@ -217,7 +290,10 @@ mod tests {
             Stall { instance: Some(0), partition: "t/0".to_owned(), began_us: from_us, segment }
         });
         let faults = Some(10 * SECOND_US..60 * SECOND_US);
-        of(&Evidence { app: "a", seconds: &seconds, misrouted, stalls: stall.as_slice(), faults }).iter().map(|bug| bug.bug).collect()
+        of(&Evidence { app: "a", clients: 1, seconds: &seconds, misrouted, stalls: stall.as_slice(), loops: &[], steps_us: &[], faults })
+            .iter()
+            .map(|bug| bug.bug)
+            .collect()
     }
 
     #[test]

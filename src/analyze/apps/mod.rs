@@ -3,20 +3,23 @@
 //! Their outages are analysed with all others, since they write the events of producer groups.
 
 mod bugs;
+mod conduct;
 pub(crate) mod model;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use self::bugs::{Evidence, Misrouted, Stall};
-use self::model::{App, AppImpact, Dated, Ended, Offsets};
+use self::conduct::Waits;
+use self::model::{App, AppImpact, Bug, Dated, Ended, Offsets, Work};
 use super::Analysis;
 use super::findings::Findings;
 use super::incident::model::{Cause, Incident};
 use super::layers::path::Explainer;
+use super::layers::path::conduct::Conduct;
 use super::window::SECOND_US;
 use crate::digits::grouped;
-use crate::ids::TopicName;
-use crate::record::apps::{AppAudit, AppEvent, app_of_reader, owner_of};
+use crate::ids::{GroupProtocol, TopicName};
+use crate::record::apps::{AppAudit, AppEvent, AppKind, ProcessState, app_of_reader, owner_of};
 use crate::record::fact::{Fact, Phase, Stamped};
 use crate::record::files::millis;
 
@@ -30,6 +33,9 @@ const ACTIVE_WITHIN: i64 = 10;
 pub(crate) struct Apps {
     all: BTreeMap<String, App>,
     misrouted: BTreeMap<String, Vec<Misrouted>>,
+    waits: BTreeMap<String, Waits>,
+    /// The bugs that one event proves.
+    slips: BTreeMap<String, Vec<Bug>>,
     /// The longest stall that the wire showed of each group.
     observed_us: BTreeMap<String, i64>,
     drain_us: Option<i64>,
@@ -44,9 +50,56 @@ impl Apps {
         let Fact::App(fact) = fact else { return };
         let (app, at_ms) = (self.all.entry(fact.app.clone()).or_default(), millis(*time_us));
         self.entries += u64::from(!matches!(fact.event, AppEvent::Observed { .. }));
+        let waits = self.waits.entry(fact.app.clone()).or_default();
+        self.slips.entry(fact.app.clone()).or_default().extend(bugs::of_event(&fact.app, *time_us, &fact.event));
+        match (&fact.event, self.drain_us) {
+            (AppEvent::Process { instance, state }, None) => {
+                app.running.insert(*instance);
+                waits.note_state(*time_us, *instance, *state == ProcessState::Running);
+            }
+            (AppEvent::Exit(exit), None) => {
+                app.running.remove(&exit.instance);
+                waits.note_state(*time_us, exit.instance, false);
+            }
+            _ => {}
+        }
+        if let Some(work) = &mut app.work {
+            match &fact.event {
+                AppEvent::Progress(progress) => (work.unread, work.committed_lag) = (progress.unread, progress.committed_lag),
+                AppEvent::Uncommitted { records, unknown } => {
+                    work.uncommitted = Some(*records);
+                    work.commit_unknown = Some(*unknown);
+                }
+                AppEvent::Grace { for_us } => work.grace_ms = millis(*for_us),
+                AppEvent::Group(group) => work.group = Some(group.clone()),
+                _ => {}
+            }
+        }
         match fact.event.clone() {
-            AppEvent::Started { kind } => (app.name, app.kind) = (fact.app.clone(), kind),
-            AppEvent::Audit(audit) => app.audit = audit,
+            AppEvent::Started { kind, tracks_progress } => {
+                let work = (kind == AppKind::Process).then(Work::default);
+                *app = App { name: fact.app.clone(), kind, work, tracks_progress, ..std::mem::take(app) };
+            }
+            AppEvent::Audit(audit) if !app.tracks_progress || app.is_verifiable() => app.audit = audit,
+            // The log shows nothing of batches that had no acknowledgement, so it cannot clear the application.
+            AppEvent::Audit(audit) if app.counts.sent_without_acks > 0 => {
+                app.audit = AppAudit {
+                    lost: audit.lost.filter(|lost| *lost > 0),
+                    duplicated: None,
+                    identical: None,
+                    written_without_ack: None,
+                    ..audit
+                };
+            }
+            AppEvent::Audit(audit) if app.writes() => app.audit = audit,
+            // Of an application that writes nothing, the log cannot show a loss.
+            AppEvent::Audit(AppAudit { skipped, reprocessed, not_audited, .. }) => {
+                app.audit = AppAudit { skipped, reprocessed, not_audited, ..AppAudit::default() };
+                app.is_audited = true;
+            }
+            AppEvent::GaveUp { instance } => _ = app.given_up.insert(instance),
+            AppEvent::Stall(stall) => waits.stalls.push((*time_us, *stall)),
+            AppEvent::LastOutput { instance, lines, error } => _ = waits.last_output.insert(instance, (lines, error)),
             AppEvent::Observed { observed } => {
                 if let Fact::Gap { first_due_us: from_us @ 0.., first_ok_us, .. } = *observed {
                     let longest_us = self.observed_us.entry(fact.app.clone()).or_default();
@@ -55,8 +108,13 @@ impl Apps {
             }
             _ if self.entries > KEPT_MAX => {}
             AppEvent::Exit(exit) if !exit.is_planned || self.drain_us.is_none() => {
-                app.exits.push(Dated { at_ms, what: Ended { is_crash: !exit.is_planned && exit.code != Some(0), exit } });
+                app.exits.push(Dated { at_ms, what: Ended { is_crash: exit.is_crash(), exit } });
             }
+            AppEvent::Input { topic } => _ = app.inputs.insert(topic),
+            AppEvent::Progress(what) => app.progress.push(Dated { at_ms, what }),
+            AppEvent::Unanswered { api, node, for_us, .. } => waits.unanswered.push((time_us - for_us..*time_us, api, node)),
+            AppEvent::CoordinatorLost { node, for_us } => waits.lost_coordinators.push((time_us - for_us..*time_us, node)),
+            AppEvent::LongTransaction { for_us } => waits.transactions.push(time_us - for_us..*time_us),
             AppEvent::Client(client) => _ = app.clients.insert(client),
             AppEvent::Topic { topic } => _ = app.topics.insert(topic),
             AppEvent::UnknownTopic { topic } => _ = app.unknown_topics.insert(topic),
@@ -102,6 +160,12 @@ impl Apps {
         self.all.values()
     }
 
+    /// Whether a request may have been without a response for long during this time. Runs of 0.1.0 did not record that.
+    pub(super) fn may_have_waited(&self, app: &App, during: &std::ops::Range<i64>) -> bool {
+        let mut unanswered = self.waits.get(&app.name).into_iter().flat_map(|waits| &waits.unanswered);
+        !app.tracks_progress || unanswered.any(|(waited, ..)| waited.start < during.end && during.start < waited.end)
+    }
+
     /// An application, as opposed to a group.
     pub(super) fn process(&self, name: &str) -> Option<&App> {
         self.all.get(name).filter(|app| app.is_process())
@@ -116,7 +180,7 @@ impl Analysis {
             let group = findings.groups.iter().find(|group| group.name == app.name);
             if app.is_process() {
                 (app.longest_outage_ms, app.failed) = (millis(longest_us), app.is_verifiable().then_some(app.counts.reported_failed));
-                if app.audit == AppAudit::default() {
+                if app.audit == AppAudit::default() && !app.is_audited {
                     app.audit.not_audited = Some(self.audit.skipped().unwrap_or("the run ended first").to_owned());
                 }
             } else {
@@ -131,11 +195,45 @@ impl Analysis {
             }
             let faults = self.steps.steps().next().zip(self.apps.drain_us).map(|(first, drain_us)| first.requested_us..drain_us);
             let misrouted = self.apps.misrouted.get(&app.name).map_or(&[][..], Vec::as_slice);
-            app.bugs = bugs::of(&Evidence { app: &app.name, seconds: &app.seconds, misrouted, stalls: &stalls, faults });
+            let steps_us: Vec<i64> = self.steps.steps().map(|step| step.requested_us).collect();
+            let loops = conduct::loops(&app);
+            let clients = app.clients.iter().map(|client| &client.client_id).collect::<BTreeSet<_>>().len().max(1) as u64;
+            let evidence = Evidence {
+                app: &app.name,
+                clients,
+                seconds: &app.seconds,
+                misrouted,
+                stalls: &stalls,
+                loops: &loops,
+                steps_us: &steps_us,
+                faults,
+            };
+            app.bugs = bugs::of(&evidence);
+            for slip in self.apps.slips.get(&app.name).into_iter().flatten() {
+                app.bugs.extend(app.bugs.iter().all(|known| known.bug != slip.bug).then(|| slip.clone()));
+            }
+            let hangs = self.apps.waits.get(&app.name).map(|waits| conduct::hangs(&app, waits)).unwrap_or_default();
+            if let Some(work) = &mut app.work {
+                work.stalls = hangs;
+            }
             app.incidents = incidents.iter().enumerate().map(|(at, incident)| impact(&app, incident, incidents.get(at + 1))).collect();
             app
         };
         self.apps.iter().map(complete).collect()
+    }
+
+    pub(super) fn conduct(&self) -> BTreeMap<String, Conduct> {
+        let of_app = |app: &App| {
+            let group = self.consumer_groups().iter().find(|group| group.name == app.name);
+            Some((app.name.clone(), conduct::of(app, self.apps.waits.get(&app.name)?, group)))
+        };
+        self.apps.iter().filter(|app| app.tracks_progress).filter_map(of_app).collect()
+    }
+
+    /// Whether the plan's producers write what an application reads.
+    pub(super) fn has_feeder(&self) -> bool {
+        let is_read = |topic: &TopicName| self.apps.iter().any(|app| app.inputs.contains(topic));
+        self.settings.plan.iter().flat_map(|plan| &plan.producers).any(|producers| producers.topics.iter().any(is_read))
     }
 
     /// The explained parts of an application's outages, and the length of the longest outage.
@@ -172,30 +270,45 @@ impl Analysis {
                     format!("`{name}` used the topic {topic:?}, which is not the run's and was not restored; make it use CHAOS_PREFIX")
                 }));
             }
-            let missing = app.unknown_topics.difference(&app.topics).filter(|_| !app.topics.is_empty());
+            let missing = app.missing_topics().filter(|_| !app.topics.is_empty() && !app.lacks_topic());
             warnings.extend(missing.map(|topic| {
                 format!("`{name}` asked for the topic {topic:?}, which did not exist; create it with --topic", topic = topic.as_str())
             }));
             let unplanned = app.topics.iter().filter(|topic| !self.layers.has_observed(topic) && !topic.as_str().starts_with("__"));
-            warnings.extend(unplanned.take(3).map(|topic| {
-                format!("`{name}` uses the topic {:?}, which is not probed, so its causes are unknown; add it with --topic", topic.as_str())
-            }));
+            warnings.extend(
+                unplanned
+                    .take(3)
+                    .map(|topic| format!("`{name}` uses the topic {:?}, which is not probed, so its causes are unknown", topic.as_str())),
+            );
             if counts.sent_without_acks > 0 {
                 warnings.push(format!(
                     "`{name}` sent {} records with acks=0, for which the wire shows neither outages nor loss",
                     grouped(counts.sent_without_acks)
                 ));
             }
-            let done = app.exits.iter().filter(|one| !one.what.is_crash && !one.what.exit.is_planned);
+            let protocol = app.work.as_ref().and_then(|work| work.group.as_ref()?.protocol);
+            if counts.fetched > 0 && counts.commits + counts.failed_commits == 0 && protocol.is_some_and(|one| one != GroupProtocol::Share)
+            {
+                warnings.push(format!("`{name}` never committed, so its progress is what it fetched; prefetching can hide a stall"));
+            }
+            let done = app.exits.iter().filter(|one| !one.what.is_crash && !one.what.exit.is_planned && !self.settings.is_job(name));
             warnings.extend(done.map(|one| {
                 format!("`{name}/{}` exited by itself at {:.1} s, with code 0", one.what.exit.instance, one.at_ms as f64 / 1e3)
             }));
             let is_used = |one: &crate::record::apps::AppSecond| {
-                Some(one.second) >= first_step && ["Produce", "Fetch"].iter().any(|api| one.counts.requests.contains_key(*api))
+                Some(one.second) >= first_step
+                    && ["Produce", "Fetch", "ShareFetch"].iter().any(|api| one.counts.requests.contains_key(*api))
             };
-            if first_step.is_some() && counts.connections > 0 && !app.seconds.iter().any(is_used) {
+            let has_given_up = app.exits.iter().any(|one| !one.what.exit.is_planned && Some(one.at_ms.div_euclid(1_000)) >= first_step);
+            let is_explained = has_given_up && app.tracks_progress || !self.apps.waits[name].stalls.is_empty();
+            if first_step.is_some() && counts.connections > 0 && !is_explained && !app.seconds.iter().any(is_used) {
                 warnings
                     .push(format!("`{name}` sent no Produce or Fetch request after the first step, so the faults may not have tested it"));
+            }
+            let first_record =
+                app.seconds.iter().find(|one| one.counts.acknowledged + one.counts.fetched + one.counts.sent_without_acks > 0);
+            if first_record.zip(first_step).is_some_and(|(one, step)| one.second > step) && app.seconds[0].second < 0 {
+                warnings.push(format!("`{name}` had not read or written a record before the first step; lengthen the warm-up"));
             }
             warnings.extend(app.audit.not_audited.iter().map(|why| format!("`{name}` was not audited: {why}")));
         }

@@ -4,9 +4,19 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 
+use crate::analyze::findings::Verdict;
 use crate::analyze::incident::model::Cause;
+use crate::analyze::layers::words::seconds;
+use crate::digits::counted;
 use crate::ids::{TopicName, TopicPartition};
-use crate::record::apps::{AppAudit, AppKind, AppSecond, Capped, Client, Exit, Resumed, WireCounts};
+use crate::record::apps::{AppAudit, AppKind, AppSecond, Capped, Client, Exit, GroupUse, Progress, Resumed, Symptom, WireCounts};
+
+const ASKING_SECONDS: usize = 5;
+
+const PARTITIONS_NAMED: usize = 4;
+
+/// The lag at the end is the least of so many last seconds, since it rises and falls with each commit.
+const LAG_SECONDS: usize = 6;
 
 /// An application, or what the wire showed of a group.
 #[derive(Clone, Debug, Default, Serialize)]
@@ -34,12 +44,82 @@ pub(crate) struct App {
     pub(crate) capped_versions: BTreeSet<Capped>,
     /// Why the proxy closed connections.
     pub(crate) protocol_errors: Vec<String>,
+    /// `None` for a group.
+    #[serde(flatten)]
+    pub(crate) work: Option<Work>,
+    /// Whether the recording has the events that [`Work`] is made from.
+    #[serde(skip)]
+    pub(crate) tracks_progress: bool,
+    #[serde(skip)]
+    pub(super) is_audited: bool,
+    #[serde(skip)]
+    pub(crate) inputs: BTreeSet<TopicName>,
+    #[serde(skip)]
+    pub(crate) progress: Vec<Dated<Progress>>,
+    /// The instances that had a process at the end of the load.
+    #[serde(skip)]
+    pub(crate) running: BTreeSet<u32>,
+    /// The instances that stopped writing after an error, and exited with 0.
+    #[serde(skip)]
+    pub(crate) given_up: BTreeSet<u32>,
     #[serde(skip)]
     pub(crate) unknown_topics: BTreeSet<TopicName>,
     #[serde(skip)]
     pub(crate) seconds: Vec<AppSecond>,
     #[serde(skip)]
     pub(crate) offsets: BTreeMap<TopicPartition, Vec<Offsets>>,
+}
+
+/// Whether an application did its work.
+#[derive(Clone, Debug, Serialize)]
+pub(crate) struct Work {
+    /// From its own checks and expectations, and from those that void the whole run.
+    pub(crate) verdict: Verdict,
+    pub(crate) reasons: Vec<String>,
+    pub(crate) reason_codes: Vec<&'static str>,
+    /// This and the next are of the end of the run: see [`Progress`].
+    pub(crate) unread: Option<u64>,
+    pub(crate) committed_lag: Option<u64>,
+    /// Acknowledged records of transactions that did not commit, and of those whose commit got no response. `None` without transactions.
+    pub(crate) uncommitted: Option<u64>,
+    pub(crate) commit_unknown: Option<u64>,
+    /// For how long the run was extended for it.
+    pub(crate) grace_ms: i64,
+    pub(crate) group: Option<GroupUse>,
+    pub(crate) stalls: Vec<Hang>,
+}
+
+impl Default for Work {
+    fn default() -> Self {
+        Self {
+            verdict: Verdict::Unknown,
+            reasons: Vec::new(),
+            reason_codes: Vec::new(),
+            unread: None,
+            committed_lag: None,
+            uncommitted: None,
+            commit_unknown: None,
+            grace_ms: 0,
+            group: None,
+            stalls: Vec::new(),
+        }
+    }
+}
+
+/// A stall that never ended, with its evidence.
+#[derive(Clone, Debug, Serialize)]
+pub(crate) struct Hang {
+    pub(crate) symptom: Symptom,
+    pub(crate) instance: Option<u32>,
+    pub(crate) start_ms: i64,
+    pub(crate) duration_ms: i64,
+    pub(crate) partitions: Vec<String>,
+    pub(crate) unread: Option<u64>,
+    /// The requests that it waits for or repeats, and its last responses.
+    pub(crate) evidence: Vec<String>,
+    pub(crate) last_output: Vec<String>,
+    /// The line of its output that began its last series of errors.
+    pub(crate) logged_error: Option<String>,
 }
 
 #[derive(Clone, Debug, Serialize)]
@@ -72,6 +152,10 @@ pub(crate) enum BugKind {
     EndlessRefresh,
     NoReconnectBackoff,
     NoRebootstrap,
+    RequestLoop,
+    EvictionLoop,
+    CommitRewind,
+    OffsetJump,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -98,6 +182,48 @@ pub(crate) struct AppImpact {
 impl App {
     pub(crate) fn is_process(&self) -> bool {
         self.kind == AppKind::Process
+    }
+
+    pub(crate) fn writes(&self) -> bool {
+        self.counts.requests.contains_key("Produce") || self.is_verifiable()
+    }
+
+    pub(crate) fn reads(&self) -> bool {
+        !self.progress.is_empty() || self.counts.requests.contains_key("Fetch")
+    }
+
+    /// It asked for these topics, and they did not exist then or later.
+    pub(crate) fn missing_topics(&self) -> impl Iterator<Item = &TopicName> {
+        self.unknown_topics.iter().filter(|topic| !self.topics.contains(*topic) && !self.inputs.contains(*topic))
+    }
+
+    /// Whether it needs a missing topic: it uses no other, or it kept asking. One request can be a check for an optional topic.
+    pub(crate) fn lacks_topic(&self) -> bool {
+        let asking = self.seconds.iter().filter(|one| one.counts.errors.contains_key("Metadata UNKNOWN_TOPIC_OR_PARTITION"));
+        let is_unused = self.topics.is_empty() && self.inputs.is_empty();
+        self.missing_topics().next().is_some() && (is_unused || asking.count() >= ASKING_SECONDS)
+    }
+
+    pub(crate) fn has_crashed(&self) -> bool {
+        self.exits.iter().any(|exit| exit.what.is_crash)
+    }
+
+    /// Whether the instance that last worked on what is stalled has crashed.
+    pub(crate) fn crash_explains(&self, stall: &Hang) -> bool {
+        self.exits.iter().any(|exit| exit.what.is_crash && stall.instance.is_none_or(|instance| instance == exit.what.exit.instance))
+    }
+
+    pub(crate) fn stalls(&self) -> &[Hang] {
+        self.work.as_ref().map_or(&[], |work| &work.stalls)
+    }
+
+    /// Whether its lag stayed above 2 s of input at the end, and above anything in the first half of the run.
+    pub(crate) fn is_falling_behind(&self) -> bool {
+        let lag = |one: &Dated<Progress>| Some(one.what.input?.saturating_sub(one.what.done));
+        let (earlier, later) = self.progress.split_at(self.progress.len() / 2);
+        let least = later.iter().rev().take(LAG_SECONDS).filter_map(lag).min().unwrap_or(0);
+        let per_second = later.last().and_then(|last| last.what.input).unwrap_or(0) / self.progress.len().max(1) as u64;
+        self.stalls().is_empty() && least > 2 * per_second.max(1) && Some(least) > earlier.iter().filter_map(lag).max()
     }
 
     pub(crate) fn is_verifiable(&self) -> bool {
@@ -129,5 +255,33 @@ impl Ended {
         let last = last_output[last_output.len().saturating_sub(3)..].iter().map(|line| line.trim()).collect::<Vec<_>>().join(" | ");
         let output = if last.is_empty() { String::new() } else { format!("; its last output (apps/{app}-{instance}.log): {last}") };
         format!("`{app}/{instance}` {how}{output}")
+    }
+}
+
+impl Hang {
+    /// `` `app` stopped committing at 3.0 s and had not resumed 52.1 s later; 2,650 records of orders/0 and orders/1 were waiting ``.
+    pub(crate) fn describe(&self, app: &str) -> String {
+        let what = match self.symptom {
+            Symptom::NeverFetched => "had subscribed, but did not fetch new input from",
+            Symptom::CommitsStopped => "stopped committing what it fetched at",
+            Symptom::FetchesNothing => "kept fetching, but stopped advancing at",
+            Symptom::FetchesStopped => "stopped reading at",
+            Symptom::Unacknowledged => "stopped getting acknowledgements at",
+            Symptom::InTransaction => "stopped committing its transactions at",
+            Symptom::CannotWrite => "tried to write, but got no further than preparing it at",
+            Symptom::Silent => "had written regularly, but fell silent at",
+        };
+        let [start, duration] = [self.start_ms, self.duration_ms].map(|ms| seconds(ms * 1_000));
+        let mut text = format!("`{app}` {what} {start} s, and had not resumed {duration} s later");
+        if self.symptom.is_of_reads() {
+            let more = self.partitions.len().saturating_sub(PARTITIONS_NAMED);
+            let rest = if more > 0 { format!(" and {more} more") } else { String::new() };
+            let named = self.partitions[..self.partitions.len() - more].join(", ");
+            let unread = self.unread.map_or_else(|| "an unknown number of records".to_owned(), |count| counted(count as usize, "record"));
+            text += &format!("; {unread} unread on {named}{rest}");
+        } else if self.symptom == Symptom::Silent {
+            text += "; if it may pause, declare `writes = \"irregular\"`";
+        }
+        text
     }
 }

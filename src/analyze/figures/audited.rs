@@ -37,15 +37,23 @@ impl Cut<'_> {
     fn of_apps(&self, what: Audited) -> Result<u64, Unknown> {
         let (mut sum, mut is_counted) = (0, self.groups().next().is_none());
         for group in self.groups() {
-            let Some(App { name, audit, .. }) = self.measured.analysis.apps.process(&group.name) else {
+            let Some(app @ App { name, audit, .. }) = self.measured.analysis.apps.process(&group.name) else {
                 is_counted = true;
                 continue;
             };
+            if !app.writes() && !matches!(what, Audited::Corrupt | Audited::Foreign) {
+                if self.group.is_some() {
+                    return Err(Unknown::NotWhole(format!(
+                        "`{name}` writes nothing, and the wire does not show what it does with what it reads"
+                    )));
+                }
+                continue;
+            }
             let why = || {
                 audit
                     .not_audited
                     .clone()
-                    .unwrap_or_else(|| format!("`{name}` may have sent written records again, and does not report its values"))
+                    .unwrap_or_else(|| format!("`{name}` wrote identical records, and does not report whether they are copies"))
             };
             let required = |count: Option<u64>| count.map(Some).ok_or_else(|| Unknown::NotWhole(why()));
             let count = match what {

@@ -4,22 +4,31 @@ use super::Unknown;
 use super::cut::{Cut, count, float};
 use crate::analyze::groups::model::{ConsumerGroup, Source, Totals};
 use crate::model::GroupMetric::{self, *};
+use crate::record::apps::APP_ENGINE;
 use crate::record::groups::TransactionCounts;
 
 impl Cut<'_> {
     pub(super) fn of_groups(&self, metric: GroupMetric) -> Result<f64, Unknown> {
         let (analysis, selection) = (self.measured.analysis, self.selection()?);
         let values: Vec<f64> = if matches!(metric, Committed | Aborted | Indeterminate | NotAtomic | OpenMax) {
-            let counts = self.groups().filter_map(|group| analysis.groups.transactions.get(&group.name));
+            let has_planned = analysis.settings.plan.as_ref().is_some_and(|plan| !plan.transactions.is_empty());
+            let groups = self.groups().filter(|group| self.covers(group.engine == APP_ENGINE, has_planned));
+            let counts = groups.filter_map(|group| analysis.groups.transactions.get(&group.name));
             counts.map(|counts| of_transactions(metric, counts)).collect::<Result<_, _>>()?
         } else {
-            let groups = || analysis.consumer_groups().iter().filter(|group| self.group.is_none_or(|name| group.name == name));
+            let has_planned = !analysis.settings.consumer_groups().is_empty();
+            let named = || analysis.consumer_groups().iter().filter(|group| self.group.is_none_or(|name| group.name == name));
+            let groups = || named().filter(|group| self.covers(group.is_app, has_planned));
+            let is_whole = self.is_whole()?;
             // A step's window also covers groups that the step does not concern, so that they can serve as controls.
             let keep = |Source { step, window, at_us }| {
                 let step = step.or(window);
                 selection.holds_outage(step, at_us) || selection.holds_outage(window, at_us) && !selection.leaves_out(step, at_us)
             };
-            let in_window = |group: &ConsumerGroup| group.history.totals(&keep);
+            let in_window = |group: &ConsumerGroup| {
+                // An application's audit has no times.
+                if group.is_app && is_whole { group.totals.clone() } else { group.history.totals(&keep) }
+            };
             let has_output = |name| analysis.settings.consumer_group(name).is_some_and(|spec| spec.output.is_some());
             let all = groups().zip(self.group_totals.get_or_init(|| groups().map(in_window).collect()));
             let fitting = all.filter(|(group, _)| !matches!(metric, OutputDuplicated | OutputLost) || has_output(&group.name));
@@ -28,6 +37,11 @@ impl Cut<'_> {
         let is_max =
             matches!(metric, RebalanceMax | PauseMax | LagMax | CommittedLagMax | CatchUpMax | NewPartitionMax | BlockedMax | OpenMax);
         values.into_iter().reduce(|all, one| if is_max { all.max(one) } else { all + one }).ok_or(Unknown::NotSeen)
+    }
+
+    /// Without `group`, a metric covers the plan's own groups, and applications only if there are none.
+    fn covers(&self, is_app: bool, has_planned: bool) -> bool {
+        self.group.is_some() || !(is_app && has_planned)
     }
 }
 
@@ -66,7 +80,7 @@ fn of_group(metric: GroupMetric, group: &ConsumerGroup, totals: &Totals) -> Resu
         Skipped => totals.skipped,
         OutOfOrder => totals.out_of_order,
         Truncated => totals.truncated,
-        TwoOwners => Some(totals.two_owners),
+        TwoOwners => totals.two_owners,
         AbortedSeen => totals.aborted_seen,
         Unread => group.unread,
         GroupCommitted => Some(group.transactions.map_or(0, |counts| counts.committed)),

@@ -91,7 +91,9 @@ impl Analysis {
     /// Every metric, known or not, for each of its groups and windows. `findings` are this analysis's own.
     pub(crate) fn metrics(&self, findings: &Findings) -> Vec<MetricValue> {
         let measured = Measured::of(self, findings);
-        let has_groups = self.settings.plan.as_ref().is_some_and(|plan| !plan.groups.is_empty() || !plan.transactions.is_empty());
+        let has_groups = self.settings.plan.as_ref().is_some_and(|plan| !plan.groups.is_empty() || !plan.transactions.is_empty())
+            || !self.consumer_groups().is_empty()
+            || !self.groups.transactions.is_empty();
         let mut figures = Vec::new();
         for window in self.windows() {
             let selection = self.select(&window, &[]);
@@ -119,7 +121,10 @@ impl Analysis {
         let names: Vec<&str> = match groups {
             Groups::None => Vec::new(),
             Groups::Producers => findings.groups.iter().map(|group| group.name.as_str()).collect(),
-            Groups::Consumers => findings.consumers.iter().map(|consumer| consumer.name.as_str()).collect(),
+            Groups::Consumers => {
+                let of_apps = self.consumer_groups().iter().filter(|group| group.is_app).map(|group| group.name.as_str());
+                findings.consumers.iter().map(|consumer| consumer.name.as_str()).chain(of_apps).collect()
+            }
             Groups::Requesters => self.storm.clients.names(true).collect(),
         };
         let has_any = !matches!(groups, Groups::Requesters | Groups::Consumers) || !names.is_empty();

@@ -3,6 +3,7 @@
 //! Not here: incidents and advice (`incident::groups`), and end-to-end latency (`consumers`).
 
 pub(crate) mod model;
+mod observed;
 mod pauses;
 mod rebalances;
 #[cfg(test)]
@@ -15,6 +16,7 @@ use std::ops::Range;
 use self::model::{ConsumerGroup, Failure, History, PartitionPause, Source, length_ms};
 use self::pauses::Explainer;
 use self::timeline::{Tenure, Timeline};
+use super::apps::model::App;
 use super::incident::model::{Cause, Segment};
 use super::window::{SECOND_US, StepWindow, step_windows};
 use super::{ABOVE_BASELINE_US, Analysis};
@@ -63,16 +65,28 @@ impl Groups {
 }
 
 impl Analysis {
-    /// The groups that have formed, in the plan's order.
+    /// The groups that have formed, in the plan's order, and then those of applications.
     pub(crate) fn consumer_groups(&self) -> &[ConsumerGroup] {
-        let of_spec = |spec: &GroupSpec| {
+        let of_spec = |spec: &GroupSpec, app: Option<&App>| {
             let timeline = self.groups.timelines.get(&spec.name)?;
             let windows = step_windows(&self.steps);
             let steps = windows.iter().filter_map(|window| self.steps.find(window.step));
             let steps = steps.filter(|step| self.concerns(step, spec)).collect();
-            Some(Builder { analysis: self, spec, timeline, windows: &windows, steps, baseline_us: self.baseline_us(spec) }.group())
+            let builder = Builder {
+                analysis: self,
+                spec,
+                is_app: app.is_some(),
+                timeline,
+                windows: &windows,
+                steps,
+                baseline_us: self.baseline_us(spec),
+            };
+            Some(app.into_iter().fold(builder.group(), observed::completed))
         };
-        self.group_results.get_or_init(|| self.settings.consumer_groups().iter().filter_map(of_spec).collect())
+        self.group_results.get_or_init(|| {
+            let planned = self.settings.consumer_groups().iter().filter_map(|spec| of_spec(spec, None));
+            planned.chain(self.apps.iter().filter_map(|app| of_spec(&observed::spec(app)?, Some(app)))).collect()
+        })
     }
 
     /// The p99 end-to-end latency before faults. It is capped, so that a group that is already behind does not hide its own pauses.
@@ -102,6 +116,7 @@ impl Analysis {
 struct Builder<'a> {
     analysis: &'a Analysis,
     spec: &'a GroupSpec,
+    is_app: bool,
     timeline: &'a Timeline,
     windows: &'a [StepWindow],
     /// Those that concern the group, in order.
@@ -140,6 +155,7 @@ impl Builder<'_> {
                 .map(|(at_us, failure)| Failure { at_ms: millis(*at_us), failure: failure.clone() })
                 .collect(),
             partitions: timeline.offsets.clone(),
+            is_app: self.is_app,
             history,
         }
     }
@@ -159,7 +175,7 @@ impl Builder<'_> {
     fn history(&self, is_audited: bool) -> (Option<i32>, History) {
         let (timeline, is_static, threshold_us) = (self.timeline, self.spec.property("group.instance.id").is_some(), self.threshold_us());
         let (initial, rebalances) = rebalances::of(timeline, is_static);
-        let explainer = Explainer::new(timeline, &rebalances, is_static);
+        let explainer = Explainer::new(timeline, &rebalances, is_static, self.is_app);
         // Cold brokers delay the first records of the warm-up.
         let long = timeline.pauses.iter().filter(|(until_us, pause)| pause.for_us > threshold_us && *until_us > 0);
         let pauses: Vec<_> = long.filter_map(|(until_us, pause)| self.pause(&explainer, *until_us, pause)).collect();
@@ -172,6 +188,7 @@ impl Builder<'_> {
         };
         let mut history = History {
             measured: timeline.measured(),
+            is_from_wire: self.is_app,
             anomalies: is_audited.then(|| timeline.anomalies.iter().map(anomaly).collect()),
             samples: timeline.samples.iter().map(|(at_us, sample)| (at(*at_us), *sample)).collect(),
             owners: timeline.tenures.iter().map(|(partition, tenures)| (partition.clone(), self.owners(tenures))).collect(),

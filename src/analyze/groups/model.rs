@@ -32,6 +32,9 @@ pub(crate) struct ConsumerGroup {
     pub(crate) transactions: Option<TransactionCounts>,
     pub(crate) failures: Vec<Failure>,
     pub(crate) partitions: Vec<FinalOffsets>,
+    /// It was found on the wire, and has the name of its application.
+    #[serde(skip)]
+    pub(crate) is_app: bool,
     #[serde(skip)]
     pub(crate) history: History,
 }
@@ -67,7 +70,7 @@ pub(crate) struct Totals {
     pub(crate) out_of_order: Option<u64>,
     pub(crate) truncated: Option<u64>,
     pub(crate) aborted_seen: Option<u64>,
-    pub(crate) two_owners: u64,
+    pub(crate) two_owners: Option<u64>,
     /// Reports that a process did not finish writing. Their records count as not processed.
     pub(crate) uncertain_reports: u64,
 }
@@ -85,6 +88,8 @@ pub(crate) struct Source {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct History {
     pub(crate) measured: Range<i64>,
+    /// The wire does not show who processed a record.
+    pub(crate) is_from_wire: bool,
     pub(crate) rebalances: Vec<(Source, Rebalance)>,
     pub(crate) pauses: Vec<(Source, PartitionPause)>,
     pub(crate) samples: Vec<(Source, Sample)>,
@@ -198,7 +203,7 @@ impl History {
             out_of_order: audited(AnomalyKind::OutOfOrder),
             truncated: audited(AnomalyKind::Truncated),
             aborted_seen: audited(AnomalyKind::AbortedSeen),
-            two_owners: sum(|sample| sample.two_owners),
+            two_owners: (!self.is_from_wire).then(|| sum(|sample| sample.two_owners)),
             uncertain_reports: sum(|sample| sample.cut_reports),
         }
     }

@@ -18,6 +18,8 @@ pub(super) struct Explainer<'a> {
     timeline: &'a Timeline,
     rebalances: &'a [(Rebalance, Origin)],
     is_static: bool,
+    /// An application can leave its group, or never have one, while its process runs.
+    is_app: bool,
     /// Every time at which a process or the coordinator changed, sorted.
     changes_us: Vec<i64>,
 }
@@ -25,7 +27,7 @@ pub(super) struct Explainer<'a> {
 type Reason = (Cause, Origin);
 
 impl<'a> Explainer<'a> {
-    pub(super) fn new(timeline: &'a Timeline, rebalances: &'a [(Rebalance, Origin)], is_static: bool) -> Self {
+    pub(super) fn new(timeline: &'a Timeline, rebalances: &'a [(Rebalance, Origin)], is_static: bool, is_app: bool) -> Self {
         let mut changes_us: Vec<i64> = timeline.sightings.iter().map(|seen| seen.within.end).collect();
         changes_us.extend(rebalances.iter().map(|(rebalance, _)| rebalance.during.start));
         for process in timeline.processes.values() {
@@ -33,7 +35,7 @@ impl<'a> Explainer<'a> {
             changes_us.extend(process.loads.iter().chain(&process.slow_commits).flat_map(|during| [during.start, during.end]));
         }
         changes_us.sort_unstable();
-        Self { timeline, rebalances, is_static, changes_us }
+        Self { timeline, rebalances, is_static, is_app, changes_us }
     }
 
     /// Consecutive parts that cover the pause. `began` is the origin of those whose evidence has no time of its own.
@@ -53,7 +55,8 @@ impl<'a> Explainer<'a> {
         let mut parts = joined(cuts.windows(2).map(part).collect());
         for at in (0..parts.len()).rev() {
             let (during, (cause, _)) = &parts[at];
-            if during.end - during.start < RESOLUTION_US && matches!(cause, Cause::Unknown | Cause::FetchStalled | Cause::NoReadableRecords)
+            if during.end - during.start < RESOLUTION_US
+                && matches!(cause, Cause::Unknown | Cause::ApplicationStalled | Cause::FetchStalled | Cause::NoReadableRecords)
             {
                 parts[at].1 = parts.get(at + 1).unwrap_or(&parts[at.saturating_sub(1)]).1;
             }
@@ -68,6 +71,11 @@ impl<'a> Explainer<'a> {
 
     fn reason(&self, pause: &Pause, during: &Range<i64>, began: Origin, tenure: Option<&Tenure>, at_us: i64) -> Reason {
         let Some(tenure) = tenure else {
+            // The wire does not show every assignment, so a member that is down may have had the partition.
+            let absent = self.timeline.processes.values().find_map(|process| self.absent(process, at_us));
+            if let Some(reason) = absent.filter(|_| self.is_app && self.timeline.has_running_member(at_us)) {
+                return reason;
+            }
             let added = self.timeline.added.get(&pause.partition).map(|(added_us, _)| Origin::at(*added_us));
             let is_ignored = self.timeline.has_running_member(at_us) && !self.rebalances.iter().any(|(one, _)| one.during.contains(&at_us));
             return added.filter(|_| is_ignored).map_or_else(|| self.unowned(at_us, began), |added| (Cause::StaleClientMetadata, added));
@@ -79,7 +87,7 @@ impl<'a> Explainer<'a> {
         }
         let is_in = |periods: &[Range<i64>]| periods.iter().any(|period| period.contains(&at_us));
         let expelled = owner.listing(at_us).filter(|listed| listed.end <= during.end && listed.end > tenure.from_us);
-        let expelled = expelled.filter(|listed| owner.down_since(listed.end).is_none());
+        let expelled = expelled.filter(|listed| owner.down_since(listed.end).is_none() && (pause.resumed || !self.is_app));
         let cause = match expelled.map(|listed| self.timeline.departure(owner, listed, self.is_static)) {
             Some(Departure::PollTimeout) => Cause::MaxPollInterval,
             _ if tenure.revoked_us.is_some_and(|revoked_us| revoked_us <= at_us) => return self.unowned(at_us, began),
@@ -90,8 +98,9 @@ impl<'a> Explainer<'a> {
             Some(Departure::SessionTimeout) => Cause::MemberSessionTimeout,
             _ if 2 * pause.busy_us >= during.end - during.start.max(tenure.from_us) => Cause::SlowProcessing,
             _ if at_us < self.fetched_by(tenure) => return (Cause::Rebalance, self.rebalance_origin(tenure.from_us).unwrap_or(began)),
-            _ if tenure.from_us > during.start && self.timeline.view(at_us).is_none() => Cause::CoordinatorUnavailable,
+            _ if (tenure.from_us > during.start || self.is_app) && self.lacks_coordinator(at_us) => Cause::CoordinatorUnavailable,
             _ if pause.was_polling => Cause::FetchStalled,
+            _ if self.is_app => Cause::ApplicationStalled,
             _ => Cause::Unknown,
         };
         (cause, began)
@@ -114,7 +123,9 @@ impl<'a> Explainer<'a> {
         let rebalance = self.rebalances.iter().find(|(rebalance, _)| at_us < rebalance.during.end);
         match self.timeline.view(at_us) {
             _ if !self.timeline.has_running_member(at_us) => (Cause::MemberDown, origin),
+            None if !self.lacks_coordinator(at_us) => (Cause::MemberDown, origin),
             None => (Cause::CoordinatorUnavailable, Origin::at(at_us)),
+            Some(view) if self.is_app && rebalance.is_none() && !view.is_rebalancing() => (Cause::ApplicationStalled, origin),
             // A classic rebalance waits for every listed member, even a dead one.
             Some(view) => match (self.timeline.processes.values().find_map(|process| self.absent(process, at_us)), rebalance) {
                 (Some(reason), _) if view.is_rebalancing() && view.epoch.is_none() => reason,
@@ -122,6 +133,10 @@ impl<'a> Explainer<'a> {
                 _ => (Cause::Rebalance, self.rebalance_origin(at_us).filter(|_| origin.member.is_none()).unwrap_or(origin)),
             },
         }
+    }
+
+    fn lacks_coordinator(&self, at_us: i64) -> bool {
+        self.timeline.view(at_us).is_none() && !(self.is_app && self.timeline.sightings.is_empty())
     }
 
     fn rebalance_origin(&self, at_us: i64) -> Option<Origin> {

@@ -173,6 +173,10 @@ impl Subject<'_> {
         self.incident.partition.as_deref().and_then(|partition| partition.split('/').next()).unwrap_or_default()
     }
 
+    pub(super) fn is_planned_topic(&self) -> bool {
+        self.settings.topic(self.topic()).is_some()
+    }
+
     /// Topics created with `count` are changed through the entry that they were numbered from.
     fn topic_path(&self) -> String {
         let entries = self.settings.written.get("topic").and_then(toml::Value::as_array).into_iter().flatten();
@@ -194,6 +198,8 @@ impl Subject<'_> {
         let root = std::iter::successors(first, |step| self.steps.get(step.parent?)).last()?;
         let fired = self.steps.steps().filter(|step| step.parent.is_none()).position(|step| step.step == root.step)?;
         let mut written: Vec<_> = self.settings.written.get("step")?.as_array()?.iter().enumerate().collect();
+        // Steps that were skipped have no number, so the positions would not match.
+        written.iter().all(|(_, step)| step.get("if").is_none()).then_some(())?;
         written.sort_by_key(|(_, step)| crate::model::units::duration(step.get("at")?.as_str()?).ok());
         written.get(fired).and_then(|(at, step)| Some((*at, step.get(action)?)))
     }

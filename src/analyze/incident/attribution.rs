@@ -5,12 +5,12 @@
 
 use super::episodes::{self, Episode};
 use super::model::Cause;
-use crate::analyze::layers::path::{Explainer, Origin, Segment};
+use crate::analyze::layers::path::{Explainer, Origin, Segment, Why};
 use crate::analyze::outage::{GroupBasis, Hit, Stretch, Stretches};
 use crate::analyze::window::{SECOND_US, StepWindow};
 use crate::record::apps::owner_of;
 use crate::record::course::Subject;
-use crate::record::step::StepLedger;
+use crate::record::step::{DeclaredStep, StepLedger};
 
 /// A step, or a broker's return to the cluster, can cause stalls for this long.
 const SETTLES_US: i64 = 20 * SECOND_US;
@@ -65,7 +65,8 @@ impl Attribution {
         let mut this = Self { windows, basis, outages: Vec::new(), hits: Vec::new(), episodes, shares: Vec::new(), unsettled_until_us };
         for outage in &outages {
             let stretch = &all.stretches[*outage];
-            let shares = this.divide(*outage, all.groups.name(stretch.pair.group), explainer.explain(stretch));
+            let group = all.groups.name(stretch.pair.group);
+            let shares = this.divide(*outage, group, explainer.explain(stretch), explainer);
             let shares = without_slivers(shares, this.basis[stretch.pair.group].threshold_us);
             // The time to a producer's first acknowledgement in the warm-up has metrics of its own.
             let is_start_up = stretch.last_ok_us.is_none() && stretch.first_ok_us.is_some() && stretch.first_due_us < 0;
@@ -76,14 +77,26 @@ impl Attribution {
         Self { outages, ..this }
     }
 
-    fn divide(&self, stretch: usize, group: &str, segments: Vec<Segment>) -> Vec<Share> {
+    fn divide(&self, stretch: usize, group: &str, segments: Vec<Segment>, explainer: &Explainer<'_>) -> Vec<Share> {
         let mut shares: Vec<Share> = Vec::new();
         for segment in segments {
             let Segment { from_us, until_us, origin, .. } = segment;
             let episode = self.fault_behind(&segment, group).or_else(|| self.step_on_app(&segment, group)).or_else(|| {
-                let is_rebalance = segment.reason.cause == Cause::Rebalance;
-                let previous = shares.last().and_then(|share| share.episode).filter(|at| is_rebalance || self.can_cause(*at, origin));
-                previous.or_else(|| self.unsettled(origin))
+                let is_own =
+                    matches!(segment.reason.why, Why::Idle | Why::Loop(_) | Why::Repeats(..) | Why::InTransaction | Why::FormerCoordinator);
+                let continues = is_own || segment.reason.cause == Cause::Rebalance;
+                let previous = shares.last().and_then(|share| share.episode).filter(|at| continues || self.can_cause(*at, origin));
+                // A slow link accounts for its own delay, and not for what a later change of the application's topic sets off.
+                let on_topic = self.latest(&segment, |first| {
+                    first.subject.topic().is_some() && explainer.is_aimed_at(&first.subject, group) == Some(true)
+                });
+                let previous = previous
+                    .map(|at| on_topic.filter(|_| self.episodes[at].first.subject.linked_clients().is_some()).unwrap_or(at).max(at));
+                let on_app =
+                    self.latest(&segment, |first| is_own && first.subject.members().is_some_and(|(name, _)| name == owner_of(group)));
+                previous
+                    .or_else(|| self.unsettled_among(origin, &|subject| explainer.is_aimed_at(subject, group) != Some(false)).max(on_app))
+                    .or_else(|| self.unsettled(origin))
             });
             shares.push(Share { stretch, episode, from_us, until_us });
             if segment.reason.cause == Cause::Unknown {
@@ -116,16 +129,22 @@ impl Attribution {
     /// The latest step that acted on the application itself, if the segment is of the kind that such a step causes.
     fn step_on_app(&self, segment: &Segment, group: &str) -> Option<usize> {
         let app = owner_of(group);
-        let is_its = |Episode { first, .. }: &Episode| match segment.reason.cause {
+        self.latest(segment, |first| match segment.reason.cause {
             Cause::ProtocolFault => {
                 matches!(&first.subject, Subject::Protocol { group } if group.as_ref().is_none_or(|only| only == app))
             }
-            Cause::Rebalance | Cause::MemberDown => first.subject.members().is_some_and(|(name, _)| name == app),
+            Cause::Rebalance | Cause::MemberDown | Cause::MemberSessionTimeout => {
+                first.subject.members().is_some_and(|(name, _)| name == app)
+            }
             _ => false,
-        };
+        })
+    }
+
+    /// The latest episode of a kind that can still have effects at the segment's start.
+    fn latest(&self, segment: &Segment, is_its: impl Fn(&DeclaredStep) -> bool) -> Option<usize> {
         let is_recent =
             |at: usize| segment.from_us <= self.unsettled_until_us[at] && self.episodes[at].start_us() <= segment.from_us + IN_FLIGHT_US;
-        (0..self.episodes.len()).rfind(|at| is_recent(*at) && is_its(&self.episodes[*at]))
+        (0..self.episodes.len()).rfind(|at| is_recent(*at) && is_its(&self.episodes[*at].first))
     }
 
     fn can_cause(&self, episode: usize, origin: Origin) -> bool {
@@ -135,13 +154,21 @@ impl Attribution {
 
     /// Of the episodes that could still have effects, the one with the most recent step.
     pub(super) fn unsettled(&self, origin: Origin) -> Option<usize> {
+        self.unsettled_among(origin, &|_| true)
+    }
+
+    fn unsettled_among(&self, origin: Origin, is_candidate: &dyn Fn(&Subject) -> bool) -> Option<usize> {
         let last_step_us = |at: usize| {
             let requests = self.episodes[at].windows.iter().map(|window| self.windows[*window].requested_us);
             requests.filter(|requested_us| *requested_us <= origin.time_us + IN_FLIGHT_US).max()
         };
         let candidates =
             (0..self.episodes.len()).filter(|at| origin.time_us <= self.unsettled_until_us[*at] && self.can_cause(*at, origin));
-        candidates.filter_map(|at| Some((last_step_us(at)?, at))).max().map(|(_, at)| at)
+        candidates
+            .filter(|at| is_candidate(&self.episodes[*at].first.subject))
+            .filter_map(|at| Some((last_step_us(at)?, at)))
+            .max()
+            .map(|(_, at)| at)
     }
 
     /// An outage is listed at the first step of each episode with a share, and at the episode's later steps while it lasts.

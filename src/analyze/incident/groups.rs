@@ -1,10 +1,12 @@
 //! What each episode cost each consumer group.
 
+use super::app_advice;
 use super::attribution::Attribution;
 use super::group_advice::Subject;
 use super::model::{Cause, GroupImpact};
 use crate::analyze::Analysis;
 use crate::analyze::groups::model::{ConsumerGroup, PartitionPause, Source, Totals, kept, length_ms};
+use crate::analyze::layers::path::Why;
 use crate::analyze::layers::words::seconds;
 use crate::analyze::window::SECOND_US;
 use crate::digits::grouped;
@@ -12,6 +14,8 @@ use crate::model::Commit;
 
 /// Longer than the default session timeout of a member.
 const SETTLES_US: i64 = 60 * SECOND_US;
+
+const UNEXPLAINED: &str = "although its owner, leader and coordinator were running";
 
 /// The affected groups, the longest pause first. Without an episode: what no step explains.
 pub(super) fn impacts(analysis: &Analysis, episode: Option<usize>) -> Vec<GroupImpact> {
@@ -23,7 +27,7 @@ pub(super) fn impacts(analysis: &Analysis, episode: Option<usize>) -> Vec<GroupI
     let keep = |source| episode.map_or_else(|| !(0..episodes.len()).any(|at| is_of(at, source)), |at| is_of(at, source));
     let target = episode.and_then(|at| episodes[at].first.subject.members()).map(|(group, _)| group);
     let of_group = |group: &ConsumerGroup| {
-        let impact = impact(analysis, group, &keep)?;
+        let impact = impact(analysis, group, &keep);
         (impact.cause != Cause::None || target == Some(&group.name)).then_some(impact)
     };
     let mut impacts: Vec<GroupImpact> = analysis.consumer_groups().iter().filter_map(of_group).collect();
@@ -31,13 +35,15 @@ pub(super) fn impacts(analysis: &Analysis, episode: Option<usize>) -> Vec<GroupI
     impacts
 }
 
-fn impact(analysis: &Analysis, group: &ConsumerGroup, keep: &dyn Fn(Source) -> bool) -> Option<GroupImpact> {
-    let (history, spec) = (&group.history, analysis.settings.consumer_group(&group.name)?);
+fn impact(analysis: &Analysis, group: &ConsumerGroup, keep: &dyn Fn(Source) -> bool) -> GroupImpact {
+    let (history, spec) = (&group.history, analysis.settings.consumer_group(&group.name));
     let (totals, pauses, rebalances) = (history.totals(keep), kept(&history.pauses, keep), kept(&history.rebalances, keep));
     let longest = pauses.iter().copied().max_by_key(|pause| length_ms(&pause.during));
     let cause = match longest {
         Some(pause) => pause.cause,
-        None if totals.skipped > Some(0) && spec.commit == Commit::BeforeProcessing => Cause::CommittedBeforeProcessing,
+        None if totals.skipped > Some(0) && spec.is_some_and(|spec| spec.commit == Commit::BeforeProcessing) => {
+            Cause::CommittedBeforeProcessing
+        }
         None if totals.skipped > Some(0) => Cause::OffsetReset,
         None if rebalances.is_empty() => Cause::None,
         None => Cause::Rebalance,
@@ -45,18 +51,26 @@ fn impact(analysis: &Analysis, group: &ConsumerGroup, keep: &dyn Fn(Source) -> b
     let periods = || pauses.iter().map(|pause| &pause.during).chain(rebalances.iter().map(|rebalance| &rebalance.during));
     let triggers: Vec<_> = rebalances.iter().map(|rebalance| rebalance.trigger).collect();
     let end_us = periods().map(|during| during.end).max();
-    Some(GroupImpact {
+    let advice = match spec {
+        Some(spec) => {
+            let cause_ms = longest.map_or(0, cause_ms);
+            Subject { settings: &analysis.settings, spec, totals: &totals, triggers: &triggers, cause_ms }
+                .advice(longest.map(|pause| pause.cause))
+        }
+        None => Vec::from_iter(longest.and_then(|pause| app_advice::of(analysis.apps.process(&group.name)?, pause.cause, Why::OfGroup))),
+    };
+    GroupImpact {
         name: group.name.clone(),
         cause,
         partition: longest.map(|pause| pause.partition.to_string()),
         total_partitions: history.partitions_at(end_us.unwrap_or(i64::MAX)).max(totals.paused_partitions),
         breakdown: longest.map_or_else(Vec::new, |pause| pause.breakdown.clone()),
         explanation: explanation(&group.name, longest, &totals),
-        advice: Subject { settings: &analysis.settings, spec, totals: &totals, triggers: &triggers, cause_ms: longest.map_or(0, cause_ms) }
-            .advice(longest.map(|pause| pause.cause)),
+        advice,
         during: periods().map(|during| during.start).min().unwrap_or(0)..end_us.unwrap_or(0),
+        is_of_app: group.is_app,
         totals,
-    })
+    }
 }
 
 /// The time that a pause spent in its main cause.
@@ -66,7 +80,8 @@ fn cause_ms(pause: &PartitionPause) -> i64 {
 
 fn explanation(group: &str, longest: Option<&PartitionPause>, totals: &Totals) -> String {
     let mut text = longest.map_or(format!("No partition of `{group}` paused for longer than the threshold."), |pause| {
-        format!("`{group}` did not process {} for {} s {}.", pause.partition, seconds(cause_ms(pause) * 1_000), because(pause.cause))
+        let why = pause.cause.of_group().map_or_else(|| UNEXPLAINED.to_owned(), |why| format!("because {why}"));
+        format!("`{group}` did not process {} for {} s {why}.", pause.partition, seconds(cause_ms(pause) * 1_000))
     });
     if totals.rebalances > 0 {
         text += &format!(" Rebalances: {} (partitions revoked: {}, moved: {}).", totals.rebalances, totals.revoked, totals.moved);
@@ -78,22 +93,5 @@ fn explanation(group: &str, longest: Option<&PartitionPause>, totals: &Totals) -
         None => text + " The group never caught up.",
         Some(ms @ 1_000..) => format!("{text} Catching up took {} s.", seconds(ms * 1_000)),
         Some(_) => text,
-    }
-}
-
-fn because(cause: Cause) -> &'static str {
-    match cause {
-        Cause::MemberSessionTimeout => "because the coordinator waited for a silent member's session to expire",
-        Cause::MemberDown => "because its member was down and no other member took over",
-        Cause::Rebalance => "because it was being reassigned",
-        Cause::StateLoad => "because its owner was loading state",
-        Cause::MaxPollInterval => "because a member exceeded max.poll.interval.ms and lost its partitions",
-        Cause::SlowProcessing => "because its owner was busy with other partitions",
-        Cause::CoordinatorUnavailable => "because a commit or rebalance waited for the coordinator",
-        Cause::NoReadableRecords => "because nothing new was readable: its leader was down, or writes were delayed",
-        Cause::OpenTransaction => "because an open transaction held back the last stable offset",
-        Cause::StaleClientMetadata => "because the group had not discovered the new partition",
-        Cause::FetchStalled => "because its owner was polling but did not receive the records that the leader had",
-        _ => "although its owner, leader and coordinator were running",
     }
 }

@@ -8,6 +8,7 @@
 //! The per-step metrics (`outage`) and the waterfalls (`layers`) are derived from the same attribution.
 
 mod advice;
+mod app_advice;
 pub(super) mod attribution;
 mod episodes;
 mod group_advice;
@@ -52,14 +53,14 @@ pub(super) fn incidents(analysis: &Analysis, explainer: &Explainer<'_>, layers: 
     for (at, episode) in attribution.episodes.iter().enumerate() {
         let shares = by_episode.remove(&Some(at)).unwrap_or_default();
         let impacts = groups::impacts(analysis, Some(at));
-        if !shares.is_empty() || !impacts.is_empty() || !matches!(episode.first.effect, Effect::Repair(_)) {
+        if !shares.is_empty() || impacts.iter().any(|impact| !impact.is_of_app) || !matches!(episode.first.effect, Effect::Repair(_)) {
             let incident = Incident { named_group: episode.first.subject.group().map(str::to_owned), ..builder.of_episode(at, &shares) };
             all.push((with_groups(incident, impacts), shares));
         }
     }
     all.extend(unexplained(by_episode.remove(&None).unwrap_or_default()).into_iter().map(|shares| (builder.without_step(&shares), shares)));
     all.extend(builder.stuck().into_iter().map(|incident| (incident, Vec::new())));
-    for impact in groups::impacts(analysis, None) {
+    for impact in groups::impacts(analysis, None).into_iter().filter(|impact| !impact.is_of_app) {
         all.push((with_groups(stepless(impact.during.start, impact.during.end), vec![impact]), Vec::new()));
     }
     all.sort_by_key(|(incident, _)| incident.start_ms);
@@ -102,7 +103,8 @@ fn with_groups(incident: Incident, consumer_groups: Vec<GroupImpact>) -> Inciden
     let incident = Incident { consumer_groups, ..incident };
     let worst = incident
         .consumer_groups
-        .first()
+        .iter()
+        .find(|impact| !impact.is_of_app)
         .filter(|impact| incident.cause == Cause::None || incident.stalled_pairs == 0 && impact.totals.paused_partitions > 0);
     worst.map(|impact| incident.seen_by(impact)).unwrap_or(incident)
 }
@@ -193,6 +195,16 @@ impl Builder<'_> {
         self.measure_pairs(incident, shares, from_us..until_us, &|_| true);
     }
 
+    /// The partition that had no leader, where an application's outage on another one waited for it.
+    fn blocked_partition(&self, shares: &[Share], longest: &Share, main: &path::Segment) -> Option<String> {
+        let all = &self.analysis.stretches;
+        let owner = |share: &Share| owner_of(all.groups.name(all.stretches[share.stretch].pair.group));
+        let is_blocked = |share: &&Share| owner(share) == owner(longest) && self.explainer.is_blocked(&all.stretches[share.stretch], main);
+        self.analysis.apps.process(owner(longest)).filter(|_| main.reason.why == Why::NoLeader && !is_blocked(&longest))?;
+        let pair = all.stretches[shares.iter().find(is_blocked)?.stretch].pair;
+        Some(format!("{}/{}", all.topics.name(pair.topic), pair.partition))
+    }
+
     /// Counts the pairs and explains the longest share.
     fn measure_pairs(&self, incident: &mut Incident, shares: &[Share], during: Range<i64>, counts: &dyn Fn(Pair) -> bool) {
         let all = &self.analysis.stretches;
@@ -223,21 +235,34 @@ impl Builder<'_> {
         };
         incident.explanation =
             format!("{subject} {partition} waited {} s because {}.", seconds(cause_ms * 1_000), because(main.reason, group));
+        let blocked = self.blocked_partition(shares, longest, main);
+        incident.explanation.extend(blocked.iter().map(|blocked| format!(" It was waiting for {blocked}.")));
         let could_be_age = |(part, sum_ms): &(Cause, i64)| {
             let depends_on_refresh = matches!(part, Cause::StaleClientMetadata | Cause::StaleBroker | Cause::SlowBroker | Cause::Unknown);
             depends_on_refresh && (*part == cause || *sum_ms > PROMPT_REFRESH_MS)
         };
-        if !sums.iter().any(could_be_age) && !self.explainer.learned_by_age(stretch) {
+        // Of an application, a reader suspects the age of its metadata only where a leader has moved.
+        let is_suspected = self.analysis.apps.process(owner_of(group)).is_none()
+            || matches!(cause, Cause::SessionTimeout | Cause::ControllerElection | Cause::UnreachableLeader | Cause::LeaderNotReady);
+        if is_suspected && !sums.iter().any(could_be_age) && !self.explainer.learned_by_age(stretch) {
             incident.explanation += " metadata.max.age.ms played no part.";
         }
-        (incident.group, incident.partition) = (Some(group.to_owned()), Some(partition));
+        (incident.group, incident.partition) = (Some(group.to_owned()), blocked.or(Some(partition)));
         self.conclude(incident, main.reason);
     }
 
     fn conclude(&self, incident: &mut Incident, reason: Reason) {
         (incident.cause, (incident.layer, incident.node)) = (reason.cause, place(reason));
-        incident.advice =
-            advice::of(&Subject { settings: &self.analysis.settings, steps: &self.analysis.steps, incident, why: reason.why });
+        let subject = Subject { settings: &self.analysis.settings, steps: &self.analysis.steps, incident, why: reason.why };
+        let during = incident.start_ms * 1_000..incident.end_ms.map_or(i64::MAX, |end_ms| (end_ms + 1) * 1_000);
+        let is_own_topic = reason.why == Why::NoLeader && !subject.is_planned_topic();
+        incident.advice = match incident.group.as_deref().and_then(|group| self.analysis.apps.process(owner_of(group))) {
+            Some(app) if is_own_topic => vec![app_advice::more_replicas(app)],
+            // No timeout helps against connections that are refused or reset.
+            Some(app) if reason.cause == Cause::UnreachableLeader && !self.analysis.apps.may_have_waited(app, &during) => Vec::new(),
+            Some(app) if !app_advice::is_of_cluster(reason.cause) => Vec::from_iter(app_advice::of(app, reason.cause, reason.why)),
+            _ => advice::of(&subject),
+        };
     }
 
     /// One incident for the stuck batches that each episode left behind.

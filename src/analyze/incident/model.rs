@@ -10,6 +10,7 @@ use serde::Serialize;
 use crate::analyze::apps::model::App;
 use crate::analyze::consumers::ConsumerError;
 use crate::analyze::groups::model::{ConsumerGroup, Totals, code};
+use crate::analyze::labels::Labelled;
 use crate::analyze::load::Traffic;
 use crate::analyze::workers::Worker;
 use crate::ids::TopicName;
@@ -46,6 +47,9 @@ pub(crate) enum Cause {
     CommittedBeforeProcessing,
     OffsetReset,
     ProtocolFault,
+    RequestLoop,
+    UnansweredRequest,
+    ApplicationStalled,
     None,
     Unknown,
 }
@@ -80,9 +84,31 @@ impl Cause {
             Self::CommittedBeforeProcessing => "committed before processing",
             Self::OffsetReset => "offset reset",
             Self::ProtocolFault => "protocol fault",
+            Self::RequestLoop => "request loop",
+            Self::UnansweredRequest => "unanswered request",
+            Self::ApplicationStalled => "application stalled",
             Self::None => "none",
             Self::Unknown => "unknown",
         }
+    }
+
+    /// Why a group did not process a partition, as the rest of a sentence after "because".
+    pub(crate) fn of_group(self) -> Option<&'static str> {
+        Some(match self {
+            Self::MemberSessionTimeout => "the coordinator waited for a silent member's session to expire",
+            Self::MemberDown => "its member was down and no other member took over",
+            Self::Rebalance => "it was being reassigned",
+            Self::StateLoad => "its owner was loading state",
+            Self::MaxPollInterval => "a member exceeded max.poll.interval.ms and lost its partitions",
+            Self::SlowProcessing => "its owner was busy with other partitions",
+            Self::CoordinatorUnavailable => "a commit or rebalance waited for the coordinator",
+            Self::NoReadableRecords => "nothing new was readable: its leader was down, or writes were delayed",
+            Self::OpenTransaction => "an open transaction held back the last stable offset",
+            Self::StaleClientMetadata => "the group had not discovered the new partition",
+            Self::FetchStalled => "its owner was polling but did not receive the records that the leader had",
+            Self::ApplicationStalled => "the application did not continue, although its leader and coordinator were running",
+            _ => return None,
+        })
     }
 
     pub(crate) fn code(self) -> String {
@@ -105,6 +131,12 @@ pub(crate) struct Diagnosis {
     pub(crate) transactions: BTreeMap<String, TransactionCounts>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) workers: Vec<Worker>,
+    /// The steps that ran, by the plan's `label`.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) step_labels: BTreeMap<String, Labelled>,
+    /// The plan's producers write what an application reads.
+    #[serde(skip)]
+    pub(crate) has_feeder: bool,
     /// How often steps deleted each topic.
     #[serde(skip)]
     pub(crate) deleted_topics: BTreeMap<TopicName, u32>,
@@ -158,7 +190,7 @@ pub(crate) struct Incident {
     /// The incident as each affected application, or group behind the proxy, saw it. `run.json` has this in `apps`.
     #[serde(skip)]
     pub(crate) apps: BTreeMap<String, Self>,
-    /// Of an entry in `apps`: it is an application, and gets a row of its own.
+    /// Of an entry in `apps`: it is an application.
     #[serde(skip)]
     pub(crate) is_of_app: bool,
     /// The group that the step acts on, which `name` therefore mentions.
@@ -183,6 +215,9 @@ pub(crate) struct GroupImpact {
     pub(crate) advice: Vec<Advice>,
     #[serde(skip)]
     pub(crate) during: Range<i64>,
+    /// The group is an application's, whose outages are in the incident already.
+    #[serde(skip)]
+    pub(crate) is_of_app: bool,
 }
 
 impl Incident {
@@ -216,15 +251,15 @@ impl Incident {
         }
     }
 
-    /// Rows for a report: the incident, then each affected application and group that it does not already describe.
+    /// Rows for a report: the incident as the worst affected application saw it, or else as the producers did; then each affected group.
     pub(crate) fn rows(&self) -> impl Iterator<Item = Self> {
-        let groups = self.consumer_groups.iter().map(|impact| {
+        let groups = self.consumer_groups.iter().filter(|impact| !impact.is_of_app).map(|impact| {
             let is_named = self.named_group.as_ref() == Some(&impact.name);
             Self { name: if is_named { self.name.clone() } else { format!("{}: {}", impact.name, self.name) }, ..self.seen_by(impact) }
         });
-        let apps = self.apps.iter().filter(|(_, own)| own.is_of_app && own.stalled_pairs < self.stalled_pairs);
-        let apps = apps.map(|(app, own)| Self { incident: self.incident, name: format!("{app}: {}", self.name), ..own.clone() });
-        (!self.is_of_group()).then(|| self.clone()).into_iter().chain(apps).chain(groups)
+        let worst = self.apps.values().filter(|own| own.is_of_app).max_by_key(|own| (own.never_recovered > 0, own.longest_outage_ms));
+        let of_app = worst.map(|own| Self { incident: self.incident, overlap: self.overlap.clone(), ..own.clone() });
+        of_app.or_else(|| (!self.is_of_group()).then(|| self.clone())).into_iter().chain(groups)
     }
 
     /// The breakdown summed by cause, in order of first appearance.

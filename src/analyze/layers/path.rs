@@ -6,9 +6,10 @@
 //! 2. `propagation`: its last change had not reached a broker or the client.
 //! 3. `delivery`: what passed between the client and the leader.
 //!
-//! Time that none of them explains is `unknown`. Steps only help to date a failure; their kind is never read.
+//! For an application, its own behaviour then takes the place of all but the first (`conduct`). Time that nothing explains is `unknown`. Steps only help to date a failure; their kind is never read.
 
 mod blocks;
+pub(crate) mod conduct;
 mod delivery;
 mod failures;
 mod propagation;
@@ -17,6 +18,7 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
+use self::conduct::Conduct;
 use self::failures::Vacancy;
 use super::Layers;
 use super::index::{Part, Who};
@@ -76,6 +78,23 @@ pub(crate) enum Why {
     Rebalancing,
     /// The process that had been reading the partition exited or was paused.
     ProcessDown,
+    /// An application sent requests of this API in a loop.
+    Loop(i16),
+    /// Its request of this API had no response.
+    NoResponse(i16),
+    /// Its requests of this API kept failing with this code.
+    Repeats(i16, i16),
+    InTransaction,
+    /// It had lost its transaction coordinator.
+    NoCoordinator,
+    /// The same, after another broker must have taken over.
+    FormerCoordinator,
+    /// The writing process had ended, or was paused or starting.
+    WriterDown,
+    /// The analysis of its consumer group gives the cause.
+    OfGroup,
+    /// It could reach the cluster, and did not go on.
+    Idle,
     Unobserved,
 }
 
@@ -103,7 +122,7 @@ pub(crate) struct Reason {
     pub(crate) why: Why,
 }
 
-const fn reason(cause: Cause, layer: Layer, node: Option<BrokerId>, why: Why) -> Reason {
+pub(crate) const fn reason(cause: Cause, layer: Layer, node: Option<BrokerId>, why: Why) -> Reason {
     Reason { cause, layer, node, why }
 }
 
@@ -164,6 +183,8 @@ pub(crate) struct Explainer<'a> {
     /// The outages of each producer, ordered by their end.
     waits: BTreeMap<Who, Vec<Wait>>,
     blocks: RefCell<BTreeMap<BlocksKey, Rc<[Segment]>>>,
+    /// By application.
+    conduct: BTreeMap<String, Conduct>,
 }
 
 impl<'a> Explainer<'a> {
@@ -177,7 +198,17 @@ impl<'a> Explainer<'a> {
         end_us: i64,
     ) -> Self {
         let vacancies = failures::vacancies(layers, settings, steps, end_us);
-        let mut this = Self { layers, settings, steps, stretches, end_us, vacancies, waits: BTreeMap::new(), blocks: RefCell::default() };
+        let mut this = Self {
+            layers,
+            settings,
+            steps,
+            stretches,
+            end_us,
+            vacancies,
+            waits: BTreeMap::new(),
+            blocks: RefCell::default(),
+            conduct: BTreeMap::new(),
+        };
         for outage in outages {
             if let Some(wait) = this.wait(&stretches.stretches[*outage]) {
                 this.waits.entry(wait.who).or_default().push(wait);
@@ -198,10 +229,11 @@ impl<'a> Explainer<'a> {
     /// Consecutive segments that cover the whole outage.
     pub(crate) fn explain(&self, stretch: &Stretch) -> Vec<Segment> {
         let (from_us, until_us) = (stretch.first_due_us, stretch.first_ok_us.unwrap_or(self.end_us));
-        match self.wait(stretch) {
+        let segments = match self.wait(stretch) {
             Some(wait) => self.walk(wait, true),
             None => vec![Segment { reason: UNOBSERVED, origin: Origin::at(None, from_us), from_us, until_us }],
-        }
+        };
+        self.with_conduct(stretch, segments)
     }
 
     /// Whether a periodic refresh gave the client a new leader during the outage.
@@ -233,10 +265,14 @@ impl<'a> Explainer<'a> {
         Rc::clone(known.entry((part, needs_followers)).or_insert_with(|| blocks::of(self, part, needs_followers).into()))
     }
 
+    fn needs_followers(&self, group: &str) -> bool {
+        self.settings.waits_for_followers(group) && !self.layers.interruptions.needs_only_leader(group)
+    }
+
     fn walk(&self, wait: Wait, may_borrow: bool) -> Vec<Segment> {
         let end_us = wait.until_us.unwrap_or(self.end_us);
         let group = self.layers.index.group_name(wait.who.group);
-        let needs_followers = self.settings.waits_for_followers(group) && !self.layers.interruptions.needs_only_leader(group);
+        let needs_followers = self.needs_followers(group);
         let interruptions = self.layers.interruptions.of(group, &(wait.from_us..end_us));
         let blocks = self.blocks(wait.part, needs_followers);
         let mut walk = Walk {

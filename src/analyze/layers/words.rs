@@ -10,6 +10,7 @@ use super::step::{Path, Step};
 use crate::analyze::incident::model::Cause;
 use crate::ids::BrokerId;
 use crate::kafka::wire::error::ErrorCode;
+use crate::kafka::wire::names::api_name;
 use crate::record::layer::Layer;
 
 /// A leader named in an answer to Produce, among the reasons of requests.
@@ -136,6 +137,15 @@ pub(crate) fn because(reason: Reason, group: &str) -> String {
         Why::Injected => format!("the proxy injected a protocol fault, and `{group}` had to wait or retry"),
         Why::Rebalancing => format!("the consumer group of `{group}` was rebalancing"),
         Why::ProcessDown => format!("the instance of `{group}` that read it was down, and no other had taken over"),
+        Why::Loop(api) => format!("`{group}` sent {} requests in a loop, although the cluster could serve it", api_name(api)),
+        Why::NoResponse(api) => format!("`{group}` waited for the response to its {} request to {broker}", api_name(api)),
+        Why::Repeats(api, code) => format!("the {} requests of `{group}` kept failing with {}", api_name(api), ErrorCode(code).name()),
+        Why::InTransaction => format!("`{group}` did not end its transaction"),
+        Why::NoCoordinator => format!("`{group}` had lost its transaction coordinator, {broker}"),
+        Why::FormerCoordinator => format!("`{group}` did not find its new transaction coordinator after it had lost {broker}"),
+        Why::WriterDown => format!("the process of `{group}` was down or starting"),
+        Why::OfGroup => reason.cause.of_group().unwrap_or(reason.cause.label()).to_owned(),
+        Why::Idle => format!("`{group}` did not continue, although the cluster was healthy"),
         Why::Unobserved => "of an unknown cause: the probes and the client reported no failure".to_owned(),
     }
 }

@@ -2,14 +2,15 @@
 
 use std::collections::BTreeSet;
 
-use super::Rank::{Aborted, Distrust, Fail, Hang, Interrupted, Unmeasured};
-use super::{Evidence, LATENESS_MAX_US, LATENESS_P99_MAX_US, Rank, Subject, step_name};
+use super::Rank::{Aborted, Damage, Doubt, Fail, Hang, Interrupted, Unmeasured, Void};
+use super::{Evidence, LATENESS_MAX_US, LATENESS_P99_MAX_US, Rank, Subject, apps, step_name};
 use crate::analyze::apps::model::App;
 use crate::analyze::findings::{ExpectationFinding, GroupFinding, UnplannedFinding};
 use crate::analyze::groups::model::{ConsumerGroup, Failure};
 use crate::analyze::parts::Part;
 use crate::analyze::summary::pairs;
 use crate::analyze::workers::Worker;
+use crate::digits::counted;
 use crate::record::apps::{APP_ENGINE, owner_of};
 use crate::record::course::EndCause;
 use crate::record::fact::StepOutcome;
@@ -20,34 +21,41 @@ pub(super) const CHECKS: &[(&str, Rank, Rule)] = &[
     ("aborted", Aborted, Rule::End(aborted)),
     ("interrupted", Interrupted, Rule::End(interrupted)),
     ("incomplete_recording", Interrupted, Rule::End(incomplete_recording)),
-    ("worker_lost", Distrust, Rule::Worker(worker_lost)),
-    ("events_lost", Distrust, Rule::Measurements(events_lost)),
-    ("proxy_file_limit", Distrust, Rule::Measurements(proxy_file_limit)),
-    ("tracking_limit", Distrust, Rule::Measurements(tracking_limit)),
-    ("client_file_limit", Distrust, Rule::Measurements(client_file_limit)),
-    ("unreadable_histogram", Distrust, Rule::Measurements(unreadable_histogram)),
-    ("generator_late", Distrust, Rule::MeasurementsAndWorker(generator_late, worker_late)),
-    ("generator_stalled", Distrust, Rule::Measurements(generator_stalled)),
-    ("worker_clock", Distrust, Rule::Worker(worker_clock)),
-    ("unplanned_fault", Distrust, Rule::Measurements(|run| run.findings.unplanned.iter().map(UnplannedFinding::words).collect())),
-    ("nothing_sent", Distrust, Rule::Measurements(nothing_sent)),
-    ("outcomes_missing", Distrust, Rule::Measurements(outcomes_missing)),
-    ("no_baseline", Distrust, Rule::Measurements(no_baseline)),
-    ("member_crashed", Distrust, Rule::Member(FailureKind::Crashed)),
-    ("member_unresponsive", Distrust, Rule::Member(FailureKind::Unresponsive)),
-    ("member_invalid_output", Distrust, Rule::Member(FailureKind::InvalidOutput)),
-    ("app_never_connected", Distrust, Rule::AppSetup(app_never_connected)),
-    ("app_unknown_topic", Distrust, Rule::AppSetup(app_unknown_topic)),
+    ("worker_lost", Void, Rule::Worker(worker_lost)),
+    ("events_lost", Void, Rule::Measurements(events_lost)),
+    ("proxy_file_limit", Void, Rule::Measurements(proxy_file_limit)),
+    ("tracking_limit", Void, Rule::Measurements(tracking_limit)),
+    ("client_file_limit", Void, Rule::Measurements(client_file_limit)),
+    ("unreadable_histogram", Doubt, Rule::Measurements(unreadable_histogram)),
+    ("generator_late", Doubt, Rule::MeasurementsAndWorker(generator_late, worker_late)),
+    ("generator_stalled", Doubt, Rule::Measurements(generator_stalled)),
+    ("worker_clock", Doubt, Rule::Worker(worker_clock)),
+    ("unplanned_fault", Void, Rule::Measurements(|run| run.findings.unplanned.iter().map(UnplannedFinding::words).collect())),
+    ("nothing_sent", Doubt, Rule::Measurements(nothing_sent)),
+    ("outcomes_missing", Void, Rule::Measurements(outcomes_missing)),
+    ("no_baseline", Doubt, Rule::Measurements(no_baseline)),
+    ("member_crashed", Void, Rule::Member(FailureKind::Crashed)),
+    ("member_unresponsive", Void, Rule::Member(FailureKind::Unresponsive)),
+    ("member_invalid_output", Void, Rule::Member(FailureKind::InvalidOutput)),
+    ("app_never_connected", Doubt, Rule::AppSetup(apps::never_connected)),
+    ("app_unknown_topic", Doubt, Rule::AppSetup(apps::unknown_topic)),
+    ("app_idle", Doubt, Rule::AppSetup(apps::idle)),
+    ("app_input_unknown", Doubt, Rule::AppSetup(apps::input_unknown)),
     ("not_recovered", Hang, Rule::Producers(not_recovered)),
     ("nothing_acknowledged", Hang, Rule::Producers(nothing_acknowledged)),
     ("group_not_resumed", Hang, Rule::ConsumerGroup(group_not_resumed)),
-    ("app_crashed", Fail, Rule::App(app_crashed)),
+    ("app_crashed", Damage, Rule::App(apps::crashed)),
+    ("app_exited", Damage, Rule::App(apps::exited)),
+    ("records_lost", Damage, Rule::Strict(records_lost)),
+    ("records_skipped", Damage, Rule::Strict(records_skipped)),
+    ("client_bug", Damage, Rule::Strict(client_bug)),
     ("step_no_op", Fail, Rule::Step(Some(StepOutcome::NoOp), "changed nothing")),
     ("step_failed", Fail, Rule::Step(Some(StepOutcome::Failed), "failed")),
     ("step_not_observed", Fail, Rule::Step(Some(StepOutcome::NotObserved), "was not confirmed in time")),
     ("step_cancelled", Fail, Rule::Step(Some(StepOutcome::Cancelled), "was cancelled: the run ended first")),
     ("step_unfinished", Fail, Rule::Step(None, "did not end")),
     ("expectation_not_met", Fail, Rule::Expectation(expectation_not_met)),
+    ("not_audited", Unmeasured, Rule::Strict(not_audited)),
     ("expectation_not_measured", Unmeasured, Rule::Expectation(expectation_not_measured)),
 ];
 
@@ -64,7 +72,8 @@ pub(super) enum Rule {
     ConsumerGroup(fn(&Evidence<'_>, &ConsumerGroup) -> Vec<String>),
     /// An application that never got to work was not tested.
     AppSetup(fn(&App) -> Vec<String>),
-    App(fn(&App) -> Vec<String>),
+    App(fn(&Evidence<'_>, &App) -> Vec<String>),
+    Strict(fn(&Evidence<'_>, &str) -> Vec<String>),
     /// A step had this outcome, which the text describes.
     Step(Option<StepOutcome>, &'static str),
     Expectation(fn(&ExpectationFinding) -> Vec<String>),
@@ -81,18 +90,20 @@ impl Rule {
                 vec![format!("at {:.1} s, {}", *at_ms as f64 / 1e3, failure.describe(&group.name))]
             }
             (Self::ConsumerGroup(find), Subject::ConsumerGroup(group)) => find(run, group),
-            (Self::AppSetup(find), Subject::AppSetup(app)) | (Self::App(find), Subject::App(app)) => find(app),
+            (Self::AppSetup(find), Subject::AppSetup(app)) => find(app),
+            (Self::App(find), Subject::App(app)) => find(run, app),
+            (Self::Strict(find), Subject::Strict(name)) => find(run, name),
             (Self::Step(outcome, what), Subject::Step(step)) if step.outcome == outcome => {
                 let detail = if step.detail.is_empty() { String::new() } else { format!(" ({})", step.detail) };
                 vec![format!("{} {what}{detail}", step_name(step))]
             }
-            (Self::Expectation(find), Subject::Expectation(expectation)) => find(expectation),
+            (Self::Expectation(find), Subject::Expectation(expectation, _)) => find(expectation),
             _ => Vec::new(),
         }
     }
 }
 
-fn reason_if(holds: bool, text: impl Into<String>) -> Vec<String> {
+pub(super) fn reason_if(holds: bool, text: impl Into<String>) -> Vec<String> {
     if holds { vec![text.into()] } else { Vec::new() }
 }
 
@@ -103,7 +114,7 @@ fn aborted(run: &Evidence<'_>) -> Vec<String> {
 
 fn interrupted(run: &Evidence<'_>) -> Vec<String> {
     let Some((cause, by)) = run.analysis.ending.early() else { return Vec::new() };
-    reason_if(*cause != EndCause::AbortIf, format!("the run was interrupted: {by}"))
+    reason_if(!matches!(cause, EndCause::AbortIf | EndCause::AppStart), format!("the run was interrupted: {by}"))
 }
 
 fn incomplete_recording(run: &Evidence<'_>) -> Vec<String> {
@@ -190,31 +201,23 @@ fn no_baseline(Evidence { analysis, findings, .. }: &Evidence<'_>) -> Vec<String
     reason_if(is_needed && !exists, "no record was acknowledged in the baseline: outages cannot be distinguished from normal latency")
 }
 
-fn app_never_connected(app @ App { name, counts, .. }: &App) -> Vec<String> {
-    let text = match app.protocol_errors.first() {
-        Some(why) => format!("`{name}` connected, but the proxy closed the connection: {why}"),
-        None if counts.connections > 0 => format!("`{name}` connected, but no request of it got a response; see apps/{name}-0.log"),
-        None => format!(
-            "`{name}` never connected; make it read KAFKA_BOOTSTRAP_SERVERS, or pass {{bootstrap}} in its arguments, and see apps/{name}-0.log"
-        ),
-    };
-    reason_if(counts.responses == 0, text)
-}
-
-fn app_unknown_topic(app @ App { name, counts, .. }: &App) -> Vec<String> {
-    let Some(topic) = app.unknown_topics.first() else { return Vec::new() };
-    let text = format!("`{name}` asked for the topic {:?}, which does not exist; create it with --topic or [[topic]]", topic.as_str());
-    reason_if(counts.responses > 0 && app.topics.is_empty(), text)
-}
-
 impl Evidence<'_> {
+    /// Or a group behind the proxy.
+    fn app(&self, name: &str) -> Option<&App> {
+        self.apps.iter().find(|app| app.name == name)
+    }
+
+    fn consumer_group(&self, name: &str) -> Option<&ConsumerGroup> {
+        self.analysis.consumer_groups().iter().find(|group| group.name == name)
+    }
+
     fn unrecovered_pairs(&self, group: &GroupFinding) -> usize {
         let numbers = self.analysis.stretches.groups.iter().filter(|(_, name)| owner_of(name) == group.name);
         numbers.filter_map(|(number, _)| self.outages.never.get(&number)).map(BTreeSet::len).sum()
     }
 
     /// Whether an expectation decides what a hang of this group means.
-    fn expects_hangs(&self, group: &str) -> bool {
+    pub(super) fn expects_hangs(&self, group: &str) -> bool {
         self.analysis.expected.iter().any(|expected| expected.speaks_of_hangs(group))
     }
 
@@ -231,11 +234,21 @@ fn is_unacknowledged(group: &GroupFinding) -> bool {
 fn not_recovered(run: &Evidence<'_>, group @ GroupFinding { name, .. }: &GroupFinding) -> Vec<String> {
     let count = run.unrecovered_pairs(group);
     let is_expected = run.expects_hangs(name) || (is_unacknowledged(group) && run.expects_acks(name));
-    reason_if(count > 0 && !is_expected, format!("{} of group `{name}` had not recovered by the end", pairs(count as u64)))
+    match run.app(name) {
+        _ if is_expected => Vec::new(),
+        // A crash has its own check.
+        Some(app) if app.has_crashed() || !app.stalls().is_empty() => {
+            app.stalls().iter().filter(|stall| !app.crash_explains(stall)).map(|stall| stall.describe(name)).collect()
+        }
+        _ => reason_if(count > 0, format!("{} of group `{name}` had not recovered by the end", pairs(count as u64))),
+    }
 }
 
 fn nothing_acknowledged(run: &Evidence<'_>, group @ GroupFinding { name, .. }: &GroupFinding) -> Vec<String> {
-    let holds = is_unacknowledged(group) && run.unrecovered_pairs(group) == 0 && !run.expects_acks(name);
+    let holds = is_unacknowledged(group)
+        && run.unrecovered_pairs(group) == 0
+        && !run.expects_acks(name)
+        && !run.app(name).is_some_and(App::has_crashed);
     reason_if(holds, format!("no record of group `{name}` was acknowledged"))
 }
 
@@ -246,9 +259,32 @@ fn group_not_resumed(run: &Evidence<'_>, ConsumerGroup { name, history, .. }: &C
     reason_if(count > 0 && !run.expects_hangs(name), text)
 }
 
-fn app_crashed(app: &App) -> Vec<String> {
-    let crashes = app.exits.iter().filter(|exit| exit.what.is_crash);
-    crashes.map(|crash| format!("at {:.1} s, {}", crash.at_ms as f64 / 1e3, crash.what.describe(&app.name))).collect()
+fn records_lost(run: &Evidence<'_>, name: &str) -> Vec<String> {
+    let of_producers = run.findings.audit.as_ref().map(|audit| audit.counts(Some(name)).lost);
+    let of_app = run.app(name).filter(|app| app.is_process()).and_then(|app| app.audit.lost);
+    let of_output = run.consumer_group(name).and_then(|group| group.output_lost);
+    let lost: u64 = [of_producers, of_app, of_output].into_iter().flatten().sum();
+    reason_if(lost > 0, format!("`{name}` lost {}", counted(lost as usize, "record")))
+}
+
+fn records_skipped(run: &Evidence<'_>, name: &str) -> Vec<String> {
+    let skipped = run.consumer_group(name).and_then(|group| group.totals.skipped).or_else(|| run.app(name)?.audit.skipped);
+    Vec::from_iter(skipped.filter(|count| *count > 0).map(|count| format!("`{name}` skipped {}", counted(count as usize, "record"))))
+}
+
+/// The audit that the two checks above rely on is missing or incomplete.
+fn not_audited(run: &Evidence<'_>, name: &str) -> Vec<String> {
+    let why = match (run.app(name).filter(|app| app.is_process()), run.consumer_group(name)) {
+        (Some(app), _) => app.audit.not_audited.as_deref().filter(|_| app.writes()),
+        (None, Some(group)) => group.not_audited.as_deref(),
+        (None, None) if run.findings.audit.as_ref().is_some_and(|audit| audit.is_complete(Some(name))) => None,
+        (None, None) => Some(run.analysis.audit.skipped().unwrap_or("the audit is incomplete")),
+    };
+    Vec::from_iter(why.map(|why| format!("it is unknown whether `{name}` lost or skipped records: {why}")))
+}
+
+fn client_bug(run: &Evidence<'_>, name: &str) -> Vec<String> {
+    run.app(name).iter().flat_map(|app| &app.bugs).map(|bug| format!("client bug: {}", bug.evidence.trim_end_matches('.'))).collect()
 }
 
 fn expectation_not_met(ExpectationFinding { text, met, value_in_words, .. }: &ExpectationFinding) -> Vec<String> {

@@ -9,10 +9,6 @@ use crate::audit::ledger::Author;
 use crate::kafka::wire::log::LogRecord;
 use crate::load::payload;
 
-/// The type in the key of a control record, after the version.
-const ABORT_MARKER: [u8; 2] = [0, 0];
-const COMMIT_MARKER: [u8; 2] = [0, 1];
-
 #[derive(Debug, Default)]
 pub(crate) struct LogShape {
     pub(super) offsets: Range<u64>,
@@ -90,13 +86,13 @@ impl LogShape {
     }
 
     pub(in crate::audit) fn marker(&mut self, record: &LogRecord<'_>, transaction_of: Option<i64>) {
-        let Some(kind @ (ABORT_MARKER | COMMIT_MARKER)) = record.key.and_then(|key| key.get(2..4)?.try_into().ok()) else { return };
+        let Some(commits) = record.commits() else { return };
         let Some(pending) = transaction_of.and_then(|producer| self.pending.remove(&producer)) else { return };
         for (author, numbers) in pending.numbers {
             let known = self.numbers.entry(author).or_default();
-            *if kind == COMMIT_MARKER { &mut known.committed } else { &mut known.aborted } |= numbers;
+            *if commits { &mut known.committed } else { &mut known.aborted } |= numbers;
         }
-        if kind == COMMIT_MARKER {
+        if commits {
             pending.copies.into_iter().for_each(|(source, copies)| self.copies.entry(source).or_default().merge(&copies));
         } else {
             self.aborted |= pending.offsets;

@@ -6,6 +6,8 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::io;
 use std::rc::Rc;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use rand_chacha::ChaCha12Rng;
 use rand_chacha::rand_core::SeedableRng;
@@ -80,8 +82,10 @@ impl Listeners {
             Rc::clone(self.shared.sentinels.borrow_mut().entry(target.clone()).or_insert_with(|| Sentinel::spawn(target.clone())));
         let listener = Rc::new(Listener { owner: Rc::clone(self), node, target, port, is_bootstrap, sentinel });
         let retired = if is_bootstrap { CancellationToken::new() } else { self.retired.borrow().clone() };
+        let faults = Arc::clone(&self.shared.faults);
         spawn_local(async move {
             retired.run_until_cancelled(listener.attend(socket)).await;
+            faults.closed_listeners.fetch_add(1, Ordering::Relaxed);
             // Clients keep trying the old port, so nothing else may get it.
             let _held = bind(port);
             std::future::pending::<()>().await;
@@ -99,8 +103,11 @@ impl Listener {
                 Err(error) => self.owner.shared.thread.note(&error),
             }
             let held = bind(self.port);
+            let closed = &self.owner.shared.faults.closed_listeners;
+            closed.fetch_add(1, Ordering::Relaxed);
             sleep(REST).await;
             self.sentinel.until_refusing(false).await;
+            closed.fetch_sub(1, Ordering::Relaxed);
             listening = held.and_then(|socket| socket.listen(BACKLOG).and_then(|()| TcpListener::from_std(socket.into())));
         }
     }

@@ -102,6 +102,8 @@ impl Relay {
 pub(super) struct Faults {
     injection: Mutex<Option<Injection>>,
     pub(super) hits: AtomicU64,
+    /// The listeners that refuse connections.
+    pub(super) closed_listeners: AtomicU64,
 }
 
 impl Faults {
@@ -137,6 +139,7 @@ pub(crate) struct Proxy {
     bootstrap: Mutex<BTreeMap<Option<u32>, Vec<HostPort>>>,
     commands: mpsc::Sender<Command>,
     faults: Arc<Faults>,
+    links: Option<watch::Receiver<Arc<ClientLinks>>>,
     refused: Arc<AtomicU64>,
     end: CancellationToken,
     thread: Option<JoinHandle<()>>,
@@ -146,7 +149,8 @@ impl Proxy {
     pub(crate) fn start(config: ProxyConfig, observer: Arc<dyn Observer>, clock: &Clock) -> io::Result<Self> {
         let (commands, received) = mpsc::channel(COMMANDS_MAX);
         let (bootstrap, faults, refused, end) = Default::default();
-        let mut proxy = Self { servers: config.bootstrap.len(), bootstrap, commands, faults, refused, end, thread: None };
+        let mut proxy =
+            Self { servers: config.bootstrap.len(), bootstrap, commands, faults, links: config.links.clone(), refused, end, thread: None };
         let (clock, faults, refused, end) = (clock.clone(), Arc::clone(&proxy.faults), Arc::clone(&proxy.refused), proxy.end.clone());
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         let work = move || {
@@ -183,6 +187,16 @@ impl Proxy {
         let former = std::mem::replace(&mut *self.faults.injection.lock().unwrap_or_else(PoisonError::into_inner), injection);
         let hits = self.faults.hits.swap(0, Ordering::Relaxed);
         Ok(former.map(|former| (former, hits)))
+    }
+
+    /// Whether neither a protocol fault nor a link fault is in force.
+    pub(crate) fn is_undisturbed(&self) -> bool {
+        self.faults.injection().is_none() && self.links.as_ref().is_none_or(|links| links.borrow().is_whole())
+    }
+
+    /// Whether a client can try to connect without the proxy seeing it.
+    pub(crate) fn is_refusing(&self) -> bool {
+        self.faults.closed_listeners.load(Ordering::Relaxed) > 0
     }
 
     /// See [`Relay::refused`].

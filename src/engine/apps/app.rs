@@ -20,7 +20,7 @@ use crate::cluster::guest::GuestOutput;
 use crate::engine::recorder::lock;
 use crate::engine::wire::Wire;
 use crate::member::control::{Act, ActError, Confirmation, Members};
-use crate::model::AppSpec;
+use crate::model::{AppSpec, Feature};
 use crate::record::apps::{Exit, ProcessState};
 
 /// Acts that wait for one process.
@@ -30,6 +30,9 @@ const POLL_EVERY: Duration = Duration::from_millis(50);
 
 /// A process that has left the group can keep the output open.
 const LAST_OUTPUT_WITHIN: Duration = Duration::from_secs(1);
+
+/// The proxy sees the connections of a process close within this time of its end.
+const CLOSED_WITHIN: Duration = Duration::from_secs(3);
 
 /// Receives the evidence that an act took effect, or why it did not.
 type Reply = oneshot::Sender<Result<String, String>>;
@@ -95,11 +98,31 @@ impl App {
                 None
             }
         };
-        let mut tracker = self.wire.tracker();
-        let is_planned = tracker.state(instance) == ProcessState::Stopping;
-        tracker.exited(self.clock.now(), Exit { instance, code, is_planned, last_output: output.finish() });
+        let is_planned = self.wire.tracker().state(instance) == ProcessState::Stopping;
+        self.wire.tracker().exited(self.clock.now(), Exit { instance, code, is_planned, last_output: output.finish() });
         let ending = code.map_or_else(|| "the process has ended".to_owned(), |code| format!("exited with code {code}"));
-        on_exit.into_iter().for_each(|reply: Reply| _ = reply.send(Ok(ending.clone())));
+        let confirmed = if is_planned { self.disconnected(instance, ending).await } else { Ok(ending) };
+        on_exit.into_iter().for_each(|reply: Reply| _ = reply.send(confirmed.clone()));
+    }
+
+    /// A command can be a wrapper, such as `docker compose up`, whose end leaves the application running.
+    async fn disconnected(&self, instance: u32, ending: String) -> Result<String, String> {
+        let give_up_at = self.clock.now() + CLOSED_WITHIN;
+        loop {
+            let open = self.wire.tracker().open_connections(self.clock.now(), instance);
+            if open == 0 {
+                return Ok(ending);
+            }
+            if !self.wire.is_undisturbed() {
+                return Ok(format!("{ending}; a fault hides whether its connections have closed"));
+            }
+            if self.clock.now() >= give_up_at {
+                return Err(format!(
+                    "the process has ended, but {open} of its connections are still open; make the command the application itself, or use `image`"
+                ));
+            }
+            sleep(POLL_EVERY / 5).await;
+        }
     }
 
     /// Returns the exit code.
@@ -111,13 +134,18 @@ impl App {
         output: &mut Output,
         on_exit: &mut Vec<Reply>,
     ) -> Option<i64> {
-        let mut read = |piece: GuestOutput| output.write(&piece, |line| verifiable::read(line, instance, &self.wire));
+        let read = |output: &mut Output, piece: GuestOutput| {
+            output.write(self.clock.now(), &piece, |line| verifiable::read(line, instance, &self.wire));
+        };
         let mut kill_at = None;
         let code = loop {
             tokio::select! {
-                Some(piece) = pieces.next() => read(piece),
+                Some(piece) = pieces.next() => read(output, piece),
                 code = handle.exit_code() => break code,
                 Some((act, reply)) = acts.recv() => {
+                    if matches!(act, Act::Kill | Act::Stop(_)) {
+                        self.wire.tracker().note_output(self.clock.now(), instance, output.last_lines(), output.logged_error());
+                    }
                     let applied = handle.apply(act).await;
                     if let Act::Stop(grace) = act {
                         kill_at = Some(self.clock.instant_of(self.clock.now() + grace));
@@ -132,15 +160,22 @@ impl App {
             }
         };
         drop(handle);
-        let _ = timeout(LAST_OUTPUT_WITHIN, pieces.map(read).count()).await;
+        let _ = timeout(LAST_OUTPUT_WITHIN, pieces.map(|piece| read(output, piece)).count()).await;
         code
     }
 }
 
 impl Members for App {
-    /// The usual choice for a `group.id`.
-    fn id(&self) -> &str {
-        &self.spec.name
+    fn id(&self) -> Option<String> {
+        self.wire.tracker().polled_groups().into_iter().next().map(|group| group.id)
+    }
+
+    fn transactional_id(&self, instance: u32) -> Option<String> {
+        self.wire.tracker().transactional_id(instance)
+    }
+
+    fn uses(&self, feature: Feature) -> bool {
+        self.wire.tracker().has_used(feature)
     }
 
     fn act(self: Arc<Self>, instance: u32, act: Act) -> Result<Confirmation, ActError> {
@@ -172,7 +207,7 @@ impl Members for App {
         (self.size.swap(size, Ordering::Relaxed), self.up())
     }
 
-    /// Its consumer groups are unknown, so only its processes count. An application that has never connected is left to the verdict.
+    /// Only its processes count. An application that has never connected is left to the verdict.
     fn stable_since(&self, _: Moment) -> Result<(), String> {
         let (up, tracker) = (self.up(), self.wire.tracker());
         let starting = up.into_iter().find(|instance| tracker.has_ever_connected() && !tracker.has_connected(*instance));

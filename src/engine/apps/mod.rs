@@ -6,6 +6,7 @@ mod app;
 mod output;
 mod process;
 mod verifiable;
+mod witness;
 
 use std::path::Path;
 use std::sync::{Arc, Mutex, OnceLock};
@@ -17,7 +18,8 @@ use self::app::App;
 use super::apart::Thread;
 use super::recorder::lock;
 use super::wire::{self, Role, Wire};
-use super::workload::{Setting, Starting, Workload, Workloads};
+use super::witness::Witness;
+use super::workload::{Awaited, Ending, Setting, Starting, Workload, Workloads};
 use super::{EngineContext, EngineError, GroupHandle};
 use crate::clock::Moment;
 use crate::cluster::runtime::Capability;
@@ -41,6 +43,9 @@ const KILL_WITHIN: Duration = Duration::from_secs(2);
 struct Apps {
     specs: Vec<AppSpec>,
     seed: u64,
+    is_cluster_new: bool,
+    /// Why the applications started on a cluster that was not ready.
+    not_ready: OnceLock<String>,
     prefix: String,
     topics: Vec<String>,
     launched: OnceLock<Vec<Arc<App>>>,
@@ -55,6 +60,8 @@ pub(super) fn workloads(plan: &Scenario) -> Workloads<'_> {
     vec![Ok(Box::new(Apps {
         specs: plan.apps.clone(),
         seed: plan.seed,
+        is_cluster_new: plan.existing.is_none(),
+        not_ready: OnceLock::new(),
         prefix: plan.prefix(),
         topics,
         launched: OnceLock::new(),
@@ -84,6 +91,7 @@ impl Apps {
             host.daemon().client().inspect_image(image).await.map_err(missing)?;
         }
         let wire = Wire::start(cluster, &spec.name, Role::App, self.seed, clock)?;
+        wire.tracker().configure(spec);
         let login = cluster.access().parts.and_then(|parts| parts.credentials);
         let place = process::Place { run: run.to_string(), prefix: self.prefix.clone(), topics: self.topics.join(","), guests, login };
         Ok(App::new(spec.clone(), wire, place, output, clock, &thread.runtime))
@@ -110,6 +118,17 @@ impl Workload for Apps {
             }
             std::fs::create_dir_all(&output)
                 .map_err(|error| failed(first, format!("cannot create {}: {error}", output.display()), false))?;
+            let witness = || Witness::new(setting.cluster, setting.clock);
+            let brokers = || setting.cluster.nodes().iter().filter(|node| node.client_listener.is_some());
+            let members: Vec<HostPort> =
+                brokers().filter(|node| !node.joins_later).filter_map(|node| node.client_listener.clone()).collect();
+            if self.is_cluster_new
+                && let Err(why) = witness().ready(&members).await
+            {
+                self.not_ready.get_or_init(|| format!("the applications started although {why}"));
+            }
+            brokers().for_each(|broker| drop(thread.runtime.spawn(witness().follow_inputs(broker.id, apps.clone()))));
+            apps.iter().for_each(|app| drop(thread.runtime.spawn(witness().follow_groups(Arc::clone(app)))));
             join_all(apps.iter().map(App::start_all)).await;
             self.launched.get_or_init(|| apps);
             *lock(&self.thread) = Some(thread);
@@ -121,6 +140,7 @@ impl Workload for Apps {
         let info =
             |spec: &AppSpec| GroupInfo { name: spec.name.clone(), engine: APP_ENGINE.to_owned(), producers: spec.count, share: None };
         run.groups.extend(self.specs.iter().map(info));
+        run.warnings.extend(self.not_ready.get().cloned());
     }
 
     fn register(&self, control: &mut Control) {
@@ -135,6 +155,19 @@ impl Workload for Apps {
             lock(&self.thread).take().ok_or_else(|| failed(&self.specs[0], "it was started before it was prepared".to_owned(), false));
         let wires = self.launched().iter().map(|app| app.wire.clone()).collect();
         Box::pin(async { Ok(wire::observed(Box::new(Running { apps: self.launched().to_vec(), _thread: thread? }), wires, context)) })
+    }
+
+    fn can_extend(&self) -> bool {
+        true
+    }
+
+    fn awaited(&self, now: Moment, ending: Ending) -> Vec<Awaited> {
+        let awaited = |app: &Arc<App>| Some(Awaited { name: app.spec.name.clone(), until: app.wire.tracker().awaited_until(now, ending)? });
+        self.launched().iter().filter_map(awaited).collect()
+    }
+
+    fn conclude(&self, now: Moment, ending: Ending) {
+        self.launched().iter().for_each(|app| app.wire.tracker().conclude(now, ending));
     }
 }
 

@@ -4,7 +4,9 @@ use std::collections::VecDeque;
 use std::fs::{File, OpenOptions};
 use std::io::{self, Write};
 use std::path::PathBuf;
+use std::time::Duration;
 
+use crate::clock::Moment;
 use crate::cluster::guest::GuestOutput;
 
 /// A full file becomes `NAME.log.1` and replaces the one before, so the end of the output is always kept.
@@ -16,6 +18,18 @@ const LINE_BYTES_MAX: usize = 64 << 10;
 const LAST_LINES: usize = 10;
 const LAST_LINE_CHARS: usize = 200;
 
+/// How common logging libraries and runtimes mark an error, those closest to the message first. A framework can print a hundred lines of its shutdown after the cause.
+const ERROR_MARKS: [&str; 7] = ["Exception: ", "Error: ", "panic: ", "ERROR", "FATAL", "level=error", "\"level\":\"error\""];
+
+/// Errors this close together are one series, whose first usually names the cause.
+const ERRORS_WITHIN: Duration = Duration::from_secs(5);
+
+/// The part of a line that is kept, from the word with this byte on if the line is long. Its prefix can be longer than its message.
+fn around(line: &str, byte: usize) -> String {
+    let start = line[..byte].rfind(' ').filter(|_| line.chars().count() > LAST_LINE_CHARS).map_or(0, |space| space + 1);
+    line[start..].chars().take(LAST_LINE_CHARS).collect()
+}
+
 #[derive(Debug)]
 pub(super) struct Output {
     path: PathBuf,
@@ -26,18 +40,31 @@ pub(super) struct Output {
     /// The incomplete lines of standard output and standard error.
     partial: [Vec<u8>; 2],
     last: VecDeque<String>,
+    /// The first line of the last series of errors, and when that series ended.
+    logged_error: Option<(String, Moment)>,
+    written_at: Moment,
 }
 
 impl Output {
     pub(super) fn new(path: PathBuf, mut secrets: Vec<String>) -> Self {
         secrets = secrets.iter().flat_map(|secret| secret.lines()).filter(|line| !line.trim().is_empty()).map(str::to_owned).collect();
-        let mut this = Self { path, file: None, error: None, secrets, partial: Default::default(), last: VecDeque::new() };
+        let mut this = Self {
+            path,
+            file: None,
+            error: None,
+            secrets,
+            partial: Default::default(),
+            last: VecDeque::new(),
+            logged_error: None,
+            written_at: Moment(0),
+        };
         this.save("");
         this
     }
 
     /// Calls `on_line` for each complete line of standard output.
-    pub(super) fn write(&mut self, piece: &GuestOutput, mut on_line: impl FnMut(&str)) {
+    pub(super) fn write(&mut self, at: Moment, piece: &GuestOutput, mut on_line: impl FnMut(&str)) {
+        self.written_at = at;
         let (stream, bytes) = match piece {
             GuestOutput::Out(bytes) => (0, bytes),
             GuestOutput::Err(bytes) => (1, bytes),
@@ -63,6 +90,14 @@ impl Output {
         self.save(&text);
     }
 
+    pub(super) fn last_lines(&self) -> Vec<String> {
+        self.last.iter().cloned().collect()
+    }
+
+    pub(super) fn logged_error(&self) -> Option<(String, Moment)> {
+        self.logged_error.clone()
+    }
+
     /// Returns the last lines.
     pub(super) fn finish(mut self) -> Vec<String> {
         for partial in std::mem::take(&mut self.partial).iter().filter(|partial| !partial.is_empty()) {
@@ -77,8 +112,12 @@ impl Output {
         let line =
             self.secrets.iter().fold(line.trim_end_matches(['\r', '\n']).to_owned(), |line, secret| line.replace(secret, "********"));
         if !line.trim().is_empty() && !super::verifiable::is_event(&line) {
-            let plain = console::strip_ansi_codes(&line);
-            self.last.push_back(plain.chars().map(|one| if one.is_control() { ' ' } else { one }).take(LAST_LINE_CHARS).collect());
+            let plain = console::strip_ansi_codes(&line).replace(char::is_control, " ");
+            self.last.push_back(plain.chars().take(LAST_LINE_CHARS).collect());
+            if let Some(mark) = ERROR_MARKS.iter().find_map(|mark| plain.find(mark)) {
+                let first = self.logged_error.take().filter(|(_, at)| self.written_at.since(*at) <= ERRORS_WITHIN).map(|(line, _)| line);
+                self.logged_error = Some((first.unwrap_or_else(|| around(&plain, mark)), self.written_at));
+            }
             self.last.drain(..self.last.len().saturating_sub(LAST_LINES));
         }
         line + "\n"
@@ -108,14 +147,27 @@ mod tests {
     use super::*;
 
     #[test]
+    fn the_first_line_of_the_last_series_of_errors_is_kept() {
+        let folder = tempfile::tempdir().unwrap();
+        let mut output = Output::new(folder.path().join("app-0.log"), Vec::new());
+        for (second, line) in [(1, "ERROR at start-up\n"), (20, "ERROR fenced\n"), (21, "state is ERROR\n"), (40, "INFO closed\n")] {
+            output.write(Moment(second * 1_000_000), &GuestOutput::Err(line.into()), |_| {});
+        }
+        assert_eq!(output.logged_error(), Some(("ERROR fenced".to_owned(), Moment(21_000_000))));
+        let long = format!("{} ERROR due to a.FencedException: old epoch\n", "é".repeat(300));
+        output.write(Moment(60_000_000), &GuestOutput::Err(long.into()), |_| {});
+        assert_eq!(output.logged_error().unwrap().0, "a.FencedException: old epoch");
+    }
+
+    #[test]
     fn output_is_bounded_masked_and_keeps_its_end() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("app-0.log");
         let (mut output, mut lines) = (Output::new(path.clone(), vec!["hunter2".to_owned()]), 0);
         let noise = GuestOutput::Out(format!("{}\n", "x".repeat(100_000)).into());
-        (0..200).for_each(|_| output.write(&noise, |_| lines += 1));
+        (0..200).for_each(|_| output.write(Moment(0), &noise, |_| lines += 1));
         for piece in ["\x1b[31mpassword hun", "ter2\x07\r\nno line end"] {
-            output.write(&GuestOutput::Err(piece.into()), |_| lines += 1);
+            output.write(Moment(0), &GuestOutput::Err(piece.into()), |_| lines += 1);
         }
         let last = output.finish();
         assert_eq!((lines, last.len(), &last[8..]), (200, 10, &["password ******** ".to_owned(), "no line end".to_owned()][..]));

@@ -81,8 +81,12 @@ impl Group {
 }
 
 impl Members for Group {
-    fn id(&self) -> &str {
-        &self.id
+    fn id(&self) -> Option<String> {
+        Some(self.id.clone())
+    }
+
+    fn transactional_id(&self, member: u32) -> Option<String> {
+        Some(format!("{}{}-{member}", self.prefix, self.spec.name))
     }
 
     fn act(self: Arc<Self>, member: u32, act: Act) -> Result<Confirmation, ActError> {

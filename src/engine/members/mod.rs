@@ -24,10 +24,10 @@ use futures_util::future::{BoxFuture, try_join_all};
 use self::group::Group;
 use self::handle::Running;
 use self::tracker::Tracker;
-use self::witness::Witness;
 use super::apart::Thread;
 use super::recorder::lock;
 use super::wire::{self, Role, Wire};
+use super::witness::{POLL_EVERY, Witness};
 use super::workload::{Setting, Starting, Workload, Workloads};
 use super::{EngineContext, EngineError, java, registry};
 use crate::cluster::runtime::Capability;
@@ -40,8 +40,6 @@ use crate::model::{EngineKind, GroupSpec};
 use crate::plan::Scenario;
 use crate::properties::consumer_config;
 use crate::record::fact::{ConsumerInfo, RunStarted};
-
-const POLL_EVERY: Duration = Duration::from_millis(250);
 
 /// Shorter pauses are recorded only if the plan's outage threshold is lower.
 const PAUSE_MIN: Duration = Duration::from_millis(500);

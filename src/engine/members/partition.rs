@@ -1,22 +1,10 @@
 //! One partition as a consumer group sees it: its offsets, its owner, what was processed, and when it paused. Pure.
 
-use std::time::Duration;
-
-use super::POLL_EVERY;
 use crate::audit::consumed::Segment;
 use crate::clock::Moment;
+use crate::engine::witness::{Ends, POLL_EVERY, STALE_AFTER};
 use crate::ids::TopicPartition;
 use crate::record::groups::Pause;
-
-/// An offset that has not been confirmed for this long is unknown.
-pub(super) const STALE_AFTER: Duration = Duration::from_secs(1);
-
-/// What a leader reports.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Ends {
-    pub(super) high_watermark: i64,
-    pub(super) last_stable: i64,
-}
 
 /// A period without processing. Retries can reorder records, so the one that waited longest may not be the one that ended it.
 #[derive(Debug)]

@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use super::output::Output;
-use super::partition::Ends;
 use super::tracker::Tracker;
 use crate::clock::Moment;
+use crate::engine::witness::Ends;
 use crate::ids::{BrokerId, PartitionIndex, TopicPartition};
 use crate::kafka::admin::GroupView;
 use crate::member::protocol::{Consumed, Event};

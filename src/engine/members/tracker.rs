@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::PAUSE_MIN;
-use super::partition::{Ends, Partition, STALE_AFTER, Silence};
+use super::partition::{Partition, Silence};
 use crate::audit::consumed::{GroupHistory, History, Segment};
 use crate::clock::Moment;
+use crate::engine::witness::{Ends, STALE_AFTER};
 use crate::ids::{BrokerId, TopicPartition};
 use crate::kafka::admin::{ClusterView, GroupView};
 use crate::member::protocol::{Consumed, Event};

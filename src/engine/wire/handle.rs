@@ -58,7 +58,7 @@ async fn report(wire: Wire, EngineContext { clock, facts, load_start, steady, le
         if is_last {
             tracker.finish(at);
         }
-        serve(tracker.take_second(second, at));
+        serve(tracker.take_second(second, at, wire.proxy.is_refusing()));
     });
     tokio::join!(ticks, seconds);
     flush();

@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::outbox::{Outbox, Role, absolute_us};
+use super::outbox::{Gap, Outbox, Role, absolute_us};
+use super::pace::Pace;
 use super::writes::{Sent, Writes};
 use crate::clock::Moment;
 use crate::ids::{BrokerId, ProducerIndex, TopicId, TopicName, TopicPartition, UpdateVersion};
@@ -43,6 +44,10 @@ pub(super) struct Instance {
     pub(super) index: u32,
     /// Counts its processes.
     pub(super) generation: u32,
+    /// The number of its current process among those of the application.
+    pub(super) process: usize,
+    /// That process has joined a group or fetched.
+    pub(super) is_reading: bool,
     /// `None`: a client of a group.
     pub(super) state: Option<ProcessState>,
     pub(super) stopping_at: Option<Moment>,
@@ -52,6 +57,15 @@ pub(super) struct Instance {
     pub(super) failed_connections: BTreeMap<BrokerId, u64>,
     pub(super) version: UpdateVersion,
     pub(super) joining_since: Option<Moment>,
+    /// Until then, a commit is taken to be part of giving up its partitions.
+    pub(super) rebalancing_until: Moment,
+    pub(super) pace: Pace,
+    pub(super) writes_irregularly: bool,
+    pub(super) transactional_id: Option<String>,
+    /// The transaction coordinator whose connection it has lost, and when.
+    pub(super) lost_coordinator: Option<(BrokerId, Moment)>,
+    /// The last response by API and error.
+    pub(super) responses: BTreeMap<(i16, Option<i16>), Moment>,
     pub(super) leaders: BTreeMap<TopicPartition, Given>,
     topics: BTreeMap<TopicName, (Option<TopicId>, u32)>,
     pairs: BTreeMap<TopicPartition, Pair>,
@@ -95,6 +109,15 @@ impl Instance {
 
     pub(super) fn is_up(&self) -> bool {
         self.stopping_at.is_none() && self.state != Some(ProcessState::Exited)
+    }
+
+    pub(super) fn is_running(&self) -> bool {
+        self.is_up() && self.state != Some(ProcessState::Paused)
+    }
+
+    /// Whether a commit at this time is part of its work, and not of stopping or of giving up its partitions.
+    pub(super) fn commits_routinely(&self, at: Moment) -> bool {
+        self.is_up() && at >= self.rebalancing_until
     }
 
     /// Records a changed partition count of a topic that the instance writes to.
@@ -168,6 +191,7 @@ impl Instance {
             }
         }
         let (instance, pair) = (self.index, self.pairs.entry(of.clone()).or_default());
+        pair.writes.is_irregular = self.writes_irregularly;
         let from = pair.writes.route.replace(node);
         if from != Some(node) {
             pair.writes.is_changed = true;
@@ -202,9 +226,35 @@ impl Instance {
             let (group, topic) = (outbox.name.clone(), of.topic.clone());
             outbox.fact(at, Fact::DeliveredAfterChange { group, producer, topic, partition, node: writes.route, due_us });
         }
-        if let Some(gap) = writes.acknowledged(at) {
+        self.pace.partition = Some(of.clone());
+        if let Some(mut gap) = writes.acknowledged(at) {
+            // One blocked partition can silence the whole instance. That is one stall.
+            if let Some(silent_since) = self.pace.stalled_since(at, self.writes_irregularly).filter(|_| outbox.role == Role::App) {
+                gap.from = gap.from.min(silent_since);
+                self.pace.restart(at, false);
+            }
             outbox.gap(at, (outbox.name.clone(), producer), of, gap);
             self.troubled = self.troubled.max((at.since(gap.from) >= OPEN_STALL_MIN).then_some(at));
+        }
+    }
+
+    /// A batch outside a transaction was acknowledged, or a transaction has committed.
+    pub(super) fn advanced(&mut self, at: Moment, has_backlog: bool, outbox: &mut Outbox) {
+        if let Some(from) = self.pace.advanced(at, self.troubled, has_backlog, self.writes_irregularly) {
+            self.report_silence(at, from, Some(at), outbox);
+        }
+    }
+
+    pub(super) fn report_silence(&self, at: Moment, from: Moment, until: Option<Moment>, outbox: &mut Outbox) {
+        if let Some(partition) = self.pace.partition.as_ref().filter(|_| outbox.role == Role::App) {
+            outbox.gap(at, self.who(outbox), partition, Gap { last_ok: Some(from), from, first_error: None, until });
+        }
+    }
+
+    pub(super) fn reassigned(&mut self, at: Moment, outbox: &mut Outbox) {
+        let who = self.who(outbox);
+        for (partition, pair) in &mut self.pairs {
+            pair.writes.reassigned(at).into_iter().for_each(|gap| outbox.gap(at, who.clone(), partition, gap));
         }
     }
 
@@ -218,7 +268,6 @@ impl Instance {
     ) {
         let Some(pair) = self.pairs.get_mut(of) else { return };
         pair.writes.failed(at, batch, code.is_retriable());
-        self.troubled = Some(at);
         if at.since(pair.error_at) >= EVENTS_EVERY {
             pair.error_at = at;
             let ((group, producer), topic, retried) = (self.who(outbox), of.topic.clone(), code.is_retriable());
@@ -227,37 +276,63 @@ impl Instance {
                 Fact::BatchError { group, producer, topic, partition: of.partition, node, code: code.0, retried, records: batch.records },
             );
         }
+        self.interrupt(at);
     }
 
     /// The route to a broker has been failing since `since`.
     pub(super) fn trouble(&mut self, node: BrokerId, since: Moment, now: Moment) {
         self.troubled = Some(now);
+        self.pace.interrupt(since);
         self.pairs.values_mut().filter(|pair| pair.writes.route == Some(node)).for_each(|pair| pair.writes.troubled(since));
     }
 
-    /// A pause of the process says nothing about its pace.
+    /// The time around an error or a change of the process says nothing about its pace.
     pub(super) fn interrupt(&mut self, at: Moment) {
         self.troubled = Some(at);
+        self.pace.interrupt(at);
     }
 
-    /// For how long each stalled partition has waited.
-    pub(super) fn stalls(&self, now: Moment) -> impl Iterator<Item = Duration> {
-        self.pairs
-            .values()
-            .filter_map(move |pair| pair.writes.stalled_since(self.stopping_at.unwrap_or(now)))
-            .map(move |from| now.since(from))
+    /// Since when each stalled partition has waited, and whether a batch is unacknowledged there.
+    pub(super) fn stalls(&self, now: Moment) -> impl Iterator<Item = (&TopicPartition, Moment, bool)> {
+        let now = self.stopping_at.unwrap_or(now);
+        self.pairs.iter().filter_map(move |(name, Pair { writes, .. })| Some((name, writes.stalled_since(now)?, writes.is_waiting())))
     }
 
-    /// Ends the stalls of a process that is gone, and returns the records whose fate is unknown. A process that ends by itself with code 0
-    /// (`is_done`) may simply have had nothing more to send.
-    pub(super) fn end(&mut self, at: Moment, until: Option<Moment>, is_done: bool, outbox: &mut Outbox) -> u64 {
-        let (last, mut owed) = (self.stopping_at.unwrap_or(at), 0);
-        for (partition, Pair { writes, .. }) in std::mem::take(&mut self.pairs) {
-            let from = writes.stalled_since(last).filter(|from| at.since(*from) >= OPEN_STALL_MIN && (!is_done || writes.is_waiting()));
-            from.into_iter().for_each(|from| outbox.gap(at, self.who(outbox), &partition, writes.gap(from, until)));
-            owed += writes.owed;
+    /// Since when the whole instance has been stalled.
+    pub(super) fn silent_since(&self, now: Moment) -> Option<Moment> {
+        self.pace.stalled_since(self.stopping_at.unwrap_or(now), self.writes_irregularly).filter(|_| self.state.is_some())
+    }
+
+    /// Records and forgets the open stalls. `until` gives the end of a stall from its start and whether a batch is unacknowledged: `None`
+    /// for one that does not count, and `Some(None)` for one that never ended. Returns the partitions whose stall never ended.
+    pub(super) fn end_stalls(
+        &mut self,
+        at: Moment,
+        until: impl Fn(Moment, bool) -> Option<Option<Moment>>,
+        outbox: &mut Outbox,
+    ) -> Vec<TopicPartition> {
+        let silent_since = self.silent_since(at);
+        let mut stalls: Vec<_> = self.stalls(at).map(|(name, from, is_waiting)| (name.clone(), from, is_waiting)).collect();
+        stalls.retain(|(_, from, _)| at.since(*from) >= OPEN_STALL_MIN);
+        match stalls.iter_mut().min_by_key(|(_, from, _)| *from) {
+            Some((_, from, _)) => *from = silent_since.map_or(*from, |since| since.min(*from)),
+            None => stalls.extend(self.pace.partition.clone().zip(silent_since).map(|(name, from)| (name, from, false))),
         }
-        (self.leaders, self.topics, self.joining_since) = Default::default();
-        owed
+        let mut open = Vec::new();
+        for (name, from, is_waiting) in stalls {
+            let Some(until) = until(from, is_waiting) else { continue };
+            let unwritten = Gap { last_ok: Some(from), from, first_error: None, until };
+            outbox.gap(at, self.who(outbox), &name, self.pairs.get(&name).map_or(unwritten, |pair| pair.writes.gap(from, until)));
+            open.extend(until.is_none().then_some(name));
+        }
+        self.pairs.values_mut().for_each(|pair| pair.writes.forget());
+        self.pace.restart(at, false);
+        open
+    }
+
+    /// Forgets a process that is gone, and returns the records whose fate is unknown.
+    pub(super) fn end(&mut self) -> u64 {
+        (self.leaders, self.topics, self.joining_since, self.lost_coordinator) = Default::default();
+        std::mem::take(&mut self.pairs).values().map(|pair| pair.writes.owed).sum()
     }
 }

@@ -1,19 +1,31 @@
 //! Measures clients from the wire: puts them behind a protocol-aware proxy, and turns its observations into events.
 //!
 //! ```text
-//! cluster::relay::Proxy -> tracker -> writes, reads (per partition) -> outbox -> events
+//! cluster::relay::Proxy -> tracker -> writes (per partition), pace (per instance) -> outbox -> events
+//! engine::witness       -/         -> reads (per partition), membership           -/
 //! ```
 //!
 //! Applications are measured only like this. Producer and consumer groups opt in with `observe = "wire"`.
 
+mod backlog;
+mod coordinators;
 mod handle;
+mod in_flight;
 mod instance;
+mod membership;
 mod outbox;
+mod pace;
+mod read;
 mod reads;
+mod recovery;
+mod rhythm;
 mod seconds;
 #[cfg(test)]
 mod tests;
+mod totals;
 mod tracker;
+mod transactions;
+mod wait;
 mod writes;
 
 use std::io;
@@ -64,6 +76,11 @@ impl Wire {
 
     pub(super) fn tracker(&self) -> MutexGuard<'_, Tracker> {
         lock(&self.tracker)
+    }
+
+    /// Whether no fault keeps the proxy from seeing a connection close.
+    pub(super) fn is_undisturbed(&self) -> bool {
+        self.proxy.is_undisturbed()
     }
 
     pub(super) fn register(&self, control: &mut Control) {

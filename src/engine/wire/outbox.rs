@@ -2,8 +2,9 @@
 
 use crate::clock::Moment;
 use crate::ids::{ProducerIndex, TopicPartition};
-use crate::record::apps::{AppEvent, AppKind};
+use crate::record::apps::{AppEvent, AppKind, reader_of};
 use crate::record::fact::Fact;
+use crate::record::groups::GroupEvent;
 
 /// What a start-up of a minute can plausibly produce, and what the event stream takes at once.
 const WAITING_MAX: usize = 50_000;
@@ -35,6 +36,8 @@ pub(in crate::engine) struct Outbox {
     pub(super) role: Role,
     waiting: Vec<(Moment, Fact)>,
     lost: u64,
+    /// The stalls of reads have been concluded.
+    pub(super) ignores_read_stalls: bool,
 }
 
 pub(super) fn absolute_us(at: Moment) -> i64 {
@@ -43,13 +46,31 @@ pub(super) fn absolute_us(at: Moment) -> i64 {
 
 impl Outbox {
     pub(super) fn new(name: &str, role: Role, at: Moment) -> Self {
-        let mut this = Self { name: name.to_owned(), role, waiting: Vec::new(), lost: 0 };
-        this.event(at, AppEvent::Started { kind: if role == Role::App { AppKind::Process } else { AppKind::Group } });
+        let mut this = Self { name: name.to_owned(), role, waiting: Vec::new(), lost: 0, ignores_read_stalls: false };
+        this.event(
+            at,
+            AppEvent::Started {
+                kind: if role == Role::App { AppKind::Process } else { AppKind::Group },
+                tracks_progress: role == Role::App,
+            },
+        );
         this
     }
 
     pub(in crate::engine) fn event(&mut self, at: Moment, event: AppEvent) {
         self.push(at, event.of(&self.name));
+    }
+
+    /// An event of the kind that consumer groups write. A group behind the proxy writes its own.
+    pub(super) fn group(&mut self, at: Moment, event: GroupEvent) {
+        if self.role == Role::App {
+            self.push(at, event.of(&self.name));
+        }
+    }
+
+    /// Who the stalls of reads are recorded for.
+    pub(super) fn reader(&self) -> (String, ProducerIndex) {
+        (reader_of(&self.name), ProducerIndex(0))
     }
 
     /// An event of the kind that producer groups write.

@@ -1,57 +1,96 @@
-//! The partitions that an application reads, whichever instance fetches them. Pure.
-//!
-//! A read stalls from trouble (an error, a lost connection, an overdue response, a rebalance, or the end of the process) until the next
-//! Fetch request that succeeds. Waiting for records that nobody has written is no stall.
+//! The partitions that an application reads: passes what the wire and the leaders show to each, and learns the application's rhythm. Pure.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::time::Duration;
 
-use super::instance::{Given, Instance, OPEN_STALL_MIN, leader_seen};
-use super::outbox::{Gap, Outbox, absolute_us};
+use super::instance::{Given, Instance, leader_seen};
+use super::outbox::{Outbox, absolute_us};
+use super::read::{Habits, Read};
 use crate::clock::Moment;
-use crate::engine::recorder::pair::GAP_MIN;
-use crate::ids::{BrokerId, ProducerIndex, TopicPartition};
+use crate::engine::witness::Ends;
+use crate::ids::{BrokerId, PartitionIndex, TopicName, TopicPartition};
+use crate::kafka::admin::ClusterView;
+use crate::kafka::proxy::{Commit, PartitionReply};
 use crate::kafka::wire::error::ErrorCode;
-use crate::record::apps::{AppEvent, Resumed, reader_of};
+use crate::record::apps::{AppEvent, Resumed};
 use crate::record::fact::Fact;
+use crate::record::groups::{GroupEvent, Sample};
 
 /// A partition that was not requested for this long after its last response is not being read, and trouble does not concern it.
 const IDLE_AFTER: Duration = Duration::from_secs(2);
 
-/// Offsets are recorded for this many partitions.
-const SAMPLED_MAX: usize = 200;
+/// For this long after a commit request, the wire knows more of the offset than a poll does.
+const COMMIT_SETTLES: Duration = Duration::from_secs(2);
+
+/// Without evidence, no longer commit interval is assumed.
+const COMMIT_TIMER_MAX: Duration = Duration::from_secs(60);
+
+/// Shorter waits behind a transaction are usual, and only their maximum is kept.
+const BLOCKED_MIN_US: i64 = 2_000_000;
 
 #[derive(Debug, Default)]
-struct Read {
-    /// The instance and its generation.
-    reader: Option<(u32, u32)>,
-    route: Option<BrokerId>,
-    active_until: Moment,
-    last_ok: Option<Moment>,
-    trouble: Option<Moment>,
-    first_error: Option<Moment>,
-    position: Option<i64>,
-    committed: Option<i64>,
-    sampled: (Option<i64>, Option<i64>),
-}
-
-#[derive(Debug, Default)]
-pub(super) struct Reads(BTreeMap<TopicPartition, Read>);
-
-fn who(outbox: &Outbox) -> (String, ProducerIndex) {
-    (reader_of(&outbox.name), ProducerIndex(0))
+pub(super) struct Reads {
+    pub(super) all: BTreeMap<TopicPartition, Read>,
+    pub(super) habits: Habits,
+    /// The application owes every partition of these topics. With the partition count, once a leader has been asked.
+    subscribed: BTreeMap<TopicName, Option<usize>>,
+    /// The topics that it reads and that exist.
+    inputs: BTreeSet<TopicName>,
+    /// The groups that commit each topic as they work.
+    committers: BTreeMap<TopicName, BTreeSet<String>>,
+    /// From OffsetFetch, of partitions that it has not fetched.
+    looked_up: BTreeMap<TopicPartition, i64>,
+    pub(super) reads_committed: bool,
+    first_fetch: Option<Moment>,
+    /// Records that counted as processed when they were fetched, before the application's first commit.
+    pub(super) recounted: u64,
+    /// Counts since the last sample.
+    pub(super) sample: Sample,
 }
 
 /// A partition in a Fetch request.
 #[derive(Clone, Copy)]
 pub(super) struct Wanted<'a> {
     pub(super) partition: &'a TopicPartition,
-    pub(super) offset: i64,
+    pub(super) offset: Option<i64>,
     pub(super) node: BrokerId,
     pub(super) max_wait: Duration,
 }
 
+/// Who has committed.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Committer {
+    /// The instance, if it is a member of the group.
+    pub(super) member: Option<u32>,
+    /// See [`Instance::commits_routinely`].
+    pub(super) is_routine: bool,
+}
+
 impl Reads {
+    fn read(&mut self, name: &TopicPartition) -> &mut Read {
+        self.all.entry(name.clone()).or_insert_with(|| {
+            let mut read = Read::default();
+            read.backlog.committed = self.looked_up.remove(name);
+            self.committers.get(&name.topic).into_iter().flatten().for_each(|group| read.backlog.let_decide(group));
+            read
+        })
+    }
+
+    pub(super) fn subscribe(&mut self, topic: &TopicName) {
+        self.subscribed.entry(topic.clone()).or_default();
+    }
+
+    pub(super) fn is_subscribed(&self, topic: &TopicName) -> bool {
+        self.subscribed.contains_key(topic)
+    }
+
+    /// The topics whose leaders are polled.
+    pub(super) fn topics(&self) -> Vec<TopicName> {
+        let all: BTreeSet<&TopicName> = self.subscribed.keys().chain(self.all.keys().map(|name| &name.topic)).collect();
+        all.into_iter().cloned().collect()
+    }
+
     /// `is_gone` says whether a former reader's process has ended.
     pub(super) fn requested(
         &mut self,
@@ -61,85 +100,282 @@ impl Reads {
         is_gone: impl Fn((u32, u32)) -> bool,
         outbox: &mut Outbox,
     ) {
-        let (Wanted { partition: of, offset, node, max_wait }, reader) = (*wanted, (by.index, by.generation));
-        let read = self.0.entry(of.clone()).or_default();
+        let Wanted { partition: of, offset, node, max_wait } = *wanted;
+        self.habits.max_wait = self.habits.max_wait.max(max_wait);
+        self.first_fetch.get_or_insert(at);
+        let (reader, is_member) = ((by.index, by.generation), self.is_subscribed(&of.topic));
+        let read = self.read(of);
         let former = read.reader.replace(reader);
         if former != Some(reader) {
-            by.leaders.get(of).into_iter().for_each(|given| outbox.fact(at, leader_seen(who(outbox), of, read.route, *given, false)));
-            if let Some(previous_position) = read.position.filter(|_| former.is_some_and(is_gone)) {
-                let resumed = Resumed { instance: by.index, partition: of.clone(), offset, previous_position, committed: read.committed };
+            by.leaders.get(of).into_iter().for_each(|given| outbox.fact(at, leader_seen(outbox.reader(), of, read.route, *given, false)));
+            if let Some((previous_position, offset)) = read.backlog.position.zip(offset).filter(|_| former.is_some_and(is_gone)) {
+                let committed = read.backlog.committed;
+                let resumed = Resumed { instance: by.index, partition: of.clone(), offset, previous_position, committed };
                 outbox.event(at, AppEvent::Resumed(resumed));
             }
         }
         let from = read.route.replace(node);
         if from != Some(node) {
-            let (group, producer) = who(outbox);
+            let (group, producer) = outbox.reader();
             outbox.fact(at, Fact::RouteChanged { group, producer, topic: of.topic.clone(), partition: of.partition, from, to: node });
         }
-        (read.position, read.active_until) = (Some(offset), at + max_wait + IDLE_AFTER);
+        read.active_until = at + max_wait + IDLE_AFTER;
+        let Some(offset) = offset else { return };
+        let before = read.backlog.position;
+        // Without a group, an application may read a topic from its start again and again.
+        if is_member {
+            read.backlog.note_retry(at, offset);
+        }
+        read.backlog.requested(at, by.index, offset, former != Some(reader));
+        let is_progress = !read.backlog.is_decided_by_commits() && read.backlog.retried_offset().is_none();
+        if before.is_none() || (before < Some(offset) && is_progress) {
+            self.sample.processed += before.map_or(0, |before| offset.abs_diff(before));
+            self.advance(at, &[of], before.is_some(), outbox);
+        }
     }
 
-    /// `since` is when the service resumed: a long poll does not count.
-    pub(super) fn served(&mut self, at: Moment, since: Moment, max_wait: Duration, of: &TopicPartition, outbox: &mut Outbox) {
-        let Some(read) = self.0.get_mut(of) else { return };
-        let (last_ok, first_error) = (read.last_ok.replace(at), read.first_error.take());
-        if last_ok.is_none() {
-            let ((group, producer), due_us) = (who(outbox), absolute_us(since));
+    /// `since` is when the service resumed: a long poll does not count. A response leaves out partitions without news.
+    pub(super) fn served(
+        &mut self,
+        (at, since): (Moment, Moment),
+        max_wait: Duration,
+        (of, reply): (&TopicPartition, Option<&PartitionReply>),
+        is_share: bool,
+        outbox: &mut Outbox,
+    ) {
+        let Some(read) = self.all.get_mut(of) else { return };
+        read.served(at, since, of, &self.habits, outbox);
+        if read.last_ok.replace(at).is_none() {
+            let (group, producer) = outbox.reader();
+            let due_us = absolute_us(since);
             outbox.fact(at, Fact::PartitionFirstUsed { group, producer, topic: of.topic.clone(), partition: of.partition, due_us });
         }
-        if let Some(from) = read.trouble.take().filter(|from| since.since(*from) >= GAP_MIN) {
-            outbox.gap(at, who(outbox), of, Gap { last_ok, from, first_error, until: Some(since) });
-        }
+        read.is_failing = false;
         read.active_until = at + max_wait + IDLE_AFTER;
+        let batches = reply.and_then(|reply| Some((reply, reply.offset?)));
+        if batches.is_some_and(|(reply, _)| reply.records > 0) {
+            read.received_at = at;
+            if read.first_received_at.is_none() && read.backlog.is_new {
+                outbox.group(at, GroupEvent::FirstConsumed { partition: of.clone() });
+            }
+            read.first_received_at.get_or_insert(at);
+        }
+        match batches {
+            Some((reply, end)) if is_share => {
+                read.backlog.acquired(end, reply.records);
+                self.sample.processed += reply.records;
+                return self.advance(at, &[of], true, outbox);
+            }
+            Some((reply, end)) => read.backlog.received(end, reply.records, reply.data_end),
+            None if is_share => read.backlog.begin_sharing(),
+            None => {}
+        }
+        read.update(at, of, &self.habits, outbox);
+    }
+
+    /// These partitions have advanced together. If they are still behind, their readers are busy, and their other partitions only queue.
+    fn advance(&mut self, at: Moment, names: &[&TopicPartition], is_routine: bool, outbox: &mut Outbox) {
+        let mut busy = BTreeSet::new();
+        let mut longest = None;
+        for name in names {
+            let Some(read) = self.all.get_mut(*name) else { continue };
+            let waited = read.advanced(at, name, &self.habits, outbox);
+            longest = longest.max(waited.map(|waited| (waited, read.is_behind, read.backlog.is_decided_by_commits())));
+            read.is_behind = read.backlog.is_behind(at, read.allowed(&self.habits));
+            busy.extend(read.reader.filter(|_| read.is_behind));
+        }
+        if !busy.is_empty() {
+            let is_queued = |read: &Read| !read.is_failing && read.reader.is_some_and(|reader| busy.contains(&reader));
+            for (name, read) in self.all.iter_mut().filter(|(_, read)| is_queued(read)) {
+                read.served(at, at, name, &self.habits, outbox);
+                read.advanced(at, name, &self.habits, outbox);
+                read.is_behind = true;
+            }
+        }
+        if let Some(((wait, is_undisturbed), was_behind, is_commit)) = longest.filter(|_| is_routine) {
+            let rhythm = if is_commit { &mut self.habits.commits } else { &mut self.habits.fetches };
+            rhythm.learn(wait, is_undisturbed);
+            if was_behind {
+                rhythm.learn_possible(wait);
+            }
+        }
     }
 
     pub(super) fn failed(&mut self, at: Moment, node: BrokerId, of: &TopicPartition, code: ErrorCode, outbox: &mut Outbox) {
-        let Some(read) = self.0.get_mut(of) else { return };
-        read.trouble.get_or_insert(at);
-        read.first_error.get_or_insert(at);
-        let ((group, producer), topic) = (who(outbox), of.topic.clone());
+        let Some(read) = self.all.get_mut(of) else { return };
+        if !std::mem::replace(&mut read.is_failing, true) {
+            read.first_error = Some(at);
+        }
+        read.wait.troubled(at);
+        let (group, producer) = outbox.reader();
+        let topic = of.topic.clone();
         outbox
             .fact(at, Fact::BatchError { group, producer, topic, partition: of.partition, node, code: code.0, retried: true, records: 0 });
     }
 
     pub(super) fn leader_changed(&self, instance: u32, of: &TopicPartition, from: Option<BrokerId>, given: Given, outbox: &mut Outbox) {
-        if self.0.get(of).and_then(|read| read.reader).is_some_and(|(reader, _)| reader == instance) {
-            outbox.fact(given.at, leader_seen(who(outbox), of, from, given, false));
+        if self.all.get(of).is_some_and(|read| read.is_read_by(instance)) {
+            outbox.fact(given.at, leader_seen(outbox.reader(), of, from, given, false));
         }
     }
 
     /// Marks what an instance was reading, from one broker or from all. Returns whether there was any.
     pub(super) fn trouble(&mut self, instance: u32, node: Option<BrokerId>, since: Moment) -> bool {
-        let is_hit = |read: &&mut Read| {
-            let is_active = since <= read.active_until;
-            is_active && read.reader.is_some_and(|(reader, _)| reader == instance) && node.is_none_or(|node| read.route == Some(node))
-        };
-        self.0.values_mut().filter(is_hit).map(|read| _ = read.trouble.get_or_insert(since)).count() > 0
+        self.habits.disturbed_at = self.habits.disturbed_at.max(since);
+        let is_hit =
+            |read: &&mut Read| since <= read.active_until && read.is_read_by(instance) && node.is_none_or(|node| read.route == Some(node));
+        self.all.values_mut().filter(is_hit).map(|read| read.wait.troubled(since)).count() > 0
     }
 
-    pub(super) fn committed(&mut self, of: &TopicPartition, offset: i64) {
-        self.0.entry(of.clone()).or_default().committed = Some(offset);
+    /// From an OffsetFetch response, which can also be of a group that the application only monitors.
+    pub(super) fn looked_up(&mut self, of: &TopicPartition, offset: i64) {
+        match self.all.get_mut(of) {
+            Some(read) => read.backlog.committed = Some(offset),
+            None => _ = self.looked_up.insert(of.clone(), offset),
+        }
+    }
+
+    pub(super) fn committed(&mut self, at: Moment, Commit { group, offsets, .. }: &Commit, by: Committer, outbox: &mut Outbox) {
+        let mut advanced = Vec::new();
+        let mut records = 0;
+        for (name, offset) in offsets {
+            let Some(Read { backlog, .. }) = self.all.get_mut(name) else { continue };
+            let before = backlog.progress();
+            backlog.commit(at, group, *offset, by.member);
+            if backlog.is_decided_by_commits() && backlog.progress() > before {
+                records += backlog.progress().abs_diff(before);
+                advanced.push(name);
+            }
+        }
+        if by.is_routine && records > 0 {
+            self.habits.least_commit = Some(self.habits.least_commit.map_or(records, |least| least.min(records)));
+        }
+        self.sample.processed += records;
+        self.advance(at, &advanced, by.is_routine, outbox);
+    }
+
+    /// From now on, a group's commits show the progress on this partition's topic.
+    fn let_decide(&mut self, at: Moment, group: &str, name: &TopicPartition) {
+        if !self.committers.entry(name.topic.clone()).or_default().insert(group.to_owned()) {
+            return;
+        }
+        let first = self.all.values().filter_map(|read| read.first_received_at).min();
+        if !self.habits.commits.has_begun() {
+            self.habits.commits.learn(first.map_or(Duration::ZERO, |first| at.since(first)), true);
+            // Its commit timer may have run since before there was input.
+            self.habits.commits.learn_possible(self.first_fetch.map_or(Duration::ZERO, |first| at.since(first).min(COMMIT_TIMER_MAX)));
+        }
+        for (_, read) in self.all.iter_mut().filter(|(other, _)| other.topic == name.topic) {
+            // The fetched records are counted again as they are committed.
+            let counted = read.backlog.done();
+            read.backlog.let_decide(group);
+            self.recounted += counted.saturating_sub(read.backlog.done());
+        }
+    }
+
+    /// The request shows that the application commits as it works, even if no commit ever succeeds.
+    pub(super) fn commit_sent(&mut self, at: Moment, Commit { group, offsets, .. }: &Commit, is_routine: bool) {
+        for (name, offset) in offsets {
+            let Some(read) = self.all.get_mut(name) else { continue };
+            read.commit_sent_at = at;
+            let has_worked =
+                read.first_received_at.is_some() && *offset > read.backlog.committed_by(group).unwrap_or(read.backlog.origin());
+            if is_routine && has_worked {
+                self.let_decide(at, group, name);
+            }
+        }
+    }
+
+    pub(super) fn commit_failed(&mut self, at: Moment, commit: &Commit) {
+        for (name, offset) in &commit.offsets {
+            let Some(read) = self.all.get_mut(name) else { continue };
+            if *offset > read.backlog.progress() && read.attempted.replace(*offset) < Some(*offset) {
+                read.wait.excuse(at, read.allowed(&self.habits));
+            }
+        }
+    }
+
+    /// The coordinator also knows commits whose response was lost, and those of members outside the application. It can lag behind the wire.
+    pub(super) fn observe_committed(
+        &mut self,
+        poll: Range<Moment>,
+        group: &str,
+        offsets: BTreeMap<TopicPartition, i64>,
+        outbox: &mut Outbox,
+    ) {
+        let is_news = |(name, offset): &(TopicPartition, i64)| {
+            let read = self.all.get(name).filter(|read| poll.start.since(read.commit_sent_at) > COMMIT_SETTLES);
+            read.is_some_and(|read| read.backlog.committed_by(group) < Some(*offset))
+        };
+        let commit = Commit { group: group.to_owned(), offsets: offsets.into_iter().filter(is_news).collect(), transaction: None };
+        self.committed(poll.end, &commit, Committer::default(), outbox);
+    }
+
+    /// One broker's view of the topics, and the ends of the partitions that it leads.
+    pub(super) fn observe_leader(&mut self, at: Moment, view: &ClusterView, ends: &BTreeMap<TopicPartition, Ends>, outbox: &mut Outbox) {
+        for topic in &view.topics {
+            let first = TopicPartition { topic: topic.name.clone(), partition: PartitionIndex(0) };
+            let is_fetched = self.all.range(first..).next().is_some_and(|(name, _)| name.topic == topic.name);
+            if (is_fetched || self.is_subscribed(&topic.name)) && !topic.partitions.is_empty() && self.inputs.insert(topic.name.clone()) {
+                outbox.event(at, AppEvent::Input { topic: topic.name.clone() });
+            }
+            let Some(count) = self.subscribed.get_mut(&topic.name) else { continue };
+            let known = count.replace(topic.partitions.len().max(count.unwrap_or(0)));
+            for one in topic.partitions.iter().skip(known.unwrap_or(0)) {
+                let partition = TopicPartition { topic: topic.name.clone(), partition: one.partition };
+                self.read(&partition).backlog.is_new = known.is_some();
+                known.into_iter().for_each(|_| outbox.group(at, GroupEvent::PartitionAdded { partition: partition.clone() }));
+            }
+        }
+        for (name, read) in &mut self.all {
+            let Some(&Ends { high_watermark, last_stable }) = ends.get(name) else {
+                // A broker that has not yet heard of a partition does not overrule its leader.
+                let is_asked = view.topics.iter().any(|topic| topic.name == name.topic);
+                read.is_gone = is_asked && read.backlog.end(at).is_none() && view.partition(name).is_none();
+                continue;
+            };
+            let end = if self.reads_committed { last_stable } else { high_watermark };
+            let was_unavailable = read.backlog.end(at).is_none();
+            read.backlog.observe_end(at, end);
+            read.high_watermark = Some(high_watermark);
+            read.is_gone = false;
+            if was_unavailable || (end == high_watermark && !read.backlog.has_work()) {
+                read.unavailable_until = at;
+            } else if !read.backlog.has_work() {
+                read.blocked_until = at;
+            }
+            if let Some((_, since)) = read.blocked.take_if(|(stable, _)| *stable != end || end == high_watermark) {
+                match at.micros_from(since) {
+                    for_us @ BLOCKED_MIN_US.. => outbox.group(at, GroupEvent::Blocked { partition: name.clone(), for_us }),
+                    for_us => self.sample.blocked_us = self.sample.blocked_us.max(for_us),
+                }
+            }
+            if end < high_watermark {
+                read.blocked.get_or_insert((end, at));
+            }
+            read.update(at, name, &self.habits, outbox);
+        }
+    }
+
+    /// A partition is exempt if it is someone else's work, or if the application only restores its own state from it.
+    pub(super) fn tick(&mut self, now: Moment, is_exempt: impl Fn(&Self, &TopicPartition) -> bool, outbox: &mut Outbox) {
+        let exempt: Vec<bool> = self.all.keys().map(|name| is_exempt(self, name)).collect();
+        for ((name, read), is_exempt) in self.all.iter_mut().zip(exempt) {
+            read.is_exempt = is_exempt;
+            if read.backlog.end(now).is_none() {
+                read.unavailable_until = now;
+            }
+            read.update(now, name, &self.habits, outbox);
+            let stalls = read.wait.take_settled(now);
+            read.report(now, name, stalls, outbox);
+        }
+    }
+
+    pub(super) fn has_work(&self) -> bool {
+        self.all.values().any(|read| read.wait.since.is_some())
     }
 
     pub(super) fn stalls(&self, now: Moment) -> impl Iterator<Item = Duration> {
-        self.0.values().filter_map(move |read| Some(now.since(read.trouble?)))
-    }
-
-    pub(super) fn sample(&mut self, at: Moment, outbox: &mut Outbox) {
-        for (partition, read) in self.0.iter_mut().filter(|(_, read)| read.reader.is_some()).take(SAMPLED_MAX) {
-            let (position, committed) = (read.position, read.committed);
-            if std::mem::replace(&mut read.sampled, (position, committed)) != (position, committed) {
-                outbox.event(at, AppEvent::Offsets { partition: partition.clone(), position, committed });
-            }
-        }
-    }
-
-    /// `until` ends the open stalls of an application that the plan has left without a process.
-    pub(super) fn finish(&mut self, at: Moment, until: Option<Moment>, outbox: &mut Outbox) {
-        for (partition, read) in &mut self.0 {
-            if let Some(from) = read.trouble.take().filter(|from| at.since(*from) >= OPEN_STALL_MIN) {
-                outbox.gap(at, who(outbox), partition, Gap { last_ok: read.last_ok, from, first_error: read.first_error, until });
-            }
-        }
+        self.all.values().filter_map(move |read| Some(now.since(read.wait.stalled_since(now, read.allowed(&self.habits))?)))
     }
 }

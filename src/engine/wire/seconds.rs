@@ -3,13 +3,17 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use super::Role;
+use super::instance::Instance;
 use super::tracker::{Tracker, instance_of};
 use crate::audit::service::GroupService;
 use crate::clock::Moment;
+use crate::engine::workload::Ending;
 use crate::ids::{PartitionIndex, TopicName};
-use crate::kafka::proxy::api_name;
-use crate::record::apps::{AppEvent, AppSecond, Exit, ProcessState};
+use crate::kafka::wire::names::api_name;
+use crate::record::apps::{AppEvent, AppSecond, Exit, GroupUse, ProcessState};
 use crate::record::fact::{Fact, GroupSecond, Totals, UNKNOWN_REASON};
+use crate::record::groups::{self, GroupEvent};
 use crate::record::histogram::LatencyHistogram;
 
 const STALLED_AFTER: Duration = Duration::from_millis(500);
@@ -36,6 +40,11 @@ pub(super) struct Figures {
     injected_until: Moment,
     written: Vec<AppEvent>,
     topics: BTreeSet<TopicName>,
+    /// The topics that it has written to.
+    pub(super) outputs: BTreeSet<TopicName>,
+    processes: usize,
+    /// As it was last recorded.
+    group: Option<GroupUse>,
 }
 
 impl Figures {
@@ -70,6 +79,7 @@ impl Tracker {
     pub(super) fn injected(&mut self, at: Moment, index: u32, lasts: Duration) {
         self.instance(index).counts.injected_faults += 1;
         self.instance(index).interrupt(at);
+        self.reads.habits.disturbed_at = at + lasts;
         if at + lasts > self.figures.injected_until + INJECTIONS_EVERY {
             self.figures.injected_until = at + lasts;
             self.outbox.event(at, AppEvent::Injected { for_us: lasts.as_micros() as i64 });
@@ -107,7 +117,20 @@ impl Tracker {
         instance.interrupt(at);
         if is_new {
             (instance.generation, instance.stopping_at, instance.has_connected) = (instance.generation + 1, None, false);
+            instance.process = self.figures.processes;
+            instance.is_reading = false;
+            instance.writes_irregularly = self.recovery.writes_irregularly;
+            instance.pace.restart(at, true);
+            self.figures.processes += 1;
         }
+        let of_member = match state {
+            ProcessState::Running if instance.is_reading => groups::ProcessState::Running,
+            ProcessState::Running => groups::ProcessState::Starting,
+            ProcessState::Paused => groups::ProcessState::Paused,
+            ProcessState::Stopping => groups::ProcessState::Stopping,
+            ProcessState::Exited => groups::ProcessState::Exited,
+        };
+        self.outbox.group(at, GroupEvent::Process { process: instance.process, member: index, state: of_member });
         if state == ProcessState::Stopping {
             instance.stopping_at.get_or_insert(at);
         }
@@ -117,36 +140,57 @@ impl Tracker {
         self.outbox.event(at, AppEvent::Process { instance: index, state });
     }
 
-    /// A stall ends with a process that a step has stopped. After a crash or at the end of the run it stays open.
+    /// A stall of writes ends with a process that crashes or that a step stops. One that exits with 0 may have had nothing more to send,
+    /// unless a batch is unacknowledged.
     pub(in crate::engine) fn exited(&mut self, at: Moment, exit: Exit) {
         let (index, is_done) = (exit.instance, !exit.is_planned && exit.code == Some(0));
-        let until = (exit.is_planned && self.closed_at.is_none()).then_some(at);
+        let is_open = exit.is_planned && self.closed_at.is_some();
         let instance = instance_of(&mut self.instances, index);
+        if !self.recovery.is_concluded {
+            let until = |_, is_waiting: bool| if is_done { is_waiting.then_some(None) } else { Some((!is_open).then_some(at)) };
+            instance.end_stalls(at, until, &mut self.outbox);
+        }
+        if is_done && instance.pace.is_interrupted() && !instance.is_reading {
+            self.outbox.event(at, AppEvent::GaveUp { instance: index });
+        }
         instance.state = Some(ProcessState::Exited);
-        self.figures.totals.indeterminate += instance.end(at, until, is_done, &mut self.outbox);
+        self.figures.totals.indeterminate += instance.end();
+        self.outbox.group(at, GroupEvent::Process { process: instance.process, member: index, state: groups::ProcessState::Exited });
+        self.abandon_transactions(at, index);
         if self.closed_at.is_none() && !is_done {
             self.reads.trouble(index, None, at);
         }
         self.outbox.event(at, AppEvent::Exit(exit));
     }
 
-    /// The load ends: from now on silence and closed connections are expected.
+    /// The load ends: from now on silence and closed connections are expected. An application whose run was cut short has had no grace
+    /// period. A group still has the drain to recover in.
     pub(super) fn close(&mut self, at: Moment) {
-        self.closed_at.get_or_insert(at);
-        if !self.instances.values().any(|instance| instance.is_up() && instance.state != Some(ProcessState::Paused)) {
-            self.reads.finish(at, Some(at), &mut self.outbox);
+        if self.outbox.role == Role::App {
+            let has_process = self.instances.values().any(Instance::is_running);
+            self.conclude_reads(at, Ending::default(), &|from, allowed| has_process && at.since(from) > allowed);
+            self.outbox.group(at, GroupEvent::Closing);
         }
+        self.closed_at.get_or_insert(at);
         self.instances.values_mut().for_each(|instance| _ = instance.stopping_at.get_or_insert(at));
     }
 
     pub(super) fn finish(&mut self, at: Moment) {
-        for instance in self.instances.values_mut() {
-            self.figures.totals.indeterminate += instance.end(at, None, false, &mut self.outbox);
+        for index in Vec::from_iter(self.instances.keys().copied()) {
+            let instance = instance_of(&mut self.instances, index);
+            if !self.recovery.is_concluded && instance.state != Some(ProcessState::Exited) {
+                instance.end_stalls(at, |_, _| Some(None), &mut self.outbox);
+            }
+            self.figures.totals.indeterminate += instance.end();
+            self.abandon_transactions(at, index);
         }
-        self.reads.finish(self.closed_at.unwrap_or(at), None, &mut self.outbox);
+        self.conclude_reads(self.closed_at.unwrap_or(at), Ending::default(), &|_, _| true);
+        self.reads.sample_group(at, &mut self.outbox);
+        self.reads.report_final(at, &mut self.outbox);
+        self.report_transactions(at);
     }
 
-    pub(super) fn take_second(&mut self, second: i64, at: Moment) -> GroupService {
+    pub(super) fn take_second(&mut self, second: i64, at: Moment, is_refusing: bool) -> GroupService {
         let (mut metadata, mut is_served) = ([0; 3], false);
         for ((index, api), count) in std::mem::take(&mut self.figures.requests) {
             self.instance(index).counts.requests.insert(api_name(api), count);
@@ -160,17 +204,32 @@ impl Tracker {
             let more = [counts.metadata_requests, counts.metadata_request_bytes, counts.metadata_response_bytes];
             metadata = std::array::from_fn(|at| metadata[at] + more[at]);
             is_served |= counts.served > 0;
+            let lookups = counts.metadata_requests + counts.requests.get("FindCoordinator").copied().unwrap_or(0);
+            instance.pace.looked_up(at, lookups);
             if instance.is_up() && instance.state != Some(ProcessState::Paused) || counts != Default::default() {
                 let established = established.get(&index).copied().unwrap_or(0);
                 self.outbox.event(
                     at,
-                    AppEvent::Second(Box::new(AppSecond { instance: index, second, counts, established, failed_connections_max })),
+                    AppEvent::Second(Box::new(AppSecond {
+                        instance: index,
+                        second,
+                        counts,
+                        established,
+                        failed_connections_max,
+                        is_refusing,
+                    })),
                 );
             }
         }
-        self.reads.sample(at, &mut self.outbox);
-        let has_readers = self.instances.values().any(super::instance::Instance::is_up);
-        let stalls = self.instances.values().flat_map(|instance| instance.stalls(at)).chain(self.reads.stalls(at).filter(|_| has_readers));
+        self.reads.sample_offsets(at, &mut self.outbox);
+        self.sample_reads(second, at);
+        let has_readers = self.instances.values().any(Instance::is_up);
+        let stalls = self.instances.values().flat_map(|instance| {
+            let of_partitions: Vec<Moment> = instance.stalls(at).map(|(_, from, _)| from).collect();
+            let silence = instance.silent_since(at).filter(|_| of_partitions.is_empty() && instance.is_running());
+            of_partitions.into_iter().chain(silence).map(|from| at.since(from))
+        });
+        let stalls = stalls.chain(self.reads.stalls(at).filter(|_| has_readers));
         let stalls: Vec<Duration> = stalls.filter(|stall| *stall > STALLED_AFTER).collect();
         let group = self.group_second(second, metadata, &stalls);
         self.outbox.fact(at, Fact::Second(Box::new(group)));
@@ -182,6 +241,22 @@ impl Tracker {
             stalled_pairs: stalls.len() as u64,
             overdue: 0,
             sent_after: figures.served_after,
+        }
+    }
+
+    /// The group is measured from the end of the warm-up, in which it forms.
+    fn sample_reads(&mut self, second: i64, at: Moment) {
+        let Some(progress) = self.reads.progress(at).filter(|_| self.outbox.role == Role::App) else { return };
+        self.outbox.event(at, AppEvent::Progress(progress));
+        if second < -1 {
+            return;
+        }
+        let group = self.groups.describe(self.reads.reads_committed);
+        if self.figures.group.is_none() {
+            self.outbox.group(at, GroupEvent::Formed { group_id: group.id.clone().unwrap_or_default() });
+        }
+        if self.figures.group.replace(group.clone()).as_ref() != Some(&group) {
+            self.outbox.event(at, AppEvent::Group(group));
         }
     }
 

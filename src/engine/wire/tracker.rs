@@ -1,20 +1,26 @@
 //! Follows the connections of one application or group, and passes each request and response to the partitions that it is about. Pure.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use kafka_protocol::messages::ApiKey;
 use rustc_hash::FxHashMap;
 
+use super::in_flight::InFlight;
 use super::instance::{Given, Instance};
+use super::membership::Groups;
 use super::outbox::{Outbox, Role, absolute_us};
 use super::reads::{Reads, Wanted};
+use super::recovery::Recovery;
 use super::seconds::Figures;
+use super::transactions::{Transactions, is_for_transaction_coordinator};
 use crate::audit::apps::AppClaims;
 use crate::clock::Moment;
 use crate::cluster::relay::Source;
 use crate::ids::{BrokerId, ProducerIndex, TopicPartition};
-use crate::kafka::proxy::{BatchHeader, Body, Call, Content, Fetch, Observation, PartitionReply, Reply, Topic, api_name};
+use crate::kafka::proxy::{Body, Call, Content, Fetch, Observation, PartitionReply, Produce, Reply, Topic};
 use crate::kafka::wire::error::ErrorCode;
+use crate::kafka::wire::names::api_name;
 use crate::record::apps::{AppEvent, Capped, Client, reader_of};
 use crate::record::fact::{Fact, UNKNOWN_REASON};
 
@@ -28,14 +34,18 @@ const FAILURES_RECORDED_MAX: u64 = 20;
 pub(super) struct Connection {
     /// Unknown for a group's client until its first request.
     pub(super) instance: Option<u32>,
-    node: BrokerId,
+    pub(super) node: BrokerId,
+    /// The process of the instance that opened it.
+    pub(super) generation: u32,
     opened_at: Moment,
     pub(super) is_established: bool,
     has_produced: bool,
+    is_of_transactions: bool,
     client_id: String,
-    /// When each Produce or Fetch request in flight should have had its response.
-    deadlines: VecDeque<Moment>,
+    pub(super) in_flight: InFlight,
     unanswered: u32,
+    /// A Produce or Fetch request was overdue when it ended.
+    was_overdue: bool,
     had_metadata_in_flight: bool,
     /// The partitions of its fetch session.
     session: BTreeSet<TopicPartition>,
@@ -49,6 +59,9 @@ pub(in crate::engine) struct Tracker {
     pub(super) instances: BTreeMap<u32, Instance>,
     pub(super) connections: FxHashMap<u64, Connection>,
     pub(super) reads: Reads,
+    pub(super) groups: Groups,
+    pub(super) transactions: Transactions,
+    pub(super) recovery: Recovery,
     pub(super) figures: Figures,
     /// The end of the load.
     pub(super) closed_at: Option<Moment>,
@@ -63,9 +76,19 @@ pub(super) fn instance_of(instances: &mut BTreeMap<u32, Instance>, index: u32) -
 impl Tracker {
     pub(super) fn new(name: &str, role: Role, now: Moment, wall: SystemTime) -> Self {
         let epoch_us = wall.duration_since(UNIX_EPOCH).unwrap_or_default().as_micros() as i64 - absolute_us(now);
-        let (instances, connections, reads, figures) = Default::default();
-        let claims = (role == Role::App).then(AppClaims::default);
-        Self { outbox: Outbox::new(name, role, now), claims, instances, connections, reads, figures, closed_at: None, epoch_us }
+        Self {
+            outbox: Outbox::new(name, role, now),
+            claims: (role == Role::App).then(AppClaims::default),
+            instances: BTreeMap::new(),
+            connections: FxHashMap::default(),
+            reads: Reads::default(),
+            groups: Groups::default(),
+            transactions: Transactions::default(),
+            recovery: Recovery::default(),
+            figures: Figures::default(),
+            closed_at: None,
+            epoch_us,
+        }
     }
 
     pub(super) fn instance(&mut self, index: u32) -> &mut Instance {
@@ -98,17 +121,21 @@ impl Tracker {
 
     fn opened(&mut self, at: Moment, Source { instance, connection, node, is_bootstrap }: Source) {
         instance.into_iter().for_each(|index| self.count_connection(index, is_bootstrap));
-        let (client_id, deadlines, session) = Default::default();
+        let generation = instance.map_or(0, |index| self.instance(index).generation);
+        let (client_id, in_flight, session) = Default::default();
         let (is_established, has_produced, unanswered, had_metadata_in_flight) = Default::default();
         let opened = Connection {
             instance,
             node,
+            generation,
             opened_at: at,
             is_established,
             has_produced,
+            is_of_transactions: false,
             client_id,
-            deadlines,
+            in_flight,
             unanswered,
+            was_overdue: false,
             had_metadata_in_flight,
             session,
         };
@@ -143,6 +170,7 @@ impl Tracker {
     fn request(&mut self, index: u32, connection: &mut Connection, call: &Call) {
         let at = call.sent_at;
         self.figures.count_request(index, call.api);
+        connection.in_flight.sent(call, self.groups.rebalance_timeout);
         match &call.body {
             Body::ApiVersions(software) => self.client(at, connection, software.as_ref()),
             Body::Metadata(_) => {
@@ -150,26 +178,34 @@ impl Tracker {
                 counts.metadata_requests += 1;
                 counts.metadata_request_bytes += call.bytes as u64;
             }
-            Body::Produce { acks, batches } => self.produce(at, index, connection, *acks, batches),
+            Body::Produce(produce) => self.produce(at, index, connection, produce),
             Body::Fetch(fetch) => self.fetch(at, index, connection, fetch),
-            Body::JoinGroup => {
-                self.instance(index).joining_since.get_or_insert(at);
-                self.reads.trouble(index, None, at);
-            }
-            Body::Commit(_) | Body::Other => {}
+            _ => self.coordinator_request(index, call),
         }
     }
 
-    fn produce(&mut self, at: Moment, index: u32, connection: &mut Connection, acks: i16, batches: &[(TopicPartition, BatchHeader)]) {
+    fn produce(&mut self, at: Moment, index: u32, connection: &mut Connection, produce: &Produce) {
+        let Produce { acks, batches, .. } = produce;
+        let acks = *acks;
+        self.recovery.note_timer(produce.timeout);
         if !std::mem::replace(&mut connection.has_produced, true) {
             self.once(at, AppEvent::Acks { acks });
         }
-        batches.iter().for_each(|(partition, _)| self.uses(at, &partition.topic));
+        for (partition, _) in batches {
+            if !self.figures.outputs.contains(&partition.topic) {
+                self.figures.outputs.insert(partition.topic.clone());
+                self.uses(at, &partition.topic);
+            }
+        }
         let instance = instance_of(&mut self.instances, index);
         if acks == 0 {
-            return instance.counts.sent_without_acks += batches.iter().map(|(_, batch)| u64::from(batch.records)).sum::<u64>();
+            instance.counts.sent_without_acks += batches.iter().map(|(_, batch)| u64::from(batch.records)).sum::<u64>();
+            instance.pace.partition = batches.last().map(|(partition, _)| partition.clone());
+            return instance.advanced(at, self.recovery.has_backlog, &mut self.outbox);
         }
-        connection.deadlines.push_back(at);
+        if let Some(id) = &produce.transaction {
+            instance.pace.transaction(at, id);
+        }
         for (partition, batch) in batches {
             let age_us = (absolute_us(at) + self.epoch_us).saturating_sub(batch.timestamp_ms.saturating_mul(1_000));
             let sent = instance.sent(at, connection.node, partition, (batch, age_us), &mut self.outbox);
@@ -179,7 +215,8 @@ impl Tracker {
     }
 
     fn fetch(&mut self, at: Moment, index: u32, connection: &mut Connection, fetch: &Fetch) {
-        connection.deadlines.push_back(at + fetch.max_wait);
+        self.reads.reads_committed |= fetch.reads_committed;
+        self.begin_reading(at, index);
         connection.session.retain(|partition| fetch.is_incremental && !fetch.forgotten.contains(partition));
         connection.session.extend(fetch.offsets.iter().map(|(partition, _)| partition.clone()));
         fetch.offsets.iter().for_each(|(partition, _)| self.uses(at, &partition.topic));
@@ -188,6 +225,8 @@ impl Tracker {
         for (partition, offset) in &fetch.offsets {
             let wanted = Wanted { partition, offset: *offset, node: connection.node, max_wait: fetch.max_wait };
             self.reads.requested(at, &wanted, instance, is_gone, &mut self.outbox);
+            let is_up = |process| self.instances.values().any(|one| one.process == process && one.is_up());
+            self.groups.fetches(at, instance.process, partition, is_up, &mut self.outbox);
         }
     }
 
@@ -198,36 +237,26 @@ impl Tracker {
         let errors =
             reply.error.into_iter().chain(partitions.iter().filter_map(|one| one.error)).chain(topics.iter().filter_map(|one| one.error));
         let errors: BTreeSet<i16> = errors.map(|code| code.0).collect();
+        self.note_response(at, index, call.api, &errors);
+        self.note_unanswered(at, index, connection, call);
+        if is_for_transaction_coordinator(call) {
+            connection.is_of_transactions = true;
+            self.report_lost_coordinator(at, index);
+        }
         let counts = &mut self.instance(index).counts;
         counts.responses += 1;
         errors
             .iter()
             .for_each(|code| *counts.errors.entry(format!("{} {}", api_name(call.api), ErrorCode(*code).name())).or_default() += 1);
-        if matches!(call.body, Body::Produce { .. } | Body::Fetch(_)) {
-            counts.served += u64::from(errors.is_empty());
-            connection.deadlines.pop_front();
-        }
+        counts.served += u64::from(errors.is_empty() && matches!(call.body, Body::Produce(_) | Body::Fetch(_)));
         match (&call.body, &reply.content) {
             (Body::Metadata(_), _) => self.metadata(at, index, connection.node, (call, bytes), topics),
-            (Body::Produce { batches, .. }, _) => self.produced(at, index, connection.node, call.sent_at, batches, partitions),
-            (Body::Fetch(fetch), _) => self.fetched(at, index, connection, (call.sent_at, fetch.max_wait), reply.error, partitions),
-            (Body::Commit(offsets), _) => {
-                *(if errors.is_empty() { &mut counts.commits } else { &mut counts.failed_commits }) += 1;
-                offsets.iter().filter(|_| errors.is_empty()).for_each(|(partition, offset)| self.reads.committed(partition, *offset));
-            }
-            // OffsetFetch.
-            (_, Content::Partitions(all)) => {
-                let known = all.iter().filter_map(|one| Some((&one.partition, one.offset?)));
-                known.for_each(|(partition, offset)| self.reads.committed(partition, offset));
-            }
-            (_, Content::Assigned) if errors.is_empty() => {
-                let took = self.instance(index).joining_since.take().map_or(Duration::ZERO, |since| at.since(since));
-                self.outbox.event(at, AppEvent::Rebalance { instance: index, took_us: took.as_micros() as i64 });
-            }
+            (Body::Produce(produce), _) => self.produced(at, index, connection.node, call.sent_at, produce, partitions),
+            (Body::Fetch(fetch), _) => self.fetched(at, index, connection, (call, fetch.max_wait), reply.error, partitions),
             (_, Content::Capped(apis)) => apis.iter().for_each(|&(api, broker_version, offered_version)| {
                 self.once(at, AppEvent::Capped(Capped { api: api_name(api), broker_version, offered_version }));
             }),
-            _ => {}
+            _ => self.coordinator_response(at, index, call, reply, &errors),
         }
         for (partition, leader) in partitions.iter().filter_map(|one| Some((&one.partition, one.hint?))) {
             self.give(index, partition, Given { leader, at, by: connection.node, version: None }, false);
@@ -287,9 +316,10 @@ impl Tracker {
         index: u32,
         node: BrokerId,
         sent_at: Moment,
-        batches: &[(TopicPartition, BatchHeader)],
+        Produce { batches, transaction, .. }: &Produce,
         replies: &[PartitionReply],
     ) {
+        let mut records = 0;
         let replies: FxHashMap<_, _> = replies.iter().map(|reply| (&reply.partition, reply)).collect();
         for sent @ (partition, batch) in batches {
             let (error, offset) =
@@ -310,8 +340,15 @@ impl Tracker {
             instance.counts.acknowledged += u64::from(batch.records);
             self.figures.acknowledged(partition.partition, batch.records, at.since(sent_at));
             if let Some((claims, offset)) = self.claims.as_mut().zip(offset) {
-                claims.acknowledged(partition, offset, batch.fingerprint, batch.records);
+                claims.acknowledged(partition, offset, batch);
             }
+            records += u64::from(batch.records);
+        }
+        let instance = instance_of(&mut self.instances, index);
+        match transaction {
+            Some(id) => instance.pace.transaction(sent_at, id).records += records,
+            None if records > 0 => instance.advanced(at, self.recovery.has_backlog, &mut self.outbox),
+            None => {}
         }
     }
 
@@ -320,27 +357,37 @@ impl Tracker {
         at: Moment,
         index: u32,
         connection: &Connection,
-        wait: (Moment, Duration),
+        (call, max_wait): (&Call, Duration),
         error: Option<ErrorCode>,
         replies: &[PartitionReply],
     ) {
-        let (sent_at, max_wait) = wait;
-        let since = if at.since(sent_at) <= max_wait + OVERDUE_AFTER { sent_at } else { at };
-        self.instance(index).counts.fetched += replies.iter().map(|reply| reply.records).sum::<u64>();
-        let errors: BTreeMap<_, _> = replies.iter().filter_map(|reply| Some((&reply.partition, reply.error?))).collect();
-        for partition in &connection.session {
-            match error.or_else(|| errors.get(partition).copied()) {
+        let since = if at.since(call.sent_at) <= max_wait + OVERDUE_AFTER { call.sent_at } else { at };
+        let instance = self.instance(index);
+        let records = replies.iter().map(|reply| reply.records).fold(0, u64::saturating_add);
+        instance.counts.fetched += records;
+        if records > 0 {
+            instance.pace.received(at);
+        }
+        let is_share = call.api == ApiKey::ShareFetch as i16;
+        let replies: BTreeMap<_, _> = replies.iter().map(|reply| (&reply.partition, reply)).collect();
+        // A later request can have changed the session, and a session can outlive its connection.
+        let others = replies.keys().copied().filter(|partition| !connection.session.contains(partition));
+        for partition in connection.session.iter().chain(others) {
+            let reply = replies.get(partition).copied();
+            match error.or(reply.and_then(|reply| reply.error)) {
                 Some(code) => self.reads.failed(at, connection.node, partition, code, &mut self.outbox),
-                None => self.reads.served(at, since, max_wait, partition, &mut self.outbox),
+                None => self.reads.served((at, since), max_wait, (partition, reply), is_share, &mut self.outbox),
             }
         }
     }
 
     fn unanswered(&mut self, at: Moment, index: u32, connection: &mut Connection, call: &Call) {
         connection.unanswered += 1;
+        connection.was_overdue |= connection.in_flight.deadline().is_some_and(|deadline| at.since(deadline) > OVERDUE_AFTER);
+        self.note_unanswered(at, index, connection, call);
         connection.had_metadata_in_flight |= matches!(call.body, Body::Metadata(_));
         self.metadata_ended(at, index, connection.node, call, (0, "disconnected"));
-        let Body::Produce { batches, .. } = &call.body else { return };
+        let Body::Produce(Produce { batches, .. }) = &call.body else { return };
         let instance = instance_of(&mut self.instances, index);
         for sent @ (partition, batch) in batches {
             instance.counts.unanswered_batches += 1;
@@ -352,12 +399,18 @@ impl Tracker {
     fn closed(&mut self, at: Moment, index: u32, connection: &Connection, by_client: bool) {
         let Connection { node, unanswered, is_established, .. } = *connection;
         let instance = instance_of(&mut self.instances, index);
-        let is_overdue = connection.deadlines.front().is_some_and(|deadline| at.since(*deadline) > OVERDUE_AFTER);
+        let is_overdue =
+            connection.was_overdue || connection.in_flight.deadline().is_some_and(|deadline| at.since(deadline) > OVERDUE_AFTER);
         // A client may close a connection that it no longer needs, even during a long poll.
         if !instance.is_up() || self.closed_at.is_some() || (by_client && !is_overdue && (is_established || unanswered == 0)) {
             return;
         }
         instance.counts.lost_connections += 1;
+        self.reads.habits.disturbed_at = at;
+        if connection.is_of_transactions {
+            instance.lost_coordinator.get_or_insert((node, at));
+            instance.interrupt(at);
+        }
         if !is_established {
             let failures = instance.failed_connections.entry(node).or_default();
             *failures += 1;
@@ -385,17 +438,20 @@ impl Tracker {
         }
     }
 
-    /// Finds the brokers that have stopped responding.
+    /// Finds the brokers that have stopped responding, and the records that have waited for too long.
     pub(super) fn tick(&mut self, now: Moment) {
         for connection in self.connections.values().filter(|_| self.closed_at.is_none()) {
-            let overdue = connection.deadlines.front().filter(|deadline| now.since(**deadline) > OVERDUE_AFTER);
+            let overdue = connection.in_flight.deadline().filter(|deadline| now.since(*deadline) > OVERDUE_AFTER);
             let Some((deadline, index)) = overdue.zip(connection.instance) else { continue };
             if connection.has_produced {
-                instance_of(&mut self.instances, index).trouble(connection.node, *deadline, now);
+                instance_of(&mut self.instances, index).trouble(connection.node, deadline, now);
             }
             if !connection.session.is_empty() {
-                self.reads.trouble(index, Some(connection.node), *deadline);
+                self.reads.trouble(index, Some(connection.node), deadline);
             }
+        }
+        if self.closed_at.is_none() {
+            self.update_reads(now);
         }
     }
 }

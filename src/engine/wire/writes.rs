@@ -1,11 +1,13 @@
 //! The service that one instance gets on one partition that it writes to. Pure.
 //!
-//! The wire does not show when a client wanted to send, and a silent client may be idle. Silence counts only after trouble on the route to
-//! the partition: a lost connection, an overdue response, an error or a new leader. A stall then begins at the earliest of:
+//! The wire does not show when a client wanted to send. Silence on one partition counts only after trouble on the route to
+//! it: a lost connection, an overdue response, an error or a new leader. A stall then begins at the earliest of:
 //!
 //! - the first request that was not acknowledged;
 //! - the creation of the next batch, by its timestamp, less the age that batches have when all is well;
 //! - the time by which the client would have sent, if it had been sending regularly up to the trouble.
+//!
+//! Not here: the silence of a whole instance (`pace`).
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -31,6 +33,8 @@ pub(super) struct Writes {
     /// Its leader or route has changed since the last acknowledgement.
     pub(super) is_changed: bool,
     pub(super) last_ok: Option<Moment>,
+    /// The plan says that silence means nothing.
+    pub(super) is_irregular: bool,
     in_flight: u32,
     waiting_since: Option<Moment>,
     created: Option<Moment>,
@@ -43,8 +47,8 @@ pub(super) struct Writes {
     /// Records that were sent and neither acknowledged nor, by their number, sent again.
     pub(super) owed: u64,
     failed: VecDeque<u64>,
-    /// The base offsets and fingerprints of the last acknowledged batches.
-    written: VecDeque<(i64, u64)>,
+    /// The base offsets, fingerprints and contents of the last acknowledged batches.
+    written: VecDeque<(i64, u64, u32)>,
 }
 
 /// What a batch adds.
@@ -86,9 +90,9 @@ impl Writes {
 
     /// Whether an acknowledged batch is new. An idempotent client may discard a response, send the batch again and get the same offset.
     pub(super) fn is_new(&mut self, offset: i64, batch: &BatchHeader) -> bool {
-        let is_new = !self.written.contains(&(offset, batch.fingerprint));
+        let is_new = !self.written.contains(&(offset, batch.fingerprint, batch.content));
         self.owed += if is_new { 0 } else { u64::from(batch.records) };
-        self.written.push_front((offset, batch.fingerprint));
+        self.written.push_front((offset, batch.fingerprint, batch.content));
         self.written.truncate(BATCHES_KEPT);
         is_new
     }
@@ -115,7 +119,8 @@ impl Writes {
         }
         let Some((trouble, last_ok)) = self.trouble.zip(self.last_ok) else { return self.waiting_since };
         let expected = last_ok + self.longest_interval;
-        let was_regular = self.intervals >= REGULAR_AFTER && trouble <= expected && now > expected + self.longest_interval;
+        let is_known = self.intervals >= REGULAR_AFTER && !self.is_irregular;
+        let was_regular = is_known && trouble <= expected && now > expected + self.longest_interval;
         [self.waiting_since, self.created.map(|created| created.max(trouble)), was_regular.then_some(expected)].into_iter().flatten().min()
     }
 
@@ -131,7 +136,19 @@ impl Writes {
         self.fatal_error.is_some_and(|at| now.since(at) > GIVEN_UP_AFTER)
     }
 
-    fn forget(&mut self) {
+    /// After a rebalance, the partition may be another instance's to write.
+    pub(super) fn reassigned(&mut self, at: Moment) -> Option<Gap> {
+        if self.in_flight > 0 {
+            return None;
+        }
+        let gap =
+            self.stalled_since(at).filter(|from| self.is_waiting() && at.since(*from) >= GAP_MIN).map(|from| self.gap(from, Some(at)));
+        self.forget();
+        self.intervals = 0;
+        gap
+    }
+
+    pub(super) fn forget(&mut self) {
         (self.waiting_since, self.created, self.trouble, self.first_error, self.fatal_error) = Default::default();
     }
 }

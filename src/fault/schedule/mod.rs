@@ -19,7 +19,7 @@ use crate::clock::Moment;
 use crate::fault::event::{NumberedStep, Outcome, Scope};
 use crate::fault::target::{ResolvedNode, TargetError};
 use crate::ids::{BrokerId, StepNumber};
-use crate::model::Target;
+use crate::model::{Target, Usage};
 use crate::record::course::Effect;
 
 pub use crate::compat::fault::{Firing, Next};
@@ -134,7 +134,12 @@ impl Schedule {
         }
     }
 
+    /// Without applications, which no `if` holds of.
     pub(crate) fn turn(&mut self, now: Moment) -> Turn {
+        self.turn_with(now, &|_| false)
+    }
+
+    pub(crate) fn turn_with(&mut self, now: Moment, holds: &dyn Fn(&Usage) -> bool) -> Turn {
         loop {
             if let Some(turn) = self.outbox.pop_front() {
                 return turn;
@@ -155,6 +160,7 @@ impl Schedule {
             }
             match self.queue.pop_front() {
                 None => break if self.unfinished.is_empty() { Turn::Done } else { Turn::Idle },
+                Some(Item::Step(_, pending)) if pending.operation.only_if.as_ref().is_some_and(|usage| !holds(usage)) => {}
                 Some(Item::Step(_, pending)) => self.take(*pending),
                 Some(Item::Round(scope, steps)) => items(&steps, now, scope).rev().for_each(|item| self.queue.push_front(item)),
                 Some(Item::End(group)) => {

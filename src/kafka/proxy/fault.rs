@@ -14,6 +14,7 @@ use super::request::{Decoded, has_version};
 use crate::ids::PartitionIndex;
 use crate::kafka::wire::error::ErrorCode;
 use crate::kafka::wire::frame::encode_response;
+use crate::kafka::wire::names::api_key;
 
 /// The APIs for which [`Fault::Error`] is available.
 pub(crate) const ERROR_APIS: [&str; 11] = [
@@ -32,9 +33,6 @@ pub(crate) const ERROR_APIS: [&str; 11] = [
 
 /// The first version of Produce with leader hints (KIP-951).
 const HINTS_SINCE: i16 = 10;
-
-/// More than Kafka has of API keys or error codes.
-const CODES_MAX: i16 = 256;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Fault {
@@ -61,34 +59,6 @@ pub(crate) struct Injection {
     pub(crate) fault: Fault,
     /// The probability with which it hits a request that it applies to.
     pub(crate) share: f64,
-}
-
-fn api_keys() -> impl Iterator<Item = ApiKey> {
-    (0..CODES_MAX).filter_map(|key| ApiKey::try_from(key).ok())
-}
-
-pub(crate) fn api_name(key: i16) -> String {
-    ApiKey::try_from(key).map_or_else(|()| format!("unknown({key})"), |api| format!("{api:?}"))
-}
-
-pub(crate) fn api_names() -> Vec<String> {
-    api_keys().map(|api| api_name(api as i16)).collect()
-}
-
-pub(crate) fn api_key(name: &str) -> Option<i16> {
-    api_keys().map(|api| api as i16).find(|key| api_name(*key).eq_ignore_ascii_case(name))
-}
-
-fn errors() -> impl Iterator<Item = ErrorCode> {
-    (-1..CODES_MAX).filter_map(ErrorCode::from_wire).filter(|code| !code.name().contains('('))
-}
-
-pub(crate) fn error_names() -> Vec<String> {
-    errors().map(ErrorCode::name).collect()
-}
-
-pub(crate) fn error_named(name: &str) -> Option<ErrorCode> {
-    errors().find(|code| code.name().eq_ignore_ascii_case(name))
 }
 
 /// One fault of each kind, and an error for each API.

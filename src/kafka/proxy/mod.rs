@@ -8,9 +8,11 @@
 //! Frames are forwarded as the buffers that they were read into, unless a response has to change. `cluster::relay` has the sockets, and
 //! `engine::wire` turns the observations into events.
 
+mod coordination;
 mod fault;
 mod framer;
 mod model;
+mod reader;
 mod request;
 mod response;
 mod tap;
@@ -21,7 +23,7 @@ use bytes::Bytes;
 use rand_chacha::ChaCha12Rng;
 use rand_chacha::rand_core::SeedableRng;
 
-pub(crate) use self::fault::{ERROR_APIS, Fault, Injection, api_key, api_name, api_names, error_named, error_names};
+pub(crate) use self::fault::{ERROR_APIS, Fault, Injection};
 pub(crate) use self::framer::Framer;
 pub(crate) use self::model::*;
 pub(crate) use self::tap::{Close, Context, Tap};

@@ -7,7 +7,7 @@ use kafka_protocol::messages::metadata_response::MetadataResponseBroker;
 use uuid::Uuid;
 
 use crate::clock::Moment;
-use crate::ids::{BrokerId, LeaderEpoch, PartitionIndex, TopicId, TopicName, TopicPartition};
+use crate::ids::{BrokerId, GroupProtocol, LeaderEpoch, PartitionIndex, TopicId, TopicName, TopicPartition};
 use crate::kafka::wire::error::ErrorCode;
 pub(crate) use crate::kafka::wire::header::BatchHeader;
 
@@ -53,21 +53,81 @@ pub(crate) enum Body {
     ApiVersions(Option<(String, String)>),
     /// How many topics it names; `None`: all.
     Metadata(Option<usize>),
-    Produce {
-        acks: i16,
-        batches: Vec<(TopicPartition, BatchHeader)>,
-    },
+    Produce(Produce),
+    /// Or ShareFetch.
     Fetch(Fetch),
-    Commit(Vec<(TopicPartition, i64)>),
-    JoinGroup,
+    Commit(Commit),
+    Member(Membership),
+    /// InitProducerId with a transactional ID.
+    InitTransactions {
+        id: String,
+        timeout: Duration,
+    },
+    EndTransaction {
+        id: String,
+        commits: bool,
+    },
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Produce {
+    pub(crate) acks: i16,
+    pub(crate) timeout: Duration,
+    /// The transactional ID.
+    pub(crate) transaction: Option<String>,
+    pub(crate) batches: Vec<(TopicPartition, BatchHeader)>,
+}
+
+/// OffsetCommit, or TxnOffsetCommit with its transactional ID.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Commit {
+    pub(crate) group: String,
+    pub(crate) offsets: Vec<(TopicPartition, i64)>,
+    pub(crate) transaction: Option<String>,
+}
+
+/// What a request says of a group member. Each API fills in the fields that it has.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Membership {
+    pub(crate) protocol: GroupProtocol,
+    pub(crate) group: String,
+    /// Empty until the coordinator has chosen it.
+    pub(crate) member: String,
+    pub(crate) epoch: Option<i32>,
+    pub(crate) is_leaving: bool,
+    pub(crate) is_static: bool,
+    pub(crate) session_timeout: Option<Duration>,
+    pub(crate) rebalance_timeout: Option<Duration>,
+    /// The subscription, if the request repeats it.
+    pub(crate) topics: Vec<TopicName>,
+    pub(crate) owned: Option<Vec<TopicPartition>>,
+}
+
+impl Membership {
+    pub(crate) fn new(protocol: GroupProtocol, group: String, member: String) -> Self {
+        Self {
+            protocol,
+            group,
+            member,
+            epoch: None,
+            is_leaving: false,
+            is_static: false,
+            session_timeout: None,
+            rebalance_timeout: None,
+            topics: Vec::new(),
+            owned: None,
+        }
+    }
+}
+
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Fetch {
     pub(crate) max_wait: Duration,
     /// It changes the partitions of a fetch session instead of replacing them.
     pub(crate) is_incremental: bool,
-    pub(crate) offsets: Vec<(TopicPartition, i64)>,
+    pub(crate) reads_committed: bool,
+    /// A share consumer has no offsets.
+    pub(crate) offsets: Vec<(TopicPartition, Option<i64>)>,
     pub(crate) forgotten: Vec<TopicPartition>,
 }
 
@@ -88,8 +148,13 @@ pub(crate) enum Content {
     Metadata(Vec<Topic>),
     /// Of Produce, Fetch, OffsetCommit or OffsetFetch.
     Partitions(Vec<PartitionReply>),
-    /// The member has received its assignment.
-    Assigned,
+    /// Of JoinGroup.
+    Joined {
+        member: String,
+        generation: i32,
+    },
+    /// The member has received its assignment. Only SyncGroup names the partitions.
+    Assigned(Option<Vec<TopicPartition>>),
 }
 
 #[derive(Clone, Debug)]
@@ -124,6 +189,8 @@ pub(crate) struct PartitionReply {
     pub(crate) offset: Option<i64>,
     /// Fetched records.
     pub(crate) records: u64,
+    /// The offset after the last fetched record that the consumer must process: neither a marker nor aborted.
+    pub(crate) data_end: Option<i64>,
     pub(crate) hint: Option<Leader>,
 }
 

@@ -1,19 +1,20 @@
 //! Decodes requests. The client is not trusted: every count is checked against the frame before anything is allocated.
 
-use std::time::Duration;
-
 use bytes::{Buf, Bytes};
-use kafka_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
-use kafka_protocol::messages::{ApiKey, ApiVersionsRequest, FetchRequest, MetadataRequest, OffsetCommitRequest, ProduceRequest};
-use kafka_protocol::protocol::{Decodable, Message, Request};
-use uuid::Uuid;
+use kafka_protocol::messages::offset_commit_request::OffsetCommitRequestTopic;
+use kafka_protocol::messages::{ApiKey, ApiVersionsRequest, FetchRequest, MetadataRequest, ProduceRequest};
+use kafka_protocol::protocol::{Message, Request};
 
-use super::model::{Body, Fetch, View, partition};
+use super::coordination;
+use super::model::{Body, Commit, Fetch, Produce, View, partition};
+use super::reader::millis;
 use crate::kafka::wire::frame::request_body;
-use crate::kafka::wire::header::headers;
+use crate::kafka::wire::header::produced;
 
-/// The codec reads OffsetCommit responses of this version, but not requests.
-const COMMIT_BY_ID: i16 = 10;
+/// The highest version of OffsetCommit whose layout is known.
+const COMMIT_VERSION_MAX: i16 = 10;
+
+const READ_COMMITTED: i8 = 1;
 
 /// The part of a header that all versions share.
 pub(super) struct Header {
@@ -54,8 +55,10 @@ fn decode<R: Request>(frame: &Bytes, api: ApiKey, version: i16) -> Result<R, Str
 }
 
 pub(super) fn body(frame: &Bytes, header: &Header, view: &View) -> Result<(Body, Decoded), String> {
-    let (Ok(api), version) = (ApiKey::try_from(header.api), header.version) else { return Ok((Body::Other, Decoded::Other)) };
+    let version = header.version;
     let plain = |body| (body, Decoded::Other);
+    let other = || plain(coordination::request(header, view).unwrap_or(Body::Other));
+    let Ok(api) = ApiKey::try_from(header.api) else { return Ok(other()) };
     Ok(match api {
         ApiKey::ApiVersions if has_version::<ApiVersionsRequest>(version) => {
             let request: ApiVersionsRequest = decode(frame, api, version)?;
@@ -68,16 +71,13 @@ pub(super) fn body(frame: &Bytes, header: &Header, view: &View) -> Result<(Body,
         }
         ApiKey::Produce if has_version::<ProduceRequest>(version) => produce(decode(frame, api, version)?, view),
         ApiKey::Fetch if has_version::<FetchRequest>(version) => plain(Body::Fetch(fetch(&decode(frame, api, version)?, view))),
-        ApiKey::OffsetCommit if has_version::<OffsetCommitRequest>(version) => {
-            // Brokers accept commit metadata that is not UTF-8, and the codec does not.
-            let request = OffsetCommitRequest::decode(&mut request_body(frame, api, version)?, version);
-            request.map_or_else(|_| plain(Body::Other), |request| commit(request.topics, view))
+        ApiKey::OffsetCommit if version <= COMMIT_VERSION_MAX => {
+            request_body(frame, api, version)?;
+            let (group, topics) = coordination::commit(header).ok_or("it is truncated")?;
+            let commit = Commit { group, offsets: coordination::offsets(&topics, view), transaction: None };
+            (Body::Commit(commit), Decoded::Commit(topics))
         }
-        ApiKey::OffsetCommit if version == COMMIT_BY_ID => {
-            commit(topics_by_id(request_body(frame, api, version)?).ok_or("it is truncated")?, view)
-        }
-        ApiKey::JoinGroup => plain(Body::JoinGroup),
-        _ => plain(Body::Other),
+        _ => other(),
     })
 }
 
@@ -85,79 +85,28 @@ fn produce(request: ProduceRequest, view: &View) -> (Body, Decoded) {
     let mut batches = Vec::new();
     for topic in &request.topic_data {
         let name = view.topic(&topic.name, topic.topic_id);
-        // Brokers accept exactly one batch per partition.
-        batches.extend(
-            topic.partition_data.iter().filter_map(|data| Some((partition(&name, data.index), headers(data.records.as_ref()?).next()?))),
-        );
+        batches
+            .extend(topic.partition_data.iter().filter_map(|data| Some((partition(&name, data.index), produced(data.records.as_ref()?)?))));
     }
-    (Body::Produce { acks: request.acks, batches }, Decoded::Produce(request))
+    let transaction = request.transactional_id.as_ref().map(|id| id.to_string()).filter(|id| !id.is_empty());
+    (Body::Produce(Produce { acks: request.acks, timeout: millis(request.timeout_ms), transaction, batches }), Decoded::Produce(request))
 }
 
 fn fetch(request: &FetchRequest, view: &View) -> Fetch {
     let (mut offsets, mut forgotten) = (Vec::new(), Vec::new());
     for topic in &request.topics {
         let name = view.topic(&topic.topic, topic.topic_id);
-        offsets.extend(topic.partitions.iter().map(|wanted| (partition(&name, wanted.partition), wanted.fetch_offset)));
+        offsets.extend(topic.partitions.iter().map(|wanted| (partition(&name, wanted.partition), Some(wanted.fetch_offset))));
     }
     for topic in &request.forgotten_topics_data {
         let name = view.topic(&topic.topic, topic.topic_id);
         forgotten.extend(topic.partitions.iter().map(|index| partition(&name, *index)));
     }
-    let max_wait = Duration::from_millis(request.max_wait_ms.max(0).unsigned_abs().into());
-    Fetch { max_wait, is_incremental: request.session_epoch > 0, offsets, forgotten }
-}
-
-fn commit(topics: Vec<OffsetCommitRequestTopic>, view: &View) -> (Body, Decoded) {
-    let mut offsets = Vec::new();
-    for topic in &topics {
-        let name = view.topic(&topic.name, topic.topic_id);
-        offsets.extend(topic.partitions.iter().map(|one| (partition(&name, one.partition_index), one.committed_offset)));
+    Fetch {
+        max_wait: millis(request.max_wait_ms),
+        is_incremental: request.session_epoch > 0,
+        reads_committed: request.isolation_level == READ_COMMITTED,
+        offsets,
+        forgotten,
     }
-    (Body::Commit(offsets), Decoded::Commit(topics))
-}
-
-/// The topics of an OffsetCommit request of version 10.
-fn topics_by_id(mut body: Bytes) -> Option<Vec<OffsetCommitRequestTopic>> {
-    skip_text(&mut body)?;
-    skip(&mut body, 4)?;
-    skip_text(&mut body)?;
-    skip_text(&mut body)?;
-    let mut topics = Vec::new();
-    for _ in 1..varint(&mut body)? {
-        let mut topic = OffsetCommitRequestTopic::default().with_topic_id(Uuid::from_u128(body.try_get_u128().ok()?));
-        for _ in 1..varint(&mut body)? {
-            let (index, offset) = (body.try_get_i32().ok()?, body.try_get_i64().ok()?);
-            topic.partitions.push(OffsetCommitRequestPartition::default().with_partition_index(index).with_committed_offset(offset));
-            skip(&mut body, 4)?;
-            skip_text(&mut body)?;
-            skip_tags(&mut body)?;
-        }
-        skip_tags(&mut body)?;
-        topics.push(topic);
-    }
-    Some(topics)
-}
-
-fn varint(body: &mut Bytes) -> Option<usize> {
-    let mut value = 0;
-    for shift in (0..35).step_by(7) {
-        let byte = body.try_get_u8().ok()?;
-        value |= usize::from(byte & 0x7f) << shift;
-        if byte < 0x80 {
-            return Some(value);
-        }
-    }
-    None
-}
-
-fn skip(body: &mut Bytes, bytes: usize) -> Option<()> {
-    (bytes <= body.len()).then(|| body.advance(bytes))
-}
-
-fn skip_text(body: &mut Bytes) -> Option<()> {
-    varint(body).and_then(|length| skip(body, length.saturating_sub(1)))
-}
-
-fn skip_tags(body: &mut Bytes) -> Option<()> {
-    (0..varint(body)?).try_for_each(|_| varint(body).and_then(|_| varint(body)).and_then(|length| skip(body, length)))
 }

@@ -1,9 +1,12 @@
 //! Decodes a response, replaces broker addresses with the proxy's listeners, and applies the faults that change it.
 
+use std::collections::BTreeSet;
+
 use bytes::{Bytes, BytesMut};
 use kafka_protocol::messages::{self, *};
 use kafka_protocol::protocol::{Message, Request, StrBytes};
 
+use super::coordination;
 use super::fault::Fault;
 use super::model::{Call, Content, Leader, PartitionReply, Reply, Topic, partition};
 use super::request::has_version;
@@ -54,7 +57,28 @@ fn reply(error_code: i16, content: Content) -> Outcome {
 }
 
 fn of_partition(partition: TopicPartition, error_code: i16, offset: i64) -> PartitionReply {
-    PartitionReply { partition, error: ErrorCode::from_wire(error_code), offset: (offset >= 0).then_some(offset), records: 0, hint: None }
+    let offset = (offset >= 0).then_some(offset);
+    PartitionReply { partition, error: ErrorCode::from_wire(error_code), offset, records: 0, data_end: None, hint: None }
+}
+
+/// See [`PartitionReply::data_end`]. An aborted transaction lasts from its first offset to its producer's next marker.
+fn data_end(log: &[u8], aborted: &[fetch_response::AbortedTransaction]) -> Option<i64> {
+    let mut coming: Vec<(i64, i64)> = aborted.iter().map(|one| (one.first_offset, one.producer_id.0)).collect();
+    coming.sort_unstable_by(|one, other| other.cmp(one));
+    let mut open = BTreeSet::new();
+    let mut end = None;
+    for batch in headers(log) {
+        while let Some((_, producer)) = coming.pop_if(|(first_offset, _)| *first_offset < batch.next_offset) {
+            open.insert(producer);
+        }
+        match batch.transaction_of {
+            Some(producer) if batch.records == 0 => _ = open.remove(&producer),
+            Some(producer) if open.contains(&producer) => {}
+            _ if batch.records == 0 => {}
+            _ => end = Some(batch.next_offset),
+        }
+    }
+    end
 }
 
 /// Rewrites a list of structs that have `host`, `port` and this field for the node.
@@ -83,31 +107,38 @@ impl Rewrite<'_, '_> {
                 }
                 reply(response.error_code, Content::Other)
             }),
-            Ok(ApiKey::ShareFetch) => self.edit::<ShareFetchRequest>(frame, |this, response| {
-                addresses!(this, response.node_endpoints, node_id).and_then(|()| reply(response.error_code, Content::Other))
-            }),
+            Ok(ApiKey::ShareFetch) => self.edit::<ShareFetchRequest>(frame, Self::share_fetch),
             Ok(ApiKey::ShareAcknowledge) => self.edit::<ShareAcknowledgeRequest>(frame, |this, response| {
                 addresses!(this, response.node_endpoints, node_id).and_then(|()| reply(response.error_code, Content::Other))
             }),
-            Ok(ApiKey::JoinGroup) => self.edit::<JoinGroupRequest>(frame, |_, response| reply(response.error_code, Content::Other)),
-            Ok(ApiKey::SyncGroup) => self.edit::<SyncGroupRequest>(frame, |_, response| reply(response.error_code, Content::Assigned)),
+            Ok(ApiKey::JoinGroup) => self.edit::<JoinGroupRequest>(frame, |_, response| {
+                reply(response.error_code, Content::Joined { member: response.member_id.to_string(), generation: response.generation_id })
+            }),
+            Ok(ApiKey::SyncGroup) => self.edit::<SyncGroupRequest>(frame, |_, response| {
+                reply(response.error_code, Content::Assigned(coordination::assignment(response.assignment.clone())))
+            }),
             Ok(ApiKey::Heartbeat) => self.edit::<HeartbeatRequest>(frame, |_, response| reply(response.error_code, Content::Other)),
             Ok(ApiKey::InitProducerId) => {
                 self.edit::<InitProducerIdRequest>(frame, |_, response| reply(response.error_code, Content::Other))
             }
             Ok(ApiKey::EndTxn) => self.edit::<EndTxnRequest>(frame, |_, response| reply(response.error_code, Content::Other)),
             Ok(ApiKey::ConsumerGroupHeartbeat) => self.edit::<ConsumerGroupHeartbeatRequest>(frame, |_, response| {
-                reply(response.error_code, if response.assignment.is_some() { Content::Assigned } else { Content::Other })
+                reply(response.error_code, if response.assignment.is_some() { Content::Assigned(None) } else { Content::Other })
             }),
-            _ => Ok((frame, Reply::default())),
+            _ => Ok(self.unchanged(frame)),
         }
+    }
+
+    fn unchanged(&self, frame: Bytes) -> (Bytes, Reply) {
+        let code = coordination::first_error(self.call.api, self.call.version, frame.slice(8..));
+        (frame, Reply { error: code.and_then(ErrorCode::from_wire), content: Content::Other })
     }
 
     /// Versions that the codec lacks pass through. No stable version among them holds an address: see [`REWRITTEN`].
     fn edit<R: Request>(&mut self, frame: Bytes, edit: fn(&mut Self, &mut R::Response) -> Outcome) -> Result<(Bytes, Reply), String> {
         let Call { version, correlation_id, .. } = *self.call;
         if !has_version::<R::Response>(version) {
-            return Ok((frame, Reply::default()));
+            return Ok(self.unchanged(frame));
         }
         let mut response = decode_response::<R>(frame.slice(4..), version).map_err(|error| error.to_string())?;
         let reply = edit(self, &mut response)?;
@@ -268,7 +299,24 @@ impl Rewrite<'_, '_> {
                 let (records, end) = headers(&log).fold((0, -1), |(sum, _), batch| (sum + u64::from(batch.records), batch.next_offset));
                 let result = of_partition(partition(&name, one.partition_index), one.error_code, end);
                 let hint = self.hint(&result.partition, &mut one.current_leader.leader_id, &mut one.current_leader.leader_epoch);
-                partitions.push(PartitionReply { records, hint, ..result });
+                let data_end = data_end(&log, one.aborted_transactions.as_deref().unwrap_or_default());
+                partitions.push(PartitionReply { records, data_end, hint, ..result });
+            }
+        }
+        reply(response.error_code, Content::Partitions(partitions))
+    }
+
+    /// A share consumer processes only the records that it has acquired, whatever else the batches hold.
+    fn share_fetch(&mut self, response: &mut ShareFetchResponse) -> Outcome {
+        addresses!(self, response.node_endpoints, node_id)?;
+        let mut partitions = Vec::new();
+        for topic in &response.responses {
+            let name = self.context.view.topic("", topic.topic_id);
+            for one in &topic.partitions {
+                let acquired = || one.acquired_records.iter().map(|range| range.first_offset..range.last_offset.saturating_add(1));
+                let end = acquired().map(|range| range.end).max().unwrap_or(-1);
+                let records = acquired().map(|range| range.end.abs_diff(range.start)).fold(0, u64::saturating_add);
+                partitions.push(PartitionReply { records, ..of_partition(partition(&name, one.partition_index), one.error_code, end) });
             }
         }
         reply(response.error_code, Content::Partitions(partitions))

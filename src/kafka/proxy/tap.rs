@@ -11,14 +11,15 @@ use kafka_protocol::protocol::Message;
 use rand::RngExt;
 use rand_chacha::ChaCha12Rng;
 
-use super::fault::{Fault, Injection, api_name};
-use super::model::{Body, Call, Observation, View};
+use super::fault::{Fault, Injection};
+use super::model::{Body, Call, Observation, Produce, View};
 use super::request::{self, Header};
 use super::response::{REWRITTEN, Rewrite};
 use crate::clock::Moment;
 use crate::ids::{BrokerId, HostPort};
 use crate::kafka::wire::error::ErrorCode;
 use crate::kafka::wire::frame::{correlation_id_of, encode_response};
+use crate::kafka::wire::names::api_name;
 
 /// With this many requests in flight, the client has to wait.
 const IN_FLIGHT_MAX: usize = 4_096;
@@ -159,7 +160,7 @@ impl Tap {
 /// Produce with `acks=0` has none. Before version 3 `acks` is the first field.
 fn expects_response(call: &Call, header: &Header) -> bool {
     match call.body {
-        Body::Produce { acks, .. } => acks != 0,
+        Body::Produce(Produce { acks, .. }) => acks != 0,
         _ => call.api != ApiKey::Produce as i16 || !header.rest.starts_with(&[0, 0]),
     }
 }

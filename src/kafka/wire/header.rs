@@ -12,10 +12,11 @@ pub(super) const PREFIX_BYTES: usize = 12;
 pub(super) const MAGIC_AT: usize = 16;
 /// The only format that is read.
 pub(super) const MAGIC: u8 = 2;
+pub(super) const TRANSACTIONAL_BIT: i16 = 1 << 4;
 /// The batch holds control records.
 pub(super) const CONTROL_BIT: i16 = 1 << 5;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct BatchHeader {
     /// Of the whole batch.
     pub(crate) bytes: usize,
@@ -25,6 +26,10 @@ pub(crate) struct BatchHeader {
     /// Of the first record.
     pub(crate) timestamp_ms: i64,
     pub(crate) fingerprint: u64,
+    /// The producer ID, if the batch is part of a transaction or ends one.
+    pub(crate) transaction_of: Option<i64>,
+    /// A checksum of the records of an idempotent batch in a Produce request, whose fingerprint covers only their sequence numbers.
+    pub(crate) content: u32,
 }
 
 /// Identifies a batch by fields that a broker never changes. The checksum is not among them: brokers correct the maximum timestamp.
@@ -48,8 +53,17 @@ pub(crate) fn headers(mut log: &[u8]) -> impl Iterator<Item = BatchHeader> {
             records: if is_control { 0 } else { u32::try_from(i32_at(header, at::RECORD_COUNT)).ok()? },
             timestamp_ms: i64_at(header, at::BASE_TIMESTAMP),
             fingerprint: fingerprint(header),
+            transaction_of: (i16_at(header, at::ATTRIBUTES) & TRANSACTIONAL_BIT != 0).then(|| i64_at(header, at::PRODUCER_ID)),
+            content: 0,
         })
     })
+}
+
+/// The batch of one partition in a Produce request. Brokers accept exactly one.
+pub(crate) fn produced(records: &[u8]) -> Option<BatchHeader> {
+    let header = headers(records).next()?;
+    let is_idempotent = i64_at(records, at::PRODUCER_ID) >= 0;
+    Some(BatchHeader { content: if is_idempotent { crc32c::crc32c(&records[HEADER_BYTES..header.bytes]) } else { 0 }, ..header })
 }
 
 pub(super) fn i16_at(bytes: &[u8], at: usize) -> i16 {

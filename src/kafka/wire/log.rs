@@ -9,7 +9,7 @@ use bytes::{Buf, Bytes};
 use crate::kafka::wire::batch::{HEADER_BYTES, at};
 use crate::kafka::wire::compression::decompress;
 use crate::kafka::wire::frame::FRAME_BYTES_MAX;
-use crate::kafka::wire::header::{CONTROL_BIT, MAGIC, MAGIC_AT, PREFIX_BYTES, fingerprint, i16_at, i32_at, i64_at};
+use crate::kafka::wire::header::{CONTROL_BIT, MAGIC, MAGIC_AT, PREFIX_BYTES, TRANSACTIONAL_BIT, fingerprint, i16_at, i32_at, i64_at};
 
 /// Most bytes that may come out of one compressed batch: hundreds of times what brokers take by default (`message.max.bytes`).
 const UNPACKED_BYTES_MAX: usize = 256 << 20;
@@ -17,7 +17,6 @@ const UNPACKED_BYTES_MAX: usize = 256 << 20;
 const CODEC_BITS: i16 = 0b111;
 /// The timestamps are those of the append, not of the records.
 const LOG_APPEND_TIME_BIT: i16 = 1 << 3;
-const TRANSACTIONAL_BIT: i16 = 1 << 4;
 
 /// What is wrong with a log's bytes.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -116,6 +115,18 @@ pub struct LogRecord<'a> {
     pub key: Option<&'a [u8]>,
     /// Its value; `None`: null.
     pub value: Option<&'a [u8]>,
+}
+
+impl LogRecord<'_> {
+    /// Of a control record: whether it commits its transaction. `None`: it is no transaction marker.
+    pub(crate) fn commits(&self) -> Option<bool> {
+        // The key holds a version and the type.
+        match self.key?.get(2..4)? {
+            [0, 0] => Some(false),
+            [0, 1] => Some(true),
+            _ => None,
+        }
+    }
 }
 
 /// Takes the next whole batch off the front of a controller's log; `None` if its end is not there yet.

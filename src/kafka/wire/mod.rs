@@ -12,6 +12,7 @@ pub(crate) mod header;
 mod layouts;
 pub mod log;
 pub mod messages;
+pub(crate) mod names;
 pub mod outgoing;
 pub mod produce_request;
 pub mod producer_id;

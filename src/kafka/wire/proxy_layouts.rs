@@ -82,9 +82,10 @@ const FETCH_REQUEST: &[Field] = &[
 ];
 
 const COMMITTED_PARTITIONS: &[Field] = &[
-    since(0, Fixed(12)), // index, offset
-    since(6, Fixed(4)),  // leader epoch
-    since(0, Text),      // metadata
+    since(0, Fixed(12)),    // index, offset
+    within(1, 1, Fixed(8)), // timestamp
+    since(6, Fixed(4)),     // leader epoch
+    since(0, Text),         // metadata
 ];
 
 const COMMITTED_TOPICS: &[Field] = &[within(0, 9, Text), since(10, Fixed(16)), since(0, Array(&Struct(COMMITTED_PARTITIONS)))];

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use crate::fault::operation::Timed;
 use crate::grammar::problem::Problem;
 use crate::grammar::raw::{At, Fields};
-use crate::model::{AuditSpec, Expectation, GroupMetric, GroupSpec, Groups, MetricId, TransactionSpec, Unit, Window, units};
+use crate::model::{AppSpec, AuditSpec, Expectation, GroupMetric, GroupSpec, Groups, MetricId, TransactionSpec, Unit, Window, units};
 
 use super::expect_windows::PlanWindows;
 use crate::grammar::words;
@@ -17,6 +17,7 @@ pub(super) struct GroupLists<'a> {
     pub(super) producers: Option<&'a [String]>,
     pub(super) consumers: &'a [String],
     pub(super) groups: &'a [GroupSpec],
+    pub(super) apps: &'a [AppSpec],
     pub(super) transactions: &'a BTreeMap<String, TransactionSpec>,
     /// Those of producers, of requesters and of consumers.
     pub(super) all: Option<&'a [String]>,
@@ -135,12 +136,14 @@ fn comparison(text: &At<&str>, metric: Option<MetricId>, scene: &Scene<'_>) -> O
 /// A metric of consumer groups or transactions needs a group that can have it.
 fn check_subject(fields: &Fields<'_>, metric: MetricId, lists: GroupLists<'_>, scene: &Scene<'_>) {
     let needs_output = matches!(metric, MetricId::Group(GroupMetric::OutputDuplicated | GroupMetric::OutputLost));
-    let (noun, known): (_, Vec<&str>) = if metric.info().groups == Groups::Producers {
+    let (noun, mut known): (_, Vec<&str>) = if metric.info().groups == Groups::Producers {
         ("producer group with `transaction`", lists.transactions.keys().map(String::as_str).collect())
     } else {
         let groups = lists.groups.iter().filter(|group| !needs_output || group.output.is_some());
         (if needs_output { "consumer group with `output`" } else { "consumer group" }, groups.map(|group| group.name.as_str()).collect())
     };
+    // Only the wire shows whether an application has a group or transactions.
+    known.extend(lists.apps.iter().filter(|_| !needs_output).map(|app| app.name.as_str()));
     if known.is_empty() {
         let problem = Problem::error(fields.span_of("metric"), format!("`{}` requires a {noun}", metric.name()));
         scene.report(problem.hint("add one, or remove the expectation"));

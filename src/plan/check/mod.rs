@@ -79,7 +79,7 @@ pub(super) fn check(root: &Fields<'_>, source: PlanSource) -> Scenario {
     cluster.spec.joining = u16::try_from(operation::joining(&steps)).unwrap_or(u16::MAX);
     let context = properties::Context { files: &files, kafka: &cluster.spec.kafka, security: cluster.spec.security.as_ref() };
     let (producers, mut group_names) = producers::read(&producer_fields, context, &scene);
-    let apps = app_fields.iter().map(|fields| apps::read(fields, &mut group_names, &scene)).collect();
+    let apps: Vec<_> = app_fields.iter().map(|fields| apps::read(fields, &mut group_names, &scene)).collect();
     let mut all_names = group_names.clone();
     let (requester_fields, consumer_fields) = (root.tables("requesters"), root.tables("consumers"));
     let requesters = requesters::read(&requester_fields, &mut all_names, &scene);
@@ -95,6 +95,7 @@ pub(super) fn check(root: &Fields<'_>, source: PlanSource) -> Scenario {
         consumers.iter().map(|consumer| &consumer.name).chain(groups.iter().map(|group| &group.name)).cloned().collect();
     let lists = expect::GroupLists {
         groups: &groups,
+        apps: &apps,
         transactions: &transactions,
         producers: group_names.all(),
         consumers: &consumer_names,
@@ -122,6 +123,7 @@ pub(super) fn check(root: &Fields<'_>, source: PlanSource) -> Scenario {
         abort_if,
         audit,
         outage_threshold: outage_threshold(root),
+        is_strict: root.choice("checks") == Some("strict"),
         gzip_events: root.choice("event-compression") == Some("gzip"),
         existing,
         node_map,

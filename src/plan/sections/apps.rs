@@ -29,6 +29,27 @@ pub(super) static APPS: Table = arguments(
             "start-within = \"2m\"",
             "How long the warm-up waits for the first connection.",
         ),
+        key(
+            "kind",
+            Kind::Choice { words: &["service", "job"] },
+            Default("service"),
+            "kind = \"job\"",
+            "A `job` may exit with 0 while input waits.",
+        ),
+        key(
+            "writes",
+            Kind::Choice { words: &["regular", "irregular"] },
+            Default("regular"),
+            "writes = \"irregular\"",
+            "An `irregular` writer may fall silent after it has written regularly.",
+        ),
+        key(
+            "grace",
+            Kind::Duration,
+            Default("2m"),
+            "grace = \"5m\"",
+            "The longest extension of the run while the application has not recovered.",
+        ),
     ],
     &[],
 );

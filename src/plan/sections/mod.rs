@@ -54,6 +54,13 @@ pub(in super::super) static PLAN: Table = Table {
              Default: 500ms above the group's baseline p99 latency.",
         ),
         key(
+            "checks",
+            Kind::Choice { words: &["default", "strict"] },
+            Default("default"),
+            "checks = \"strict\"",
+            "`strict` also fails the run on lost or skipped records and on client bugs, as `--strict` does.",
+        ),
+        key(
             "event-compression",
             Kind::Choice { words: &["none", "gzip"] },
             Default("none"),

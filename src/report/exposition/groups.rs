@@ -12,9 +12,9 @@ type Family = (&'static str, &'static str, fn(&ConsumerGroup) -> Option<u64>);
 const FAMILIES: [Family; 15] = [
     ("processed_total", "Records processed, including repeats.", |group| Some(group.totals.processed)),
     ("reread_total", "Records below an offset processed earlier.", |group| {
-        Some(group.history.samples.iter().map(|(_, one)| one.reread).sum())
+        (!group.is_app).then(|| group.history.samples.iter().map(|(_, one)| one.reread).sum())
     }),
-    ("two_owners_total", "Records processed while another member owned the partition.", |group| Some(group.totals.two_owners)),
+    ("two_owners_total", "Records processed while another member owned the partition.", |group| group.totals.two_owners),
     ("commits_total", "Successful offset commits.", |group| Some(group.totals.commits)),
     ("commit_failures_total", "Failed offset commits.", |group| Some(group.totals.commit_failures)),
     ("rebalances_total", "New generations or group epochs.", |group| Some(group.totals.rebalances)),

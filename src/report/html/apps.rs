@@ -1,13 +1,16 @@
-//! Applications: the fetch position of each reader against its committed offset. Static SVG, as for consumer groups.
+//! Applications: the verdict, input against progress, and the fetch position against the committed offset. Static SVG, as for groups.
 
 use std::fmt::Write;
 
 use maud::{Markup, html};
 
 use super::table::{more, shortened};
+use super::words::words;
 use crate::analyze::apps::model::{App, Offsets};
 use crate::analyze::incident::model::Diagnosis;
-use crate::ids::TopicPartition;
+use crate::digits::grouped;
+use crate::record::apps::Progress;
+use crate::report::headline::Headline;
 
 const APPS_MAX: usize = 10;
 const POINTS_MAX: usize = 1_000;
@@ -17,6 +20,41 @@ const LEFT: f64 = 130.0;
 const TOP: f64 = 10.0;
 const BASE: f64 = 170.0;
 
+/// A line of a chart: its class, its label, and its values by time in milliseconds.
+type Line = (&'static str, &'static str, Vec<(i64, i64)>);
+
+pub(crate) fn overview(diagnosis: &Diagnosis, headline: Option<&Headline>) -> Markup {
+    let apps: Vec<_> =
+        diagnosis.apps.iter().filter(|app| app.is_process()).zip(headline.iter().flat_map(|headline| &headline.apps)).collect();
+    html! {
+        @for (app, rows) in apps.iter().take(APPS_MAX) {
+            dl class="application" {
+                @for row in *rows { dt { (row.label) } dd class=[row.is_alarming.then_some("alarming")] { (words(&row.text)) } }
+            }
+            (progress(app))
+        }
+        (more(apps.len().saturating_sub(APPS_MAX), "applications"))
+    }
+}
+
+fn progress(app: &App) -> Markup {
+    let values =
+        |of: fn(&Progress) -> Option<u64>| app.progress.iter().filter_map(|one| Some((one.at_ms, of(&one.what)?.cast_signed()))).collect();
+    let mut written: Vec<(i64, i64)> =
+        app.seconds.iter().map(|one| ((one.second + 1) * 1_000, one.counts.acknowledged.cast_signed())).collect();
+    written.sort_unstable();
+    (1..written.len()).for_each(|at| written[at].1 += written[at - 1].1);
+    let mut lines: Vec<Line> = vec![
+        ("committed", "input", values(|progress| progress.input)),
+        ("lag", "progress", values(|progress| Some(progress.done))),
+        ("pause", "lag", values(|progress| Some(progress.input?.saturating_sub(progress.done)))),
+        ("written", "written", if app.writes() { written } else { Vec::new() }),
+    ];
+    lines.retain(|(.., values)| !values.is_empty());
+    let title = format!("{}: {}", shortened(&app.name), if app.progress.is_empty() { "records written" } else { "input and progress" });
+    html! { @if !lines.is_empty() { (chart(&title, &lines, |records| grouped(records.unsigned_abs()))) } }
+}
+
 pub(crate) fn section(diagnosis: &Diagnosis) -> Markup {
     let readers: Vec<&App> = diagnosis.apps.iter().filter(|app| app.is_process() && !app.offsets.is_empty()).collect();
     html! {
@@ -24,27 +62,37 @@ pub(crate) fn section(diagnosis: &Diagnosis) -> Markup {
             // The partition on which a restart moved the position furthest, or else the first.
             @let moved = app.resumed.iter().max_by_key(|one| one.what.offset.abs_diff(one.what.previous_position));
             @let shown = moved.and_then(|one| app.offsets.get_key_value(&one.what.partition)).or(app.offsets.first_key_value());
-            @if let Some((partition, samples)) = shown { (figure(&app.name, partition, samples)) }
+            @if let Some((partition, samples)) = shown {
+                @let title = format!("{}: fetch position and committed offset of {}", shortened(&app.name), shortened(&partition.to_string()));
+                (chart(&title, &offsets(samples), |offset| format!("offset {offset}")))
+            }
         }
         (more(readers.len().saturating_sub(APPS_MAX), "applications"))
     }
 }
 
-fn figure(app: &str, partition: &TopicPartition, samples: &[Offsets]) -> Markup {
-    let bounds = |values: Vec<i64>| (values.iter().copied().min().unwrap_or(0), values.iter().copied().max().unwrap_or(0));
-    let (from_ms, until_ms) = bounds(samples.iter().map(|one| one.at_ms).collect());
-    let (low, high) = bounds(samples.iter().flat_map(|one| [one.position, one.committed]).flatten().collect());
+fn offsets(samples: &[Offsets]) -> [Line; 2] {
+    let values = |of: fn(&Offsets) -> Option<i64>| samples.iter().filter_map(|one| Some((one.at_ms, of(one)?))).collect();
+    [("lag", "fetch position", values(|one| one.position)), ("committed", "committed offset", values(|one| one.committed))]
+}
+
+fn chart(title: &str, lines: &[Line], label: fn(i64) -> String) -> Markup {
+    let bounds = |of: fn(&(i64, i64)) -> i64| {
+        let values = lines.iter().flat_map(|(.., values)| values).map(of);
+        (values.clone().min().unwrap_or(0), values.max().unwrap_or(0))
+    };
+    let (from_ms, until_ms) = bounds(|(at_ms, _)| *at_ms);
+    let (low, high) = bounds(|(_, value)| *value);
     let x = |at_ms: i64| LEFT + (WIDTH - LEFT) * (at_ms - from_ms) as f64 / (until_ms - from_ms).max(1) as f64;
-    let y = |offset: i64| BASE - (BASE - TOP) * offset.abs_diff(low) as f64 / high.abs_diff(low).max(1) as f64;
-    let line = |of: fn(&Offsets) -> Option<i64>| {
-        let points = samples.iter().step_by(samples.len().div_ceil(POINTS_MAX).max(1)).filter_map(|one| Some((x(one.at_ms), y(of(one)?))));
+    let y = |value: i64| BASE - (BASE - TOP) * value.abs_diff(low) as f64 / high.abs_diff(low).max(1) as f64;
+    let path = |values: &[(i64, i64)]| {
+        let points = values.iter().step_by(values.len().div_ceil(POINTS_MAX).max(1)).map(|(at_ms, value)| (x(*at_ms), y(*value)));
         points.fold(String::new(), |mut path, (x, y)| {
             // Writing to a string cannot fail.
             let _ = if path.is_empty() { write!(path, "M{x:.1} {y:.1}") } else { write!(path, "H{x:.1}V{y:.1}") };
             path
         })
     };
-    let title = format!("{}: fetch position and committed offset of {}", shortened(app), shortened(&partition.to_string()));
     html! {
         div class="group" {
             h3 { (title) }
@@ -53,13 +101,10 @@ fn figure(app: &str, partition: &TopicPartition, samples: &[Offsets]) -> Markup 
                     line x1=(x(at_ms).round()) x2=(x(at_ms).round()) y1=(TOP) y2=(BASE) {}
                     text x=(x(at_ms).round()) y=(BASE + 16.0) text-anchor="middle" { (at_ms / 1_000) " s" }
                 }
-                @for offset in [low, high] { text x=(LEFT - 6.0) y=(y(offset).round() + 4.0) text-anchor="end" { "offset " (offset) } }
-                path class="committed" d=(line(|one| one.committed)) {}
-                path class="lag" d=(line(|one| one.position)) {}
+                @for value in [low, high] { text x=(LEFT - 6.0) y=(y(value).round() + 4.0) text-anchor="end" { (label(value)) } }
+                @for (class, _, values) in lines.iter().rev() { path class=(class) d=(path(values)) {} }
             }
-            ul class="key" {
-                @for (class, label) in [("lag", "fetch position"), ("committed", "committed offset")] { li { span class={ "swatch " (class) } {} (label) } }
-            }
+            ul class="key" { @for (class, label, _) in lines { li { span class={ "swatch " (class) } {} (label) } } }
         }
     }
 }

@@ -16,7 +16,7 @@ const LINES_MAX: usize = 2;
 pub(crate) fn section(content: Content<'_>, headline: Option<&Headline>, incidents: Option<&[Incident]>) -> Markup {
     let findings = content.findings;
     html! {
-        (reasons(&findings.reasons))
+        (reasons(headline.map_or(&findings.reasons, |headline| &headline.reasons)))
         @if let Some(headline) = headline {
             dl class="key-numbers" { @for row in &headline.rows { (key_number(row)) } }
         } @else {

@@ -19,7 +19,8 @@ use crate::report::text::layers::{gave_up, probe_costs};
 use crate::report::text::table::{Table, Titled};
 
 /// The ID and the heading of each chapter, in order.
-pub(crate) const CHAPTERS: [(&str, &str); 19] = [
+pub(crate) const CHAPTERS: [(&str, &str); 20] = [
+    ("application", "Application"),
     ("overview", "Overview"),
     ("causes", "Causes"),
     ("advice", "What to change"),
@@ -42,7 +43,7 @@ pub(crate) const CHAPTERS: [(&str, &str); 19] = [
 ];
 
 /// The chapters from this index on start collapsed.
-pub(super) const FIRST_FOLDED: usize = 6;
+pub(super) const FIRST_FOLDED: usize = 7;
 
 /// What sections are made from. On a page without a diagnosis, `diagnosis` is empty and the options are `None`.
 #[derive(Clone, Copy)]

@@ -2,8 +2,8 @@
 
 use maud::{Markup, html};
 
+use super::Scorecard;
 use super::tables::{LEGEND, OUTAGES};
-use super::{FAULTS, Scorecard};
 use crate::analyze::findings::Verdict;
 use crate::report::html::frame::{Page, Section, document};
 use crate::report::html::table::{Look, table};
@@ -17,7 +17,7 @@ impl Scorecard {
             @if !self.runs.is_empty() { ul class="lines" { @for run in &self.runs { li { a href={ (run) "/report.html" } { (run) } } } } }
         };
         let legend = html! {
-            ul class="lines" { @for fault in &FAULTS { li { strong { (fault.name) } ": " (fault.description) } } }
+            ul class="lines" { @for fault in &self.faults { li { strong { (fault.name) } ": " (fault.description) } } }
             @for note in LEGEND { p class="note" { (words(note)) } }
         };
         let page = Page {
@@ -56,7 +56,7 @@ impl Scorecard {
                         thead { tr {
                             th scope="col" class="text" { "application" }
                             th scope="col" class="text" { "verdict" }
-                            @for fault in &FAULTS { th scope="col" class="number" title=(fault.description) { (fault.name) } }
+                            @for fault in &self.faults { th scope="col" class="number" title=(fault.description) { (fault.name) } }
                         } }
                         tbody { @for app in &self.apps { tr {
                             th scope="row" class="text" { (app.name) }

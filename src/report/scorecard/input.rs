@@ -6,7 +6,9 @@ use serde::Deserialize;
 
 use super::FAULTS;
 use crate::analyze::findings::{CheckFinding, Verdict};
+use crate::analyze::labels::Labelled;
 use crate::analyze::verdict::app_setup_case;
+use crate::model::suite::CLUSTER_FAULTS;
 
 /// Reason codes that void the run for every application.
 const DISTRUST: [&str; 9] = [
@@ -24,6 +26,21 @@ const DISTRUST: [&str; 9] = [
 /// Reason codes shown as warnings. Applications are measured on the wire, so a late load generator does not void their results.
 const WARNINGS: [&str; 6] =
     ["generator_late", "generator_stalled", "step_failed", "step_not_observed", "step_cancelled", "step_unfinished"];
+
+/// The steps of 0.1.0 had no labels. For each of its faults: the action, and which top-level step with that action it is, or `None` for all.
+const UNLABELLED: [(&str, Option<usize>); CLUSTER_FAULTS] = [
+    ("restart", Some(0)),
+    ("restart", Some(1)),
+    ("pause", Some(0)),
+    ("elect-leaders", None),
+    ("link", Some(0)),
+    ("protocol", Some(0)),
+    ("protocol", Some(1)),
+    ("protocol", Some(2)),
+];
+
+/// An application's own reasons that no other part of its score shows.
+const FAILURES: [&str; 3] = ["not_recovered", "app_exited", "records_skipped"];
 
 /// The period before an incident that `is_active` covers.
 const ACTIVITY_MS: i64 = 10_000;
@@ -73,9 +90,20 @@ pub(super) struct RunFile {
     #[serde(default)]
     steps: Vec<Step>,
     #[serde(default)]
+    step_labels: BTreeMap<String, Labelled>,
+    #[serde(default)]
+    groups: Vec<Group>,
+    #[serde(default)]
     incidents: Vec<Incident>,
     #[serde(default)]
     pub(super) apps: Vec<App>,
+}
+
+#[derive(Debug, Deserialize)]
+struct Group {
+    name: String,
+    /// Of an application: its instances at the start.
+    producers: u32,
 }
 
 #[derive(Debug, Deserialize)]
@@ -85,6 +113,13 @@ struct Step {
     action: String,
     outcome: Option<String>,
     requested_ms: i64,
+}
+
+impl Step {
+    /// A step that had nothing to change is not a failure.
+    fn has_succeeded(&self) -> bool {
+        matches!(self.outcome.as_deref(), Some("done" | "no_op"))
+    }
 }
 
 #[derive(Debug, Deserialize)]
@@ -108,6 +143,11 @@ pub(super) struct App {
     pub(super) lost: Option<u64>,
     pub(super) duplicated: Option<u64>,
     pub(super) written_without_ack: Option<u64>,
+    pub(super) identical: Option<u64>,
+    #[serde(default)]
+    reasons: Vec<String>,
+    #[serde(default)]
+    reason_codes: Vec<String>,
     #[serde(default)]
     pub(super) exits: Vec<Exit>,
     #[serde(default)]
@@ -127,6 +167,10 @@ pub(super) struct Exit {
     pub(super) at_ms: i64,
     pub(super) code: Option<i64>,
     pub(super) is_crash: bool,
+    #[serde(default)]
+    instance: u32,
+    #[serde(default)]
+    is_planned: bool,
     #[serde(default)]
     pub(super) last_output: Vec<String>,
 }
@@ -155,7 +199,38 @@ pub(super) struct Sample {
     pub(super) is_crash: bool,
 }
 
+impl App {
+    pub(super) fn failures(&self) -> impl Iterator<Item = &String> {
+        self.reasons_with(&FAILURES)
+    }
+
+    /// What prevents a PASS, and leaves its outages valid.
+    pub(super) fn doubts(&self) -> impl Iterator<Item = &String> {
+        self.reasons_with(&["not_audited"])
+    }
+
+    fn reasons_with(&self, wanted: &[&str]) -> impl Iterator<Item = &String> {
+        self.reasons.iter().zip(&self.reason_codes).filter(|(_, code)| wanted.contains(&code.as_str())).map(|(reason, _)| reason)
+    }
+}
+
 impl RunFile {
+    /// The crashes of the instances that the application was started with, and those of an instance that the suite added. The second kind
+    /// says nothing about Kafka: two instances on one machine often need the same port or directory.
+    pub(super) fn crashes<'a>(&self, app: &'a App) -> (Vec<&'a Exit>, Vec<&'a Exit>) {
+        let count = self.groups.iter().find(|group| group.name == app.name).map_or(u32::MAX, |group| group.producers);
+        app.exits.iter().filter(|exit| exit.is_crash).partition(|exit| exit.instance < count)
+    }
+
+    /// Whether the fault was selected, and was not left out because it applied to no application.
+    pub(super) fn includes(&self, fault: usize) -> bool {
+        if self.step_labels.is_empty() {
+            return fault < CLUSTER_FAULTS;
+        }
+        let was_cut_short = self.steps.iter().any(|step| !step.has_succeeded());
+        self.step_labels.get(FAULTS[fault].name).is_some_and(|label| !label.is_conditional || !label.steps.is_empty() || was_cut_short)
+    }
+
     /// Why this run proves nothing about the application; empty if it can be trusted.
     pub(super) fn distrust(&self, app: &App) -> Vec<String> {
         let setup = self.checks.iter().filter(|check| check.name == app_setup_case(&app.name));
@@ -177,18 +252,19 @@ impl RunFile {
 
     /// The top-level steps that inject a fault.
     fn steps_of(&self, fault: usize) -> Vec<&Step> {
-        let fault = &FAULTS[fault];
-        let steps = self.steps.iter().filter(|step| step.parent.is_none() && step.action == fault.action);
-        match fault.occurrence {
-            Some(occurrence) => steps.skip(occurrence).take(1).collect(),
-            None => steps.collect(),
+        let steps = self.steps.iter().filter(|step| step.parent.is_none());
+        match (self.step_labels.get(FAULTS[fault].name), UNLABELLED.get(fault).filter(|_| self.step_labels.is_empty())) {
+            (Some(label), _) => steps.filter(|step| label.steps.contains(&step.step) && step.action != "wait").collect(),
+            (None, Some((action, Some(nth)))) => steps.filter(|step| step.action == *action).skip(*nth).take(1).collect(),
+            (None, Some((action, None))) => steps.filter(|step| step.action == *action).collect(),
+            (None, None) => Vec::new(),
         }
     }
 
-    /// Whether a step of the fault failed or did not run. A step that had nothing to change is not a failure.
+    /// Whether a step of the fault failed or did not run.
     pub(super) fn has_failed(&self, fault: usize) -> bool {
         let steps = self.steps_of(fault);
-        steps.is_empty() || steps.iter().any(|step| !matches!(step.outcome.as_deref(), Some("done" | "no_op")))
+        self.includes(fault) && (steps.is_empty() || !steps.iter().all(|step| step.has_succeeded()))
     }
 
     fn is_injected(&self, fault: usize) -> bool {
@@ -197,7 +273,8 @@ impl RunFile {
 
     /// The last fault whose first step satisfies `is_before`.
     fn last_fault(&self, is_before: impl Fn(&Step) -> bool) -> Option<usize> {
-        (0..FAULTS.len()).rfind(|fault| self.steps_of(*fault).into_iter().next().is_some_and(&is_before))
+        let firsts = (0..FAULTS.len()).filter_map(|fault| Some((*self.steps_of(fault).first()?, fault)));
+        firsts.filter(|(first, _)| is_before(first)).max_by_key(|(first, _)| first.step).map(|(_, fault)| fault)
     }
 
     /// The fault whose time slot contains the moment; `None` before the first fault.
@@ -227,13 +304,16 @@ impl RunFile {
     pub(super) fn sample(&self, app: &App, fault: Option<usize>) -> Sample {
         let impacts = self.impacts(app, fault);
         let is_hang = impacts.iter().any(|(_, impact)| impact.never_recovered > 0);
-        let is_crash = app.exits.iter().any(|exit| exit.is_crash && self.fault_at(exit.at_ms) == fault);
+        let (crashes, of_added) = self.crashes(app);
+        let is_crash = crashes.iter().any(|exit| self.fault_at(exit.at_ms) == fault);
+        let is_spoiled = of_added.iter().any(|exit| self.fault_at(exit.at_ms) == fault);
         let longest_ms = impacts.iter().map(|(_, impact)| impact.longest_outage_ms).max().unwrap_or(0);
         // An application that exited just before the fault still counts as active in `run.json`.
-        let has_just_exited = |at_ms: i64| app.exits.iter().any(|exit| (0..=ACTIVITY_MS).contains(&at_ms.saturating_sub(exit.at_ms)));
+        let has_just_exited =
+            |at_ms: i64| app.exits.iter().any(|exit| !exit.is_planned && (0..=ACTIVITY_MS).contains(&at_ms.saturating_sub(exit.at_ms)));
         let first = impacts.iter().find(|(incident, _)| !incident.steps.is_empty());
         let is_active = first.is_some_and(|(incident, impact)| impact.is_active && !has_just_exited(incident.start_ms));
-        let is_measured = fault.is_some_and(|fault| self.is_injected(fault)) && (is_active || longest_ms > 0);
+        let is_measured = fault.is_some_and(|fault| self.is_injected(fault)) && (is_active || longest_ms > 0) && !is_spoiled;
         Sample { outage_ms: (is_measured && !is_hang && !is_crash).then_some(longest_ms), is_hang, is_crash }
     }
 }

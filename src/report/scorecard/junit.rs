@@ -39,7 +39,11 @@ fn cases(app: &Score) -> Vec<Case> {
         None => untrusted(),
     };
     let others = [("no acknowledged record lost", lost), ("no known client bug", bugs), ("the application could be measured", measured)];
-    app.faults.iter().map(|cell| fault(app, cell)).chain(others).collect()
+    // Without this case, a failure that belongs to no fault would leave the file green.
+    let is_uncovered = app.verdict == Verdict::Fail && !app.faults.iter().any(|cell| cell.verdict == Some(Verdict::Fail));
+    let uncovered = [&app.failures[..], if app.early_failures == 0 { &app.crashes } else { &[] }].concat();
+    let worked = (is_uncovered && !uncovered.is_empty()).then(|| ("the application did its work", Some((FAILURE, uncovered.join("\n")))));
+    app.faults.iter().map(|cell| fault(app, cell)).chain(others).chain(worked).collect()
 }
 
 fn fault(app: &Score, cell: &Cell) -> Case {

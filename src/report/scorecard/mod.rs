@@ -21,33 +21,7 @@ use serde::Serialize;
 
 pub(crate) use self::input::Run;
 use crate::analyze::findings::Verdict;
-
-/// A standard fault. `plan::suite` writes its steps.
-#[derive(Debug, Serialize)]
-struct Fault {
-    name: &'static str,
-    description: &'static str,
-    #[serde(skip)]
-    action: &'static str,
-    /// Which top-level step with this action it is, from 0; `None`: all of them.
-    #[serde(skip)]
-    occurrence: Option<usize>,
-}
-
-const fn fault(name: &'static str, action: &'static str, occurrence: Option<usize>, description: &'static str) -> Fault {
-    Fault { name, description, action, occurrence }
-}
-
-static FAULTS: [Fault; 8] = [
-    fault("restart", "restart", Some(0), "Broker 1 shuts down cleanly and stays down for 5 s."),
-    fault("kill", "restart", Some(1), "Broker 2 is killed and stays down for 15 s."),
-    fault("pause", "pause", Some(0), "Broker 3 freezes for 15 s with its connections open."),
-    fault("election", "elect-leaders", None, "Leadership moves back to the preferred replicas."),
-    fault("black-hole", "link", Some(0), "All traffic between clients and broker 1 is dropped for 15 s."),
-    fault("drop-ack", "protocol", Some(0), "For 8 s, 10% of Produce requests are written but not acknowledged."),
-    fault("error", "protocol", Some(1), "For 5 s, Produce requests fail with NOT_ENOUGH_REPLICAS."),
-    fault("addresses", "protocol", Some(2), "Every broker moves to a new address; only the bootstrap addresses still work."),
-];
+use crate::model::suite::{FAULTS, Fault};
 
 /// The content of `scorecard.json`. Field names are an interface.
 #[derive(Debug, Serialize)]
@@ -62,7 +36,8 @@ pub(crate) struct Scorecard {
     runs: Vec<String>,
     /// Runs that are left out.
     unfinished_runs: Vec<String>,
-    faults: &'static [Fault],
+    /// Those that were selected and applied to some application.
+    faults: Vec<&'static Fault>,
     apps: Vec<Score>,
     warnings: Vec<String>,
 }
@@ -76,20 +51,25 @@ struct Score {
     /// Software names with versions.
     clients: Vec<String>,
     trusted_runs: usize,
-    /// In the order of [`FAULTS`].
+    /// In the order of [`Scorecard::faults`].
     faults: Vec<Cell>,
     /// This and the next two are medians.
     acknowledged: Option<i64>,
     fetched: Option<i64>,
     metadata_requests: Option<i64>,
-    /// This and the next three are from the worst run.
+    /// This and the next four are from the worst run.
     failed: Option<u64>,
     lost: Option<u64>,
     duplicated: Option<u64>,
     written_without_ack: Option<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    identical: Option<u64>,
     bugs: Vec<BugScore>,
     /// The first crash of each run, trusted or not.
     crashes: Vec<String>,
+    /// The stalls that never ended, exits that left input unread, and skipped records, of each trusted run.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    failures: Vec<String>,
     /// Runs in which it crashed or hung before the first fault.
     early_failures: usize,
     /// Why some results are unknown.

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeSet;
 
-use super::input::{App, Run, RunFile, Sample};
+use super::input::{App, Exit, Run, RunFile, Sample};
 use super::{BugScore, Cell, FAULTS, Score, Scorecard, Spread};
 use crate::analyze::findings::Verdict;
 use crate::report::text::format::moment_ms;
@@ -33,13 +33,17 @@ impl Scorecard {
         for &(number, file) in &finished {
             warnings.extend(file.warnings().into_iter().map(|warning| of_run(number, warning)));
             for app in &file.apps {
+                let added = |exit| format!("`{}` could not be scaled, because its new instance {}", app.name, crash_text(file, exit));
+                warnings.extend(file.crashes(app).1.first().map(|exit| of_run(number, &added(exit))));
                 match by_name.iter_mut().find(|entries| entries[0].app.name == app.name) {
                     Some(entries) => entries.push(Entry { number, file, app }),
                     None => by_name.push(vec![Entry { number, file, app }]),
                 }
             }
         }
-        let mut apps: Vec<Score> = by_name.iter().map(|entries| score(entries)).collect();
+        let is_included = |fault: &usize| finished.iter().any(|(_, file)| file.includes(*fault));
+        let faults: Vec<usize> = (0..FAULTS.len()).filter(is_included).collect();
+        let mut apps: Vec<Score> = by_name.iter().map(|entries| score(entries, &faults)).collect();
         apps.sort_by_key(|app| app.kind == "group");
         let has = |verdict: Verdict| apps.iter().any(|app| app.verdict == verdict);
         let first = finished.first().map(|(_, file)| *file);
@@ -54,7 +58,7 @@ impl Scorecard {
             cpu: machine("cpu"),
             runs: finished.iter().map(|(number, _)| Run::folder(*number)).collect(),
             unfinished_runs,
-            faults: &FAULTS,
+            faults: faults.iter().map(|fault| &FAULTS[*fault]).collect(),
             apps,
             warnings,
         }
@@ -70,9 +74,9 @@ fn verdict(is_failure: bool, is_unknown: bool) -> Verdict {
 }
 
 /// `entries` is not empty.
-fn score(entries: &[Entry<'_>]) -> Score {
+fn score(entries: &[Entry<'_>], included: &[usize]) -> Score {
     let trusted: Vec<Entry<'_>> = entries.iter().copied().filter(|entry| entry.file.distrust(entry.app).is_empty()).collect();
-    let faults: Vec<Cell> = (0..FAULTS.len()).map(|fault| cell(&trusted, fault)).collect();
+    let faults: Vec<Cell> = included.iter().map(|fault| cell(&trusted, *fault)).collect();
     let median = |of: fn(&App) -> u64| {
         spread(trusted.iter().map(|entry| i64::try_from(of(entry.app)).unwrap_or(i64::MAX)).collect()).map(|spread| spread.median)
     };
@@ -83,12 +87,16 @@ fn score(entries: &[Entry<'_>]) -> Score {
     };
     let early = trusted.iter().map(|entry| entry.file.sample(entry.app, None));
     let early_failures = early.filter(|sample| sample.is_crash || sample.is_hang).count();
-    let (lost, bugs, unknown) = (worst(|app| app.lost), bugs(&trusted), unknown(entries, &faults));
+    let (lost, bugs, unknown) = (worst(|app| app.lost), bugs(&trusted), unknown(entries, included, &faults));
+    let failures: Vec<String> = trusted.iter().flat_map(|entry| entry.app.failures().map(|text| of_run(entry.number, text))).collect();
     let has_failed_fault = faults.iter().any(|cell| cell.verdict == Some(Verdict::Fail));
+    let crashes: Vec<String> = entries.iter().copied().filter_map(crash).collect();
+    // A crash needs no trusted measurement.
+    let has_failed = has_failed_fault || early_failures > 0 || !crashes.is_empty() || !failures.is_empty();
     Score {
         name: publishable(&entries[0].app.name),
         kind: publishable(&entries[0].app.kind),
-        verdict: verdict(has_failed_fault || early_failures > 0 || lost > Some(0) || !bugs.is_empty(), !unknown.is_empty()),
+        verdict: verdict(has_failed || lost > Some(0) || !bugs.is_empty(), !unknown.is_empty()),
         clients: clients(entries),
         trusted_runs: trusted.len(),
         faults,
@@ -98,9 +106,11 @@ fn score(entries: &[Entry<'_>]) -> Score {
         failed: worst(|app| app.failed),
         lost,
         duplicated: worst(|app| app.duplicated),
+        identical: worst(|app| app.identical),
         written_without_ack: worst(|app| app.written_without_ack),
         bugs,
-        crashes: entries.iter().copied().filter_map(crash).collect(),
+        crashes,
+        failures,
         early_failures,
         unknown,
     }
@@ -122,15 +132,17 @@ fn spread(mut values: Vec<i64>) -> Option<Spread> {
     Some(Spread { median: values[(runs - 1) / 2].midpoint(values[runs / 2]), min, max, runs })
 }
 
-fn unknown(entries: &[Entry<'_>], cells: &[Cell]) -> Vec<String> {
+fn unknown(entries: &[Entry<'_>], included: &[usize], cells: &[Cell]) -> Vec<String> {
     let mut reasons = Vec::new();
     for entry in entries {
         reasons.extend(entry.file.distrust(entry.app).iter().map(|reason| of_run(entry.number, reason)));
     }
-    for (fault, cell) in cells.iter().enumerate() {
-        if cell.verdict.is_none() && entries.iter().any(|entry| entry.file.has_failed(fault)) {
-            reasons.push(format!("the fault `{}` could not be injected", cell.fault));
-        }
+    reasons.extend(entries.iter().flat_map(|entry| entry.app.doubts().map(|reason| of_run(entry.number, reason))));
+    let has_failed = |(fault, cell): &(&usize, &Cell)| cell.verdict.is_none() && entries.iter().any(|entry| entry.file.has_failed(**fault));
+    let failed: Vec<String> = included.iter().zip(cells).filter(has_failed).map(|(_, cell)| format!("`{}`", cell.fault)).collect();
+    if !failed.is_empty() {
+        let noun = if failed.len() == 1 { "fault" } else { "faults" };
+        reasons.push(format!("the {noun} {} could not be injected", failed.join(", ")));
     }
     if reasons.is_empty() && cells.iter().all(|cell| cell.verdict.is_none()) {
         reasons.push("no fault was measured: the application must keep producing or consuming until it is stopped".to_owned());
@@ -165,11 +177,14 @@ fn bugs(trusted: &[Entry<'_>]) -> Vec<BugScore> {
 }
 
 fn crash(entry: Entry<'_>) -> Option<String> {
-    let exit = entry.app.exits.iter().find(|exit| exit.is_crash)?;
-    let when = entry.file.fault_at(exit.at_ms).map_or("before the first fault".to_owned(), |at| format!("during `{}`", FAULTS[at].name));
+    entry.file.crashes(entry.app).0.first().map(|exit| of_run(entry.number, &crash_text(entry.file, exit)))
+}
+
+fn crash_text(file: &RunFile, exit: &Exit) -> String {
+    let when = file.fault_at(exit.at_ms).map_or("before the first fault".to_owned(), |at| format!("during `{}`", FAULTS[at].name));
     let code = exit.code.map(|code| format!(" with exit code {code}")).unwrap_or_default();
     let output = exit.last_output.iter().rfind(|line| !line.trim().is_empty()).map(|line| format!("; last output: {line}"));
-    Some(of_run(entry.number, &format!("crashed at {} {when}{code}{}", moment_ms(exit.at_ms), output.unwrap_or_default())))
+    format!("crashed at {} {when}{code}{}", moment_ms(exit.at_ms), output.unwrap_or_default())
 }
 
 fn of_run(number: u32, text: &str) -> String {

@@ -1,6 +1,6 @@
 //! The wording and tables that all formats of a scorecard share.
 
-use super::{BugScore, Cell, FAULTS, Score, Scorecard};
+use super::{BugScore, Cell, Score, Scorecard};
 use crate::analyze::findings::Verdict;
 use crate::digits::grouped;
 use crate::report::text::format::{moment_ms, span_ms};
@@ -15,7 +15,7 @@ pub(super) const LEGEND: [&str; 3] = [
      -: not measured, because the application was idle, stalled or down, or the fault was not injected.",
     "Over several runs, outages and traffic are medians; failed, lost and duplicated records are from the worst run.",
     "Failed records and exact duplicates are known only if the application prints verifiable-client JSON lines. \
-     \"up to N\" counts records that were written without an acknowledgement. `reference` is the built-in producer.",
+     \"up to N\" counts records that may be copies. `reference` is the built-in producer.",
 ];
 
 impl Scorecard {
@@ -29,7 +29,7 @@ impl Scorecard {
 
     pub(super) fn outages(&self) -> Titled {
         let mut table = Table::new(&["<application", "<verdict"]);
-        FAULTS.iter().for_each(|fault| table.column(fault.name.to_owned()));
+        self.faults.iter().for_each(|fault| table.column(fault.name.to_owned()));
         for app in &self.apps {
             let cells = app.faults.iter().map(|cell| cell.summary(app.trusted_runs));
             table.row([app.name.clone(), app.verdict.word().to_owned()].into_iter().chain(cells));
@@ -52,7 +52,7 @@ impl Scorecard {
                 if has_consumers { median(app.fetched) } else { String::new() },
                 count(app.failed),
                 count(app.lost),
-                match (app.duplicated, app.written_without_ack) {
+                match (app.duplicated, app.identical.or(app.written_without_ack)) {
                     (None, Some(written @ 1..)) => format!("up to {}", grouped(written)),
                     (duplicated, _) => count(duplicated),
                 },
@@ -68,7 +68,7 @@ impl Scorecard {
         let mut lines = Vec::new();
         for app in &self.apps {
             let bugs = app.bugs.iter().map(|bug| bug.describe(app.trusted_runs));
-            let all = bugs.chain(app.early_failure()).chain(app.crashes.iter().chain(&app.unknown).cloned());
+            let all = bugs.chain(app.early_failure()).chain(app.crashes.iter().chain(&app.failures).chain(&app.unknown).cloned());
             lines.extend(all.map(|line| format!("{}: {line}", app.name)));
         }
         lines

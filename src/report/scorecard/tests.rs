@@ -105,6 +105,21 @@ fn what_was_not_measured_is_never_zero() {
 }
 
 #[test]
+fn a_missing_audit_prevents_a_pass_and_keeps_the_outages() {
+    let mut run = with_outage(0, 2_000);
+    run["apps"][0]["reason_codes"] = json!(["not_audited"]);
+    run["apps"][0]["reasons"] = json!(["orders/0 could not be read"]);
+    assert_eq!(row(&score(&[run])), "UNKNOWN|2.00 s|0|0|0|0|0|0|0");
+}
+
+#[test]
+fn faults_that_did_not_run_are_named_together() {
+    let mut run = run();
+    run["steps"].as_array_mut().unwrap().truncate(8);
+    assert_eq!(score(&[run]).apps[0].unknown, ["the faults `error`, `addresses` could not be injected"]);
+}
+
+#[test]
 fn an_application_that_is_always_idle_is_unknown() {
     let mut run = run();
     (0..8_usize).for_each(|fault| run["apps"][0]["incidents"][fault]["is_active"] = json!(false));

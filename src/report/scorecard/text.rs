@@ -1,7 +1,7 @@
 //! The scorecard for terminals and as Markdown.
 
+use super::Scorecard;
 use super::tables::LEGEND;
-use super::{FAULTS, Scorecard};
 use crate::report::markdown::{self, escape};
 use crate::report::text::format::wrapped;
 use crate::report::text::style::Style;
@@ -28,7 +28,7 @@ impl Scorecard {
         }
         if !self.apps.is_empty() {
             lines.push(String::new());
-            let faults = FAULTS.iter().map(|fault| format!("  {:<10}  {}", fault.name, fault.description));
+            let faults = self.faults.iter().map(|fault| format!("  {:<11}  {}", fault.name, fault.description));
             lines.extend(faults.chain(LEGEND.into_iter().flat_map(paragraph)).map(|line| style.faint(&line)));
         }
         lines.join("\n") + "\n"
@@ -42,7 +42,7 @@ impl Scorecard {
                 text += &format!("\n## {}\n\n{}", titled.title, markdown_table(&titled.table));
             }
         }
-        let faults: Vec<String> = FAULTS.iter().map(|fault| format!("{}: {}", fault.name, fault.description)).collect();
+        let faults: Vec<String> = self.faults.iter().map(|fault| format!("{}: {}", fault.name, fault.description)).collect();
         for (title, items) in [("Findings", self.findings()), ("Warnings", self.all_warnings()), ("Faults", faults)] {
             if !items.is_empty() {
                 text += &format!("\n## {title}\n\n");

@@ -5,7 +5,7 @@ use super::head::or_dash;
 use super::table::{Table, Titled, fitted};
 use crate::analyze::apps::model::{App, Dated};
 use crate::analyze::incident::model::Diagnosis;
-use crate::digits::{bytes, grouped};
+use crate::digits::{bytes, counted, grouped};
 use crate::record::apps::Resumed;
 
 /// `run.json` has them all.
@@ -17,7 +17,7 @@ fn known(count: Option<u64>) -> String {
 
 /// One application for the headline, and whether it has lost or duplicated records.
 pub(crate) fn sentence(app @ App { name, counts, audit, .. }: &App) -> (String, bool) {
-    let mut parts = Vec::new();
+    let (mut parts, work) = (Vec::new(), app.work.as_ref());
     if counts.requests.contains_key("Produce") {
         let count =
             |count: Option<u64>, what| count.map_or_else(|| format!("{what} unknown"), |count| format!("{} {what}", grouped(count)));
@@ -26,20 +26,24 @@ pub(crate) fn sentence(app @ App { name, counts, audit, .. }: &App) -> (String, 
         if let Some((unsent, lost)) = unsent.filter(|unsent| *unsent > 0).zip(parts.last_mut()) {
             *lost += &format!(" ({} reported as sent, but acknowledged by no broker)", grouped(unsent));
         }
-        parts.push(match (audit.duplicated, audit.written_without_ack) {
+        parts.push(match (audit.duplicated, audit.identical.or(audit.written_without_ack)) {
             (None, Some(written)) => format!("up to {} duplicated", grouped(written)),
             (duplicated, _) => count(duplicated, "duplicated"),
         });
+        parts.extend(work.and_then(|work| work.uncommitted).map(|count| format!("{} uncommitted", grouped(count))));
+        let commit_unknown = work.and_then(|work| work.commit_unknown).filter(|count| *count > 0);
+        parts.extend(commit_unknown.map(|count| format!("{} with an unknown commit", grouped(count))));
         parts.extend(audit.out_of_order.map(|count| format!("{} reordered", grouped(count))));
     }
-    if counts.requests.contains_key("Fetch") {
+    if app.reads() {
         parts.push(format!("{} fetched", grouped(counts.fetched)));
+        parts.extend(work.filter(|_| app.tracks_progress).map(|work| format!("{} unread", known(work.unread))));
         parts.extend(
             [(audit.skipped, "skipped"), (audit.reprocessed, "reprocessed")]
                 .iter()
                 .filter_map(|(count, what)| Some(format!("{} {what}", grouped((*count)?)))),
         );
-        parts.extend([format!("{} commits", grouped(counts.commits)), format!("{} rebalances", grouped(app.rebalances))]);
+        parts.extend([counted(counts.commits as usize, "commit"), counted(app.rebalances as usize, "rebalance")]);
     }
     parts.push(format!("{} Metadata requests", grouped(counts.metadata_requests)));
     let outage =
@@ -47,12 +51,21 @@ pub(crate) fn sentence(app @ App { name, counts, audit, .. }: &App) -> (String, 
     let software = Some(app.software())
         .filter(|software| !software.is_empty())
         .map_or_else(String::new, |software| format!(" ({})", fitted(&software, 60)));
+    let verdict = work.map_or_else(String::new, |work| format!("{}; ", work.verdict.word()));
     let text = if counts.connections == 0 {
-        format!("{name}: never connected")
+        format!("{name}: {verdict}never connected")
     } else {
-        format!("{name}{software}: {}; {outage}", parts.join(", "))
+        format!("{name}{software}: {verdict}{}; {outage}", parts.join(", "))
     };
     (text, [app.failed, audit.lost, audit.duplicated, audit.written_without_ack, audit.skipped].iter().any(|count| *count > Some(0)))
+}
+
+/// Of an application that works, but more slowly than its input arrives.
+pub(crate) fn lag(app: &App) -> Option<String> {
+    let last =
+        app.progress.iter().rev().find(|one| one.what.input.is_some()).filter(|_| app.is_falling_behind() && !app.running.is_empty())?;
+    let (done, input) = (grouped(last.what.done), grouped(last.what.input?));
+    Some(format!("{} kept advancing, but fell behind its input: it got through {done} of {input} offsets", app.name))
 }
 
 /// Where a new process resumed, if that was not the committed offset.
@@ -136,9 +149,7 @@ pub(crate) fn tables(diagnosis: &Diagnosis) -> [(&'static str, Titled); 6] {
         }
     }
     let mut records = Titled::new("Records on the wire", records);
-    records
-        .notes
-        .push("The wire shows neither intended send times nor records that a client drops. An idle application is not stalled.".to_owned());
+    records.notes.push("The wire shows neither intended send times nor records that a client drops.".to_owned());
     let mut wire = Titled::new("Connections and requests", wire);
     wire.notes
         .push("Rejected, unanswered and retried count batches. A batch that the client rebuilds is not recognised as a retry.".to_owned());

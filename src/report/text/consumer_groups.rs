@@ -18,7 +18,7 @@ fn known(count: Option<u64>) -> String {
 /// The table of the one-screen summary.
 pub(crate) fn overview(diagnosis: &Diagnosis) -> Table {
     let mut table = Table::new(&["<Group", "Processed", "Reprocessed", "Skipped", "Unread", "Rebalances", "Revoked", "Pause"]);
-    for ConsumerGroup { name, totals, unread, .. } in &diagnosis.consumer_groups {
+    for ConsumerGroup { name, totals, unread, .. } in diagnosis.consumer_groups.iter().filter(|group| !group.is_app) {
         let counts = [Some(totals.processed), totals.reprocessed, totals.skipped, *unread, Some(totals.rebalances), Some(totals.revoked)];
         let pause = or_dash((totals.longest_pause_ms > 0).then(|| moment_ms(totals.longest_pause_ms)));
         table.row([name.clone()].into_iter().chain(counts.map(known)).chain([pause]));
@@ -42,8 +42,7 @@ pub(crate) fn tables(diagnosis: &Diagnosis) -> [(&'static str, Titled); 4] {
                 .chain(times)
                 .chain([span_ms(totals.longest_blocked_ms), grouped(totals.commit_failures)]),
         );
-        let counts =
-            [totals.reprocessed, totals.skipped, totals.out_of_order, totals.truncated, Some(totals.two_owners), totals.aborted_seen];
+        let counts = [totals.reprocessed, totals.skipped, totals.out_of_order, totals.truncated, totals.two_owners, totals.aborted_seen];
         audit.row([name.clone()].into_iter().chain(counts.map(known)).chain([known(group.unread)]));
         for (source, one) in history.rebalances.iter().take(REBALANCES_MAX) {
             let (start, duration, generation) =

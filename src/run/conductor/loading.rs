@@ -48,7 +48,7 @@ impl Run<'_> {
             generator: Arc::new(Generator::of(self.fleet.as_ref().map(Fleet::share).unwrap_or_default())),
         };
         let guards = Arc::new(Guards::default());
-        let prober = layers::look(&**cluster, scope::followed(plan).0, self.clock, facts.clone())?;
+        let prober = layers::look(&**cluster, plan, self.clock, facts.clone())?;
         let step_facts = Arc::new(StepFacts::new(facts.clone(), Some(prober.nudge())));
         let steps_at = phases.steps_at();
         // The relay of a lent cluster has served others.

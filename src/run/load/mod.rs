@@ -15,11 +15,12 @@ use super::RunError;
 use super::phases::{DRAIN_MAX, Input, Phases};
 use super::stop::Stop;
 use crate::clock::{Clock, Moment};
-use crate::engine::workload::Workload;
+use crate::engine::workload::{Awaited, Workload};
 use crate::engine::{EngineContext, EngineError, GroupHandle};
 use crate::ids::{BrokerId, HostPort};
 use crate::record::fact::{Fact, Phase};
 use crate::ui::Screen;
+use crate::ui::colour::Tone;
 
 /// Bound on closing the groups when the run is to end at once.
 const CLOSE_MAX: Duration = Duration::from_secs(5);
@@ -50,19 +51,24 @@ impl Load<'_> {
             handles.push(workload.start(&self.brokers, self.context).await?);
         }
         let mut failed = first_failure(&handles);
+        if self.workloads.iter().any(|workload| workload.can_extend()) {
+            self.phases.hold();
+        }
+        let mut announced_until = None;
         self.tell(self.phases.phase());
         let mut steps = std::pin::pin!(steps);
         let mut drain: BoxFuture<'_, ()> = std::future::pending().boxed();
         let mut failure = None;
         let mut told_end = None;
         loop {
+            self.decide_end(&mut announced_until);
             // Told as soon as it is known, which is ahead, so that no record too many is handed over.
             if let Some(end) = self.phases.load_end().filter(|end| told_end != Some(*end)) {
                 handles.iter().for_each(|handle| handle.stop_sending(end));
                 told_end = Some(end);
             }
             let in_steps = self.phases.phase() == Phase::Steps;
-            let until = self.phases.until();
+            let until = self.phases.next_at();
             let input = tokio::select! {
                 biased;
                 () = self.stop.requested() => Input::Stop,
@@ -96,6 +102,24 @@ impl Load<'_> {
             () = self.stop.hurried() => {}
         }
         failure.map_or(Ok(()), |error| Err(error.into()))
+    }
+
+    /// Extends the load while an application may still recover, and shows for how long.
+    fn decide_end(&mut self, announced_until: &mut Option<Moment>) {
+        let now = self.context.clock.now();
+        let Some(ending) = self.phases.undecided(now) else { return };
+        let awaited: Vec<Awaited> = self.workloads.iter().flat_map(|workload| workload.awaited(now, ending)).collect();
+        let Some(until) = awaited.iter().map(|one| one.until).max() else {
+            self.workloads.iter().for_each(|workload| workload.conclude(now, ending));
+            return self.phases.release(now);
+        };
+        self.phases.extend(now);
+        if now > ending.planned && announced_until.is_none_or(|announced| announced < now) {
+            let names: Vec<String> = awaited.iter().map(|one| format!("`{}`", one.name)).collect();
+            self.screen.note(Tone::Plain, &format!("extending the run to wait for progress of {}", names.join(", ")));
+            self.screen.phase("grace", Some(until.since(now)));
+            *announced_until = Some(until);
+        }
     }
 
     /// Tells that a phase has begun.

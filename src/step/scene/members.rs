@@ -15,6 +15,7 @@ pub(crate) struct Members {
     pub(crate) killed: BTreeSet<String>,
     /// Groups of consumers or producers with transactions, and their initial sizes.
     transactional: BTreeMap<String, usize>,
+    pub(crate) apps: BTreeSet<String>,
 }
 
 impl Members {
@@ -27,7 +28,9 @@ impl Members {
         Self {
             groups: groups.iter().chain(apps).filter_map(sized).map(|(name, count)| (name, vec![NodeEffect::Running; count])).collect(),
             killed: BTreeSet::new(),
-            transactional: transactional.filter_map(sized).collect(),
+            // Any application can have transactions.
+            transactional: transactional.chain(apps).filter_map(sized).collect(),
+            apps: apps.iter().filter_map(sized).map(|(name, _)| name).collect(),
         }
     }
 }

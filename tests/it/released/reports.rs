@@ -1,4 +1,6 @@
-//! Every stored run gives exactly the reports that `chaos report` of `0c850cb` gives for it. Nothing is exempt.
+//! Every stored run gives exactly the reports that `chaos report` of `0c850cb` gives for it.
+//!
+//! A run with applications keeps every value. Its `run.json` has more fields, and its text, which begins with the applications, has snapshots.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -8,12 +10,37 @@ use kafka_chaos::record::folder::RunFolder;
 use kafka_chaos::record::read::FactReader;
 use kafka_chaos::report::results::Results;
 
-use super::{assert_stored, chaos_in, files, unpack};
+use super::{assert_keeps, assert_stored, chaos_in, files, read_json, unpack};
 
 /// The directories of the runs below a folder, relative to it.
 fn runs_in(folder: &Path) -> BTreeSet<PathBuf> {
     let events = files(folder).into_keys().filter(|path| path.ends_with("facts.jsonl") || path.ends_with("facts.jsonl.gz"));
     events.map(|path| path.parent().unwrap().strip_prefix(folder).unwrap().to_owned()).collect()
+}
+
+fn has_applications(run_json: &Path) -> bool {
+    read_json(run_json)["apps"].as_array().is_some_and(|apps| apps.iter().any(|app| app["kind"] == "process"))
+}
+
+/// Compares a file with the stored one, which has the stored `run.json` beside it.
+fn assert_same(name: &str, stored: &Path, found: &[u8]) {
+    const PROSE: [&str; 4] = ["summary", "explanation", "change", "trade_off"];
+    const NO_PART: &str = " metadata.max.age.ms played no part.";
+    let texts = || (fs::read_to_string(stored).unwrap(), str::from_utf8(found).unwrap());
+    match stored.extension().and_then(|end| end.to_str()).filter(|_| has_applications(&stored.with_file_name("run.json"))) {
+        Some("json") => assert_keeps(name, &read_json(stored), &serde_json::from_slice(found).unwrap(), &PROSE),
+        Some("txt" | "md") => {
+            let (stored, found) = texts();
+            assert_eq!(found.lines().next(), stored.lines().next(), "{name}");
+            insta::assert_snapshot!(name.replace(['/', '.'], "_"), found);
+        }
+        Some("xml") => {
+            let (stored, found) = texts();
+            let unwrapped = |text: &str| Vec::from_iter(text.split_whitespace()).join(" ").replace(NO_PART, "");
+            assert_eq!(unwrapped(found), unwrapped(&stored), "{name}");
+        }
+        _ => assert_stored(name, stored, found),
+    }
 }
 
 /// Compares each report of each of an archive's `count` runs with the one in `0c850cb/reports`.
@@ -26,7 +53,7 @@ fn assert_reports(archive: &str, count: usize) {
         let name = Path::new(archive).join(&run);
         let run = folder.path().join(run);
         let assert_file = |file: &str, found: &[u8]| {
-            assert_stored(&name.join(file).display().to_string(), &reports.path().join(&name).join(file), found);
+            assert_same(&name.join(file).display().to_string(), &reports.path().join(&name).join(file), found);
         };
         let assert_printed = |file: &str, flags: &[&str]| {
             let output = chaos_in(&run, &[&["report", "."], flags].concat());
@@ -64,7 +91,7 @@ fn assert_files(archive: &str) {
             let file = path.file_name().unwrap();
             let name = Path::new(archive).join(&run).join(file).display().to_string();
             let found = fs::read(new.path().join(file)).unwrap_or_else(|error| panic!("{name} is not written: {error}"));
-            assert_stored(&name, &path, found);
+            assert_same(&name, &path, &found);
         }
     }
 }

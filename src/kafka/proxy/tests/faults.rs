@@ -8,10 +8,10 @@ use rand_chacha::ChaCha12Rng;
 
 use super::samples::*;
 use super::{Close, Connection, Content, ERROR_APIS, Fault, Injection, LISTENER, Leader, contains, decoded, versions};
-use crate::kafka::proxy::{api_key, api_name, api_names, error_named, error_names};
 use crate::kafka::wire::error::ErrorCode;
 use crate::kafka::wire::frame::correlation_id_of;
 use crate::kafka::wire::log::next_batch;
+use crate::kafka::wire::names::{api_key, api_name, api_names, error_named, error_names};
 
 const CODE: ErrorCode = ErrorCode::REQUEST_TIMED_OUT;
 const SECOND: Duration = Duration::from_secs(1);

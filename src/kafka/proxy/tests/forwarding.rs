@@ -6,7 +6,7 @@ use bytes::Bytes;
 use kafka_protocol::messages::*;
 
 use super::samples::*;
-use super::{Body, Connection, Content, LISTENER, Leader, assert_violation, contains, decoded, partition, versions};
+use super::{Body, Connection, Content, LISTENER, Leader, Produce, assert_violation, contains, decoded, partition, versions};
 
 /// Both frames come out as the buffers that went in.
 #[track_caller]
@@ -32,7 +32,7 @@ fn result(connection: &Connection) -> (Option<i64>, u64) {
 fn produce_is_observed_by_topic_name_and_not_copied() {
     for version in versions::<ProduceRequest>() {
         let connection = passed::<ProduceRequest>(version);
-        let Body::Produce { acks: -1, batches } = &connection.calls[0].body else { panic!("{:?}", connection.calls) };
+        let Body::Produce(Produce { acks: -1, batches, .. }) = &connection.calls[0].body else { panic!("{:?}", connection.calls) };
         let seen: Vec<_> = batches.iter().map(|(of, batch)| (of.clone(), batch.records, batch.bytes, batch.timestamp_ms)).collect();
         assert_eq!(seen, [(partition(&TOPIC.into(), 0), 3, batch().len(), 1_700)]);
         assert_eq!(result(&connection), (Some(42), 0));
@@ -44,7 +44,7 @@ fn fetch_is_observed_by_topic_name_and_not_copied() {
     for version in versions::<FetchRequest>() {
         let connection = passed::<FetchRequest>(version);
         let Body::Fetch(fetch) = &connection.calls[0].body else { panic!("{:?}", connection.calls) };
-        assert_eq!(fetch.offsets, [(partition(&TOPIC.into(), 0), 2)]);
+        assert_eq!(fetch.offsets, [(partition(&TOPIC.into(), 0), Some(2))]);
         assert_eq!(fetch.forgotten, Vec::from_iter((version >= 7).then(|| partition(&TOPIC.into(), 1))));
         assert_eq!((fetch.max_wait, fetch.is_incremental), (Duration::from_millis(500), version >= 7));
         assert_eq!(result(&connection), (Some(3), 3));
@@ -63,7 +63,7 @@ fn commits_and_committed_offsets_are_observed() {
     let mut by_id = Connection::with(None);
     assert_passes(&mut by_id, &commit_by_id(), &response_frame(7, 10, &OffsetCommitRequest::response(10)));
     for connection in versions::<OffsetCommitRequest>().map(passed::<OffsetCommitRequest>).chain([by_id]) {
-        assert!(matches!(&connection.calls[0].body, Body::Commit(offsets) if *offsets == [(partition(&TOPIC.into(), 0), 42)]));
+        assert!(matches!(&connection.calls[0].body, Body::Commit(commit) if commit.offsets == [(partition(&TOPIC.into(), 0), 42)]));
         assert_eq!(result(&connection), (None, 0));
     }
     for version in versions::<OffsetFetchRequest>() {
@@ -80,12 +80,12 @@ fn a_commit_with_binary_metadata_is_forwarded() {
 
 #[test]
 fn an_assignment_ends_a_rebalance() {
-    assert!(matches!(passed::<JoinGroupRequest>(9).calls[0].body, Body::JoinGroup));
-    assert!(matches!(passed::<SyncGroupRequest>(5).replies[0].content, Content::Assigned));
+    assert!(matches!(passed::<JoinGroupRequest>(9).replies[0].content, Content::Joined { .. }));
+    assert!(matches!(passed::<SyncGroupRequest>(5).replies[0].content, Content::Assigned(Some(_))));
     let mut connection = passed::<ConsumerGroupHeartbeatRequest>(1);
     let assigned = ConsumerGroupHeartbeatResponse::default().with_assignment(Some(Default::default()));
     connection.exchange(1, &ConsumerGroupHeartbeatRequest::default(), &assigned);
-    assert!(matches!([&connection.replies[0].content, &connection.replies[1].content], [Content::Other, Content::Assigned]));
+    assert!(matches!([&connection.replies[0].content, &connection.replies[1].content], [Content::Other, Content::Assigned(None)]));
 }
 
 #[test]
@@ -180,7 +180,7 @@ fn an_unsupported_api_versions_request_gets_an_error_of_version_zero() {
 
 #[test]
 fn unknown_apis_and_versions_pass_and_are_observed() {
-    let (mut connection, rows) = (Connection::new(), [(999, 0), (2, 3), (11, 99), (0, 2), (1, 3), (8, 1)]);
+    let (mut connection, rows) = (Connection::new(), [(999, 0), (2, 3), (11, 99), (0, 2), (1, 3), (8, 99)]);
     for (api, version) in rows {
         assert_passes(&mut connection, &raw_request(api, version, b"anything"), &framed(b"\0\0\0\x07anything"));
     }

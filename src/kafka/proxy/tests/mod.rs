@@ -1,5 +1,6 @@
 //! A proxied connection without sockets. The codec crate encodes what goes in and decodes what comes out.
 
+mod coordination;
 mod faults;
 mod forwarding;
 mod malformed;

@@ -1,14 +1,21 @@
 //! Scripted observations in, events out.
 
+mod reading;
+mod writing;
+
 use std::time::{Duration, UNIX_EPOCH};
+
+use kafka_protocol::messages::ApiKey;
 
 use super::{Role, Tracker};
 use crate::clock::Moment;
 use crate::cluster::relay::Source;
+use crate::engine::workload::Ending;
 use crate::ids::{BrokerId, LeaderEpoch, PartitionIndex, TopicPartition};
-use crate::kafka::proxy::{BatchHeader, Body, Call, Content, Fetch, Leader, Observation, PartitionReply, Reply, Topic};
+use crate::kafka::proxy::{BatchHeader, Body, Call, Commit, Content, Fetch, Leader, Observation, PartitionReply, Produce, Reply, Topic};
 use crate::kafka::wire::error::ErrorCode;
-use crate::record::apps::{AppEvent, Exit, ProcessState};
+use crate::model::AppSpec;
+use crate::record::apps::{AppEvent, Exit, ProcessState, Stall};
 use crate::record::fact::Fact;
 
 const MAX_WAIT: Duration = Duration::from_secs(5);
@@ -30,16 +37,59 @@ fn call(ms: u64, api: i16, body: Body) -> Call {
     Call { api, version: 9, correlation_id: 1, client_id: None, bytes: 100, sent_at: at(ms), body }
 }
 
+fn of_partition(partition: TopicPartition, error: Option<ErrorCode>) -> PartitionReply {
+    PartitionReply { partition, error, offset: Some(0), records: 0, data_end: None, hint: None }
+}
+
 fn result(error: Option<ErrorCode>) -> Reply {
-    Reply {
-        error: None,
-        content: Content::Partitions(vec![PartitionReply { partition: partition(), error, offset: Some(0), records: 0, hint: None }]),
+    Reply { error: None, content: Content::Partitions(vec![of_partition(partition(), error)]) }
+}
+
+fn commit(offset: i64) -> Body {
+    Body::Commit(Commit { group: "billing".to_owned(), offsets: vec![(partition(), offset)], transaction: None })
+}
+
+fn service() -> AppSpec {
+    AppSpec { grace: Duration::from_secs(120), ..AppSpec::default() }
+}
+
+/// What the tracker has recorded of a whole run. Times are in milliseconds.
+#[derive(Debug)]
+struct Outcome {
+    /// Those over a second.
+    gaps: Vec<(i64, Option<i64>)>,
+    stalls: Vec<Stall>,
+    events: Vec<AppEvent>,
+    ended_ms: u64,
+}
+
+impl Outcome {
+    fn of(script: Script, ended_ms: u64) -> Self {
+        let facts = script.facts(ended_ms);
+        let gaps = facts.iter().filter_map(gap).filter(|(from, until)| until.is_none_or(|until| until - from > 1_000)).collect();
+        let events: Vec<AppEvent> = facts.into_iter().filter_map(event).collect();
+        let stalls = events.iter().filter_map(|event| if let AppEvent::Stall(stall) = event { Some((**stall).clone()) } else { None });
+        Self { gaps, stalls: stalls.collect(), events, ended_ms }
     }
+}
+
+fn gap(fact: &Fact) -> Option<(i64, Option<i64>)> {
+    let Fact::Gap { first_due_us, first_ok_us, .. } = fact else { return None };
+    Some((first_due_us / 1_000, first_ok_us.map(|us| us / 1_000)))
+}
+
+fn event(fact: Fact) -> Option<AppEvent> {
+    if let Fact::App(app) = fact { Some(app.event) } else { None }
 }
 
 impl Script {
     fn new(role: Role) -> Self {
+        Self::of(role, &service())
+    }
+
+    fn of(role: Role, spec: &AppSpec) -> Self {
         let mut script = Self { tracker: Tracker::new("app", role, at(0), UNIX_EPOCH) };
+        script.tracker.configure(spec);
         script.tracker.set_state(at(0), 0, ProcessState::Running);
         [1, 2].into_iter().for_each(|node| script.see(0, node, Observation::Opened));
         script
@@ -67,8 +117,36 @@ impl Script {
     }
 
     fn send(&mut self, ms: u64, node: i32, timestamp_ms: i64) -> Call {
-        let batch = BatchHeader { bytes: 70, next_offset: 1, records: 2, timestamp_ms, fingerprint: timestamp_ms.unsigned_abs() };
-        self.request(node, call(ms, 0, Body::Produce { acks: -1, batches: vec![(partition(), batch)] }))
+        self.send_in(ms, node, timestamp_ms, None)
+    }
+
+    fn send_in(&mut self, ms: u64, node: i32, timestamp_ms: i64, transaction: Option<String>) -> Call {
+        let batch = BatchHeader { records: 2, timestamp_ms, fingerprint: timestamp_ms.unsigned_abs(), ..BatchHeader::default() };
+        let produce = Produce { acks: -1, transaction, batches: vec![(partition(), batch)], ..Produce::default() };
+        self.request(node, call(ms, 0, Body::Produce(produce)))
+    }
+
+    /// A request to broker 2, which responds at once.
+    fn exchange(&mut self, ms: u64, api: ApiKey, body: Body, error: Option<ErrorCode>) {
+        let call = self.request(2, call(ms, api as i16, body));
+        self.respond(ms, 2, &call, &Reply { error, content: Content::Other });
+    }
+
+    fn exit(&mut self, ms: u64, code: i64) {
+        self.tracker.exited(at(ms), Exit { instance: 0, code: Some(code), is_planned: false, last_output: Vec::new() });
+    }
+
+    /// Calls `turn` every 250 ms. The steps end at `steps_ms`, and the run 5 s later or after its grace period.
+    fn run(mut self, steps_ms: u64, mut turn: impl FnMut(&mut Self, u64)) -> Outcome {
+        let ending = Ending { steps_ended: at(steps_ms), planned: at(steps_ms + 5_000) };
+        let mut ms = 0;
+        while at(ms) <= ending.planned || self.tracker.awaited_until(at(ms), ending).is_some() {
+            ms += 250;
+            turn(&mut self, ms);
+            self.tracker.tick(at(ms));
+        }
+        self.tracker.conclude(at(ms), ending);
+        Outcome::of(self, ms)
     }
 
     fn write(&mut self, ms: u64, node: i32, timestamp_ms: i64) {
@@ -77,7 +155,7 @@ impl Script {
     }
 
     fn fetch(&mut self, ms: u64, node: i32, offset: i64) -> Call {
-        let fetch = Fetch { max_wait: MAX_WAIT, is_incremental: false, offsets: vec![(partition(), offset)], forgotten: Vec::new() };
+        let fetch = Fetch { max_wait: MAX_WAIT, offsets: vec![(partition(), Some(offset))], ..Fetch::default() };
         self.request(node, call(ms, 1, Body::Fetch(fetch)))
     }
 
@@ -95,25 +173,21 @@ impl Script {
     fn facts(mut self, end_ms: u64) -> Vec<Fact> {
         self.tracker.close(at(end_ms));
         self.tracker.finish(at(end_ms));
-        self.tracker.take_second(0, at(end_ms));
+        self.tracker.take_second(0, at(end_ms), false);
         self.tracker.outbox.take(at(0), at(0)).into_iter().map(|(_, fact)| fact).collect()
     }
 
     fn gaps(self, end_ms: u64) -> Vec<(i64, Option<i64>)> {
-        let gap = |fact| match fact {
-            Fact::Gap { first_due_us, first_ok_us, .. } => Some((first_due_us / 1_000, first_ok_us.map(|us| us / 1_000))),
-            _ => None,
-        };
-        self.facts(end_ms).into_iter().filter_map(gap).collect()
+        self.facts(end_ms).iter().filter_map(gap).collect()
     }
 
     fn events(self, end_ms: u64) -> Vec<AppEvent> {
-        self.facts(end_ms).into_iter().filter_map(|fact| if let Fact::App(app) = fact { Some(app.event) } else { None }).collect()
+        self.facts(end_ms).into_iter().filter_map(event).collect()
     }
 }
 
 #[test]
-fn silence_without_trouble_is_no_stall() {
+fn silence_after_one_burst_is_no_stall() {
     let mut script = Script::regular(0);
     script.write(30_000, 1, 30_000);
     assert_eq!(script.gaps(60_000), []);
@@ -145,12 +219,11 @@ fn a_stall_begins_with_the_first_record_that_waited() {
 }
 
 #[test]
-fn a_client_that_never_resumes_hangs_unless_it_has_finished() {
-    for (code, expected) in [(None, &[(1_050, None)][..]), (Some(1), &[(1_050, None)]), (Some(0), &[])] {
+fn a_client_that_never_resumes_hangs_unless_it_has_exited() {
+    for (code, expected) in [(None, &[(1_050, None)][..]), (Some(1), &[(1_050, Some(9_000))]), (Some(0), &[])] {
         let mut script = Script::regular(0);
         script.lose(1_020, 1);
-        let exit = |code| Exit { instance: 0, code: Some(code), is_planned: false, last_output: Vec::new() };
-        code.into_iter().for_each(|code| script.tracker.exited(at(9_000), exit(code)));
+        code.into_iter().for_each(|code| script.exit(9_000, code));
         assert_eq!(script.gaps(20_000), expected, "{code:?}");
     }
 }
@@ -219,17 +292,17 @@ fn a_long_poll_is_no_stall_but_an_overdue_or_lost_fetch_is() {
     script.tracker.tick(at(11_000));
     script.respond(20_000, 1, &call, &result(None));
     script.fetch(20_000, 1, 0);
-    script.lose(21_000, 1);
+    script.lose(22_000, 1);
     let call = script.fetch(30_000, 2, 0);
     script.respond(35_000, 2, &call, &result(None));
-    assert_eq!(script.gaps(36_000), [(10_000, Some(20_000)), (21_000, Some(30_000))]);
+    assert_eq!(script.gaps(36_000), [(10_000, Some(20_000)), (22_000, Some(30_000))]);
 }
 
 #[test]
 fn a_new_process_reports_where_it_resumes() {
     let mut script = Script::new(Role::App);
     script.fetch(0, 1, 900);
-    let commit = script.request(2, call(10, 8, Body::Commit(vec![(partition(), 880)])));
+    let commit = script.request(2, call(10, 8, commit(880)));
     script.respond(20, 2, &commit, &result(None));
     script.tracker.exited(at(100), Exit { instance: 0, code: Some(137), is_planned: true, last_output: Vec::new() });
     script.tracker.set_state(at(200), 0, ProcessState::Running);

@@ -1,0 +1,133 @@
+//! Advice for applications, with the property names of their client library. chaos cannot change their settings, so it has no command.
+
+use super::model::{Advice, Cause};
+use crate::analyze::apps::model::App;
+use crate::analyze::layers::path::Why;
+use crate::ids::GroupProtocol;
+
+/// One library's names.
+struct Library {
+    /// Found in its software name or in its default client ID.
+    marks: &'static [&'static str],
+    session_timeout: &'static str,
+    heartbeat_interval: &'static str,
+    request_timeout: &'static str,
+    metadata_age: &'static str,
+}
+
+const JAVA: Library = Library {
+    marks: &["apache-kafka-java"],
+    session_timeout: "session.timeout.ms",
+    heartbeat_interval: "heartbeat.interval.ms",
+    request_timeout: "request.timeout.ms",
+    metadata_age: "metadata.max.age.ms",
+};
+
+const LIBRARIES: [Library; 7] = [
+    JAVA,
+    Library {
+        marks: &["rdkafka", "confluent-kafka"],
+        request_timeout: "socket.timeout.ms",
+        metadata_age: "topic.metadata.refresh.interval.ms",
+        ..JAVA
+    },
+    Library {
+        marks: &["kafkajs"],
+        session_timeout: "sessionTimeout",
+        heartbeat_interval: "heartbeatInterval",
+        request_timeout: "requestTimeout (with enforceRequestTimeout)",
+        metadata_age: "metadataMaxAge",
+    },
+    Library {
+        marks: &["sarama"],
+        session_timeout: "Consumer.Group.Session.Timeout",
+        heartbeat_interval: "Consumer.Group.Heartbeat.Interval",
+        request_timeout: "Net.ReadTimeout",
+        metadata_age: "Metadata.RefreshFrequency",
+    },
+    Library {
+        marks: &["kgo"],
+        session_timeout: "SessionTimeout",
+        heartbeat_interval: "HeartbeatInterval",
+        request_timeout: "RequestTimeoutOverhead",
+        metadata_age: "MetadataMaxAge",
+    },
+    Library {
+        marks: &["segmentio/kafka-go"],
+        session_timeout: "SessionTimeout",
+        heartbeat_interval: "HeartbeatInterval",
+        request_timeout: "ReadBatchTimeout or ReadTimeout",
+        metadata_age: "PartitionWatchInterval (with WatchPartitionChanges)",
+    },
+    Library {
+        marks: &["kafka-python", "aiokafka"],
+        session_timeout: "session_timeout_ms",
+        heartbeat_interval: "heartbeat_interval_ms",
+        request_timeout: "request_timeout_ms",
+        metadata_age: "metadata_max_age_ms",
+    },
+];
+
+/// The software name is the better evidence: an application can choose any client ID.
+fn library(app: &App) -> Option<&'static Library> {
+    let names = app.clients.iter().filter_map(|client| client.software.as_ref()).chain(app.clients.iter().map(|client| &client.client_id));
+    names.into_iter().find_map(|name| LIBRARIES.iter().find(|library| library.marks.iter().any(|mark| name.contains(mark))))
+}
+
+/// Whether a setting of the cluster governs the cause, so that the advice is the same as for any client.
+pub(super) fn is_of_cluster(cause: Cause) -> bool {
+    !matches!(cause, Cause::StaleBroker | Cause::StaleClientMetadata | Cause::UnreachableLeader | Cause::SequenceStuck)
+        && cause.of_group().is_none()
+        && cause != Cause::UnansweredRequest
+}
+
+/// `None`: no setting addresses the cause.
+pub(super) fn of(app: &App, cause: Cause, why: Why) -> Option<Advice> {
+    let name = |of: fn(&Library) -> &'static str| {
+        library(app).map_or_else(|| format!("{} or its equivalent", of(&JAVA)), |known| of(known).to_owned())
+    };
+    let group = app.work.as_ref().and_then(|work| work.group.as_ref());
+    let on_brokers = |setting: &str| match group?.protocol? {
+        GroupProtocol::Classic => None,
+        GroupProtocol::Consumer => Some(format!("group.consumer.{setting} of the brokers")),
+        GroupProtocol::Streams => Some(format!("group.streams.{setting} of the brokers")),
+        GroupProtocol::Share => Some(format!("group.share.{setting} of the brokers")),
+    };
+    let (setting, change, trade_off) = match (cause, why) {
+        (Cause::MemberSessionTimeout, _) => (
+            on_brokers(JAVA.session_timeout).unwrap_or_else(|| name(|library| library.session_timeout)),
+            "Lower it to reassign a failed member's partitions sooner.",
+            "A pause or network delay longer than the timeout causes a rebalance.",
+        ),
+        (Cause::Rebalance, _) => (
+            on_brokers(JAVA.heartbeat_interval).unwrap_or_else(|| name(|library| library.heartbeat_interval)),
+            "Lower it so that members learn of a rebalance sooner.",
+            "Members send more heartbeats.",
+        ),
+        (Cause::StaleClientMetadata, Why::NotRefreshed | Why::OfGroup) => (
+            name(|library| library.metadata_age),
+            "Lower it to discover changes that cause no error sooner.",
+            "Every client sends one Metadata request per period.",
+        ),
+        (Cause::StaleBroker | Cause::StaleClientMetadata | Cause::UnreachableLeader | Cause::UnansweredRequest, _) => (
+            name(|library| library.request_timeout),
+            "Lower it so that the client gives up a silent connection sooner.",
+            "Slow requests are retried, which duplicates records without idempotence.",
+        ),
+        _ => return None,
+    };
+    let value = group.and_then(|group| group.session_timeout_ms).filter(|_| cause == Cause::MemberSessionTimeout).map(|ms| ms.to_string());
+    Some(Advice { setting, value, change: change.to_owned(), trade_off: trade_off.to_owned(), command: None })
+}
+
+/// For a topic that the application has created itself, as Kafka Streams does.
+pub(super) fn more_replicas(app: &App) -> Advice {
+    let is_java = library(app).is_some_and(|library| library.marks == JAVA.marks);
+    Advice {
+        setting: if is_java { "replication.factor" } else { "replication factor" }.to_owned(),
+        value: None,
+        change: "Raise it for the topics that the application creates.".to_owned(),
+        trade_off: "Each replica costs disk space and replication traffic.".to_owned(),
+        command: None,
+    }
+}

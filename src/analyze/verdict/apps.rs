@@ -1,0 +1,83 @@
+//! The rules of the checks that only applications have.
+
+use super::Evidence;
+use super::checks::reason_if;
+use crate::analyze::apps::model::{App, Dated, Ended};
+use crate::digits::counted;
+
+pub(super) fn never_connected(app @ App { name, counts, .. }: &App) -> Vec<String> {
+    let text = match app.protocol_errors.first() {
+        Some(why) => format!("`{name}` connected, but the proxy closed the connection: {why}"),
+        None if counts.connections > 0 => format!("`{name}` connected, but no request of it got a response; see apps/{name}-0.log"),
+        None => format!(
+            "`{name}` never connected; make it read KAFKA_BOOTSTRAP_SERVERS, or pass {{bootstrap}} in its arguments, and see apps/{name}-0.log"
+        ),
+    };
+    reason_if(counts.responses == 0, text)
+}
+
+pub(super) fn unknown_topic(app @ App { name, .. }: &App) -> Vec<String> {
+    let Some(topic) = app.missing_topics().next() else { return Vec::new() };
+    let text = format!("`{name}` asked for the topic {:?}, which does not exist; create it with --topic or [[topic]]", topic.as_str());
+    reason_if(app.lacks_topic(), text)
+}
+
+/// Runs of 0.1.0 did not count the records of share consumers.
+pub(super) fn idle(app @ App { name, counts, .. }: &App) -> Vec<String> {
+    let uncommitted = app.work.as_ref().and_then(|work| work.uncommitted).unwrap_or(0);
+    let moved = counts.acknowledged.saturating_sub(uncommitted) + counts.sent_without_acks + counts.fetched;
+    let is_unmeasured = !app.tracks_progress && counts.requests.contains_key("ShareFetch");
+    let is_explained = counts.responses == 0 || app.lacks_topic() || app.has_crashed() || !app.stalls().is_empty();
+    let hint =
+        if app.reads() && !app.writes() { "give it input with a producer or --feed".to_owned() } else { format!("see apps/{name}-0.log") };
+    reason_if(moved == 0 && !is_unmeasured && !is_explained, format!("`{name}` never read or wrote a record, so it was not tested; {hint}"))
+}
+
+pub(super) fn input_unknown(app @ App { name, progress, .. }: &App) -> Vec<String> {
+    let Some(last) = progress.last() else { return Vec::new() };
+    if progress.iter().all(|one| one.what.input.is_none()) {
+        return vec![format!(
+            "the progress of `{name}` is unknown, because chaos could not list the offsets of its topics; allow it to describe them"
+        )];
+    }
+    let is_unknown = last.what.unread.is_none() && last_reader_exit(app).is_some() && unread_after_exit(app).is_none();
+    reason_if(is_unknown, format!("`{name}` exited, and whether it left input unread is unknown, because a leader did not respond"))
+}
+
+fn is_done(exit: &&Dated<Ended>) -> bool {
+    !exit.what.is_crash && !exit.what.exit.is_planned
+}
+
+/// The exit of its last process, if that ended by itself with code 0.
+fn last_reader_exit(app: &App) -> Option<&Dated<Ended>> {
+    app.exits.last().filter(is_done).filter(|_| app.running.is_empty())
+}
+
+/// The latest count that is known, if it is not 0.
+fn unread_after_exit(app: &App) -> Option<u64> {
+    let exit = last_reader_exit(app)?;
+    let later = app.progress.iter().rev().take_while(|one| one.at_ms >= exit.at_ms).map(|one| one.what.unread);
+    std::iter::once(app.work.as_ref()?.unread).chain(later).flatten().next().filter(|unread| *unread > 0)
+}
+
+fn at(exit: &Dated<Ended>, app: &App) -> String {
+    format!("at {:.1} s, {}", exit.at_ms as f64 / 1e3, exit.what.describe(&app.name))
+}
+
+pub(super) fn crashed(_: &Evidence<'_>, app: &App) -> Vec<String> {
+    app.exits.iter().filter(|exit| exit.what.is_crash).map(|crash| at(crash, app)).collect()
+}
+
+/// A process ended by itself with code 0: a writer after an error, or the last reader while input waited.
+pub(super) fn exited(run: &Evidence<'_>, app @ App { name, .. }: &App) -> Vec<String> {
+    if run.analysis.settings.is_job(name) || run.expects_hangs(name) {
+        return Vec::new();
+    }
+    let writer = app.exits.iter().filter(is_done).rfind(|exit| app.given_up.contains(&exit.what.exit.instance));
+    let (exit, what) = match (last_reader_exit(app).zip(unread_after_exit(app)), writer) {
+        (Some((exit, unread)), _) => (exit, format!("left {} unread", counted(unread as usize, "record"))),
+        (_, Some(exit)) => (exit, "stopped writing after an error".to_owned()),
+        _ => return Vec::new(),
+    };
+    vec![format!("`{name}` {what} (if it may, declare `kind = \"job\"`): {}", at(exit, app))]
+}

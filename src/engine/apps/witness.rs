@@ -1,0 +1,124 @@
+//! What the [`Witness`] does for applications. Their topics and groups are those that the wire has shown so far.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::try_join_all;
+use kafka_protocol::messages::InitProducerIdRequest;
+use kafka_protocol::protocol::StrBytes;
+use tokio::time::sleep;
+
+use super::app::App;
+use crate::engine::witness::{POLL_EVERY, Witness};
+use crate::ids::{BrokerId, GroupProtocol, HostPort};
+use crate::kafka::admin::{AdminError, GroupView, KeyType};
+use crate::kafka::wire::error::ErrorCode;
+
+/// A new cluster must first create and load `__consumer_offsets` and `__transaction_state`.
+const READY_WITHIN: Duration = Duration::from_secs(30);
+
+/// Their hashes are consecutive, so they fall on as many different partitions of an internal topic. Reading offsets creates no group.
+const PROBE_IDS: [&str; 5] = ["chaos-ready-0", "chaos-ready-1", "chaos-ready-2", "chaos-ready-3", "chaos-ready-4"];
+
+impl Witness {
+    /// Waits until these brokers issue producer IDs, and groups and transactions have coordinators. A client that meets a cluster which
+    /// is still loading takes other paths than it does in production.
+    pub(super) async fn ready(&self, brokers: &[HostPort]) -> Result<(), String> {
+        let give_up_at = self.clock.now() + READY_WITHIN;
+        loop {
+            let ids = try_join_all(brokers.iter().map(|broker| self.issues_producer_id(broker, None)));
+            let why = match tokio::join!(ids, self.coordinates_groups(), self.coordinates_transactions()) {
+                (Ok(_), Ok(()), Ok(())) => return Ok(()),
+                (Err(why), ..) => format!("the cluster issues no producer IDs: {why}"),
+                (_, Err(why), _) => format!("the cluster coordinates no groups: {why}"),
+                (.., Err(why)) => format!("the cluster coordinates no transactions: {why}"),
+            };
+            if self.clock.now() >= give_up_at {
+                return Err(why);
+            }
+            sleep(POLL_EVERY / 2).await;
+        }
+    }
+
+    async fn coordinates_groups(&self) -> Result<(), AdminError> {
+        for id in PROBE_IDS {
+            let (_, coordinator) = self.find(KeyType::Group, id).await?;
+            self.admin.committed(coordinator, id).await?;
+        }
+        Ok(())
+    }
+
+    async fn coordinates_transactions(&self) -> Result<(), String> {
+        for id in PROBE_IDS {
+            let (_, coordinator) = self.find(KeyType::Transaction, id).await.map_err(|error| error.to_string())?;
+            self.issues_producer_id(coordinator, Some(id)).await?;
+        }
+        Ok(())
+    }
+
+    async fn issues_producer_id(&self, broker: &HostPort, transactional_id: Option<&'static str>) -> Result<(), String> {
+        let id = transactional_id.map(|id| StrBytes::from_static_str(id).into());
+        let request = InitProducerIdRequest::default().with_transactional_id(id).with_transaction_timeout_ms(1_000);
+        let response = self.admin.ask(broker, &request).await.map_err(|error| error.to_string())?;
+        ErrorCode::from_wire(response.error_code).map_or(Ok(()), |code| Err(code.to_string()))
+    }
+
+    pub(super) async fn follow_inputs(self, broker: BrokerId, apps: Vec<Arc<App>>) {
+        loop {
+            let (topics, are_committed): (Vec<_>, Vec<bool>) = apps.iter().map(|app| app.wire.tracker().polled_topics()).unzip();
+            let all = Vec::from_iter(BTreeSet::from_iter(topics.iter().flatten().cloned()));
+            if !all.is_empty()
+                && let Ok((view, ends)) = self.poll_leader(broker, &all, are_committed.contains(&true)).await
+            {
+                apps.iter().for_each(|app| app.wire.tracker().observe_leader(self.clock.now(), &view, &ends));
+            }
+            sleep(POLL_EVERY).await;
+        }
+    }
+
+    /// A failed poll is an observation: the coordinator is unavailable.
+    pub(super) async fn follow_groups(self, app: Arc<App>) {
+        let mut coordinators = BTreeMap::new();
+        loop {
+            let groups = app.wire.tracker().polled_groups();
+            for (at, group) in groups.iter().enumerate() {
+                let asked = self.clock.now();
+                let coordinator = match coordinators.remove(&group.id) {
+                    Some(known) => Some(known),
+                    None => self.find(KeyType::Group, &group.id).await.ok(),
+                };
+                let mut found = None;
+                if let Some((node, listener)) = coordinator {
+                    found = self.poll_group(&app, listener, &group.id, group.protocol).await.ok().map(|view| (node, view));
+                    // A share group has no request here that would show that its coordinator has moved.
+                    let is_confirmed = found.is_some() && group.protocol != Some(GroupProtocol::Share);
+                    coordinators.extend(is_confirmed.then(|| (group.id.clone(), (node, listener))));
+                }
+                if at == 0 && group.protocol.is_some() {
+                    app.wire.tracker().observe_group((asked, self.clock.now()), found);
+                }
+            }
+            sleep(POLL_EVERY).await;
+        }
+    }
+
+    async fn poll_group(
+        &self,
+        app: &App,
+        at: &HostPort,
+        id: &str,
+        protocol: Option<GroupProtocol>,
+    ) -> Result<Option<GroupView>, AdminError> {
+        let view = match protocol {
+            Some(GroupProtocol::Share) => return Ok(None),
+            Some(GroupProtocol::Classic) => Some(self.admin.describe_group(at, id, false).await?),
+            Some(GroupProtocol::Consumer) => Some(self.admin.describe_group(at, id, true).await?),
+            Some(GroupProtocol::Streams) | None => None,
+        };
+        let asked = self.clock.now();
+        let offsets = self.admin.committed(at, id).await?;
+        app.wire.tracker().observe_committed(asked, self.clock.now(), id, offsets);
+        Ok(view)
+    }
+}

@@ -1,0 +1,228 @@
+//! The offsets of one partition that an application reads: what is readable, what it has fetched and what it has committed. Pure.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::ops::Range;
+use std::time::Duration;
+
+use crate::clock::Moment;
+
+/// An end that the leader has not confirmed for this long is unknown.
+const END_KNOWN_FOR: Duration = Duration::from_secs(2);
+
+/// A reader that is this late for its next retry has moved on.
+const RETRY_MARGIN: Duration = Duration::from_secs(2);
+
+/// Ends that are remembered, one per second.
+const HISTORY_MAX: usize = 128;
+
+/// Jumps that are remembered.
+const JUMPS_MAX: usize = 16;
+
+/// The number of offsets from one to a later one.
+pub(super) fn distance(from: i64, to: i64) -> u64 {
+    to.saturating_sub(from).max(0).unsigned_abs()
+}
+
+/// One group's committed offset.
+#[derive(Clone, Copy, Debug, Default)]
+struct Committed {
+    offset: Option<i64>,
+    /// The group commits this topic as it works, so the offset shows its progress.
+    decides: bool,
+}
+
+/// Offsets that an instance passed in the wrong way.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Slip {
+    pub(super) at: Moment,
+    pub(super) instance: u32,
+    pub(super) offsets: Range<i64>,
+}
+
+/// The offset that a reader last went back to.
+#[derive(Clone, Copy, Debug)]
+struct Retry {
+    offset: i64,
+    at: Moment,
+    /// The time since it went back there before.
+    every: Option<Duration>,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Backlog {
+    /// The high watermark, or the last stable offset for a `read_committed` consumer, and when the leader reported it.
+    end: Option<(i64, Moment)>,
+    history: VecDeque<(Moment, i64)>,
+    /// The partition appeared during the run, so all its records are meant for the application.
+    pub(super) is_new: bool,
+    /// Its first fetch offset.
+    start: Option<i64>,
+    pub(super) position: Option<i64>,
+    /// The offset after the last batch that it received, and after the last record in them that it must process.
+    delivered: Option<i64>,
+    data_end: i64,
+    /// The latest committed offset of any group.
+    pub(super) committed: Option<i64>,
+    commits: BTreeMap<String, Committed>,
+    /// Some applications commit the offset of the last processed record instead of the next one.
+    commits_exactly: bool,
+    /// Since the last commit that advanced.
+    lowest_fetch: Option<i64>,
+    retry: Option<Retry>,
+    rewind: Option<Slip>,
+    is_rewind_read: bool,
+    pub(super) jumps: Vec<Slip>,
+}
+
+impl Backlog {
+    pub(super) fn end(&self, now: Moment) -> Option<i64> {
+        self.end.filter(|(_, at)| now.since(*at) <= END_KNOWN_FOR).map(|(end, _)| end)
+    }
+
+    pub(super) fn observe_end(&mut self, at: Moment, end: i64) {
+        let before = self.end.replace((end, at));
+        if before.is_some_and(|(before, _)| end < before) {
+            // The log was truncated, or the topic was created again.
+            self.delivered = self.delivered.min(Some(end));
+            self.data_end = self.data_end.min(end);
+        }
+        if self.history.front().is_none_or(|(last, _)| at.since(*last) >= Duration::from_secs(1)) {
+            self.history.push_front((at, end));
+            self.history.truncate(HISTORY_MAX);
+        }
+    }
+
+    pub(super) fn is_decided_by_commits(&self) -> bool {
+        self.commits.values().any(|committed| committed.decides)
+    }
+
+    /// Prefetching is not progress, so the committed offset decides if there is a group that commits. Of several groups, the slowest.
+    pub(super) fn progress(&self) -> i64 {
+        let deciding = self.commits.values().filter(|committed| committed.decides);
+        let committed = deciding.map(|committed| committed.offset.or(self.start).unwrap_or(0)).min();
+        committed.or(self.retried_offset()).unwrap_or_else(|| self.fetched())
+    }
+
+    /// The offset that the reader keeps going back to, as for a record that it cannot process.
+    pub(super) fn retried_offset(&self) -> Option<i64> {
+        self.retry.filter(|retry| retry.every.is_some()).map(|retry| retry.offset)
+    }
+
+    /// Precedes [`Self::requested`].
+    pub(super) fn note_retry(&mut self, at: Moment, offset: i64) {
+        if Some(offset) < self.position {
+            let every = self.retry.filter(|retry| retry.offset == offset).map(|retry| at.since(retry.at));
+            self.retry = Some(Retry { offset, at, every });
+        }
+        self.retry.take_if(|retry| retry.every.is_some_and(|every| at.since(retry.at) > 2 * every + RETRY_MARGIN));
+    }
+
+    /// The offset up to which it may have processed records. Its last Fetch request does not cover the last response.
+    pub(super) fn reached(&self) -> i64 {
+        if self.is_decided_by_commits() || self.retried_offset().is_some() { self.progress() } else { self.fetched().max(self.data_end) }
+    }
+
+    pub(super) fn fetched(&self) -> i64 {
+        self.position.or(self.committed).unwrap_or(0)
+    }
+
+    /// Whether the leader has offsets that the application has not received.
+    pub(super) fn has_undelivered(&self) -> bool {
+        self.end.is_some_and(|(end, _)| end > self.fetched().max(self.progress()).max(self.delivered.unwrap_or(0)))
+    }
+
+    /// Records that it has received and not finished. Markers and aborted records at the end need no commit.
+    pub(super) fn unfinished(&self) -> u64 {
+        let slack = i64::from(self.is_decided_by_commits() && !self.commits_exactly);
+        distance(self.progress(), self.data_end - slack)
+    }
+
+    pub(super) fn has_work(&self) -> bool {
+        self.has_undelivered() || self.unfinished() > 0
+    }
+
+    /// Whether records that were readable this long ago still wait.
+    pub(super) fn is_behind(&self, now: Moment, by: Duration) -> bool {
+        let then = self.history.iter().find(|(at, _)| now.since(*at) > by);
+        self.has_work() && then.is_some_and(|(_, end)| *end > self.progress() + 1)
+    }
+
+    /// The offsets that it has got through.
+    pub(super) fn done(&self) -> u64 {
+        distance(self.origin(), self.progress())
+    }
+
+    /// Where it began to read.
+    pub(super) fn origin(&self) -> i64 {
+        self.start.unwrap_or_else(|| self.fetched())
+    }
+
+    /// A share consumer begins wherever its group does, which is the end unless records arrive.
+    pub(super) fn begin_sharing(&mut self) {
+        self.position = self.position.or(self.end.map(|(end, _)| end));
+        self.start = self.start.or(self.position);
+    }
+
+    pub(super) fn acquired(&mut self, end: i64, records: u64) {
+        self.start.get_or_insert(end.saturating_sub_unsigned(records));
+        self.position = self.position.max(Some(end));
+    }
+
+    pub(super) fn requested(&mut self, at: Moment, instance: u32, offset: i64, is_new_reader: bool) {
+        // The batches of old message formats are not decoded, so there only a new reader's offset can be judged.
+        let owed_from = self.committed.or(self.is_new.then_some(0)).filter(|_| is_new_reader || self.delivered.is_some());
+        let reached = owed_from.map(|from| from.max(self.position.max(self.delivered).unwrap_or(from)));
+        if let Some(reached) = reached.filter(|reached| offset > *reached && self.jumps.len() < JUMPS_MAX) {
+            self.jumps.push(Slip { at, instance, offsets: reached..offset });
+        }
+        self.retry.take_if(|_| is_new_reader);
+        self.is_rewind_read |= self.rewind.as_ref().is_some_and(|rewind| offset < rewind.offsets.end);
+        self.lowest_fetch = Some(self.lowest_fetch.map_or(offset, |lowest| lowest.min(offset)));
+        self.start.get_or_insert(offset);
+        self.position = Some(offset);
+    }
+
+    pub(super) fn received(&mut self, end: i64, records: u64, data_end: Option<i64>) {
+        let from = self.position.unwrap_or(end).min(end.saturating_sub_unsigned(records));
+        self.jumps.retain_mut(|jump| {
+            if from <= jump.offsets.start {
+                jump.offsets.start = jump.offsets.start.max(end);
+            }
+            !jump.offsets.is_empty()
+        });
+        self.delivered = self.delivered.max(Some(end));
+        self.data_end = self.data_end.max(data_end.unwrap_or(0));
+    }
+
+    pub(super) fn committed_by(&self, group: &str) -> Option<i64> {
+        self.commits.get(group)?.offset
+    }
+
+    pub(super) fn let_decide(&mut self, group: &str) {
+        self.commits.entry(group.to_owned()).or_default().decides = true;
+    }
+
+    /// `member` is the instance, if it commits as a member of the group. Instances that assign partitions to themselves can share one.
+    pub(super) fn commit(&mut self, at: Moment, group: &str, offset: i64, member: Option<u32>) {
+        let before = self.commits.entry(group.to_owned()).or_default().offset.replace(offset);
+        self.committed = Some(offset);
+        self.commits_exactly |= offset == self.data_end;
+        // An application that has gone back to read again, as from a checkpoint, rightly commits where it now is.
+        let has_gone_back = self.lowest_fetch.is_some_and(|lowest| lowest <= offset);
+        match before.zip(member) {
+            Some((before, instance)) if offset < before && !has_gone_back && self.rewind.is_none() => {
+                self.rewind = Some(Slip { at, instance, offsets: offset..before });
+            }
+            _ if before < Some(offset) => {
+                self.lowest_fetch = None;
+                self.rewind.take_if(|rewind| offset >= rewind.offsets.end && !self.is_rewind_read);
+            }
+            _ => {}
+        }
+    }
+
+    /// The first commit that went backwards and was not corrected before it had an effect.
+    pub(super) fn take_rewind(&mut self) -> Option<Slip> {
+        self.rewind.take()
+    }
+}

@@ -1,0 +1,193 @@
+//! Whether one instance keeps writing, over all its partitions and processes. Pure.
+//!
+//! Progress is an acknowledged batch, or for a transactional producer a committed transaction. A writer stalls when it stays inside a
+//! transaction, or when it has written regularly and falls silent. One that writes in response to its input is silent only while input
+//! keeps arriving.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::time::Duration;
+
+use super::rhythm::Rhythm;
+use crate::clock::Moment;
+use crate::ids::TopicPartition;
+use crate::kafka::proxy::Commit;
+use crate::record::apps::Symptom;
+
+/// A write this long after the last input was not caused by it.
+const UNPROMPTED_AFTER: Duration = Duration::from_secs(1);
+
+/// After so many such writes in a row, the writer does not depend on its input.
+const UNPROMPTED_MIN: u32 = 10;
+
+/// An application that reads can write for a moment at its start, as when it registers itself, and never again.
+const STARTS_WITHIN: Duration = Duration::from_secs(5);
+
+/// A transaction whose end takes longer is stalled.
+const ENDS_WITHIN: Duration = Duration::from_secs(1);
+
+/// An idle producer does not send this many Metadata and FindCoordinator requests per second for this long.
+const LOOKUPS_PER_SECOND: u64 = 3;
+const SEARCHES_FOR: Duration = Duration::from_secs(3);
+
+const TRANSACTIONS_MAX: usize = 1_000;
+
+/// An open transaction.
+#[derive(Debug, Default)]
+pub(super) struct Transaction {
+    pub(super) since: Moment,
+    pub(super) records: u64,
+    pub(super) commits: Vec<Commit>,
+    /// Its commit was requested, so the outcome is unknown without a response.
+    pub(super) is_committing: bool,
+    /// Its first EndTxn request.
+    pub(super) held_since: Option<Moment>,
+}
+
+impl Transaction {
+    pub(super) fn is_held(&self, now: Moment) -> bool {
+        self.held_since.is_some_and(|since| now.since(since) > ENDS_WITHIN)
+    }
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Pace {
+    pub(super) rhythm: Rhythm,
+    /// Where it last wrote. A stall of the whole instance is recorded there.
+    pub(super) partition: Option<TopicPartition>,
+    /// Its last progress, or the start of its process.
+    since: Option<Moment>,
+    first: Option<Moment>,
+    /// There was trouble when its next progress was due.
+    is_interrupted: bool,
+    /// Its process has not written yet.
+    is_starting: bool,
+    /// The first and the last input since then.
+    input: Option<Range<Moment>>,
+    last_input: Option<Moment>,
+    unprompted: u32,
+    /// The first failure of a request that prepares a write, unless one has succeeded since.
+    pub(super) rejected_since: Option<Moment>,
+    /// The consecutive seconds in which it has kept looking up brokers.
+    searching: Option<Range<Moment>>,
+    /// By transactional ID.
+    pub(super) transactions: BTreeMap<String, Transaction>,
+}
+
+impl Pace {
+    pub(super) fn allowed(&self) -> Duration {
+        self.rhythm.allowed(Duration::ZERO)
+    }
+
+    /// A new process has started, or a stall of one partition has covered the time until now.
+    pub(super) fn restart(&mut self, at: Moment, is_new_process: bool) {
+        self.since = self.since.map(|_| at);
+        self.is_starting |= is_new_process;
+        self.rejected_since = self.rejected_since.filter(|_| !is_new_process).map(|_| at);
+        self.searching = None;
+        self.input = None;
+    }
+
+    pub(super) fn interrupt(&mut self, at: Moment) {
+        self.is_interrupted |= self.since.is_some_and(|since| at.since(since) <= self.allowed());
+    }
+
+    /// Whether it has written, and made no progress after trouble that came when it would have written again.
+    pub(super) fn is_interrupted(&self) -> bool {
+        self.is_interrupted
+    }
+
+    /// Of the second that has just ended.
+    pub(super) fn looked_up(&mut self, at: Moment, requests: u64) {
+        let start = self.searching.as_ref().map_or(at - Duration::from_secs(1), |during| during.start);
+        self.searching = (requests >= LOOKUPS_PER_SECOND).then(|| self.since.map_or(start, |since| since.max(start))..at);
+    }
+
+    /// Since when its requests have shown that it wants to write, which needs no rhythm.
+    pub(super) fn trying_since(&self) -> Option<Moment> {
+        let searching =
+            self.searching.as_ref().filter(|during| during.end.since(during.start) >= SEARCHES_FOR && self.last_input.is_none());
+        self.rejected_since.into_iter().chain(searching.filter(|_| self.since.is_some()).map(|during| during.start)).min()
+    }
+
+    pub(super) fn received(&mut self, at: Moment) {
+        self.input.get_or_insert(at..at).end = at;
+        self.last_input = Some(at);
+    }
+
+    pub(super) fn transaction(&mut self, at: Moment, id: &str) -> &mut Transaction {
+        if self.transactions.len() >= TRANSACTIONS_MAX {
+            self.transactions.pop_first();
+        }
+        self.transactions.entry(id.to_owned()).or_insert_with(|| Transaction { since: at, ..Transaction::default() })
+    }
+
+    fn depends_on_input(&self) -> bool {
+        self.last_input.is_some() && self.unprompted < UNPROMPTED_MIN
+    }
+
+    fn wrote_only_at_start(&self) -> bool {
+        let is_brief = self.first.zip(self.since).is_some_and(|(first, last)| last.since(first) < STARTS_WITHIN);
+        is_brief && self.last_input.is_some() && !self.is_interrupted
+    }
+
+    /// Since when its next progress has been due, and why. A transaction from before the last progress is an abandoned producer's.
+    pub(super) fn due_since(&self, is_irregular: bool) -> Option<(Moment, Symptom)> {
+        let expected = match &self.input {
+            _ if is_irregular || !self.rhythm.is_settled() || self.wrote_only_at_start() => None,
+            _ if !self.depends_on_input() => self.since.filter(|_| self.rhythm.is_regular()),
+            input => input.as_ref().filter(|input| input.end.since(input.start) > self.allowed()).map(|input| input.start),
+        };
+        let open = self.transactions.values().map(|open| open.since).filter(|since| Some(*since) >= self.since).min();
+        let from = expected.into_iter().chain(open).min()?;
+        Some((from, if open.is_some() { Symptom::InTransaction } else { Symptom::Silent }))
+    }
+
+    fn held_since(&self, now: Moment) -> Option<Moment> {
+        self.transactions
+            .values()
+            .filter(|open| Some(open.since) >= self.since && open.is_held(now))
+            .filter_map(|open| open.held_since)
+            .min()
+    }
+
+    /// A transaction that cannot begin or end is a stall whatever the rhythm.
+    pub(super) fn stalled_since(&self, now: Moment, is_irregular: bool) -> Option<Moment> {
+        let late =
+            self.due_since(is_irregular).map(|(from, _)| from).filter(|from| self.rhythm.has_begun() && now.since(*from) > self.allowed());
+        let trying = self.trying_since().filter(|from| !is_irregular && now.since(*from) > ENDS_WITHIN);
+        late.or(self.held_since(now)).or(trying)
+    }
+
+    /// Whether it has made progress, or started, after this time.
+    pub(super) fn has_advanced(&self, after: Moment) -> bool {
+        self.since > Some(after) && !self.is_starting
+    }
+
+    /// Returns the start of the stall that this ends. The undisturbed start-up of a process is none.
+    pub(super) fn advanced(&mut self, at: Moment, disturbed_at: Option<Moment>, has_backlog: bool, is_irregular: bool) -> Option<Moment> {
+        let stall = self.stalled_since(at, is_irregular).filter(|_| !self.is_starting || disturbed_at > self.since);
+        let open = self.transactions.values().map(|open| open.since).min();
+        let from = match &self.input {
+            Some(input) if self.depends_on_input() => Some(input.start),
+            None if self.depends_on_input() => open.or(Some(at)),
+            _ => self.since.or(open),
+        };
+        if let Some(from) = from.filter(|_| !self.is_starting || !self.rhythm.has_begun()) {
+            let until = self.held_since(at).or(self.trying_since()).unwrap_or(at);
+            self.rhythm.learn(until.since(from.min(open.unwrap_or(from))), disturbed_at < Some(from));
+        }
+        let is_unprompted = !has_backlog && self.last_input.is_none_or(|input| at.since(input) > UNPROMPTED_AFTER);
+        if self.unprompted < UNPROMPTED_MIN && self.last_input.is_some() {
+            self.unprompted = if is_unprompted { self.unprompted + 1 } else { 0 };
+        }
+        self.since = Some(at);
+        self.first.get_or_insert(at);
+        self.is_starting = false;
+        self.is_interrupted = false;
+        self.rejected_since = None;
+        self.searching = None;
+        self.input = None;
+        stall
+    }
+}

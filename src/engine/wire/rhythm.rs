@@ -1,0 +1,67 @@
+//! How long an application usually takes for its next step: a commit, a Fetch request or a write. Pure.
+
+use std::time::Duration;
+
+/// With fewer samples, the longest one may still be well below the application's interval.
+const SETTLED_AFTER: u32 = 8;
+
+/// For scheduling delays, and the time between two polls of the leaders.
+const MARGIN: Duration = Duration::from_secs(1);
+
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Rhythm {
+    /// It counts even if it was disturbed: a slow application may never have an undisturbed one.
+    first: Option<Duration>,
+    samples: u32,
+    total: Duration,
+    /// The longest undisturbed wait and the second longest.
+    top: [Duration; 2],
+    /// A wait that is no stall but not usual either, as while it works off a backlog.
+    longest_possible: Duration,
+}
+
+impl Rhythm {
+    pub(super) fn learn(&mut self, wait: Duration, is_undisturbed: bool) {
+        if self.first.is_none() {
+            self.first = Some(wait);
+        } else if is_undisturbed {
+            self.samples = self.samples.saturating_add(1);
+            self.total += wait;
+            self.top = [self.top[0].max(wait), self.top[1].max(wait.min(self.top[0]))];
+        }
+    }
+
+    pub(super) fn learn_possible(&mut self, wait: Duration) {
+        self.longest_possible = self.longest_possible.max(wait);
+    }
+
+    pub(super) fn has_begun(&self) -> bool {
+        self.first.is_some()
+    }
+
+    pub(super) fn is_settled(&self) -> bool {
+        self.samples >= SETTLED_AFTER
+    }
+
+    /// One burst is no rhythm, and neither is one burst and one long wait.
+    pub(super) fn is_regular(&self) -> bool {
+        self.is_settled() && self.total.saturating_sub(self.top[0]) >= MARGIN
+    }
+
+    /// A longer wait is a stall. A wait that occurred once is a stall too, and one that recurs is the application's way of working.
+    /// `assumed` is the least interval while there are few samples.
+    pub(super) fn allowed(&self, assumed: Duration) -> Duration {
+        let usual = match self.samples {
+            // The waits for the first commit can be the rest of an interval that began before there was input.
+            0..2 => self.longest().max(assumed),
+            2..SETTLED_AFTER => self.first.unwrap_or_default().max(self.top[0]).max(assumed),
+            _ => self.top[1],
+        };
+        usual * 3 / 2 + MARGIN
+    }
+
+    /// The longest wait that the application has ended by itself.
+    pub(super) fn longest(&self) -> Duration {
+        self.first.unwrap_or_default().max(self.top[0]).max(self.longest_possible)
+    }
+}

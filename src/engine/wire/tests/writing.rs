@@ -1,0 +1,145 @@
+//! Whole runs of writers, each broken one beside a healthy one.
+
+use super::*;
+use crate::record::apps::Symptom;
+
+const COORDINATOR_NOT_AVAILABLE: ErrorCode = ErrorCode(15);
+
+fn writer(spec: &AppSpec, writes_at: impl Fn(u64) -> bool) -> Outcome {
+    Script::of(Role::App, spec).run(20_000, |script, ms| {
+        if writes_at(ms) {
+            script.write(ms - 5, 1, ms.cast_signed() - 5);
+        }
+    })
+}
+
+/// Opens a transaction every second from `first_ms` on. Its EndTxn requests fail during `failing`.
+fn transactional(first_ms: u64, failing: std::ops::Range<u64>) -> Outcome {
+    let mut is_open = false;
+    Script::new(Role::App).run(20_000, |script, ms| {
+        if is_open {
+            is_open = failing.contains(&ms);
+            let end = Body::EndTransaction { id: "copier".to_owned(), commits: true };
+            script.exchange(ms, ApiKey::EndTxn, end, is_open.then_some(COORDINATOR_NOT_AVAILABLE));
+        } else if ms >= first_ms && ms % 1_000 == 0 {
+            let call = script.send_in(ms, 1, ms.cast_signed(), Some("copier".to_owned()));
+            script.respond(ms, 1, &call, &result(None));
+            is_open = true;
+        }
+    })
+}
+
+#[test]
+fn a_regular_writer_that_falls_silent_hangs_after_the_grace_period() {
+    let silent = writer(&service(), |ms| ms <= 10_000);
+    assert_eq!((silent.gaps, silent.stalls[0].symptom, silent.ended_ms), (vec![(10_000, None)], Symptom::Silent, 55_250));
+
+    let declared = writer(&AppSpec { writes_irregularly: true, ..service() }, |ms| ms <= 10_000);
+    assert_eq!((declared.gaps, declared.stalls, declared.ended_ms), (vec![], vec![], 25_250));
+}
+
+#[test]
+fn the_grace_period_ends_with_the_recovery_or_at_its_limit() {
+    let late = writer(&service(), |ms| !(10_001..40_000).contains(&ms));
+    assert_eq!((late.gaps, late.stalls, late.ended_ms), (vec![(10_000, Some(40_000))], vec![], 40_000));
+
+    let limited = writer(&AppSpec { grace: Duration::from_secs(3), ..service() }, |ms| ms <= 10_000);
+    assert_eq!((limited.stalls.len(), limited.ended_ms), (1, 28_000));
+}
+
+#[test]
+fn a_rare_writer_is_not_stalled_between_its_records() {
+    let rare = writer(&service(), |ms| ms % 9_000 == 250);
+    assert_eq!((rare.gaps, rare.stalls), (vec![], vec![]));
+}
+
+#[test]
+fn a_transaction_that_cannot_end_is_a_stall_even_if_it_is_the_first() {
+    assert_eq!(transactional(1_000, 0..0).gaps, []);
+    assert_eq!(transactional(1_000, 5_000..20_000).gaps, [(5_000, Some(20_000))]);
+    assert_eq!(transactional(5_000, 5_000..20_000).gaps, [(5_250, Some(20_000))]);
+
+    let stuck = transactional(1_000, 5_000..u64::MAX);
+    assert_eq!((stuck.gaps, stuck.stalls[0].symptom), (vec![(5_000, None)], Symptom::InTransaction));
+}
+
+#[test]
+fn an_exit_with_0_is_giving_up_only_after_an_error() {
+    for error in [None, Some(ErrorCode::NOT_LEADER_OR_FOLLOWER)] {
+        let mut script = Script::regular(0);
+        let call = script.send(1_050, 1, 1_050);
+        script.respond(1_055, 1, &call, &result(error));
+        script.exit(1_100, 0);
+        assert_eq!(script.events(5_000).contains(&AppEvent::GaveUp { instance: 0 }), error.is_some());
+    }
+}
+
+#[test]
+fn a_different_batch_at_an_acknowledged_offset_is_no_retry() {
+    for (content, expected) in [(1, 2), (2, 4)] {
+        let mut script = Script::new(Role::App);
+        for (ms, content) in [(0, 1), (100, content)] {
+            let batches = vec![(partition(), BatchHeader { records: 2, content, ..BatchHeader::default() })];
+            let call = script.request(1, call(ms, 0, Body::Produce(Produce { acks: -1, batches, ..Produce::default() })));
+            script.respond(ms, 1, &call, &result(None));
+        }
+        assert_eq!(script.tracker.instance(0).counts.acknowledged, expected);
+    }
+}
+
+#[test]
+fn a_producer_that_never_gets_its_id_hangs_although_it_has_no_rhythm() {
+    for (retries, expected) in [(false, &[Symptom::CannotWrite][..]), (true, &[])] {
+        let outcome = Script::new(Role::App).run(20_000, |script, ms| match ms {
+            1_000 => script.exchange(ms, ApiKey::InitProducerId, Body::Other, Some(ErrorCode::REQUEST_TIMED_OUT)),
+            2_000 if retries => script.exchange(ms, ApiKey::InitProducerId, Body::Other, None),
+            _ => {}
+        });
+        assert_eq!(Vec::from_iter(outcome.stalls.iter().map(|stall| stall.symptom)), expected);
+    }
+}
+
+#[test]
+fn a_producer_that_keeps_looking_for_a_broker_hangs_although_it_has_no_rhythm() {
+    for (every_ms, expected) in [(250, &[Symptom::CannotWrite][..]), (1_000, &[])] {
+        let outcome = Script::new(Role::App).run(20_000, |script, ms| {
+            if ms == 250 {
+                script.write(ms, 1, 0);
+            } else if ms % every_ms == 0 {
+                script.learn(ms, 1, 0);
+            }
+            if ms % 1_000 == 0 {
+                script.tracker.take_second(0, at(ms), false);
+            }
+        });
+        assert_eq!(Vec::from_iter(outcome.stalls.iter().map(|stall| stall.symptom)), expected);
+    }
+}
+
+#[test]
+fn concurrent_transactions_do_not_hide_the_rhythm() {
+    let outcome = Script::new(Role::App).run(20_000, |script, ms| {
+        if !(5_001..15_000).contains(&ms) {
+            script.exchange(ms - 20, ApiKey::AddPartitionsToTxn, Body::Other, Some(ErrorCode(51)));
+            script.exchange(ms - 10, ApiKey::AddPartitionsToTxn, Body::Other, None);
+            script.write(ms - 5, 1, ms.cast_signed() - 5);
+        }
+    });
+    assert_eq!(outcome.gaps, [(5_000, Some(15_000))]);
+}
+
+#[test]
+fn the_records_of_a_commit_without_a_response_are_counted_apart() {
+    for (is_committing, expected) in
+        [(true, AppEvent::Uncommitted { records: 0, unknown: 2 }), (false, AppEvent::Uncommitted { records: 2, unknown: 0 })]
+    {
+        let mut script = Script::new(Role::App);
+        let id = || "copier".to_owned();
+        script.exchange(0, ApiKey::InitProducerId, Body::InitTransactions { id: id(), timeout: Duration::from_secs(60) }, None);
+        let batch = script.send_in(10, 1, 10, Some(id()));
+        script.respond(20, 1, &batch, &result(None));
+        script.request(2, call(30, ApiKey::EndTxn as i16, Body::EndTransaction { id: id(), commits: is_committing }));
+        script.exit(40, 137);
+        assert!(script.events(100).contains(&expected), "{expected:?}");
+    }
+}

@@ -1,0 +1,88 @@
+//! Samples of an application's reads: its offsets, its lag and its progress. Pure.
+
+use super::backlog::distance;
+use super::outbox::Outbox;
+use super::read::Read;
+use super::reads::Reads;
+use crate::clock::Moment;
+use crate::record::apps::{AppEvent, Progress};
+use crate::record::groups::{FinalOffsets, GroupEvent, Sample};
+
+/// Offsets are recorded for this many partitions.
+const SAMPLED_MAX: usize = 200;
+
+impl Reads {
+    fn judged(&self) -> impl Iterator<Item = &Read> {
+        self.all.values().filter(|read| !read.is_exempt && !read.is_gone)
+    }
+
+    fn committed_lag(&self, now: Moment) -> Option<u64> {
+        self.judged().find(|read| read.backlog.committed.is_some())?;
+        let lag = |read: &Read| Some(distance(read.backlog.committed.unwrap_or(read.backlog.origin()), read.backlog.end(now)?));
+        self.judged().map(lag).sum()
+    }
+
+    pub(super) fn sample_group(&mut self, now: Moment, outbox: &mut Outbox) {
+        if self.all.is_empty() {
+            return;
+        }
+        let mut sample = Sample { committed_lag: self.committed_lag(now), ..std::mem::take(&mut self.sample) };
+        sample.lag = self.judged().map(|read| read.unread(now, false)).sum();
+        let again = sample.processed.min(self.recounted);
+        sample.processed -= again;
+        self.recounted -= again;
+        outbox.group(now, GroupEvent::Sample(sample));
+    }
+
+    pub(super) fn sample_offsets(&mut self, at: Moment, outbox: &mut Outbox) {
+        for (partition, read) in self.all.iter_mut().filter(|(_, read)| read.reader.is_some()).take(SAMPLED_MAX) {
+            let (position, committed) = (read.backlog.position, read.backlog.committed);
+            if std::mem::replace(&mut read.sampled, (position, committed)) != (position, committed) {
+                outbox.event(at, AppEvent::Offsets { partition: partition.clone(), position, committed });
+            }
+        }
+    }
+
+    pub(super) fn progress(&self, now: Moment) -> Option<Progress> {
+        self.judged().next()?;
+        let is_stalled = |read: &Read| read.wait.stalled_since(now, read.allowed(&self.habits)).is_some();
+        Some(Progress {
+            input: self
+                .judged()
+                .map(|read| Some(distance(read.backlog.origin(), read.backlog.end(now)?.max(read.backlog.progress()))))
+                .sum(),
+            done: self.judged().map(|read| read.backlog.done()).sum(),
+            unread: self.judged().map(|read| read.unread(now, is_stalled(read))).sum(),
+            committed_lag: self.committed_lag(now),
+        })
+    }
+
+    /// What only the end of the run can decide.
+    pub(super) fn report_final(&mut self, now: Moment, outbox: &mut Outbox) {
+        let mut partitions = Vec::new();
+        for (name, read) in self.all.iter_mut().filter(|(_, read)| !read.is_exempt) {
+            let backlog = &mut read.backlog;
+            if let Some(slip) = backlog.take_rewind() {
+                let (to, from) = (slip.offsets.start, slip.offsets.end);
+                outbox.event(slip.at, AppEvent::CommitRewound { instance: slip.instance, partition: name.clone(), from, to });
+            }
+            for slip in backlog.jumps.drain(..) {
+                let (from, to) = (slip.offsets.start, slip.offsets.end);
+                outbox.event(slip.at, AppEvent::Jumped { instance: slip.instance, partition: name.clone(), from, to });
+            }
+            if let Some((_, since)) = read.blocked.take() {
+                outbox.group(now, GroupEvent::Blocked { partition: name.clone(), for_us: now.micros_from(since) });
+            }
+            let high_watermark = backlog.end(now).and(read.high_watermark);
+            partitions.push(FinalOffsets {
+                partition: name.clone(),
+                high_watermark,
+                position: backlog.fetched(),
+                committed: backlog.committed,
+            });
+        }
+        if !partitions.is_empty() {
+            outbox.group(now, GroupEvent::FinalOffsets { partitions });
+        }
+    }
+}

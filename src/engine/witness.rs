@@ -1,0 +1,74 @@
+//! Polls coordinators and leaders about consumers, independently of them and past any proxy.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use futures_util::future::select_ok;
+
+use crate::clock::Clock;
+use crate::cluster::Cluster;
+use crate::ids::{BrokerId, HostPort, TopicName, TopicPartition};
+use crate::kafka::admin::{Admin, AdminError, ClusterView, End, InEpoch, KeyType};
+
+pub(super) const POLL_EVERY: Duration = Duration::from_millis(250);
+
+/// An offset that has not been confirmed for this long is unknown.
+pub(super) const STALE_AFTER: Duration = Duration::from_secs(1);
+
+/// What a leader reports.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Ends {
+    pub(super) high_watermark: i64,
+    pub(super) last_stable: i64,
+}
+
+/// Each task has its own, and with it its own connections.
+#[derive(Debug)]
+pub(super) struct Witness {
+    pub(super) admin: Admin,
+    pub(super) brokers: BTreeMap<BrokerId, HostPort>,
+    pub(super) clock: Clock,
+}
+
+impl Witness {
+    pub(super) fn new(cluster: &dyn Cluster, clock: &Clock) -> Self {
+        let admin = Admin::new(Vec::new(), cluster.access().clients.named("chaos-groups"), clock.clone()).with_call_timeout(STALE_AFTER);
+        let brokers = cluster.nodes().iter().filter_map(|node| Some((node.id, node.client_listener.clone()?))).collect();
+        Self { admin, brokers, clock: clock.clone() }
+    }
+
+    pub(super) async fn find(&self, key_type: KeyType, key: &str) -> Result<(BrokerId, &HostPort), AdminError> {
+        let requests: Vec<_> = self.brokers.values().map(|broker| Box::pin(self.admin.coordinator_of(broker, key_type, key))).collect();
+        let node = select_ok(requests).await?.0;
+        Ok((node, self.brokers.get(&node).ok_or(AdminError::NoBootstrap)?))
+    }
+
+    /// A broker's view of the topics, and the ends of the partitions that it leads.
+    pub(super) async fn poll_leader(
+        &self,
+        broker: BrokerId,
+        topics: &[TopicName],
+        has_transactions: bool,
+    ) -> Result<(ClusterView, BTreeMap<TopicPartition, Ends>), AdminError> {
+        let view = self.admin.metadata_of(&self.brokers[&broker], Some(topics)).await?;
+        self.ends(broker, &view, has_transactions).await.map(|ends| (view, ends))
+    }
+
+    async fn ends(
+        &self,
+        broker: BrokerId,
+        view: &ClusterView,
+        has_transactions: bool,
+    ) -> Result<BTreeMap<TopicPartition, Ends>, AdminError> {
+        let (listener, mut led) = (&self.brokers[&broker], Vec::<InEpoch>::new());
+        for topic in &view.topics {
+            let own = topic.partitions.iter().filter(|view| view.leader == Some(broker));
+            led.extend(own.map(|view| (TopicPartition { topic: topic.name.clone(), partition: view.partition }, view.leader_epoch)));
+        }
+        // In this order, records that arrive between the requests do not look like an open transaction.
+        let high = self.admin.ends_of(listener, End::HighWatermark, &led).await?;
+        let stable = if has_transactions && !led.is_empty() { self.admin.stable_ends_of(listener, &led).await? } else { high.clone() };
+        let ends = |(name, high_watermark)| Some((Ends { high_watermark, last_stable: *stable.get(&name)? }, name));
+        Ok(high.into_iter().filter_map(ends).map(|(ends, name)| (name, ends)).collect())
+    }
+}

@@ -1,0 +1,216 @@
+//! Observes the requests of group members and transactional producers, and the errors of responses that the proxy never changes.
+//!
+//! What cannot be read here is forwarded as it is: judging it is the broker's job.
+
+use bytes::Bytes;
+use kafka_protocol::messages::ApiKey;
+use kafka_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
+use kafka_protocol::protocol::StrBytes;
+
+use super::model::{Body, Commit, Fetch, Membership, View, partition};
+use super::reader::{Reader, millis};
+use super::request::Header;
+use crate::ids::{GroupProtocol, TopicName, TopicPartition};
+use crate::kafka::wire::names::STREAMS_GROUP_HEARTBEAT;
+
+/// `None`: another API, or a request that cannot be read.
+pub(super) fn request(header: &Header, view: &View) -> Option<Body> {
+    let version = header.version;
+    let flexible_since = |first: i16| Reader::new(header.rest.clone(), version >= first);
+    if header.api == STREAMS_GROUP_HEARTBEAT {
+        return heartbeat(&mut flexible_since(0)?, GroupProtocol::Streams).map(Body::Member);
+    }
+    Some(match ApiKey::try_from(header.api).ok()? {
+        ApiKey::JoinGroup => Body::Member(join(&mut flexible_since(6)?, version)?),
+        ApiKey::SyncGroup => {
+            let mut reader = flexible_since(4)?;
+            let group = reader.text()?;
+            reader.skip(4)?;
+            Body::Member(Membership::new(GroupProtocol::Classic, group, reader.text()?))
+        }
+        ApiKey::LeaveGroup => {
+            let mut reader = flexible_since(4)?;
+            let group = reader.text()?;
+            // A consumer removes only itself, so the list of later versions has one entry.
+            let member = if version >= 3 { reader.array(Reader::text)?.pop()? } else { reader.text()? };
+            Body::Member(Membership { is_leaving: true, ..Membership::new(GroupProtocol::Classic, group, member) })
+        }
+        ApiKey::ConsumerGroupHeartbeat => Body::Member(consumer_heartbeat(&mut flexible_since(0)?, version, view)?),
+        ApiKey::ShareGroupHeartbeat => {
+            let mut reader = flexible_since(0)?;
+            let member = heartbeat(&mut reader, GroupProtocol::Share)?;
+            let _rack = reader.text()?;
+            Body::Member(Membership { topics: topic_names(&mut reader)?, ..member })
+        }
+        ApiKey::ShareFetch => Body::Fetch(share_fetch(&mut flexible_since(0)?, view)?),
+        ApiKey::TxnOffsetCommit => Body::Commit(transactional_commit(&mut flexible_since(3)?, version, view)?),
+        ApiKey::InitProducerId => {
+            let mut reader = flexible_since(2)?;
+            Body::InitTransactions { id: reader.text().filter(|id| !id.is_empty())?, timeout: millis(reader.i32()?) }
+        }
+        ApiKey::EndTxn => {
+            let mut reader = flexible_since(3)?;
+            let id = reader.text()?;
+            reader.skip(10)?;
+            Body::EndTransaction { id, commits: reader.flag()? }
+        }
+        _ => return None,
+    })
+}
+
+fn topic_names(reader: &mut Reader) -> Option<Vec<TopicName>> {
+    reader.array(|reader| Some(reader.text()?.as_str().into()))
+}
+
+fn partitions_of(topic: &TopicName, reader: &mut Reader) -> Option<Vec<TopicPartition>> {
+    reader.array(|reader| Some(partition(topic, reader.i32()?)))
+}
+
+fn named_partitions(reader: &mut Reader) -> Option<Vec<TopicPartition>> {
+    Some(reader.array(|reader| partitions_of(&reader.text()?.as_str().into(), reader))?.concat())
+}
+
+fn partitions_by_id(reader: &mut Reader, view: &View) -> Option<Vec<TopicPartition>> {
+    Some(reader.structs(|reader| partitions_of(&view.topic("", reader.uuid()?), reader))?.concat())
+}
+
+/// Other kinds of groups, such as those of Connect workers, read no partitions.
+fn join(reader: &mut Reader, version: i16) -> Option<Membership> {
+    let group = reader.text()?;
+    let session_timeout = Some(millis(reader.i32()?));
+    let rebalance_timeout = if version >= 1 { Some(millis(reader.i32()?)) } else { session_timeout };
+    let member = Membership::new(GroupProtocol::Classic, group, reader.text()?);
+    let is_static = version >= 5 && !reader.text()?.is_empty();
+    reader.text().filter(|kind| kind == "consumer")?;
+    let subscriptions = reader.structs(|reader| reader.text().and_then(|_assignor| reader.bytes()))?;
+    let mut subscription = Reader::new(subscriptions.into_iter().next()?, false)?;
+    subscription.skip(2)?;
+    let topics = topic_names(&mut subscription)?;
+    // Only a cooperative member lists partitions here. Any other has given up all of them.
+    let owned = subscription.bytes().and_then(|_user_data| named_partitions(&mut subscription)).unwrap_or_default();
+    Some(Membership { is_static, session_timeout, rebalance_timeout, topics, owned: Some(owned), ..member })
+}
+
+/// The partitions in a SyncGroup response.
+pub(super) fn assignment(bytes: Bytes) -> Option<Vec<TopicPartition>> {
+    let mut reader = Reader::new(bytes, false)?;
+    reader.skip(2).map_or(Some(Vec::new()), |()| named_partitions(&mut reader))
+}
+
+/// The fields that the heartbeats of consumer, share and streams groups begin with.
+fn heartbeat(reader: &mut Reader, protocol: GroupProtocol) -> Option<Membership> {
+    let member = Membership::new(protocol, reader.text()?, reader.text()?);
+    let epoch = reader.i32()?;
+    Some(Membership { epoch: Some(epoch), is_leaving: epoch < 0, ..member })
+}
+
+fn consumer_heartbeat(reader: &mut Reader, version: i16, view: &View) -> Option<Membership> {
+    let member = heartbeat(reader, GroupProtocol::Consumer)?;
+    let is_static = !reader.text()?.is_empty();
+    let _rack = reader.text()?;
+    reader.skip(4)?;
+    let topics = topic_names(reader)?;
+    if version >= 1 {
+        let _pattern = reader.text()?;
+    }
+    let _assignor = reader.text()?;
+    let owned = if reader.is_null() { None } else { Some(partitions_by_id(reader, view)?) };
+    Some(Membership { is_static, topics, owned, ..member })
+}
+
+fn share_fetch(reader: &mut Reader, view: &View) -> Option<Fetch> {
+    let _group_and_member = (reader.text()?, reader.text()?);
+    let epoch = reader.i32()?;
+    let max_wait = millis(reader.i32()?);
+    reader.skip(16)?;
+    let acknowledgement = |reader: &mut Reader| reader.skip(16).and_then(|()| reader.bytes());
+    let topics = reader.structs(|reader| {
+        let topic = view.topic("", reader.uuid()?);
+        reader.structs(|reader| {
+            let name = partition(&topic, reader.i32()?);
+            reader.structs(acknowledgement).map(|_| (name, None))
+        })
+    })?;
+    let forgotten = partitions_by_id(reader, view)?;
+    Some(Fetch { max_wait, is_incremental: epoch > 0, reads_committed: false, offsets: topics.concat(), forgotten })
+}
+
+/// The group and the topics of an OffsetCommit request of any version.
+pub(super) fn commit(header: &Header) -> Option<(String, Vec<OffsetCommitRequestTopic>)> {
+    let version = header.version;
+    let mut reader = Reader::new(header.rest.clone(), version >= 8)?;
+    let group = reader.text()?;
+    if version >= 1 {
+        let _generation_and_member = (reader.i32()?, reader.text()?);
+    }
+    match version {
+        2..=4 => reader.skip(8)?,
+        7.. => _ = reader.text()?,
+        _ => {}
+    }
+    // A timestamp or a leader epoch.
+    let after_offset = match version {
+        1 => 8,
+        6.. => 4,
+        _ => 0,
+    };
+    Some((group, committed_topics(&mut reader, version >= 10, after_offset)?))
+}
+
+fn transactional_commit(reader: &mut Reader, version: i16, view: &View) -> Option<Commit> {
+    let transaction = Some(reader.text()?);
+    let group = reader.text()?;
+    reader.skip(10)?;
+    if version >= 3 {
+        let _generation_member_and_instance = (reader.i32()?, reader.text()?, reader.text()?);
+    }
+    let topics = committed_topics(reader, version >= 6, if version >= 2 { 4 } else { 0 })?;
+    Some(Commit { group, offsets: offsets(&topics, view), transaction })
+}
+
+fn committed_topics(reader: &mut Reader, has_ids: bool, after_offset: usize) -> Option<Vec<OffsetCommitRequestTopic>> {
+    let entry = |reader: &mut Reader| {
+        let entry = OffsetCommitRequestPartition::default().with_partition_index(reader.i32()?).with_committed_offset(reader.i64()?);
+        reader.skip(after_offset)?;
+        reader.text().map(|_metadata| entry)
+    };
+    reader.structs(|reader| {
+        let topic = OffsetCommitRequestTopic::default();
+        let topic = if has_ids { topic.with_topic_id(reader.uuid()?) } else { topic.with_name(StrBytes::from(reader.text()?).into()) };
+        Some(topic.with_partitions(reader.structs(entry)?))
+    })
+}
+
+pub(super) fn offsets(topics: &[OffsetCommitRequestTopic], view: &View) -> Vec<(TopicPartition, i64)> {
+    let mut offsets = Vec::new();
+    for topic in topics {
+        let name = view.topic(&topic.name, topic.topic_id);
+        offsets.extend(topic.partitions.iter().map(|one| (partition(&name, one.partition_index), one.committed_offset)));
+    }
+    offsets
+}
+
+/// The first error code in a response that the proxy does not otherwise decode. `rest` follows the correlation ID.
+pub(super) fn first_error(api: i16, version: i16, rest: Bytes) -> Option<i16> {
+    // The first flexible version, the first one with a throttle time, and a partition's bytes before and after its error code.
+    let (flexible_since, throttled_since, around_error) = match ApiKey::try_from(api) {
+        Err(()) if api == STREAMS_GROUP_HEARTBEAT => (0, 0, None),
+        Ok(ApiKey::ShareGroupHeartbeat) => (0, 0, None),
+        Ok(ApiKey::AddOffsetsToTxn) => (3, 0, None),
+        Ok(ApiKey::OffsetCommit) => (8, 3, Some((4, 0))),
+        Ok(ApiKey::AddPartitionsToTxn) if version <= 3 => (3, 0, Some((4, 0))),
+        Ok(ApiKey::TxnOffsetCommit) if version <= 5 => (3, 0, Some((4, 0))),
+        Ok(ApiKey::OffsetForLeaderEpoch) if version >= 1 => (4, 2, Some((0, 16))),
+        Ok(ApiKey::ListOffsets) if version >= 1 => (6, 2, Some((4, if version >= 4 { 20 } else { 16 }))),
+        _ => return None,
+    };
+    let mut reader = Reader::new(rest, version >= flexible_since)?;
+    reader.skip(if version >= throttled_since { 4 } else { 0 })?;
+    let Some((before, after)) = around_error else { return reader.i16() };
+    let code = |reader: &mut Reader| {
+        reader.skip(before)?;
+        reader.i16().filter(|_| reader.skip(after).is_some())
+    };
+    let topics = reader.structs(|reader| reader.text().and_then(|_name| reader.structs(code)))?;
+    topics.into_iter().flatten().find(|code| *code != 0)
+}

@@ -1,0 +1,117 @@
+//! Reads the fields of messages and versions that the codec lacks, or of which the proxy needs only the start.
+//!
+//! Every method returns `None` if the message ends early. Nothing is allocated ahead of the bytes that it is read from.
+
+use std::time::Duration;
+
+use bytes::{Buf, Bytes};
+use uuid::Uuid;
+
+/// No client names this many topics and partitions in one message.
+const ELEMENTS_MAX: usize = 500_000;
+
+pub(super) struct Reader {
+    rest: Bytes,
+    is_flexible: bool,
+    elements_left: usize,
+}
+
+pub(super) fn millis(ms: i32) -> Duration {
+    Duration::from_millis(ms.max(0).unsigned_abs().into())
+}
+
+impl Reader {
+    /// `rest` begins with the tagged fields of the header if the version is flexible, and else with the body.
+    pub(super) fn new(rest: Bytes, is_flexible: bool) -> Option<Self> {
+        let mut reader = Self { rest, is_flexible, elements_left: ELEMENTS_MAX };
+        reader.tags().map(|()| reader)
+    }
+
+    pub(super) fn skip(&mut self, bytes: usize) -> Option<()> {
+        (bytes <= self.rest.len()).then(|| self.rest.advance(bytes))
+    }
+
+    pub(super) fn flag(&mut self) -> Option<bool> {
+        self.rest.try_get_u8().ok().map(|byte| byte != 0)
+    }
+
+    pub(super) fn i16(&mut self) -> Option<i16> {
+        self.rest.try_get_i16().ok()
+    }
+
+    pub(super) fn i32(&mut self) -> Option<i32> {
+        self.rest.try_get_i32().ok()
+    }
+
+    pub(super) fn i64(&mut self) -> Option<i64> {
+        self.rest.try_get_i64().ok()
+    }
+
+    pub(super) fn uuid(&mut self) -> Option<Uuid> {
+        self.rest.try_get_u128().ok().map(Uuid::from_u128)
+    }
+
+    /// Null is read as empty.
+    pub(super) fn text(&mut self) -> Option<String> {
+        let length = if self.is_flexible { self.varint()? - 1 } else { self.i16()?.into() };
+        self.take(length).map(|bytes| String::from_utf8_lossy(&bytes).into_owned())
+    }
+
+    /// Null is read as empty.
+    pub(super) fn bytes(&mut self) -> Option<Bytes> {
+        let length = self.length()?;
+        self.take(length)
+    }
+
+    /// Null is read as empty.
+    pub(super) fn array<T>(&mut self, element: impl FnMut(&mut Self) -> Option<T>) -> Option<Vec<T>> {
+        let count = self.length()?;
+        self.elements(count, element)
+    }
+
+    /// An array of structs, of which `fields` reads all but the tagged fields.
+    pub(super) fn structs<T>(&mut self, mut fields: impl FnMut(&mut Self) -> Option<T>) -> Option<Vec<T>> {
+        self.array(|reader| fields(reader).filter(|_| reader.tags().is_some()))
+    }
+
+    /// Whether the array that comes next is null. Only for flexible versions.
+    pub(super) fn is_null(&self) -> bool {
+        self.rest.first() == Some(&0)
+    }
+
+    fn elements<T>(&mut self, count: i64, mut element: impl FnMut(&mut Self) -> Option<T>) -> Option<Vec<T>> {
+        let count = usize::try_from(count).unwrap_or(0);
+        self.elements_left = self.elements_left.checked_sub(count)?;
+        (0..count).map(|_| element(self)).collect()
+    }
+
+    fn tags(&mut self) -> Option<()> {
+        let count = if self.is_flexible { self.varint()? } else { 0 };
+        let field = |reader: &mut Self| {
+            let length = reader.varint().and_then(|_| reader.varint())?;
+            reader.take(length).map(drop)
+        };
+        self.elements(count, field).map(drop)
+    }
+
+    fn length(&mut self) -> Option<i64> {
+        if self.is_flexible { Some(self.varint()? - 1) } else { self.i32().map(i64::from) }
+    }
+
+    fn take(&mut self, length: i64) -> Option<Bytes> {
+        let length = usize::try_from(length).unwrap_or(0);
+        (length <= self.rest.len()).then(|| self.rest.split_to(length))
+    }
+
+    fn varint(&mut self) -> Option<i64> {
+        let mut value = 0;
+        for shift in (0..35).step_by(7) {
+            let byte = self.rest.try_get_u8().ok()?;
+            value |= i64::from(byte & 0x7f) << shift;
+            if byte < 0x80 {
+                return Some(value);
+            }
+        }
+        None
+    }
+}

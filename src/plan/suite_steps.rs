@@ -1,0 +1,88 @@
+//! The steps of `chaos suite`. Each has its fault's name as its `label`, by which the scorecard finds it.
+
+use crate::model::AppSpec;
+use crate::model::suite::{CLUSTER_FAULTS, FAULTS, Fault};
+
+/// What the steps act on.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Targets<'a> {
+    pub(super) brokers: [i32; 3],
+    pub(super) topics: &'a [String],
+    pub(super) apps: &'a [AppSpec],
+}
+
+const ISR_FULL: &str = r#"wait = { for = "isr-full" }"#;
+
+/// Longer than the usual session of 45 s. If an application has not recovered by then, the remaining steps are dropped: restarting it
+/// again would hide that it hangs.
+const RECOVERED: &str = r#"wait = { for = "apps-recovered", within = "70s" }"#;
+
+fn wait(seconds: u32) -> String {
+    format!(r#"wait = {{ for = "{seconds}s" }}"#)
+}
+
+/// The steps follow each other without fixed times. The application's own faults come first, so that no restart ends a later hang, and new
+/// addresses last, because a client that does not find them cannot be tested further.
+pub(super) fn steps(faults: &[&Fault], targets: Targets<'_>) -> String {
+    let (of_cluster, others): (Vec<&Fault>, Vec<&Fault>) = faults.iter().partition(|fault| FAULTS[..CLUSTER_FAULTS].contains(fault));
+    let mut text = String::new();
+    for Fault { name, .. } in others.into_iter().chain(of_cluster) {
+        text.extend(actions(name, targets).iter().map(|action| format!("\n[[step]]\nat = \"0s\"\nlabel = \"{name}\"\n{action}\n")));
+    }
+    text
+}
+
+fn actions(fault: &str, Targets { brokers: [first, second, third], topics, apps }: Targets<'_>) -> Vec<String> {
+    let then = |action: String, seconds| vec![action, wait(seconds)];
+    let restart = |broker: &str, how, down| {
+        vec![format!(r#"restart = {{ broker = {broker}, how = "{how}", down = "{down}" }}"#), ISR_FULL.to_owned(), wait(6)]
+    };
+    // A job that is restarted would do its work again.
+    let services = || apps.iter().filter(|app| app.count > 0 && !app.is_job);
+    let only_if = |usage: &str, any_of: &[&AppSpec], actions: &[String]| -> Vec<String> {
+        let names = any_of.iter().map(|app| app.name.as_str()).collect::<Vec<_>>().join(", ");
+        actions.iter().filter(|_| !any_of.is_empty()).map(|action| format!("if = \"{usage}({names})\"\n{action}")).collect()
+    };
+    let started: Vec<&AppSpec> = apps.iter().filter(|app| app.count > 0).collect();
+    match fault {
+        "restart" => restart(&first.to_string(), "stop", "5s"),
+        "kill" => restart(&second.to_string(), "kill", "15s"),
+        "pause" => {
+            let [pause, unpause] = ["pause", "unpause"].map(|action| format!("{action} = {{ broker = {third} }}"));
+            vec![pause, wait(15), unpause, ISR_FULL.to_owned(), wait(6)]
+        }
+        "election" => {
+            let elect =
+                |topic: &String| format!(r#"elect-leaders = {{ topic = {}, election = "preferred" }}"#, toml::Value::from(&**topic));
+            topics.iter().map(elect).chain([wait(8)]).collect()
+        }
+        "black-hole" => then(format!(r#"link = {{ from = "clients", to = {first}, fault = "black-hole", for = "15s" }}"#), 15),
+        "drop-ack" => then(r#"protocol = { fault = "drop-ack", share = 0.1, for = "8s" }"#.to_owned(), 8),
+        "error" => then(r#"protocol = { fault = "error", api = "Produce", error = "NOT_ENOUGH_REPLICAS", for = "5s" }"#.to_owned(), 8),
+        "addresses" => vec![r#"protocol = { fault = "new-addresses" }"#.to_owned()],
+        "app-restart" | "app-kill" if services().next().is_some() => {
+            let how = if fault == "app-kill" { "kill" } else { "stop" };
+            let restart = |app: &AppSpec| format!(r#"restart = {{ member = "{}/0", how = "{how}", down = "1s" }}"#, app.name);
+            services().map(restart).chain([wait(6), RECOVERED.to_owned(), wait(4)]).collect()
+        }
+        "app-scale" => {
+            let by = |more: u32| {
+                let scale = |app: &AppSpec| format!(r#"scale = {{ group = "{}", to = {} }}"#, app.name, app.count + more);
+                let settle = only_if("subscribes", &Vec::from_iter(services()), &[wait(8), RECOVERED.to_owned()]);
+                services().flat_map(|app| only_if("subscribes", &[app], &[scale(app)])).chain(settle).collect::<Vec<_>>()
+            };
+            [by(1), by(0)].concat()
+        }
+        // Three kills reach the coordinator of every group.
+        "group-coord" if started.len() > 3 => {
+            only_if("uses-group", &started, &[first, second, third].map(|broker| restart(&broker.to_string(), "kill", "10s")).concat())
+        }
+        "group-coord" | "txn-coord" => {
+            let (usage, role) = if fault == "txn-coord" { ("uses-transactions", "transaction-") } else { ("uses-group", "") };
+            let kill =
+                |app: &&AppSpec| only_if(usage, &[app], &restart(&format!(r#""{role}coordinator-of({})""#, app.name), "kill", "10s"));
+            started.iter().flat_map(kill).collect()
+        }
+        _ => Vec::new(),
+    }
+}
