@@ -24,9 +24,10 @@ def on_delivery(value: str, error: KafkaError | None, message: Message) -> None:
 
 def main() -> None:
     servers = os.environ.get("KAFKA_BOOTSTRAP_SERVERS")
-    if not servers or len(sys.argv) != 2:
-        sys.exit("usage: KAFKA_BOOTSTRAP_SERVERS=HOST:PORT,... producer.py TOPIC")
+    if not servers or len(sys.argv) not in (2, 3):
+        sys.exit("usage: KAFKA_BOOTSTRAP_SERVERS=HOST:PORT,... producer.py TOPIC [RECORDS_PER_SECOND]")
     topic = sys.argv[1]
+    rate = float(sys.argv[2]) if len(sys.argv) == 3 else 20
 
     stopping = threading.Event()
     for number in (signal.SIGTERM, signal.SIGINT):
@@ -36,14 +37,14 @@ def main() -> None:
     start = time.monotonic()
     counter = 0
     while not stopping.is_set():
-        value = str(counter)
+        value = f"{os.getpid()}.{counter}"
         try:
             producer.produce(topic, key=value, value=value, on_delivery=partial(on_delivery, value))
         except (BufferError, KafkaException) as error:
             report(name="producer_send_error", topic=topic, value=value, message=str(error))
         counter += 1
         producer.poll(0)
-        time.sleep(max(0.0, start + counter / 20 - time.monotonic()))
+        stopping.wait(max(0.0, start + counter / rate - time.monotonic()))
     producer.flush()
 
 

@@ -50,7 +50,7 @@ const start = performance.now();
 for (let counter = 0; !stopping; ) {
   const due = Math.floor((performance.now() - start) / INTERVAL_MS) + 1 - counter;
   if (due > 0) {
-    await send(Array.from({ length: due }, () => String(counter++)));
+    await send(Array.from({ length: due }, () => `${process.pid}.${counter++}`));
   }
   await sleep(Math.max(0, start + counter * INTERVAL_MS - performance.now()));
 }

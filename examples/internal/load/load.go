@@ -30,13 +30,13 @@ func FromEnvironment() Load {
 	return Load{Brokers: strings.Split(servers, ","), Topic: os.Args[1]}
 }
 
-// Run calls send with a decimal counter until SIGTERM or SIGINT. It catches up after a slow call, which a ticker would not.
+// Run calls send with the process ID and a counter until SIGTERM or SIGINT. It catches up after a slow call, which a ticker would not.
 func (l Load) Run(send func(value []byte)) {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, os.Interrupt)
 	defer stop()
 	due := time.Now()
 	for counter := 0; ctx.Err() == nil; counter++ {
-		send([]byte(strconv.Itoa(counter)))
+		send([]byte(strconv.Itoa(os.Getpid()) + "." + strconv.Itoa(counter)))
 		due = due.Add(interval)
 		time.Sleep(time.Until(due))
 	}

@@ -33,7 +33,7 @@ public final class ExampleProducer {
             // The JVM would otherwise exit with 143 after SIGTERM.
             Runtime.getRuntime().halt(0);
         }));
-        Runnable next = () -> send(producer, args[0], Long.toString(counter.getAndIncrement()));
+        Runnable next = () -> send(producer, args[0], ProcessHandle.current().pid() + "." + counter.getAndIncrement());
         timer.scheduleAtFixedRate(next, 0, INTERVAL_NANOS, TimeUnit.NANOSECONDS);
     }
 
