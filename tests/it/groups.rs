@@ -11,15 +11,28 @@ use tempfile::TempDir;
 use crate::program::{chaos, text};
 
 /// The directory after `chaos report`, and its `run.json`.
-pub(crate) fn reported(name: &str) -> (TempDir, Value) {
+pub(crate) fn replayed(name: &str) -> (TempDir, Value) {
     let folder = tempfile::tempdir().unwrap();
     let mut recorded =
         flate2::read::GzDecoder::new(File::open(format!("{}/tests/data/{name}.jsonl.gz", env!("CARGO_MANIFEST_DIR"))).unwrap());
     std::io::copy(&mut recorded, &mut File::create(folder.path().join("facts.jsonl")).unwrap()).unwrap();
     let summary = chaos(&["report"]).arg(folder.path()).output().unwrap();
-    assert!(summary.status.success(), "{}", text(&summary));
     let json = chaos(&["report", "--json"]).arg(folder.path()).output().unwrap();
-    (folder, serde_json::from_slice(&json.stdout).unwrap())
+    let run: Value = serde_json::from_slice(&json.stdout).unwrap_or_else(|error| panic!("{error}: {}", text(&summary)));
+    let code = match run["verdict"].as_str() {
+        Some("PASS") => 0,
+        Some("UNKNOWN") => 4,
+        _ => 1,
+    };
+    assert_eq!(summary.status.code(), Some(code), "{}", text(&summary));
+    (folder, run)
+}
+
+/// As [`replayed`], of a run that has passed.
+pub(crate) fn reported(name: &str) -> (TempDir, Value) {
+    let (folder, run) = replayed(name);
+    assert_eq!(run["verdict"], "PASS", "{}", run["reasons"]);
+    (folder, run)
 }
 
 fn list<'a>(value: &'a Value, key: &str) -> impl Iterator<Item = &'a Value> + use<'a> {
