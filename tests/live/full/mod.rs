@@ -8,6 +8,7 @@ mod idempotence;
 mod layouts;
 mod long_outage;
 mod operations;
+mod progress;
 mod properties;
 mod security;
 mod shipped;
