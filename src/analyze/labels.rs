@@ -1,9 +1,10 @@
-//! Which steps ran under each `label` of the plan.
+//! What the plan says of the steps that ran: their `label`, and whether they may change nothing.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
+use crate::ids::StepNumber;
 use crate::record::course::RunEvent;
 use crate::record::fact::Fact;
 
@@ -15,12 +16,17 @@ pub(crate) struct Labelled {
 }
 
 #[derive(Clone, Debug, Default)]
-pub(super) struct Labels(BTreeMap<String, Vec<u32>>);
+pub(super) struct Labels {
+    steps: BTreeMap<String, Vec<u32>>,
+    pub(super) may_change_nothing: BTreeSet<StepNumber>,
+}
 
 impl Labels {
     pub(super) fn fold(&mut self, fact: &Fact) {
-        if let Some(RunEvent::Label { step, label }) = RunEvent::of(fact) {
-            self.0.entry(label.clone()).or_default().push(step.0);
+        match RunEvent::of(fact) {
+            Some(RunEvent::Label { step, label }) => self.steps.entry(label.clone()).or_default().push(step.0),
+            Some(RunEvent::MayChangeNothing { step }) => _ = self.may_change_nothing.insert(*step),
+            _ => {}
         }
     }
 
@@ -31,7 +37,7 @@ impl Labels {
             let Some(label) = operation.label.clone() else { continue };
             all.entry(label).or_insert(Labelled { steps: Vec::new(), is_conditional: true }).is_conditional &= operation.only_if.is_some();
         }
-        for (label, steps) in &self.0 {
+        for (label, steps) in &self.steps {
             all.entry(label.clone()).or_default().steps.clone_from(steps);
         }
         all

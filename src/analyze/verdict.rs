@@ -230,7 +230,7 @@ pub(super) fn decide(evidence: &Evidence<'_>) -> Decision {
 fn of_app(evidence: &Evidence<'_>, name: &str, all: &[Reason]) -> Judgement {
     let concerns = |reason: &&Reason| reason.rank == Rank::Void || reason.clients.iter().any(|client| client == name);
     let mut own = Judgement::of(all.iter().filter(concerns).cloned().collect());
-    let has_failed_step = evidence.analysis.steps.steps().any(|step| !matches!(step.outcome, Some(StepOutcome::Done | StepOutcome::NoOp)));
+    let has_failed_step = evidence.analysis.steps.steps().any(|step| step.outcome != Some(StepOutcome::Done) && !evidence.allows(step));
     let is_cut_short = evidence.analysis.ending.early().is_some() || evidence.analysis.ending.time_us().is_none();
     if (is_cut_short && own.verdict != Verdict::Fail) || (has_failed_step && own.verdict == Verdict::Pass) {
         own.verdict = Verdict::Unknown;

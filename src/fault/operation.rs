@@ -60,6 +60,8 @@ pub(crate) struct Operation {
     pub(crate) label: Option<String>,
     /// The schedule skips it unless this holds when it is due.
     pub(crate) only_if: Option<Usage>,
+    /// A no-op neither fails the run nor drops the later steps.
+    pub(crate) may_change_nothing: bool,
     pub(crate) work: Work,
     /// Its form in `Plan::steps`, if `Action` can express it.
     pub(crate) public: Option<Action>,
@@ -117,6 +119,7 @@ impl Operation {
             partitions: None,
             label: None,
             only_if: None,
+            may_change_nothing: false,
             work,
             public: None,
         }

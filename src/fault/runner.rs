@@ -206,8 +206,9 @@ impl Shift {
                 self.schedule.acknowledged(step, at);
             }
             Report::Finished(step, outcome) => {
-                self.schedule.finished(step.number, outcome.is_done());
-                if !outcome.is_done() {
+                let has_succeeded = outcome.is_done() || (step.operation.may_change_nothing && matches!(outcome, Outcome::NoOp(_)));
+                self.schedule.finished(step.number, has_succeeded);
+                if !has_succeeded {
                     self.summary.failed.push((*step, outcome));
                 }
             }

@@ -18,8 +18,14 @@ const REFERENCE_TOPIC: &str = "chaos-reference";
 
 /// The cluster that the suite starts.
 const NODES: &str = r#"nodes = 3
+
+[cluster.config]
+"offsets.topic.num.partitions" = 3
+"transaction.state.log.num.partitions" = 3
+# Leaders move only when a step moves them.
+"auto.leader.rebalance.enable" = false
 # Brokers that start without the optimising JIT compiler take less CPU time from the applications.
-config = { "offsets.topic.num.partitions" = 3, "transaction.state.log.num.partitions" = 3, opts = "-XX:TieredStopAtLevel=1" }
+opts = "-XX:TieredStopAtLevel=1"
 "#;
 
 /// What the user chose.

@@ -52,8 +52,9 @@ fn actions(fault: &str, Targets { brokers: [first, second, third], topics, apps 
             vec![pause, wait(15), unpause, ISR_FULL.to_owned(), wait(6)]
         }
         "election" => {
-            let elect =
-                |topic: &String| format!(r#"elect-leaders = {{ topic = {}, election = "preferred" }}"#, toml::Value::from(&**topic));
+            let elect = |topic: &String| {
+                format!(r#"elect-leaders = {{ topic = {}, election = "preferred", unchanged = "continue" }}"#, toml::Value::from(&**topic))
+            };
             topics.iter().map(elect).chain([wait(8)]).collect()
         }
         "black-hole" => then(format!(r#"link = {{ from = "clients", to = {first}, fault = "black-hole", for = "15s" }}"#), 15),

@@ -24,6 +24,8 @@ pub(crate) enum RunEvent {
     Step { step: StepNumber, effect: Effect, subject: Subject },
     /// The plan's `label` of a step.
     Label { step: StepNumber, label: String },
+    /// The plan allows the step to change nothing.
+    MayChangeNothing { step: StepNumber },
     /// Precedes `BrokerShows::Nothing`, if the broker neither responded nor closed the connection.
     BrokerTimedOut { node: BrokerId },
     /// Precedes the `RunEnded` of a run that ended early.

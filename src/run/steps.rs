@@ -60,6 +60,9 @@ impl Observer for StepFacts {
         if let Some(label) = operation.label.clone() {
             self.sink.emit(at, RunEvent::Label { step: step.number, label }.into_fact());
         }
+        if operation.may_change_nothing {
+            self.sink.emit(at, RunEvent::MayChangeNothing { step: step.number }.into_fact());
+        }
         self.sink.emit(at, RunEvent::Step { step: step.number, effect, subject: operation.subject.clone() }.into_fact());
         self.sink.emit(at, request);
     }

@@ -18,6 +18,13 @@ static KEYS: Table = arguments(
             "`preferred` elects the first replica if it is in sync. \
              `unclean` elects any live replica of a leaderless partition and can lose records.",
         ),
+        key(
+            "unchanged",
+            Kind::Choice { words: &["fail", "continue"] },
+            Default("fail"),
+            "unchanged = \"continue\"",
+            "What the run does if no partition needs an election.",
+        ),
     ],
     &[],
 );
@@ -30,8 +37,10 @@ type Before = (PartitionIndex, Option<LeaderEpoch>);
 
 fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     let election = arguments.choice("election");
+    let may_change_nothing = arguments.choice("unchanged") == Some("continue");
     let (topic, partition) = targets::partitions(arguments, scene)?;
-    Some(operation(topic, partition, if election? == "unclean" { Election::Unclean } else { Election::Preferred }))
+    let election = if election? == "unclean" { Election::Unclean } else { Election::Preferred };
+    Some(Operation { may_change_nothing, ..operation(topic, partition, election) })
 }
 
 pub(crate) fn operation(topic: TopicName, partition: Option<PartitionIndex>, election: Election) -> Operation {

@@ -15,6 +15,7 @@ use crate::record::apps::{APP_ENGINE, owner_of};
 use crate::record::course::EndCause;
 use crate::record::fact::StepOutcome;
 use crate::record::groups::FailureKind;
+use crate::record::step::StepRecord;
 
 /// The stable code, the rank and the rule of each check. Reasons of one rank and subject are listed in this order.
 pub(super) const CHECKS: &[(&str, Rank, Rule)] = &[
@@ -93,7 +94,7 @@ impl Rule {
             (Self::AppSetup(find), Subject::AppSetup(app)) => find(app),
             (Self::App(find), Subject::App(app)) => find(run, app),
             (Self::Strict(find), Subject::Strict(name)) => find(run, name),
-            (Self::Step(outcome, what), Subject::Step(step)) if step.outcome == outcome => {
+            (Self::Step(outcome, what), Subject::Step(step)) if step.outcome == outcome && !run.allows(step) => {
                 let detail = if step.detail.is_empty() { String::new() } else { format!(" ({})", step.detail) };
                 vec![format!("{} {what}{detail}", step_name(step))]
             }
@@ -205,6 +206,11 @@ impl Evidence<'_> {
     /// Or a group behind the proxy.
     fn app(&self, name: &str) -> Option<&App> {
         self.apps.iter().find(|app| app.name == name)
+    }
+
+    /// Whether the step changed nothing, and the plan allows that.
+    pub(super) fn allows(&self, step: &StepRecord) -> bool {
+        step.outcome == Some(StepOutcome::NoOp) && self.analysis.labels.may_change_nothing.contains(&step.step)
     }
 
     fn consumer_group(&self, name: &str) -> Option<&ConsumerGroup> {

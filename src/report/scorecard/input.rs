@@ -24,8 +24,8 @@ const DISTRUST: [&str; 9] = [
 ];
 
 /// Reason codes shown as warnings. Applications are measured on the wire, so a late load generator does not void their results.
-const WARNINGS: [&str; 6] =
-    ["generator_late", "generator_stalled", "step_failed", "step_not_observed", "step_cancelled", "step_unfinished"];
+const WARNINGS: [&str; 7] =
+    ["generator_late", "generator_stalled", "step_no_op", "step_failed", "step_not_observed", "step_cancelled", "step_unfinished"];
 
 /// The steps of 0.1.0 had no labels. For each of its faults: the action, and which top-level step with that action it is, or `None` for all.
 const UNLABELLED: [(&str, Option<usize>); CLUSTER_FAULTS] = [
@@ -313,7 +313,9 @@ impl RunFile {
             |at_ms: i64| app.exits.iter().any(|exit| !exit.is_planned && (0..=ACTIVITY_MS).contains(&at_ms.saturating_sub(exit.at_ms)));
         let first = impacts.iter().find(|(incident, _)| !incident.steps.is_empty());
         let is_active = first.is_some_and(|(incident, impact)| impact.is_active && !has_just_exited(incident.start_ms));
-        let is_measured = fault.is_some_and(|fault| self.is_injected(fault)) && (is_active || longest_ms > 0) && !is_spoiled;
+        // The records that wait for a crashed application are no outage of a later fault.
+        let is_down = first.is_some_and(|(incident, _)| crashes.iter().any(|exit| exit.at_ms < incident.start_ms));
+        let is_measured = fault.is_some_and(|fault| self.is_injected(fault)) && (is_active || (longest_ms > 0 && !is_down)) && !is_spoiled;
         Sample { outage_ms: (is_measured && !is_hang && !is_crash).then_some(longest_ms), is_hang, is_crash }
     }
 }

@@ -113,6 +113,14 @@ fn a_missing_audit_prevents_a_pass_and_keeps_the_outages() {
 }
 
 #[test]
+fn a_crashed_application_has_no_outage_in_later_faults() {
+    let mut run = with_outage(2, 60_000);
+    run["apps"][0]["exits"] = json!([{"at_ms": 1_000, "code": 1, "is_crash": true}]);
+    (1..8_usize).for_each(|fault| run["apps"][0]["incidents"][fault]["is_active"] = json!(false));
+    assert_eq!(row(&score(&[run])), "FAIL|crash|-|-|-|-|-|-|-");
+}
+
+#[test]
 fn faults_that_did_not_run_are_named_together() {
     let mut run = run();
     run["steps"].as_array_mut().unwrap().truncate(8);

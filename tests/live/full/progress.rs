@@ -29,6 +29,8 @@ async fn each_way_to_stop_working_gets_its_verdict_and_each_healthy_twin_passes(
     ] {
         assert_eq!(json!([app(run, name)["verdict"], app(run, name)["reason_codes"]]), expected, "{name}");
     }
+    assert_eq!(run["steps"][0]["outcome"], "no_op");
+    assert!(!run["reason_codes"].as_array().unwrap().contains(&json!("step_no_op")));
     let stall = |name| &app(run, name)["stalls"][0];
     assert_eq!(stall("hang")["symptom"], "commits_stopped");
     assert!(stall("hang")["last_output"].as_array().unwrap().last().unwrap().as_str().unwrap().contains("commit failed"));
