@@ -230,7 +230,7 @@ impl Instance {
         if let Some(mut gap) = writes.acknowledged(at) {
             // One blocked partition can silence the whole instance. That is one stall.
             if let Some(silent_since) = self.pace.stalled_since(at, self.writes_irregularly).filter(|_| outbox.role == Role::App) {
-                gap.from = gap.from.min(silent_since);
+                gap.from = gap.from.min(self.pace.expected_at(silent_since));
                 self.pace.restart(at, false);
             }
             outbox.gap(at, (outbox.name.clone(), producer), of, gap);
@@ -315,7 +315,7 @@ impl Instance {
         let mut stalls: Vec<_> = self.stalls(at).map(|(name, from, is_waiting)| (name.clone(), from, is_waiting)).collect();
         stalls.retain(|(_, from, _)| at.since(*from) >= OPEN_STALL_MIN);
         match stalls.iter_mut().min_by_key(|(_, from, _)| *from) {
-            Some((_, from, _)) => *from = silent_since.map_or(*from, |since| since.min(*from)),
+            Some((_, from, _)) => *from = silent_since.map_or(*from, |since| self.pace.expected_at(since).min(*from)),
             None => stalls.extend(self.pace.partition.clone().zip(silent_since).map(|(name, from)| (name, from, false))),
         }
         let mut open = Vec::new();

@@ -159,6 +159,11 @@ impl Pace {
         late.or(self.held_since(now)).or(trying)
     }
 
+    /// When the write that a stall from this time has delayed was due. A rare writer has nothing to send for long after its last write.
+    pub(super) fn expected_at(&self, stalled_since: Moment) -> Moment {
+        if self.since == Some(stalled_since) && self.transactions.is_empty() { stalled_since + self.rhythm.mean() } else { stalled_since }
+    }
+
     /// Whether it has made progress, or started, after this time.
     pub(super) fn has_advanced(&self, after: Moment) -> bool {
         self.since > Some(after) && !self.is_starting

@@ -60,6 +60,11 @@ impl Rhythm {
         usual * 3 / 2 + MARGIN
     }
 
+    /// The mean of the undisturbed waits.
+    pub(super) fn mean(&self) -> Duration {
+        self.total / self.samples.max(1)
+    }
+
     /// The longest wait that the application has ended by itself.
     pub(super) fn longest(&self) -> Duration {
         self.first.unwrap_or_default().max(self.top[0]).max(self.longest_possible)
