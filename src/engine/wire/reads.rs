@@ -365,6 +365,7 @@ impl Reads {
             if read.backlog.end(now).is_none() {
                 read.unavailable_until = now;
             }
+            read.wait.disturbed(self.habits.disturbed_at.min(now));
             read.update(now, name, &self.habits, outbox);
             let stalls = read.wait.take_settled(now);
             read.report(now, name, stalls, outbox);

@@ -28,6 +28,8 @@ pub(super) struct Wait {
     /// The rhythm counts from here: the end of trouble, or the last sign of work that is not yet progress.
     excused_until: Moment,
     troubled_at: Moment,
+    /// The first disturbance of the application during this wait, on any partition or connection.
+    disturbed_at: Option<Moment>,
     served_at: Moment,
     advanced_at: Moment,
 }
@@ -42,7 +44,9 @@ impl Wait {
     fn late_since(&self, now: Moment, allowed: Duration) -> Option<Moment> {
         self.late.or_else(|| {
             let from = self.since?.max(self.excused_until);
-            (self.trouble.unwrap_or(now).since(from) > allowed).then(|| self.ended_before(from).unwrap_or(from))
+            // Until its next commit was due, the application was only keeping its rhythm.
+            let disturbed_at = self.disturbed_at.filter(|at| *at > from && at.since(from) <= allowed * 2 / 3);
+            (self.trouble.unwrap_or(now).since(from) > allowed).then(|| self.ended_before(from).or(disturbed_at).unwrap_or(from))
         })
     }
 
@@ -53,6 +57,12 @@ impl Wait {
     /// Since when there is doubt that it still works: it is stalled, or it has not advanced since its last trouble or since `after`.
     pub(super) fn unproven_since(&self, now: Moment, allowed: Duration, after: Moment) -> Option<Moment> {
         self.stalled_since(now, allowed).or(self.since.filter(|_| self.advanced_at < after.max(self.troubled_at)))
+    }
+
+    pub(super) fn disturbed(&mut self, at: Moment) {
+        if self.since.is_some_and(|since| at > since) {
+            self.disturbed_at.get_or_insert(at);
+        }
     }
 
     pub(super) fn troubled(&mut self, since: Moment) {
@@ -96,6 +106,7 @@ impl Wait {
             self.trouble = self.trouble.map(|_| at);
         }
         self.since = None;
+        self.disturbed_at = None;
         self.late = None;
         self.advanced_at = at;
         stalls

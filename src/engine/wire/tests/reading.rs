@@ -224,3 +224,19 @@ fn one_fetch_between_two_failures_does_not_divide_a_stall() {
         assert_eq!(outcome.gaps, expected);
     }
 }
+
+#[test]
+fn a_stall_of_commits_begins_with_the_disturbance_and_not_with_the_last_commit() {
+    let mut position = 0;
+    let outcome = Script::new(Role::App).run(80_000, |script, ms| {
+        script.poll_leader(ms, 1, input(ms));
+        script.read(ms, position..input(ms));
+        position = input(ms);
+        if ms == 53_000 {
+            script.exchange(ms, ApiKey::Heartbeat, Body::Other, Some(UNKNOWN_MEMBER_ID));
+        } else if ms % 5_000 == 0 && !(53_000..70_000).contains(&ms) {
+            script.exchange(ms, ApiKey::OffsetCommit, commit(position), None);
+        }
+    });
+    assert_eq!(outcome.gaps, [(53_000, Some(70_000))]);
+}
