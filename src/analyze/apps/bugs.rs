@@ -167,12 +167,15 @@ impl<'a> Instance<'a> {
         })
     }
 
+    /// The worst second of a flood. One second alone is none: a client sends what it has queued when a connection returns.
+    fn flood(&self, count: fn(&AppSecond) -> u64) -> Option<&'a AppSecond> {
+        let limit = FLOOD_PER_SECOND * self.evidence.clients;
+        let lasting = self.seconds.split(|one| 2 * count(one) < limit).filter(|run| run.len() > 1);
+        lasting.flatten().copied().max_by_key(|one| count(one)).filter(|peak| count(peak) >= limit)
+    }
+
     fn storm(&self) -> Option<Bug> {
-        let peak = self
-            .seconds
-            .iter()
-            .max_by_key(|one| one.counts.metadata_requests)
-            .filter(|one| one.counts.metadata_requests >= FLOOD_PER_SECOND * self.evidence.clients)?;
+        let peak = self.flood(|one| one.counts.metadata_requests)?;
         let text =
             format!("{} sent {} Metadata requests in one second, at {} s.", self.name, grouped(peak.counts.metadata_requests), peak.second);
         bug(BugKind::MetadataStorm, peak.second, text)
@@ -200,11 +203,7 @@ impl<'a> Instance<'a> {
     }
 
     fn no_backoff(&self) -> Option<Bug> {
-        let peak = self
-            .seconds
-            .iter()
-            .max_by_key(|one| one.failed_connections_max)
-            .filter(|one| one.failed_connections_max >= FLOOD_PER_SECOND * self.evidence.clients)?;
+        let peak = self.flood(|one| one.failed_connections_max)?;
         let text = format!(
             "{} made {} failed connections to one broker in one second, at {} s.",
             self.name,
@@ -303,10 +302,16 @@ mod tests {
             (Some((Cause::StaleClientMetadata, Why::NotRefreshed)), Some((Cause::UnreachableLeader, Why::NotReached)));
         let is_cut_off = |one: &mut AppSecond| one.established = u64::from(one.second < 20);
         type Row = (&'static str, Box<dyn Fn(&mut AppSecond)>, Option<(Cause, Why)>, &'static [BugKind]);
-        let rows: [Row; 13] = [
-            ("storm", Box::new(|one| one.counts.metadata_requests = 50 * u64::from(one.second == 20)), None, &[MetadataStorm]),
-            ("burst", Box::new(|one| one.counts.metadata_requests = 49 * u64::from(one.second == 20)), None, &[]),
-            ("start-up", Box::new(|one| one.counts.metadata_requests = 500 * u64::from(one.second == -5)), None, &[]),
+        let rows: [Row; 14] = [
+            (
+                "storm",
+                Box::new(|one| one.counts.metadata_requests = 50 * u64::from((20..22).contains(&one.second))),
+                None,
+                &[MetadataStorm],
+            ),
+            ("backoffs", Box::new(|one| one.counts.metadata_requests = 49 * u64::from((20..22).contains(&one.second))), None, &[]),
+            ("burst", Box::new(|one| one.counts.metadata_requests = 500 * u64::from(one.second == 20)), None, &[]),
+            ("start-up", Box::new(|one| one.counts.metadata_requests = 500 * u64::from(one.second < -3)), None, &[]),
             ("endless", Box::new(|one| one.counts.metadata_requests = u64::from(one.second > 20)), None, &[EndlessRefresh]),
             ("low max.age", Box::new(|one| one.counts.metadata_requests = 1), None, &[]),
             (
