@@ -115,7 +115,10 @@ impl Attribution {
     /// The fault on the segment's node: the latest one in force at its start, or else the first one during it.
     fn fault_behind(&self, segment: &Segment, group: &str) -> Option<usize> {
         let (node, cause) = (segment.origin.node?, segment.reason.cause);
-        let can_be_link = matches!(cause, Cause::UnreachableLeader | Cause::SlowBroker | Cause::StaleClientMetadata | Cause::Unknown);
+        let can_be_link = matches!(
+            cause,
+            Cause::UnreachableLeader | Cause::SlowBroker | Cause::StaleClientMetadata | Cause::UnansweredRequest | Cause::Unknown
+        );
         let mut faults = self.episodes.iter().enumerate().filter(|(_, episode)| {
             let is_in_force = episode.start_us() < segment.until_us && episode.end_us.is_none_or(|end_us| end_us >= segment.origin.time_us);
             let reaches =
