@@ -268,7 +268,7 @@ impl Hang {
             Symptom::FetchesStopped => "stopped reading at",
             Symptom::Unacknowledged => "stopped getting acknowledgements at",
             Symptom::InTransaction => "stopped committing its transactions at",
-            Symptom::CannotWrite => "tried to write, but got no further than preparing it at",
+            Symptom::CannotWrite => "kept trying to write without success from",
             Symptom::Silent => "had written regularly, but fell silent at",
         };
         let [start, duration] = [self.start_ms, self.duration_ms].map(|ms| seconds(ms * 1_000));

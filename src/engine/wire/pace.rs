@@ -67,7 +67,7 @@ pub(super) struct Pace {
     last_input: Option<Moment>,
     unprompted: u32,
     /// The first failure of a request that prepares a write, unless one has succeeded since.
-    pub(super) rejected_since: Option<Moment>,
+    rejected_since: Option<Moment>,
     /// The consecutive seconds in which it has kept looking up brokers.
     searching: Option<Range<Moment>>,
     /// By transactional ID.
@@ -95,6 +95,21 @@ impl Pace {
     /// Whether it has written, and made no progress after trouble that came when it would have written again.
     pub(super) fn is_interrupted(&self) -> bool {
         self.is_interrupted
+    }
+
+    /// A request that prepares a write has failed.
+    pub(super) fn rejected(&mut self, at: Moment) {
+        self.rejected_since.get_or_insert(at);
+    }
+
+    /// Such a request has succeeded. Returns the start of a stall that only the failures showed, and that therefore ends here.
+    pub(super) fn prepared(&mut self, at: Moment, is_irregular: bool) -> Option<Moment> {
+        let stalled = self.stalled_since(at, is_irregular);
+        self.rejected_since = None;
+        self.searching = None;
+        let ended = stalled.filter(|_| self.stalled_since(at, is_irregular).is_none())?;
+        self.restart(at, false);
+        Some(ended)
     }
 
     /// Of the second that has just ended.

@@ -65,7 +65,11 @@ impl Tracker {
         let instance = instance_of(&mut self.instances, index);
         instance.responses.insert((api, errors.first().copied()), at);
         if matches!(ApiKey::try_from(api), Ok(ApiKey::InitProducerId | ApiKey::AddPartitionsToTxn | ApiKey::AddOffsetsToTxn)) {
-            instance.pace.rejected_since = instance.pace.rejected_since.or(Some(at)).filter(|_| !errors.is_empty());
+            if !errors.is_empty() {
+                instance.pace.rejected(at);
+            } else if let Some(from) = instance.pace.prepared(at, instance.writes_irregularly) {
+                instance.report_silence(at, from, Some(at), &mut self.outbox);
+            }
         }
         // A client can ask for a missing topic for ever, and work on.
         if errors.iter().any(|code| *code != CONCURRENT_TRANSACTIONS) && api != ApiKey::Metadata as i16 {

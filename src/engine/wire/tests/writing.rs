@@ -152,3 +152,15 @@ fn the_stall_of_a_rare_writer_begins_with_its_request_and_not_with_its_last_writ
     script.respond(275_000, 1, &call, &result(None));
     assert_eq!(script.gaps(275_010), [(260_000, Some(275_000))]);
 }
+
+#[test]
+fn a_transaction_that_cannot_begin_is_a_stall_before_there_is_a_rhythm() {
+    for (succeeds_ms, expected) in [(13_000, vec![(2_000, Some(13_000))]), (2_500, vec![])] {
+        let mut script = Script::new(Role::App);
+        script.write(1_000, 1, 1_000);
+        script.exchange(2_000, ApiKey::AddPartitionsToTxn, Body::Other, Some(COORDINATOR_NOT_AVAILABLE));
+        script.exchange(succeeds_ms, ApiKey::AddPartitionsToTxn, Body::Other, None);
+        script.write(succeeds_ms + 10, 1, succeeds_ms.cast_signed() + 10);
+        assert_eq!(script.gaps(succeeds_ms + 100), expected);
+    }
+}
