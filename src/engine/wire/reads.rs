@@ -185,8 +185,12 @@ impl Reads {
             busy.extend(read.reader.filter(|_| read.is_behind));
         }
         if !busy.is_empty() {
-            let is_queued = |read: &Read| !read.is_failing && read.reader.is_some_and(|reader| busy.contains(&reader));
-            for (name, read) in self.all.iter_mut().filter(|(_, read)| is_queued(read)) {
+            for (name, read) in self.all.iter_mut().filter(|(_, read)| read.reader.is_some_and(|reader| busy.contains(&reader))) {
+                if read.backlog.is_decided_by_commits() && read.backlog.unfinished() > 0 {
+                    read.wait.busy(at);
+                } else if read.is_failing {
+                    continue;
+                }
                 read.served(at, at, name, &self.habits, outbox);
                 read.advanced(at, name, &self.habits, outbox);
                 read.is_behind = true;

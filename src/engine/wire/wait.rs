@@ -32,6 +32,8 @@ pub(super) struct Wait {
     disturbed_at: Option<Moment>,
     served_at: Moment,
     advanced_at: Moment,
+    /// Until then it was working on records that it had fetched earlier, so trouble had not stopped it.
+    busy_until: Moment,
 }
 
 impl Wait {
@@ -66,8 +68,13 @@ impl Wait {
     }
 
     pub(super) fn troubled(&mut self, since: Moment) {
-        self.trouble.get_or_insert(since);
+        self.trouble.get_or_insert(since.max(self.busy_until));
         self.troubled_at = self.troubled_at.max(since);
+    }
+
+    pub(super) fn busy(&mut self, at: Moment) {
+        self.busy_until = at;
+        self.trouble = self.trouble.map(|_| at);
     }
 
     /// A commit with a higher offset has failed, so the application is working. That proves nothing until one succeeds.

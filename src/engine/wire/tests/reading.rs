@@ -18,6 +18,7 @@ struct Consumer {
     fetches: fn(u64) -> Option<i64>,
     commits: fn(u64) -> Option<i64>,
     commit_fails: fn(u64) -> bool,
+    loses_leader_ms: Option<u64>,
 }
 
 /// 20 records per second.
@@ -31,6 +32,7 @@ const HEALTHY: Consumer = Consumer {
     fetches: |ms| Some(input(ms)),
     commits: |ms| (ms % 5_000 == 0).then(|| input(ms)),
     commit_fails: |_| false,
+    loses_leader_ms: None,
 };
 
 impl Script {
@@ -69,6 +71,10 @@ impl Consumer {
         let mut position = 0;
         script.run(60_000, |script, ms| {
             script.poll_leader(ms, (self.partitions)(ms), (self.end)(ms));
+            if self.loses_leader_ms == Some(ms) {
+                script.lose(ms, 1);
+                script.see(ms, 1, Observation::Opened);
+            }
             if let Some(until) = (self.fetches)(ms) {
                 script.read(ms, position..until);
                 position = until;
@@ -78,6 +84,19 @@ impl Consumer {
                 script.exchange(ms, ApiKey::OffsetCommit, commit(offset), error);
             }
         })
+    }
+}
+
+#[test]
+fn a_lost_leader_does_not_stall_a_consumer_that_works_on_what_it_has_fetched() {
+    let slow = Consumer { commits: |ms| (ms % 2_000 == 0).then(|| input(ms) / 3), ..HEALTHY };
+    let prompt =
+        Consumer { commits: |ms| (ms % 2_000 == 0).then(|| input(if (30_000..45_000).contains(&ms) { 30_000 } else { ms })), ..HEALTHY };
+    for (consumer, longest_ms) in [(slow, 0..=2_000), (prompt, 14_750..=14_750)] {
+        let fetches = |ms| (!(30_250..45_000).contains(&ms)).then(|| input(ms));
+        let outcome = Consumer { fetches, loses_leader_ms: Some(30_250), ..consumer }.run();
+        let longest = outcome.gaps.iter().map(|(from, until)| until.unwrap() - from).max().unwrap_or(0);
+        assert!(longest_ms.contains(&longest), "{:?}", outcome.gaps);
     }
 }
 
