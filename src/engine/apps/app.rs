@@ -204,6 +204,7 @@ impl Members for App {
     }
 
     fn resize(&self, size: u32) -> (u32, Vec<u32>) {
+        self.wire.tracker().resized(self.clock.now(), size);
         (self.size.swap(size, Ordering::Relaxed), self.up())
     }
 

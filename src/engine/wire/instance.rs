@@ -7,6 +7,7 @@ use super::outbox::{Gap, Outbox, Role, absolute_us};
 use super::pace::Pace;
 use super::writes::{Sent, Writes};
 use crate::clock::Moment;
+use crate::engine::recorder::pair::GAP_MIN;
 use crate::ids::{BrokerId, ProducerIndex, TopicId, TopicName, TopicPartition, UpdateVersion};
 use crate::kafka::proxy::{BatchHeader, Leader, Topic};
 use crate::kafka::wire::error::ErrorCode;
@@ -60,7 +61,10 @@ pub(super) struct Instance {
     /// Until then, a commit is taken to be part of giving up its partitions.
     pub(super) rebalancing_until: Moment,
     pub(super) pace: Pace,
-    pub(super) writes_irregularly: bool,
+    /// The stall of a writer whose process has ended, up to that end. It continues until a later process writes.
+    downtime: Option<(TopicPartition, Gap)>,
+    /// A `scale` step has removed it, so its silence is intended.
+    pub(super) is_removed: bool,
     pub(super) transactional_id: Option<String>,
     /// The transaction coordinator whose connection it has lost, and when.
     pub(super) lost_coordinator: Option<(BrokerId, Moment)>,
@@ -191,7 +195,7 @@ impl Instance {
             }
         }
         let (instance, pair) = (self.index, self.pairs.entry(of.clone()).or_default());
-        pair.writes.is_irregular = self.writes_irregularly;
+        pair.writes.is_irregular = self.pace.is_irregular;
         let from = pair.writes.route.replace(node);
         if from != Some(node) {
             pair.writes.is_changed = true;
@@ -229,10 +233,11 @@ impl Instance {
         self.pace.partition = Some(of.clone());
         if let Some(mut gap) = writes.acknowledged(at) {
             // One blocked partition can silence the whole instance. That is one stall.
-            if let Some(silent_since) = self.pace.stalled_since(at, self.writes_irregularly).filter(|_| outbox.role == Role::App) {
+            if let Some(silent_since) = self.pace.stalled_since(at).filter(|_| outbox.role == Role::App) {
                 gap.from = gap.from.min(self.pace.expected_at(silent_since));
                 self.pace.restart(at, false);
             }
+            let gap = self.after_downtime(gap);
             outbox.gap(at, (outbox.name.clone(), producer), of, gap);
             self.troubled = self.troubled.max((at.since(gap.from) >= OPEN_STALL_MIN).then_some(at));
         }
@@ -240,15 +245,44 @@ impl Instance {
 
     /// A batch outside a transaction was acknowledged, or a transaction has committed.
     pub(super) fn advanced(&mut self, at: Moment, has_backlog: bool, outbox: &mut Outbox) {
-        if let Some(from) = self.pace.advanced(at, self.troubled, has_backlog, self.writes_irregularly) {
+        if let Some(from) = self.pace.advanced(at, self.troubled, has_backlog) {
             self.report_silence(at, from, Some(at), outbox);
+        }
+        self.end_downtime(at, Some(at), outbox);
+    }
+
+    pub(super) fn report_silence(&mut self, at: Moment, from: Moment, until: Option<Moment>, outbox: &mut Outbox) {
+        let gap = self.after_downtime(Gap::silence(from, until));
+        if let Some(partition) = self.pace.partition.as_ref().filter(|_| outbox.role == Role::App) {
+            outbox.gap(at, self.who(outbox), partition, gap);
         }
     }
 
-    pub(super) fn report_silence(&self, at: Moment, from: Moment, until: Option<Moment>, outbox: &mut Outbox) {
-        if let Some(partition) = self.pace.partition.as_ref().filter(|_| outbox.role == Role::App) {
-            outbox.gap(at, self.who(outbox), partition, Gap { last_ok: Some(from), from, first_error: None, until });
+    /// The first stall of a new process continues the downtime of its predecessor.
+    fn after_downtime(&mut self, gap: Gap) -> Gap {
+        let earlier = self.downtime.take().filter(|(_, down)| down.from < gap.from);
+        earlier.map_or(gap, |(_, down)| Gap { until: gap.until, ..down })
+    }
+
+    /// Records the downtime, up to `until` or else up to the end of the process.
+    pub(super) fn end_downtime(&mut self, at: Moment, until: Option<Moment>, outbox: &mut Outbox) {
+        let Some((partition, down)) = self.downtime.take() else { return };
+        let until = until.or(down.until);
+        if until.is_some_and(|until| until.since(down.from) >= GAP_MIN) {
+            outbox.gap(at, self.who(outbox), &partition, Gap { until, ..down });
         }
+    }
+
+    /// Its process was stopped or has crashed. The stalls end here, except that the earliest one becomes the downtime of a writer.
+    pub(super) fn went_down(&mut self, at: Moment, outbox: &mut Outbox) {
+        let is_missed = self.pace.writes_by_itself() && !self.is_removed;
+        let due = self.pace.due_after(self.stopping_at.unwrap_or(at));
+        let mut stalls = self.take_stalls(at, |_, _| Some(Some(at))).into_iter();
+        if is_missed {
+            let silence = self.pace.partition.clone().zip(due).map(|(partition, from)| (partition, Gap::silence(from, Some(at))));
+            self.downtime = stalls.next().or(silence);
+        }
+        stalls.for_each(|(partition, gap)| outbox.gap(at, self.who(outbox), &partition, gap));
     }
 
     pub(super) fn reassigned(&mut self, at: Moment, outbox: &mut Outbox) {
@@ -300,34 +334,43 @@ impl Instance {
 
     /// Since when the whole instance has been stalled.
     pub(super) fn silent_since(&self, now: Moment) -> Option<Moment> {
-        self.pace.stalled_since(self.stopping_at.unwrap_or(now), self.writes_irregularly).filter(|_| self.state.is_some())
+        self.pace.stalled_since(self.stopping_at.unwrap_or(now)).filter(|_| self.state.is_some())
     }
 
-    /// Records and forgets the open stalls. `until` gives the end of a stall from its start and whether a batch is unacknowledged: `None`
-    /// for one that does not count, and `Some(None)` for one that never ended. Returns the partitions whose stall never ended.
+    /// Records and forgets the open stalls. Returns the partitions whose stall never ended. See [`Self::take_stalls`] for `until`.
     pub(super) fn end_stalls(
         &mut self,
         at: Moment,
         until: impl Fn(Moment, bool) -> Option<Option<Moment>>,
         outbox: &mut Outbox,
     ) -> Vec<TopicPartition> {
+        let stalls = self.take_stalls(at, until);
+        stalls.iter().for_each(|(partition, gap)| outbox.gap(at, self.who(outbox), partition, *gap));
+        stalls.into_iter().filter(|(_, gap)| gap.until.is_none()).map(|(partition, _)| partition).collect()
+    }
+
+    /// The open stalls, the earliest first. `until` gives the end of a stall from its start and whether a batch is unacknowledged: `None`
+    /// for one that does not count, and `Some(None)` for one that never ended.
+    fn take_stalls(&mut self, at: Moment, until: impl Fn(Moment, bool) -> Option<Option<Moment>>) -> Vec<(TopicPartition, Gap)> {
         let silent_since = self.silent_since(at);
         let mut stalls: Vec<_> = self.stalls(at).map(|(name, from, is_waiting)| (name.clone(), from, is_waiting)).collect();
         stalls.retain(|(_, from, _)| at.since(*from) >= OPEN_STALL_MIN);
-        match stalls.iter_mut().min_by_key(|(_, from, _)| *from) {
+        stalls.sort_by_key(|(_, from, _)| *from);
+        match stalls.first_mut() {
             Some((_, from, _)) => *from = silent_since.map_or(*from, |since| self.pace.expected_at(since).min(*from)),
             None => stalls.extend(self.pace.partition.clone().zip(silent_since).map(|(name, from)| (name, from, false))),
         }
-        let mut open = Vec::new();
+        let mut gaps = Vec::new();
         for (name, from, is_waiting) in stalls {
             let Some(until) = until(from, is_waiting) else { continue };
-            let unwritten = Gap { last_ok: Some(from), from, first_error: None, until };
-            outbox.gap(at, self.who(outbox), &name, self.pairs.get(&name).map_or(unwritten, |pair| pair.writes.gap(from, until)));
-            open.extend(until.is_none().then_some(name));
+            let gap = self.pairs.get(&name).map_or(Gap::silence(from, until), |pair| pair.writes.gap(from, until));
+            gaps.push((name, self.after_downtime(gap)));
         }
+        let downtime = self.downtime.take().filter(|(_, down)| down.from < at);
+        gaps.extend(downtime.map(|(name, down)| (name, Gap { until: Some(at), ..down })));
         self.pairs.values_mut().for_each(|pair| pair.writes.forget());
         self.pace.restart(at, false);
-        open
+        gaps
     }
 
     /// Forgets a process that is gone, and returns the records whose fate is unknown.

@@ -149,7 +149,7 @@ impl Groups {
         has_revoked
     }
 
-    /// Where the wire shows no assignment, whoever fetches a partition owns it. Several instances can share one: then the first does.
+    /// Where the wire shows no assignment, the instance that fetches a partition owns it. Several instances can share one: then the first does.
     pub(super) fn fetches(
         &mut self,
         at: Moment,

@@ -30,6 +30,13 @@ pub(super) struct Gap {
     pub(super) until: Option<Moment>,
 }
 
+impl Gap {
+    /// One without a request or an error.
+    pub(super) fn silence(from: Moment, until: Option<Moment>) -> Self {
+        Self { last_ok: Some(from), from, first_error: None, until }
+    }
+}
+
 #[derive(Debug)]
 pub(in crate::engine) struct Outbox {
     pub(super) name: String,

@@ -53,6 +53,8 @@ impl Transaction {
 #[derive(Debug, Default)]
 pub(super) struct Pace {
     pub(super) rhythm: Rhythm,
+    /// The plan says that silence means nothing.
+    pub(super) is_irregular: bool,
     /// Where it last wrote. A stall of the whole instance is recorded there.
     pub(super) partition: Option<TopicPartition>,
     /// Its last progress, or the start of its process.
@@ -103,11 +105,11 @@ impl Pace {
     }
 
     /// Such a request has succeeded. Returns the start of a stall that only the failures showed, and that therefore ends here.
-    pub(super) fn prepared(&mut self, at: Moment, is_irregular: bool) -> Option<Moment> {
-        let stalled = self.stalled_since(at, is_irregular);
+    pub(super) fn prepared(&mut self, at: Moment) -> Option<Moment> {
+        let stalled = self.stalled_since(at);
         self.rejected_since = None;
         self.searching = None;
-        let ended = stalled.filter(|_| self.stalled_since(at, is_irregular).is_none())?;
+        let ended = stalled.filter(|_| self.stalled_since(at).is_none())?;
         self.restart(at, false);
         Some(ended)
     }
@@ -147,9 +149,9 @@ impl Pace {
     }
 
     /// Since when its next progress has been due, and why. A transaction from before the last progress is an abandoned producer's.
-    pub(super) fn due_since(&self, is_irregular: bool) -> Option<(Moment, Symptom)> {
+    pub(super) fn due_since(&self) -> Option<(Moment, Symptom)> {
         let expected = match &self.input {
-            _ if is_irregular || !self.rhythm.is_settled() || self.wrote_only_at_start() => None,
+            _ if self.is_irregular || !self.rhythm.is_settled() || self.wrote_only_at_start() => None,
             _ if !self.depends_on_input() => self.since.filter(|_| self.rhythm.is_regular()),
             input => input.as_ref().filter(|input| input.end.since(input.start) > self.allowed()).map(|input| input.start),
         };
@@ -167,10 +169,9 @@ impl Pace {
     }
 
     /// A transaction that cannot begin or end is a stall whatever the rhythm.
-    pub(super) fn stalled_since(&self, now: Moment, is_irregular: bool) -> Option<Moment> {
-        let late =
-            self.due_since(is_irregular).map(|(from, _)| from).filter(|from| self.rhythm.has_begun() && now.since(*from) > self.allowed());
-        let trying = self.trying_since().filter(|from| !is_irregular && now.since(*from) > ENDS_WITHIN);
+    pub(super) fn stalled_since(&self, now: Moment) -> Option<Moment> {
+        let late = self.due_since().map(|(from, _)| from).filter(|from| self.rhythm.has_begun() && now.since(*from) > self.allowed());
+        let trying = self.trying_since().filter(|from| !self.is_irregular && now.since(*from) > ENDS_WITHIN);
         late.or(self.held_since(now)).or(trying)
     }
 
@@ -179,14 +180,25 @@ impl Pace {
         if self.since == Some(stalled_since) && self.transactions.is_empty() { stalled_since + self.rhythm.mean() } else { stalled_since }
     }
 
+    /// Whether it writes without being prompted, so that a process that is down delays its writes.
+    pub(super) fn writes_by_itself(&self) -> bool {
+        !self.is_irregular && self.rhythm.has_begun() && !self.depends_on_input() && !self.wrote_only_at_start()
+    }
+
+    /// When its next write was due, if it was still writing when its process was stopped.
+    pub(super) fn due_after(&self, stopped_at: Moment) -> Option<Moment> {
+        let last = self.since.filter(|last| !self.is_starting && stopped_at.since(*last) <= self.allowed())?;
+        Some(stopped_at.max(last + self.rhythm.mean()))
+    }
+
     /// Whether it has made progress, or started, after this time.
     pub(super) fn has_advanced(&self, after: Moment) -> bool {
         self.since > Some(after) && !self.is_starting
     }
 
     /// Returns the start of the stall that this ends. The undisturbed start-up of a process is none.
-    pub(super) fn advanced(&mut self, at: Moment, disturbed_at: Option<Moment>, has_backlog: bool, is_irregular: bool) -> Option<Moment> {
-        let stall = self.stalled_since(at, is_irregular).filter(|_| !self.is_starting || disturbed_at > self.since);
+    pub(super) fn advanced(&mut self, at: Moment, disturbed_at: Option<Moment>, has_backlog: bool) -> Option<Moment> {
+        let stall = self.stalled_since(at).filter(|_| !self.is_starting || disturbed_at > self.since);
         let open = self.transactions.values().map(|open| open.since).min();
         let from = match &self.input {
             Some(input) if self.depends_on_input() => Some(input.start),

@@ -67,7 +67,7 @@ impl Tracker {
         if matches!(ApiKey::try_from(api), Ok(ApiKey::InitProducerId | ApiKey::AddPartitionsToTxn | ApiKey::AddOffsetsToTxn)) {
             if !errors.is_empty() {
                 instance.pace.rejected(at);
-            } else if let Some(from) = instance.pace.prepared(at, instance.writes_irregularly) {
+            } else if let Some(from) = instance.pace.prepared(at) {
                 instance.report_silence(at, from, Some(at), &mut self.outbox);
             }
         }
@@ -104,11 +104,11 @@ impl Tracker {
     fn writing_unproven(&self, instance: &Instance, now: Moment, after: Moment) -> Option<(Moment, Symptom)> {
         let stalls = instance.stalls(now).filter(|(_, from, _)| now.since(*from) >= OPEN_STALL_MIN || *from < after);
         let stalls = stalls.map(|(_, from, is_waiting)| (from, if is_waiting { Symptom::Unacknowledged } else { Symptom::Silent }));
-        let due = instance.pace.due_since(instance.writes_irregularly);
+        let due = instance.pace.due_since();
         let due = due.filter(|_| instance.silent_since(now).is_some() || !instance.pace.has_advanced(after));
         let unanswered = self.connections_of(instance).filter_map(|connection| connection.in_flight.unanswered(now));
         let unanswered = unanswered.filter(|pending| self.reads.all.is_empty() && !instance.pace.has_advanced(pending.due));
-        let trying = instance.pace.trying_since().filter(|_| !instance.writes_irregularly).map(|from| (from, Symptom::CannotWrite));
+        let trying = instance.pace.trying_since().filter(|_| !instance.pace.is_irregular).map(|from| (from, Symptom::CannotWrite));
         let unanswered = unanswered.map(|pending| (pending.due, Symptom::Unacknowledged));
         let all: Vec<_> = stalls.chain(due).chain(trying).chain(unanswered).collect();
         all.iter().map(|(from, _)| *from).min().zip(all.iter().map(|(_, symptom)| *symptom).min())
@@ -195,8 +195,12 @@ impl Tracker {
         let unproven = self.writing_unproven(instance, now, after).filter(|_| instance.is_running());
         let allowed = if instance.stalls(now).next().is_some() { OPEN_STALL_MIN } else { instance.pace.allowed() };
         let hung = unproven.filter(|(from, _)| is_hang(*from, allowed));
+        let has_process = self.running().next().is_some();
         let instance = instance_of(&mut self.instances, index);
         if !instance.is_up() {
+            // A step that ends the last process for good has stopped all writes. A crash is reported at its own time.
+            let until = (instance.stopping_at.is_some() && !has_process).then_some(now);
+            instance.end_downtime(now, until, &mut self.outbox);
             return;
         }
         let until = |from, _| Some((hung.is_none() || !is_hang(from, OPEN_STALL_MIN)).then_some(now));

@@ -60,9 +60,9 @@ impl Rhythm {
         usual * 3 / 2 + MARGIN
     }
 
-    /// The mean of the undisturbed waits.
+    /// The mean of the undisturbed waits, or the first wait if there is no other.
     pub(super) fn mean(&self) -> Duration {
-        self.total / self.samples.max(1)
+        self.total.checked_div(self.samples).or(self.first).unwrap_or_default()
     }
 
     /// The longest wait that the application has ended by itself.

@@ -119,7 +119,8 @@ impl Tracker {
             (instance.generation, instance.stopping_at, instance.has_connected) = (instance.generation + 1, None, false);
             instance.process = self.figures.processes;
             instance.is_reading = false;
-            instance.writes_irregularly = self.recovery.writes_irregularly;
+            instance.is_removed = false;
+            instance.pace.is_irregular = self.recovery.writes_irregularly;
             instance.pace.restart(at, true);
             self.figures.processes += 1;
         }
@@ -140,15 +141,25 @@ impl Tracker {
         self.outbox.event(at, AppEvent::Process { instance: index, state });
     }
 
-    /// A stall of writes ends with a process that crashes or that a step stops. One that exits with 0 may have had nothing more to send,
-    /// unless a batch is unacknowledged.
+    /// A `scale` step has set the number of instances.
+    pub(in crate::engine) fn resized(&mut self, at: Moment, size: u32) {
+        for (_, instance) in self.instances.range_mut(size..) {
+            instance.is_removed = true;
+            instance.end_downtime(at, Some(at), &mut self.outbox);
+        }
+    }
+
+    /// A process that exits with 0 may have had nothing more to send, unless a batch is unacknowledged.
     pub(in crate::engine) fn exited(&mut self, at: Moment, exit: Exit) {
         let (index, is_done) = (exit.instance, !exit.is_planned && exit.code == Some(0));
         let is_open = exit.is_planned && self.closed_at.is_some();
         let instance = instance_of(&mut self.instances, index);
         if !self.recovery.is_concluded {
-            let until = |_, is_waiting: bool| if is_done { is_waiting.then_some(None) } else { Some((!is_open).then_some(at)) };
-            instance.end_stalls(at, until, &mut self.outbox);
+            if is_done || is_open {
+                instance.end_stalls(at, |_, is_waiting| (is_open || is_waiting).then_some(None), &mut self.outbox);
+            } else {
+                instance.went_down(at, &mut self.outbox);
+            }
         }
         if is_done && instance.pace.is_interrupted() && !instance.is_reading {
             self.outbox.event(at, AppEvent::GaveUp { instance: index });
@@ -181,6 +192,7 @@ impl Tracker {
             if !self.recovery.is_concluded && instance.state != Some(ProcessState::Exited) {
                 instance.end_stalls(at, |_, _| Some(None), &mut self.outbox);
             }
+            instance.end_downtime(at, None, &mut self.outbox);
             self.figures.totals.indeterminate += instance.end();
             self.abandon_transactions(at, index);
         }

@@ -90,8 +90,7 @@ impl Script {
     fn of(role: Role, spec: &AppSpec) -> Self {
         let mut script = Self { tracker: Tracker::new("app", role, at(0), UNIX_EPOCH) };
         script.tracker.configure(spec);
-        script.tracker.set_state(at(0), 0, ProcessState::Running);
-        [1, 2].into_iter().for_each(|node| script.see(0, node, Observation::Opened));
+        script.start(0);
         script
     }
 
@@ -134,6 +133,16 @@ impl Script {
 
     fn exit(&mut self, ms: u64, code: i64) {
         self.tracker.exited(at(ms), Exit { instance: 0, code: Some(code), is_planned: false, last_output: Vec::new() });
+    }
+
+    fn kill(&mut self, ms: u64) {
+        self.tracker.set_state(at(ms), 0, ProcessState::Stopping);
+        self.tracker.exited(at(ms), Exit { instance: 0, code: Some(137), is_planned: true, last_output: Vec::new() });
+    }
+
+    fn start(&mut self, ms: u64) {
+        self.tracker.set_state(at(ms), 0, ProcessState::Running);
+        [1, 2].into_iter().for_each(|node| self.see(ms, node, Observation::Opened));
     }
 
     /// Calls `turn` every 250 ms. The steps end at `steps_ms`, and the run 5 s later or after its grace period.

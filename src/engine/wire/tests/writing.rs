@@ -38,6 +38,54 @@ fn a_regular_writer_that_falls_silent_hangs_after_the_grace_period() {
     assert_eq!((declared.gaps, declared.stalls, declared.ended_ms), (vec![], vec![], 25_250));
 }
 
+/// Writes every 250 ms. A step kills it at each of `kills_ms`; a new process starts 1 s later, and writes 3 s after the kill.
+fn killed(spec: &AppSpec, kills_ms: &[u64], is_removed: bool) -> Outcome {
+    Script::of(Role::App, spec).run(20_000, |script, ms| match kills_ms.iter().rfind(|kill_ms| **kill_ms <= ms).map(|kill| ms - kill) {
+        Some(0) => {
+            if is_removed {
+                script.tracker.resized(at(ms), 0);
+            }
+            script.kill(ms);
+        }
+        Some(1_000) => script.start(ms),
+        Some(1..3_000) => {}
+        _ => script.write(ms - 5, 1, ms.cast_signed() - 5),
+    })
+}
+
+#[test]
+fn the_downtime_of_a_writer_lasts_until_its_next_process_writes() {
+    assert_eq!(killed(&service(), &[10_000], false).gaps, [(10_000, Some(13_000))]);
+    assert_eq!(killed(&service(), &[750], false).gaps, [(750, Some(3_750))], "before there is a rhythm");
+    assert_eq!(killed(&service(), &[10_000, 12_000], false).gaps, [(10_000, Some(15_000))], "killed again while it starts");
+
+    assert_eq!(killed(&service(), &[10_000], true).gaps, []);
+    assert_eq!(killed(&AppSpec { writes_irregularly: true, ..service() }, &[10_000], false).gaps, []);
+}
+
+#[test]
+fn a_writer_that_does_not_return_after_a_kill_is_stalled_from_the_kill() {
+    for (is_started, expected, hangs) in [(false, Some(25_250), 0), (true, None, 1)] {
+        let outcome = Script::new(Role::App).run(20_000, |script, ms| match ms {
+            ..10_000 => script.write(ms - 5, 1, ms.cast_signed() - 5),
+            10_000 => script.kill(ms),
+            11_000 if is_started => script.start(ms),
+            _ => {}
+        });
+        assert_eq!((outcome.gaps, outcome.stalls.len()), (vec![(10_000, expected)], hangs));
+    }
+}
+
+#[test]
+fn a_stall_that_a_restart_interrupts_is_one_stall() {
+    let mut script = Script::regular(0);
+    script.send(1_050, 1, 1_050);
+    script.kill(5_000);
+    script.start(6_000);
+    script.write(8_000, 1, 8_000);
+    assert_eq!(script.gaps(8_010), [(1_050, Some(8_005))]);
+}
+
 #[test]
 fn the_grace_period_ends_with_the_recovery_or_at_its_limit() {
     let late = writer(&service(), |ms| !(10_001..40_000).contains(&ms));
