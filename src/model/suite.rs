@@ -1,5 +1,7 @@
 //! The faults of `chaos suite`.
 
+use std::ops::Range;
+
 use serde::Serialize;
 
 #[derive(Debug, PartialEq, Eq, Serialize)]
@@ -32,8 +34,10 @@ pub(crate) static FAULTS: [Fault; 13] = [
 /// The faults of the cluster and its network come first in [`FAULTS`].
 pub(crate) const CLUSTER_FAULTS: usize = 8;
 
-const SETS: [(&str, std::ops::Range<usize>); 4] =
-    [("all", 0..13), ("cluster", 0..CLUSTER_FAULTS), ("app", 8..11), ("coordinators", 11..13)];
+/// Each of these stops one process of every application that it applies to.
+pub(crate) const APP_FAULTS: Range<usize> = CLUSTER_FAULTS..11;
+
+const SETS: [(&str, Range<usize>); 4] = [("all", 0..13), ("cluster", 0..CLUSTER_FAULTS), ("app", APP_FAULTS), ("coordinators", 11..13)];
 
 /// Every word that `--faults` accepts.
 pub(crate) fn words() -> impl Iterator<Item = &'static str> {

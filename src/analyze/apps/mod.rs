@@ -82,13 +82,13 @@ impl Apps {
             }
             AppEvent::Audit(audit) if !app.tracks_progress || app.is_verifiable() => app.audit = audit,
             // The log shows nothing of batches that had no acknowledgement, so it cannot clear the application.
-            AppEvent::Audit(audit) if app.counts.sent_without_acks > 0 => {
+            AppEvent::Audit(audit) if app.writes_without_acks() => {
                 app.audit = AppAudit {
                     lost: audit.lost.filter(|lost| *lost > 0),
-                    duplicated: None,
-                    identical: None,
-                    written_without_ack: None,
-                    ..audit
+                    skipped: audit.skipped,
+                    reprocessed: audit.reprocessed,
+                    not_audited: Some("it writes with acks=0, and prints no verifiable-client lines".to_owned()),
+                    ..AppAudit::default()
                 };
             }
             AppEvent::Audit(audit) if app.writes() => app.audit = audit,
@@ -281,10 +281,8 @@ impl Analysis {
                     .map(|topic| format!("`{name}` uses the topic {:?}, which is not probed, so its causes are unknown", topic.as_str())),
             );
             if counts.sent_without_acks > 0 {
-                warnings.push(format!(
-                    "`{name}` sent {} records with acks=0, for which the wire shows neither outages nor loss",
-                    grouped(counts.sent_without_acks)
-                ));
+                warnings
+                    .push(format!("`{name}` sent {} records with acks=0, so its outages are unknown", grouped(counts.sent_without_acks)));
             }
             let protocol = app.work.as_ref().and_then(|work| work.group.as_ref()?.protocol);
             if counts.fetched > 0 && counts.commits + counts.failed_commits == 0 && protocol.is_some_and(|one| one != GroupProtocol::Share)

@@ -226,6 +226,11 @@ impl App {
         self.stalls().is_empty() && least > 2 * per_second.max(1) && Some(least) > earlier.iter().filter_map(lag).max()
     }
 
+    /// A batch that is sent with `acks=0` can vanish without a trace, so the outages on the wire are only a lower bound.
+    pub(crate) fn writes_without_acks(&self) -> bool {
+        self.is_process() && self.counts.sent_without_acks > 0
+    }
+
     pub(crate) fn is_verifiable(&self) -> bool {
         self.counts.reported_acknowledged + self.counts.reported_failed > 0
     }

@@ -4,6 +4,8 @@ use std::collections::BTreeSet;
 
 use super::cut::{Cut, float};
 use super::{Selection, Unknown};
+use crate::analyze::apps::model::App;
+use crate::analyze::findings::GroupFinding;
 use crate::analyze::outage::{Hit, Pair};
 use crate::analyze::spread::Spread;
 use crate::model::Point;
@@ -29,6 +31,10 @@ impl Cut<'_> {
 
     pub(super) fn outages(&self) -> Result<&Outages, Unknown> {
         let selection = self.selection()?;
+        let is_hidden = |group: &GroupFinding| self.measured.analysis.apps.process(&group.name).is_some_and(App::writes_without_acks);
+        if self.groups().next().is_some() && self.groups().all(is_hidden) {
+            return Err(Unknown::Never("the wire does not show the outages of an application that writes with acks=0"));
+        }
         Ok(self.outages.get_or_init(|| self.gather(selection)))
     }
 

@@ -8,7 +8,7 @@ use super::FAULTS;
 use crate::analyze::findings::{CheckFinding, Verdict};
 use crate::analyze::labels::Labelled;
 use crate::analyze::verdict::app_setup_case;
-use crate::model::suite::CLUSTER_FAULTS;
+use crate::model::suite::{APP_FAULTS, CLUSTER_FAULTS};
 
 /// Reason codes that void the run for every application.
 const DISTRUST: [&str; 9] = [
@@ -137,6 +137,8 @@ pub(super) struct App {
     pub(super) clients: Vec<Client>,
     connections: u64,
     pub(super) acknowledged: u64,
+    #[serde(default)]
+    sent_without_acks: u64,
     pub(super) fetched: u64,
     pub(super) metadata_requests: u64,
     pub(super) failed: Option<u64>,
@@ -267,8 +269,10 @@ impl RunFile {
         self.includes(fault) && (steps.is_empty() || !steps.iter().all(|step| step.has_succeeded()))
     }
 
-    fn is_injected(&self, fault: usize) -> bool {
-        !self.has_failed(fault) && self.steps_of(fault).iter().any(|step| step.outcome.as_deref() == Some("done"))
+    fn is_injected(&self, app: &App, fault: usize) -> bool {
+        let has_stopped_it = || app.exits.iter().any(|exit| exit.is_planned && self.fault_at(exit.at_ms) == Some(fault));
+        let applies = !APP_FAULTS.contains(&fault) || has_stopped_it();
+        applies && !self.has_failed(fault) && self.steps_of(fault).iter().any(|step| step.outcome.as_deref() == Some("done"))
     }
 
     /// The last fault whose first step satisfies `is_before`.
@@ -315,7 +319,8 @@ impl RunFile {
         let is_active = first.is_some_and(|(incident, impact)| impact.is_active && !has_just_exited(incident.start_ms));
         // The records that wait for a crashed application are no outage of a later fault.
         let is_down = first.is_some_and(|(incident, _)| crashes.iter().any(|exit| exit.at_ms < incident.start_ms));
-        let is_measured = fault.is_some_and(|fault| self.is_injected(fault)) && (is_active || (longest_ms > 0 && !is_down)) && !is_spoiled;
+        let is_visible = app.sent_without_acks == 0 && (is_active || (longest_ms > 0 && !is_down));
+        let is_measured = fault.is_some_and(|fault| self.is_injected(app, fault)) && is_visible && !is_spoiled;
         Sample { outage_ms: (is_measured && !is_hang && !is_crash).then_some(longest_ms), is_hang, is_crash }
     }
 }

@@ -105,6 +105,24 @@ fn what_was_not_measured_is_never_zero() {
 }
 
 #[test]
+fn a_fault_of_another_application_is_not_measured() {
+    let mut run = run();
+    run["steps"] = json!([{"step": 1, "action": "restart", "outcome": "done", "requested_ms": 0}]);
+    run["step_labels"] = json!({"app-kill": {"steps": [1], "is_conditional": false}});
+    run["incidents"] = json!([{"incident": 1, "steps": [1], "start_ms": 0}]);
+    assert_eq!(row(&score(std::slice::from_ref(&run))), "UNKNOWN|-");
+    run["apps"][0]["exits"] = json!([{"at_ms": 20, "code": 137, "is_crash": false, "is_planned": true}]);
+    assert_eq!(row(&score(&[run])), "PASS|0");
+}
+
+#[test]
+fn the_outages_of_a_writer_without_acks_are_not_measured() {
+    let mut run = with_outage(0, 2_000);
+    run["apps"][0]["sent_without_acks"] = json!(500);
+    assert_eq!(row(&score(&[run])), "UNKNOWN|-|-|-|-|-|-|-|-");
+}
+
+#[test]
 fn a_missing_audit_prevents_a_pass_and_keeps_the_outages() {
     let mut run = with_outage(0, 2_000);
     run["apps"][0]["reason_codes"] = json!(["not_audited"]);

@@ -21,6 +21,7 @@ pub(crate) fn sentence(app @ App { name, counts, audit, .. }: &App) -> (String, 
     if counts.requests.contains_key("Produce") {
         let count =
             |count: Option<u64>, what| count.map_or_else(|| format!("{what} unknown"), |count| format!("{} {what}", grouped(count)));
+        parts.extend(app.writes_without_acks().then(|| format!("{} sent with acks=0", grouped(counts.sent_without_acks))));
         parts.extend([format!("{} acknowledged", grouped(counts.acknowledged)), count(app.failed, "failed"), count(audit.lost, "lost")]);
         let unsent = audit.lost.zip(audit.found).map(|(lost, found)| lost.saturating_sub(counts.acknowledged.saturating_sub(found)));
         if let Some((unsent, lost)) = unsent.filter(|unsent| *unsent > 0).zip(parts.last_mut()) {
@@ -46,8 +47,12 @@ pub(crate) fn sentence(app @ App { name, counts, audit, .. }: &App) -> (String, 
         parts.extend([counted(counts.commits as usize, "commit"), counted(app.rebalances as usize, "rebalance")]);
     }
     parts.push(format!("{} Metadata requests", grouped(counts.metadata_requests)));
-    let outage =
-        if app.longest_outage_ms > 0 { format!("longest outage {}", moment_ms(app.longest_outage_ms)) } else { "no outage".to_owned() };
+    let outage = match (app.longest_outage_ms, app.writes_without_acks()) {
+        (0, false) => "no outage".to_owned(),
+        (0, true) => "outages unknown".to_owned(),
+        (ms, false) => format!("longest outage {}", moment_ms(ms)),
+        (ms, true) => format!("longest outage at least {}", moment_ms(ms)),
+    };
     let software = Some(app.software())
         .filter(|software| !software.is_empty())
         .map_or_else(String::new, |software| format!(" ({})", fitted(&software, 60)));
@@ -105,7 +110,8 @@ pub(crate) fn tables(diagnosis: &Diagnosis) -> [(&'static str, Titled); 6] {
     for app @ App { name, counts, audit, .. } in &diagnosis.apps {
         let counted =
             [Some(counts.acknowledged), app.failed, audit.lost, audit.duplicated, audit.written_without_ack, Some(counts.fetched)];
-        records.row([name.clone()].into_iter().chain(counted.map(known)).chain([span_ms(app.longest_outage_ms)]));
+        let outage = if app.writes_without_acks() { known(None) } else { span_ms(app.longest_outage_ms) };
+        records.row([name.clone()].into_iter().chain(counted.map(known)).chain([outage]));
         let first = [counts.connections, counts.lost_connections, counts.metadata_requests].map(grouped);
         let rest =
             [counts.rejected_batches, counts.unanswered_batches, counts.retried_batches, counts.commits, app.rebalances].map(grouped);
