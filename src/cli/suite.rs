@@ -33,7 +33,7 @@ Examples:
   chaos suite --report results/my-suite --markdown
 
 Applications get the address in KAFKA_BOOTSTRAP_SERVERS and through {bootstrap} in their arguments. A run of all faults takes
-5 to 8 minutes.
+about 8 minutes for one application.
 Ctrl-C reports the finished runs and exits with code 130.")]
 pub(super) struct Arguments {
     /// Create this topic; repeatable [default with a command: orders]

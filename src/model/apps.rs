@@ -40,16 +40,16 @@ pub(crate) enum Feature {
 }
 
 impl Usage {
-    pub(crate) const FORMS: [&str; 3] = ["uses-group(APP)", "subscribes(APP)", "uses-transactions(APP)"];
+    const NAMES: [(&str, Feature); 3] =
+        [("uses-group", Feature::Group), ("subscribes", Feature::Subscription), ("uses-transactions", Feature::Transactions)];
+
+    pub(crate) fn forms() -> [String; 3] {
+        Self::NAMES.map(|(name, _)| format!("{name}(APP)"))
+    }
 
     pub(crate) fn parse(text: &str) -> Option<Self> {
         let (name, apps) = text.strip_suffix(')')?.split_once('(')?;
-        let feature = match name {
-            "uses-group" => Feature::Group,
-            "subscribes" => Feature::Subscription,
-            "uses-transactions" => Feature::Transactions,
-            _ => return None,
-        };
+        let (_, feature) = Self::NAMES.into_iter().find(|(known, _)| *known == name)?;
         Some(Self { apps: apps.split(',').map(|app| app.trim().to_owned()).collect(), feature })
     }
 }

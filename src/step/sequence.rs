@@ -48,7 +48,8 @@ fn operation(step: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
 fn usage(text: &At<&str>, scene: &Scene<'_>) -> Option<Usage> {
     let problem = |message: String| Problem::error(text.span.clone(), message);
     let Some(usage) = Usage::parse(text.value) else {
-        scene.report(problem(format!("`if` = \"{}\" is not a condition", text.value)).did_you_mean(text.value, Usage::FORMS));
+        let unknown = problem(format!("`if` = \"{}\" is not a condition", text.value));
+        scene.report(unknown.did_you_mean(text.value, Usage::forms().iter().map(String::as_str)));
         return None;
     };
     for app in usage.apps.iter().filter(|app| !scene.members.apps.contains(*app)) {

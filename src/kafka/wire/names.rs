@@ -26,7 +26,7 @@ pub(crate) fn api_names() -> Vec<String> {
 }
 
 pub(crate) fn api_key(name: &str) -> Option<i16> {
-    api_keys().map(|api| api as i16).find(|key| api_name(*key).eq_ignore_ascii_case(name))
+    api_keys().map(|api| api as i16).chain([STREAMS_GROUP_HEARTBEAT]).find(|key| api_name(*key).eq_ignore_ascii_case(name))
 }
 
 fn errors() -> impl Iterator<Item = ErrorCode> {
