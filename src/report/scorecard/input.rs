@@ -271,7 +271,8 @@ impl RunFile {
 
     fn is_injected(&self, app: &App, fault: usize) -> bool {
         let has_stopped_it = || app.exits.iter().any(|exit| exit.is_planned && self.fault_at(exit.at_ms) == Some(fault));
-        let applies = !APP_FAULTS.contains(&fault) || has_stopped_it();
+        // The reference producer is the control of every fault.
+        let applies = !APP_FAULTS.contains(&fault) || app.kind == "group" || has_stopped_it();
         applies && !self.has_failed(fault) && self.steps_of(fault).iter().any(|step| step.outcome.as_deref() == Some("done"))
     }
 

@@ -111,6 +111,9 @@ fn a_fault_of_another_application_is_not_measured() {
     run["step_labels"] = json!({"app-kill": {"steps": [1], "is_conditional": false}});
     run["incidents"] = json!([{"incident": 1, "steps": [1], "start_ms": 0}]);
     assert_eq!(row(&score(std::slice::from_ref(&run))), "UNKNOWN|-");
+    let mut reference = run.clone();
+    reference["apps"][0]["kind"] = json!("group");
+    assert_eq!(row(&score(&[reference])), "PASS|0");
     run["apps"][0]["exits"] = json!([{"at_ms": 20, "code": 137, "is_crash": false, "is_planned": true}]);
     assert_eq!(row(&score(&[run])), "PASS|0");
 }
