@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::UsageError;
 use crate::cluster::kubernetes::Target;
 use crate::model::{check_kubernetes_name, units};
-use crate::worker::{JobSettings, Workers};
+use crate::worker::{JobSettings, Toleration, Workers};
 
 const WORKERS: &str = "Workers";
 pub(super) const KUBERNETES: &str = "Kubernetes";
@@ -57,6 +57,12 @@ pub(super) struct WorkerArgs {
     /// Run the pods on nodes with this label; repeat for more
     #[arg(long, value_name = "KEY=VALUE", value_delimiter = ',', value_parser = label, help_heading = WORKERS)]
     node_selector: Vec<(String, String)>,
+    /// Let the pods run on nodes with this taint; repeat for more
+    #[arg(long, value_name = "KEY[=VALUE][:EFFECT]", value_parser = toleration, help_heading = WORKERS)]
+    toleration: Vec<Toleration>,
+    /// An annotation of the pods; repeat for more
+    #[arg(long, value_name = "KEY=VALUE", value_parser = label, help_heading = WORKERS)]
+    worker_annotation: Vec<(String, String)>,
     /// A Secret for pulling the image; repeat for more
     #[arg(long, value_name = "NAME", help_heading = WORKERS)]
     image_pull_secret: Vec<String>,
@@ -74,6 +80,8 @@ impl WorkerArgs {
                 ("--worker-cpu", self.worker_cpu.is_some()),
                 ("--worker-memory", self.worker_memory.is_some()),
                 ("--node-selector", !self.node_selector.is_empty()),
+                ("--toleration", !self.toleration.is_empty()),
+                ("--worker-annotation", !self.worker_annotation.is_empty()),
                 ("--image-pull-secret", !self.image_pull_secret.is_empty()),
                 ("--schedule-within", self.schedule_within.is_some()),
                 ("--worker-image", self.worker_image.is_some() && std::env::var("CHAOS_WORKER_IMAGE").ok() != self.worker_image),
@@ -95,6 +103,8 @@ impl WorkerArgs {
             cpu: self.worker_cpu.clone().unwrap_or_else(|| "1".to_owned()),
             memory: self.worker_memory.clone().unwrap_or_else(|| "1Gi".to_owned()),
             node_selector: self.node_selector.iter().cloned().collect(),
+            tolerations: self.toleration.clone(),
+            annotations: self.worker_annotation.iter().cloned().collect(),
             schedule_within: self.schedule_within.unwrap_or(Duration::from_secs(10)),
         };
         Ok(self.workers.map(|count| Workers { count, job: Some(job) }))
@@ -119,4 +129,14 @@ fn quantity(text: &str) -> Result<String, &'static str> {
 fn label(text: &str) -> Result<(String, String), &'static str> {
     let (key, value) = text.split_once('=').filter(|(key, _)| !key.trim().is_empty()).ok_or("expected KEY=VALUE, such as pool=load")?;
     Ok((key.trim().to_owned(), value.trim().to_owned()))
+}
+
+/// The form of `kubectl taint`.
+fn toleration(text: &str) -> Result<Toleration, &'static str> {
+    let (taint, effect) = text.trim().split_once(':').map_or((text.trim(), None), |(taint, effect)| (taint, Some(effect)));
+    let (key, value) = taint.split_once('=').map_or((taint, None), |(key, value)| (key, Some(value)));
+    if key.is_empty() || effect.is_some_and(|effect| !["NoSchedule", "PreferNoSchedule", "NoExecute"].contains(&effect)) {
+        return Err("expected a taint such as pool=load:NoSchedule; the effects are NoSchedule, PreferNoSchedule and NoExecute");
+    }
+    Ok(Toleration { key: key.to_owned(), value: value.map(str::to_owned), effect: effect.map(str::to_owned) })
 }

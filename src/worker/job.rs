@@ -1,6 +1,6 @@
 //! Workers as the pods of an Indexed Job. Kubernetes places them, and removes the Job after its pods have exited.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::OnceLock;
 use std::time::Duration;
 
@@ -19,6 +19,9 @@ use crate::cluster::runtime::Operation;
 use crate::cluster::{ClusterError, RunId};
 use crate::kafka::net::security::ClientFiles;
 use crate::plan::Scenario;
+
+/// The kubelet repeats a failed pull after 10, 20 and 40 s.
+const PULLED_WITHIN: Duration = Duration::from_secs(90);
 
 const POLL_EVERY: Duration = Duration::from_millis(500);
 
@@ -61,6 +64,7 @@ impl Job {
 
     async fn connect_all(&self, kube: &Kube, connected: Connected<'_>) -> Result<(), ClusterError> {
         let (began, mut waiting) = (self.clock.now(), (1..=self.count).collect::<BTreeSet<u32>>());
+        let mut pull_failed_after = BTreeMap::new();
         loop {
             let (pods, elapsed) = (self.pods(kube).await?, self.clock.now().since(began));
             let mut running = Vec::new();
@@ -69,8 +73,11 @@ impl Job {
                 match status_of(pod) {
                     PodStatus::Running if waiting.remove(&worker) => running.push((worker, name_of(pod))),
                     PodStatus::Failed(why) if waiting.contains(&worker) => return Err(failed(why)),
+                    PodStatus::PullFailed(why) if elapsed >= *pull_failed_after.entry(worker).or_insert(elapsed) + PULLED_WITHIN => {
+                        return Err(failed(why));
+                    }
                     PodStatus::Unschedulable(why) if elapsed >= self.settings.schedule_within => {
-                        let hint = "check --worker-cpu, --worker-memory and --node-selector, or raise --schedule-within for an autoscaler";
+                        let hint = "check --worker-cpu, --worker-memory, --node-selector and --toleration, or raise --schedule-within for an autoscaler";
                         return Err(failed(format!("cannot be scheduled: {why}\n  {hint}")));
                     }
                     _ => {}

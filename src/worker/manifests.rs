@@ -21,6 +21,10 @@ pub(super) const START_WITHIN: Duration = Duration::from_secs(300);
 /// Kubernetes removes a finished Job after this time. It lets the coordinator read why a pod failed.
 const KEPT_SECONDS: u32 = 10;
 
+/// An evicted worker is not replaced, so Karpenter and the Cluster Autoscaler must leave it alone.
+const NO_EVICTION: [(&str, &str); 2] =
+    [("karpenter.sh/do-not-disrupt", "true"), ("cluster-autoscaler.kubernetes.io/safe-to-evict", "false")];
+
 /// Events explain why a Job creates no pods.
 pub(super) const RULES: [Rule; 5] = [
     ("batch", "jobs", &["create", "delete"]),
@@ -39,8 +43,31 @@ pub(crate) struct JobSettings {
     pub(crate) cpu: String,
     pub(crate) memory: String,
     pub(crate) node_selector: BTreeMap<String, String>,
+    pub(crate) tolerations: Vec<Toleration>,
+    pub(crate) annotations: BTreeMap<String, String>,
     /// How long a pod may be unschedulable.
     pub(crate) schedule_within: Duration,
+}
+
+/// A taint that the pods tolerate. Without a value or an effect, any matches.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Toleration {
+    pub(crate) key: String,
+    pub(crate) value: Option<String>,
+    pub(crate) effect: Option<String>,
+}
+
+impl Toleration {
+    fn manifest(&self) -> Value {
+        let operator = if self.value.is_some() { "Equal" } else { "Exists" };
+        let fields = [
+            ("key", Some(self.key.as_str())),
+            ("operator", Some(operator)),
+            ("value", self.value.as_deref()),
+            ("effect", self.effect.as_deref()),
+        ];
+        fields.into_iter().filter_map(|(name, value)| Some((name, value?))).collect()
+    }
 }
 
 /// Names the Job and its Secret.
@@ -84,12 +111,15 @@ impl JobSettings {
             "terminationGracePeriodSeconds": 5,
             "securityContext": { "runAsNonRoot": true, "seccompProfile": { "type": "RuntimeDefault" } },
             "nodeSelector": self.node_selector,
+            "tolerations": self.tolerations.iter().map(Toleration::manifest).collect::<Vec<_>>(),
             "imagePullSecrets": self.pull_secrets.iter().map(|name| json!({ "name": name })).collect::<Vec<_>>(),
             "containers": [container],
             "volumes": [{ "name": "credentials", "secret": { "secretName": name(run) } }],
         });
         // It ends pods that never start after the coordinator is gone. A running worker notices that by itself.
         let deadline = plan.timeline().end_at.most.saturating_add(self.schedule_within + START_WITHIN + Duration::from_secs(3_600));
+        let own = self.annotations.iter().map(|(key, value)| (key.as_str(), value.as_str()));
+        let annotations: BTreeMap<&str, &str> = NO_EVICTION.into_iter().chain(own).collect();
         let spec = json!({
             "completionMode": "Indexed",
             "completions": count,
@@ -98,7 +128,7 @@ impl JobSettings {
             "backoffLimitPerIndex": 0,
             "activeDeadlineSeconds": deadline.as_secs().min(u32::MAX.into()),
             "ttlSecondsAfterFinished": KEPT_SECONDS,
-            "template": { "metadata": { "labels": self.metadata(run)["labels"] }, "spec": pod },
+            "template": { "metadata": { "labels": self.metadata(run)["labels"], "annotations": annotations }, "spec": pod },
         });
         json!({ "apiVersion": "batch/v1", "kind": "Job", "metadata": self.metadata(run), "spec": spec })
     }

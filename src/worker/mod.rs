@@ -26,7 +26,7 @@ use std::fmt::Debug;
 use futures_util::future::BoxFuture;
 
 pub(crate) use self::fleet::Fleet;
-pub(crate) use self::manifests::JobSettings;
+pub(crate) use self::manifests::{JobSettings, Toleration};
 use self::protocol::Connection;
 use crate::cluster::ClusterError;
 use crate::cluster::runtime::Operation;

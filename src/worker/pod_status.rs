@@ -6,11 +6,16 @@ use super::last_line;
 use super::protocol::GREETING;
 use crate::cluster::kubernetes::{is_deleted, items, text};
 
+/// What registries say if another attempt cannot help.
+const FINAL_PULL_ERRORS: [&str; 6] = ["not found", "manifest unknown", "does not exist", "denied", "unauthorized", "no such host"];
+
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum PodStatus {
     Starting,
     /// An autoscaler may still add a node.
     Unschedulable(String),
+    /// The kubelet tries again, and limits the rate of pulls. It completes "the pod".
+    PullFailed(String),
     Running,
     /// It completes "the pod".
     Failed(String),
@@ -38,7 +43,12 @@ pub(super) fn status_of(pod: &Value) -> PodStatus {
         _ if ended.is_object() => format!("exited with code {}: {}", ended["exitCode"], message(ended)).trim_end_matches(": ").to_owned(),
         _ if status["phase"] == "Failed" => format!("failed: {}", message(status)),
         reason @ ("ErrImagePull" | "ImagePullBackOff" | "ErrImageNeverPull" | "InvalidImageName") => {
-            format!("cannot pull its image ({reason}): {}; check --worker-image and --image-pull-secret", message(waiting))
+            let why = format!("cannot pull its image ({reason}): {}; check --worker-image and --image-pull-secret", message(waiting));
+            let details = text(&waiting["message"]).to_lowercase();
+            if matches!(reason, "ErrImagePull" | "ImagePullBackOff") && !FINAL_PULL_ERRORS.iter().any(|error| details.contains(error)) {
+                return PodStatus::PullFailed(why);
+            }
+            why
         }
         "CreateContainerConfigError" | "CreateContainerError" | "RunContainerError" => format!("cannot start: {}", message(waiting)),
         _ if state["running"].is_object() => return PodStatus::Running,
@@ -59,6 +69,10 @@ mod tests {
         assert_eq!(status_of(&unschedulable), PodStatus::Unschedulable("0/1 nodes".to_owned()));
         assert_eq!(status_of(&container(json!({ "waiting": { "reason": "ContainerCreating" } }))), PodStatus::Starting);
         assert_eq!(status_of(&container(json!({ "running": {} }))), PodStatus::Running);
+        for (reason, message) in [("ErrImagePull", "pull QPS exceeded"), ("ImagePullBackOff", "Back-off pulling image")] {
+            let status = status_of(&container(json!({ "waiting": { "reason": reason, "message": message } })));
+            assert!(matches!(status, PodStatus::PullFailed(_)), "{status:?}");
+        }
         for (pod, expected) in [
             (container(json!({ "waiting": { "reason": "ErrImagePull", "message": "not found" } })), "(ErrImagePull): not found; check"),
             (container(json!({ "waiting": { "reason": "CreateContainerConfigError", "message": "will run as root" } })), "as root"),

@@ -1,9 +1,10 @@
-//! The part of a dry run that shows each worker's clients and the Kubernetes manifests.
+//! The part of a dry run that shows the existing cluster, each worker's clients and the Kubernetes manifests.
 
 use serde_json::{Value, json};
 
 use super::dry_run::part;
 use crate::cluster::ClusterError;
+use crate::cluster::existing::Topology;
 use crate::cluster::kubernetes::{self, Target, brokers};
 use crate::digits::grouped;
 use crate::plan::Scenario;
@@ -13,6 +14,7 @@ use crate::worker::Workers;
 
 #[derive(Debug, Default)]
 pub(super) struct Preview {
+    pub(super) topology: Option<Topology>,
     /// The producers, requesters and members of each worker.
     workers: Vec<[u32; 3]>,
     /// The groups that the coordinator runs.
@@ -25,7 +27,7 @@ impl Preview {
         let mut preview = Self::default();
         if let Some(pods) = &plan.node_map.pods {
             let namespace = pods.namespace.as_ref().or(target.namespace.as_ref());
-            preview.manifests.push(kubernetes::role("chaos-faults", namespace.map(String::as_str), &brokers::rules(true)));
+            preview.manifests.push(kubernetes::role("chaos-faults", namespace.map(String::as_str), &brokers::RULES));
         }
         if let Some(workers) = workers {
             let division = workers.divide(plan)?;
@@ -41,6 +43,8 @@ impl Preview {
             table.row([worker].into_iter().chain(*counts).map(|count| grouped(count.into())));
         }
         let undivided = (!self.undivided.is_empty()).then(|| format!("  The coordinator runs {}.", self.undivided.join(", ")));
+        let cluster = self.topology.iter().flat_map(Topology::lines).map(|line| format!("  {line}")).collect();
+        part(&mut lines, "Existing cluster", cluster, style);
         part(&mut lines, "Workers", table.lines(style).into_iter().chain(undivided).collect(), style);
         let manifests = self.manifests.iter().map(|manifest| format!("---\n{manifest:#}")).collect();
         part(&mut lines, "Kubernetes manifests: chaos needs each Role, and creates the rest itself", manifests, style);
@@ -50,6 +54,9 @@ impl Preview {
     pub(super) fn added_to(&self, mut document: Value) -> Value {
         let worker =
             |[producers, requesters, members]: &[u32; 3]| json!({ "producers": producers, "requesters": requesters, "members": members });
+        if let Some(topology) = &self.topology {
+            document["existing_cluster"] = json!(topology);
+        }
         if !self.workers.is_empty() {
             document["workers"] = self.workers.iter().map(worker).collect();
         }
