@@ -13,7 +13,7 @@ use crate::ids::HostPort;
 pub(crate) const METADATA_VERSION: &str = "metadata.version";
 
 /// The highest stable `metadata.version` of each release series.
-const SERIES: [((u32, u32), i16); 5] = [((3, 9), 21), ((4, 0), 25), ((4, 1), 27), ((4, 2), 29), ((4, 3), 30)];
+const SERIES: [((u32, u32), i16); 6] = [((3, 9), 21), ((4, 0), 25), ((4, 1), 27), ((4, 2), 29), ((4, 3), 30), ((4, 4), 33)];
 
 /// Values of `UpgradeType`. A safe downgrade is one that loses no metadata.
 const UPGRADE: i8 = 1;
@@ -97,7 +97,9 @@ mod tests {
         for (highest, kafka) in [(21, "3.9.2"), (22, "3.9.0"), (25, "4.0.2"), (30, "4.3.0"), (33, "4.4.0"), (40, "5.0.0")] {
             assert!(fits(highest, kafka), "{highest} {kafka}");
         }
-        for (highest, kafka) in [(20, "3.9.2"), (30, "3.9.2"), (21, "4.3.0"), (29, "4.3.0"), (27, "4.0.2"), (29, "5.0.0")] {
+        for (highest, kafka) in
+            [(20, "3.9.2"), (30, "3.9.2"), (21, "4.3.0"), (29, "4.3.0"), (27, "4.0.2"), (30, "4.4.0"), (33, "4.3.0"), (29, "5.0.0")]
+        {
             assert!(!fits(highest, kafka), "{highest} {kafka}");
         }
     }

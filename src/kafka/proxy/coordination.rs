@@ -199,7 +199,7 @@ pub(super) fn first_error(api: i16, version: i16, rest: Bytes) -> Option<i16> {
         Ok(ApiKey::AddOffsetsToTxn) => (3, 0, None),
         Ok(ApiKey::OffsetCommit) => (8, 3, Some((4, 0))),
         Ok(ApiKey::AddPartitionsToTxn) if version <= 3 => (3, 0, Some((4, 0))),
-        Ok(ApiKey::TxnOffsetCommit) if version <= 5 => (3, 0, Some((4, 0))),
+        Ok(ApiKey::TxnOffsetCommit) => (3, 0, Some((4, 0))),
         Ok(ApiKey::OffsetForLeaderEpoch) if version >= 1 => (4, 2, Some((0, 16))),
         Ok(ApiKey::ListOffsets) if version >= 1 => (6, 2, Some((4, if version >= 4 { 20 } else { 16 }))),
         _ => return None,
@@ -211,6 +211,10 @@ pub(super) fn first_error(api: i16, version: i16, rest: Bytes) -> Option<i16> {
         reader.skip(before)?;
         reader.i16().filter(|_| reader.skip(after).is_some())
     };
-    let topics = reader.structs(|reader| reader.text().and_then(|_name| reader.structs(code)))?;
+    let has_ids = matches!((ApiKey::try_from(api), version), (Ok(ApiKey::OffsetCommit), 10..) | (Ok(ApiKey::TxnOffsetCommit), 6..));
+    let topics = reader.structs(|reader| {
+        if has_ids { reader.uuid().map(drop) } else { reader.text().map(drop) }?;
+        reader.structs(code)
+    })?;
     topics.into_iter().flatten().find(|code| *code != 0)
 }

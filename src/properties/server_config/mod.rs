@@ -9,7 +9,7 @@ use crate::grammar::problem::{Severity, nearest};
 use crate::model::is_script_setting;
 
 /// The releases in the catalog, oldest first.
-pub(crate) const RELEASES: [&str; 3] = ["3.9.2", "4.0.2", "4.3.0"];
+pub(crate) const RELEASES: [&str; 4] = ["3.9.2", "4.0.2", "4.3.0", "4.4.0"];
 
 /// Read by the standard authorizer, so the broker does not define them.
 pub(crate) const OF_AUTHORIZER: [&str; 2] = ["super.users", "allow.everyone.if.no.acl.found"];

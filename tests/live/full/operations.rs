@@ -77,3 +77,15 @@ async fn an_image_of_another_release_is_rejected() {
     assert!(message.contains("supports metadata.version up to 21, so it is not Kafka 4.3.0"), "{message}");
     assert_eq!(output.status.code(), Some(2));
 }
+
+#[tokio::test]
+async fn a_cluster_is_upgraded_to_4_4_without_loss() {
+    let _turn = support::turn(3).await;
+    let actions = ["upgrade = { kafka = '4.4.0', down = '0s' }", "feature = {}", "wait = { for = 'clients-recovered' }"];
+    let plan =
+        crate::existing::plan(&steps(actions)).replace("replication = 1", "replication = 2") + "[cluster]\nbrokers = 2\ncontrollers = 1\n";
+    let results = run_text_once(&plan, &[]);
+    assert_eq!(details(&results, "feature"), ["metadata.version changed from 30 to 33 on all 3 running nodes"]);
+    results.assert_all_acknowledged("steady");
+    assert_eq!(results.run["audit"]["totals"]["lost"], 0);
+}

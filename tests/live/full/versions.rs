@@ -1,4 +1,4 @@
-//! The older supported versions of Kafka: dedicated and combined nodes, the audit, and the metadata log.
+//! The other supported versions of Kafka: dedicated and combined nodes, the audit, and the metadata log.
 
 use crate::program::run_text;
 use crate::{losses, runs, support, tail};
@@ -19,4 +19,9 @@ async fn kafka_3_9() {
 #[tokio::test(flavor = "multi_thread")]
 async fn kafka_4_0() {
     works_with("4.0.2").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn kafka_4_4() {
+    works_with("4.4.0").await;
 }

@@ -133,3 +133,13 @@ fn the_errors_of_responses_that_are_not_decoded_are_counted() {
         &message!(AddOffsetsToTxnResponse { error_code: 74 }),
     );
 }
+
+/// The codec lacks these versions: OffsetCommit 10, and TxnOffsetCommit 6 of Kafka 4.4.
+#[test]
+fn the_error_of_a_commit_by_topic_id_is_read() {
+    // No tagged fields, the throttle time, one topic with its ID, and one partition with ILLEGAL_GENERATION.
+    let response = [&[0, 0, 0, 0, 0, 2][..], &[7; 16], &[2, 0, 0, 0, 3, 0, 22, 0, 0, 0]].concat();
+    for (api, version) in [(ApiKey::OffsetCommit, 10), (ApiKey::TxnOffsetCommit, 6)] {
+        assert_eq!(crate::kafka::proxy::coordination::first_error(api as i16, version, response.clone().into()), Some(22), "{api:?}");
+    }
+}

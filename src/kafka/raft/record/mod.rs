@@ -1,4 +1,4 @@
-//! Records of the controller's log (`__cluster_metadata`), decoded by hand from Kafka's definitions of them (4.3.0).
+//! Records of the controller's log (`__cluster_metadata`), decoded by hand from Kafka's definitions of them (4.4.0).
 //!
 //! A record's value is a frame version, the kind, the kind's version (three varints), and the body. Kinds that an image needs are decoded
 //! in all their versions; another is passed over by its length. A version that is newer than what is known is refused, for its plain fields
