@@ -2,6 +2,7 @@
 
 use crate::analyze::figures::{Measured, MetricKey, Unknown};
 use crate::analyze::findings::ExpectationFinding;
+use crate::analyze::incident::damage::model::Harm;
 use crate::model::{Audited, Comparison, Expectation, ExpectationText, Fate, GroupMetric, MetricId, Window, plain};
 use crate::record::fact::Fact;
 
@@ -75,6 +76,17 @@ impl Expected {
                 Some(MetricId::Group(what)) => what == PausedAtEnd || (what.needs_audit() && what != Unread),
                 other => other == Some(MetricId::OutageHang),
             }
+    }
+
+    /// Whether it says how many records of this group may be harmed in this way.
+    pub(crate) fn covers(&self, harm: Harm, group: Option<&str>) -> bool {
+        let metric = match harm {
+            Harm::Lost => MetricId::Audited(Audited::Lost),
+            Harm::Duplicated => MetricId::Audited(Audited::Duplicated),
+            Harm::Reordered => MetricId::Audited(Audited::OutOfOrder),
+            Harm::Skipped => MetricId::Group(GroupMetric::Skipped),
+        };
+        self.metric == Some(metric) && (self.group.is_none() || self.group.as_deref() == group)
     }
 
     pub(crate) fn group(&self) -> Option<&str> {

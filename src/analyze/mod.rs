@@ -268,6 +268,7 @@ impl Analysis {
         findings.checks = decision.checks;
         let diagnosis = Diagnosis {
             reason_codes: decision.of_run.reason_codes,
+            damage: incident::damage::of(self, &incidents, &apps),
             apps,
             incidents,
             traffic: self.loads.traffic(&self.settings),

@@ -27,6 +27,7 @@ pub(crate) const MIN_ISR: Property = property("min.insync.replicas", 1);
 pub(crate) const REQUEST_TIMEOUT: Property = property("request.timeout.ms", 30_000);
 pub(crate) const MAX_AGE: Property = property("metadata.max.age.ms", 300_000);
 pub(crate) const MAX_IN_FLIGHT: Property = property("max.in.flight.requests.per.connection", 5);
+pub(crate) const UNCLEAN_ELECTIONS: &str = "unclean.leader.election.enable";
 
 /// What the plan configured. Every value is `None` if this version cannot read the plan.
 #[derive(Clone, Debug, Default)]
@@ -95,6 +96,12 @@ impl Settings {
 
     pub(crate) fn of_topic(&self, topic: &str, property: Property) -> Option<i64> {
         number(self.topic(topic)?.config.get(property.name), self.of_brokers(property))
+    }
+
+    pub(crate) fn allows_unclean_elections(&self, topic: &str) -> bool {
+        let of_brokers = || self.plan.as_ref()?.cluster.config.get(UNCLEAN_ELECTIONS);
+        let value = self.topic(topic).and_then(|topic| topic.config.get(UNCLEAN_ELECTIONS)).or_else(of_brokers);
+        value.is_some_and(|value| value.trim().eq_ignore_ascii_case("true"))
     }
 
     /// The defaults are the Java client's, so an unset property of librdkafka is unknown.

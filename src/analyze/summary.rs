@@ -19,6 +19,7 @@ const INCIDENTS_MAX: usize = 5;
 pub(crate) fn sentences(findings: &Findings, diagnosis: &Diagnosis) -> Vec<String> {
     let mut sentences = Vec::from_iter((!has_only_apps(findings)).then(|| format!("Records: {}.", records(findings))));
     sentences.extend(diagnosis.apps.iter().flat_map(|app| &app.bugs).map(|bug| format!("Client bug: {}", bug.evidence)));
+    sentences.extend(diagnosis.damage.iter().take(INCIDENTS_MAX).map(|damage| damage.explanation.clone()));
     let incidents = diagnosis.by_severity();
     sentences.extend(incidents.iter().copied().take(INCIDENTS_MAX).map(incident));
     if incidents.is_empty() && !diagnosis.incidents.is_empty() {

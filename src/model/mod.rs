@@ -113,6 +113,16 @@ pub(crate) struct ProducerSpec {
     pub(crate) bootstrap: Option<Vec<BootstrapServer>>,
 }
 
+impl ProducerSpec {
+    /// Java enables idempotence unless `acks` or `retries` rule it out. librdkafka does only if it is asked to.
+    pub(crate) fn is_idempotent(&self) -> bool {
+        let has =
+            |name: &str, values: &[&str]| self.config.get(name).is_some_and(|set| values.contains(&&*set.trim().to_ascii_lowercase()));
+        let is_ruled_out = has("enable.idempotence", &["false"]) || has("acks", &["0", "1"]) || has("retries", &["0"]);
+        has("enable.idempotence", &["true"]) || (self.engine != EngineKind::Librdkafka && !is_ruled_out)
+    }
+}
+
 impl Deref for ProducerSpec {
     type Target = ProducerGroup;
 

@@ -3,10 +3,11 @@
 use crate::analyze::apps::model::App;
 use crate::analyze::findings::{Findings, GroupFinding, Verdict};
 use crate::analyze::groups::model::ConsumerGroup;
+use crate::analyze::incident::damage::model::Harm;
 use crate::analyze::incident::model::Diagnosis;
 use crate::analyze::summary;
 use crate::analyze::workers::State;
-use crate::digits::{bytes, grouped};
+use crate::digits::{bytes, counted, grouped};
 use crate::record::apps::APP_ENGINE;
 use crate::record::groups::TransactionCounts;
 use crate::report::text::format::{span_ms, span_us};
@@ -39,10 +40,13 @@ pub(crate) struct Row {
 impl Headline {
     pub(crate) fn of(findings: &Findings, diagnosis: &Diagnosis) -> Self {
         let met = findings.expectations.iter().filter(|expectation| expectation.met == Some(true)).count();
-        let qualifier = match findings.expectations.len() {
+        let mut qualifier = match findings.expectations.len() {
             0 => "the plan has no expectations".to_owned(),
             all => format!("{met} of {all} expectations"),
         };
+        if findings.verdict == Verdict::Pass {
+            qualifier.extend([Harm::Lost, Harm::Skipped].into_iter().filter_map(|harm| unexpected(diagnosis, harm)));
+        }
         let is_damaged = |counts: crate::record::fact::AuditCounts| counts.lost + counts.duplicated + counts.out_of_order > 0;
         let is_incomplete = findings.groups.iter().any(|group| group.engine != APP_ENGINE && group.totals.ok < group.totals.due);
         let is_alarming = is_incomplete || findings.audit.as_ref().is_some_and(|audit| is_damaged(audit.totals));
@@ -68,6 +72,13 @@ impl Headline {
             apps: processes.into_iter().map(app).collect(),
         }
     }
+}
+
+/// A loss that no expectation covers leaves the verdict at PASS, so it stands beside it.
+fn unexpected(diagnosis: &Diagnosis, harm: Harm) -> Option<String> {
+    let records: u64 =
+        diagnosis.damage.iter().filter(|damage| damage.kind == harm && !damage.is_expected).map(|damage| damage.records).sum();
+    (records > 0).then(|| format!("; {} {}", counted(records as usize, "record"), harm.word()))
 }
 
 fn app(app: &App) -> Vec<Row> {

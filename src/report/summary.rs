@@ -1,10 +1,11 @@
 //! The one-screen summary of a run, for the terminal or as Markdown.
 
 use crate::analyze::findings::Findings;
+use crate::analyze::incident::damage::model::Damage;
 use crate::analyze::incident::model::{Advice, Cause, Diagnosis, Incident};
 use crate::analyze::storm;
 use crate::analyze::summary::{notes, overlaps};
-use crate::digits::grouped;
+use crate::digits::{capital, grouped};
 use crate::record::fact::RunStarted;
 use crate::report::headline::Headline;
 use crate::report::html::REPORT;
@@ -111,7 +112,23 @@ impl Summary<'_> {
         let mut incidents = self.diagnosis.by_severity();
         // This cause only repeats that of the writers.
         incidents.sort_by_key(|incident| incident.cause == Cause::NoReadableRecords && !incident.has_skips());
-        incidents.into_iter().filter(|incident| causes.insert(incident.cause)).take(self.limit(CAUSES_MAX)).collect()
+        let room = self.limit(CAUSES_MAX) - self.damage().len();
+        incidents.into_iter().filter(|incident| causes.insert(incident.cause)).take(room).collect()
+    }
+
+    /// It takes the place of outages on one screen.
+    fn damage(&self) -> &[Damage] {
+        &self.diagnosis.damage[..self.diagnosis.damage.len().min(self.limit(CAUSES_MAX))]
+    }
+
+    /// A label, an explanation and the advice that fits.
+    fn explanation_text(self, label: &str, explanation: &str, advice: &[Advice]) -> Vec<String> {
+        let mut lines: Vec<String> = labelled(label, explanation).collect();
+        for advice in advice.iter().take(self.limit(CAUSES_MAX / (self.explained().len() + self.damage().len()))) {
+            lines.extend(labelled("Advice", &sentences(advice)));
+            lines.extend(advice.command.iter().flat_map(|command| command_lines(command)));
+        }
+        lines
     }
 
     fn ending_text(self, style: Style) -> Vec<String> {
@@ -139,16 +156,23 @@ pub(super) fn opening_text(summary: Summary<'_>, style: Style) -> Paragraphs {
 pub(super) fn incidents_text(summary: Summary<'_>, style: Style) -> Paragraphs {
     let (listed, remarks) = summary.listed();
     let mut paragraphs = vec![[text_lines(table(&listed), style), prose(&remarks)].concat()];
-    let explained = summary.explained();
-    for incident in &explained {
-        let mut lines: Vec<String> = labelled(&format!("Incident {}", incident.incident), &incident.explanation).collect();
-        for advice in incident.advice.iter().take(summary.limit(CAUSES_MAX / explained.len())) {
-            lines.extend(labelled("Advice", &sentences(advice)));
-            lines.extend(advice.command.iter().flat_map(|command| command_lines(command)));
-        }
-        paragraphs.push(lines);
+    for incident in summary.explained() {
+        paragraphs.push(summary.explanation_text(&format!("Incident {}", incident.incident), &incident.explanation, &incident.advice));
     }
     paragraphs
+}
+
+pub(super) fn damage_text(summary: Summary<'_>, _: Style) -> Paragraphs {
+    let text = |damage: &Damage| summary.explanation_text(&capital(damage.kind.word()), &damage.explanation, &damage.advice);
+    let mut paragraphs: Paragraphs = summary.damage().iter().map(text).collect();
+    let more = summary.diagnosis.damage.len() - paragraphs.len();
+    paragraphs.last_mut().into_iter().filter(|_| more > 0).for_each(|last| last.push(format!("{more} more with --details.")));
+    paragraphs
+}
+
+pub(super) fn damage_markdown(summary: Summary<'_>) -> Paragraphs {
+    let text = |damage: &Damage| explanation_markdown(&capital(damage.kind.word()), &damage.explanation, &damage.advice);
+    summary.diagnosis.damage.iter().flat_map(text).collect()
 }
 
 pub(super) fn opening_markdown(summary: Summary<'_>) -> Paragraphs {
@@ -168,13 +192,17 @@ pub(super) fn incidents_markdown(summary: Summary<'_>) -> Paragraphs {
     listed.iter().for_each(|incident| table.row(cells(incident, usize::MAX)));
     let mut paragraphs = vec![markdown_lines(&table), remarks.iter().map(|remark| escape(remark)).collect()];
     for incident in summary.explained() {
-        paragraphs.push(vec![format!("**Incident {}.** {}", incident.incident, escape(&incident.explanation))]);
-        for advice in &incident.advice {
-            paragraphs.push(vec![escape(&sentences(advice))]);
-            // An indented code block has no fence that a path could close.
-            paragraphs
-                .push(advice.command.iter().flat_map(|command| command.split(['\n', '\r'])).map(|line| format!("    {line}")).collect());
-        }
+        paragraphs.extend(explanation_markdown(&format!("Incident {}", incident.incident), &incident.explanation, &incident.advice));
+    }
+    paragraphs
+}
+
+fn explanation_markdown(label: &str, explanation: &str, advice: &[Advice]) -> Paragraphs {
+    let mut paragraphs = vec![vec![format!("**{label}.** {}", escape(explanation))]];
+    for advice in advice {
+        paragraphs.push(vec![escape(&sentences(advice))]);
+        // An indented code block has no fence that a path could close.
+        paragraphs.push(advice.command.iter().flat_map(|command| command.split(['\n', '\r'])).map(|line| format!("    {line}")).collect());
     }
     paragraphs
 }

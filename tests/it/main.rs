@@ -9,6 +9,7 @@ mod apps;
 mod blind;
 mod command_line;
 mod compare;
+mod damage;
 mod documents;
 mod fleet;
 mod groups;

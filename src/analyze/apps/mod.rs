@@ -97,6 +97,7 @@ impl Apps {
                 app.audit = AppAudit { skipped, reprocessed, not_audited, ..AppAudit::default() };
                 app.is_audited = true;
             }
+            AppEvent::Acks { acks } => _ = app.acks.insert(acks),
             AppEvent::GaveUp { instance } => _ = app.given_up.insert(instance),
             AppEvent::Stall(stall) => waits.stalls.push((*time_us, *stall)),
             AppEvent::LastOutput { instance, lines, error } => _ = waits.last_output.insert(instance, (lines, error)),

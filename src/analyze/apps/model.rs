@@ -52,6 +52,9 @@ pub(crate) struct App {
     pub(crate) tracks_progress: bool,
     #[serde(skip)]
     pub(super) is_audited: bool,
+    /// The values in its Produce requests.
+    #[serde(skip)]
+    pub(crate) acks: BTreeSet<i16>,
     #[serde(skip)]
     pub(crate) inputs: BTreeSet<TopicName>,
     #[serde(skip)]
@@ -229,6 +232,12 @@ impl App {
     /// A batch that is sent with `acks=0` can vanish without a trace, so the outages on the wire are only a lower bound.
     pub(crate) fn writes_without_acks(&self) -> bool {
         self.is_process() && self.counts.sent_without_acks > 0
+    }
+
+    /// The lost records that it reported as sent, and that no broker acknowledged.
+    pub(crate) fn lost_without_ack(&self) -> Option<u64> {
+        let (lost, found) = self.audit.lost.zip(self.audit.found)?;
+        Some(lost.saturating_sub(self.counts.acknowledged.saturating_sub(found)))
     }
 
     pub(crate) fn is_verifiable(&self) -> bool {

@@ -19,10 +19,11 @@ const PLACES_MAX: usize = 50;
 
 /// A leader's election, as the controller's log had it.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Election {
-    pub(super) at_us: i64,
-    pub(super) leader: BrokerId,
-    pub(super) is_unclean: bool,
+pub(in crate::analyze) struct Election {
+    pub(in crate::analyze) at_us: i64,
+    pub(in crate::analyze) epoch: LeaderEpoch,
+    pub(in crate::analyze) leader: BrokerId,
+    pub(in crate::analyze) is_unclean: bool,
     /// Of its record in the controller's log.
     offset: i64,
 }
@@ -30,9 +31,9 @@ pub(super) struct Election {
 /// All elections that were seen, and topics that were deleted.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Elections {
-    by_partition: BTreeMap<TopicPartition, BTreeMap<LeaderEpoch, Election>>,
-    /// At which offset of the controller's log.
-    deleted: BTreeMap<TopicName, i64>,
+    pub(super) by_partition: BTreeMap<TopicPartition, BTreeMap<LeaderEpoch, Election>>,
+    /// At which offset of the controller's log, and when.
+    pub(super) deleted: BTreeMap<TopicName, (i64, i64)>,
 }
 
 impl Elections {
@@ -47,7 +48,7 @@ impl Elections {
                 self.enter(stamped.time_us, record.offset, state);
             }
             ControllerChange::TopicRemoved { topic, .. } => {
-                self.deleted.insert(topic.clone(), record.offset);
+                self.deleted.insert(topic.clone(), (record.offset, stamped.time_us));
             }
             _ => {}
         }
@@ -56,7 +57,7 @@ impl Elections {
     /// What a new active controller does not have never came to be.
     fn truncated(&mut self, end_offset: i64) {
         self.by_partition.values_mut().for_each(|elections| elections.retain(|_, election| election.offset < end_offset));
-        self.deleted.retain(|_, offset| *offset < end_offset);
+        self.deleted.retain(|_, (offset, _)| *offset < end_offset);
     }
 
     fn enter(&mut self, at_us: i64, offset: i64, state: &PartitionState) {
@@ -64,7 +65,13 @@ impl Elections {
         let key = TopicPartition { topic: state.topic.clone(), partition: state.partition };
         let elections = self.by_partition.entry(key).or_default();
         if elections.len() < ELECTIONS_MAX {
-            elections.entry(state.leader_epoch).or_insert(Election { at_us, leader, is_unclean: state.is_unclean, offset });
+            elections.entry(state.leader_epoch).or_insert(Election {
+                at_us,
+                epoch: state.leader_epoch,
+                leader,
+                is_unclean: state.is_unclean,
+                offset,
+            });
         }
     }
 
@@ -122,7 +129,7 @@ fn last_step(steps: &StepLedger, at_us: i64) -> Option<u32> {
 /// What makes two places the same: which kind, and where.
 type Key = (u8, i32, i64);
 
-fn key(place: LostPlace) -> Key {
+pub(super) fn key(place: LostPlace) -> Key {
     match place {
         LostPlace::LeaderChange { epoch, start_offset, .. } => (0, epoch.0, start_offset),
         LostPlace::BeforeStart { log_start_offset } => (1, 0, log_start_offset),

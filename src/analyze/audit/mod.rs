@@ -3,18 +3,22 @@
 //! The audit says between which leaders' epochs records are missing; the controller's log, which was followed all the while, says when that
 //! leader was elected, and whether cleanly. Both are put together here. Not here: the audit itself (`crate::audit`).
 
+mod evidence;
 pub mod findings;
 mod lost;
 #[cfg(test)]
 mod tests;
 mod words;
 
+pub(super) use evidence::LostAt;
+pub(super) use lost::Election;
 pub(crate) use words::{remarks, sentence};
 
 use std::collections::BTreeMap;
 
 use self::findings::{AuditFinding, AuditedGroup, UnreadFinding};
 use self::lost::Elections;
+use super::window::SECOND_US;
 use crate::ids::TopicPartition;
 use crate::record::audit::{AuditCounts, AuditEnded, AuditPartition, LostRecords};
 use crate::record::fact::{Fact, Stamped};
@@ -26,6 +30,10 @@ pub(crate) struct Audit {
     partitions: BTreeMap<TopicPartition, AuditPartition>,
     groups: BTreeMap<String, AuditCounts>,
     lost: Vec<LostRecords>,
+    /// By group, the partitions with duplicated or reordered records.
+    damaged: BTreeMap<String, BTreeMap<TopicPartition, AuditCounts>>,
+    /// By group and second, the records in batches that were retried.
+    retries: BTreeMap<String, BTreeMap<i64, u64>>,
     elections: Elections,
     ended: Option<AuditEnded>,
     /// Why there was none.
@@ -41,7 +49,17 @@ impl Audit {
                 let key = TopicPartition { topic: partition.topic.clone(), partition: partition.partition };
                 self.partitions.insert(key, (**partition).clone());
             }
-            Fact::AuditPair(pair) => self.groups.entry(pair.group.clone()).or_default().add(&pair.counts),
+            Fact::AuditPair(pair) => {
+                self.groups.entry(pair.group.clone()).or_default().add(&pair.counts);
+                if pair.counts.duplicated + pair.counts.out_of_order > 0 {
+                    let partition = TopicPartition { topic: pair.topic.clone(), partition: pair.partition };
+                    self.damaged.entry(pair.group.clone()).or_default().entry(partition).or_default().add(&pair.counts);
+                }
+            }
+            Fact::BatchError { group, retried: true, records: records @ 1.., .. } => {
+                let second = stamped.time_us.div_euclid(SECOND_US);
+                *self.retries.entry(group.clone()).or_default().entry(second).or_default() += u64::from(*records);
+            }
             Fact::LostRecords(lost) => self.lost.push((**lost).clone()),
             Fact::AuditEnded(ended) => self.ended = Some((**ended).clone()),
             Fact::AuditSkipped { why } => self.skipped = Some(why.clone()),

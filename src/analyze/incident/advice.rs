@@ -115,12 +115,14 @@ pub(super) fn of(subject: &Subject<'_>) -> Vec<Advice> {
             "Every metadata change waits for more nodes.",
         ),
         (Cause::NoLiveReplica, _) => one(
-            subject.more_replicas(),
+            more_replicas(subject.settings, subject.topic()),
             "Add a replica, and take a broker down only while the ISR is full.",
             "Each replica costs disk space and replication traffic.",
         ),
         (Cause::NotEnoughReplicas, _) => one(
-            lowered(&subject.topic_path(), MIN_ISR, subject.settings.of_topic(subject.topic(), MIN_ISR), |now| (now - 1).max(1)),
+            lowered(&topic_path(subject.settings, subject.topic()), MIN_ISR, subject.settings.of_topic(subject.topic(), MIN_ISR), |now| {
+                (now - 1).max(1)
+            }),
             "Keep it at or below the number of replicas that survive the fault.",
             "With a lower value, fewer copies of an acknowledged record exist.",
         ),
@@ -177,13 +179,6 @@ impl Subject<'_> {
         self.settings.topic(self.topic()).is_some()
     }
 
-    /// Topics created with `count` are changed through the entry that they were numbered from.
-    fn topic_path(&self) -> String {
-        let entries = self.settings.written.get("topic").and_then(toml::Value::as_array).into_iter().flatten();
-        let is_entry = entries.filter_map(|entry| entry.get("name")?.as_str()).any(|name| name == self.topic());
-        entry("topic", self.topic().rsplit_once('-').filter(|_| !is_entry).map_or(self.topic(), |(family, _)| family))
-    }
-
     fn on_brokers(&self, property: Property, lower: impl Fn(i64) -> i64) -> Trial {
         lowered("cluster", property, self.settings.of_brokers(property), lower)
     }
@@ -192,16 +187,8 @@ impl Subject<'_> {
         lowered(&entry("producers", self.group()), property, self.settings.of_group(self.group(), property), lower)
     }
 
-    /// The position in the plan's text of the top-level step that the incident came from, and its arguments if it has this action.
     fn planned(&self, action: &str) -> Option<(usize, &toml::Value)> {
-        let first = self.steps.get(StepNumber(*self.incident.steps.first()?));
-        let root = std::iter::successors(first, |step| self.steps.get(step.parent?)).last()?;
-        let fired = self.steps.steps().filter(|step| step.parent.is_none()).position(|step| step.step == root.step)?;
-        let mut written: Vec<_> = self.settings.written.get("step")?.as_array()?.iter().enumerate().collect();
-        // Steps that were skipped have no number, so the positions would not match.
-        written.iter().all(|(_, step)| step.get("if").is_none()).then_some(())?;
-        written.sort_by_key(|(_, step)| crate::model::units::duration(step.get("at")?.as_str()?).ok());
-        written.get(fired).and_then(|(at, step)| Some((*at, step.get(action)?)))
+        planned(self.settings, self.steps, StepNumber(*self.incident.steps.first()?), action)
     }
 
     /// A session must hold at least two heartbeats.
@@ -252,30 +239,6 @@ impl Subject<'_> {
         Trial { setting: "controllers", value: layout.map(|(_, count)| count.to_string()), changes }
     }
 
-    fn more_replicas(&self) -> Trial {
-        let mut trial = Trial { setting: "replication factor", value: None, changes: Vec::new() };
-        let Some((plan, topic)) = self.settings.plan.as_ref().zip(self.settings.topic(self.topic())) else { return trial };
-        let (factor, brokers) = (topic.replication.count(), plan.cluster.layout.brokers().len());
-        trial.value = Some(factor.to_string());
-        trial.changes.push(match &topic.replication {
-            Replication::Factor(_) => change(&format!("{}.replication", self.topic_path()), factor, factor + 1),
-            Replication::Assignment(rows) => {
-                let ids = |row: &Vec<BrokerId>| row.iter().map(|broker| broker.0).collect::<Vec<_>>();
-                let extended = |row: &Vec<i32>| row.iter().copied().chain((1..).find(|id| !row.contains(id))).collect::<Vec<_>>();
-                let now: Vec<_> = rows.iter().map(ids).collect();
-                let [then, now] = [now.iter().map(extended).collect(), now].map(|rows: Vec<_>| format!("{rows:?}").replace(' ', ""));
-                change(&format!("{}.assignment", self.topic_path()), now, then)
-            }
-        });
-        trial.changes.extend((factor >= brokers).then(|| match plan.cluster.layout {
-            // Two more, so that the quorum also survives one more failure.
-            Layout::Combined { .. } => change("cluster.nodes", brokers, brokers + 2),
-            Layout::Dedicated { .. } if !self.settings.counts_roles() => change("cluster.nodes", brokers, brokers + 1),
-            Layout::Dedicated { .. } => change("cluster.brokers", brokers, brokers + 1),
-        }));
-        trial
-    }
-
     fn more_cpu(&self) -> Trial {
         let limit = self.planned("limit").and_then(|(at, arguments)| Some((at, arguments.get("cpus")?.clone().try_into::<f64>().ok()?)));
         let changes = limit.map(|(at, cpus)| change(&format!("step.{at}.limit.cpus"), cpus, (2.0 * cpus).max(0.5)));
@@ -287,6 +250,49 @@ impl Subject<'_> {
         let changes = mib.map(|mib| change("cluster.disk.size", format!("{mib}MiB"), format!("{}MiB", 8 * mib)));
         Trial { setting: "disk size", value: mib.map(|mib| format!("{mib} MiB")), changes: changes.into_iter().collect() }
     }
+}
+
+/// The position in the plan's text of the top-level step that this one is a part of, and its arguments if it has this action.
+pub(super) fn planned<'a>(settings: &'a Settings, steps: &StepLedger, step: StepNumber, action: &str) -> Option<(usize, &'a toml::Value)> {
+    let first = steps.get(step);
+    let root = std::iter::successors(first, |step| steps.get(step.parent?)).last()?;
+    let fired = steps.steps().filter(|step| step.parent.is_none()).position(|step| step.step == root.step)?;
+    let mut written: Vec<_> = settings.written.get("step")?.as_array()?.iter().enumerate().collect();
+    // Steps that were skipped have no number, so the positions would not match.
+    written.iter().all(|(_, step)| step.get("if").is_none()).then_some(())?;
+    written.sort_by_key(|(_, step)| crate::model::units::duration(step.get("at")?.as_str()?).ok());
+    written.get(fired).and_then(|(at, step)| Some((*at, step.get(action)?)))
+}
+
+pub(super) fn more_replicas(settings: &Settings, name: &str) -> Trial {
+    let mut trial = Trial { setting: "replication factor", value: None, changes: Vec::new() };
+    let Some((plan, topic)) = settings.plan.as_ref().zip(settings.topic(name)) else { return trial };
+    let (factor, brokers) = (topic.replication.count(), plan.cluster.layout.brokers().len());
+    trial.value = Some(factor.to_string());
+    trial.changes.push(match &topic.replication {
+        Replication::Factor(_) => change(&format!("{}.replication", topic_path(settings, name)), factor, factor + 1),
+        Replication::Assignment(rows) => {
+            let ids = |row: &Vec<BrokerId>| row.iter().map(|broker| broker.0).collect::<Vec<_>>();
+            let extended = |row: &Vec<i32>| row.iter().copied().chain((1..).find(|id| !row.contains(id))).collect::<Vec<_>>();
+            let now: Vec<_> = rows.iter().map(ids).collect();
+            let [then, now] = [now.iter().map(extended).collect(), now].map(|rows: Vec<_>| format!("{rows:?}").replace(' ', ""));
+            change(&format!("{}.assignment", topic_path(settings, name)), now, then)
+        }
+    });
+    trial.changes.extend((factor >= brokers).then(|| match plan.cluster.layout {
+        // Two more, so that the quorum also survives one more failure.
+        Layout::Combined { .. } => change("cluster.nodes", brokers, brokers + 2),
+        Layout::Dedicated { .. } if !settings.counts_roles() => change("cluster.nodes", brokers, brokers + 1),
+        Layout::Dedicated { .. } => change("cluster.brokers", brokers, brokers + 1),
+    }));
+    trial
+}
+
+/// Topics created with `count` are changed through the entry that they were numbered from.
+pub(super) fn topic_path(settings: &Settings, name: &str) -> String {
+    let entries = settings.written.get("topic").and_then(toml::Value::as_array).into_iter().flatten();
+    let is_entry = entries.filter_map(|entry| entry.get("name")?.as_str()).any(|written| written == name);
+    entry("topic", name.rsplit_once('-').filter(|_| !is_entry).map_or(name, |(family, _)| family))
 }
 
 /// The path of a named entry of a list in the plan.

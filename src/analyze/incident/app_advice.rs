@@ -13,7 +13,14 @@ struct Library {
     heartbeat_interval: &'static str,
     request_timeout: &'static str,
     metadata_age: &'static str,
+    /// The properties against damage that it names differently from Java.
+    others: &'static [(&'static str, &'static str)],
 }
+
+const ACKS: &str = "acks";
+const IDEMPOTENCE: &str = "enable.idempotence";
+const IN_FLIGHT: &str = "max.in.flight.requests.per.connection";
+const RESET: &str = "auto.offset.reset";
 
 const JAVA: Library = Library {
     marks: &["apache-kafka-java"],
@@ -21,6 +28,7 @@ const JAVA: Library = Library {
     heartbeat_interval: "heartbeat.interval.ms",
     request_timeout: "request.timeout.ms",
     metadata_age: "metadata.max.age.ms",
+    others: &[],
 };
 
 const LIBRARIES: [Library; 7] = [
@@ -37,6 +45,7 @@ const LIBRARIES: [Library; 7] = [
         heartbeat_interval: "heartbeatInterval",
         request_timeout: "requestTimeout (with enforceRequestTimeout)",
         metadata_age: "metadataMaxAge",
+        others: &[(ACKS, "acks"), (IDEMPOTENCE, "idempotent"), (IN_FLIGHT, "maxInFlightRequests"), (RESET, "fromBeginning")],
     },
     Library {
         marks: &["sarama"],
@@ -44,6 +53,12 @@ const LIBRARIES: [Library; 7] = [
         heartbeat_interval: "Consumer.Group.Heartbeat.Interval",
         request_timeout: "Net.ReadTimeout",
         metadata_age: "Metadata.RefreshFrequency",
+        others: &[
+            (ACKS, "Producer.RequiredAcks"),
+            (IDEMPOTENCE, "Producer.Idempotent"),
+            (IN_FLIGHT, "Net.MaxOpenRequests"),
+            (RESET, "Consumer.Offsets.Initial"),
+        ],
     },
     Library {
         marks: &["kgo"],
@@ -51,6 +66,12 @@ const LIBRARIES: [Library; 7] = [
         heartbeat_interval: "HeartbeatInterval",
         request_timeout: "RequestTimeoutOverhead",
         metadata_age: "MetadataMaxAge",
+        others: &[
+            (ACKS, "RequiredAcks"),
+            (IDEMPOTENCE, "idempotence (remove DisableIdempotentWrite)"),
+            (IN_FLIGHT, "MaxProduceRequestsInflightPerBroker"),
+            (RESET, "ConsumeResetOffset"),
+        ],
     },
     Library {
         marks: &["segmentio/kafka-go"],
@@ -58,6 +79,7 @@ const LIBRARIES: [Library; 7] = [
         heartbeat_interval: "HeartbeatInterval",
         request_timeout: "ReadBatchTimeout or ReadTimeout",
         metadata_age: "PartitionWatchInterval (with WatchPartitionChanges)",
+        others: &[(ACKS, "RequiredAcks"), (IDEMPOTENCE, "idempotence (it needs another library)"), (RESET, "StartOffset")],
     },
     Library {
         marks: &["kafka-python", "aiokafka"],
@@ -65,6 +87,7 @@ const LIBRARIES: [Library; 7] = [
         heartbeat_interval: "heartbeat_interval_ms",
         request_timeout: "request_timeout_ms",
         metadata_age: "metadata_max_age_ms",
+        others: &[(IDEMPOTENCE, "enable_idempotence"), (IN_FLIGHT, "max_in_flight_requests_per_connection"), (RESET, "auto_offset_reset")],
     },
 ];
 
@@ -72,6 +95,15 @@ const LIBRARIES: [Library; 7] = [
 fn library(app: &App) -> Option<&'static Library> {
     let names = app.clients.iter().filter_map(|client| client.software.as_ref()).chain(app.clients.iter().map(|client| &client.client_id));
     names.into_iter().find_map(|name| LIBRARIES.iter().find(|library| library.marks.iter().any(|mark| name.contains(mark))))
+}
+
+/// Advice about a property of the Java client, with the name that the application's library has for it.
+pub(super) fn translated(app: &App, advice: Advice) -> Advice {
+    let setting = match library(app) {
+        Some(known) => known.others.iter().find(|(java, _)| *java == advice.setting).map_or(&*advice.setting, |(_, own)| own).to_owned(),
+        None => format!("{} or its equivalent", advice.setting),
+    };
+    Advice { setting, ..advice }
 }
 
 /// Whether a setting of the cluster governs the cause, so that the advice is the same as for any client.

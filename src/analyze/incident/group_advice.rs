@@ -30,23 +30,31 @@ pub(super) struct Subject<'a> {
 /// A trial, what to change, and the trade-off.
 type Suggestion = (Trial, &'static str, &'static str);
 
+pub(super) fn against_skips(settings: &Settings, spec: &GroupSpec) -> Option<Advice> {
+    if spec.commit == Commit::BeforeProcessing {
+        let trial = switch(spec, "commit", "commit", spec.commit.name(), "sync");
+        return Some(trial.advice(settings, "Commit after processing so that a crash skips nothing.", "A crash then repeats records."));
+    }
+    spec.property("auto.offset.reset").is_none_or(|reset| reset.eq_ignore_ascii_case("latest")).then(|| {
+        switch(spec, "auto.offset.reset", "config.\"auto.offset.reset\"", "latest", "earliest").advice(
+            settings,
+            "Set it to earliest so that a partition without a valid committed offset is read from its start.",
+            "A group that loses its offsets reprocesses the whole topic.",
+        )
+    })
+}
+
+fn switch(spec: &GroupSpec, setting: &'static str, key: &str, from: &str, to: &str) -> Trial {
+    let path = format!("{}.{key}", entry("consumer-groups", &spec.name));
+    Trial { setting, value: Some(from.to_owned()), changes: (from != to).then(|| change(&path, from, to)).into_iter().collect() }
+}
+
 impl Subject<'_> {
     pub(super) fn advice(&self, cause: Option<Cause>) -> Vec<Advice> {
         let is_expelled = self.triggers.contains(&Trigger::PollTimeout) && cause != Some(Cause::MaxPollInterval);
         let pauses = is_expelled.then_some(Cause::MaxPollInterval).into_iter().chain(cause).filter_map(|cause| self.against_pause(cause));
-        let all = self.against_skips().into_iter().chain(pauses).chain(self.against_repeats());
-        all.map(|(trial, change, trade_off)| trial.advice(self.settings, change, trade_off)).collect()
-    }
-
-    fn against_skips(&self) -> Option<Suggestion> {
-        self.totals.skipped.filter(|skipped| *skipped > 0)?;
-        if self.spec.commit == Commit::BeforeProcessing {
-            return Some((self.commit("sync"), "Commit after processing so that a crash skips nothing.", "A crash then repeats records."));
-        }
-        self.spec.property("auto.offset.reset").is_none_or(|reset| reset.eq_ignore_ascii_case("latest")).then(|| {
-            let change = "Set it to earliest so that a partition without a valid committed offset is read from its start.";
-            (self.word("auto.offset.reset", "latest", "earliest"), change, "A group that loses its offsets reprocesses the whole topic.")
-        })
+        let others = pauses.chain(self.against_repeats()).map(|(trial, change, trade_off)| trial.advice(self.settings, change, trade_off));
+        against_skips(self.settings, self.spec).filter(|_| self.totals.skipped > Some(0)).into_iter().chain(others).collect()
     }
 
     fn against_repeats(&self) -> Option<Suggestion> {
@@ -85,7 +93,7 @@ impl Subject<'_> {
                 (self.lowered(MAX_POLL_RECORDS, |_| fitting), change, "Members poll and commit more often.")
             }
             Cause::SlowProcessing => (
-                self.switch("count", "count", &self.spec.count.to_string(), &(2 * self.spec.count.max(1)).to_string()),
+                switch(self.spec, "count", "count", &self.spec.count.to_string(), &(2 * self.spec.count.max(1)).to_string()),
                 "Add members to work off a backlog sooner.",
                 "Members beyond the number of partitions are idle.",
             ),
@@ -165,17 +173,12 @@ impl Subject<'_> {
         lowered(&entry("consumer-groups", &self.spec.name), property, self.number(property), lower)
     }
 
-    fn switch(&self, setting: &'static str, key: &str, from: &str, to: &str) -> Trial {
-        let path = format!("{}.{key}", entry("consumer-groups", &self.spec.name));
-        Trial { setting, value: Some(from.to_owned()), changes: (from != to).then(|| change(&path, from, to)).into_iter().collect() }
-    }
-
     fn word(&self, property: &'static str, from: &str, to: &str) -> Trial {
-        self.switch(property, &format!("config.\"{property}\""), from, to)
+        switch(self.spec, property, &format!("config.\"{property}\""), from, to)
     }
 
     fn commit(&self, to: &str) -> Trial {
-        self.switch("commit", "commit", self.spec.commit.name(), to)
+        switch(self.spec, "commit", "commit", self.spec.commit.name(), to)
     }
 }
 

@@ -10,6 +10,7 @@
 mod advice;
 mod app_advice;
 pub(super) mod attribution;
+pub(crate) mod damage;
 mod episodes;
 mod group_advice;
 mod groups;

@@ -7,6 +7,7 @@ use std::ops::Range;
 
 use serde::Serialize;
 
+use super::damage::model::Damage;
 use crate::analyze::apps::model::App;
 use crate::analyze::consumers::ConsumerError;
 use crate::analyze::groups::model::{ConsumerGroup, Totals, code};
@@ -121,6 +122,9 @@ impl Cause {
 pub(crate) struct Diagnosis {
     /// One for each of the verdict's reasons, in their order.
     pub(crate) reason_codes: Vec<&'static str>,
+    /// The worst first.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) damage: Vec<Damage>,
     /// In order of time.
     pub(crate) incidents: Vec<Incident>,
     pub(crate) traffic: Traffic,

@@ -8,6 +8,7 @@ use maud::{Markup, html};
 
 use super::table::{more, shortened};
 use super::words::words;
+use crate::analyze::incident::damage::model::Damage;
 use crate::analyze::incident::model::{Cause, Incident};
 use crate::digits::grouped;
 use crate::report::text::format::{moment_ms, span_ms};
@@ -68,10 +69,11 @@ pub(crate) fn others(incidents: &[Incident]) -> Markup {
     }
 }
 
-/// Each distinct piece of advice once, starting with that of the most severe incident.
-pub(crate) fn advice(incidents: &[Incident]) -> Markup {
+/// Each distinct piece of advice once, starting with that against damage and then with that of the most severe incident.
+pub(crate) fn advice(damage: &[Damage], incidents: &[Incident]) -> Markup {
     let mut seen = BTreeSet::new();
-    let mut distinct: Vec<_> = by_severity(incidents).into_iter().flat_map(|incident| &incident.advice).collect();
+    let of_outages = by_severity(incidents).into_iter().flat_map(|incident| &incident.advice);
+    let mut distinct: Vec<_> = damage.iter().flat_map(|damage| &damage.advice).chain(of_outages).collect();
     distinct.retain(|&advice| seen.insert((&advice.setting, &advice.value, &advice.change, &advice.command)));
     html! {
         @for advice in distinct.iter().take(ADVICE_MAX) {

@@ -15,6 +15,7 @@ pub(super) mod about;
 pub(super) mod apps;
 pub(crate) mod assets;
 pub(super) mod consumer_groups;
+pub(super) mod damage;
 mod data;
 pub(crate) mod figure;
 pub(crate) mod frame;

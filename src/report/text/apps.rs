@@ -23,8 +23,7 @@ pub(crate) fn sentence(app @ App { name, counts, audit, .. }: &App) -> (String, 
             |count: Option<u64>, what| count.map_or_else(|| format!("{what} unknown"), |count| format!("{} {what}", grouped(count)));
         parts.extend(app.writes_without_acks().then(|| format!("{} sent with acks=0", grouped(counts.sent_without_acks))));
         parts.extend([format!("{} acknowledged", grouped(counts.acknowledged)), count(app.failed, "failed"), count(audit.lost, "lost")]);
-        let unsent = audit.lost.zip(audit.found).map(|(lost, found)| lost.saturating_sub(counts.acknowledged.saturating_sub(found)));
-        if let Some((unsent, lost)) = unsent.filter(|unsent| *unsent > 0).zip(parts.last_mut()) {
+        if let Some((unsent, lost)) = app.lost_without_ack().filter(|unsent| *unsent > 0).zip(parts.last_mut()) {
             *lost += &format!(" ({} reported as sent, but acknowledged by no broker)", grouped(unsent));
         }
         parts.push(match (audit.duplicated, audit.identical.or(audit.written_without_ack)) {

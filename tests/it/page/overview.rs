@@ -47,7 +47,8 @@ fn recorded_runs_fit_the_first_screen_with_one_bar_per_incident() {
         browser.open(&page.path());
         assert_fits(&mut browser, name);
         assert_eq!(count(&mut browser, "#overview .stack"), bars, "{name}");
-        assert_eq!(count(&mut browser, "#overview + #causes dt"), bars, "{name}");
+        assert_eq!(count(&mut browser, "#overview + #causes dl:not(.damage) dt"), bars, "{name}");
+        assert_eq!(count(&mut browser, "#causes .damage dt"), u64::from(name == "lag-then-half-open"), "{name}");
         assert_eq!(count(&mut browser, "#causes + #advice"), u64::from(bars > 0), "{name}");
         assert_eq!(count(&mut browser, "#overview #fig-latency"), u64::from(bars == 0), "{name}");
     }

@@ -1,6 +1,7 @@
 //! Every stored run gives exactly the reports that `chaos report` of `0c850cb` gives for it.
 //!
-//! A run with applications keeps every value. Its `run.json` has more fields, and its text, which begins with the applications, has snapshots.
+//! A run with applications or with damage keeps every value. Its `run.json` has more fields, and its text, which begins with the
+//! applications or the damage, has snapshots.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -22,17 +23,35 @@ fn has_applications(run_json: &Path) -> bool {
     read_json(run_json)["apps"].as_array().is_some_and(|apps| apps.iter().any(|app| app["kind"] == "process"))
 }
 
+fn has_damage(run_json: &Path) -> bool {
+    let run = read_json(run_json);
+    let of_producers = ["lost", "duplicated", "out_of_order"].map(|count| &run["audit"]["totals"][count]);
+    let of_groups = run["consumer_groups"].as_array().into_iter().flatten().map(|group| &group["skipped"]);
+    let of_apps = run["apps"]
+        .as_array()
+        .into_iter()
+        .flatten()
+        .flat_map(|app| ["lost", "duplicated", "out_of_order", "skipped"].map(|count| &app[count]));
+    of_producers.into_iter().chain(of_groups).chain(of_apps).any(|count| count.as_u64() > Some(0))
+}
+
 /// Compares a file with the stored one, which has the stored `run.json` beside it.
 fn assert_same(name: &str, stored: &Path, found: &[u8]) {
     const PROSE: [&str; 4] = ["summary", "explanation", "change", "trade_off"];
     const NO_PART: &str = " metadata.max.age.ms played no part.";
     let texts = || (fs::read_to_string(stored).unwrap(), str::from_utf8(found).unwrap());
-    match stored.extension().and_then(|end| end.to_str()).filter(|_| has_applications(&stored.with_file_name("run.json"))) {
+    let run_json = stored.with_file_name("run.json");
+    match stored.extension().and_then(|end| end.to_str()).filter(|_| has_applications(&run_json) || has_damage(&run_json)) {
         Some("json") => assert_keeps(name, &read_json(stored), &serde_json::from_slice(found).unwrap(), &PROSE),
         Some("txt" | "md") => {
             let (stored, found) = texts();
-            assert_eq!(found.lines().next(), stored.lines().next(), "{name}");
+            assert!(found.starts_with(stored.lines().next().unwrap().trim_end_matches(')')), "{name}");
             insta::assert_snapshot!(name.replace(['/', '.'], "_"), found);
+        }
+        // The rest is the summary, which has its snapshot.
+        Some("xml") if has_damage(&run_json) => {
+            let (stored, found) = texts();
+            assert_eq!(found.split("<system-out>").next(), stored.split("<system-out>").next(), "{name}");
         }
         Some("xml") => {
             let (stored, found) = texts();

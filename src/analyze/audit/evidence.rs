@@ -1,0 +1,61 @@
+//! What the causes of damage are derived from.
+
+use std::collections::BTreeMap;
+
+use super::lost::key;
+use super::{Audit, Election};
+use crate::ids::{TopicName, TopicPartition};
+use crate::record::audit::{AuditCounts, LostPlace};
+
+/// The records that one group has lost at one place of a log.
+#[derive(Clone, Debug)]
+pub(in crate::analyze) struct LostAt<'a> {
+    pub(in crate::analyze) group: &'a str,
+    pub(in crate::analyze) partition: TopicPartition,
+    pub(in crate::analyze) place: LostPlace,
+    pub(in crate::analyze) records: u64,
+    /// The latest due time of a record before them, and the earliest of one after them.
+    pub(in crate::analyze) due_us: (Option<i64>, Option<i64>),
+}
+
+impl Audit {
+    pub(in crate::analyze) fn lost_by_place(&self) -> Vec<LostAt<'_>> {
+        let mut places = BTreeMap::new();
+        for lost in &self.lost {
+            let partition = TopicPartition { topic: lost.topic.clone(), partition: lost.partition };
+            let new = LostAt { group: &lost.group, partition: partition.clone(), place: lost.place, records: 0, due_us: (None, None) };
+            let at = places.entry((&lost.group, partition, key(lost.place))).or_insert(new);
+            at.records += lost.records;
+            at.due_us = (at.due_us.0.max(lost.due_after_us), at.due_us.1.into_iter().chain(lost.due_before_us).min());
+        }
+        places.into_values().collect()
+    }
+
+    /// Lost records beyond the ranges that the audit keeps.
+    pub(in crate::analyze) fn lost_without_place(&self) -> u64 {
+        self.ended.as_ref().map_or(0, |ended| ended.lost_untold)
+    }
+
+    pub(in crate::analyze) fn damaged(&self) -> &BTreeMap<String, BTreeMap<TopicPartition, AuditCounts>> {
+        &self.damaged
+    }
+
+    /// The start of each second with retries, in milliseconds, and their records.
+    pub(in crate::analyze) fn retries_of(&self, group: &str) -> impl Iterator<Item = (i64, u64)> {
+        self.retries.get(group).into_iter().flatten().map(|(second, records)| (second * 1_000, *records))
+    }
+
+    /// In order. They are known only where the metadata log was read.
+    pub(in crate::analyze) fn elections_of(&self, partition: &TopicPartition) -> Vec<Election> {
+        self.elections.by_partition.get(partition).into_iter().flat_map(BTreeMap::values).copied().collect()
+    }
+
+    pub(in crate::analyze) fn elections_in<'a>(&'a self, topic: &'a TopicName) -> impl Iterator<Item = (&'a TopicPartition, Election)> {
+        let partitions = self.elections.by_partition.iter().filter(move |(partition, _)| partition.topic == *topic);
+        partitions.flat_map(|(partition, elections)| elections.values().map(move |election| (partition, *election)))
+    }
+
+    pub(in crate::analyze) fn deleted_at(&self, topic: &TopicName) -> Option<i64> {
+        self.elections.deleted.get(topic).map(|(_, at_us)| *at_us)
+    }
+}

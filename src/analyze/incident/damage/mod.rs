@@ -1,0 +1,240 @@
+//! Why records were lost, skipped, duplicated or reordered, in which incident, and what to change.
+//!
+//! The audit says where lost records were in the log, and the metadata log which election removed them. It does not say when a duplicate
+//! was written, so those belong to the incidents in which their producers retried.
+
+mod advice;
+mod loss;
+pub(crate) mod model;
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+use self::loss::Loss;
+use self::model::{Damage, DamageCause, Harm};
+use super::model::Incident;
+use crate::analyze::Analysis;
+use crate::analyze::apps::model::{App, BugKind};
+use crate::analyze::settings::MAX_IN_FLIGHT;
+use crate::digits::counted;
+use crate::ids::TopicPartition;
+use crate::model::Commit;
+use crate::record::apps::owner_of;
+use crate::record::audit::AuditCounts;
+
+/// A request that a step interrupts was sent this long before it, at most.
+const IN_FLIGHT_MS: i64 = 1_000;
+
+struct Builder<'a> {
+    analysis: &'a Analysis,
+    incidents: &'a [Incident],
+}
+
+/// What is known of damage before it has its text and advice.
+#[derive(Clone, Debug)]
+struct Finding {
+    kind: Harm,
+    cause: DamageCause,
+    records: u64,
+    group: Option<String>,
+    partition: Option<TopicPartition>,
+    incidents: Vec<u32>,
+    /// It completes "because".
+    why: String,
+}
+
+/// All damage, the worst first.
+pub(in crate::analyze) fn of(analysis: &Analysis, incidents: &[Incident], apps: &[App]) -> Vec<Damage> {
+    let builder = Builder { analysis, incidents };
+    let mut findings = builder.losses();
+    for (group, by_partition) in analysis.audit.damaged() {
+        findings.extend(builder.repeats(group, by_partition));
+    }
+    findings.extend(builder.skips());
+    for app in apps.iter().filter(|app| app.is_process()) {
+        findings.extend(builder.of_app(app));
+    }
+    findings.retain(|finding| finding.records > 0);
+    findings.sort_by_key(|finding| (finding.kind, Reverse(finding.records)));
+    findings.into_iter().map(|finding| builder.complete(finding)).collect()
+}
+
+fn retry_finding(kind: Harm, may_retry_unsafely: bool) -> (DamageCause, &'static str) {
+    match (kind, may_retry_unsafely) {
+        (Harm::Duplicated, true) => {
+            (DamageCause::RetryWithoutIdempotence, "the producer is not idempotent, and retried batches that a leader had already written")
+        }
+        (_, true) => (
+            DamageCause::RequestsInFlight,
+            "the producer is not idempotent and had several requests in flight, so later batches overtook one that it retried",
+        ),
+        (_, false) => (DamageCause::Unknown, ""),
+    }
+}
+
+impl Builder<'_> {
+    /// The last incident with a step that began by this time.
+    fn incident_at(&self, at_ms: i64) -> Option<&Incident> {
+        self.incidents.iter().rfind(|incident| !incident.steps.is_empty() && !incident.is_partial && incident.start_ms <= at_ms)
+    }
+
+    /// One finding for each group and cause. It has the place and the reason of its largest part.
+    fn losses(&self) -> Vec<Finding> {
+        let mut parts: BTreeMap<(&str, DamageCause), Vec<Finding>> = BTreeMap::new();
+        for lost in self.analysis.audit.lost_by_place() {
+            let finding = self.explain_loss(&Loss::of_producers(self.analysis, &lost), lost.records);
+            parts.entry((lost.group, finding.cause)).or_default().push(finding);
+        }
+        let merged = |mut parts: Vec<Finding>| {
+            parts.sort_by_key(|part| Reverse(part.records));
+            let incidents = ranked(parts.iter().flat_map(|part| part.incidents.iter().map(|incident| (*incident, part.records))));
+            Finding { records: parts.iter().map(|part| part.records).sum(), incidents, ..parts.swap_remove(0) }
+        };
+        let unplaced = Finding {
+            kind: Harm::Lost,
+            cause: DamageCause::Unknown,
+            records: self.analysis.audit.lost_without_place(),
+            group: None,
+            partition: None,
+            incidents: Vec::new(),
+            why: String::new(),
+        };
+        parts.into_values().map(merged).chain([unplaced]).collect()
+    }
+
+    /// The incidents in which a group retried batches. Clients that do not report retries have stalled instead.
+    fn retrying(&self, group: &str) -> Vec<u32> {
+        let during = |(at_ms, weight): (i64, u64)| Some((self.incident_at(at_ms + IN_FLIGHT_MS)?.incident, weight));
+        let retried = ranked(self.analysis.audit.retries_of(group).filter_map(during));
+        if !retried.is_empty() {
+            return retried;
+        }
+        let all = &self.analysis.stretches;
+        let stalls = all.stretches.iter().filter(|stretch| owner_of(all.groups.name(stretch.pair.group)) == group);
+        ranked(stalls.map(|stretch| (stretch.first_due_us / 1_000, 1)).filter_map(during))
+    }
+
+    fn repeats(&self, group: &str, by_partition: &BTreeMap<TopicPartition, AuditCounts>) -> [Finding; 2] {
+        let settings = &self.analysis.settings;
+        let is_plain = settings.group(group).is_some_and(|spec| !spec.is_idempotent());
+        let finding = |kind, count: fn(&AuditCounts) -> u64, may_retry_unsafely| {
+            let (cause, why) = retry_finding(kind, may_retry_unsafely);
+            Finding {
+                kind,
+                cause,
+                records: by_partition.values().map(count).sum(),
+                group: Some(group.to_owned()),
+                partition: by_partition.iter().max_by_key(|(_, counts)| count(counts)).map(|(partition, _)| partition.clone()),
+                incidents: self.retrying(group),
+                why: why.to_owned(),
+            }
+        };
+        [
+            finding(Harm::Duplicated, |counts| counts.duplicated, is_plain),
+            finding(Harm::Reordered, |counts| counts.out_of_order, is_plain && settings.of_group(group, MAX_IN_FLIGHT) != Some(1)),
+        ]
+    }
+
+    fn skipping(&self, group: &str) -> Vec<u32> {
+        let skipped = |incident: &Incident| {
+            let impact = incident.consumer_groups.iter().find(|impact| impact.name == group)?;
+            Some((incident.incident, impact.totals.skipped.filter(|count| *count > 0)?))
+        };
+        ranked(self.incidents.iter().filter_map(skipped))
+    }
+
+    fn skip_finding(&self, group: &str, records: u64, cause: DamageCause) -> Finding {
+        let why = match cause {
+            DamageCause::CommittedBeforeProcessing => "a member committed their offsets and ended before it had processed them",
+            DamageCause::OffsetReset => "a member had no valid committed offset, and began to read after them",
+            _ => "",
+        };
+        let incidents = self.skipping(group);
+        Finding { kind: Harm::Skipped, cause, records, group: Some(group.to_owned()), partition: None, incidents, why: why.to_owned() }
+    }
+
+    fn skips(&self) -> Vec<Finding> {
+        let of_group = |group: &crate::analyze::groups::model::ConsumerGroup| {
+            let spec = self.analysis.settings.consumer_group(&group.name)?;
+            let cause = match spec.commit {
+                Commit::BeforeProcessing => DamageCause::CommittedBeforeProcessing,
+                _ if spec.property("auto.offset.reset").is_none_or(|reset| reset.eq_ignore_ascii_case("latest")) => {
+                    DamageCause::OffsetReset
+                }
+                _ => DamageCause::Unknown,
+            };
+            Some(self.skip_finding(&group.name, group.totals.skipped?, cause))
+        };
+        self.analysis.consumer_groups().iter().filter_map(of_group).collect()
+    }
+
+    /// The audit of an application has counts, but no places.
+    fn of_app(&self, app @ App { name, audit, counts, .. }: &App) -> Vec<Finding> {
+        let finding = |kind, records: Option<u64>, (cause, why): (DamageCause, &str)| Finding {
+            kind,
+            cause,
+            records: records.unwrap_or(0),
+            group: Some(name.clone()),
+            partition: None,
+            incidents: self.retrying(name),
+            why: why.to_owned(),
+        };
+        let dropped = app.lost_without_ack().filter(|_| !app.writes_without_acks());
+        let is_plain = !counts.requests.contains_key("InitProducerId");
+        let ended = app.exits.iter().filter(|exit| exit.what.exit.code != Some(0));
+        let skipped = match app.bugs.iter().find(|bug| bug.bug == BugKind::OffsetJump) {
+            Some(jump) => (DamageCause::OffsetReset, vec![jump.at_ms]),
+            None if ended.clone().next().is_some() => (DamageCause::CommittedBeforeProcessing, ended.map(|exit| exit.at_ms).collect()),
+            None => (DamageCause::Unknown, Vec::new()),
+        };
+        let mut skips = self.skip_finding(name, audit.skipped.unwrap_or(0), skipped.0);
+        if skips.incidents.is_empty() {
+            skips.incidents = ranked(skipped.1.into_iter().filter_map(|at_ms| Some((self.incident_at(at_ms)?.incident, 1))));
+        }
+        vec![
+            finding(
+                Harm::Lost,
+                dropped,
+                (DamageCause::DroppedByClient, "its client reported them as sent, although no broker acknowledged them"),
+            ),
+            self.explain_loss(&Loss::of_app(self.analysis, app), audit.lost.unwrap_or(0).saturating_sub(dropped.unwrap_or(0))),
+            finding(Harm::Duplicated, audit.duplicated, retry_finding(Harm::Duplicated, is_plain)),
+            finding(Harm::Reordered, audit.out_of_order, retry_finding(Harm::Reordered, is_plain)),
+            skips,
+        ]
+    }
+
+    fn complete(&self, finding: Finding) -> Damage {
+        let advice = advice::of(self.analysis, &finding);
+        let Finding { kind, cause, records, group, partition, incidents, why } = finding;
+        let of_group = group.as_ref().map_or_else(String::new, |group| format!(" of `{group}`"));
+        let verb = if records == 1 { "was" } else { "were" };
+        let why = if why.is_empty() { "; the cause is unknown".to_owned() } else { format!(" because {why}") };
+        let mut explanation = format!("{}{of_group} {verb} {}{why}.", counted(records as usize, "record"), kind.word());
+        if let Some(first) = self.incidents.iter().find(|incident| Some(&incident.incident) == incidents.first()) {
+            let others = if incidents.len() > 1 { format!(" and {}", counted(incidents.len() - 1, "other")) } else { String::new() };
+            explanation += &format!(" See incident {} ({}){others}.", first.incident, first.name);
+        }
+        let is_expected = self.analysis.expected.iter().any(|expected| expected.covers(kind, group.as_deref()));
+        Damage {
+            kind,
+            cause,
+            records,
+            group,
+            partition: partition.map(|name| name.to_string()),
+            incidents,
+            is_expected,
+            explanation,
+            advice,
+        }
+    }
+}
+
+/// Incident numbers by their summed weight, the greatest first.
+fn ranked(weights: impl Iterator<Item = (u32, u64)>) -> Vec<u32> {
+    let mut sums: BTreeMap<u32, u64> = BTreeMap::new();
+    weights.for_each(|(incident, weight)| *sums.entry(incident).or_default() += weight);
+    let mut incidents = Vec::from_iter(sums.keys().copied());
+    incidents.sort_by_key(|incident| Reverse(sums[incident]));
+    incidents
+}

@@ -1,0 +1,65 @@
+//! Damage as plain values. Field names and codes are an interface: `run.json` holds them.
+
+use serde::Serialize;
+
+use crate::analyze::incident::model::Advice;
+
+/// What happened to the records, the worst first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Harm {
+    Lost,
+    Skipped,
+    Duplicated,
+    Reordered,
+}
+
+impl Harm {
+    pub(crate) fn word(self) -> &'static str {
+        match self {
+            Self::Lost => "lost",
+            Self::Skipped => "skipped",
+            Self::Duplicated => "duplicated",
+            Self::Reordered => "reordered",
+        }
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum DamageCause {
+    /// With `acks` of 0 or 1, the leader changed before its followers had the records.
+    AcksBeforeReplication,
+    /// With `acks=0`, the records never reached a log.
+    NoAcks,
+    UncleanElection,
+    PowerLoss,
+    DiskReplaced,
+    TopicDeleted,
+    Retention,
+    /// The client reported records as sent that no broker acknowledged.
+    DroppedByClient,
+    RetryWithoutIdempotence,
+    RequestsInFlight,
+    CommittedBeforeProcessing,
+    OffsetReset,
+    Unknown,
+}
+
+/// The records of one group or application that one cause has harmed in one way.
+#[derive(Clone, Debug, Serialize)]
+pub(crate) struct Damage {
+    pub(crate) kind: Harm,
+    pub(crate) cause: DamageCause,
+    pub(crate) records: u64,
+    /// `None`: there were too many ranges of lost records to keep them all.
+    pub(crate) group: Option<String>,
+    /// The one with most of these records, if that is known.
+    pub(crate) partition: Option<String>,
+    /// The incidents in which it can have happened, the likeliest first.
+    pub(crate) incidents: Vec<u32>,
+    /// Whether an expectation is about these records.
+    pub(crate) is_expected: bool,
+    pub(crate) explanation: String,
+    pub(crate) advice: Vec<Advice>,
+}

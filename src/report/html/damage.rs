@@ -1,0 +1,26 @@
+//! Lost, skipped, duplicated and reordered records on a run's page. They come before any outage.
+
+use maud::{Markup, html};
+
+use super::table::{more, shortened};
+use super::words::words;
+use crate::analyze::incident::damage::model::Damage;
+use crate::digits::capital;
+
+const SHOWN_MAX: usize = 20;
+
+pub(crate) fn causes(damage: &[Damage]) -> Markup {
+    html! {
+        @if !damage.is_empty() {
+            dl class="explanations damage" {
+                @for one in damage.iter().take(SHOWN_MAX) {
+                    div {
+                        dt class="bad" { (capital(one.kind.word())) " records" }
+                        dd { p { (words(&shortened(&one.explanation))) } }
+                    }
+                }
+            }
+            (more(damage.len().saturating_sub(SHOWN_MAX), "causes of damage"))
+        }
+    }
+}
