@@ -12,7 +12,7 @@ use super::ledger::Index;
 use super::reader::Progress;
 use crate::clock::{Clock, Moment};
 use crate::ids::{HostPort, LeaderEpoch, TopicId, TopicPartition};
-use crate::kafka::admin::{AdminError, Caller, End, ErrorCode, FetchBounds, FetchFrom, Fetched, Identity, Traffic};
+use crate::kafka::admin::{AdminError, Caller, End, ErrorCode, FetchBounds, FetchFrom, FetchPosition, Fetched, Identity, Traffic};
 use crate::kafka::wire::log::{LogError, next_unpacked};
 
 /// Longest wait for an answer.
@@ -105,7 +105,8 @@ impl LogReader {
             }
             let Place { partition, topic, leader_epoch } = place;
             let from = FetchFrom { topic: *topic, partition: partition.partition, leader_epoch: *leader_epoch, offset };
-            let fetched = self.caller.fetch(&[from], BOUNDS).await?.pop().unwrap_or_default();
+            let position = FetchPosition { name: partition.topic.clone(), from, last_epoch: None };
+            let (fetched, _) = self.caller.fetch_validated(&[position], BOUNDS).await?.pop().unwrap_or_default();
             if let Some(code) = fetched.error {
                 return Err(ReadError::Refused(code));
             }

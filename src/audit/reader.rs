@@ -16,7 +16,7 @@ use super::ledger::Index;
 use super::log::{Against, LogReader, Place, ReadError};
 use crate::clock::{Clock, Moment};
 use crate::ids::{BrokerId, HostPort, PartitionIndex, TopicName, TopicPartition};
-use crate::kafka::admin::{Admin, AdminError, ClusterView, ErrorCode, Security, Traffic};
+use crate::kafka::admin::{Admin, AdminError, ClusterView, ErrorCode, NO_TOPIC_ID, Security, Traffic};
 
 /// Name of the reader in brokers' logs.
 pub const CLIENT_ID: &str = "chaos-audit";
@@ -187,17 +187,14 @@ fn sorted(view: &ClusterView, topics: &[TopicName], index: &Index) -> Sorted {
         let Some(topic) = view.topics.iter().find(|topic| topic.name == *name) else { continue };
         let partition_of = |partition: PartitionIndex| TopicPartition { topic: name.clone(), partition };
         for partition in &topic.partitions {
-            match (partition.leader, topic.id) {
-                (Some(leader), Some(id)) => sorted.by_leader.entry(leader).or_default().push(Place {
+            match partition.leader {
+                Some(leader) => sorted.by_leader.entry(leader).or_default().push(Place {
                     partition: partition_of(partition.partition),
-                    topic: id,
+                    topic: topic.id.unwrap_or(NO_TOPIC_ID),
                     leader_epoch: partition.leader_epoch,
                 }),
-                (None, _) => {
+                None => {
                     sorted.waiting.insert(partition_of(partition.partition), "it has no leader".to_owned());
-                }
-                (_, None) => {
-                    sorted.waiting.insert(partition_of(partition.partition), "the Metadata response has no topic id".to_owned());
                 }
             }
         }

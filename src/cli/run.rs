@@ -92,10 +92,16 @@ pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Resul
     if !output.quiet {
         super::plan::print_notes(&checked.warnings);
     }
-    existing.map_or(Ok(()), |existing| existing.check(&checked.plan))?;
-    let warnings = [checked.warnings.lines(), crate::run::warnings(&checked.plan)?].concat();
-    let fleet = dry_fleet::Preview::of(&checked.plan, workers.as_ref(), &plan.cluster.kubernetes.target())?;
-    dry_run::run(&checked.plan, &warnings, &fleet, output.json, &mut Output::stdout(), globals.colours_on(&std::io::stdout()))
+    let mut warnings = [checked.warnings.lines(), crate::run::warnings(&checked.plan)?].concat();
+    let mut fleet = dry_fleet::Preview::of(&checked.plan, workers.as_ref(), &plan.cluster.kubernetes.target())?;
+    let mut refusal = None;
+    if let Some(existing) = existing {
+        let found = existing.preflight(&checked.plan).await?;
+        warnings.extend(found.warnings);
+        (fleet.topology, refusal) = (Some(found.topology), found.refusal);
+    }
+    let exit = dry_run::run(&checked.plan, &warnings, &fleet, output.json, &mut Output::stdout(), globals.colours_on(&std::io::stdout()))?;
+    refusal.map_or(Ok(exit), |error| Err(error.into()))
 }
 
 /// Runs the plan that `prepare` returns, on its existing cluster if it has one, and prints the result.

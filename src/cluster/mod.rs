@@ -18,6 +18,7 @@ mod address;
 pub mod daemon;
 pub mod docker;
 mod error;
+mod exec;
 pub(crate) mod existing;
 #[cfg(test)]
 mod fake;

@@ -142,10 +142,14 @@ pub(crate) fn environment(
     Ok(environment)
 }
 
+/// With this variable, the start script of Kafka 4 replaces the root logger by one without an appender. [`logging`] sets the level instead.
+const ROOT_LEVEL: &str = "KAFKA_LOG4J_ROOT_LOGLEVEL";
+
 /// The variables that configure the JVM and logging.
 pub(super) fn script_environment(spec: &ClusterConfig, request_log: bool) -> BTreeMap<String, String> {
     let settings = spec.config.iter().filter(|(name, _)| is_script_setting(name));
     let mut environment: BTreeMap<String, String> = settings.map(|(name, value)| (variable_of(name), value.clone())).collect();
+    environment.remove(ROOT_LEVEL);
     let heap_mib = spec.heap_bytes >> 20;
     // The serial collector: with several nodes on few cores, parallel collectors fight over them and take memory of their own.
     let jvm = "-server -XX:+UseSerialGC -Djava.awt.headless=true";
@@ -164,12 +168,15 @@ pub(crate) fn file(spec: &ClusterConfig) -> String {
 }
 
 /// Name and content of the logging configuration. The image's own keeps controller, authorizer and request logs inside the container.
-pub(crate) fn logging(kafka: &str) -> (&'static str, &'static str) {
-    if kafka.starts_with("3.") {
+pub(crate) fn logging(spec: &ClusterConfig, kafka: &str) -> (&'static str, String) {
+    let level = spec.config.iter().find(|(name, _)| variable_of(name) == ROOT_LEVEL).map_or("INFO", |(_, level)| level.trim());
+    let level: String = level.chars().filter(char::is_ascii_alphabetic).collect();
+    let (name, template) = if kafka.starts_with("3.") {
         ("log4j.properties", include_str!("logging/log4j.properties"))
     } else {
         ("log4j2.yaml", include_str!("logging/log4j2.yaml"))
-    }
+    };
+    (name, template.replace("@LEVEL@", &level))
 }
 
 fn own_properties(spec: &ClusterConfig, run: &RunId, all: &[Wiring], node: &Wiring) -> BTreeMap<String, String> {
@@ -463,5 +470,12 @@ mod tests {
             let used: Vec<u16> = wire(&spec, &ports).iter().flat_map(Wiring::ports).collect();
             assert_eq!(used, ports, "{spec:?}");
         }
+    }
+
+    #[test]
+    fn the_root_log_level_is_in_the_file_and_not_in_the_environment() {
+        let spec = ClusterConfig { config: [("log4j.root.loglevel".to_owned(), "WARN".to_owned())].into(), ..ClusterConfig::default() };
+        assert!(!script_environment(&spec, false).contains_key(ROOT_LEVEL));
+        assert!(logging(&spec, "4.3.0").1.contains("level: \"WARN\"") && logging(&spec, "3.9.2").1.contains("rootLogger=WARN, stdout"));
     }
 }

@@ -2,14 +2,16 @@
 //!
 //! `run` sees clusters only through these traits. Node actions are in the supertrait [`Cluster`]; `docker::runtime` implements both.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 
 use super::{Cluster, ClusterError, GuestHost, RunId, SavedLogs, UpOptions};
-use crate::ids::HostPort;
-use crate::model::ClusterConfig;
+use crate::ids::{BrokerId, HostPort, TopicName};
+use crate::model::{ClusterConfig, NodeAction};
 
 /// The runtime of `chaos run` and `chaos compare`.
 pub(crate) const DEFAULT: &dyn Runtime = &super::docker::DockerRuntime;
@@ -46,6 +48,15 @@ pub(crate) enum Capability {
     NewAddress,
     #[error("change ACLs")]
     Acls,
+    #[error("cut the logs of brokers")]
+    PowerLoss,
+}
+
+/// What a power loss has removed from a node's logs.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Cut {
+    pub(crate) bytes: u64,
+    pub(crate) partitions: usize,
 }
 
 impl Capability {
@@ -73,6 +84,34 @@ pub(crate) trait Deployment: Cluster {
     /// What the reader of the results must know about it.
     fn warnings(&self) -> Vec<String> {
         Vec::new()
+    }
+    /// Lines that say which cluster and nodes the run acts on, if chaos did not start them.
+    fn topology(&self) -> Vec<String> {
+        Vec::new()
+    }
+    /// Shows that the nodes which the plan may act on belong to this cluster. [`Self::teardown`] removes what it leaves behind.
+    fn identify_nodes(&self) -> Operation<'_, ()> {
+        Box::pin(async { Ok(()) })
+    }
+    /// How long a new connection to a healthy broker takes, where the network makes that noticeable.
+    fn connects_within(&self) -> Duration {
+        Duration::ZERO
+    }
+    /// Precedes every kill, stop and pause. It waits until the cluster can spare the node, or refuses.
+    fn admit_fault(&self, _: BrokerId, _: NodeAction) -> Operation<'_, ()> {
+        Box::pin(async { Ok(()) })
+    }
+    /// A repaired node does not serve yet. Returns whether the repair is repeated, so that an exit during start-up is not final.
+    fn repeat_repair(&self, _: BrokerId) -> Operation<'_, bool> {
+        Box::pin(async { Ok(false) })
+    }
+    /// A repaired node serves. It fails while the cluster does not show that yet.
+    fn confirm_repair(&self, _: BrokerId) -> Operation<'_, ()> {
+        Box::pin(async { Ok(()) })
+    }
+    /// Cuts the unflushed tail of each partition log of a node that is down, except in the `flushed` topics.
+    fn cut_unflushed<'a>(&'a self, _: BrokerId, _flushed: &'a BTreeSet<TopicName>) -> Operation<'a, Cut> {
+        Box::pin(async { Err(ClusterError::Unsupported(Capability::PowerLoss.to_string())) })
     }
     /// Where client containers run; `None` without [`Capability::ClientContainers`].
     fn guests(&self) -> Option<GuestHost>;

@@ -39,7 +39,7 @@ pub(super) struct Launch {
 /// [`ClusterError::ReservedProperty`] if the plan sets a property that the wiring depends on.
 pub(super) fn launch(spec: &ClusterConfig, run: &RunId, all: &[Wiring], node: &Wiring, request_log: bool) -> Result<Launch, ClusterError> {
     let mut environment = properties::script_environment(spec, request_log);
-    let logging = logging(&spec.kafka, &environment);
+    let logging = logging(spec, &environment);
     environment.entry("KAFKA_LOG4J_OPTS".into()).or_insert_with(|| format!("-Dlog4j.configuration=file:{CONFIG_DIR}/log4j.properties"));
     let shell = |script: String| vec!["/bin/sh".to_owned(), "-c".to_owned(), script, "sh".to_owned()];
     if node.client.is_none() {
@@ -82,12 +82,11 @@ fn server_properties(spec: &ClusterConfig, run: &RunId, all: &[Wiring], node: &W
 }
 
 /// The logging configuration with the levels that the images' start script would take from the environment.
-fn logging(kafka: &str, environment: &BTreeMap<String, String>) -> String {
-    let root = environment.get("KAFKA_LOG4J_ROOT_LOGLEVEL").map(|level| property_line("log4j.rootLogger", &format!("{level}, stdout")));
+fn logging(spec: &ClusterConfig, environment: &BTreeMap<String, String>) -> String {
     let levels =
         environment.get("KAFKA_LOG4J_LOGGERS").into_iter().flat_map(|list| list.split(',')).filter_map(|item| item.split_once('='));
     let levels = levels.map(|(logger, level)| property_line(&format!("log4j.logger.{}", logger.trim()), level.trim()));
-    std::iter::once(properties::logging(kafka).1.to_owned()).chain(root).chain(levels).collect()
+    std::iter::once(properties::logging(spec, &spec.kafka).1).chain(levels).collect()
 }
 
 #[cfg(test)]

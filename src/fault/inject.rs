@@ -11,6 +11,7 @@ use super::watch::running_brokers;
 use super::{Guards, Outcome};
 use crate::audit::Ledger;
 use crate::clock::Clock;
+use crate::cluster::runtime::Deployment;
 use crate::cluster::{Cluster, ClusterError};
 use crate::ids::{BrokerId, HostPort, TopicId, TopicName};
 use crate::kafka::admin::{Admin, AdminError, ClusterView, TopicView};
@@ -27,6 +28,8 @@ const LOOK_AGAIN: Duration = Duration::from_millis(100);
 #[derive(Clone, Debug)]
 pub(crate) struct Hands {
     pub(crate) cluster: Arc<dyn Cluster>,
+    /// The same cluster. `None` for a program that uses the library with a cluster of its own.
+    pub(crate) deployment: Option<Arc<dyn Deployment>>,
     pub(crate) admin: Arc<Admin>,
     pub(crate) guards: Arc<Guards>,
     pub(crate) clock: Clock,

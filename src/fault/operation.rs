@@ -57,6 +57,8 @@ pub(crate) struct Operation {
     pub(crate) needs: Option<Capability>,
     /// The partition count that it gives its topic.
     pub(crate) partitions: Option<u32>,
+    /// A broker property that it changes, and that can damage any topic for good.
+    pub(crate) irreversible: Option<String>,
     pub(crate) label: Option<String>,
     /// The schedule skips it unless this holds when it is due.
     pub(crate) only_if: Option<Usage>,
@@ -117,6 +119,7 @@ impl Operation {
             parts: Vec::new(),
             needs: None,
             partitions: None,
+            irreversible: None,
             label: None,
             only_if: None,
             may_change_nothing: false,

@@ -20,6 +20,7 @@ use super::target::{self, ResolvedNode};
 use super::watch::{Look, Watch};
 use crate::audit::Ledger;
 use crate::clock::{Clock, Moment};
+use crate::cluster::runtime::Deployment;
 use crate::cluster::{Cluster, Node};
 use crate::ids::{HostPort, StepNumber};
 use crate::kafka::admin::{Admin, AdminError, ErrorCode};
@@ -31,6 +32,8 @@ pub(crate) const ADMIN_CLIENT_ID: &str = "chaos-admin";
 pub(crate) const PROBE_CLIENT_ID: &str = "chaos-observer";
 /// Longest wait for one broker's answer when looking.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
+/// On a slow network, a probe waits for as long as this many new connections take.
+const CONNECTIONS_PER_PROBE: u32 = 3;
 /// Longest wait for a topic's change to be accepted by somebody.
 const CHANGE_PATIENCE: Duration = Duration::from_secs(30);
 /// Longest wait for a step to show from outside, unless [`StepRunner::with_observe_within`] says otherwise.
@@ -77,6 +80,22 @@ pub(crate) struct Summary {
 impl StepRunner {
     /// `seed` is the plan's.
     pub(crate) fn of(cluster: Arc<dyn Cluster>, clock: Clock, seed: u64, guards: Arc<Guards>, observer: Arc<dyn Observer>) -> Self {
+        Self::build(cluster, None, clock, seed, guards, observer)
+    }
+
+    pub(crate) fn on(deployment: &Arc<dyn Deployment>, clock: Clock, seed: u64, guards: Arc<Guards>, observer: Arc<dyn Observer>) -> Self {
+        Self::build(Arc::clone(deployment) as _, Some(Arc::clone(deployment)), clock, seed, guards, observer)
+    }
+
+    fn build(
+        cluster: Arc<dyn Cluster>,
+        deployment: Option<Arc<dyn Deployment>>,
+        clock: Clock,
+        seed: u64,
+        guards: Arc<Guards>,
+        observer: Arc<dyn Observer>,
+    ) -> Self {
+        let probe_timeout = deployment.iter().map(|of| CONNECTIONS_PER_PROBE * of.connects_within()).fold(PROBE_TIMEOUT, Duration::max);
         // In ZooKeeper mode only the controller accepts changes, and an added broker can become the controller.
         let are_forwarded = cluster.zookeeper().is_empty();
         let listeners: Vec<HostPort> = cluster
@@ -89,12 +108,13 @@ impl StepRunner {
         let admin = Admin::new(listeners.clone(), security.named(ADMIN_CLIENT_ID), clock.clone()).with_patience(CHANGE_PATIENCE);
         let [probe, controller_probe] = [security, cluster.access().controllers].map(|security| {
             let probe = Admin::new(listeners.clone(), security.named(PROBE_CLIENT_ID), clock.clone());
-            Arc::new(probe.with_call_timeout(PROBE_TIMEOUT).with_patience(Duration::ZERO))
+            Arc::new(probe.with_call_timeout(probe_timeout).with_patience(Duration::ZERO))
         });
         let watch = Watch { cluster: Arc::clone(&cluster), probe, controller_probe, clock: clock.clone() };
         let ledger = Arc::new(Ledger::new(0));
         let hands = Hands {
             cluster,
+            deployment,
             admin: Arc::new(admin),
             guards,
             clock: clock.clone(),

@@ -59,6 +59,9 @@ pub(crate) enum NodeControl {
     Pod(String),
     Commands {
         commands: BTreeMap<NodeAction, Vec<String>>,
+        /// Runs a script from its standard input on the node's machine. Empty if there is none.
+        #[serde(default)]
+        shell: Vec<String>,
         /// The parts of the commands that must appear in no output.
         secrets: Vec<String>,
     },

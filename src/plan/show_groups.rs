@@ -79,7 +79,8 @@ pub(crate) fn node_text(map: &NodeMap) -> Vec<String> {
     for (node, control) in &map.nodes {
         match control {
             NodeControl::Container(name) | NodeControl::Pod(name) => lines.push(format!("node {node}: the container {name}")),
-            NodeControl::Commands { commands, .. } => {
+            NodeControl::Commands { commands, shell, .. } => {
+                lines.extend((!shell.is_empty()).then(|| format!("node {node}, shell: {:?}", mask_command(shell))));
                 lines.extend(commands.iter().map(|(action, words)| format!("node {node}, {}: {:?}", action.name(), mask_command(words))));
             }
         }

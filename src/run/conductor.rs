@@ -263,6 +263,8 @@ impl Run<'_> {
     /// Creates the topics and prepares the workloads, before the start time of the load is fixed. Returns all warnings so far.
     async fn prepare(&self, cluster: &dyn Deployment) -> Result<Vec<String>, RunError> {
         let plan = &self.options.plan;
+        cluster.topology().iter().for_each(|line| self.screen.note(Tone::Plain, line));
+        cluster.identify_nodes().await?;
         if let Some(fleet) = &self.fleet {
             self.screen.stage(&format!("starting {}", counted(fleet.len(), "worker")));
             fleet.launch(plan, cluster).await?;

@@ -5,13 +5,13 @@ use std::collections::BTreeSet;
 use super::conductor::{Source, run_on};
 use super::{Ended, Permissions, RunError, RunOptions, Stop, capabilities, scope};
 use crate::clock::Clock;
-use crate::cluster::existing::{self, Endpoint, ExistingRuntime, Needs, Survey};
+use crate::cluster::existing::{self, Endpoint, ExistingRuntime, Needs, Preflight, Survey, Use};
 use crate::cluster::runtime::{self, Capability};
 use crate::cluster::{ClusterError, RunId, kubernetes};
 use crate::engine::workload;
 use crate::fault::operation::{Operation, Work, flatten};
 use crate::ids::BrokerId;
-use crate::model::{EngineKind, NodeAction, NodeControl, Target};
+use crate::model::{EngineKind, GroupSpec, NodeAction, NodeControl, ProducerSpec, Target};
 use crate::plan::Scenario;
 use crate::plan::existing::{Additions, with_prefix};
 use crate::record::course::Effect;
@@ -36,27 +36,25 @@ pub(crate) async fn run_at(options: &RunOptions<'_>, screen: &Screen, clock: &Cl
         let source = options.lent.clone().map_or(Source::Runtime(runtime::DEFAULT), Source::Lent);
         return run_on(source, id, options, screen, clock, stop).await;
     };
-    let prefix = existing::prefix_of(id.as_str());
-    let plan = with_prefix(&options.plan, &prefix).map_err(|problems| ClusterError::misuse(problems.to_string()))?;
-    let topics = Vec::from_iter(scope::topics(&plan));
-    if plan.prefix() != prefix || topics.iter().any(|topic| !topic.as_str().starts_with(&prefix)) {
-        return Err(
-            ClusterError::misuse("the plan's topics cannot be given the run's prefix; remove its [existing] table".to_owned()).into()
-        );
-    }
-    let needs = Needs {
-        faults: existing.faults(&plan),
-        topics,
-        has_groups: !plan.groups.is_empty() || !plan.apps.is_empty(),
-        has_client_containers: workload::of(&plan).iter().flatten().any(|one| one.needs().contains(&Capability::ClientContainers)),
-    };
-    let journals = existing::journal_directory()?;
+    let (plan, runtime) = existing.runtime(&options.plan, &id)?;
     let mut warnings = options.warnings.clone();
-    warnings.extend(existing::unfinished(&journals, Some(&existing.survey.cluster_id))?);
-    let (endpoint, expected) = (&existing.endpoint, &existing.survey);
-    let runtime =
-        ExistingRuntime { endpoint, expected, node_map: plan.node_map.clone(), kubernetes: &existing.kubernetes, needs, journals };
+    let addresses = [existing.endpoint.bootstrap.clone(), existing.survey.listeners()].concat();
+    warnings.extend(existing::unfinished(&runtime.journals, Some((&existing.survey.cluster_id, &addresses)))?);
     run_on(Source::Runtime(&runtime), id, &RunOptions { plan, warnings, ..options.clone() }, screen, clock, stop).await
+}
+
+/// What a plan needs of the brokers' APIs.
+fn uses(plan: &Scenario) -> BTreeSet<Use> {
+    let of_steps = flatten(&plan.steps).into_iter().filter_map(|step| Use::of_step(step.operation.kind.name));
+    let of_clients = [
+        (Use::Topics, !scope::topics(plan).is_empty()),
+        (Use::Idempotence, plan.producers.iter().any(ProducerSpec::is_idempotent)),
+        (Use::Transactions, !plan.transactions.is_empty()),
+        (Use::Groups, !plan.groups.is_empty()),
+        (Use::ConsumerProtocol, plan.groups.iter().any(GroupSpec::uses_consumer_protocol)),
+        (Use::Apps, !plan.apps.is_empty()),
+    ];
+    of_steps.chain(of_clients.into_iter().filter_map(|(purpose, is_used)| is_used.then_some(purpose))).collect()
 }
 
 /// Rejects a plan that cannot run where it is meant to, or not with the permissions that were given.
@@ -70,7 +68,50 @@ pub(crate) fn check(existing: Option<&Existing>, permissions: Permissions, plan:
     }
 }
 
+/// Rejects the steps that no existing cluster gets.
+fn check_steps(plan: &Scenario) -> Result<(), ClusterError> {
+    capabilities::check(plan, existing::supports)?;
+    let irreversible = flatten(&plan.steps).into_iter().find_map(|step| Some((step.line, step.operation.irreversible.as_ref()?)));
+    irreversible.map_or(Ok(()), |(line, name)| {
+        Err(ClusterError::misuse(format!(
+            "the step on line {line} changes `{name}` on a broker, which can damage the records of every topic for good\n  \
+             change the property of one of the run's topics instead: config = {{ topic = ... }}"
+        )))
+    })
+}
+
 impl Existing {
+    /// The plan with the run's prefix, and the runtime for it.
+    fn runtime(&self, plan: &Scenario, id: &RunId) -> Result<(Scenario, ExistingRuntime<'_>), ClusterError> {
+        let prefix = existing::prefix_of(id.as_str());
+        let plan = with_prefix(plan, &prefix).map_err(|problems| ClusterError::misuse(problems.to_string()))?;
+        let topics = Vec::from_iter(scope::topics(&plan));
+        if plan.prefix() != prefix || topics.iter().any(|topic| !topic.as_str().starts_with(&prefix)) {
+            return Err(ClusterError::misuse("the plan's topics cannot be given the run's prefix; remove its [existing] table".to_owned()));
+        }
+        let deletes_topic = flatten(&plan.steps).iter().any(|step| ["delete-topic", "recreate-topic"].contains(&step.operation.kind.name));
+        let needs = Needs {
+            faults: self.faults(&plan),
+            topics,
+            keeps_topics: !plan.topics.is_empty() && !deletes_topic,
+            has_groups: !plan.groups.is_empty() || !plan.apps.is_empty(),
+            has_client_containers: workload::of(&plan).iter().flatten().any(|one| one.needs().contains(&Capability::ClientContainers)),
+            uses: uses(&plan),
+        };
+        let (node_map, journals) = (plan.node_map.clone(), existing::journal_directory()?);
+        Ok((
+            plan,
+            ExistingRuntime { endpoint: &self.endpoint, expected: &self.survey, node_map, kubernetes: &self.kubernetes, needs, journals },
+        ))
+    }
+
+    /// The checks at the start of a run, for a dry run. It changes nothing.
+    pub(crate) async fn preflight(&self, plan: &Scenario) -> Result<Preflight, ClusterError> {
+        self.check(plan)?;
+        let id = RunId::fresh(&self.endpoint.clock);
+        Ok(self.runtime(plan, &id)?.1.preflight(&id).await)
+    }
+
     /// Rejects a plan that cannot run on this cluster, whatever is allowed.
     pub(crate) fn check(&self, plan: &Scenario) -> Result<(), ClusterError> {
         let planned = plan.existing.as_ref().map(|planned| (&planned.cluster_id, &planned.brokers, planned.reads_log));
@@ -78,7 +119,7 @@ impl Existing {
             let reason = "the stored plan is not for this cluster; repeat the cluster options that it was started with, if any";
             return Err(ClusterError::misuse(reason.to_owned()));
         }
-        capabilities::check(plan, existing::supports)?;
+        check_steps(plan)?;
         let has_other_engine = !plan.groups.is_empty() || plan.producers.iter().any(|group| group.engine != EngineKind::Native);
         if has_other_engine && self.endpoint.security.uses_oauth() {
             let reason = "the Java and librdkafka engines do not support OAUTHBEARER; use native producers, or another SASL mechanism";
@@ -93,7 +134,7 @@ impl Existing {
             |operation: &Operation| operation.effect() == Effect::AdminChange && matches!(operation.work, Work::EachNode(..));
         let disturbing = steps.iter().find(|step| changes_broker(&step.operation) || !self.faults_of(&step.operation).is_empty());
         // What cannot be done at all comes first: no permission would help.
-        capabilities::check(plan, existing::supports)?;
+        check_steps(plan)?;
         if let Some(step) = disturbing.filter(|_| !permissions.faults) {
             let (line, summary) = (step.line, &step.operation.summary);
             let reason =
@@ -143,12 +184,8 @@ mod tests {
     /// Brokers 0 and 1, and the dedicated controller 7.
     fn cluster() -> Existing {
         let broker = |id| BrokerView { id: BrokerId(id), listener: HostPort::new("127.0.0.1", 1), rack: None, is_fenced: false };
-        let survey = Survey {
-            cluster_id: "id".to_owned(),
-            brokers: vec![broker(0), broker(1)],
-            voters: vec![BrokerId(7)],
-            config: Default::default(),
-        };
+        let survey =
+            Survey { cluster_id: "id".to_owned(), brokers: vec![broker(0), broker(1)], voters: vec![BrokerId(7)], ..Survey::default() };
         let (cluster_id, brokers, controllers) = (survey.cluster_id.clone(), survey.broker_ids(), survey.voters.clone());
         let additions =
             Additions { cluster: ExistingSpec { cluster_id, brokers, controllers, ..Default::default() }, ..Default::default() };
@@ -167,6 +204,11 @@ mod tests {
             ("link = { from = 'clients', to = 0, fault = 'reset' }", "", (false, false), ""),
             ("config = { broker = 0, set = { num.io.threads = 9 } }", "", (false, true), "add --allow-faults"),
             ("repeat = { times = 2, steps = [{ at = '0s', restart = { broker = 0 } }] }", COMPOSE, (false, true), "add --allow-faults"),
+            ("config = { broker = 0, set = { log.retention.ms = 9 } }", "", (true, true), "can damage the records of every topic"),
+            ("config = { broker = 'all', unset = ['log.cleanup.policy'] }", "", (true, true), "can damage the records of every topic"),
+            ("config = { broker = 0, set = { unclean.leader.election.enable = true } }", "", (false, false), "can damage the records"),
+            ("power-loss = { broker = 0 }", COMPOSE, (true, true), "does not support"),
+            ("restart = { broker = 0, how = 'power-loss' }", COMPOSE, (true, true), "does not support"),
             ("rolling = {}", COMPOSE, (false, true), "add --allow-faults"),
             ("rolling = {}", COMPOSE, (true, false), ""),
             ("rolling = {}", COMMANDS, (true, true), "may kill node 1, but it is not mapped"),

@@ -19,6 +19,7 @@ mod member;
 pub(crate) mod network;
 mod node;
 pub(crate) mod pause;
+mod power_loss;
 mod prelude;
 pub(crate) mod process;
 mod protocol;
@@ -69,4 +70,5 @@ kind::table! {
     feature::KIND,
     replace::KIND,
     acl::KIND,
+    power_loss::KIND,
 }

@@ -5,7 +5,7 @@ use futures_util::future::BoxFuture;
 use super::prelude::*;
 use crate::cluster::ClusterError;
 use crate::fault::operation::Shared;
-use crate::kafka::admin::Features;
+use crate::kafka::admin::{Features, RpcError};
 use crate::kafka::zookeeper;
 
 /// `broker`, the usual spelling of a target.
@@ -108,6 +108,30 @@ impl Attempt {
         check_state(required, node, self.hands.answer(self.cluster().state(node)).await?)
     }
 
+    /// Ends the step unless the node runs and the cluster can spare it. The step is requested only after this wait.
+    pub(super) async fn admit(&self, node: BrokerId, action: NodeAction) -> Result<(), Outcome> {
+        self.require(node, NodeEffect::Running).await?;
+        let Some(deployment) = &self.hands.deployment else { return Ok(()) };
+        deployment.admit_fault(node, action).await.map_err(|error| Outcome::Failed(error.to_string()))
+    }
+
+    /// Whether a repaired node in this state is back in service.
+    pub(super) async fn is_back(&self, node: BrokerId, state: NodeState) -> Look<String> {
+        let serves = match state {
+            NodeState::Exited { code } => super::process::exited(code),
+            _ => self.watch.serves(node, state).await,
+        };
+        let Some(deployment) = &self.hands.deployment else { return serves };
+        match serves {
+            Look::Seen(seen) => Look::after(deployment.confirm_repair(node), async |()| Look::Seen(seen)).await,
+            Look::NotYet(why) => Look::after(deployment.repeat_repair(node), async |_| Look::NotYet(why)).await,
+            Look::Never(why) => {
+                Look::after(deployment.repeat_repair(node), async |repeats| if repeats { Look::NotYet(why) } else { Look::Never(why) })
+                    .await
+            }
+        }
+    }
+
     /// Injects a fault. Its undo is dropped if the call fails, but not if it times out: then it may still take effect.
     pub(super) async fn fault(&self, call: NodeCall<'_>, grace: Duration, undo: Undo) -> Result<(), Outcome> {
         self.hands.guards.hold(undo.clone());
@@ -136,6 +160,15 @@ fn check_state(required: NodeEffect, node: BrokerId, state: NodeState) -> Result
     if found == required { Ok(()) } else { Err(Outcome::NoOp(format!("node {node} is {described}"))) }
 }
 
+/// A node that rejects this client is running.
+fn is_from_running_node(error: &AdminError) -> bool {
+    match error {
+        AdminError::Rpc(RpcError::Handshake { source, .. }) => source.is_authentication(),
+        AdminError::Rpc(error) => matches!(error, RpcError::Refused { .. } | RpcError::Malformed { .. } | RpcError::OutOfOrder { .. }),
+        _ => false,
+    }
+}
+
 /// The node is not yet in the expected state.
 pub(super) fn still(state: NodeState) -> Look<String> {
     Look::NotYet(format!("the container state is {state:?}"))
@@ -145,10 +178,11 @@ impl Watch {
     /// The process has ended, or nobody reaches it; does its listener keep quiet too?
     pub(super) async fn is_silent(&self, node: BrokerId, detail: String) -> Look<String> {
         let Some((listener, probe)) = self.listener_of(node) else { return Look::Seen(detail) };
-        match self.responds(&listener, probe).await {
-            Ok(()) => Look::NotYet(format!("{listener} still responds")),
-            Err(_) => Look::Seen(detail),
-        }
+        let responds = match self.cluster.zookeeper().contains(&listener) {
+            true => zookeeper::status(&listener).await.is_ok(),
+            false => probe.api_versions(&listener).await.err().is_none_or(|error| is_from_running_node(&error)),
+        };
+        if responds { Look::NotYet(format!("{listener} still responds")) } else { Look::Seen(detail) }
     }
 
     /// Whether a node in this state is back in service.

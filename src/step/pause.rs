@@ -39,7 +39,7 @@ pub(crate) fn unpause(target: &Target) -> Operation {
 }
 
 async fn inject(step: Attempt, node: BrokerId) -> Confirmed {
-    step.require(node, NodeEffect::Running).await?;
+    step.admit(node, NodeAction::Pause).await?;
     step.fault(step.cluster().pause(node), Duration::ZERO, undo(node)).await?;
     let look = async |state| match state {
         NodeState::Paused if step.cluster().observes_process(node) => Look::Seen("the container is paused".to_owned()),
@@ -52,7 +52,7 @@ async fn inject(step: Attempt, node: BrokerId) -> Confirmed {
 async fn repair(step: Attempt, node: BrokerId) -> Confirmed {
     step.require(node, NodeEffect::Paused).await?;
     step.repair(step.cluster().unpause(node), undo(node)).await?;
-    step.confirm_state(node, |state| step.watch.serves(node, state)).await
+    step.confirm_state(node, |state| step.is_back(node, state)).await
 }
 
 /// Also before teardown: a paused process does not react to `stop`.

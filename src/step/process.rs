@@ -78,11 +78,15 @@ pub(crate) fn start(target: &Target) -> Operation {
 }
 
 async fn inject(step: Attempt, (node, how): (BrokerId, Down)) -> Confirmed {
-    step.require(node, NodeEffect::Running).await?;
+    step.admit(node, if how == Down::Kill { NodeAction::Kill } else { NodeAction::Stop }).await?;
     match how {
         Down::Kill => step.fault(step.cluster().kill(node), Duration::ZERO, undo(node)).await?,
         Down::Stop { grace } => step.fault(step.cluster().stop(node, grace), grace, undo(node)).await?,
     }
+    confirm_down(&step, node).await
+}
+
+pub(super) async fn confirm_down(step: &Attempt, node: BrokerId) -> Confirmed {
     let look = async |state| match state {
         NodeState::Exited { .. } if !step.cluster().observes_process(node) => step.watch.is_silent(node, node::SILENT.to_owned()).await,
         NodeState::Exited { code } => step.watch.is_silent(node, format!("exit code {code}")).await,
@@ -111,12 +115,9 @@ pub(super) async fn start_as<L: Future<Output = Look<String>>>(
         step.cluster().start(node).await
     };
     step.repair(start.boxed(), undo(node)).await?;
-    let look = async |state| match state {
-        NodeState::Exited { code } => exited(code),
-        _ => match step.watch.serves(node, state).await {
-            Look::Seen(seen) => also(seen).await,
-            other => other,
-        },
+    let look = async |state| match step.is_back(node, state).await {
+        Look::Seen(seen) => also(seen).await,
+        other => other,
     };
     step.confirm_state(node, look).await
 }
@@ -126,6 +127,6 @@ pub(super) fn exited(code: i64) -> Look<String> {
     Look::Never(format!("the process exited during startup (exit code {code})"))
 }
 
-fn undo(node: BrokerId) -> Undo {
+pub(super) fn undo(node: BrokerId) -> Undo {
     Undo::new(&Heal::Start(node), move |cluster, _| cluster.start(node).err_into().boxed())
 }

@@ -1,19 +1,32 @@
 //! `restart`: a `kill` or `stop`, a delay, and a `start`.
 
+use std::fmt::Display;
+
 use super::member::{self, MEMBER, NODE_OR_MEMBER};
 use super::node::{self, BROKER, NODE};
 use super::prelude::*;
 use super::process::{GRACE, start, take_down};
+use crate::fault::operation::Shared;
 
 /// Time between down and up.
 pub(super) const DOWN: Key = key("down", Kind::Duration, Default("4s"), "down = \"4s\"", "How long it stays down.");
 /// Kill or stop.
 pub(super) const HOW: Kind = Kind::Choice { words: &["kill", "stop"] };
+const RESTART_HOW: Kind = Kind::Choice { words: &["kill", "stop", POWER_LOSS] };
+const POWER_LOSS: &str = "power-loss";
+
 static KEYS: Table = arguments(
     "`restart`",
     "restart",
     "Kills or stops a node or member, waits, and starts it again.",
-    &[BROKER, NODE, MEMBER, key("how", HOW, Default("kill"), "how = \"stop\"", "Shutdown method."), GRACE, DOWN],
+    &[
+        BROKER,
+        NODE,
+        MEMBER,
+        key("how", RESTART_HOW, Default("kill"), "how = \"stop\"", "Shutdown method. Only a broker can lose power."),
+        GRACE,
+        DOWN,
+    ],
     NODE_OR_MEMBER,
 );
 
@@ -21,6 +34,11 @@ pub(super) static KIND: Definition = define(&KEYS, Effect::Group, read, "restart
 
 fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     let how = down_by("how", arguments, scene);
+    let loses_power = arguments.choice("how") == Some(POWER_LOSS);
+    if loses_power && !arguments.has("broker") {
+        scene.report(Problem::error(arguments.span_of("how"), "only a broker can lose power").hint("use `how = \"kill\"`"));
+        return None;
+    }
     if arguments.has("member") {
         return member::read_restart(arguments, how?, arguments.duration("down")?, scene);
     }
@@ -29,7 +47,7 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     if target == Target::All {
         warn_if_all_restart(arguments.span_of("broker"), scene);
     }
-    Some(operation(&target, how?, down?))
+    Some(if loses_power { by_fault(&target, super::power_loss::operation, POWER_LOSS, down?) } else { operation(&target, how?, down?) })
 }
 
 /// How long nodes stay down. Kubernetes restarts a pod as soon as it can.
@@ -45,8 +63,8 @@ pub(super) fn downtime(arguments: &Fields<'_>, scene: &Scene<'_>) -> Option<Dura
 /// How nodes go down: `kill`, or `stop` with its grace.
 pub(super) fn down_by(key: &str, arguments: &Fields<'_>, scene: &Scene<'_>) -> Option<Down> {
     let (how, grace) = (arguments.choice(key), arguments.duration("grace"));
-    if how == Some("kill") && arguments.has("grace") {
-        let problem = Problem::error(arguments.key_span("grace"), "`grace` applies to \"stop\", not to \"kill\"");
+    if let Some(how) = how.filter(|how| *how != "stop" && arguments.has("grace")) {
+        let problem = Problem::error(arguments.key_span("grace"), format!("`grace` applies to \"stop\", not to \"{how}\""));
         scene.report(problem.hint(format!("set `{key} = \"stop\"`, or remove `grace`")));
     }
     match how? {
@@ -65,20 +83,31 @@ fn warn_if_all_restart(place: Range<usize>, scene: &Scene<'_>) {
 }
 
 pub(crate) fn operation(target: &Target, how: Down, down: Duration) -> Operation {
-    let role = target.clone();
+    by_fault(target, move |target| take_down(target, how), how, down).public(target.released().map(|target| Action::Restart {
+        target,
+        how,
+        down,
+    }))
+}
+
+fn by_fault(target: &Target, fault: impl Fn(&Target) -> Operation + Shared, how: impl Display, down: Duration) -> Operation {
+    let (role, sample) = (target.clone(), fault(&Target::All));
     let then = Arc::new(move |nodes: Vec<BrokerId>| {
         let target = node::pinned(&role, &nodes);
-        Ok(Work::temporary(take_down(&target, how), down, start(&target)))
+        Ok(Work::temporary(fault(&target), down, start(&target)))
     });
     // The part that takes the node down records its roles.
     let work = Work::Resolve { targets: vec![target.clone()], is_fault: false, then };
     let operation = Operation::new(KIND.kind(), format!("{target}: {how}, {} down", show_duration(down)), work);
-    restarting(operation, how, down).on(text::target(target)).public(target.released().map(|target| Action::Restart { target, how, down }))
+    with_parts(operation, &sample, down).on(text::target(target))
 }
 
 /// Gives an operation the parts, details and length of one restart.
 pub(super) fn restarting(operation: Operation, how: Down, down: Duration) -> Operation {
-    let fault = take_down(&Target::All, how);
+    with_parts(operation, &take_down(&Target::All, how), down)
+}
+
+fn with_parts(operation: Operation, fault: &Operation, down: Duration) -> Operation {
     let acknowledged = (fault.length)(1).acknowledged + Estimate::exactly(down);
     Operation { parts: vec![fault.kind, super::process::START.kind()], needs: fault.needs, ..operation }
         .details(format!("({}, down {})", fault.action(), text::duration(down)))

@@ -95,7 +95,7 @@ async fn an_audit_agrees_with_kafkas_own_consumer_and_finds_what_was_deleted() {
     assert!(told.contains(&format!("{DELETED} acknowledged records were lost, in orders/0: {words}.")), "{told}");
 }
 
-fn tool(node: &str, class: &str, arguments: &str) -> Output {
+pub(crate) fn tool(node: &str, class: &str, arguments: &str) -> Output {
     let script = format!("KAFKA_HEAP_OPTS=-Xmx128M exec /opt/kafka/bin/kafka-run-class.sh {class} {arguments}");
     let output = Command::new("docker").args(["exec", node, "/bin/sh", "-c", &script]).output().unwrap();
     assert!(output.status.success(), "{}{}", String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));

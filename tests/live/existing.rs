@@ -1,5 +1,6 @@
 //! `--bootstrap` and `chaos watch`, on a cluster that `chaos` did not start.
 
+pub(crate) mod front;
 pub(crate) mod project;
 
 use self::project::{Project, docker};

@@ -31,20 +31,28 @@ struct Namespace {
     context: String,
     registry: String,
     node_ip: String,
+    /// The first digit of its brokers' ports.
+    ports: &'static str,
     folder: TempDir,
 }
 
 impl Namespace {
-    async fn create() -> Self {
+    async fn create(ports: &'static str) -> Self {
         let [context, registry] =
             ["CHAOS_TEST_CONTEXT", "CHAOS_TEST_REGISTRY"].map(|name| std::env::var(name).expect("run make test-kubernetes"));
-        let mut this =
-            Self { name: run_id("chaos").to_string(), context, registry, node_ip: String::new(), folder: tempfile::tempdir().unwrap() };
+        let mut this = Self {
+            name: run_id("chaos").to_string(),
+            context,
+            registry,
+            node_ip: String::new(),
+            ports,
+            folder: tempfile::tempdir().unwrap(),
+        };
         this.kubectl(&format!("create namespace {}", this.name), "");
         let node = this.kubectl("get nodes -o jsonpath={.items[0].metadata.name}", "");
         this.node_ip = this.kubectl(&format!("get node {node} -o jsonpath={{.status.addresses[?(@.type==\"InternalIP\")].address}}"), "");
         let values = [("@NODE@", &node), ("@IP@", &this.node_ip), ("@NAMESPACE@", &this.name), ("@REGISTRY@", &this.registry)];
-        let brokers = include_str!("../data/kubernetes/brokers.yaml").to_owned();
+        let brokers = include_str!("../data/kubernetes/brokers.yaml").replace("@IP@:19", &format!("@IP@:{ports}9"));
         this.kubectl("apply -f -", &values.iter().fold(brokers, |text, (word, value)| text.replace(word, value)));
         this.write("client.properties", PROPERTIES);
         this.write("quiet.toml", &plan(3, ""));
@@ -72,7 +80,7 @@ impl Namespace {
     }
 
     fn cluster_options(&self) -> String {
-        format!("--bootstrap {}:19090 --command-config client.properties", self.node_ip)
+        format!("--bootstrap {}:{}9090 --command-config client.properties", self.node_ip, self.ports)
     }
 
     fn chaos(&self, words: &str) -> Command {
@@ -118,7 +126,7 @@ impl Drop for Namespace {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn workers_and_brokers_in_pods() {
-    let namespace = Namespace::create().await;
+    let namespace = Namespace::create("1").await;
     // Workers and the coordinator must meet this standard. The brokers' pods do not.
     namespace.kubectl(&format!("label namespace {} pod-security.kubernetes.io/enforce=restricted", namespace.name), "");
     obstacles_are_named(&namespace);
@@ -127,6 +135,7 @@ async fn workers_and_brokers_in_pods() {
     workers_and_coordinators_can_be_lost(&namespace).await;
     the_coordinator_runs_in_a_pod_with_the_printed_role(&namespace);
     namespace.kubectl(&format!("label namespace {} pod-security.kubernetes.io/enforce-", namespace.name), "");
+    pods_of_another_cluster_are_refused(&namespace, &Namespace::create("2").await);
     brokers_are_restarted(&namespace);
     namespace.assert_nothing_is_left().await;
 }
@@ -212,6 +221,20 @@ fn the_coordinator_runs_in_a_pod_with_the_printed_role(namespace: &Namespace) {
     let run = (1..).find_map(attempt).unwrap();
     assert!(run["verdict"] == "PASS" && run["expectations"][0]["met"] == true, "{}", run["reasons"]);
     assert_eq!(run["workers"].as_array().unwrap().iter().map(|worker| &worker["state"]).collect::<Vec<_>>(), ["finished"; 2]);
+}
+
+/// Both clusters have the same cluster ID, node IDs and pod names.
+fn pods_of_another_cluster_are_refused(own: &Namespace, other: &Namespace) {
+    let containers = || other.kubectl("get pods -l app=kafka -o jsonpath={.items[*].status.containerStatuses[0].containerID}", "");
+    let before = containers();
+    own.write("kill.toml", &plan(3, "[[step]]\nat = '0s'\nkill = { broker = 1 }\n"));
+    let output =
+        own.chaos(&format!("run kill.toml --allow-faults --broker-pods app=kafka --broker-namespace {}", other.name)).output().unwrap();
+    for expected in ["the pod kafka-1, which belongs to another cluster", &format!("namespace `{}` of the Kubernetes context", other.name)]
+    {
+        assert!(output.status.code() == Some(2) && text(&output).contains(expected), "{}", text(&output));
+    }
+    assert_eq!(containers(), before);
 }
 
 fn brokers_are_restarted(namespace: &Namespace) {

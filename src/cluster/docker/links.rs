@@ -4,19 +4,10 @@
 //! What the peer sends still arrives, but nothing of it is acknowledged, so each TCP connection between the two stands still after a window of
 //! data. Only where the cluster was started for it ([`LinkNeeds`](crate::model::LinkNeeds)). Not here: when that happens (`fault`).
 
-use std::time::Duration;
-
-use bollard::container::LogOutput;
-use bollard::exec::{CreateExecOptions, StartExecOptions, StartExecResults};
-use futures_util::StreamExt;
-
 use super::DockerCluster;
 use crate::cluster::ClusterError;
-use crate::cluster::daemon::{bounded, could_not};
 use crate::ids::BrokerId;
 
-/// Longest wait for a command inside a container.
-const COMMAND_WITHIN: Duration = Duration::from_secs(20);
 /// What a node's kernel answers when it is asked for a way that is a black hole.
 const NO_WAY: &str = "Invalid argument";
 
@@ -50,37 +41,10 @@ impl DockerCluster {
         let subnet = self.subnet().await?.ok_or(ClusterError::NoSuchNode(from))?;
         let pairs: Vec<String> = to.iter().map(|node| format!("{node}={}", subnet.address_of(*node))).collect();
         let script = format!("for pair in {}; do node=${{pair%=*}}; peer=${{pair#*=}}; {command}; done", pairs.join(" "));
-        let doing = format!("run `{command}` in the container {}", self.run.anchor_name(from));
-        let (code, said) = bounded(COMMAND_WITHIN, &doing, self.in_anchor(from, &script)).await?;
+        // Some images run as a user who may not change routes.
+        let (code, output) = self.daemon.shell(&self.run.anchor_name(from), Some("0"), &script).await?;
+        let said = String::from_utf8_lossy(&output).into_owned();
         if code == 0 { Ok(said) } else { Err(ClusterError::CommandFailed { node: from, command: command.to_owned(), code, said }) }
-    }
-
-    /// Runs a script in a node's anchor: its exit code and what it printed, errors too.
-    async fn in_anchor(&self, node: BrokerId, script: &str) -> Result<(i64, String), ClusterError> {
-        let (client, anchor) = (self.daemon.client(), self.run.anchor_name(node));
-        let options = CreateExecOptions {
-            attach_stdout: Some(true),
-            attach_stderr: Some(true),
-            cmd: Some(vec!["/bin/sh".to_owned(), "-c".to_owned(), script.to_owned()]),
-            // Some images run as somebody else, who may not change routes.
-            user: Some("0".to_owned()),
-            ..CreateExecOptions::default()
-        };
-        let failed = || could_not(format!("run a command in the container {anchor}"));
-        let id = client.create_exec(&anchor, options).await.map_err(failed())?.id;
-        let mut said = String::new();
-        if let StartExecResults::Attached { mut output, .. } = client.start_exec(&id, None::<StartExecOptions>).await.map_err(failed())? {
-            while let Some(piece) = output.next().await {
-                let (LogOutput::StdOut { message } | LogOutput::StdErr { message } | LogOutput::Console { message }) =
-                    piece.map_err(failed())?
-                else {
-                    continue;
-                };
-                said.push_str(&String::from_utf8_lossy(&message));
-            }
-        }
-        let ended = client.inspect_exec(&id).await.map_err(failed())?;
-        Ok((ended.exit_code.unwrap_or(-1), said))
     }
 }
 

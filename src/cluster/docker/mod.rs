@@ -17,11 +17,13 @@ mod limit;
 mod links;
 mod logs;
 mod network;
+mod power_loss;
 mod process;
 mod recreate;
 mod release;
 mod requests;
 mod runtime;
+mod unflushed;
 mod up;
 mod usage;
 

@@ -29,8 +29,8 @@ impl DockerCluster {
             return Err(refused("the container engine did not attach the requested data volume"));
         }
         if let Some(release) = &replacement.release {
-            let (file_name, content) = properties::logging(&release.kafka);
-            self.upload(&next, file_name, content).await?;
+            let (file_name, content) = properties::logging(&self.spec, &release.kafka);
+            self.upload(&next, file_name, &content).await?;
         }
         let log = self.log_to_keep(node).await?;
         {

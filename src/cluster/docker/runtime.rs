@@ -1,11 +1,13 @@
 //! The local container engine as a [`Runtime`], on top of the public methods of [`DockerCluster`].
 
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
 
 use super::{DockerCluster, SavedLogs, UpOptions};
-use crate::cluster::runtime::{Capability, Deployment, Operation, Runtime};
+use crate::cluster::runtime::{Capability, Cut, Deployment, Operation, Runtime};
 use crate::cluster::{GuestHost, RunId};
+use crate::ids::{BrokerId, TopicName};
 use crate::model::{ClusterConfig, NetworkMode};
 
 /// Runs each node in a container on this machine.
@@ -15,7 +17,7 @@ impl Runtime for DockerRuntime {
     fn supports(&self, spec: &ClusterConfig, capability: Capability) -> bool {
         match capability {
             Capability::Restart | Capability::Pause | Capability::Limit | Capability::ClientContainers => true,
-            Capability::Replace => true,
+            Capability::Replace | Capability::PowerLoss => true,
             Capability::Upgrade | Capability::Features => !spec.is_reusable(),
             Capability::NewAddress => !spec.is_reusable() && spec.network == NetworkMode::Bridge && spec.links.clients,
             Capability::Acls => spec.security.is_some(),
@@ -42,6 +44,10 @@ impl Deployment for DockerCluster {
 
     fn versions(&self) -> Vec<(String, String)> {
         vec![("image".to_owned(), self.image.clone()), ("docker".to_owned(), self.daemon.version().to_owned())]
+    }
+
+    fn cut_unflushed<'a>(&'a self, node: BrokerId, flushed: &'a BTreeSet<TopicName>) -> Operation<'a, Cut> {
+        Box::pin(self.cut_logs(node, flushed))
     }
 
     fn guests(&self) -> Option<GuestHost> {

@@ -160,7 +160,7 @@ impl DockerCluster {
             let security = secrets.map(|secrets| secrets.server_properties(&self.run, node.id)).transpose()?;
             // The plan's properties come last, and so override the generated ones.
             let file = [security.as_ref().map_or("", |lines| lines.expose()), &properties].concat();
-            for (file_name, content) in [("server.properties", &file), (properties::logging(&spec.kafka).0, &logging)] {
+            for (file_name, content) in [("server.properties", &file), (properties::logging(spec, &spec.kafka).0, &logging)] {
                 self.upload(name, file_name, content).await?;
             }
         }
@@ -256,7 +256,7 @@ fn node_container(
     let Common { spec, run, .. } = common;
     if !spec.uses_zookeeper {
         let request = container::node(common, node, properties::environment(spec, run, all, node, request_log)?);
-        return Ok((request, properties::file(spec), properties::logging(&spec.kafka).1.to_owned()));
+        return Ok((request, properties::file(spec), properties::logging(spec, &spec.kafka).1));
     }
     let launch = zookeeper::launch(spec, run, all, node, request_log)?;
     let mut request = ContainerCreateBody { cmd: Some(launch.command), ..container::node(common, node, launch.environment) };

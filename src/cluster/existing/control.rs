@@ -1,12 +1,11 @@
 //! Acts on the nodes of an existing cluster: through their containers or pods, or through the user's commands.
 
 use std::collections::{BTreeMap, HashMap};
-use std::io::{Read, Seek, SeekFrom};
+use std::io::{Read, Seek, Write};
 use std::path::Path;
-use std::process::Stdio;
 use std::time::Duration;
 
-use bollard::models::ContainerInspectResponse;
+use bollard::models::{ContainerInspectResponse, MountType};
 use bollard::query_parameters::{InspectContainerOptions, ListContainersOptionsBuilder};
 use tokio::process::Command;
 
@@ -18,7 +17,7 @@ use crate::ids::BrokerId;
 use crate::model::{NodeAction, NodeControl, NodeMap};
 
 /// A command may take this long, on top of the grace period of a stop.
-const COMMAND_WITHIN: Duration = Duration::from_secs(60);
+pub(super) const COMMAND_WITHIN: Duration = Duration::from_secs(60);
 const OUTPUT_BYTES_MAX: u64 = 1 << 20;
 const PROJECT_LABEL: &str = "com.docker.compose.project";
 /// Where the Apache, Confluent and Bitnami images take their node ID.
@@ -29,20 +28,31 @@ pub(super) fn has_containers(map: &NodeMap) -> bool {
     map.compose.is_some() || map.nodes.values().any(|control| matches!(control, NodeControl::Container(_)))
 }
 
-/// The control of each mapped node. Containers are named by ID, so that a journal never acts on a later container of the same name.
-pub(super) async fn resolve(map: &NodeMap, daemon: &Daemon) -> Result<BTreeMap<BrokerId, NodeControl>, ClusterError> {
+/// A node's container.
+#[derive(Debug)]
+pub(super) struct Container {
+    /// A journal has the ID, so that it never acts on a later container of the same name.
+    pub(super) id: String,
+    pub(super) name: String,
+    /// Its tmpfs mounts.
+    pub(super) in_memory: Vec<String>,
+}
+
+/// The container of each node that has one. `[[node]]` takes precedence over the Compose project.
+pub(super) async fn containers(map: &NodeMap, daemon: &Daemon) -> Result<BTreeMap<BrokerId, Container>, ClusterError> {
     let mut controls = map.nodes.clone();
     if let Some(project) = &map.compose {
         for (node, container) in of_project(daemon, project).await? {
             controls.entry(node).or_insert(NodeControl::Container(container));
         }
     }
-    for (node, control) in &mut controls {
+    let mut containers = BTreeMap::new();
+    for (node, control) in controls {
         if let NodeControl::Container(name) = control {
-            *name = usable(*node, name, inspect(daemon, name).await?).map_err(ClusterError::misuse)?;
+            containers.insert(node, usable(node, &name, inspect(daemon, &name).await?).map_err(ClusterError::misuse)?);
         }
     }
-    Ok(controls)
+    Ok(containers)
 }
 
 async fn inspect(daemon: &Daemon, container: &str) -> Result<Option<ContainerInspectResponse>, ClusterError> {
@@ -78,8 +88,8 @@ fn node_id(container: &ContainerInspectResponse) -> Option<BrokerId> {
     ID_VARIABLES.into_iter().find_map(|name| value(name)?.trim().parse().ok()).map(BrokerId)
 }
 
-/// The container's ID, if faults on it can be undone.
-fn usable(node: BrokerId, name: &str, container: Option<ContainerInspectResponse>) -> Result<String, String> {
+/// The container, if faults on it can be undone.
+fn usable(node: BrokerId, name: &str, container: Option<ContainerInspectResponse>) -> Result<Container, String> {
     let unusable = |why: &str| format!("node {node} is mapped to the container {name}, which {why}");
     let container = container.ok_or_else(|| unusable("does not exist; check the name with `docker ps`"))?;
     if container.state.as_ref().is_none_or(|state| state.running != Some(true) || state.paused == Some(true)) {
@@ -88,10 +98,13 @@ fn usable(node: BrokerId, name: &str, container: Option<ContainerInspectResponse
     if container.host_config.as_ref().is_some_and(|host| host.auto_remove == Some(true)) {
         return Err(unusable("would be removed when it stops; create it without --rm"));
     }
-    match node_id(&container).filter(|id| *id != node) {
-        Some(other) => Err(unusable(&format!("runs node {other}; correct [[node]]"))),
-        None => container.id.ok_or_else(|| unusable("has no ID")),
+    if let Some(other) = node_id(&container).filter(|id| *id != node) {
+        return Err(unusable(&format!("runs node {other}; correct [[node]]")));
     }
+    let host = container.host_config.unwrap_or_default();
+    let mounts = host.mounts.into_iter().flatten().filter(|mount| mount.typ == Some(MountType::TMPFS)).filter_map(|mount| mount.target);
+    let in_memory = host.tmpfs.unwrap_or_default().into_keys().chain(mounts).collect();
+    Ok(Container { id: container.id.ok_or_else(|| unusable("has no ID"))?, name: name.to_owned(), in_memory })
 }
 
 /// The connections through which a run acts on nodes. A cleanup after the run has none.
@@ -99,6 +112,14 @@ fn usable(node: BrokerId, name: &str, container: Option<ContainerInspectResponse
 pub(super) struct Clients {
     pub(super) daemon: Option<Daemon>,
     pub(super) pods: Option<BrokerPods>,
+}
+
+impl Clients {
+    /// Where they lead. It completes "in the".
+    pub(super) fn context(&self) -> Option<String> {
+        let engine = || self.daemon.as_ref().map(|daemon| format!("container engine at {}", daemon.address()));
+        self.pods.as_ref().map(BrokerPods::context).or_else(engine)
+    }
 }
 
 /// One node, ready to be acted on.
@@ -123,10 +144,26 @@ impl Controlled<'_> {
         self.handle(container).await?.state().await.map(Some)
     }
 
+    /// The output of a script that runs beside the node's process. `None`: the node has commands without `shell`.
+    pub(super) async fn shell(&self, script: &str) -> Result<Option<String>, ClusterError> {
+        Ok(Some(match (self.control, &self.clients.pods) {
+            (NodeControl::Container(container), _) => {
+                let (_, output) = self.handle(container).await?.daemon.shell(container, None, script).await?;
+                String::from_utf8_lossy(&output).into_owned()
+            }
+            (NodeControl::Pod(name), Some(pods)) => pods.shell(name, script).await?,
+            (NodeControl::Commands { shell, secrets, .. }, _) if !shell.is_empty() => {
+                let failed = |why| ClusterError::unusable(format!("the `shell` command of node {} {why}", self.node));
+                run(shell, script, self.directory, COMMAND_WITHIN, secrets).await.map_err(failed)?
+            }
+            _ => return Ok(None),
+        }))
+    }
+
     /// Returns when the action is complete. Repairs are idempotent.
     pub(super) async fn perform(&self, action: NodeAction, grace: Duration) -> Result<(), ClusterError> {
         let (commands, secrets) = match self.control {
-            NodeControl::Commands { commands, secrets } => (commands, secrets),
+            NodeControl::Commands { commands, secrets, .. } => (commands, secrets),
             // Kubernetes repairs a pod without a connection to it.
             NodeControl::Pod(name) => {
                 let Some(pods) = &self.clients.pods else { return Ok(()) };
@@ -145,36 +182,37 @@ impl Controlled<'_> {
             }
         };
         let words = commands.get(&action).map_or(&[][..], Vec::as_slice);
-        run(words, self.directory, grace + COMMAND_WITHIN, secrets)
+        run(words, "", self.directory, grace + COMMAND_WITHIN, secrets)
             .await
+            .map(drop)
             .map_err(|why| ClusterError::unusable(format!("the `{}` command of node {} {why}", action.name(), self.node)))
     }
 }
 
-/// The error completes "the command".
-async fn run(words: &[String], directory: &Path, within: Duration, secrets: &[String]) -> Result<(), String> {
+/// Returns its output. The error completes "the command".
+async fn run(words: &[String], input: &str, directory: &Path, within: Duration, secrets: &[String]) -> Result<String, String> {
     let (program, arguments) = words.split_first().ok_or("is missing")?;
     let not_started = |error| format!("cannot be started: {error}");
-    // A file rather than a pipe: a daemon that the command starts may keep it open, and must be able to outlive chaos.
-    let mut output = tempfile::tempfile().map_err(not_started)?;
+    // Files rather than pipes: a daemon that the command starts may keep them open, and must be able to outlive chaos.
+    let (mut stdin, mut output) = (tempfile::tempfile().map_err(not_started)?, tempfile::tempfile().map_err(not_started)?);
+    stdin.write_all(input.as_bytes()).and_then(|()| stdin.rewind()).map_err(not_started)?;
     let (out, err) = (output.try_clone().map_err(not_started)?, output.try_clone().map_err(not_started)?);
     let mut command = Command::new(program);
     // Its own process group keeps the terminal's Ctrl-C from interrupting it half-way.
-    command.args(arguments).current_dir(directory).process_group(0).stdin(Stdio::null()).stdout(out).stderr(err).kill_on_drop(true);
+    command.args(arguments).current_dir(directory).process_group(0).stdin(stdin).stdout(out).stderr(err).kill_on_drop(true);
     let mut child = command.spawn().map_err(not_started)?;
     let problem = match tokio::time::timeout(within, child.wait()).await {
-        Ok(Ok(status)) if status.success() => return Ok(()),
-        Ok(Ok(status)) => format!("failed ({status})"),
-        Ok(Err(error)) => format!("failed ({error})"),
-        Err(_) => format!("did not exit within {} s", within.as_secs()),
+        Ok(Ok(status)) if status.success() => None,
+        Ok(Ok(status)) => Some(format!("failed ({status})")),
+        Ok(Err(error)) => Some(format!("failed ({error})")),
+        Err(_) => Some(format!("did not exit within {} s", within.as_secs())),
     };
     let mut bytes = Vec::new();
-    // The output only adds detail to the failure.
-    let _ = output.seek(SeekFrom::Start(0)).and_then(|_| output.take(OUTPUT_BYTES_MAX).read_to_end(&mut bytes));
-    let text = secrets
-        .iter()
-        .filter(|secret| !secret.is_empty())
-        .fold(String::from_utf8_lossy(&bytes).into_owned(), |text, secret| text.replace(secret, "********"));
+    // Output that cannot be read is treated as none.
+    let _ = output.rewind().and_then(|()| output.take(OUTPUT_BYTES_MAX).read_to_end(&mut bytes));
+    let text = String::from_utf8_lossy(&bytes).into_owned();
+    let Some(problem) = problem else { return Ok(text) };
+    let text = secrets.iter().filter(|secret| !secret.is_empty()).fold(text, |text, secret| text.replace(secret, "********"));
     let last = text.lines().rfind(|line| !line.trim().is_empty());
     let printable = |line: &str| line.chars().filter(|one| !one.is_control()).take(300).collect::<String>();
     Err(last.map_or_else(|| problem.clone(), |line| format!("{problem}: {}", printable(line))))
@@ -194,7 +232,7 @@ mod tests {
             (r#"{"Id":"c9","State":{"Running":true,"Paused":true}}"#, "is not running"),
             ("null", "does not exist"),
         ] {
-            let outcome = usable(BrokerId(2), "k", serde_json::from_str(json).unwrap());
+            let outcome = usable(BrokerId(2), "k", serde_json::from_str(json).unwrap()).map(|container| container.id);
             assert_eq!(outcome.is_ok(), expected == "c9", "{json}");
             assert!(outcome.unwrap_or_else(|why| why).contains(expected), "{json}");
         }
@@ -203,10 +241,13 @@ mod tests {
     #[tokio::test]
     async fn a_failed_command_shows_its_last_line_without_secrets() {
         let words = ["sh", "-c", "echo first; echo denied for \"$0\" >&2; exit 3", "made-up; true"].map(str::to_owned);
-        let error = run(&words, Path::new("."), COMMAND_WITHIN, &["made-up; true".to_owned()]).await.unwrap_err();
+        let error = run(&words, "", Path::new("."), COMMAND_WITHIN, &["made-up; true".to_owned()]).await.unwrap_err();
         assert_eq!(error, "failed (exit status: 3): denied for ********");
         assert!(
-            run(&["./no-such-program".to_owned()], Path::new("."), COMMAND_WITHIN, &[]).await.unwrap_err().contains("cannot be started")
+            run(&["./no-such-program".to_owned()], "", Path::new("."), COMMAND_WITHIN, &[])
+                .await
+                .unwrap_err()
+                .contains("cannot be started")
         );
     }
 }

@@ -1,6 +1,6 @@
-//! An existing cluster during a run. Every node fault goes through the journal.
+//! An existing cluster during a run. Every node fault passes the guard, and goes through the journal.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -8,14 +8,19 @@ use std::time::Duration;
 use futures_util::FutureExt;
 use futures_util::future::ready;
 
-use super::control::{Clients, Controlled};
+use super::guard::Guard;
 use super::journal::{ConfigRestore, Journal, NodeFault, Stage};
-use super::restore::{Restorer, repair_nodes};
+use super::mapping::Mapping;
+use super::repair::{REPEAT_EVERY, is_back, repair_nodes};
+use super::restore::Restorer;
+use super::spare::Candidate;
 use super::survey::{Endpoint, Survey};
-use crate::cluster::kubernetes::brokers::{BrokerPods, RESTART_WITHIN};
+use super::{Needs, prefix_of};
+use crate::clock::Moment;
+use crate::cluster::kubernetes::brokers::RESTART_WITHIN;
 use crate::cluster::runtime::{Capability, Deployment, Operation};
 use crate::cluster::{
-    Access, Cluster, ClusterError, GuestHost, Limits, Node, NodeState, NodeUsage, Relay, RunId, SavedLogs, UpOptions, bootstrap, remove,
+    Access, Cluster, ClusterError, GuestHost, Limits, Node, NodeState, NodeUsage, Relay, RunId, SavedLogs, UpOptions, remove,
 };
 use crate::ids::{BrokerId, HostPort};
 use crate::kafka::admin::ConfigChange;
@@ -25,9 +30,13 @@ use crate::model::{ClusterConfig, NodeAction, NodeControl};
 #[derive(Debug)]
 pub(super) struct ExistingCluster {
     endpoint: Endpoint,
+    survey: Survey,
+    needs: Needs,
     run: RunId,
     nodes: Vec<Node>,
     relay: Option<Relay>,
+    /// Held while the guard decides, so that simultaneous faults see each other.
+    admission: tokio::sync::Mutex<()>,
     /// Held during an action on the node, so that a repair waits for the fault to complete.
     turns: BTreeMap<BrokerId, Arc<tokio::sync::Mutex<()>>>,
     shared: Arc<Shared>,
@@ -36,80 +45,117 @@ pub(super) struct ExistingCluster {
 /// What an action needs after the step that requested it was cancelled.
 #[derive(Debug)]
 struct Shared {
-    controls: BTreeMap<BrokerId, NodeControl>,
-    clients: Clients,
-    journal: Mutex<Journal>,
+    mapping: Mapping,
+    has_topics: bool,
+    state: Mutex<State>,
+}
+
+#[derive(Debug)]
+struct State {
+    journal: Journal,
+    /// The nodes whose fault has passed the guard, and is not in the journal yet.
+    admitted: BTreeSet<BrokerId>,
+    repaired_at: BTreeMap<BrokerId, Moment>,
 }
 
 impl Shared {
-    fn journal(&self) -> MutexGuard<'_, Journal> {
-        self.journal.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn controlled(&self, node: BrokerId) -> Option<Controlled<'_>> {
-        Some(Controlled { node, control: self.controls.get(&node)?, clients: &self.clients, directory: Path::new(".") })
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     async fn perform(&self, node: BrokerId, is_broker: bool, action: NodeAction, grace: Duration) -> Result<(), ClusterError> {
-        let controlled = self.controlled(node).ok_or(ClusterError::NoSuchNode(node))?;
+        let controlled = self.mapping.controlled(node).ok_or(ClusterError::NoSuchNode(node))?;
+        let set_stage = |is_meant: &dyn Fn(&NodeFault) -> bool, stage| {
+            let faults =
+                |journal: &mut Journal| journal.faults.iter_mut().filter(|fault| is_meant(fault)).for_each(|fault| fault.stage = stage);
+            self.state().journal.update(faults)
+        };
         if action.repair().is_none() {
             controlled.perform(action, grace).await?;
-            return self
-                .journal()
-                .update(|journal| journal.faults.retain(|fault| (fault.node, fault.action.repair()) != (node, Some(action))));
+            return set_stage(&|fault| fault.node == node && fault.action.repair() == Some(action), Stage::Repairing);
         }
-        let fault = NodeFault { node, action, grace, control: controlled.control.clone(), stage: Stage::Begun };
         let is_begun = |fault: &NodeFault| fault.node == node && fault.stage == Stage::Begun;
-        let written = self.journal().update(|journal| {
-            journal.faults.push(fault);
-            journal.disturbed.extend(is_broker.then_some(node));
-        });
-        written.inspect_err(|_| self.journal().faults.retain(|fault| !is_begun(fault)))?;
+        {
+            let mut state = self.state();
+            if !state.admitted.remove(&node) {
+                return Err(ClusterError::unusable(format!("the {} of node {node} has not passed the guard", action.name())));
+            }
+            let written = state.journal.update(|journal| {
+                journal.faults.push(NodeFault { node, action, grace, control: controlled.control.clone(), stage: Stage::Begun });
+                journal.disturbed.extend(is_broker.then_some(node));
+                journal.has_topics = self.has_topics;
+            });
+            written.inspect_err(|_| state.journal.forget(node, is_begun))?;
+        }
         let outcome = controlled.perform(action, grace).await;
-        let stage = if outcome.is_ok() { Stage::Done } else { Stage::Failed };
-        let written = self
-            .journal()
-            .update(|journal| journal.faults.iter_mut().filter(|fault| is_begun(fault)).for_each(|fault| fault.stage = stage));
+        let written = set_stage(&is_begun, if outcome.is_ok() { Stage::Done } else { Stage::Failed });
         outcome.and(written)
     }
 }
 
 impl ExistingCluster {
     pub(super) fn new(
-        endpoint: Endpoint,
-        survey: &Survey,
+        (endpoint, survey): (Endpoint, Survey),
+        needs: Needs,
         run: RunId,
-        controls: BTreeMap<BrokerId, NodeControl>,
-        clients: Clients,
+        mapping: Mapping,
         relay: Option<Relay>,
         journal: Journal,
     ) -> Self {
-        let turns = controls.keys().map(|node| (*node, Arc::default())).collect();
-        let shared = Arc::new(Shared { controls, clients, journal: Mutex::new(journal) });
-        Self { endpoint, run, nodes: survey.nodes(), relay, turns, shared }
+        let turns = mapping.controls.keys().map(|node| (*node, Arc::default())).collect();
+        let state = Mutex::new(State { journal, admitted: BTreeSet::new(), repaired_at: BTreeMap::new() });
+        let shared = Arc::new(Shared { mapping, has_topics: needs.keeps_topics, state });
+        Self { endpoint, nodes: survey.nodes(), survey, needs, run, relay, admission: tokio::sync::Mutex::default(), turns, shared }
+    }
+
+    fn is_broker(&self, node: BrokerId) -> bool {
+        self.survey.brokers.iter().any(|broker| broker.id == node)
     }
 
     /// The action runs to its end even if the caller is cancelled: a stop that outlived its repair would leave the node down.
     fn act(&self, node: BrokerId, action: NodeAction, grace: Duration) -> Operation<'_, ()> {
         Box::pin(async move {
             let turn = Arc::clone(self.turns.get(&node).ok_or(ClusterError::NoSuchNode(node))?).lock_owned().await;
-            let (shared, is_broker) = (Arc::clone(&self.shared), self.nodes.iter().any(|known| known.id == node && known.is_broker));
+            let (shared, is_broker) = (Arc::clone(&self.shared), self.is_broker(node));
+            if action.repair().is_none() {
+                shared.state().repaired_at.insert(node, self.endpoint.clock.now());
+            }
             let task = tokio::spawn(async move { shared.perform(node, is_broker, action, grace).inspect(|_| drop(turn)).await });
             task.await.map_err(|error| ClusterError::unusable(format!("the {} of node {node} ended early: {error}", action.name())))?
         })
+    }
+
+    async fn admit(&self, node: BrokerId, action: NodeAction) -> Result<(), ClusterError> {
+        let _one_at_a_time = self.admission.lock().await;
+        let faults = || {
+            let state = self.shared.state();
+            let down = state.journal.faults.iter().map(|fault| fault.node).chain(state.admitted.iter().copied()).collect();
+            (down, state.journal.faults.iter().any(|fault| fault.stage == Stage::Repairing))
+        };
+        let candidate = Candidate { node, loses_data: action != NodeAction::Pause && self.shared.mapping.volatile.contains(&node) };
+        let guard = Guard { endpoint: &self.endpoint, survey: &self.survey, prefix: &prefix_of(self.run.as_str()) };
+        // A container is named by its ID. The name of a pod or a machine can come to mean another one.
+        if !matches!(self.shared.mapping.controls.get(&node), Some(NodeControl::Container(_))) {
+            self.shared.mapping.storage_of(node, None).await?;
+        }
+        guard.until_spared(&[candidate], &faults, &|_| {}).await?;
+        self.shared.state().admitted.insert(node);
+        Ok(())
     }
 
     async fn restore(&self) -> Result<(), ClusterError> {
         for turn in self.turns.values() {
             drop(turn.lock().await);
         }
-        let mut journal = self.shared.journal().clone();
-        let repaired = repair_nodes(&mut journal).await;
+        let (mut journal, endpoint) = (self.shared.state().journal.clone(), self.endpoint.with_brokers(&self.survey.listeners()));
+        let repaired = repair_nodes(&endpoint, &mut journal).await;
         // The run's client containers carry its label; the nodes' containers do not.
-        let removed =
-            if let Some(daemon) = &self.shared.clients.daemon { remove::run(daemon, self.run.as_str()).await.map(drop) } else { Ok(()) };
-        let restored = Restorer::new(&self.endpoint, &bootstrap(&self.nodes)).finish(&mut journal).await;
-        *self.shared.journal() = journal;
+        let removed = match &self.shared.mapping.clients.daemon {
+            Some(daemon) => remove::run(daemon, self.run.as_str()).await.map(drop),
+            None => Ok(()),
+        };
+        let restored = Restorer::new(&endpoint).finish(&mut journal).await;
+        self.shared.state().journal = journal;
         repaired.and(restored).and(removed)
     }
 }
@@ -136,7 +182,7 @@ impl Cluster for ExistingCluster {
     }
 
     fn restart_time(&self) -> Duration {
-        if self.shared.clients.pods.is_some() { RESTART_WITHIN } else { Duration::ZERO }
+        if self.shared.mapping.clients.pods.is_some() { RESTART_WITHIN } else { Duration::ZERO }
     }
 
     fn pause(&self, node: BrokerId) -> Operation<'_, ()> {
@@ -149,12 +195,12 @@ impl Cluster for ExistingCluster {
 
     fn state(&self, node: BrokerId) -> Operation<'_, NodeState> {
         Box::pin(async move {
-            if let Some(controlled) = self.shared.controlled(node)
+            if let Some(controlled) = self.shared.mapping.controlled(node)
                 && let Some(state) = controlled.state().await?
             {
                 return Ok(state);
             }
-            let journal = self.shared.journal();
+            let journal = &self.shared.state().journal;
             Ok(match journal.faults.iter().rfind(|fault| fault.node == node && fault.stage == Stage::Done).map(|fault| fault.action) {
                 None => NodeState::Running,
                 Some(NodeAction::Pause) => NodeState::Paused,
@@ -164,11 +210,14 @@ impl Cluster for ExistingCluster {
     }
 
     fn observes_process(&self, node: BrokerId) -> bool {
-        matches!(self.shared.controls.get(&node), Some(NodeControl::Container(_)))
+        matches!(self.shared.mapping.controls.get(&node), Some(NodeControl::Container(_)))
     }
 
     fn before_config_change(&self, broker: BrokerId, ConfigChange { set, unset }: &ConfigChange) -> Result<(), ClusterError> {
-        self.shared.journal().update(|journal| journal.configs.push(ConfigRestore { broker, set: set.clone(), unset: unset.clone() }))
+        self.shared.state().journal.update(|journal| {
+            journal.configs.push(ConfigRestore { broker, set: set.clone(), unset: unset.clone() });
+            journal.has_topics = self.shared.has_topics;
+        })
     }
 
     fn relay(&self) -> Option<&Relay> {
@@ -231,15 +280,57 @@ impl Deployment for ExistingCluster {
     }
 
     fn versions(&self) -> Vec<(String, String)> {
-        self.shared.clients.daemon.iter().map(|daemon| ("docker".to_owned(), daemon.version().to_owned())).collect()
+        self.shared.mapping.clients.daemon.iter().map(|daemon| ("docker".to_owned(), daemon.version().to_owned())).collect()
     }
 
     fn warnings(&self) -> Vec<String> {
-        self.shared.clients.pods.iter().filter_map(BrokerPods::warning).collect()
+        super::warnings(&self.shared.mapping, &self.survey, &self.needs)
+    }
+
+    fn topology(&self) -> Vec<String> {
+        self.shared.mapping.topology(&self.endpoint, &self.survey).lines()
+    }
+
+    fn identify_nodes(&self) -> Operation<'_, ()> {
+        // The run ID keeps it apart from the topics of the plan.
+        let marker = format!("{}marker-{}", prefix_of(self.run.as_str()), self.run).as_str().into();
+        Box::pin(async { self.shared.mapping.prove(&self.endpoint, &self.survey, marker, &self.needs.targets()).await })
+    }
+
+    fn connects_within(&self) -> Duration {
+        self.survey.connects_within
+    }
+
+    fn admit_fault(&self, node: BrokerId, action: NodeAction) -> Operation<'_, ()> {
+        Box::pin(self.admit(node, action))
+    }
+
+    fn repeat_repair(&self, node: BrokerId) -> Operation<'_, bool> {
+        Box::pin(async move {
+            let due = {
+                let state = self.shared.state();
+                let is_due = state.repaired_at.get(&node).is_some_and(|at| self.endpoint.clock.now().since(*at) >= REPEAT_EVERY);
+                let fault = state.journal.faults.iter().rfind(|fault| fault.node == node);
+                let Some(fault) = fault.filter(|fault| fault.stage == Stage::Repairing) else { return Ok(false) };
+                fault.action.repair().filter(|_| is_due)
+            };
+            if let Some(repair) = due {
+                self.act(node, repair, Duration::ZERO).await?;
+            }
+            Ok(true)
+        })
+    }
+
+    fn confirm_repair(&self, node: BrokerId) -> Operation<'_, ()> {
+        Box::pin(async move {
+            let endpoint = self.endpoint.with_brokers(&self.survey.listeners());
+            is_back(&endpoint, &self.survey.cluster_id, node, self.is_broker(node)).await.map_err(ClusterError::unusable)?;
+            self.shared.state().journal.update(|journal| journal.forget(node, |fault| fault.stage == Stage::Repairing))
+        })
     }
 
     fn guests(&self) -> Option<GuestHost> {
-        self.shared.clients.daemon.clone().map(|daemon| GuestHost::new(daemon, self.run.clone()))
+        self.shared.mapping.clients.daemon.clone().map(|daemon| GuestHost::new(daemon, self.run.clone()))
     }
 
     fn kept_as(&self) -> Option<&RunId> {

@@ -1,11 +1,12 @@
 //! The journal of a run on an existing cluster: what must be undone if the process is killed.
 //!
-//! A fault is on disk before it is injected, and leaves the journal after it is repaired. The file is removed when the cluster is restored.
+//! A fault is on disk before it is injected, and leaves the journal when its repair is confirmed. The file is removed when the cluster is
+//! restored.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::fs::{self, DirBuilder};
 use std::io::{self, Write};
-use std::os::unix::fs::DirBuilderExt;
+use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -30,11 +31,17 @@ pub(super) struct Journal {
     pub(super) directory: PathBuf,
     /// Whether the run may have created groups.
     pub(super) has_groups: bool,
+    /// The run's topics existed when it first changed a node, and their deletion has not begun.
+    #[serde(default)]
+    pub(super) has_topics: bool,
     /// In the order of injection.
     pub(super) faults: Vec<NodeFault>,
     pub(super) configs: Vec<ConfigRestore>,
-    /// The brokers that had a fault. They must respond again before the cluster counts as restored.
+    /// The brokers that have a fault. In a journal of 0c850cb, also those whose repair was not confirmed.
     pub(super) disturbed: BTreeSet<BrokerId>,
+    /// How long ago its run last wrote it.
+    #[serde(skip)]
+    pub(super) age: Duration,
     #[serde(skip)]
     path: PathBuf,
 }
@@ -56,6 +63,8 @@ pub(super) enum Stage {
     Done,
     /// The action reported an error, but may have had an effect.
     Failed,
+    /// Its repair was performed, and the node is not back yet.
+    Repairing,
 }
 
 /// The change that restores a broker's dynamic properties.
@@ -96,6 +105,8 @@ impl Journal {
             owner: labels::of_run(run, &Owner::current()),
             directory: std::env::current_dir().map_err(failed(Path::new(".")))?,
             has_groups,
+            has_topics: false,
+            age: Duration::ZERO,
             faults: Vec::new(),
             configs: Vec::new(),
             disturbed: BTreeSet::new(),
@@ -125,7 +136,8 @@ impl Journal {
         if journal.format != FORMAT || RunId::new(&journal.run).is_err() {
             return Err(invalid("this version of chaos did not write it".to_owned()));
         }
-        Ok(Some(Self { path: path.to_owned(), ..journal }))
+        let age = fs::metadata(path).and_then(|file| file.modified()).ok().and_then(|time| time.elapsed().ok()).unwrap_or_default();
+        Ok(Some(Self { path: path.to_owned(), age, ..journal }))
     }
 
     /// Applies a change and writes the file. Only its owner can read it, because commands can contain secrets.
@@ -134,19 +146,38 @@ impl Journal {
         self.save()
     }
 
+    /// Drops these faults of a node.
+    pub(super) fn forget(&mut self, node: BrokerId, is_over: impl Fn(&NodeFault) -> bool) {
+        self.faults.retain(|fault| fault.node != node || !is_over(fault));
+        if self.faults.iter().all(|fault| fault.node != node) {
+            self.disturbed.remove(&node);
+        }
+    }
+
+    pub(super) fn has_any(&self, addresses: &[HostPort]) -> bool {
+        addresses.iter().any(|address| self.addresses.contains(&address.to_string()))
+    }
+
+    /// The next version of the file. Its name is fixed, so that the one of a killed run is removed too.
+    fn draft(&self) -> PathBuf {
+        self.path.with_extension("new")
+    }
+
     fn save(&self) -> Result<(), ClusterError> {
         let write = || {
-            let mut file = tempfile::NamedTempFile::new_in(self.path.parent().unwrap_or(&self.path))?;
+            let mut file = fs::File::options().write(true).create(true).truncate(true).mode(0o600).open(self.draft())?;
             file.write_all(&serde_json::to_vec_pretty(self)?)?;
-            file.as_file().sync_all()?;
-            file.persist(&self.path).map(drop).map_err(io::Error::from)
+            file.sync_all()?;
+            fs::rename(self.draft(), &self.path)
         };
         write().map_err(failed(&self.path))
     }
 
     pub(super) fn remove(&self) -> Result<(), ClusterError> {
-        fs::remove_file(&self.path)
-            .or_else(|error| if error.kind() == io::ErrorKind::NotFound { Ok(()) } else { Err(failed(&self.path)(error)) })
+        [&self.draft(), &self.path].into_iter().try_for_each(|path| match fs::remove_file(path) {
+            Err(error) if error.kind() != io::ErrorKind::NotFound => Err(failed(path)(error)),
+            _ => Ok(()),
+        })
     }
 
     pub(super) fn liveness(&self) -> Liveness {
@@ -164,10 +195,12 @@ mod tests {
     fn a_journal_is_private_and_is_read_back_until_it_is_removed() {
         let folder = tempfile::tempdir().unwrap();
         let mut journal = Journal::begin(folder.path(), &RunId::new("1a2b3c4d").unwrap(), "id", &[HostPort::new("k", 1)], false).unwrap();
-        let control = NodeControl::Commands { commands: [(NodeAction::Start, vec!["up".to_owned()])].into(), secrets: Vec::new() };
+        let control =
+            NodeControl::Commands { commands: [(NodeAction::Start, vec!["up".to_owned()])].into(), shell: Vec::new(), secrets: Vec::new() };
         let fault = NodeFault { node: BrokerId(2), action: NodeAction::Kill, grace: Duration::ZERO, control, stage: Stage::Begun };
         journal.update(|journal| journal.faults.push(fault)).unwrap();
-        assert_eq!((Journal::all(folder.path()).unwrap(), journal.liveness()), (vec![journal.clone()], Liveness::Alive));
+        let read = Journal { age: Duration::ZERO, ..Journal::all(folder.path()).unwrap().remove(0) };
+        assert_eq!((&read, journal.liveness()), (&journal, Liveness::Alive));
         assert_eq!(fs::metadata(&journal.path).unwrap().permissions().mode() & 0o077, 0);
         journal.update(|journal| journal.format += 1).unwrap();
         assert!(Journal::all(folder.path()).unwrap_err().to_string().contains("1a2b3c4d.json: this version of chaos did not write it"));

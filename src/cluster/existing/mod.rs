@@ -1,8 +1,8 @@
 //! The runtime for a cluster that chaos did not start.
 //!
 //! ```text
-//! survey (nodes, ACLs) -> journal begun -> control (node faults, journalled) -> restore -> journal removed
-//!                                                    after a kill: clean -> restore
+//! survey -> versions -> mapping -> guard -> journal begun -> marker topic -> for each fault: guard, control -> repair -> restore
+//!                                                                                     after a kill: clean -> repair -> restore
 //! ```
 //!
 //! It changes only the topics and groups that have the run's prefix, and the nodes that the plan maps. It removes no container of a node.
@@ -10,35 +10,43 @@
 mod clean;
 mod control;
 mod deployment;
+mod guard;
+mod identity;
 mod journal;
+mod mapping;
+mod repair;
 mod restore;
+mod spare;
 mod survey;
+mod versions;
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::Duration;
 
 pub(crate) use self::clean::{Scope, clean, unfinished};
 use self::control::Clients;
 use self::deployment::ExistingCluster;
+use self::guard::Guard;
 use self::journal::Journal;
 pub(crate) use self::journal::directory as journal_directory;
+use self::mapping::Mapping;
+pub(crate) use self::mapping::Topology;
+use self::spare::{Candidate, Obstacle};
 pub(crate) use self::survey::{Endpoint, Survey};
+pub(crate) use self::versions::Use;
 use super::daemon::Daemon;
 use super::kubernetes::{self, brokers::BrokerPods};
 use super::runtime::{Capability, Deployment, Operation, Runtime};
 use super::{ClusterError, Progress, Relay, RunId, UpOptions};
 use crate::ids::{BrokerId, TopicName};
-use crate::kafka::admin::Admin;
+use crate::model::describe::join;
 use crate::model::{ClusterConfig, NodeAction, NodeControl, NodeMap};
 
 /// Begins every run's prefix, so that one prefixed ACL covers all runs.
 const PREFIX_START: &str = "chaos-";
 /// The length of the IDs that [`RunId::fresh`] makes.
 const RUN_ID_LENGTH: usize = 8;
-/// How long faults wait for replicas that are catching up, as they may be after an earlier run.
-const IN_SYNC_WITHIN: Duration = Duration::from_secs(60);
 
 /// Begins the names of a run's topics, groups and transactional IDs.
 pub(crate) fn prefix_of(run: &str) -> String {
@@ -57,8 +65,31 @@ pub(crate) struct Needs {
     /// The faults that its steps can inject.
     pub(crate) faults: BTreeSet<(BrokerId, NodeAction)>,
     pub(crate) topics: Vec<TopicName>,
+    /// It has a topic from its start to its end.
+    pub(crate) keeps_topics: bool,
     pub(crate) has_groups: bool,
     pub(crate) has_client_containers: bool,
+    pub(crate) uses: BTreeSet<Use>,
+}
+
+impl Needs {
+    fn targets(&self) -> BTreeSet<BrokerId> {
+        self.faults.iter().map(|(node, _)| *node).collect()
+    }
+
+    fn candidates(&self, mapping: &Mapping) -> Vec<Candidate> {
+        let restarts = |node| [NodeAction::Kill, NodeAction::Stop].iter().any(|action| self.faults.contains(&(node, *action)));
+        self.targets().into_iter().map(|node| Candidate { node, loses_data: restarts(node) && mapping.volatile.contains(&node) }).collect()
+    }
+}
+
+/// What a dry run finds.
+#[derive(Debug)]
+pub(crate) struct Preflight {
+    pub(crate) topology: Topology,
+    pub(crate) warnings: Vec<String>,
+    /// Why a run would not start.
+    pub(crate) refusal: Option<ClusterError>,
 }
 
 /// An existing cluster, for one run.
@@ -111,48 +142,92 @@ pub(crate) fn check_mapping(faults: &BTreeSet<(BrokerId, NodeAction)>, map: &Nod
     Ok(())
 }
 
+/// What the checks before node faults cannot cover.
+fn warnings(mapping: &Mapping, survey: &Survey, needs: &Needs) -> Vec<String> {
+    let mut warnings = Vec::from_iter(mapping.clients.pods.iter().filter_map(BrokerPods::warning));
+    let unverified = mapping.unverified(&needs.targets());
+    if !unverified.is_empty() {
+        let nodes = join(&unverified);
+        warnings.push(format!("chaos cannot check that the commands of node {nodes} act on this cluster; add `shell` to their [[node]]"));
+    }
+    if survey.brokers.len() == 1 && !needs.faults.is_empty() {
+        warnings.push("the cluster has one broker, so a fault on it takes every partition offline".to_owned());
+    }
+    warnings
+}
+
 impl ExistingRuntime<'_> {
+    async fn clients(&self) -> Result<Clients, ClusterError> {
+        let Self { node_map, kubernetes, needs, .. } = self;
+        let daemon = if control::has_containers(node_map) || needs.has_client_containers { Some(Daemon::connect().await?) } else { None };
+        let kills = needs.faults.iter().any(|(_, action)| *action == NodeAction::Kill);
+        let pods = match node_map.pods.as_ref().filter(|_| !needs.faults.is_empty()) {
+            Some(selector) => Some(BrokerPods::find(kubernetes, selector, kills).await?),
+            None => None,
+        };
+        Ok(Clients { daemon, pods })
+    }
+
+    async fn check_access(&self, survey: &Survey) -> Result<(), ClusterError> {
+        let missing = versions::missing(self.needs.uses.iter().copied(), &survey.versions);
+        if !missing.is_empty() {
+            let lines = missing.join("\n  ");
+            return Err(ClusterError::unusable(format!(
+                "the cluster lacks what this plan needs:\n  {lines}\n  remove those parts of the plan"
+            )));
+        }
+        survey::check_acls(&self.endpoint.admin(survey.listeners()), &self.needs.topics).await
+    }
+
+    async fn map(&self, clients: Clients, survey: &Survey) -> Result<Mapping, ClusterError> {
+        let mapping = Mapping::resolve(&self.node_map, clients, self.endpoint, survey, &self.needs.targets()).await?;
+        check_mapping(&self.needs.faults, &NodeMap { nodes: mapping.controls.clone(), ..NodeMap::default() }, &survey.broker_ids())?;
+        Ok(mapping)
+    }
+
+    /// The checks at the start of a run, without waiting. It needs no access to containers or pods: it prints the Role for that.
+    pub(crate) async fn preflight(&self, run: &RunId) -> Preflight {
+        let (survey, mut mapping, mut warnings) = (self.expected, Mapping::default(), Vec::new());
+        let checks = async {
+            match self.clients().await {
+                Ok(clients) => mapping = self.map(clients, survey).await?,
+                Err(error) => warnings.push(format!("the node mapping was not checked: {error}")),
+            }
+            warnings.extend(self::warnings(&mapping, survey, &self.needs));
+            self.check_access(survey).await?;
+            if !self.needs.faults.is_empty() {
+                let guard = Guard { endpoint: self.endpoint, survey, prefix: &prefix_of(run.as_str()) };
+                match guard.check(&self.needs.candidates(&mapping), &BTreeSet::new()).await {
+                    Ok(()) => {}
+                    Err(Obstacle::Passing(why)) => warnings.push(format!("{why}; a run would wait for that to pass")),
+                    Err(Obstacle::Final(why)) => return Err(ClusterError::unusable(why)),
+                }
+            }
+            Ok(())
+        };
+        let refusal = checks.await.err();
+        Preflight { topology: mapping.topology(self.endpoint, survey), warnings, refusal }
+    }
+
     /// Changes nothing in the cluster.
     async fn connect(&self, spec: &ClusterConfig, run: &RunId, options: &UpOptions) -> Result<ExistingCluster, ClusterError> {
-        let Self { endpoint, expected, node_map, kubernetes, needs, journals } = self;
+        let Self { endpoint, expected, needs, journals, .. } = self;
         let survey = endpoint.survey().await?;
         if (&survey.cluster_id, survey.broker_ids()) != (&expected.cluster_id, expected.broker_ids()) {
             return Err(ClusterError::unusable("the cluster's brokers have changed since the plan was checked; run it again".to_owned()));
         }
-        let has_containers = control::has_containers(node_map);
-        let daemon = if has_containers || needs.has_client_containers { Some(Daemon::connect().await?) } else { None };
-        let mut nodes = if let Some(daemon) = &daemon { control::resolve(node_map, daemon).await? } else { node_map.nodes.clone() };
-        let kills = needs.faults.iter().any(|(_, action)| *action == NodeAction::Kill);
-        let pods = match node_map.pods.as_ref().filter(|_| !needs.faults.is_empty()) {
-            Some(selector) => Some(BrokerPods::find(kubernetes, selector, &survey.nodes(), kills).await?),
-            None => None,
-        };
-        nodes.extend(pods.iter().flat_map(|pods| &pods.names).map(|(node, name)| (*node, NodeControl::Pod(name.clone()))));
-        let resolved = NodeMap { nodes, ..NodeMap::default() };
-        check_mapping(&needs.faults, &resolved, &survey.broker_ids())?;
-        let admin = endpoint.admin(survey.listeners());
-        survey::check_acls(&admin, &needs.topics).await?;
+        let mapping = self.map(self.clients().await?, &survey).await?;
+        self.check_access(&survey).await?;
         if !needs.faults.is_empty() {
-            self.until_in_sync(&admin, options).await?;
+            let guard = Guard { endpoint, survey: &survey, prefix: &prefix_of(run.as_str()) };
+            let waiting = |missing| (options.progress)(Progress::Waiting { missing });
+            guard.until_spared(&needs.candidates(&mapping), &Default::default, &waiting).await?;
         }
         let relay = spec.links.clients.then(|| Relay::start(&[], &endpoint.clock, options.seed)).transpose();
         let relay = relay.map_err(|source| ClusterError::Relay { source })?;
         let addresses = [endpoint.bootstrap.clone(), survey.listeners()].concat();
         let journal = Journal::begin(journals, run, &survey.cluster_id, &addresses, needs.has_groups)?;
-        Ok(ExistingCluster::new((*endpoint).clone(), &survey, run.clone(), resolved.nodes, Clients { daemon, pods }, relay, journal))
-    }
-
-    async fn until_in_sync(&self, admin: &Admin, options: &UpOptions) -> Result<(), ClusterError> {
-        let give_up_at = self.endpoint.clock.now() + IN_SYNC_WITHIN;
-        loop {
-            let view = admin.metadata(None).await.map_err(|error| ClusterError::unusable(format!("cannot list the topics: {error}")))?;
-            let Some(missing) = survey::degraded(&view) else { return Ok(()) };
-            if self.endpoint.clock.now() >= give_up_at {
-                return Err(ClusterError::unusable(format!("{missing}, so a node fault could take it offline; repair the cluster first")));
-            }
-            (options.progress)(Progress::Waiting { missing });
-            tokio::time::sleep(Duration::from_secs(1)).await;
-        }
+        Ok(ExistingCluster::new(((*endpoint).clone(), survey), needs.clone(), run.clone(), mapping, relay, journal))
     }
 }
 

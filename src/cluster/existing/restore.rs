@@ -1,36 +1,17 @@
-//! Returns an existing cluster to its state before a run. The end of a run and `chaos clean` both use it.
+//! Restores the broker properties of a run, and deletes its topics and groups. The end of a run and `chaos clean` both use it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use super::control::{Clients, Controlled};
-use super::journal::{ConfigRestore, Journal, NodeFault, Stage};
+use super::journal::{ConfigRestore, Journal};
+use super::repair::{RESTORED_WITHIN, is_back};
 use super::survey::Endpoint;
 use super::{prefix_of, run_of};
 use crate::cluster::ClusterError;
 use crate::ids::{HostPort, TopicName};
-use crate::kafka::admin::{Admin, AdminError, ClusterView, ConfigChange};
+use crate::kafka::admin::{Admin, AdminError, ClusterView, ConfigChange, RpcError};
 
-/// Brokers recover their logs, and killed group members leave, within this time.
-const RESTORED_WITHIN: Duration = Duration::from_secs(120);
 const RETRY_EVERY: Duration = Duration::from_millis(500);
-
-/// Undoes the journal's node faults, the latest first. It needs no broker, and tries all of them even if one fails.
-pub(super) async fn repair_nodes(journal: &mut Journal) -> Result<(), ClusterError> {
-    let mut outcome = Ok(());
-    for at in (0..journal.faults.len()).rev() {
-        let NodeFault { node, action, grace, control, stage } = &journal.faults[at];
-        let controlled = Controlled { node: *node, control, clients: &Clients::default(), directory: &journal.directory };
-        if *stage == Stage::Begun {
-            // A stop that is still in progress would take the node down after its repair. Repeating it waits for its end; it fails if the
-            // node is down already.
-            let _ = controlled.perform(*action, *grace).await;
-        }
-        let repaired = controlled.perform(action.repair().unwrap_or(*action), Duration::ZERO).await;
-        outcome = outcome.and(repaired.and_then(|()| journal.update(|journal| drop(journal.faults.remove(at)))));
-    }
-    outcome
-}
 
 /// The topics and groups of runs, by run ID.
 #[derive(Debug, Default)]
@@ -58,9 +39,9 @@ pub(super) struct Restorer<'a> {
 }
 
 impl<'a> Restorer<'a> {
-    /// `brokers` are further listeners, in case the bootstrap servers are down.
-    pub(super) fn new(endpoint: &'a Endpoint, brokers: &[HostPort]) -> Self {
-        Self { endpoint, admin: endpoint.admin([&endpoint.bootstrap, brokers].concat()).with_patience(Duration::from_secs(10)) }
+    /// `endpoint` should have every broker as a bootstrap server.
+    pub(super) fn new(endpoint: &'a Endpoint) -> Self {
+        Self { endpoint, admin: endpoint.admin(endpoint.bootstrap.clone()).with_patience(Duration::from_secs(10)) }
     }
 
     async fn retry<T, F: Future<Output = Result<T, Failure>>>(&self, doing: &str, attempt: impl Fn() -> F) -> Result<T, ClusterError> {
@@ -76,7 +57,7 @@ impl<'a> Restorer<'a> {
 
     /// Waits until any broker responds.
     pub(super) async fn view(&self) -> Result<ClusterView, ClusterError> {
-        self.retry("reach the cluster", || async { Ok(self.admin.metadata(Some(&[])).await?) }).await
+        self.retry("reach the cluster", || async { Ok(self.admin.metadata(None).await?) }).await
     }
 
     /// Waits for the repaired brokers, restores broker properties and deletes the run's groups and topics. Each is tried even if another
@@ -90,15 +71,17 @@ impl<'a> Restorer<'a> {
                 break;
             }
         }
-        outcome.and(self.delete(&journal.run, journal.has_groups).await)?;
+        let deleted = async {
+            journal.update(|journal| journal.has_topics = false)?;
+            self.delete(&journal.run, journal.has_groups).await
+        };
+        outcome.and(deleted.await)?;
         if journal.faults.is_empty() { journal.remove() } else { Ok(()) }
     }
 
     async fn are_back(&self, journal: &Journal) -> Result<(), Failure> {
-        let view = self.admin.metadata(Some(&[])).await?;
         for node in journal.disturbed.iter().filter(|node| journal.faults.iter().all(|fault| fault.node != **node)) {
-            let broker = view.brokers.iter().find(|broker| broker.id == *node);
-            self.admin.api_versions(&broker.ok_or_else(|| Failure(format!("broker {node} has not rejoined"), true))?.listener).await?;
+            is_back(self.endpoint, &journal.cluster_id, *node, true).await.map_err(|why| Failure(why, true))?;
         }
         Ok(())
     }
@@ -107,7 +90,7 @@ impl<'a> Restorer<'a> {
         let brokers = self.admin.metadata(Some(&[])).await?.brokers;
         let found = brokers.iter().find(|view| view.id == *broker).ok_or_else(|| Failure(format!("broker {broker} is down"), true))?;
         let change = ConfigChange { set: set.clone(), unset: unset.clone() };
-        Ok(self.admin.alter_broker_configs(*broker, &found.listener, &change).await?)
+        Ok(self.admin.restore_broker_configs(*broker, &found.listener, &change).await?)
     }
 
     /// What has a run's prefix, by run ID.
@@ -121,7 +104,12 @@ impl<'a> Restorer<'a> {
             run_of(topic.name.as_str()).into_iter().for_each(|run| runs.entry(run.to_owned()).or_default().topics.push(topic.name.clone()));
         }
         for broker in view.brokers.iter().filter(|_| with_groups) {
-            for group in self.admin.groups_of(&broker.listener).await?.into_iter().collect::<BTreeSet<_>>() {
+            let groups = match self.admin.groups_of(&broker.listener).await {
+                // No run with groups starts on such a broker.
+                Err(AdminError::Rpc(RpcError::Unsupported { .. })) => Vec::new(),
+                groups => groups?,
+            };
+            for group in groups.into_iter().collect::<BTreeSet<_>>() {
                 let entry = (group.clone(), broker.listener.clone());
                 run_of(&group).into_iter().for_each(|run| runs.entry(run.to_owned()).or_default().groups.push(entry.clone()));
             }

@@ -5,14 +5,15 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use futures_util::StreamExt;
 use futures_util::future::join_all;
 use futures_util::stream::FuturesUnordered;
+use futures_util::{FutureExt, StreamExt};
 
 use crate::clock::Clock;
 use crate::cluster::{ClusterError, Node};
 use crate::ids::{BrokerId, HostPort, TopicName};
 use crate::kafka::admin::{Admin, AdminError, BrokerView, ClusterView, ConfigResource, RpcError, Security};
+use crate::kafka::wire::versions::BrokerVersions;
 use crate::model::ClusterConfig;
 
 const RESPONSE_WITHIN: Duration = Duration::from_secs(4);
@@ -46,7 +47,7 @@ pub(crate) struct Endpoint {
 }
 
 /// The cluster as it describes itself.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Survey {
     pub(crate) cluster_id: String,
     pub(crate) brokers: Vec<BrokerView>,
@@ -54,6 +55,9 @@ pub(crate) struct Survey {
     pub(crate) voters: Vec<BrokerId>,
     /// Empty without the DescribeConfigs ACL on the cluster.
     pub(crate) config: ClusterConfig,
+    pub(crate) versions: BTreeMap<BrokerId, BrokerVersions>,
+    /// The time that the slowest broker took to accept and authenticate a connection.
+    pub(crate) connects_within: Duration,
 }
 
 impl Endpoint {
@@ -61,6 +65,12 @@ impl Endpoint {
     pub(super) fn admin(&self, brokers: Vec<HostPort>) -> Admin {
         let admin = Admin::new(brokers, self.security.named("chaos-admin"), self.clock.clone());
         admin.with_call_timeout(RESPONSE_WITHIN).with_patience(Duration::ZERO)
+    }
+
+    /// With further bootstrap servers, in case the user's are down.
+    pub(super) fn with_brokers(&self, brokers: &[HostPort]) -> Self {
+        let others = brokers.iter().filter(|broker| !self.bootstrap.contains(broker));
+        Self { bootstrap: self.bootstrap.iter().chain(others).cloned().collect(), ..self.clone() }
     }
 
     /// The first bootstrap server that responds, and its metadata without topics.
@@ -75,6 +85,9 @@ impl Endpoint {
                 Err(error) => errors.push(error),
             }
         }
+        if errors.iter().any(|error| matches!(error, AdminError::Rpc(RpcError::Unsendable { .. }))) {
+            return Err(failures("the cluster is too old", &errors, "Metadata version 4 is needed, as in Kafka 0.11 and later"));
+        }
         let is_insecure = |error: &AdminError| !matches!(error, AdminError::Rpc(RpcError::Connect { .. } | RpcError::TimedOut { .. }));
         let hint = match errors.iter().any(is_insecure) {
             true => format!("check the TLS and SASL settings in --command-config; the protocol in use is {}", self.security.protocol()),
@@ -88,11 +101,15 @@ impl Endpoint {
     pub(crate) async fn survey(&self) -> Result<Survey, ClusterError> {
         let ((server, view), admin) = (self.first_response().await?, self.admin(Vec::new()));
         let cluster_id = view.cluster_id.ok_or_else(|| ClusterError::unusable(format!("{server} reports no cluster ID")))?;
-        let (listeners, controllers, (voters, config)) = tokio::join!(
-            join_all(view.brokers.iter().map(|broker| admin.api_versions(&broker.listener))),
+        let began = self.clock.now();
+        let ((listeners, connects_within), controllers, (voters, config)) = tokio::join!(
+            join_all(view.brokers.iter().map(|broker| admin.api_versions(&broker.listener)))
+                .map(|all| (all, self.clock.now().since(began))),
             join_all(self.controllers.iter().map(|controller| admin.quorum_of(controller))),
             settings(&admin, server, &view.brokers),
         );
+        let versions = view.brokers.iter().zip(&listeners).filter_map(|(broker, found)| Some((broker.id, found.as_ref().ok()?.clone())));
+        let versions = versions.collect();
         let unreachable: Vec<AdminError> = listeners.into_iter().filter_map(Result::err).collect();
         if !unreachable.is_empty() || view.brokers.is_empty() {
             let hint = "check the brokers' `advertised.listeners`, and that all brokers are running";
@@ -104,7 +121,7 @@ impl Endpoint {
             let hint = "list every controller listener in --controller, or omit it; they must accept the settings of --command-config";
             return Err(failures("the active controller cannot be used", &errors, hint));
         }
-        Ok(Survey { cluster_id, brokers: view.brokers, voters, config })
+        Ok(Survey { cluster_id, brokers: view.brokers, voters, config, versions, connects_within })
     }
 }
 
@@ -134,7 +151,7 @@ impl Survey {
         self.brokers.iter().map(|broker| broker.id).collect()
     }
 
-    pub(super) fn listeners(&self) -> Vec<HostPort> {
+    pub(crate) fn listeners(&self) -> Vec<HostPort> {
         self.brokers.iter().map(|broker| broker.listener.clone()).collect()
     }
 
@@ -162,13 +179,6 @@ fn missing_acls(topic: &TopicName, bits: i32) -> Option<String> {
     let missing: Vec<&str> = OPERATIONS.iter().filter(|(_, bit)| bits & (1 << bit) == 0).map(|(name, _)| *name).collect();
     let hint = format!("allow the user all operations on topics and groups with the prefix `{}`", super::PREFIX_START);
     (!missing.is_empty()).then(|| format!("an ACL is missing: {} on the topic {topic}\n  {hint}", missing.join(", ")))
-}
-
-/// A partition that has lost a replica already, in words. A further fault could take it offline.
-pub(super) fn degraded(view: &ClusterView) -> Option<String> {
-    let mut partitions = view.topics.iter().flat_map(|topic| topic.partitions.iter().map(move |partition| (topic, partition)));
-    let (topic, partition) = partitions.find(|(_, partition)| !partition.is_full())?;
-    Some(format!("{}/{} is under-replicated", topic.name, partition.partition))
 }
 
 #[cfg(test)]

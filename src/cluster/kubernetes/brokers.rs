@@ -4,6 +4,7 @@
 //! sent from inside the container. That is impossible if the JVM is the container's first process, which the kernel protects.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
 use std::time::Duration;
 
 use futures_util::future::try_join_all;
@@ -11,8 +12,7 @@ use serde_json::{Value, json};
 use tokio::time::{sleep, timeout};
 
 use super::{Kube, Rule, STREAM_VERBS, Target, is_deleted, items, name_of, text};
-use crate::cluster::{ClusterError, Node};
-use crate::ids::BrokerId;
+use crate::cluster::ClusterError;
 use crate::model::{NodeAction, PodSelector};
 
 /// Time for Kubernetes to schedule a pod again, attach its volume and start its container.
@@ -26,43 +26,56 @@ const POLL_EVERY: Duration = Duration::from_millis(200);
 const FIND_JVM: &str = "for p in /proc/[0-9]*; do read -r name <$p/comm && [ \"$name\" = java ] && grep -q kafka.Kafka $p/cmdline && \
                         pid=${p#/proc/}; done";
 
-/// What faults on brokers need. Only a kill runs a command.
-pub(crate) fn rules(kills: bool) -> Vec<Rule> {
-    [("", "pods", &["delete", "get", "list"][..])].into_iter().chain(kills.then_some(("", "pods/exec", STREAM_VERBS))).collect()
-}
+/// What faults on brokers need. A command in each pod identifies its node, and sends SIGKILL.
+pub(crate) const RULES: [Rule; 2] = [("", "pods", &["delete", "get", "list"]), ("", "pods/exec", STREAM_VERBS)];
 
 #[derive(Debug)]
 pub(crate) struct BrokerPods {
     kube: Kube,
-    /// The name of each node's pod.
-    pub(crate) names: BTreeMap<BrokerId, String>,
+    /// By name, as they were at the start of the run.
+    pods: BTreeMap<String, Value>,
     /// The pods whose JVM cannot be sent SIGKILL directly.
     unkillable: BTreeSet<String>,
 }
 
 impl BrokerPods {
     /// Changes nothing.
-    pub(crate) async fn find(target: &Target, pods: &PodSelector, nodes: &[Node], kills: bool) -> Result<Self, ClusterError> {
+    pub(crate) async fn find(target: &Target, pods: &PodSelector, kills: bool) -> Result<Self, ClusterError> {
         let target = Target { namespace: pods.namespace.clone().or_else(|| target.namespace.clone()), ..target.clone() };
-        let kube = Kube::connect(&target, &rules(kills)).await?;
+        let kube = Kube::connect(&target, &RULES).await?;
         let found = kube.list("pods", ("labelSelector", &pods.selector)).await?;
-        let context = |why| ClusterError::misuse(format!("the pods `{}` in the namespace `{}`: {why}", pods.selector, kube.namespace));
-        let mapped = map(&found, nodes).map_err(context)?;
+        check(&found).map_err(|why| ClusterError::misuse(format!("the pods `{}` in the {}: {why}", pods.selector, kube.context())))?;
         let probe = format!("{FIND_JVM}; echo $pid");
-        let probes = mapped.values().filter(|_| kills).map(async |pod| {
+        let probes = found.iter().filter(|_| kills).map(async |pod| {
             let pid = kube.shell(name_of(pod), container_of(pod), &probe).await?;
             Ok::<_, ClusterError>((!pid.trim().parse().is_ok_and(|pid: u32| pid > 1)).then(|| name_of(pod).to_owned()))
         });
         let unkillable = try_join_all(probes).await?.into_iter().flatten().collect();
-        Ok(Self { names: mapped.into_iter().map(|(node, pod)| (node, name_of(pod).to_owned())).collect(), kube, unkillable })
+        Ok(Self { pods: found.into_iter().map(|pod| (name_of(&pod).to_owned(), pod)).collect(), kube, unkillable })
+    }
+
+    pub(crate) fn names(&self) -> impl Iterator<Item = &str> {
+        self.pods.keys().map(String::as_str)
+    }
+
+    pub(crate) fn context(&self) -> String {
+        self.kube.context()
+    }
+
+    /// The output of a script in Kafka's container. `name` is one of [`Self::names`].
+    pub(crate) async fn shell(&self, name: &str, script: &str) -> Result<String, ClusterError> {
+        self.kube.shell(name, container_of(&self.pods[name]), script).await
+    }
+
+    pub(crate) fn is_persistent(&self, name: &str, directory: &str) -> bool {
+        is_persistent(&self.pods[name], directory)
     }
 
     pub(crate) fn warning(&self) -> Option<String> {
         let pod = self.unkillable.first()?;
         Some(format!(
             "`kill` cannot send SIGKILL to Kafka in the pod {pod}, and deletes the pod with a grace period of 1 s instead. The broker may \
-             hand over its partitions first, so outages can be shorter than in a crash. To kill it directly, give its image a shell and set \
-             `shareProcessNamespace: true`"
+             hand over its partitions first, so outages can be shorter than in a crash. To kill it directly, set `shareProcessNamespace: true`"
         ))
     }
 
@@ -118,26 +131,19 @@ fn running(pod: &Value) -> Option<&str> {
     status["containerID"].as_str().filter(|_| status["state"]["running"].is_object())
 }
 
-/// A pod runs the broker that advertises its name or IP address. Otherwise its name ends with the node ID, as with Strimzi and most
-/// StatefulSets.
-fn map<'p>(pods: &'p [Value], nodes: &[Node]) -> Result<BTreeMap<BrokerId, &'p Value>, String> {
-    let mut mapped = BTreeMap::new();
+/// Whether a directory of Kafka's container outlives the pod.
+fn is_persistent(pod: &Value, directory: &str) -> bool {
+    let container = items(&pod["spec"]["containers"]).iter().find(|container| container["name"] == container_of(pod));
+    let mounts = container.into_iter().flat_map(|container| items(&container["volumeMounts"]));
+    let mounts = mounts.filter(|mount| Path::new(directory).starts_with(text(&mount["mountPath"])));
+    let Some(mount) = mounts.max_by_key(|mount| text(&mount["mountPath"]).len()) else { return false };
+    let is_kept = |volume: &Value| volume["name"] == mount["name"] && volume["emptyDir"].is_null() && volume["ephemeral"].is_null();
+    items(&pod["spec"]["volumes"]).iter().any(is_kept)
+}
+
+fn check(pods: &[Value]) -> Result<(), String> {
     for pod in pods {
         let name = name_of(pod);
-        let is_advertised =
-            |host: &str| host.split('.').next() == Some(name) || (pod["status"]["podIP"] == host && pod["spec"]["hostNetwork"] != true);
-        let advertised = nodes.iter().find(|node| node.client_listener.as_ref().is_some_and(|listener| is_advertised(&listener.host)));
-        let numbered = || nodes.iter().find(|node| name.rsplit('-').next().and_then(|suffix| suffix.parse().ok()) == Some(node.id.0));
-        let node = advertised.or_else(numbered).ok_or_else(|| {
-            format!("no node has the address of {name}, or the ID that its name ends with; select only the pods of Kafka's nodes")
-        })?;
-        if let Some(other) = mapped.insert(node.id, pod) {
-            return Err(format!(
-                "both {} and {name} appear to run node {}; select only the pods of this cluster's brokers",
-                name_of(other),
-                node.id
-            ));
-        }
         if !items(&pod["metadata"]["ownerReferences"]).iter().any(|owner| ["StatefulSet", "StrimziPodSet"].contains(&text(&owner["kind"])))
         {
             return Err(format!("{name} belongs to no StatefulSet or StrimziPodSet, so it would not return under its name"));
@@ -146,51 +152,43 @@ fn map<'p>(pods: &'p [Value], nodes: &[Node]) -> Result<BTreeMap<BrokerId, &'p V
             return Err(format!("{name} is not running; repair the cluster first"));
         }
     }
-    if mapped.is_empty() { Err("there are none; check the selector with `kubectl get pods -l`".to_owned()) } else { Ok(mapped) }
+    if pods.is_empty() { Err("there are none; check the selector with `kubectl get pods -l`".to_owned()) } else { Ok(()) }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::ids::HostPort;
 
     fn pod(name: &str, owner: &str, state: &str) -> Value {
         json!({
             "metadata": { "name": name, "ownerReferences": [{ "kind": owner }] },
             "spec": { "containers": [{ "name": "exporter" }, { "name": "kafka" }] },
-            "status": { "podIP": format!("ip-of-{name}"), "containerStatuses": [
+            "status": { "containerStatuses": [
                 { "name": "exporter", "containerID": "e", "state": { "running": {} } },
                 { "name": "kafka", "containerID": "k", "state": { state: {} } },
             ] },
         })
     }
 
-    fn mapped(pods: &[Value], brokers: &[(i32, &str)]) -> Result<Vec<(i32, String)>, String> {
-        let nodes: Vec<Node> = brokers.iter().map(|(id, host)| Node::broker(BrokerId(*id), HostPort::new(host, 9092))).collect();
-        Ok(map(pods, &nodes)?.into_iter().map(|(node, pod)| (node.0, name_of(pod).to_owned())).collect())
-    }
-
     #[test]
-    fn the_advertised_address_takes_precedence_over_the_number_in_the_name() {
-        let pods = ["kafka-0", "kafka-1"].map(|name| pod(name, "StatefulSet", "running"));
-        let expected = |first, second| Ok(vec![(first, "kafka-0".to_owned()), (second, "kafka-1".to_owned())]);
-        assert_eq!(mapped(&pods, &[(1, "kafka-0.headless.svc"), (2, "ip-of-kafka-1")]), expected(1, 2));
-        assert_eq!(mapped(&pods, &[(0, "balancer"), (1, "balancer")]), expected(0, 1));
-        assert_eq!(mapped(&[pod("main-pool-7", "StrimziPodSet", "running")], &[(7, "route")]), Ok(vec![(7, "main-pool-7".to_owned())]));
-    }
-
-    #[test]
-    fn pods_that_could_be_mistaken_or_would_not_return_are_rejected() {
-        let set = |name| pod(name, "StatefulSet", "running");
+    fn pods_that_would_not_return_are_rejected() {
+        assert_eq!(check(&[pod("kafka-0", "StatefulSet", "running"), pod("main-pool-7", "StrimziPodSet", "running")]), Ok(()));
         for (pods, expected) in [
             (vec![], "there are none"),
-            (vec![set("kafka-0"), set("kafka-1")], "no node has the address of kafka-0"),
-            (vec![set("kafka-1"), set("zookeeper-1")], "both kafka-1 and zookeeper-1"),
             (vec![pod("kafka-1", "ReplicaSet", "running")], "would not return"),
             (vec![pod("kafka-1", "StatefulSet", "waiting")], "is not running"),
         ] {
-            let error = mapped(&pods, &[(1, "balancer"), (2, "balancer")]).unwrap_err();
+            let error = check(&pods).unwrap_err();
             assert!(error.contains(expected), "{error}");
         }
+    }
+
+    #[test]
+    fn only_the_innermost_volume_decides_whether_data_outlives_the_pod() {
+        let mut pod = pod("kafka-0", "StatefulSet", "running");
+        pod["spec"]["volumes"] = json!([{ "name": "claim", "persistentVolumeClaim": {} }, { "name": "scratch", "emptyDir": {} }]);
+        pod["spec"]["containers"][1]["volumeMounts"] =
+            json!([{ "name": "claim", "mountPath": "/data" }, { "name": "scratch", "mountPath": "/data/tmp" }]);
+        assert_eq!(["/data/kafka", "/data/tmp/kafka", "/data2"].map(|directory| is_persistent(&pod, directory)), [true, false, false]);
     }
 }

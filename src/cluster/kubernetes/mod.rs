@@ -3,6 +3,7 @@
 //! Objects are plain JSON. The generated types would add megabytes to the binary for the few fields that are read.
 
 pub(crate) mod brokers;
+mod proxy;
 
 use std::fmt::{self, Display};
 use std::path::PathBuf;
@@ -67,7 +68,10 @@ pub(crate) fn is_deleted(pod: &Value) -> bool {
 #[derive(Clone)]
 pub(crate) struct Kube {
     client: Client,
+    /// With the proxy, if there is one.
     server: String,
+    /// `None`: the service account of a pod.
+    context: Option<String>,
     pub(crate) namespace: String,
 }
 
@@ -98,14 +102,15 @@ fn describe(error: &kube_client::Error) -> String {
 impl Kube {
     /// Connects, and names every one of `rules` that the user lacks.
     pub(crate) async fn connect(target: &Target, rules: &[Rule]) -> Result<Self, ClusterError> {
-        let mut config = Self::config(target).await.map_err(|error| unusable_config(&error))?;
+        let (mut config, context) = Self::config(target).await.map_err(|error| unusable_config(&error))?;
         // A stream may be idle for longer than any request.
         (config.connect_timeout, config.read_timeout) = (Some(CONNECT_WITHIN), None);
-        let (server, namespace) =
-            (config.cluster_url.to_string(), target.namespace.clone().unwrap_or_else(|| config.default_namespace.clone()));
+        let proxy = config.proxy_url.as_ref().map_or_else(String::new, |url| format!(" through the proxy {}", proxy::shown(url)));
+        let server = format!("{}{proxy}", config.cluster_url);
+        let namespace = target.namespace.clone().unwrap_or_else(|| config.default_namespace.clone());
         let client =
             Client::try_from(config).map_err(|error| ClusterError::misuse(format!("cannot use the kubeconfig: {}", describe(&error))))?;
-        let kube = Self { client, server, namespace };
+        let kube = Self { client, server, context, namespace };
         let wanted = rules.iter().flat_map(|(group, resource, verbs)| verbs.iter().map(move |verb| (*group, *resource, *verb)));
         let missing: Vec<String> = try_join_all(wanted.map(|wanted| kube.lacks(wanted))).await?.into_iter().flatten().collect();
         if missing.is_empty() {
@@ -116,15 +121,31 @@ impl Kube {
         Err(ClusterError::unusable(format!("missing RBAC permissions in the namespace `{namespace}`: {missing}\n  {hint}")))
     }
 
-    async fn config(Target { kubeconfig, context, .. }: &Target) -> Result<Config, KubeconfigError> {
+    /// It completes "in the".
+    fn context(&self) -> String {
+        let cluster =
+            self.context.as_ref().map_or_else(|| "this pod's cluster".to_owned(), |name| format!("the Kubernetes context `{name}`"));
+        format!("namespace `{}` of {cluster}, at {}", self.namespace, self.server)
+    }
+
+    /// With the name of its context.
+    async fn config(Target { kubeconfig, context, .. }: &Target) -> Result<(Config, Option<String>), KubeconfigError> {
         let read = kubeconfig.as_ref().map_or_else(Kubeconfig::read, Kubeconfig::read_from);
         let is_default = kubeconfig.is_none() && context.is_none() && std::env::var_os("KUBECONFIG").is_none_or(|paths| paths.is_empty());
-        match read {
+        let file = match read {
             Err(error @ (KubeconfigError::ReadConfig(..) | KubeconfigError::FindPath)) if is_default => {
-                Config::incluster().map_err(|_| error)
+                return Config::incluster().map(|config| (config, None)).map_err(|_| error);
             }
-            read => Config::from_custom_kubeconfig(read?, &KubeConfigOptions { context: context.clone(), ..Default::default() }).await,
+            read => read?,
+        };
+        let name = context.clone().or_else(|| file.current_context.clone());
+        let has_own_proxy = proxy::is_configured(&file, name.as_deref());
+        let mut config =
+            Config::from_custom_kubeconfig(file, &KubeConfigOptions { context: context.clone(), ..Default::default() }).await?;
+        if !has_own_proxy && proxy::is_exempt(&config.cluster_url, &proxy::no_proxy()) {
+            config.proxy_url = None;
         }
+        Ok((config, name))
     }
 
     async fn lacks(&self, (group, resource, verb): (&str, &str, &str)) -> Result<Option<String>, ClusterError> {

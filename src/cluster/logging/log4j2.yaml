@@ -1,4 +1,4 @@
-# Kafka 4 and later: every logger writes to standard output. The environment can set levels.
+# Kafka 4 and later: every logger writes to standard output. The environment can set the levels of named loggers.
 Configuration:
   Properties:
     Property:
@@ -12,7 +12,7 @@ Configuration:
         pattern: "${logPattern}"
   Loggers:
     Root:
-      level: "${env:KAFKA_LOG4J_ROOT_LOGLEVEL:-INFO}"
+      level: "@LEVEL@"
       AppenderRef:
         - ref: STDOUT
     Logger:

@@ -8,7 +8,7 @@ use tokio::sync::Notify;
 use super::cursor::Cursor;
 use crate::engine::recorder::lock;
 use crate::ids::{BrokerId, LeaderEpoch, PartitionIndex, TopicId, TopicName, TopicPartition};
-use crate::kafka::admin::{ClusterView, FetchFrom, FetchPosition};
+use crate::kafka::admin::{ClusterView, FetchFrom, FetchPosition, NO_TOPIC_ID};
 
 /// All partitions of a consumer's topics.
 #[derive(Debug, Default)]
@@ -35,9 +35,9 @@ pub(super) struct Position {
 }
 
 impl Position {
-    fn to_fetch(&self, partition: PartitionIndex) -> FetchPosition {
-        let from = FetchFrom { topic: self.topic, partition, leader_epoch: self.leader_epoch, offset: self.cursor.offset };
-        FetchPosition { from, last_epoch: self.cursor.last_epoch() }
+    fn to_fetch(&self, key: &TopicPartition) -> FetchPosition {
+        let from = FetchFrom { topic: self.topic, partition: key.partition, leader_epoch: self.leader_epoch, offset: self.cursor.offset };
+        FetchPosition { name: key.topic.clone(), from, last_epoch: self.cursor.last_epoch() }
     }
 }
 
@@ -47,7 +47,7 @@ impl Positions {
     pub(super) fn follow(&self, view: &ClusterView, topics: &[TopicName]) {
         let mut positions = lock(&self.by_partition);
         for name in topics {
-            let Some((topic, id)) = view.topic(name).and_then(|topic| Some((topic, topic.id?))) else { continue };
+            let Some((topic, id)) = view.topic(name).map(|topic| (topic, topic.id.unwrap_or(NO_TOPIC_ID))) else { continue };
             if !self.select_topic(&mut positions, name, id) {
                 continue;
             }
@@ -87,7 +87,7 @@ impl Positions {
     pub(super) fn of(&self, node: BrokerId) -> Vec<(TopicPartition, FetchPosition)> {
         let positions = lock(&self.by_partition);
         let led = positions.iter().filter(|(_, position)| position.leader == Some(node));
-        led.map(|(key, position)| (key.clone(), position.to_fetch(key.partition))).collect()
+        led.map(|(key, position)| (key.clone(), position.to_fetch(key))).collect()
     }
 
     /// Applies a response with the high watermark `end`, and returns the new offset. `None`: the response is obsolete, because the

@@ -63,7 +63,7 @@ pub(super) async fn read(consumer: Arc<Shared>, node: BrokerId, listener: HostPo
             moved.await;
             continue;
         }
-        let from: Vec<FetchPosition> = asked.iter().map(|(_, from)| *from).collect();
+        let from: Vec<FetchPosition> = asked.iter().map(|(_, from)| from.clone()).collect();
         match caller.fetch_validated(&from, BOUNDS).await {
             Ok(fetched) => {
                 let at = consumer.context.clock.now();

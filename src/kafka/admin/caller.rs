@@ -79,8 +79,12 @@ impl Caller {
 
     /// Asks once. A connection that a question failed on, or whose answer nobody waits for any more, is not used again.
     pub(super) async fn ask<R: Request>(&mut self, request: &R) -> Result<R::Response, RpcError> {
+        self.ask_up_to(request, i16::MAX).await
+    }
+
+    pub(super) async fn ask_up_to<R: Request>(&mut self, request: &R, version_max: i16) -> Result<R::Response, RpcError> {
         let mut connection = self.connected().await?;
-        let answer = connection.call(request, self.within).await;
+        let answer = connection.call_version(request, connection.highest::<R>()?.min(version_max), self.within).await;
         self.connection = Some(connection);
         answer
     }

@@ -16,6 +16,8 @@ use super::{Admin, AdminError, Failure};
 use crate::ids::{BrokerId, HostPort, TopicName};
 use crate::kafka::wire::error::ErrorCode;
 
+const TOPICS_PER_REQUEST: usize = 1_000;
+
 /// Kinds of resources on the wire.
 const TOPIC: i8 = 2;
 const BROKER: i8 = 4;
@@ -107,6 +109,46 @@ impl Admin {
                 Err(failure) => self.pause_before_retry(failure, give_up_at).await?,
             }
         }
+    }
+}
+
+impl Admin {
+    /// One property of many topics. A topic that lacks it is left out.
+    pub(crate) async fn property_of_topics(
+        &self,
+        topics: &[TopicName],
+        name: &str,
+    ) -> Result<BTreeMap<TopicName, Result<String, ErrorCode>>, AdminError> {
+        let mut values = BTreeMap::new();
+        for topics in topics.chunks(TOPICS_PER_REQUEST) {
+            let resources =
+                topics.iter().flat_map(|topic| describe_request(&ConfigResource::Topic(topic.clone()), Some(&[name])).resources);
+            let request = DescribeConfigsRequest::default().with_resources(resources.collect());
+            for result in self.ask_any(&request, |response| Ok(response.results)).await? {
+                let value = result.configs.iter().find(|config| config.name.as_str() == name).and_then(|config| config.value.as_ref());
+                let value = ErrorCode::from_wire(result.error_code).map(Err).or_else(|| value.map(|value| Ok(value.to_string())));
+                values.extend(value.map(|value| (result.resource_name.as_str().into(), value)));
+            }
+        }
+        Ok(values)
+    }
+
+    /// Undoes a change of a broker's properties. A broker that rejected the change can reject this too, and then has nothing to undo.
+    pub(crate) async fn restore_broker_configs(
+        &self,
+        broker: BrokerId,
+        listener: &HostPort,
+        back: &ConfigChange,
+    ) -> Result<(), AdminError> {
+        let rejection = match self.alter_broker_configs(broker, listener, back).await {
+            Err(rejection @ AdminError::Refused { .. }) => rejection,
+            other => return other,
+        };
+        let names = Vec::from_iter(back.set.keys().chain(&back.unset).map(String::as_str));
+        let now = self.configs_of(listener, &ConfigResource::Broker(broker), Some(&names)).await?;
+        let own = |name: &str| now.get(name).filter(|value| value.is_own).map(|value| value.value.as_ref());
+        let is_restored = names.iter().all(|name| own(name) == back.set.get(*name).map(Some));
+        if is_restored { Ok(()) } else { Err(rejection) }
     }
 }
 

@@ -38,8 +38,12 @@ impl Admin {
             let reported = Some(topic.topic_authorized_operations).filter(|bits| *bits != i32::MIN);
             Some((topic.name?.as_str().into(), if is_hidden { 0 } else { reported? }))
         };
-        let request = metadata_request(Some(topics)).with_include_topic_authorized_operations(true);
-        self.ask_any(&request, |response| Ok(response.topics.into_iter().filter_map(operations).collect())).await
+        let read = |response: MetadataResponse| Ok(response.topics.into_iter().filter_map(operations).collect());
+        match self.ask_any(&metadata_request(Some(topics)).with_include_topic_authorized_operations(true), read).await {
+            // Before version 8, only a missing Describe shows.
+            Err(AdminError::Rpc(RpcError::Unsendable { .. })) => self.ask_any(&metadata_request(Some(topics)), read).await,
+            other => other,
+        }
     }
 
     /// The view of any broker that answers.

@@ -251,7 +251,11 @@ fn metadata(id: i32, request: &MetadataRequest, state: &FakeState) -> MetadataRe
             }
         }
     });
-    MetadataResponse::default().with_controller_id(BrokerId(id)).with_brokers(brokers.collect()).with_topics(topics.collect())
+    MetadataResponse::default()
+        .with_cluster_id(Some(text("fake")))
+        .with_controller_id(BrokerId(id))
+        .with_brokers(brokers.collect())
+        .with_topics(topics.collect())
 }
 
 fn partition(topic: &str, index: i32, replicas: &[i32], state: &FakeState) -> MetadataResponsePartition {

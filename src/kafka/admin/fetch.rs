@@ -8,9 +8,16 @@ use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use kafka_protocol::messages::{FetchRequest, FetchResponse};
 use uuid::Uuid;
 
-use super::{AdminError, Caller, Failure};
-use crate::ids::{LeaderEpoch, PartitionIndex, TopicId};
+use super::describe::wire_name;
+use super::{AdminError, Caller, Failure, RpcError};
+use crate::ids::{LeaderEpoch, PartitionIndex, TopicId, TopicName};
 use crate::kafka::wire::error::ErrorCode;
+
+/// Stands for the ID of a topic whose brokers report none.
+pub(crate) const NO_TOPIC_ID: TopicId = TopicId(Uuid::nil());
+
+/// The last version that names topics, and the first that validates a position.
+const LAST_BY_NAME: i16 = 12;
 
 /// From where on a partition is read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -59,8 +66,10 @@ pub(crate) struct Divergence {
 }
 
 /// A fetch position that the leader validates against its log.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct FetchPosition {
+    /// It identifies the topic if the broker's Fetch version has no topic IDs, or if the ID is [`NO_TOPIC_ID`].
+    pub(crate) name: TopicName,
     pub(crate) from: FetchFrom,
     /// The leader epoch of the last batch read. `None` skips the validation.
     pub(crate) last_epoch: Option<LeaderEpoch>,
@@ -73,7 +82,7 @@ impl Caller {
     /// # Errors
     /// No answer, or one that is an error as a whole.
     pub async fn fetch(&mut self, from: &[FetchFrom], bounds: FetchBounds) -> Result<Vec<Fetched>, AdminError> {
-        let positions: Vec<_> = from.iter().map(|from| FetchPosition { from: *from, last_epoch: None }).collect();
+        let positions: Vec<_> = from.iter().map(|from| FetchPosition { name: "".into(), from: *from, last_epoch: None }).collect();
         Ok(self.fetch_validated(&positions, bounds).await?.into_iter().map(|(fetched, _)| fetched).collect())
     }
 
@@ -83,22 +92,28 @@ impl Caller {
         from: &[FetchPosition],
         bounds: FetchBounds,
     ) -> Result<Vec<(Fetched, Option<Divergence>)>, AdminError> {
-        read(self.ask(&request(from, bounds)).await?, from).map_err(Failure::into_error)
+        let version_max = if from.iter().any(|position| position.from.topic == NO_TOPIC_ID) { LAST_BY_NAME } else { i16::MAX };
+        let response = match self.ask_up_to(&request(from, bounds, true), version_max).await {
+            Err(RpcError::Unsendable { .. }) => self.ask_up_to(&request(from, bounds, false), version_max).await,
+            other => other,
+        };
+        read(response?, from).map_err(Failure::into_error)
     }
 }
 
-fn request(from: &[FetchPosition], bounds: FetchBounds) -> FetchRequest {
+fn request(from: &[FetchPosition], bounds: FetchBounds, validates: bool) -> FetchRequest {
     let mut topics: Vec<FetchTopic> = Vec::new();
-    for FetchPosition { from: wanted, last_epoch } in from {
+    for FetchPosition { name, from: wanted, last_epoch } in from {
         let partition = FetchPartition::default()
             .with_partition(wanted.partition.0)
             .with_current_leader_epoch(wanted.leader_epoch.map_or(-1, |epoch| epoch.0))
             .with_fetch_offset(wanted.offset)
-            .with_last_fetched_epoch(last_epoch.map_or(-1, |epoch| epoch.0))
+            .with_last_fetched_epoch(last_epoch.filter(|_| validates).map_or(-1, |epoch| epoch.0))
             .with_partition_max_bytes(bounds.partition_bytes);
-        match topics.last_mut().filter(|topic| topic.topic_id == wanted.topic.0) {
+        match topics.last_mut().filter(|topic| topic.topic_id == wanted.topic.0 && topic.topic.as_str() == name.as_str()) {
             Some(topic) => topic.partitions.push(partition),
-            None => topics.push(FetchTopic::default().with_topic_id(wanted.topic.0).with_partitions(vec![partition])),
+            None => topics
+                .push(FetchTopic::default().with_topic(wire_name(name)).with_topic_id(wanted.topic.0).with_partitions(vec![partition])),
         }
     }
     FetchRequest::default()
@@ -112,8 +127,10 @@ fn read(response: FetchResponse, from: &[FetchPosition]) -> Result<Vec<(Fetched,
     if let Some(code) = ErrorCode::from_wire(response.error_code) {
         return Err(Failure::refused("Fetch", code, None));
     }
-    let mut given: HashMap<(Uuid, i32), _> = HashMap::new();
+    let mut given: HashMap<(Uuid, TopicName, i32), _> = HashMap::new();
+    // A response has the ID of a topic or its name, and the default for the other.
     for topic in response.responses {
+        let name = TopicName::from(topic.topic.as_str());
         for partition in topic.partitions {
             let fetched = Fetched {
                 error: ErrorCode::from_wire(partition.error_code),
@@ -124,9 +141,14 @@ fn read(response: FetchResponse, from: &[FetchPosition]) -> Result<Vec<(Fetched,
             let diverging = partition.diverging_epoch;
             let divergence =
                 (diverging.end_offset >= 0).then_some(Divergence { epoch: LeaderEpoch(diverging.epoch), end_offset: diverging.end_offset });
-            given.insert((topic.topic_id, partition.partition_index), (fetched, divergence));
+            given.insert((topic.topic_id, name.clone(), partition.partition_index), (fetched, divergence));
         }
     }
     let unsaid = || (Fetched { error: Some(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION), ..Fetched::default() }, None);
-    Ok(from.iter().map(|wanted| given.remove(&(wanted.from.topic.0, wanted.from.partition.0)).unwrap_or_else(unsaid)).collect())
+    let no_name = TopicName::from("");
+    let take = |FetchPosition { name, from, .. }: &FetchPosition| {
+        let by_id = given.remove(&(from.topic.0, no_name.clone(), from.partition.0));
+        by_id.or_else(|| given.remove(&(Uuid::nil(), name.clone(), from.partition.0))).unwrap_or_else(unsaid)
+    };
+    Ok(from.iter().map(take).collect())
 }

@@ -11,7 +11,7 @@ use kafka_protocol::messages::{
 use kafka_protocol::protocol::StrBytes;
 
 use super::describe::wire_name;
-use super::{Admin, AdminError, ErrorCode, Failure};
+use super::{Admin, AdminError, ErrorCode, Failure, RpcError};
 use crate::ids::{BrokerId, HostPort, PartitionIndex, TopicPartition};
 
 const GROUP_ID_NOT_FOUND: i16 = 69;
@@ -51,9 +51,15 @@ fn only<T>(request: &'static str, mut entries: Vec<T>) -> Result<T, AdminError> 
 impl Admin {
     /// The first request for a key type makes the cluster create its internal topic.
     pub(crate) async fn coordinator_of(&self, broker: &HostPort, key_type: KeyType, key: &str) -> Result<BrokerId, AdminError> {
-        let request = FindCoordinatorRequest::default().with_key_type(key_type as i8).with_coordinator_keys(vec![key.to_owned().into()]);
-        let found = only("FindCoordinator", self.ask(broker, &request).await?.coordinators)?;
-        check("FindCoordinator", found.error_code).map(|()| BrokerId(found.node_id.0))
+        let request = || FindCoordinatorRequest::default().with_key_type(key_type as i8);
+        let (code, node) = match self.ask(broker, &request().with_coordinator_keys(vec![key.to_owned().into()])).await {
+            // Before version 4, a request has one key.
+            Err(RpcError::Unsendable { .. }) => {
+                self.ask(broker, &request().with_key(key.to_owned().into())).await.map(|found| (found.error_code, found.node_id))?
+            }
+            response => only("FindCoordinator", response?.coordinators).map(|found| (found.error_code, found.node_id))?,
+        };
+        check("FindCoordinator", code).map(|()| BrokerId(node.0))
     }
 
     /// A group that has only committed offsets is a classic group, whichever protocol its members will use.
@@ -92,13 +98,34 @@ impl Admin {
     /// Partitions without a committed offset are left out.
     pub(crate) async fn committed(&self, coordinator: &HostPort, group: &str) -> Result<BTreeMap<TopicPartition, i64>, AdminError> {
         let all_topics = OffsetFetchRequestGroup::default().with_group_id(id(group)).with_topics(None);
-        let found = only("OffsetFetch", self.ask(coordinator, &OffsetFetchRequest::default().with_groups(vec![all_topics])).await?.groups)?;
-        check("OffsetFetch", found.error_code)?;
+        // The topic, partition, error code and offset of each entry.
+        let mut entries = Vec::new();
+        match self.ask(coordinator, &OffsetFetchRequest::default().with_groups(vec![all_topics])).await {
+            // Before version 8, a request has one group.
+            Err(RpcError::Unsendable { .. }) => {
+                let found = self.ask(coordinator, &OffsetFetchRequest::default().with_group_id(id(group)).with_topics(None)).await?;
+                check("OffsetFetch", found.error_code)?;
+                for topic in found.topics {
+                    entries.extend(
+                        topic.partitions.iter().map(|one| (topic.name.clone(), one.partition_index, one.error_code, one.committed_offset)),
+                    );
+                }
+            }
+            response => {
+                let found = only("OffsetFetch", response?.groups)?;
+                check("OffsetFetch", found.error_code)?;
+                for topic in found.topics {
+                    entries.extend(
+                        topic.partitions.iter().map(|one| (topic.name.clone(), one.partition_index, one.error_code, one.committed_offset)),
+                    );
+                }
+            }
+        }
         let mut offsets = BTreeMap::new();
-        for (topic, entry) in found.topics.iter().flat_map(|topic| topic.partitions.iter().map(move |entry| (topic, entry))) {
-            check("OffsetFetch", entry.error_code)?;
-            let partition = TopicPartition { topic: topic.name.as_str().into(), partition: PartitionIndex(entry.partition_index) };
-            offsets.extend((entry.committed_offset >= 0).then_some((partition, entry.committed_offset)));
+        for (topic, index, code, offset) in entries {
+            check("OffsetFetch", code)?;
+            let partition = TopicPartition { topic: topic.as_str().into(), partition: PartitionIndex(index) };
+            offsets.extend((offset >= 0).then_some((partition, offset)));
         }
         Ok(offsets)
     }

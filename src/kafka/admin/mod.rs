@@ -18,6 +18,7 @@ pub(crate) mod fake;
 mod features;
 mod fetch;
 mod groups;
+mod log_dirs;
 mod offsets;
 mod partitions;
 mod requester;
@@ -39,7 +40,7 @@ pub use caller::{Caller, MetadataAnswer};
 pub use configs::{ConfigChange, ConfigResource, ConfigValue};
 pub use error::{AdminError, PartitionFailure, TopicFailure};
 pub(crate) use features::{Features, METADATA_VERSION};
-pub(crate) use fetch::{Divergence, FetchPosition};
+pub(crate) use fetch::{Divergence, FetchPosition, NO_TOPIC_ID};
 pub use fetch::{FetchBounds, FetchFrom, Fetched};
 pub(crate) use groups::{GroupView, KeyType};
 pub use offsets::{End, InEpoch};
@@ -139,9 +140,10 @@ impl Admin {
     }
 
     /// Asks one broker once over a connection of its own, for requests that must not be sent twice unknowingly.
-    async fn ask_fresh<R: Request>(&self, broker: &HostPort, request: &R) -> Result<R::Response, RpcError> {
+    async fn ask_fresh<R: Request>(&self, broker: &HostPort, of_version: impl FnOnce(i16) -> R) -> Result<R::Response, RpcError> {
         let mut rpc = self.connect(broker).await?;
-        rpc.call(request, self.call_timeout).await
+        let request = of_version(rpc.highest::<R>()?);
+        rpc.call(&request, self.call_timeout).await
     }
 
     async fn connect(&self, broker: &HostPort) -> Result<Rpc, RpcError> {

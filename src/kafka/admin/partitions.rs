@@ -104,7 +104,7 @@ impl Admin {
         let mut turn = 0;
         while !pending.is_empty() {
             let (index, broker) = self.bootstrap_at(turn).ok_or(AdminError::NoBootstrap)?;
-            let failure = match self.ask_fresh(broker, &change.request(topic, &pending, timeout_ms)).await {
+            let failure = match self.ask_fresh(broker, |_| change.request(topic, &pending, timeout_ms)).await {
                 Ok(response) => {
                     // Turns count from the preferred broker.
                     self.prefer(index);

@@ -61,7 +61,7 @@ trait Change: Sync {
     /// The topic.
     fn topic(&self) -> &TopicName;
     /// One request for several.
-    fn request(changes: &[&Self], timeout_ms: i32) -> Self::Asked;
+    fn request(changes: &[&Self], timeout_ms: i32, version: i16) -> Self::Asked;
     /// What is said of each topic.
     fn results(response: <Self::Asked as Request>::Response) -> Vec<Outcome>;
 }
@@ -125,7 +125,7 @@ impl Admin {
         let mut turn = 0;
         while !pending.is_empty() {
             let (index, broker) = self.bootstrap_at(turn).ok_or(AdminError::NoBootstrap)?;
-            let failure = match self.ask_fresh(broker, &C::request(&pending, timeout_ms)).await {
+            let failure = match self.ask_fresh(broker, |version| C::request(&pending, timeout_ms, version)).await {
                 Ok(response) => {
                     // Turns count from the preferred broker.
                     self.prefer(index);
@@ -193,7 +193,7 @@ impl Change for NewTopic {
         &self.name
     }
 
-    fn request(changes: &[&Self], timeout_ms: i32) -> CreateTopicsRequest {
+    fn request(changes: &[&Self], timeout_ms: i32, _: i16) -> CreateTopicsRequest {
         CreateTopicsRequest::default().with_topics(changes.iter().map(|topic| creatable(topic)).collect()).with_timeout_ms(timeout_ms)
     }
 
@@ -240,7 +240,11 @@ impl Change for TopicName {
         self
     }
 
-    fn request(changes: &[&Self], timeout_ms: i32) -> DeleteTopicsRequest {
+    fn request(changes: &[&Self], timeout_ms: i32, version: i16) -> DeleteTopicsRequest {
+        if version < 6 {
+            let names = changes.iter().map(|topic| wire_name(topic));
+            return DeleteTopicsRequest::default().with_topic_names(names.collect()).with_timeout_ms(timeout_ms);
+        }
         let named = changes.iter().map(|topic| DeleteTopicState::default().with_name(Some(wire_name(topic))));
         DeleteTopicsRequest::default().with_topics(named.collect()).with_timeout_ms(timeout_ms)
     }
@@ -265,7 +269,7 @@ impl Change for Growth {
         &self.topic
     }
 
-    fn request(changes: &[&Self], timeout_ms: i32) -> CreatePartitionsRequest {
+    fn request(changes: &[&Self], timeout_ms: i32, _: i16) -> CreatePartitionsRequest {
         let grown = changes.iter().map(|growth| {
             CreatePartitionsTopic::default()
                 .with_name(wire_name(&growth.topic))

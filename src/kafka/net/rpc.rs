@@ -259,7 +259,7 @@ impl Rpc {
         })
     }
 
-    fn highest<R: Request>(&self) -> Result<i16, RpcError> {
+    pub(crate) fn highest<R: Request>(&self) -> Result<i16, RpcError> {
         let unsupported = || RpcError::Unsupported { address: self.address.clone(), api: api_name(R::KEY) };
         self.versions.highest_common::<R>().ok_or_else(unsupported)
     }

@@ -1,4 +1,4 @@
-//! The layouts of responses about the cluster's features and ACLs; see `layouts`.
+//! The layouts of responses about the cluster's features, ACLs and log directories; see `layouts`.
 
 use crate::kafka::wire::layouts::NAMED_RESULTS;
 use crate::kafka::wire::shape::Kind::{Array, Fixed, Struct, Text};
@@ -49,4 +49,21 @@ pub(super) const DESCRIBE_ACLS: &[Field] = &[
     since(0, Fixed(6)), // throttle time ms, error code
     since(0, Text),     // error message
     since(0, Array(&Struct(DESCRIBED_RESOURCES))),
+];
+
+/// A name, and for each partition its index, size, lag and whether it is a future replica.
+const STORED_TOPICS: &[Field] = &[since(0, Text), since(0, Array(&Struct(&[since(0, Fixed(21))])))];
+
+const LOG_DIRS: &[Field] = &[
+    since(0, Fixed(2)), // error code
+    since(0, Text),     // path
+    since(0, Array(&Struct(STORED_TOPICS))),
+    since(4, Fixed(16)), // total bytes, usable bytes
+    since(5, Fixed(1)),  // is cordoned
+];
+
+pub(super) const DESCRIBE_LOG_DIRS: &[Field] = &[
+    since(0, Fixed(4)), // throttle time ms
+    since(3, Fixed(2)), // error code
+    since(0, Array(&Struct(LOG_DIRS))),
 ];

@@ -4,7 +4,7 @@
 
 use kafka_protocol::messages::ApiKey;
 
-use crate::kafka::wire::cluster_layouts::{CREATE_ACLS, DELETE_ACLS, DESCRIBE_ACLS, UPDATE_FEATURES};
+use crate::kafka::wire::cluster_layouts::{CREATE_ACLS, DELETE_ACLS, DESCRIBE_ACLS, DESCRIBE_LOG_DIRS, UPDATE_FEATURES};
 use crate::kafka::wire::group_layouts::{
     CONSUMER_GROUP_DESCRIBE, DELETE_GROUPS, DESCRIBE_GROUPS, FIND_COORDINATOR, LIST_GROUPS, OFFSET_COMMIT, OFFSET_FETCH,
 };
@@ -48,6 +48,7 @@ pub(super) fn layout_of(api: ApiKey) -> Option<Layout> {
         ApiKey::CreateAcls => (2, CREATE_ACLS),
         ApiKey::DeleteAcls => (2, DELETE_ACLS),
         ApiKey::DescribeAcls => (2, DESCRIBE_ACLS),
+        ApiKey::DescribeLogDirs => (2, DESCRIBE_LOG_DIRS),
         _ => return response_layout_of(api),
     };
     Some(Layout { flexible_since, fields })

@@ -86,26 +86,31 @@ fn object_name(fields: &Fields<'_>, key: &str) -> Option<String> {
 
 fn control(fields: &Fields<'_>) -> NodeControl {
     let report = |span, message: String, hint: &str| fields.problems.push(Problem::error(span, message).hint(hint.to_owned()));
-    let mut commands = BTreeMap::new();
-    for action in NodeAction::ALL {
-        let key = action.name();
-        let Some(words) = fields.texts(key) else { continue };
-        let words: Vec<String> = words.iter().map(|word| word.value.to_owned()).collect();
+    let command = |key: &'static str| {
+        let words: Vec<String> = fields.texts(key)?.iter().map(|word| word.value.to_owned()).collect();
         if words.first().is_none_or(String::is_empty) || words.iter().any(|word| word.contains('\0')) {
             report(fields.span_of(key), format!("`{key}` must begin with a program and contain no NUL"), "for example `[\"./restart\"]`");
         }
         if fields.has("container") {
             report(fields.key_span(key), format!("`{key}` and `container` are mutually exclusive"), "remove one of them");
-        } else if let Some(repair) = action.repair().map(NodeAction::name).filter(|repair| !fields.has(repair)) {
+        }
+        Some(words)
+    };
+    let mut commands = BTreeMap::new();
+    for action in NodeAction::ALL {
+        let key = action.name();
+        let Some(words) = command(key) else { continue };
+        if let Some(repair) = action.repair().map(NodeAction::name).filter(|repair| !fields.has(repair) && !fields.has("container")) {
             report(fields.key_span(key), format!("`{key}` requires `{repair}`"), "chaos injects only faults that it can undo");
         }
         commands.insert(action, words);
     }
+    let shell = command("shell").unwrap_or_default();
     if !fields.has("container") && NodeAction::ALL.iter().all(|action| !fields.has(action.name())) {
         report(fields.span.clone(), "[[node]] requires `container` or commands".to_owned(), "for example `container = \"kafka-1\"`");
     }
-    let secrets = commands.values().flat_map(|words| secret::of_invocation(words, &BTreeMap::new())).collect();
-    object_name(fields, "container").map_or(NodeControl::Commands { commands, secrets }, NodeControl::Container)
+    let secrets = commands.values().chain([&shell]).flat_map(|words| secret::of_invocation(words, &BTreeMap::new())).collect();
+    object_name(fields, "container").map_or(NodeControl::Commands { commands, shell, secrets }, NodeControl::Container)
 }
 
 pub(super) fn watch(root: &Fields<'_>) -> Option<WatchSpec> {

@@ -83,6 +83,9 @@ fn the_command_line_replaces_the_node_map_and_link_faults_put_groups_behind_the_
     let text = Additions { compose: Some("new".to_owned()), nodes, ..additions(&[0, 1001]) }.apply(&written);
     let Scenario { node_map, observed, .. } = read("p.toml", &text).unwrap().plan;
     let commands = [(NodeAction::Start, ["up", "--password", "made-up"].map(str::to_owned).to_vec())].into();
-    assert_eq!(node_map.nodes, [(BrokerId(1001), NodeControl::Commands { commands, secrets: vec!["made-up".to_owned()] })].into());
+    assert_eq!(
+        node_map.nodes,
+        [(BrokerId(1001), NodeControl::Commands { commands, shell: Vec::new(), secrets: vec!["made-up".to_owned()] })].into()
+    );
     assert_eq!((node_map.compose.as_deref(), observed), (Some("new"), vec!["g".to_owned()]));
 }

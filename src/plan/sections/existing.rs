@@ -30,6 +30,11 @@ static NODE: Table = arguments(
         command("start", "start = [\"ssh\", \"k1\", \"systemctl start kafka\"]", "Starts it. Must be harmless if it is running."),
         command("pause", "pause = [\"ssh\", \"k1\", \"systemctl kill -s STOP kafka\"]", "Freezes it. Requires `unpause`."),
         command("unpause", "unpause = [\"ssh\", \"k1\", \"systemctl kill -s CONT kafka\"]", "Resumes it."),
+        command(
+            "shell",
+            "shell = [\"ssh\", \"k1\", \"sudo sh\"]",
+            "Runs a script from its standard input on the node's machine, so that chaos can check that this is the node.",
+        ),
     ],
     &[],
 );

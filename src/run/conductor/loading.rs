@@ -53,8 +53,7 @@ impl Run<'_> {
         let steps_at = phases.steps_at();
         // The relay of a lent cluster has served others.
         let refused_before = cluster.relay().map_or(0, Relay::refused);
-        let runner =
-            StepRunner::of(Arc::clone(cluster) as _, self.clock.clone(), plan.seed, Arc::clone(&guards), Arc::clone(&step_facts) as _);
+        let runner = StepRunner::on(cluster, self.clock.clone(), plan.seed, Arc::clone(&guards), Arc::clone(&step_facts) as _);
         let mut members = Control { prefix: plan.prefix(), ..Control::default() };
         self.workloads.iter().for_each(|workload| workload.register(&mut members));
         let runner = runner.with_members(members);

@@ -66,6 +66,28 @@ const DYNAMIC: &[&str] = &[
     "unclean.leader.election.enable",
 ];
 
+/// The beginnings of the properties that delete, rewrite or weaken the records of every topic. Restoring the value brings nothing back.
+const IRREVERSIBLE: &[&str] = &[
+    "log.cleaner.delete.retention.",
+    "log.cleaner.max.compaction.lag.",
+    "log.cleaner.min.",
+    "log.cleanup.policy",
+    "log.index.size.max.bytes",
+    "log.local.retention.",
+    "log.message.timestamp.",
+    "log.remote.",
+    "log.retention.",
+    "log.roll.",
+    "log.segment.bytes",
+    "producer.id.expiration.ms",
+    "transaction.partition.verification.enable",
+    "unclean.leader.election.enable",
+];
+
+pub(super) fn is_irreversible(name: &str) -> bool {
+    IRREVERSIBLE.iter().any(|start| name.trim().to_ascii_lowercase().starts_with(start))
+}
+
 /// Warns of properties that a broker most likely takes only at its start.
 pub(super) fn warn_of_static(arguments: &Fields<'_>, scene: &Scene<'_>) {
     let is_static = |name: &str| !DYNAMIC.contains(&name) && !name.starts_with(LISTENER_PREFIX);

@@ -116,7 +116,8 @@ pub(crate) fn of_broker(target: &Target, change: PropertyChange) -> Operation {
     let operation = node::each(KIND.kind(), target, &format!(": {change}"), move |broker| {
         Call::new(configure_broker, (broker, each.clone())).public(Primitive::ConfigureBroker { broker, change: each.clone() })
     });
-    operation
+    let irreversible = names(&change).into_iter().find(|name| dynamic::is_irreversible(name)).map(str::to_owned);
+    Operation { irreversible, ..operation }
         .details(format!("({change})"))
         .takes(Length::admin_change())
         .public(target.released().map(|target| Action::ConfigureBroker { target, change }))
@@ -153,7 +154,7 @@ async fn configure_broker(step: Attempt, (broker, change): (BrokerId, PropertyCh
 async fn give_back(cluster: &dyn Cluster, clock: &Clock, broker: BrokerId, back: ConfigChange) -> Result<(), AdminError> {
     let listener = client_listener_of(cluster, broker).ok_or(AdminError::NoBootstrap)?;
     let client = cluster.access().clients.named(ADMIN_CLIENT_ID);
-    Admin::new(vec![listener.clone()], client, clock.clone()).alter_broker_configs(broker, listener, &back).await
+    Admin::new(vec![listener.clone()], client, clock.clone()).restore_broker_configs(broker, listener, &back).await
 }
 
 /// What is told before a change that changes something.

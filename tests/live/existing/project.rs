@@ -20,13 +20,16 @@ use crate::results::Results;
 use crate::support::{KAFKA, TIMEOUT, eventually, run_id};
 
 const FIXTURES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/data/security");
-const LISTENERS: [&str; 3] = ["OPEN", "CLIENT", "CONTROLLER"];
+/// The broker advertises `BEHIND` at the port of `FRONT`, where a test can start a proxy.
+const LISTENERS: [&str; 5] = ["OPEN", "CLIENT", "CONTROLLER", "BEHIND", "FRONT"];
 
 /// Removes its containers when dropped.
 pub(crate) struct Project {
     pub(crate) name: String,
     /// By node, in the order of [`LISTENERS`].
-    ports: Vec<[u16; 3]>,
+    ports: Vec<[u16; 5]>,
+    /// The listener that `chaos` connects to.
+    bootstrap: &'static str,
     /// Holds plans, results and journals.
     pub(crate) folder: TempDir,
 }
@@ -38,24 +41,57 @@ pub(crate) fn docker(arguments: &[&str]) -> String {
 }
 
 impl Project {
-    /// Its topic `orders` belongs to its owner.
-    pub(crate) async fn start(nodes: usize) -> Self {
+    fn new(nodes: usize) -> Self {
         let sockets: Vec<_> = (0..nodes).map(|_| LISTENERS.map(|_| TcpListener::bind("127.0.0.1:0").unwrap())).collect();
         let ports = sockets.into_iter().map(|of_node| of_node.map(|socket| socket.local_addr().unwrap().port())).collect();
-        let project = Self { name: run_id("compose").to_string(), ports, folder: tempfile::tempdir().unwrap() };
+        Self { name: run_id("compose").to_string(), ports, bootstrap: "CLIENT", folder: tempfile::tempdir().unwrap() }
+    }
+
+    /// Its topic `orders` belongs to its owner.
+    pub(crate) async fn start(nodes: usize) -> Self {
+        let project = Self::new(nodes);
         (0..nodes).for_each(|node| project.create(node));
         project.write("client.properties", &Self::properties("app", "pencil", "truststore.jks"));
+        project.when_ready().await
+    }
+
+    /// One plaintext broker of Kafka 3.9, whose container does not wait for its previous session to expire.
+    pub(crate) async fn with_zookeeper() -> Self {
+        const RUN: &str = "exec /opt/kafka/bin/kafka-run-class.sh";
+        let mut project = Self::new(1);
+        project.bootstrap = "OPEN";
+        let (broker, zookeeper) = (project.listener(0, "OPEN"), project.listener(0, "CONTROLLER"));
+        let server = format!(
+            "{RUN} -Dzookeeper.admin.enableServer=false org.apache.zookeeper.server.ZooKeeperServerMain {} /tmp/zk",
+            zookeeper.port
+        );
+        project.run(&format!("{}-zookeeper", project.name), "3.9.2", "", &["sh", "-c", &server]);
+        let properties = format!("broker.id=0 listeners=PLAINTEXT://{broker} zookeeper.connect={zookeeper} log.dirs=/tmp/logs");
+        let script = format!("printf '%s\\n' {properties} >/tmp/server.properties; {RUN} kafka.Kafka /tmp/server.properties");
+        project.run(&project.container(0), "3.9.2", "KAFKA_BROKER_ID=0\n", &["sh", "-c", &script]);
+        project.write("client.properties", "");
+        project.when_ready().await
+    }
+
+    async fn when_ready(self) -> Self {
+        let (admin, nodes) = (self.admin(), self.ports.len());
         let placement = Placement::Counted { partitions: 1, replication_factor: nodes as u16 };
-        let admin = project.admin();
         eventually(async || admin.metadata(None).await.is_ok_and(|view| view.brokers.len() == nodes), |is_ready| *is_ready).await;
         admin.create_topics(&[NewTopic { name: "orders".into(), placement, config: [].into() }]).await.unwrap();
-        priority::raise_containers(&format!("run={}", project.name));
-        project
+        priority::raise_containers(&format!("run={}", self.name));
+        self
+    }
+
+    /// From now on, `chaos` connects to `FRONT`.
+    pub(crate) fn use_front(&mut self) {
+        self.bootstrap = "FRONT";
+        self.write("client.properties", "");
     }
 
     fn create(&self, node: usize) {
         let pem = |name: &str| std::fs::read_to_string(format!("{FIXTURES}/{name}")).unwrap().replace('\n', " ");
-        let listeners = LISTENERS.map(|name| format!("{name}://{}", self.listener(node, name))).join(",");
+        let common = ["OPEN", "CLIENT", "CONTROLLER"].map(|name| format!("{name}://{}", self.listener(node, name))).join(",");
+        let [listeners, advertised] = ["BEHIND", "FRONT"].map(|name| format!("{common},BEHIND://{}", self.listener(node, name)));
         let voters: Vec<String> = (0..self.ports.len()).map(|voter| format!("{voter}@{}", self.listener(voter, "CONTROLLER"))).collect();
         let users = "org.apache.kafka.common.security.plain.PlainLoginModule required username=app password=pencil user_app=pencil \
                      user_stranger=pencil;";
@@ -65,11 +101,11 @@ impl Project {
             ("process.roles", "broker,controller"),
             ("heap.opts", "-Xmx384m"),
             ("listeners", &listeners),
-            ("advertised.listeners", &listeners),
+            ("advertised.listeners", &advertised),
             ("controller.quorum.voters", &voters.join(",")),
             ("controller.listener.names", "CONTROLLER"),
             ("inter.broker.listener.name", "OPEN"),
-            ("listener.security.protocol.map", "OPEN:PLAINTEXT,CLIENT:SASL_SSL,CONTROLLER:SASL_SSL"),
+            ("listener.security.protocol.map", "OPEN:PLAINTEXT,CLIENT:SASL_SSL,CONTROLLER:SASL_SSL,BEHIND:PLAINTEXT"),
             ("sasl.enabled.mechanisms", "PLAIN"),
             ("sasl.mechanism.controller.protocol", "PLAIN"),
             ("listener.name.client.plain.sasl.jaas.config", users),
@@ -91,9 +127,13 @@ impl Project {
         .chain(LIGHT_BROKER)
         .map(|(name, value)| format!("KAFKA_{}={value}\n", name.to_uppercase().replace('.', "_")))
         .collect::<String>();
+        self.run(&self.container(node), KAFKA, &properties, &[]);
+    }
+
+    fn run(&self, container: &str, kafka: &str, environment: &str, command: &[&str]) {
         // Another test searches the arguments of all processes for private keys.
         let variables = tempfile::NamedTempFile::new().unwrap();
-        std::fs::write(&variables, properties).unwrap();
+        std::fs::write(&variables, environment).unwrap();
         let env_file = format!("--env-file={}", variables.path().display());
         // The owner labels let a later run remove the containers of a killed test.
         let owner = Owner::current();
@@ -105,10 +145,11 @@ impl Project {
             (labels::OWNER_PLACE, owner.place.to_label()),
         ]
         .map(|(name, value)| format!("--label={name}={value}"));
-        let image = image::candidates(KAFKA).into_iter().find(|image| !docker(&["images", "--quiet", image]).is_empty()).unwrap();
-        let container = self.container(node);
-        let own = ["run", "--detach", "--network=host", "--env=CLUSTER_ID=4L6g3nShT-eMCtK--X86sw", &env_file, "--name", &container];
-        docker(&own.into_iter().chain(labels.iter().chain([&image]).map(String::as_str)).collect::<Vec<_>>());
+        let image = image::candidates(kafka).into_iter().find(|image| !docker(&["images", "--quiet", image]).is_empty()).unwrap();
+        let own = ["run", "--detach", "--network=host", "--env=CLUSTER_ID=4L6g3nShT-eMCtK--X86sw", &env_file, "--name", container];
+        docker(
+            &own.into_iter().chain(labels.iter().chain([&image]).map(String::as_str)).chain(command.iter().copied()).collect::<Vec<_>>(),
+        );
     }
 
     pub(crate) fn container(&self, node: usize) -> String {
@@ -143,7 +184,7 @@ impl Project {
     pub(crate) fn chaos(&self, words: &str) -> Command {
         let (own, application) = words.split_once(" -- ").map_or((words, None), |(own, command)| (own, Some(command)));
         let mut command = chaos(&own.split(' ').collect::<Vec<_>>());
-        command.args(["--bootstrap", &self.all("CLIENT"), "--command-config", "client.properties"]);
+        command.args(["--bootstrap", &self.all(self.bootstrap), "--command-config", "client.properties"]);
         command.args(application.iter().flat_map(|script| ["--", "sh", "-c", script]));
         command.current_dir(self.folder.path()).env("XDG_STATE_HOME", self.folder.path());
         command
@@ -185,7 +226,7 @@ impl Project {
 
 impl Drop for Project {
     fn drop(&mut self) {
-        let containers = (0..self.ports.len()).map(|node| self.container(node));
+        let containers = (0..self.ports.len()).map(|node| self.container(node)).chain([format!("{}-zookeeper", self.name)]);
         let _ = Command::new("docker").args(["rm", "--force", "--volumes"]).args(containers).output();
         self.folder.disable_cleanup(std::thread::panicking());
     }

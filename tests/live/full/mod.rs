@@ -1,6 +1,7 @@
 //! The long tests, which `make test-full` adds.
 
 mod blind;
+mod damage;
 mod engine;
 mod existing;
 mod groups;
@@ -10,7 +11,9 @@ mod long_outage;
 mod operations;
 mod progress;
 mod properties;
+mod safety;
 mod security;
+mod services;
 mod shipped;
 mod surviving;
 mod torture;

@@ -1,0 +1,85 @@
+//! Cuts the logs of a node that is down, from a helper container that has its volume. `unflushed` decides where.
+
+use std::collections::BTreeSet;
+
+use bollard::models::{ContainerCreateBody, HostConfig};
+
+use super::DockerCluster;
+use super::unflushed::{self, Boundary, Tail};
+use crate::cluster::daemon::could_not;
+use crate::cluster::owner::Owner;
+use crate::cluster::properties::LOG_DIR;
+use crate::cluster::runtime::Cut;
+use crate::cluster::{Cluster, ClusterError, NodeState, labels, remove};
+use crate::ids::{BrokerId, TopicName};
+
+/// The images run as different users.
+const ROOT: Option<&str> = Some("0");
+
+/// A script is one argument, and Linux limits its length.
+const COMMANDS_PER_SCRIPT: usize = 200;
+
+impl DockerCluster {
+    pub(super) async fn cut_logs(&self, node: BrokerId, flushed: &BTreeSet<TopicName>) -> Result<Cut, ClusterError> {
+        if !matches!(self.state(node).await?, NodeState::Exited { .. }) {
+            return Err(ClusterError::Refused { node, action: "cut", because: "it is not stopped".to_owned() });
+        }
+        let container = self.container(node)?;
+        let helper = format!("{container}-disk");
+        let request = ContainerCreateBody {
+            image: Some(self.image.clone()),
+            entrypoint: Some(vec!["sleep".to_owned()]),
+            cmd: Some(vec!["300".to_owned()]),
+            labels: Some(labels::of_run(&self.run, &Owner::current())),
+            host_config: Some(HostConfig {
+                volumes_from: Some(vec![container]),
+                network_mode: Some("none".to_owned()),
+                ..HostConfig::default()
+            }),
+            ..ContainerCreateBody::default()
+        };
+        let remove =
+            async || remove::container(&self.daemon, &helper, true).await.map_err(could_not(format!("remove the container {helper}")));
+        // A kept cluster can have the helper of a step that was cancelled.
+        remove().await?;
+        self.make_container(&helper, request).await?;
+        let cut = self.cut_from(&helper, node, flushed).await;
+        let removed = remove().await;
+        cut.and_then(|cut| removed.map(|_| cut))
+    }
+
+    async fn cut_from(&self, helper: &str, node: BrokerId, flushed: &BTreeSet<TopicName>) -> Result<Cut, ClusterError> {
+        let failed = |command: &str, code, output: &[u8]| {
+            let said = String::from_utf8_lossy(output).into_owned();
+            ClusterError::CommandFailed { node, command: command.to_owned(), code, said }
+        };
+        let run =
+            async |command: &str, script: &str| match self.daemon.shell(helper, ROOT, &format!("cd {LOG_DIR} || exit; {script}")).await? {
+                (0, output) => Ok(String::from_utf8_lossy(&output).into_owned()),
+                (code, output) => Err(failed(command, code, &output)),
+            };
+        self.start_container(helper).await?;
+        let (mut cut, mut commands) = (Cut::default(), Vec::new());
+        for Tail { recovery_point, first, later } in unflushed::tails(&run("find", unflushed::LISTING).await?, flushed) {
+            let mut boundary = Boundary::at(recovery_point);
+            if recovery_point > first.base_offset {
+                let script = format!("cat {LOG_DIR}/{}.log", first.stem);
+                match self.daemon.stream_shell(helper, ROOT, &script, &mut |piece| boundary.read(piece)).await? {
+                    0 => {}
+                    code => return Err(failed(&script, code, &[])),
+                }
+            }
+            let bytes = first.bytes.saturating_sub(boundary.position()) + later.iter().map(|segment| segment.bytes).sum::<u64>();
+            if bytes > 0 {
+                // Kafka rebuilds the indexes of the remaining segment when it recovers the log.
+                commands.extend(later.iter().rev().map(|segment| format!("rm ./{}.*", segment.stem)));
+                commands.push(format!("truncate -s {} ./{}.log", boundary.position(), first.stem));
+                cut = Cut { bytes: cut.bytes + bytes, partitions: cut.partitions + 1 };
+            }
+        }
+        for commands in commands.chunks(COMMANDS_PER_SCRIPT) {
+            run("truncate", &commands.join(" && ")).await?;
+        }
+        Ok(cut)
+    }
+}

@@ -1,0 +1,155 @@
+//! The guard before node faults: it reads what `spare` needs from the cluster, and makes sure that it sees every partition. Read-only.
+//!
+//! Metadata omits the topics that the user may not describe. DescribeLogDirs lists all of them, so the two are compared.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use futures_util::future::try_join_all;
+
+use super::spare::{Candidate, Health, Obstacle};
+use super::survey::{Endpoint, Survey};
+use crate::cluster::ClusterError;
+use crate::digits::counted;
+use crate::ids::{BrokerId, TopicName};
+use crate::kafka::admin::{Admin, AdminError, ClusterView, ErrorCode, RpcError};
+
+const SPARED_WITHIN: Duration = Duration::from_secs(60);
+const POLL_EVERY: Duration = Duration::from_secs(1);
+
+/// Time to try the other brokers after one that does not respond.
+const PATIENCE: Duration = Duration::from_secs(6);
+
+/// Brokers log each denial.
+const REQUESTED_BY_NAME_MAX: usize = 100;
+
+const RIGHTS: &str = "node faults need Describe on the cluster, and Describe and DescribeConfigs on all topics";
+
+/// Redpanda begins its cluster IDs with this.
+const REDPANDA: &str = "redpanda.";
+
+fn missing_right(what: &str) -> Obstacle {
+    Obstacle::Final(format!("an ACL is missing: {what}\n  {RIGHTS}"))
+}
+
+fn failed(doing: &'static str) -> impl Fn(AdminError) -> Obstacle {
+    move |error| match error {
+        _ if error.is_authorization() => missing_right("Describe on the cluster"),
+        AdminError::Rpc(RpcError::Unsupported { .. }) => Obstacle::Final(format!("cannot {doing}: {error}")),
+        _ => Obstacle::Passing(format!("cannot {doing}: {error}")),
+    }
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Guard<'a> {
+    pub(super) endpoint: &'a Endpoint,
+    pub(super) survey: &'a Survey,
+    /// Begins the names of the run's own topics, which the plan may take offline.
+    pub(super) prefix: &'a str,
+}
+
+/// The nodes that have a fault of this run, and whether one of them is being repaired.
+pub(super) type Faults = (BTreeSet<BrokerId>, bool);
+
+impl Guard<'_> {
+    /// Whether the cluster can spare each candidate on its own.
+    pub(super) async fn check(self, candidates: &[Candidate], down: &BTreeSet<BrokerId>) -> Result<(), Obstacle> {
+        let health = health(self, down).await.map_err(|obstacle| obstacle.after("node faults are refused"))?;
+        let check =
+            |one: &Candidate| health.check(*one, down).map_err(|why| why.after(&format!("a fault on node {} is refused", one.node)));
+        candidates.iter().try_for_each(check)
+    }
+
+    /// Waits for replicas that are catching up, and for repairs.
+    pub(super) async fn until_spared(
+        self,
+        candidates: &[Candidate],
+        faults: &(dyn Fn() -> Faults + Sync),
+        waiting: &(dyn Fn(String) + Sync),
+    ) -> Result<(), ClusterError> {
+        let give_up_at = self.endpoint.clock.now() + SPARED_WITHIN;
+        loop {
+            let (down, is_repairing) = faults();
+            let why = match self.check(candidates, &down).await {
+                Ok(()) => return Ok(()),
+                Err(Obstacle::Final(why)) if !is_repairing => return Err(ClusterError::unusable(why)),
+                Err(Obstacle::Passing(why) | Obstacle::Final(why)) => why,
+            };
+            if self.endpoint.clock.now() >= give_up_at {
+                let waited = SPARED_WITHIN.as_secs();
+                return Err(ClusterError::unusable(format!("{why}\n  this did not change in {waited} s; repair the cluster first")));
+            }
+            waiting(why);
+            tokio::time::sleep(POLL_EVERY).await;
+        }
+    }
+}
+
+async fn health(Guard { endpoint, survey, prefix }: Guard<'_>, down: &BTreeSet<BrokerId>) -> Result<Health, Obstacle> {
+    let up = Vec::from_iter(survey.brokers.iter().filter(|broker| !down.contains(&broker.id)));
+    // The user who allows faults on the only broker accepts an outage. The last broker went down only if nothing needed it.
+    if survey.brokers.len() == 1 || up.is_empty() {
+        return Ok(Health::default());
+    }
+    if survey.cluster_id.starts_with(REDPANDA) {
+        return Err(Obstacle::Final("Redpanda reports every replica as in sync, so a replica that lags cannot be seen".to_owned()));
+    }
+    let admin = endpoint.admin(up.iter().map(|broker| broker.listener.clone()).collect()).with_patience(PATIENCE);
+    let mut view = admin.metadata(None).await.map_err(failed("list the topics"))?;
+    if view.cluster_id.as_ref() != Some(&survey.cluster_id) {
+        return Err(Obstacle::Final("another cluster now responds at the brokers' addresses".to_owned()));
+    }
+    if let Some(missing) = up.iter().find(|broker| !view.lists(broker.id)) {
+        return Err(Obstacle::Passing(format!("broker {} is not in the cluster", missing.id)));
+    }
+    view.brokers.retain(|broker| !down.contains(&broker.id));
+    check_visibility(&admin, &view, prefix).await?;
+    view.topics.retain(|topic| !topic.name.as_str().starts_with(prefix));
+    if view.topics.is_empty() {
+        return Ok(Health::default());
+    }
+    let min_isr = min_isr(&admin, &view).await?;
+    let quorum = match survey.voters.is_empty() {
+        true => None,
+        false => Some(admin.describe_quorum().await.map_err(failed("describe the metadata quorum"))?),
+    };
+    Ok(Health { topics: view.topics, min_isr, brokers: survey.broker_ids().into_iter().collect(), quorum })
+}
+
+/// Every broker of the view must respond. That also finds one that has failed and is not fenced yet.
+async fn check_visibility(admin: &Admin, view: &ClusterView, prefix: &str) -> Result<(), Obstacle> {
+    let requests = view.brokers.iter().map(|broker| admin.log_dirs_of(&broker.listener, true));
+    let directories = try_join_all(requests).await.map_err(failed("list the replicas of a broker"))?;
+    let listed: BTreeSet<&TopicName> = view.topics.iter().map(|topic| &topic.name).collect();
+    let stored = directories.iter().flatten().flat_map(|directory| &directory.topics);
+    let omitted: BTreeSet<&TopicName> = stored.filter(|topic| !listed.contains(topic) && !topic.as_str().starts_with(prefix)).collect();
+    for names in Vec::from_iter(omitted.iter().copied().cloned()).chunks(REQUESTED_BY_NAME_MAX) {
+        for topic in admin.metadata(Some(names)).await.map_err(failed("list the topics"))?.topics {
+            match topic.error {
+                // It was deleted, and its replicas remain for a moment.
+                Some(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION) => {}
+                Some(ErrorCode::TOPIC_AUTHORIZATION_FAILED) => {
+                    return Err(missing_right(&format!(
+                        "Describe on the topic {} ({} hidden)",
+                        topic.name,
+                        counted(omitted.len(), "topic")
+                    )));
+                }
+                _ => return Err(Obstacle::Passing(format!("the topic {} is being created", topic.name))),
+            }
+        }
+    }
+    Ok(())
+}
+
+async fn min_isr(admin: &Admin, view: &ClusterView) -> Result<BTreeMap<TopicName, usize>, Obstacle> {
+    const NAME: &str = "min.insync.replicas";
+    let names = Vec::from_iter(view.topics.iter().map(|topic| topic.name.clone()));
+    let mut values = admin.property_of_topics(&names, NAME).await.map_err(failed("describe the topics"))?;
+    let of_topic = |topic: TopicName| match values.remove(&topic).map(|value| value.map(|text| text.trim().parse())) {
+        Some(Ok(Ok(value))) => Ok((topic, value)),
+        Some(Err(ErrorCode::TOPIC_AUTHORIZATION_FAILED)) => Err(missing_right(&format!("DescribeConfigs on the topic {topic}"))),
+        _ => Err(Obstacle::Passing(format!("the cluster does not report the {NAME} of {topic}"))),
+    };
+    names.into_iter().map(of_topic).collect()
+}

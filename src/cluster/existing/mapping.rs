@@ -1,0 +1,192 @@
+//! Ties each node that a plan may act on to its container, pod or commands, and checks that these are of the cluster at `--bootstrap`.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+use std::time::Duration;
+
+use futures_util::future::{join_all, try_join_all};
+use serde::Serialize;
+
+use super::control::{self, Clients, Controlled};
+use super::identity::{Storage, script};
+use super::survey::{Endpoint, Survey};
+use crate::cluster::ClusterError;
+use crate::ids::{BrokerId, TopicName};
+use crate::kafka::admin::{NewTopic, Placement};
+use crate::model::describe::join;
+use crate::model::{NodeControl, NodeMap};
+
+/// Every node has a new topic on its disk within this time.
+const MARKED_WITHIN: Duration = Duration::from_secs(15);
+const POLL_EVERY: Duration = Duration::from_millis(250);
+
+const ADVICE: &str = "check --bootstrap against --compose, --nodes, or --context, --namespace and --broker-pods";
+
+/// Where a run acts, for the user to check.
+#[derive(Clone, Debug, Default, Serialize)]
+pub(crate) struct Topology {
+    cluster_id: String,
+    bootstrap: String,
+    /// The Kubernetes context or the container engine.
+    context: Option<String>,
+    nodes: Vec<MappedNode>,
+}
+
+#[derive(Clone, Debug, Serialize)]
+struct MappedNode {
+    node: BrokerId,
+    /// `None`: a dedicated controller.
+    listener: Option<String>,
+    mapped_to: Option<String>,
+}
+
+impl Topology {
+    pub(crate) fn lines(&self) -> Vec<String> {
+        let ids = Vec::from_iter(self.nodes.iter().map(|node| node.node));
+        let cluster = format!("cluster {} at {}, with nodes {}", self.cluster_id.escape_debug(), self.bootstrap, join(&ids));
+        let nodes = self.nodes.iter().filter_map(|MappedNode { node, listener, mapped_to }| {
+            Some(format!("node {node} ({}): {}", listener.as_deref().unwrap_or("controller"), mapped_to.as_ref()?))
+        });
+        std::iter::once(cluster).chain(self.context.clone()).chain(nodes).collect()
+    }
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Mapping {
+    pub(super) controls: BTreeMap<BrokerId, NodeControl>,
+    pub(super) clients: Clients,
+    /// The nodes whose log directory does not survive a restart.
+    pub(super) volatile: BTreeSet<BrokerId>,
+    /// Such as `the container kafka-1`.
+    names: BTreeMap<BrokerId, String>,
+    cluster_id: String,
+    /// The log directories that the brokers report.
+    directories: BTreeSet<String>,
+}
+
+impl Mapping {
+    /// Changes nothing, and runs none of the user's commands. `targets` are the nodes that the plan may act on.
+    pub(super) async fn resolve(
+        map: &NodeMap,
+        clients: Clients,
+        endpoint: &Endpoint,
+        survey: &Survey,
+        targets: &BTreeSet<BrokerId>,
+    ) -> Result<Self, ClusterError> {
+        let admin = endpoint.admin(Vec::new());
+        let brokers = survey.brokers.iter().filter(|_| !targets.is_empty());
+        // They are needed only where the process cannot be inspected, and the guard names a missing right.
+        let reported = join_all(brokers.map(|broker| admin.log_dirs_of(&broker.listener, false))).await.into_iter().flatten().flatten();
+        let directories = reported.map(|directory| directory.path).collect();
+        let mut this = Self { controls: map.nodes.clone(), clients, cluster_id: survey.cluster_id.clone(), directories, ..Self::default() };
+        this.names = map.nodes.keys().map(|node| (*node, "the commands of its [[node]]".to_owned())).collect();
+        if let Some(daemon) = this.clients.daemon.clone() {
+            for (node, container) in control::containers(map, &daemon).await? {
+                this.controls.insert(node, NodeControl::Container(container.id));
+                this.names.insert(node, format!("the container {}", container.name));
+                if targets.contains(&node) {
+                    let storage = this.storage_of(node, None).await?;
+                    let is_in_memory = |directory: &String| container.in_memory.iter().any(|mount| Path::new(directory).starts_with(mount));
+                    this.volatile.extend(storage.iter().flat_map(|storage| &storage.directories).any(is_in_memory).then_some(node));
+                }
+            }
+        }
+        this.map_pods(survey).await?;
+        Ok(this)
+    }
+
+    /// A pod runs the node whose ID is on its disk. The number in its name can be another node's.
+    async fn map_pods(&mut self, survey: &Survey) -> Result<(), ClusterError> {
+        let Some(pods) = &self.clients.pods else { return Ok(()) };
+        let script = script(None, &self.directories);
+        let outputs = try_join_all(pods.names().map(|name| pods.shell(name, &script))).await?;
+        for (name, output) in pods.names().zip(outputs) {
+            let wrong = |why: String| ClusterError::misuse(format!("the pod {name} {why}\n  it is in the {}\n  {ADVICE}", pods.context()));
+            let Storage { node, directories, .. } = Storage::read(&output, &self.cluster_id).map_err(wrong)?;
+            if survey.nodes().iter().all(|known| known.id != node) {
+                return Err(wrong(format!("runs node {node}, which the cluster at --bootstrap does not report")));
+            }
+            if let Some(other) = self.names.insert(node, format!("the pod {name}")) {
+                return Err(wrong(format!("runs node {node}, and so does {other}")));
+            }
+            self.controls.insert(node, NodeControl::Pod(name.to_owned()));
+            self.volatile.extend(directories.iter().any(|directory| !pods.is_persistent(name, directory)).then_some(node));
+        }
+        Ok(())
+    }
+
+    pub(super) fn controlled(&self, node: BrokerId) -> Option<Controlled<'_>> {
+        Some(Controlled { node, control: self.controls.get(&node)?, clients: &self.clients, directory: Path::new(".") })
+    }
+
+    fn mismatch(&self, node: BrokerId, why: &str) -> ClusterError {
+        let context = self.clients.context().map_or_else(String::new, |context| format!("\n  it is in the {context}"));
+        ClusterError::misuse(format!("node {node} is mapped to {}, which {why}{context}\n  {ADVICE}", self.names[&node]))
+    }
+
+    /// Checks the cluster ID and the node ID. `None`: the node has commands without `shell`.
+    pub(super) async fn storage_of(&self, node: BrokerId, marker: Option<&str>) -> Result<Option<Storage>, ClusterError> {
+        let controlled = self.controlled(node).ok_or(ClusterError::NoSuchNode(node))?;
+        let Some(output) = controlled.shell(&script(marker, &self.directories)).await? else { return Ok(None) };
+        match Storage::read(&output, &self.cluster_id) {
+            Ok(storage) if storage.node == node => Ok(Some(storage)),
+            Ok(storage) => Err(self.mismatch(node, &format!("runs node {}", storage.node))),
+            Err(why) => Err(self.mismatch(node, &why)),
+        }
+    }
+
+    /// The targets that cannot be identified.
+    pub(super) fn unverified(&self, targets: &BTreeSet<BrokerId>) -> Vec<BrokerId> {
+        let lacks_shell =
+            |node: &BrokerId| matches!(self.controls.get(node), Some(NodeControl::Commands { shell, .. }) if shell.is_empty());
+        targets.iter().copied().filter(lacks_shell).collect()
+    }
+
+    /// Creates the marker topic, finds it on each target's disk, and deletes it. After a failure, it is deleted with the run's topics.
+    pub(super) async fn prove(
+        &self,
+        endpoint: &Endpoint,
+        survey: &Survey,
+        marker: TopicName,
+        targets: &BTreeSet<BrokerId>,
+    ) -> Result<(), ClusterError> {
+        if self.unverified(targets).len() == targets.len() {
+            return Ok(());
+        }
+        let (admin, brokers) = (endpoint.admin(survey.listeners()).with_patience(MARKED_WITHIN), survey.broker_ids());
+        // Every broker gets a replica. Policies often require three.
+        let replicas = |first| brokers.iter().cycle().skip(first).take(brokers.len().min(3)).copied().collect();
+        let placement = Placement::Assigned((0..brokers.len()).step_by(3).map(replicas).collect());
+        let failed = |doing: &'static str| {
+            let marker = &marker;
+            move |error| ClusterError::unusable(format!("cannot {doing} the topic {marker}, which identifies the nodes: {error}"))
+        };
+        admin.create_topics(&[NewTopic { name: marker.clone(), placement, config: BTreeMap::new() }]).await.map_err(failed("create"))?;
+        let give_up_at = endpoint.clock.now() + MARKED_WITHIN;
+        let find = async |node: &BrokerId| {
+            while self.storage_of(*node, Some(marker.as_str())).await?.is_some_and(|storage| !storage.is_marked) {
+                if endpoint.clock.now() >= give_up_at {
+                    return Err(self.mismatch(*node, "belongs to another cluster with the same ID: it lacks a topic that was just created"));
+                }
+                tokio::time::sleep(POLL_EVERY).await;
+            }
+            Ok(())
+        };
+        try_join_all(targets.iter().map(find)).await?;
+        admin.delete_topics(std::slice::from_ref(&marker)).await.map_err(failed("delete"))
+    }
+
+    pub(super) fn topology(&self, endpoint: &Endpoint, survey: &Survey) -> Topology {
+        let mapped = |node: crate::cluster::Node| MappedNode {
+            node: node.id,
+            listener: node.client_listener.map(|listener| listener.to_string()),
+            mapped_to: self.names.get(&node.id).cloned(),
+        };
+        Topology {
+            cluster_id: survey.cluster_id.clone(),
+            bootstrap: endpoint.bootstrap.iter().map(ToString::to_string).collect::<Vec<_>>().join(","),
+            context: self.clients.context(),
+            nodes: survey.nodes().into_iter().map(mapped).collect(),
+        }
+    }
+}

@@ -1,0 +1,110 @@
+//! Compares the API versions of the brokers with what a plan needs. Pure.
+//!
+//! Other services that speak Kafka's protocol lack some APIs, and have only old versions of others.
+
+use std::collections::BTreeMap;
+
+use kafka_protocol::messages::ApiKey;
+
+use crate::ids::BrokerId;
+use crate::kafka::wire::versions::BrokerVersions;
+
+/// Something that a plan uses. Its text completes "needed for".
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
+pub(crate) enum Use {
+    #[error("creating, auditing and deleting topics")]
+    Topics,
+    #[error("idempotent producers")]
+    Idempotence,
+    #[error("transactions")]
+    Transactions,
+    #[error("consumer groups")]
+    Groups,
+    #[error("group.protocol=consumer")]
+    ConsumerProtocol,
+    #[error("deleting the groups of applications")]
+    Apps,
+    #[error("`add-partitions`")]
+    AddPartitions,
+    #[error("`elect-leaders`")]
+    ElectLeaders,
+    #[error("`reassign`")]
+    Reassign,
+    #[error("`config`")]
+    Config,
+    #[error("`delete-records`")]
+    DeleteRecords,
+    #[error("`recreate-topic`")]
+    RecreateTopic,
+}
+
+/// Topic IDs came with this version of Metadata.
+const TOPIC_IDS: (ApiKey, i16) = (ApiKey::Metadata, 10);
+
+impl Use {
+    pub(crate) fn of_step(kind: &str) -> Option<Self> {
+        Some(match kind {
+            "add-partitions" => Self::AddPartitions,
+            "elect-leaders" => Self::ElectLeaders,
+            "reassign" => Self::Reassign,
+            "config" => Self::Config,
+            "delete-records" => Self::DeleteRecords,
+            "recreate-topic" => Self::RecreateTopic,
+            _ => return None,
+        })
+    }
+
+    /// The APIs, each with the oldest version that serves.
+    fn apis(self) -> &'static [(ApiKey, i16)] {
+        use ApiKey::*;
+        match self {
+            Self::Topics => &[(CreateTopics, 2), (DeleteTopics, 1), (Produce, 3), (Fetch, 4), (ListOffsets, 2)],
+            Self::Idempotence => &[(InitProducerId, 0)],
+            Self::Transactions => &[(FindCoordinator, 1), (InitProducerId, 0), (AddPartitionsToTxn, 0), (EndTxn, 0)],
+            Self::Groups => {
+                &[(FindCoordinator, 0), (OffsetCommit, 2), (OffsetFetch, 2), (DescribeGroups, 0), (ListGroups, 0), (DeleteGroups, 0)]
+            }
+            Self::ConsumerProtocol => &[(ConsumerGroupHeartbeat, 0), (ConsumerGroupDescribe, 0)],
+            Self::Apps => &[(ListGroups, 0), (DeleteGroups, 0)],
+            Self::AddPartitions => &[(CreatePartitions, 0)],
+            Self::ElectLeaders => &[(ElectLeaders, 1)],
+            Self::Reassign => &[(AlterPartitionReassignments, 0), (ListPartitionReassignments, 0)],
+            Self::Config => &[(DescribeConfigs, 1), (IncrementalAlterConfigs, 0)],
+            Self::DeleteRecords => &[(DeleteRecords, 0), TOPIC_IDS],
+            Self::RecreateTopic => &[(DescribeConfigs, 1), TOPIC_IDS],
+        }
+    }
+}
+
+/// A line for each missing API or version, with the first broker that lacks it.
+pub(super) fn missing(uses: impl IntoIterator<Item = Use>, brokers: &BTreeMap<BrokerId, BrokerVersions>) -> Vec<String> {
+    let line = |purpose: Use, &(api, needed): &(ApiKey, i16)| {
+        let highest = |versions: &BrokerVersions| versions.range(api as i16).map(|(_, _, highest)| highest);
+        let (broker, versions) = brokers.iter().find(|(_, versions)| highest(versions) < Some(needed))?;
+        let found = highest(versions).map_or_else(|| "does not have it".to_owned(), |highest| format!("has only version {highest}"));
+        Some(format!("{api:?} version {needed} is needed for {purpose}, and broker {broker} {found}"))
+    };
+    uses.into_iter().flat_map(|purpose| purpose.apis().iter().filter_map(move |api| line(purpose, api))).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::kafka::wire::fake_broker::messages::api_versions;
+
+    #[test]
+    fn a_missing_api_and_an_old_version_are_named() {
+        let broker = |apis: &[(ApiKey, i16, i16)]| BrokerVersions::from_response(&api_versions(apis));
+        let brokers = [
+            (BrokerId(1), broker(&[(ApiKey::Metadata, 0, 12), (ApiKey::InitProducerId, 0, 0), (ApiKey::DeleteRecords, 0, 2)])),
+            (BrokerId(2), broker(&[(ApiKey::Metadata, 0, 7), (ApiKey::InitProducerId, 0, 0)])),
+        ];
+        assert_eq!(
+            missing([Use::Idempotence, Use::DeleteRecords], &brokers.into()),
+            [
+                "DeleteRecords version 0 is needed for `delete-records`, and broker 2 does not have it",
+                "Metadata version 10 is needed for `delete-records`, and broker 2 has only version 7",
+            ]
+        );
+    }
+}

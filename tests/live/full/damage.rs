@@ -1,0 +1,69 @@
+//! Each cause of damage on real brokers, and the change that its advice suggests.
+
+use std::path::{Path, PathBuf};
+
+use serde_json::Value;
+
+use crate::plans::shipped;
+use crate::program::{Kept, Running, chaos, run_once};
+use crate::{audit, support};
+
+/// The options that apply the second value of each change in a suggested comparison.
+fn advised(advice: &Value) -> Vec<String> {
+    let words = advice["command"].as_str().unwrap().split(' ').map(|word| word.trim_matches('\''));
+    let second = |change: &str| {
+        let (path, values) = change.split_once('=')?;
+        let second = values.split_once("]],").or_else(|| values.split_once(',')).map_or(values, |(_, second)| second);
+        Some(["--set".to_owned(), format!("{path}={second}")])
+    };
+    words.filter_map(second).flatten().collect()
+}
+
+fn own(name: &str) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("tests/data/damage/{name}.toml"))
+}
+
+#[tokio::test]
+async fn advice_removes_the_damage() {
+    let _turn = support::alone().await;
+    for (plan, options, kind, cause) in [
+        (shipped("acks-1-loss"), &[][..], "lost", "acks_before_replication"),
+        (shipped("unclean-election"), &[], "lost", "unclean_election"),
+        (shipped("duplicates-without-idempotence"), &[], "duplicated", "retry_without_idempotence"),
+        (shipped("power-loss"), &["--set", "cluster.kafka=3.9.2"], "lost", "power_loss"),
+        (own("disk-replaced"), &[], "lost", "disk_replaced"),
+        (own("in-flight"), &[], "reordered", "requests_in_flight"),
+    ] {
+        let run = run_once(&plan, options).run.clone();
+        let damage = &run["damage"][0];
+        assert_eq!([&damage["kind"], &damage["cause"]], [kind, cause], "{}", run["summary"]);
+        for advice in damage["advice"].as_array().unwrap() {
+            let changed = run_once(&plan, &Vec::from_iter(advised(advice).iter().map(String::as_str))).run.clone();
+            let left = changed["damage"].as_array().into_iter().flatten().filter(|damage| damage["kind"] == kind);
+            assert!(changed["audit"]["totals"]["found"].as_u64() > Some(0) && left.count() == 0, "{advice}: {}", changed["summary"]);
+            support::progress(&format!("{cause}: {} {kind}; none after {}", damage["records"], advice["setting"]));
+        }
+    }
+}
+
+/// Kafka's console consumer reads the topic after the run.
+#[tokio::test]
+async fn a_power_loss_loses_records_only_without_eligible_leader_replicas() {
+    let _turn = support::turn(5).await;
+    for (kafka, loses) in [("3.9.2", true), ("4.3.0", false)] {
+        let folder = tempfile::tempdir().unwrap();
+        let out = folder.path().join("out");
+        let mut command = chaos(&["run", "power-loss", "--keep", "--set", &format!("cluster.kafka={kafka}"), "--out"]);
+        let results = Running::of(command.arg(&out)).results(&out);
+        let kept = Kept(results.run["run_id"].as_str().unwrap().to_owned());
+        let arguments = "--bootstrap-server localhost:9092 --topic orders --from-beginning --timeout-ms 30000 \
+                         --property print.offset=true --property print.value=false";
+        let output = audit::tool(&format!("chaos-{}-1", kept.0), "org.apache.kafka.tools.consumer.ConsoleConsumer", arguments);
+        let read = String::from_utf8_lossy(&output.stdout).lines().filter(|line| line.starts_with("Offset:")).count() as u64;
+        let [acknowledged, lost] =
+            [&results.run["totals"]["ok"], &results.run["audit"]["totals"]["lost"]].map(|count| count.as_u64().unwrap());
+        support::progress(&format!("Kafka {kafka}: {acknowledged} acknowledged, {lost} lost, {read} read by the console consumer"));
+        results.assert_all_acknowledged("writer");
+        assert_eq!((acknowledged - lost, lost > 0), (read, loses), "{}", results.stdout);
+    }
+}
