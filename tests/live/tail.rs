@@ -67,7 +67,7 @@ fn assert_all_kinds(compared: &BTreeMap<String, usize>, kafka: &str) {
         "FEATURE_LEVEL_RECORD",
         "NO_OP_RECORD",
         // The tool of Kafka 3.9 and 4.0 does not decode it.
-        if kafka == KAFKA { "LeaderChange" } else { "another control record" },
+        if kafka >= KAFKA { "LeaderChange" } else { "another control record" },
     ] {
         assert!(compared.contains_key(kind), "no {kind} was told");
     }
