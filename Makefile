@@ -40,6 +40,9 @@ SKIP_ROOT := $(if $(or $(CI),$(filter 0,$(shell id -u))),,--skip as_root_)
 OPTIMISED := RUSTC_WORKSPACE_WRAPPER='$(CURDIR)/scripts/$(if $(CLIPPY),clippy-and-compile,optimise-library)'
 # A thread for each test: live tests queue for the machine themselves.
 LIVE := $(OPTIMISED) cargo test $(LOCKED) --all-features --test live -- --test-threads 64 $(SKIP_ROOT)
+# Live tests that "make test" leaves to "make test-long", beside those in tests/live/full: fakes and recordings cover the same features.
+LONG := compare::a_comparison trace::every_layer losses::records workers::workers_send kill::a_kill groups::transactions \
+  operations::a_revoked operations::an_upgraded runs::a_client_link security::mutual_tls delete_and_recover:: refresh::refreshes
 TARGET := $(or $(CARGO_TARGET_DIR),target)
 CHAOS := $(TARGET)/release/chaos
 # Where the programs of a private Kubernetes are installed, unless they are on the path.
@@ -64,7 +67,7 @@ demo: setup build ## set up, build, and run a plan on a real cluster
 	$(CHAOS) run $(PLAN) --kafka $(KAFKA)
 
 .PHONY: test
-test: ## test every feature and the demo, including on real brokers (10 minutes after the build)
+test: ## test every feature, and the main ones on real brokers (9 minutes after the build)
 	scripts/setup test-tools
 	$(if $(filter-out 0,$(CHAOS_TEST_BROWSER)),CHAOS_TEST_BROWSER='$(CHAOS_TEST_BROWSER)' scripts/setup browser)
 	CHAOS_TEST_BROWSER='$(CHAOS_TEST_BROWSER)' $(OPTIMISED) $(MAKE) --no-print-directory quick
@@ -72,7 +75,7 @@ test: ## test every feature and the demo, including on real brokers (10 minutes 
 
 .PHONY: test-live
 test-live: live-setup ## run the part of "make test" that starts brokers
-	$(LIVE) --skip full:: --skip kubernetes:: $(ONLY)
+	$(LIVE) --skip full:: --skip kubernetes:: $(or $(ONLY),$(addprefix --skip ,$(LONG)))
 
 .PHONY: test-full
 test-full: lint test ## run "make lint", "make test", "make test-kubernetes" and "make test-long"
@@ -88,11 +91,12 @@ test-kubernetes: live-setup test-build ## test workers and brokers in pods, on a
 .PHONY: test-long
 test-long: live-setup ## test every shipped plan and older Kafka versions; run the torture and blind tests (over an hour)
 	scripts/setup image 4.0.2
+	scripts/setup image 4.4.0
 	scripts/setup clock
 	scripts/setup examples
 	examples/build confluent-kafka
 	$(if $(SKIP_ROOT),@echo 'not root: leaving out the tests named as_root_*')
-	$(LIVE) full::$(ONLY)
+	$(LIVE) full::$(ONLY) $(if $(ONLY),,$(LONG))
 
 .PHONY: test-build
 test-build: c-toolchain
@@ -132,8 +136,8 @@ blind: live-setup ## diagnose 40 faults whose kind is hidden from the analysis (
 	$(LIVE) full::blind::causes
 
 .PHONY: advice
-advice: live-setup ## run the comparison that each piece of advice suggests (30 minutes)
-	$(LIVE) full::blind::advice full::groups::advice
+advice: live-setup ## run the comparison that each piece of advice suggests (45 minutes)
+	$(LIVE) full::blind::advice full::groups::advice full::damage::advice
 
 .PHONY: torture
 torture: setup ## kill, interrupt, suspend and starve chaos during runs; rewrites results/torture (25 minutes)
