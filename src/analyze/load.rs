@@ -110,7 +110,7 @@ impl Loads {
         let seconds = Some(due_until_us.min(self.drain_us.unwrap_or(i64::MAX)) as f64 / 1e6).filter(|seconds| *seconds > 0.0);
         let acknowledged = |load: &GroupLoad| (load.seconds.ok - load.counts(Part::Warmup).ok) as f64;
         let bytes: Option<f64> =
-            self.iter().map(|(name, load)| Some(acknowledged(load) * settings.group(name)?.record.size_bytes as f64)).sum();
+            self.iter().map(|(name, load)| Some(acknowledged(load) * settings.plan.as_ref()?.value_bytes(name)? as f64)).sum();
         let latency = |is_in: fn(Part) -> bool| {
             let loads = self.groups.values().flat_map(GroupLoad::parts).filter(|(part, _)| is_in(*part));
             quantiles(merged(loads.map(|(_, load)| &load.response_ok)).as_deref())

@@ -17,6 +17,7 @@ pub mod audit;
 pub(crate) mod capacity;
 pub mod compare;
 pub(crate) mod consumers;
+pub(crate) mod effects;
 mod ending;
 mod expect;
 pub mod figures;
@@ -95,6 +96,7 @@ pub struct Analysis {
     consumers: consumers::Consumers,
     groups: groups::Groups,
     apps: apps::Apps,
+    effects: effects::Effects,
     storm: storm::Storm,
     growth: growth::Growth,
     first_acks: first_ack::FirstAcks,
@@ -155,6 +157,7 @@ impl Analysis {
         self.audit.fold(stamped);
         self.unplanned.fold(stamped, &self.steps);
         self.ending.fold(stamped);
+        self.effects.fold(&stamped.fact);
         self.labels.fold(&stamped.fact);
         self.expected.extend(Expected::from_fact(&stamped.fact));
         self.last_us = self.last_us.max(stamped.time_us);
@@ -258,7 +261,16 @@ impl Analysis {
         findings.warnings.extend(warnings::of_clocks(&workers));
         let incidents = incident::incidents(self, &explainer, &findings.layers);
         let mut apps = self.apps(&explainer, &findings, &incidents);
-        let evidence = verdict::Evidence { analysis: self, findings: &findings, outages: &outages, workers: &workers, apps: &apps };
+        let (flows, commands) = (self.effects.flows(&incidents), self.effects.commands());
+        let evidence = verdict::Evidence {
+            analysis: self,
+            findings: &findings,
+            outages: &outages,
+            workers: &workers,
+            apps: &apps,
+            flows: &flows,
+            commands: &commands,
+        };
         let decision = verdict::decide(&evidence);
         for (work, own) in apps.iter_mut().zip(decision.of_apps).filter_map(|(app, own)| Some((app.work.as_mut()?, own))) {
             (work.verdict, work.reason_codes, work.reasons) = (own.verdict, own.reason_codes, own.reasons);
@@ -270,6 +282,8 @@ impl Analysis {
             reason_codes: decision.of_run.reason_codes,
             damage: incident::damage::of(self, &incidents, &apps),
             apps,
+            flows,
+            commands,
             incidents,
             traffic: self.loads.traffic(&self.settings),
             consumer_errors: self.consumers.errors(),

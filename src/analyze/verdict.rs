@@ -6,6 +6,7 @@ mod checks;
 use self::checks::CHECKS;
 use super::Analysis;
 use super::apps::model::App;
+use super::effects::{Command, Flow};
 use super::expect::Expected;
 use super::figures::Measured;
 use super::findings::{Check, CheckFinding, ExpectationFinding, Findings, GroupFinding, Verdict};
@@ -60,6 +61,8 @@ pub(super) struct Evidence<'a> {
     pub(super) outages: &'a OutageReport,
     pub(super) workers: &'a [Worker],
     pub(super) apps: &'a [App],
+    pub(super) flows: &'a [Flow],
+    pub(super) commands: &'a [Command],
 }
 
 /// What a check is applied to.
@@ -75,6 +78,8 @@ enum Subject<'a> {
     App(&'a App),
     /// A producer group, consumer group or application of a strict run.
     Strict(&'a str),
+    Flow(&'a Flow),
+    Command(&'a Command),
     Step(&'a StepRecord),
     Expectation(&'a ExpectationFinding, &'a Expected),
 }
@@ -91,7 +96,7 @@ pub(crate) fn app_setup_case(app: &str) -> String {
     format!("`{app}` used the cluster")
 }
 
-fn cases<'a>(&Evidence { analysis, findings, workers, apps, .. }: &Evidence<'a>) -> Vec<Case<'a>> {
+fn cases<'a>(&Evidence { analysis, findings, workers, apps, flows, commands, .. }: &Evidence<'a>) -> Vec<Case<'a>> {
     let mut cases = Vec::new();
     let mut add = |kind, name, subjects| cases.push(Case { kind, name, subjects });
     add(Check::End, "the run came to its end".to_owned(), vec![Subject::End]);
@@ -123,6 +128,12 @@ fn cases<'a>(&Evidence { analysis, findings, workers, apps, .. }: &Evidence<'a>)
     for name in names.filter(|_| analysis.settings.is_strict()) {
         add(Check::Expect, format!("no lost or skipped record and no client bug was found in `{name}`"), vec![Subject::Strict(name)]);
     }
+    for flow in flows {
+        add(Check::Expect, format!("flow `{}` kept its guarantee", flow.name), vec![Subject::Flow(flow)]);
+    }
+    for command in commands {
+        add(Check::Expect, format!("{} `{}` succeeded", command.result.kind.word(), command.result.name), vec![Subject::Command(command)]);
+    }
     for step in analysis.steps.steps() {
         add(Check::Step, step_name(step), vec![Subject::Step(step)]);
     }
@@ -143,6 +154,8 @@ impl Subject<'_> {
             Self::Producers(group) => Some(group.name.as_str()),
             Self::AppSetup(app) | Self::App(app) => Some(app.name.as_str()),
             Self::Strict(name) => Some(name),
+            Self::Flow(flow) => return flow.apps.clone(),
+            Self::Command(_) => return evidence.apps.iter().filter(|app| app.is_process()).map(|app| app.name.clone()).collect(),
             Self::Expectation(finding, expected) if expected.group().is_none() && finding.met == Some(false) => {
                 let measured = Measured::of(evidence.analysis, evidence.findings);
                 return evidence.apps.iter().map(|app| app.name.clone()).filter(|name| expected.is_exceeded_by(name, &measured)).collect();

@@ -10,7 +10,7 @@ use super::ledger::{Index, Outcomes};
 use super::lost::{self, Edge, Segments};
 use super::sequences::Sequences;
 use crate::ids::{LeaderEpoch, TopicId, TopicPartition};
-use crate::kafka::wire::log::LogBatch;
+use crate::kafka::wire::log::{Entry, LogBatch};
 use crate::load::payload;
 use crate::record::audit::{AuditCounts, AuditPair, AuditPartition, EpochStart, LostPlace, LostRecords};
 
@@ -97,23 +97,23 @@ impl PartitionCheck {
         let mut seen = 0_u64;
         let has_producers = *self.has_producers.get_or_insert_with(|| index.on(&self.partition).next().is_some());
         let is_forwarded = index.claims.apps.has_written(&self.partition, batch, has_producers);
-        for record in batch.records() {
-            match record {
+        for entry in batch.entries() {
+            match entry {
                 // The first batch of an answer, and of a log whose beginning was deleted, may begin earlier than was asked for.
-                Ok(record) if record.offset < self.next_offset => {}
-                Ok(record) => {
+                Ok(Entry { record, .. }) if record.offset < self.next_offset => {}
+                Ok(entry @ Entry { record, .. }) => {
                     self.missing(record.offset);
                     self.next_offset = record.offset + 1;
                     seen += 1;
                     match &mut self.shape {
                         Some(shape) if batch.is_control => shape.marker(&record, batch.transaction_of),
-                        Some(shape) => shape.record(&record, batch.transaction_of),
+                        Some(shape) => shape.record(&entry, batch.transaction_of),
                         None => {}
                     }
                     if !batch.is_control && is_forwarded {
                         self.summary.foreign += 1;
                     } else if !batch.is_control && record.key.and_then(payload::source_of_copy).is_none() {
-                        self.record(record.value, record.offset, epoch, index);
+                        self.record(payload::identity(&entry), record.offset, epoch, index);
                     }
                 }
                 // The batch's checksum fits, so a client wrote it like this: whatever is behind cannot be told apart.
@@ -143,8 +143,7 @@ impl PartitionCheck {
         }
     }
 
-    fn record(&mut self, value: Option<&[u8]>, offset: i64, epoch: LeaderEpoch, index: &Index) {
-        let identity = value.and_then(payload::parse);
+    fn record(&mut self, identity: Option<payload::Identity>, offset: i64, epoch: LeaderEpoch, index: &Index) {
         let Some(identity) = identity else {
             self.summary.foreign += 1;
             return;

@@ -15,8 +15,10 @@
 
 pub(crate) mod apps;
 pub mod check;
+pub(crate) mod committed;
 pub(crate) mod consumed;
 pub mod facts;
+pub(crate) mod flow;
 pub mod ledger;
 mod log;
 mod lost;

@@ -13,6 +13,9 @@ pub(super) struct AppArgs {
     /// Allow the plan to run its own commands and images on this machine
     #[arg(long)]
     pub(super) allow_exec: bool,
+    /// Give the command a bootstrap server on this port of localhost, for an address in its code
+    #[arg(long, value_name = "PORT", requires = "command", value_parser = clap::value_parser!(u16).range(1..))]
+    listen: Option<u16>,
     /// An application to test, named `app`; it gets KAFKA_BOOTSTRAP_SERVERS, and {bootstrap} in its arguments is replaced
     #[arg(last = true, value_name = "COMMAND")]
     command: Vec<String>,
@@ -34,6 +37,7 @@ impl AppArgs {
         let mut text = plan::text_of(path)?;
         if !self.command.is_empty() {
             text = extendable(&text, "apps") + &command_app(&self.command);
+            text.extend(self.listen.map(|port| format!("listen = {port}\n")));
         }
         if !self.topics.is_empty() {
             let written: toml::Table = text.parse().unwrap_or_default();
@@ -47,7 +51,7 @@ impl AppArgs {
 
     /// Whether the plan's only program is the command that the user typed. That needs no permission, unlike a command in a file.
     pub(super) fn is_only_program(&self, plan: &Scenario) -> bool {
-        !self.command.is_empty() && plan.apps.len() == 1 && plan.cluster.own_image().is_none()
+        !self.command.is_empty() && plan.apps.len() == 1 && plan.cluster.own_image().is_none() && plan.other_program().is_none()
     }
 
     /// The first option that needs a plan, if any is given.

@@ -13,6 +13,7 @@ mod completions;
 mod doctor;
 mod existing;
 mod exit;
+mod flows;
 mod forecast;
 mod junit;
 mod kubernetes;

@@ -93,6 +93,11 @@ fn check(files: &[PathBuf], out: &mut dyn Write, colour: bool) -> anyhow::Result
         let path = file.display();
         match plan::read_file(file) {
             Ok(checked) => {
+                if let Err(error) = crate::run::samples(&checked.plan) {
+                    exit = Exit::Usage;
+                    writeln!(out, "error: {error}\n\n{path}: 1 error")?;
+                    continue;
+                }
                 if !checked.warnings.is_empty() {
                     writeln!(out, "{}\n", checked.warnings.render(colour))?;
                 }

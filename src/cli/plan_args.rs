@@ -26,6 +26,9 @@ pub(super) struct PlanArgs {
     /// Also fail on lost or skipped records and on client bugs
     #[arg(long)]
     strict: bool,
+    /// Let the brokers create the topics that clients ask for, with up to 3 replicas
+    #[arg(long, conflicts_with = "bootstrap")]
+    auto_create_topics: bool,
     #[command(flatten)]
     apps: AppArgs,
     #[command(flatten)]
@@ -56,10 +59,14 @@ impl PlanArgs {
     /// The plan with the command line's overrides, and `more` of them. `--set` wins over `--seed`, `--kafka` and `CHAOS_KAFKA`.
     pub(super) async fn load(&self, more: &[String]) -> anyhow::Result<Prepared> {
         let strict = Vec::from_iter(self.strict.then(|| "checks=strict".to_owned()));
-        let sets = [&self.set, more, &strict].concat();
         let (path, name) = (&self.plan, self.plan.display().to_string());
         let with_overrides = |brokers| -> anyhow::Result<(String, Vec<String>)> {
             let text = self.apps.text(path, brokers)?;
+            let creation =
+                [("auto.create.topics.enable", "true".to_owned()), ("default.replication.factor", brokers.unwrap_or(1).min(3).to_string())];
+            let creation =
+                creation.iter().filter(|_| self.auto_create_topics).map(|(name, value)| format!("cluster.config.\"{name}\"={value}"));
+            let sets = [&Vec::from_iter(creation), &self.set, more, &strict].concat();
             if sets.is_empty() {
                 return Ok((text, Vec::new()));
             }

@@ -7,6 +7,7 @@ use std::io::Write;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::{Component, Path, PathBuf};
 
+pub(super) use self::dry_run::sample_lines;
 use super::plan_args::{PlanArgs, Prepared};
 use super::view::ViewArgs;
 use super::{Exit, Globals, Output, UsageError, junit};

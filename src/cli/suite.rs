@@ -8,6 +8,7 @@ use anyhow::Context;
 use clap::builder::PossibleValuesParser;
 
 use super::existing::ExistingArgs;
+use super::flows::FlowArgs;
 use super::{Exit, Globals, Output, UsageError, junit};
 use crate::clock::Clock;
 use crate::model::secret::mask_plan;
@@ -28,6 +29,7 @@ const RUNS_MAX: u32 = 100;
 Examples:
   chaos suite -- python my_service.py
   chaos suite --feed payments -- ./consumer --brokers {bootstrap}
+  chaos suite --feed orders=order.json --flow orders:invoices -- java -jar billing.jar
   chaos suite --faults cluster -- python my_service.py
   chaos suite --apps apps.toml --allow-exec --repeat 3 --junit target/chaos.xml
   chaos suite --report results/my-suite --markdown
@@ -39,10 +41,9 @@ pub(super) struct Arguments {
     /// Create this topic; repeatable [default with a command: orders]
     #[arg(long, value_name = "NAME", value_parser = super::apps::topic_name)]
     topic: Vec<String>,
-    /// Create this topic and write records to it, for applications that consume; repeatable
-    #[arg(long, value_name = "NAME", value_parser = super::apps::topic_name)]
-    feed: Vec<String>,
-    /// Test the applications in this TOML file, which may also define topics
+    #[command(flatten)]
+    flows: FlowArgs,
+    /// Test the applications in this TOML file, which may also define topics, producers, flows, checks and helpers
     #[arg(long, value_name = "FILE")]
     apps: Option<PathBuf>,
     /// Allow the commands and images in the --apps and --nodes files to run
@@ -57,6 +58,12 @@ pub(super) struct Arguments {
     /// The command may fall silent after it has written regularly
     #[arg(long, requires = "command")]
     irregular: bool,
+    /// Give the command a bootstrap server on this port of localhost, for an address in its code
+    #[arg(long, value_name = "PORT", requires = "command", value_parser = clap::value_parser!(u16).range(1..))]
+    listen: Option<u16>,
+    /// Let the brokers create the topics that clients ask for
+    #[arg(long, conflicts_with = "bootstrap")]
+    auto_create_topics: bool,
     /// Number of runs
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=i64::from(RUNS_MAX)))]
     repeat: u32,
@@ -70,7 +77,7 @@ pub(super) struct Arguments {
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
     /// Rebuild the scorecard from the runs in this directory instead of running anything
-    #[arg(long, value_name = "DIR", conflicts_with_all = ["topic", "feed", "faults", "apps", "repeat", "seed", "out", "dry_run", "command", "bootstrap"])]
+    #[arg(long, value_name = "DIR", conflicts_with_all = ["topic", "feed", "flow", "check", "faults", "apps", "repeat", "seed", "out", "dry_run", "command", "bootstrap"])]
     report: Option<PathBuf>,
     /// Write the scorecard as JUnit XML to this file
     #[arg(long, value_name = "FILE")]
@@ -120,12 +127,17 @@ async fn measure(arguments: &Arguments, globals: Globals) -> anyhow::Result<Exit
         return Err(UsageError(format!("the suite needs three brokers, but the cluster has {brokers}; use `chaos run` with a plan")).into());
     }
     let keys = [(arguments.job, "kind = \"job\"\n"), (arguments.irregular, "writes = \"irregular\"\n")];
-    let app_keys: String = keys.into_iter().filter_map(|(is_set, key)| is_set.then_some(key)).collect();
+    let mut app_keys: String = keys.into_iter().filter_map(|(is_set, key)| is_set.then_some(key)).collect();
+    app_keys.extend(arguments.listen.map(|port| format!("listen = {port}\n")));
+    let (feeds, flow_topics, tables) = (arguments.flows.feeds()?, arguments.flows.topics(), arguments.flows.tables()?);
     let options = Options {
         app_keys: &app_keys,
         faults: &arguments.faults,
         topics: &arguments.topic,
-        feeds: &arguments.feed,
+        feeds: &feeds,
+        flow_topics: &flow_topics,
+        tables: &tables,
+        creates_topics: arguments.auto_create_topics,
         apps: apps.as_ref().map(|(path, text)| AppsFile { path, text }),
         command: &arguments.command,
         kafka: arguments.kafka.as_deref(),
@@ -133,10 +145,12 @@ async fn measure(arguments: &Arguments, globals: Globals) -> anyhow::Result<Exit
         existing: existing.as_ref().map(|existing| &existing.additions),
     };
     // Invalid options must not leave a directory behind.
-    let text = mask_plan(&build(PLAN, options).map_err(PlanError::from)?.plan.source.text);
+    let plan = build(PLAN, options).map_err(PlanError::from)?.plan;
+    let (text, samples) = (mask_plan(&plan.source.text), crate::run::samples(&plan)?);
     if arguments.dry_run {
         let mut out = Output::stdout();
         write!(out, "{text}")?;
+        super::run::sample_lines(&samples).iter().try_for_each(|line| writeln!(out, "# {line}"))?;
         return Ok(Exit::Success);
     }
     let clock = Clock::real();

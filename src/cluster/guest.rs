@@ -101,7 +101,7 @@ impl GuestHost {
         self.create(request, body).await
     }
 
-    async fn create(&self, request: &GuestRequest, body: ContainerCreateBody) -> Result<Guest, ClusterError> {
+    pub(super) async fn create(&self, request: &GuestRequest, body: ContainerCreateBody) -> Result<Guest, ClusterError> {
         let name = self.run.clients_name(&request.group);
         self.remove_left_over(&name).await?;
         let client = self.daemon.client();
@@ -168,7 +168,7 @@ impl GuestHost {
         }))
     }
 
-    fn body(&self, request: &GuestRequest) -> ContainerCreateBody {
+    pub(super) fn body(&self, request: &GuestRequest) -> ContainerCreateBody {
         let mut labels = labels::of_run(&self.run, &Owner::current());
         labels.insert(labels::CLIENTS_OF.to_owned(), request.group.clone());
         ContainerCreateBody {

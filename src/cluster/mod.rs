@@ -15,6 +15,7 @@
 //! ```
 
 mod address;
+pub(crate) mod compose;
 pub mod daemon;
 pub mod docker;
 mod error;

@@ -7,6 +7,8 @@ mod apart;
 mod apps;
 mod bootstrap;
 pub mod consumers;
+pub(crate) mod contents;
+mod effects;
 #[cfg(test)]
 pub(crate) mod fixtures;
 pub mod generator;

@@ -5,6 +5,7 @@
 use std::fmt::Debug;
 use std::path::Path;
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 
@@ -17,6 +18,7 @@ use crate::member::control::Control;
 use crate::member::launch::Remote;
 use crate::plan::Scenario;
 use crate::record::fact::RunStarted;
+use crate::record::sink::FactSink;
 
 /// Every kind, in start order. Readers come first, so that they see the first record arrive.
 const KINDS: &[fn(&Scenario) -> Workloads<'_>] =
@@ -27,6 +29,9 @@ pub(crate) type Workloads<'a> = Vec<Result<Box<dyn Workload + 'a>, EngineError>>
 
 /// A workload that is starting.
 pub(crate) type Starting<'a> = BoxFuture<'a, Result<Box<dyn GroupHandle>, EngineError>>;
+
+/// Shows what a long task is doing.
+pub(crate) type Progress<'a> = &'a (dyn Fn(&str) + Sync);
 
 /// What a workload may use before the start time of the load is fixed.
 #[derive(Clone, Copy)]
@@ -62,9 +67,19 @@ pub(crate) trait Workload: Debug + Send + Sync {
         Ok(Vec::new())
     }
 
+    /// Checks that the local ports which it needs are free. A dry run does not ask.
+    fn check_ports(&self) -> Result<(), EngineError> {
+        Ok(())
+    }
+
     /// What it needs from the runtime.
     fn needs(&self) -> &[Capability] {
         &[]
+    }
+
+    /// Starts what other workloads depend on. Called for one workload after the other, before any `prepare`. May be cancelled.
+    fn set_up<'a>(&'a self, _setting: Setting<'a>) -> BoxFuture<'a, Result<(), EngineError>> {
+        Box::pin(async { Ok(()) })
     }
 
     /// Does slow set-up before the start time of the load is fixed. May be cancelled.
@@ -93,6 +108,16 @@ pub(crate) trait Workload: Debug + Send + Sync {
 
     /// The load is about to end: a client that has not recovered by now hangs.
     fn conclude(&self, _now: Moment, _ending: Ending) {}
+
+    /// How much longer than usual the drain may take because of it.
+    fn longer_drain(&self) -> Duration {
+        Duration::ZERO
+    }
+
+    /// Verifies results after the audit, while the cluster is up. May be cancelled.
+    fn verify<'a>(&'a self, _setting: Setting<'a>, _facts: &'a FactSink, _progress: Progress<'a>) -> BoxFuture<'a, ()> {
+        Box::pin(async {})
+    }
 }
 
 /// All workloads of a plan, in start order. Does no I/O.

@@ -17,6 +17,9 @@
 //! record to record: it does not compress.
 
 use crate::ids::ProducerIndex;
+use crate::kafka::wire::log::Entry;
+use crate::kafka::wire::marks::Mark;
+use crate::load::id;
 use crate::load::seed::group_hash;
 
 /// Shortest value that holds the whole header.
@@ -77,16 +80,21 @@ fn checksum(value: &[u8]) -> u32 {
     crc32c::crc32c_append(crc32c::crc32c(&value[..DUE_END]), &value[FULL_HEADER..])
 }
 
-const GOLDEN: u64 = 0x9e37_79b9_7f4a_7c15;
+pub(super) const GOLDEN: u64 = 0x9e37_79b9_7f4a_7c15;
+
+/// The output function of SplitMix64.
+#[inline]
+pub(super) fn mix(mut word: u64) -> u64 {
+    word = (word ^ (word >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
+    word = (word ^ (word >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
+    word ^ (word >> 31)
+}
 
 /// SplitMix64, eight bytes at a step: about 1 ns each.
 fn fill(bytes: &mut [u8], mut state: u64) {
     let mut next = || {
         state = state.wrapping_add(GOLDEN);
-        let mut word = state;
-        word = (word ^ (word >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        word = (word ^ (word >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        (word ^ (word >> 31)).to_le_bytes()
+        mix(state).to_le_bytes()
     };
     let (words, rest) = bytes.as_chunks_mut::<8>();
     words.fill_with(&mut next);
@@ -129,15 +137,26 @@ pub fn parse(value: &[u8]) -> Option<Identity> {
     })
 }
 
+/// The identity in a record's ID header or else in its value. A record that a step has written has none.
+pub(crate) fn identity(entry: &Entry<'_>) -> Option<Identity> {
+    if Mark::of(entry.headers).is_some() {
+        return None;
+    }
+    entry.headers.get(id::ID_HEADER).map_or_else(|| parse(entry.value()), |header| id::identity(header, entry.value()))
+}
+
 /// Only the scheduled send time, which saves the checksum.
 #[cfg(feature = "librdkafka")]
-pub(crate) fn due_us(value: &[u8]) -> Option<i64> {
-    Some(i64::from_le_bytes(value.get(GROUP_END..DUE_END).filter(|_| value.starts_with(&MAGIC))?.try_into().ok()?))
+pub(crate) fn due_us<'a>(value: &[u8], headers: impl Iterator<Item = (&'a str, Option<&'a [u8]>)>) -> Option<i64> {
+    match headers.filter(|(name, _)| [id::ID_HEADER, crate::kafka::wire::marks::STEP_HEADER].contains(name)).last() {
+        Some((_, header)) => id::due_us(header?),
+        None => Some(i64::from_le_bytes(value.get(GROUP_END..DUE_END).filter(|_| value.starts_with(&MAGIC))?.try_into().ok()?)),
+    }
 }
 
 /// Distinguishes records that had the same offset at different times.
 pub(crate) fn fingerprint(value: &[u8]) -> u32 {
-    crc32c::crc32c(&value[..value.len().min(DUE_END)])
+    crc32c::crc32c(if value.starts_with(&MAGIC) { &value[..value.len().min(DUE_END)] } else { value })
 }
 
 /// A consumer group's copy of a record keeps the value. Its key is this, then `GROUP/TOPIC/PARTITION/OFFSET`.

@@ -3,15 +3,40 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+/// A command line and its surroundings.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Program {
+    /// The program and its arguments. Empty: the image's own.
+    pub(crate) command: Vec<String>,
+    pub(crate) env: BTreeMap<String, String>,
+    /// Relative to the plan. `None`: the current directory.
+    pub(crate) directory: Option<String>,
+    /// The parts of `command` and `env` that must appear in no output.
+    pub(crate) secrets: Vec<String>,
+}
+
+/// A service of a Compose file.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct ComposeService {
+    /// Relative to the plan.
+    pub(crate) file: String,
+    pub(crate) service: String,
+    /// The other services to start.
+    pub(crate) with: Vec<String>,
+    /// The host name that leads to `listen` in the container.
+    pub(crate) kafka_host: String,
+}
+
 /// A program that is run as it is, and measured from the wire.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct AppSpec {
     pub(crate) name: String,
     pub(crate) count: u32,
-    /// The program and its arguments. Empty: the image's own.
-    pub(crate) command: Vec<String>,
+    pub(crate) program: Program,
     pub(crate) image: Option<String>,
-    pub(crate) env: BTreeMap<String, String>,
+    pub(crate) compose: Option<ComposeService>,
+    /// The port of its first bootstrap server.
+    pub(crate) listen: Option<u16>,
     pub(crate) start_within: Duration,
     /// It exits by itself when its work is done.
     pub(crate) is_job: bool,
@@ -19,8 +44,12 @@ pub(crate) struct AppSpec {
     pub(crate) writes_irregularly: bool,
     /// The longest extension of the run while it has not recovered.
     pub(crate) grace: Duration,
-    /// The parts of `command` and `env` that must appear in no output.
-    pub(crate) secrets: Vec<String>,
+}
+
+impl AppSpec {
+    pub(crate) fn is_container(&self) -> bool {
+        self.image.is_some() || self.compose.is_some()
+    }
 }
 
 /// The `if` of a step: something that one of these applications must have used on the wire.

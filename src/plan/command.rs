@@ -35,13 +35,13 @@ pub(crate) const TOPIC_MARK: &str = "# From --topic.";
 
 /// The table of one `--topic`, to be appended to a plan.
 pub(crate) fn command_topic(name: &str, brokers: usize) -> String {
-    format!("\n\n{TOPIC_MARK}\n{}", topic_table(name, brokers))
+    format!("\n\n{TOPIC_MARK}\n{}", topic_table(name, brokers, ""))
 }
 
-/// A `[[topic]]` table that survives the loss of one broker, if there are enough of them.
-pub(super) fn topic_table(name: &str, brokers: usize) -> String {
+/// A `[[topic]]` table that survives the loss of one broker, if there are enough of them. `more` continues its `config`.
+pub(super) fn topic_table(name: &str, brokers: usize, more: &str) -> String {
     let (name, replicas) = (toml::Value::from(name), brokers.min(3));
-    let config = format!("config = {{ \"min.insync.replicas\" = {} }}", replicas.saturating_sub(1).max(1));
+    let config = format!("config = {{ \"min.insync.replicas\" = {}{more} }}", replicas.saturating_sub(1).max(1));
     format!("[[topic]]\nname = {name}\npartitions = 6\nreplication = {replicas}\n{config}\n")
 }
 

@@ -74,6 +74,7 @@ pub(crate) fn with_prefix(plan: &Scenario, prefix: &str) -> Result<Scenario, Pro
     }
     let mut prefixed = super::read(&plan.source.path, &text)?.plan;
     (prefixed.seed, prefixed.cluster.kafka, prefixed.source.sha256) = (plan.seed, plan.cluster.kafka.clone(), plan.source.sha256.clone());
+    prefixed.own_directory.clone_from(&plan.own_directory);
     Ok(prefixed)
 }
 

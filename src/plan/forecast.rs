@@ -76,7 +76,7 @@ impl Forecast {
         Self {
             nodes,
             memory_bytes: plan.cluster.memory_bytes.saturating_mul(nodes as u64),
-            groups: plan.producers.iter().map(|group| producers(group, brokers, end)).collect(),
+            groups: plan.producers.iter().map(|group| producers(group, plan.value_bytes(&group.name), brokers, end)).collect(),
             requesters: plan.requesters.iter().map(|group| requesters(group, end)).collect(),
             consumers: plan.consumers.len() as u64 + members,
             consumer_connections_max: plan.consumers.len() as u64 * brokers * 2 + members * (brokers + 2),
@@ -98,7 +98,7 @@ impl Forecast {
     }
 }
 
-fn producers(group: &ProducerGroup, brokers: u64, end: Duration) -> GroupForecast {
+fn producers(group: &ProducerGroup, value_bytes: Option<usize>, brokers: u64, end: Duration) -> GroupForecast {
     let clients = group.share.map_or(group.count, |share| group.count.div_ceil(share.get()));
     let count = f64::from(group.count);
     let sends_for = within(&group.active, end);
@@ -115,7 +115,7 @@ fn producers(group: &ProducerGroup, brokers: u64, end: Duration) -> GroupForecas
         producers: group.count,
         clients,
         records_per_second,
-        bytes_per_second: records_per_second.map(|rate| rate * group.record.size_bytes as f64),
+        bytes_per_second: records_per_second.zip(value_bytes).map(|(rate, bytes)| rate * bytes as f64),
         sends_for,
         records: records_per_second.filter(|_| is_open).map(|rate| rate / count * sending),
         connections_max: u64::from(clients).saturating_mul(brokers + 1),

@@ -21,6 +21,7 @@ mod scenario;
 pub mod schema;
 mod sections;
 pub mod show;
+pub(crate) mod show_effects;
 pub(crate) mod show_groups;
 pub(crate) mod suite;
 mod suite_steps;

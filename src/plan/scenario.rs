@@ -1,12 +1,13 @@
 //! A whole checked plan.
 
 use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use crate::fault::operation::Timed;
 use crate::model::{
-    AppSpec, AuditSpec, ClusterConfig, ConsumerGroup, ExistingSpec, Expectation, GroupSpec, NodeMap, Phases, PlanSource, ProducerSpec,
-    RequesterGroup, TopicSpec, TransactionSpec, WatchSpec,
+    AppSpec, AuditSpec, ClusterConfig, ConsumerGroup, ContentSpec, Effects, ExistingSpec, Expectation, GroupSpec, NodeMap, Phases,
+    PlanSource, ProducerSpec, RequesterGroup, TopicSpec, TransactionSpec, WatchSpec,
 };
 
 /// The only form in which the crate works with a plan. Lists are in the order of the file.
@@ -23,6 +24,9 @@ pub(crate) struct Scenario {
     pub(crate) consumers: Vec<ConsumerGroup>,
     pub(crate) groups: Vec<GroupSpec>,
     pub(crate) apps: Vec<AppSpec>,
+    /// By the name of the producer group. The others send binary values.
+    pub(crate) contents: BTreeMap<String, ContentSpec>,
+    pub(crate) effects: Effects,
     /// The producer and consumer groups with `observe = "wire"`.
     pub(crate) observed: Vec<String>,
     /// By the name of the producer group.
@@ -42,9 +46,28 @@ pub(crate) struct Scenario {
     pub(crate) node_map: NodeMap,
     pub(crate) watch: Option<WatchSpec>,
     pub(crate) source: PlanSource,
+    /// Replaces the directory of a generated plan as the start of its relative paths.
+    pub(crate) own_directory: Option<PathBuf>,
 }
 
 impl Scenario {
+    /// Where its relative paths start.
+    pub(crate) fn directory(&self) -> PathBuf {
+        self.own_directory.clone().unwrap_or_else(|| Path::new(&self.source.path).parent().unwrap_or(Path::new("")).to_owned())
+    }
+
+    /// The size of a producer group's values. `None` if they come from a template or a file.
+    pub(crate) fn value_bytes(&self, group: &str) -> Option<usize> {
+        let spec = self.producers.iter().find(|spec| spec.name == group)?;
+        (!self.contents.contains_key(group)).then_some(spec.record.size_bytes)
+    }
+
+    /// The first table that runs a program or changes a schema registry, other than the applications.
+    pub(crate) fn other_program(&self) -> Option<&str> {
+        let registering = self.contents.iter().find(|(_, spec)| spec.registry().is_some_and(|registry| registry.may_register));
+        self.effects.programs().map(|(name, _)| name).next().or(registering.map(|(group, _)| group.as_str()))
+    }
+
     /// Begins the names of the run's topics, groups and transactional IDs. Empty on a cluster that chaos started.
     pub(crate) fn prefix(&self) -> String {
         self.existing.as_ref().map(|existing| existing.prefix.clone()).unwrap_or_default()

@@ -19,6 +19,7 @@ use crate::model::{
     Active, Arrivals, BootstrapServer, ConsumerGroup, Estimate, Load, NetworkMode, ProducerSpec, Replication, RequesterGroup, SecuritySpec,
     TopicList, TopicSpec,
 };
+use crate::model::{ContentSpec, ValueSpec};
 
 pub use crate::compat::plan::{json, text};
 
@@ -32,12 +33,15 @@ pub(crate) fn to_text(plan: &Scenario) -> String {
     section(&mut lines, "cluster", cluster(plan));
     section(&mut lines, "topics", topics(&plan.topics));
     let Scenario { groups, transactions, apps, .. } = plan;
-    let producers = |spec: &ProducerSpec| group(spec).into_iter().chain(transactions.get(&spec.name).map(show_groups::transaction));
+    let producers = |spec: &ProducerSpec| {
+        group(spec, plan.contents.get(&spec.name)).into_iter().chain(transactions.get(&spec.name).map(show_groups::transaction))
+    };
     section(&mut lines, "producers", plan.producers.iter().flat_map(producers).collect());
     section(&mut lines, "requesters", plan.requesters.iter().flat_map(requesters).collect());
     section(&mut lines, "consumers", plan.consumers.iter().map(consumer).collect());
     section(&mut lines, "groups", groups.iter().flat_map(show_groups::text).collect());
     section(&mut lines, "apps", apps.iter().flat_map(show_groups::app_text).collect());
+    section(&mut lines, "verify", super::show_effects::text(&plan.effects));
     section(&mut lines, "audit", audit(plan));
     section(&mut lines, "time", time(plan));
     section(&mut lines, "expect", plan.expectations.iter().map(ToString::to_string).collect());
@@ -110,13 +114,23 @@ fn topics(topics: &[TopicSpec]) -> Vec<String> {
     topics.chunk_by(alike).filter_map(line).collect()
 }
 
-fn group(group: &ProducerSpec) -> Vec<String> {
+fn group(group: &ProducerSpec, content: Option<&ContentSpec>) -> Vec<String> {
     let noun = if group.count == 1 { "producer" } else { "producers" };
     let mut lines = vec![format!("{}: {} {noun}, {}", group.name, group.count, load(&group.load, group.count))];
     let topics: Vec<&str> = group.topics.iter().take(NAMES_SHOWN_MAX).map(TopicName::as_str).collect();
     let more = if group.topics.len() > topics.len() { format!(" and {} more", group.topics.len() - topics.len()) } else { String::new() };
     let keys = group.record.keys.map_or_else(|| "no keys".to_owned(), |keys| format!("{keys} keys"));
-    lines.push(format!("  to {}{more}, records of {} with {keys}", topics.join(", "), show_size(group.record.size_bytes as u64)));
+    let records = match content.map(|content| &content.value) {
+        None => format!("of {} with {keys}", show_size(group.record.size_bytes as u64)),
+        Some(ValueSpec::Template(_)) => "from a template".to_owned(),
+        Some(ValueSpec::TemplateFile(path)) => format!("from the template in {path:?}"),
+        Some(ValueSpec::File(path, _)) => format!("replayed from {path:?}"),
+    };
+    lines.push(format!("  to {}{more}, records {records}", topics.join(", ")));
+    if let Some(registry) = content.and_then(ContentSpec::registry) {
+        let action = if registry.may_register { "registered if it is missing" } else { "looked up" };
+        lines.push(format!("  the Avro schema is {action} under {:?} at {}", registry.subject, registry.url));
+    }
     if let Some(share) = group.share {
         lines.push(format!("  {share} producers per client"));
     }
@@ -221,7 +235,7 @@ pub(crate) fn to_json(plan: &Scenario) -> Value {
     let transactions: BTreeMap<_, _> = plan.transactions.iter().map(|(name, spec)| (name, show_groups::transaction_json(spec))).collect();
     let cluster = &plan.cluster;
     let nodes = |ids: Vec<crate::ids::BrokerId>| ids.into_iter().map(|id| id.0).collect::<Vec<_>>();
-    json!({
+    let mut value = json!({
         "name": plan.name,
         "about": plan.about,
         "seed": plan.seed,
@@ -240,7 +254,7 @@ pub(crate) fn to_json(plan: &Scenario) -> Value {
             "security": cluster.security.as_ref().map(security_json),
         },
         "topics": plan.topics.iter().map(topic_json).collect::<Vec<_>>(),
-        "producers": plan.producers.iter().map(group_json).collect::<Vec<_>>(),
+        "producers": plan.producers.iter().map(|group| group_json(group, plan.value_bytes(&group.name))).collect::<Vec<_>>(),
         "requesters": plan.requesters.iter().map(requesters_json).collect::<Vec<_>>(),
         "consumers": plan.consumers.iter().map(|group| json!({ "name": group.name, "topics": group.topics })).collect::<Vec<_>>(),
         "consumer_groups": plan.groups.iter().map(show_groups::json).collect::<Vec<_>>(),
@@ -253,7 +267,9 @@ pub(crate) fn to_json(plan: &Scenario) -> Value {
         "recovery_at_ms": estimate_json(timeline.recovery_at),
         "end_at_ms": estimate_json(timeline.end_at),
         "expect": plan.expectations.iter().map(ToString::to_string).collect::<Vec<_>>(),
-    })
+    });
+    super::show_effects::add_json(&plan.effects, &mut value);
+    value
 }
 
 fn topic_json(topic: &TopicSpec) -> Value {
@@ -280,14 +296,14 @@ fn requesters_json(group: &RequesterGroup) -> Value {
     })
 }
 
-fn group_json(group: &ProducerSpec) -> Value {
+fn group_json(group: &ProducerSpec, value_bytes: Option<usize>) -> Value {
     let mut value = json!({
         "name": group.name,
         "count": group.count,
         "engine": group.engine.name(),
         "share": group.share,
         "topics": group.topics,
-        "record": { "size_bytes": group.record.size_bytes, "keys": group.record.keys },
+        "record": { "size_bytes": value_bytes, "keys": group.record.keys },
         "active": { "from_ms": millis(group.active.from), "until_ms": group.active.until.map(millis) },
         "ramp_ms": millis(group.ramp),
         "config": mask_properties(&group.config),

@@ -56,20 +56,28 @@ pub(super) fn transaction_json(spec: &TransactionSpec) -> Value {
 pub(crate) fn app_text(app: &AppSpec) -> Vec<String> {
     let mut lines = vec![format!("{}: {} instance{}", app.name, app.count, if app.count == 1 { "" } else { "s" })];
     lines.extend(app.image.as_ref().map(|image| format!("  image {image}")));
-    lines.extend((!app.command.is_empty()).then(|| format!("  command {:?}", mask_command(&app.command))));
-    lines.extend((!app.env.is_empty()).then(|| format!("  env {:?}", mask_properties(&app.env))));
+    lines.extend(app.compose.as_ref().map(|of| format!("  service {} of {:?}, with {:?}", of.service, of.file, of.with)));
+    lines.extend(super::show_effects::program("command", &app.program));
+    lines.extend(app.listen.map(|port| format!("  bootstrap server on port {port}")));
     lines
 }
 
 pub(super) fn app_json(app: &AppSpec) -> Value {
-    json!({
+    let mut value = json!({
         "name": app.name,
         "count": app.count,
-        "command": mask_command(&app.command),
+        "command": mask_command(&app.program.command),
         "image": app.image,
-        "env": mask_properties(&app.env),
+        "env": mask_properties(&app.program.env),
         "start_within_ms": millis(app.start_within),
-    })
+    });
+    let compose = app.compose.as_ref().map(|of| json!({ "file": of.file, "service": of.service, "with": of.with }));
+    for (key, entry) in [("compose", json!(compose)), ("directory", json!(app.program.directory)), ("listen", json!(app.listen))] {
+        if !entry.is_null() {
+            value[key] = entry;
+        }
+    }
+    value
 }
 
 /// How faults reach the nodes of an existing cluster: a line for each container or command.

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::ops::Range;
+use std::path::Path;
 
 use toml::de::{DeTable, DeValue};
 
@@ -28,13 +29,24 @@ const NODES: &str = r#"nodes = 3
 opts = "-XX:TieredStopAtLevel=1"
 "#;
 
+/// Topics that brokers create must survive the suite's faults.
+const AUTO_CREATION: &str = r#""auto.create.topics.enable" = true
+"default.replication.factor" = 3
+"#;
+
 /// What the user chose.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Options<'a> {
     /// Topics to create.
     pub(crate) topics: &'a [String],
     /// Topics to create and write to.
-    pub(crate) feeds: &'a [String],
+    pub(crate) feeds: &'a [Feed],
+    /// The topics of the flows in `tables`, each with whether it is a final output.
+    pub(crate) flow_topics: &'a [(String, bool)],
+    /// `[[flow]]` and `[[check]]` tables.
+    pub(crate) tables: &'a str,
+    /// Brokers create the topics that clients ask for.
+    pub(crate) creates_topics: bool,
     /// The `--apps` file.
     pub(crate) apps: Option<AppsFile<'a>>,
     /// The command of the application `app`; may be empty.
@@ -49,7 +61,17 @@ pub(crate) struct Options<'a> {
     pub(crate) existing: Option<&'a Additions>,
 }
 
-/// A file of `[[apps]]` and `[[topic]]` tables.
+#[derive(Clone, Debug)]
+pub(crate) struct Feed {
+    pub(crate) topic: String,
+    /// The key of `record` that names a file, and its path. `None`: binary values.
+    pub(crate) record: Option<(&'static str, String)>,
+}
+
+/// The tables that the `--apps` file may have.
+const OF_APPS_FILE: [&str; 6] = ["apps", "topic", "producers", "flow", "check", "helper"];
+
+/// A file of `[[apps]]` and the tables around them.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct AppsFile<'a> {
     pub(crate) path: &'a str,
@@ -61,12 +83,12 @@ pub(crate) struct AppsFile<'a> {
 /// # Errors
 /// If the options or the file are invalid. Problems in the file refer to its own lines.
 pub(crate) fn build(path: &str, options: Options<'_>) -> Result<Parsed, Problems> {
-    let tables = options.apps.map(|file| only_tables(file.path, file.text, "--apps", &["apps", "topic"])).transpose()?.unwrap_or_default();
+    let tables = options.apps.map(|file| only_tables(file.path, file.text, "--apps", &OF_APPS_FILE)).transpose()?.unwrap_or_default();
     let head = head(options, &declared_topics(&tables.parse().unwrap_or_default()));
     let app = if options.command.is_empty() { String::new() } else { command_app(options.command) + options.app_keys };
     let brokers = options.existing.and_then(|existing| existing.cluster.brokers.first_chunk()).map_or([1, 2, 3], |ids| ids.map(|id| id.0));
     let parse = |steps: &str| {
-        let text = format!("{head}{tables}{steps}{app}");
+        let text = format!("{head}{tables}{}{steps}{app}", options.tables);
         super::read(path, &options.existing.map_or_else(|| text.clone(), |existing| existing.apply(&text))).map_err(|problems| {
             let in_file = options.apps.and_then(|file| relocated(&problems, head.len()..head.len() + tables.len(), file.path, &tables));
             in_file.unwrap_or(problems)
@@ -75,7 +97,9 @@ pub(crate) fn build(path: &str, options: Options<'_>) -> Result<Parsed, Problems
     // The steps need the applications, and the topic names after `count` has been expanded.
     let plan = parse("")?.plan;
     let topics: Vec<String> = plan.topics.iter().map(|topic| topic.name.to_string()).collect();
-    parse(&steps(&selected(options.faults), Targets { brokers, topics: &topics, apps: &plan.apps }))
+    let mut parsed = parse(&steps(&selected(options.faults), Targets { brokers, topics: &topics, apps: &plan.apps }))?;
+    parsed.plan.own_directory = Some(options.apps.and_then(|file| Path::new(file.path).parent()).unwrap_or(Path::new("")).to_owned());
+    Ok(parsed)
 }
 
 /// The text of the file of `option`, ready to be embedded. It is checked alone first, so that it cannot add keys to the surrounding plan.
@@ -94,7 +118,10 @@ fn misplaced(root: &DeTable<'_>, text: &str, option: &str, allowed: &[&str]) -> 
         if !allowed.contains(&name) {
             let problem = Problem::error(key.span(), format!("`{name}` is not allowed in the file of {option}"));
             problems.push(
-                problem.hint(format!("the file may contain only {} tables; everything else belongs in a plan", tables.join(" and "))),
+                problem.hint(format!(
+                    "the file may contain only {} tables; everything else belongs in a plan",
+                    crate::digits::listed(&tables)
+                )),
             );
         } else if !has_array_header(text, key.span().start) || !matches!(value.get_ref(), DeValue::Array(_)) {
             problems.push(Problem::error(key.span(), format!("`{name}` must be written as `[[{name}]]` tables")));
@@ -122,6 +149,7 @@ fn head(options: Options<'_>, declared: &BTreeSet<&str>) -> String {
     let seed = options.seed.unwrap_or(1);
     let kafka = options.kafka.map(|version| format!("kafka = {}\n", quoted(version))).unwrap_or_default();
     let nodes = if options.existing.is_some() { "" } else { NODES };
+    let creation = if options.creates_topics { AUTO_CREATION } else { "" };
     let mut text = format!(
         r#"name = "suite"
 about = "Runs applications through the standard faults."
@@ -130,30 +158,42 @@ outage-threshold = "1s"
 checks = "strict"
 
 [cluster]
-{kafka}{nodes}
+{kafka}{nodes}{creation}
 [phases]
 warmup = "15s"
 steady = "10s"
 recovery = "30s"
 "#
     );
-    let needs_default = !options.command.is_empty() && options.topics.is_empty() && options.feeds.is_empty();
-    let named = options.topics.iter().chain(options.feeds).map(String::as_str);
-    for name in distinct(named.chain(needs_default.then_some(DEFAULT_TOPIC)).chain([REFERENCE_TOPIC])) {
+    let named = options.topics.iter().chain(options.feeds.iter().map(|feed| &feed.topic));
+    let named = Vec::from_iter(named.chain(options.flow_topics.iter().map(|(topic, _)| topic)).map(String::as_str));
+    let needs_default = !options.command.is_empty() && named.is_empty();
+    for name in distinct(named.into_iter().chain(needs_default.then_some(DEFAULT_TOPIC)).chain([REFERENCE_TOPIC])) {
         if !declared.contains(name) {
-            text += &format!("\n{}", topic_table(name, 3));
+            // Kafka Streams gives an output the timestamp of its input, which would hide the latency of a flow.
+            let is_output = options.flow_topics.contains(&(name.to_owned(), true));
+            text += &format!("\n{}", topic_table(name, 3, if is_output { r#", "message.timestamp.type" = "LogAppendTime""# } else { "" }));
         }
     }
-    text += &producers("reference", &[REFERENCE_TOPIC]);
+    text += &producers("reference", &[REFERENCE_TOPIC], KEYS);
     text += "observe = \"wire\"\n";
-    if !options.feeds.is_empty() {
-        text += &producers("feed", &distinct(options.feeds.iter().map(String::as_str)));
+    let binary = distinct(options.feeds.iter().filter(|feed| feed.record.is_none()).map(|feed| feed.topic.as_str()));
+    if !binary.is_empty() {
+        text += &producers("feed", &binary, KEYS);
+    }
+    for (number, (topic, (key, path))) in options.feeds.iter().filter_map(|feed| Some((&feed.topic, feed.record.as_ref()?))).enumerate() {
+        let name = if number == 0 && binary.is_empty() { "feed".to_owned() } else { format!("feed{}", number + 1) };
+        // A dump has keys of its own.
+        let keys = if *key == "file" { String::new() } else { format!(", {KEYS}") };
+        text += &producers(&name, &[topic], &format!("{key} = {}{keys}", quoted(path)));
     }
     text + "\n"
 }
 
+const KEYS: &str = "keys = 1000";
+
 /// One native producer that writes 20 records per second to each topic.
-fn producers(name: &str, topics: &[&str]) -> String {
+fn producers(name: &str, topics: &[&str], record: &str) -> String {
     let rate = 20 * topics.len();
     let topics = topics.iter().copied().map(quoted).collect::<Vec<_>>().join(", ");
     format!(
@@ -162,7 +202,7 @@ fn producers(name: &str, topics: &[&str]) -> String {
 name = "{name}"
 topics = [{topics}]
 rate = "{rate}/s"
-record = {{ keys = 1000 }}
+record = {{ {record} }}
 config = {{ acks = "all" }}
 "#
     )
@@ -198,7 +238,8 @@ mod tests {
         let checked = build("suite.toml", options).unwrap();
         assert_eq!(topics(&checked), ["orders", "chaos-reference"]);
         assert_eq!((checked.plan.seed, checked.plan.cluster.kafka.as_str()), (9, "3.9.2"));
-        let fed = build("suite.toml", Options { topics: &named, feeds: &named, ..options }).unwrap();
+        let feeds = named.clone().map(|topic| Feed { topic, record: None });
+        let fed = build("suite.toml", Options { topics: &named, feeds: &feeds, ..options }).unwrap();
         assert_eq!(topics(&fed), ["in", "chaos-reference"]);
         assert_eq!(fed.plan.producers.len(), 2);
     }

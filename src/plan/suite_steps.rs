@@ -67,6 +67,8 @@ fn actions(fault: &str, Targets { brokers: [first, second, third], topics, apps 
             services().map(restart).chain([wait(6), RECOVERED.to_owned(), wait(4)]).collect()
         }
         "app-scale" => {
+            // A fixed port serves one instance.
+            let services = || services().filter(|app| app.listen.is_none());
             let by = |more: u32| {
                 let scale = |app: &AppSpec| format!(r#"scale = {{ group = "{}", to = {} }}"#, app.name, app.count + more);
                 let settle = only_if("subscribes", &Vec::from_iter(services()), &[wait(8), RECOVERED.to_owned()]);

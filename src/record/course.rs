@@ -5,11 +5,12 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::effects::{CommandResult, FlowResult};
 use super::fact::Fact;
 use crate::compat::stored;
 use crate::ids::{BrokerId, StepNumber, TopicName};
 
-/// Typed details of a later event of the run. Read it through its serialised form.
+/// Typed details of the run, mostly of a later event. Read it through its serialised form.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct RunFact {
@@ -30,6 +31,10 @@ pub(crate) enum RunEvent {
     BrokerTimedOut { node: BrokerId },
     /// Precedes the `RunEnded` of a run that ended early.
     Stopped { cause: EndCause },
+    /// Replaces any earlier result of that name.
+    Flow(Box<FlowResult>),
+    /// The same, for a check or a helper.
+    Command(CommandResult),
 }
 
 impl RunEvent {

@@ -13,6 +13,7 @@ pub mod broker;
 pub mod consumers;
 pub(crate) mod course;
 pub(crate) mod detected;
+pub(crate) mod effects;
 pub mod error;
 pub mod error_sums;
 pub mod fact;

@@ -9,9 +9,10 @@ use crate::analyze::summary;
 use crate::analyze::workers::State;
 use crate::digits::{bytes, counted, grouped};
 use crate::record::apps::APP_ENGINE;
+use crate::record::effects::CommandKind;
 use crate::record::groups::TransactionCounts;
 use crate::report::text::format::{span_ms, span_us};
-use crate::report::text::{apps, workers};
+use crate::report::text::{apps, flows, workers};
 
 /// A record is worth a line if it waited twice as long as any outage, and this much more.
 const SLOWEST_MARGIN_MS: i64 = 2_000;
@@ -40,10 +41,14 @@ pub(crate) struct Row {
 impl Headline {
     pub(crate) fn of(findings: &Findings, diagnosis: &Diagnosis) -> Self {
         let met = findings.expectations.iter().filter(|expectation| expectation.met == Some(true)).count();
-        let mut qualifier = match findings.expectations.len() {
-            0 => "the plan has no expectations".to_owned(),
-            all => format!("{met} of {all} expectations"),
+        let mut parts = match findings.expectations.len() {
+            0 => Vec::new(),
+            all => vec![format!("{met} of {all} expectations")],
         };
+        let checks = diagnosis.commands.iter().filter(|command| command.result.kind == CommandKind::Check);
+        parts.extend(share_passed(diagnosis.flows.iter().map(|flow| flow.verdict).collect(), "flow"));
+        parts.extend(share_passed(checks.map(|check| check.verdict).collect(), "check"));
+        let mut qualifier = if parts.is_empty() { "the plan has no expectations".to_owned() } else { parts.join(", ") };
         if findings.verdict == Verdict::Pass {
             qualifier.extend([Harm::Lost, Harm::Skipped].into_iter().filter_map(|harm| unexpected(diagnosis, harm)));
         }
@@ -68,10 +73,23 @@ impl Headline {
         Self {
             qualifier,
             reasons: findings.reasons.iter().filter(|reason| !is_given(reason)).cloned().collect(),
-            rows: records.into_iter().chain(observed.into_iter().flat_map(bugs)).chain(rows.into_iter().flatten()).collect(),
+            rows: effects(diagnosis).chain(records).chain(observed.into_iter().flat_map(bugs)).chain(rows.into_iter().flatten()).collect(),
             apps: processes.into_iter().map(app).collect(),
         }
     }
+}
+
+fn share_passed(verdicts: Vec<Verdict>, noun: &str) -> Option<String> {
+    let all = verdicts.len();
+    (all > 0).then(|| format!("{} of {}", verdicts.into_iter().filter(|verdict| *verdict == Verdict::Pass).count(), counted(all, noun)))
+}
+
+/// A check or helper that did not pass has its reason instead.
+fn effects(diagnosis: &Diagnosis) -> impl Iterator<Item = Row> {
+    let flows =
+        diagnosis.flows.iter().map(|flow| Row { label: "Flow", text: flows::sentence(flow), is_alarming: flow.verdict != Verdict::Pass });
+    let passed = diagnosis.commands.iter().filter(|command| command.verdict == Verdict::Pass);
+    flows.chain(passed.map(|command| Row { label: "Command", text: command.summary.clone(), is_alarming: false }))
 }
 
 /// A loss that no expectation covers leaves the verdict at PASS, so it stands beside it.

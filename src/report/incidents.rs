@@ -21,6 +21,9 @@ pub(super) fn write(folder: &Path, diagnosis: &Diagnosis) -> Result<()> {
     if !diagnosis.apps.is_empty() {
         super::app_files::write(folder, &diagnosis.apps)?;
     }
+    if !diagnosis.flows.is_empty() {
+        super::text::flows::write_csv(folder, diagnosis)?;
+    }
     replace_table(&folder.join(INCIDENTS), COLUMNS, diagnosis.incidents.iter().map(cells))
 }
 

@@ -8,7 +8,7 @@ use super::html::{self, Content};
 use super::summary::{self, Paragraphs, Summary};
 use super::text::style::Style;
 use super::text::table::{self, Titled};
-use super::text::{Page, apps, audit, consumer_groups, consumers, groups, head, layers, requesters, steps, storm, workers};
+use super::text::{Page, apps, audit, consumer_groups, consumers, flows, groups, head, layers, requesters, steps, storm, workers};
 use crate::analyze::findings::Findings;
 use crate::analyze::incident::model::Diagnosis;
 
@@ -41,6 +41,8 @@ pub(super) const SECTIONS: &[Section] = &[
     Prose(summary::opening_text, summary::opening_markdown),
     Html("application", |run| html::apps::overview(run.diagnosis, run.headline)),
     Html("overview", |run| html::overview::section(run.content, run.headline, run.incidents)),
+    SummaryTable(flows::overview),
+    Table("causes", "table-flows", |_, diagnosis| flows::findings(diagnosis)),
     Prose(summary::damage_text, summary::damage_markdown),
     Html("causes", |run| html::damage::causes(&run.diagnosis.damage)),
     SummaryTable(consumer_groups::overview),

@@ -46,7 +46,8 @@ pub(super) async fn audit(plan: &Scenario, cluster: &dyn Cluster, ledger: &Ledge
             }
         }
     };
-    let unidentified = plan.producers.iter().filter(|group| group.record.size_bytes < payload::IDENTITY);
+    let lacks_header = |group: &str| plan.contents.get(group).is_some_and(|content| !content.has_id_header);
+    let unidentified = plan.producers.iter().filter(|group| group.record.size_bytes < payload::IDENTITY || lacks_header(&group.name));
     let circumstances = facts::Circumstances {
         took: clock.now().since(began),
         refused: ledger.refused(),

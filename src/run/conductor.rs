@@ -25,7 +25,7 @@ use super::phases::Phases;
 use super::requests::REQUESTS;
 use super::stop::{Stop, StopCause};
 use super::supervisor::Supervisor;
-use super::{RunError, RunOptions, audit, broker_config, capabilities, started, topics, workers};
+use super::{RunError, RunOptions, audit, broker_config, capabilities, contents, started, topics, workers};
 use crate::analyze::expected;
 use crate::audit::Ledger;
 use crate::audit::ledger::RECORDS_MAX;
@@ -35,6 +35,7 @@ use crate::cluster::{self, ClusterError, Progress, RunId, UpOptions};
 use crate::digits::counted;
 use crate::engine::workload::{Setting, Workload};
 use crate::kafka::admin::Admin;
+use crate::load::content::Contents;
 use crate::record::course::{EndCause, RunEvent};
 use crate::record::fact::Fact;
 use crate::record::folder::RunFolder;
@@ -92,7 +93,12 @@ pub(super) async fn run_on(
         Source::Runtime(runtime) => runtime.supports(&options.plan.cluster, capability),
         Source::Lent(cluster) => cluster.supports(capability),
     })?;
-    let fleet = options.site.workers.map(|workers| Fleet::new(workers, &options.plan, &id, clock)).transpose()?;
+    workloads.iter().try_for_each(|workload| workload.check_ports())?;
+    if !options.plan.contents.is_empty() {
+        screen.stage("checking the records");
+    }
+    let contents = contents::resolved(&options.plan).await?;
+    let fleet = options.site.workers.map(|workers| Fleet::new(workers, &options.plan, &contents, &id, clock)).transpose()?;
     warnings.extend(fleet.as_ref().and_then(Fleet::warning));
     for warning in &warnings {
         screen.note(Tone::Warning, warning);
@@ -110,7 +116,8 @@ pub(super) async fn run_on(
     stop.catch_panics();
     let is_existing = options.plan.existing.is_some();
     let is_healed = AtomicBool::new(true);
-    let run = Run { source, options, screen, clock, stop, workloads, fleet, warnings, metrics, folder, id, is_existing, is_healed };
+    let run =
+        Run { source, options, screen, clock, stop, workloads, contents, fleet, warnings, metrics, folder, id, is_existing, is_healed };
     tracing::info!(run = %run.id, folder = %run.folder.path().display(), "run started");
     let outcome = run.carry_out().await;
     if outcome.is_err() {
@@ -145,6 +152,7 @@ struct Run<'a> {
     clock: &'a Clock,
     stop: &'a Stop,
     workloads: Vec<Box<dyn Workload + 'a>>,
+    contents: Contents,
     fleet: Option<Fleet>,
     warnings: Vec<String>,
     /// Where live figures can be had, if they are wanted.
@@ -252,6 +260,7 @@ impl Run<'_> {
         let loaded = self.load(cluster, load_start, phases, &ledger, facts.clone()).await;
         if loaded.is_ok() {
             self.audit(&**cluster, &ledger, &facts).await;
+            self.unless_stopped(self.verify(&**cluster, &facts)).await;
         }
         self.close(&facts, loaded.as_ref().err());
         drop(facts);
@@ -289,9 +298,22 @@ impl Run<'_> {
             relay.set_consumers(plan.consumers.iter().map(|consumer| consumer.name.clone()));
         }
         let members = self.fleet.as_ref().map(Fleet::members);
-        let setting = Setting { cluster, clock: self.clock, run: &self.id, folder: self.folder.path(), workers: members.as_ref() };
+        let setting = Setting { workers: members.as_ref(), ..self.setting(cluster) };
+        for workload in &self.workloads {
+            workload.set_up(setting).await?;
+        }
         try_join_all(self.workloads.iter().map(|workload| workload.prepare(setting))).await?;
         Ok([&self.warnings[..], &found].concat())
+    }
+
+    fn setting<'a>(&'a self, cluster: &'a dyn Deployment) -> Setting<'a> {
+        Setting { cluster, clock: self.clock, run: &self.id, folder: self.folder.path(), workers: None }
+    }
+
+    async fn verify(&self, cluster: &dyn Deployment, facts: &FactSink) {
+        for workload in &self.workloads {
+            workload.verify(self.setting(cluster), facts, &|text| self.screen.stage(text)).await;
+        }
     }
 
     /// Reads the topics back, unless the run is to end.

@@ -76,8 +76,10 @@ impl Permissions {
 
     pub(crate) fn check_programs(self, plan: &Scenario) -> Result<(), RunError> {
         self.check_images(&plan.cluster)?;
-        let Some(app) = plan.apps.first().filter(|_| !self.programs) else { return Ok(()) };
-        let reason = "the plan runs a command or an image on this machine; review it with --dry-run, then add --allow-exec".to_owned();
-        Err(EngineError::App { app: app.name.clone(), reason, is_plan_fault: true }.into())
+        let first = plan.other_program().or(plan.apps.first().map(|app| app.name.as_str()));
+        let Some(name) = first.filter(|_| !self.programs) else { return Ok(()) };
+        let what = if plan.contents.contains_key(name) { "registers a schema" } else { "runs a command or an image on this machine" };
+        let reason = format!("the plan {what}; review it with --dry-run, then add --allow-exec");
+        Err(EngineError::App { app: name.to_owned(), reason, is_plan_fault: true }.into())
     }
 }

@@ -40,6 +40,8 @@ pub(super) struct Phases {
     steady_at: Moment,
     steps_at: Moment,
     recovery: Duration,
+    /// What workloads add to the drain.
+    pub(super) longer_drain: Duration,
     has_steps: bool,
     phase: Phase,
     until: Option<Moment>,
@@ -54,7 +56,16 @@ impl Phases {
         let steady_at = load_start + plan.warmup;
         let steps_at = steady_at + plan.steady;
         let (phase, until) = if plan.warmup.is_zero() { (Phase::Steady, steps_at) } else { (Phase::Warmup, steady_at) };
-        Self { steady_at, steps_at, recovery: plan.recovery, has_steps, phase, until: Some(until), held_until: None }
+        Self {
+            steady_at,
+            steps_at,
+            recovery: plan.recovery,
+            longer_drain: Duration::ZERO,
+            has_steps,
+            phase,
+            until: Some(until),
+            held_until: None,
+        }
     }
 
     /// Makes the end of the load wait for [`Self::release`].
@@ -134,7 +145,7 @@ impl Phases {
             // Counted from when it was due, so that a busy machine does not stretch the run.
             (Phase::Steady, _) if due => (Phase::Recovery, Some(self.steps_at + self.recovery)),
             (Phase::Steps, Input::StepsOver) => (Phase::Recovery, Some(now + self.recovery.max(END_LEAD))),
-            (Phase::Recovery, _) if due && self.held_until.is_none() => (Phase::Drain, Some(now + DRAIN_AND_CLOSE_MAX)),
+            (Phase::Recovery, _) if due && self.held_until.is_none() => (Phase::Drain, Some(now + DRAIN_AND_CLOSE_MAX + self.longer_drain)),
             (Phase::Drain, _) if due => (Phase::End, None),
             _ => return None,
         };

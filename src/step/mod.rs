@@ -22,6 +22,7 @@ pub(crate) mod pause;
 mod power_loss;
 mod prelude;
 pub(crate) mod process;
+mod produce;
 mod protocol;
 pub(crate) mod reassign;
 pub(crate) mod recreate_topic;
@@ -71,4 +72,6 @@ kind::table! {
     replace::KIND,
     acl::KIND,
     power_loss::KIND,
+    produce::POISON,
+    produce::RESEND,
 }

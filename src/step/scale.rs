@@ -14,6 +14,10 @@ pub(super) static KIND: Definition = define(&KEYS, Effect::AdminChange, read, "s
 fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     let (to, grace, name) = (arguments.integer("to"), arguments.duration("grace"), arguments.text("group")?);
     let (states, to, grace, group) = (scene.group(&name)?, to? as u32, grace?, name.value.to_owned());
+    if to > 1 && scene.members.listening.contains(&group) {
+        let problem = Problem::error(arguments.span_of("to"), format!("`{group}` has `listen`, which serves one instance"));
+        scene.report(problem.hint("make it read KAFKA_BOOTSTRAP_SERVERS, and remove `listen`"));
+    }
     let stopped: Vec<u32> = (to..states.len() as u32).filter(|index| states[*index as usize] != NodeEffect::Exited).collect();
     if stopped.is_empty() && to as usize <= states.len() {
         let problem = Problem::error(arguments.span_of("to"), format!("scaling `{group}` to {to} starts or stops no member at this step"));

@@ -8,6 +8,7 @@ use futures_util::future::{BoxFuture, join_all, try_join_all};
 use futures_util::{StreamExt, stream};
 use tokio::task::JoinSet;
 
+use super::contents::Delivery;
 use super::job::Job;
 use super::link::{Link, Stage};
 use super::local::Processes;
@@ -21,6 +22,7 @@ use crate::engine::share::{Division, Kind, Share};
 use crate::engine::workload::{Starting, Workload};
 use crate::engine::{EngineContext, GroupHandle};
 use crate::ids::{BrokerId, HostPort, ProducerIndex};
+use crate::load::content::Contents;
 use crate::member::launch::{Process, Remote};
 use crate::member::protocol::Settings;
 use crate::plan::Scenario;
@@ -34,6 +36,7 @@ pub(crate) struct Fleet {
     coordinator: Share,
     undivided: Vec<String>,
     platform: Arc<dyn Platform>,
+    contents: Delivery,
     tasks: Mutex<JoinSet<()>>,
 }
 
@@ -45,17 +48,19 @@ impl Fleet {
     pub(crate) const LEAD: Duration = Duration::from_secs(1);
 
     /// Starts nothing.
-    pub(crate) fn new(workers: &Workers, plan: &Scenario, run: &RunId, clock: &Clock) -> Result<Self, ClusterError> {
+    pub(crate) fn new(workers: &Workers, plan: &Scenario, contents: &Contents, run: &RunId, clock: &Clock) -> Result<Self, ClusterError> {
         let platform: Arc<dyn Platform> = match &workers.job {
             Some(settings) => Arc::new(Job::new(settings.clone(), workers.count, plan, run, clock)),
             None => Arc::new(Processes::new(workers.count)),
         };
-        Ok(Self::on(platform, workers.divide(plan)?, clock))
+        let contents = Delivery::of(plan, contents, workers.job.is_some());
+        let contents = contents.map_err(|reason| ClusterError::Existing { reason, is_request_fault: true })?;
+        Ok(Self { contents, ..Self::on(platform, workers.divide(plan)?, clock) })
     }
 
     pub(super) fn on(platform: Arc<dyn Platform>, Division { coordinator, workers, undivided }: Division, clock: &Clock) -> Self {
         let links = Links(workers.into_iter().zip(1..).map(|(share, worker)| Arc::new(Link::new(worker, share, clock.clone()))).collect());
-        Self { links, coordinator, undivided, platform, tasks: Mutex::default() }
+        Self { links, coordinator, undivided, platform, contents: Delivery::default(), tasks: Mutex::default() }
     }
 
     pub(crate) fn len(&self) -> usize {
@@ -86,6 +91,7 @@ impl Fleet {
                 plan: plan.source.text.clone(),
                 seed: plan.seed,
                 share: link.share.clone(),
+                contents: self.contents.clone(),
                 brokers: brokers.clone().collect(),
                 credentials: (!self.platform.delivers_credentials()).then(|| credentials.clone()),
             }))));

@@ -8,6 +8,7 @@
 //! The coordinator keeps the steps, probes, analysis and audit. A worker receives the run's time origin on its own clock, so its events
 //! need no conversion.
 
+mod contents;
 mod fleet;
 mod job;
 mod link;

@@ -157,9 +157,11 @@ impl Worker {
     async fn load(&self, mut commands: mpsc::UnboundedReceiver<LoadCommand>) -> Result<Report, String> {
         let unexpected = || "a command arrived out of order".to_owned();
         let Some(LoadCommand::Prepare(assignment)) = commands.recv().await else { return Err(unexpected()) };
-        let Assignment { worker, plan, seed, share, brokers, credentials } = *assignment;
+        let Assignment { worker, plan, seed, share, contents, brokers, credentials } = *assignment;
         let plan =
             crate::plan::read("the plan", &plan).map_err(|_| "it rejects the plan; it must be the same build as the coordinator")?.plan;
+        let own = plan.clone();
+        let contents = tokio::task::spawn_blocking(move || contents.load(&own)).await.map_err(|error| error.to_string())??;
         let credentials = credentials.or_else(|| self.credentials.clone()).ok_or("it has no credentials")?;
         let security = credentials.security().map_err(|error| format!("its client configuration is invalid: {error}"))?;
         let access = self.access.get_or_init(|| Access::of(&security));
@@ -188,7 +190,7 @@ impl Worker {
             facts: facts.clone(),
             ledger: Arc::clone(&ledger),
             worker,
-            generator: Arc::new(Generator::of(share)),
+            generator: Arc::new(Generator::of(share, contents)),
         };
         let watch = context.generator.watch(self.clock.clone(), facts);
         let handles = clients.start(&brokers, &context).await.map_err(|error| error.to_string())?;

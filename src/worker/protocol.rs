@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncBufRead, AsyncBufReadExt, AsyncRead, AsyncWrite, AsyncWriteExt, BufReader};
 use tokio::time::timeout;
 
+use super::contents::Delivery;
 use crate::audit::consumed::transactions::Transactions;
 use crate::audit::ledger::{Outcomes, PairOutcomes, ProducerEntry};
 use crate::audit::sequences::Sequences;
@@ -18,7 +19,7 @@ use crate::member::protocol::Settings;
 use crate::record::fact::Stamped;
 
 /// A worker's first line. Increment the protocol number with any change to the messages.
-pub(super) const GREETING: &str = concat!("chaos ", env!("CARGO_PKG_VERSION"), " (worker protocol 1)");
+pub(super) const GREETING: &str = concat!("chaos ", env!("CARGO_PKG_VERSION"), " (worker protocol 2)");
 
 /// Either side gives up on the other after this much silence. The coordinator pings at least once a second.
 pub(super) const SILENCE_MAX: Duration = Duration::from_secs(15);
@@ -60,6 +61,7 @@ pub(super) struct Assignment {
     pub(super) plan: String,
     pub(super) seed: u64,
     pub(super) share: Share,
+    pub(super) contents: Delivery,
     /// Each with the listener for the load, and whether a step adds it later.
     pub(super) brokers: Vec<(BrokerId, HostPort, bool)>,
     /// `None` if the platform delivers them.

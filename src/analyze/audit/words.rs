@@ -89,7 +89,7 @@ pub(crate) fn remarks(audit: &AuditFinding) -> Vec<String> {
         remarks.push(format!("{unread} of {} partitions could not be read: {topic}/{partition}: {why}", audit.partitions));
     }
     for group in &audit.unidentified {
-        remarks.push(format!("records of group `{group}` are too short to identify and were not audited; increase `record.size`"));
+        remarks.push(format!("records of group `{group}` have no ID and were not audited; increase `record.size`, or keep `id-header`"));
     }
     remarks
 }

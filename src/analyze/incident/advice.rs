@@ -59,8 +59,10 @@ fn additions(settings: &Settings, text: &str) -> String {
     let mut words: Vec<&str> = topics.iter().filter_map(|topic| Some(["--topic", topic.get("name")?.as_str()?])).flatten().collect();
     // The user adds the permissions for an existing cluster, so that no pasted command has them unread.
     words.extend(settings.existing().iter().flat_map(|cluster| &cluster.options).map(String::as_str));
-    let has_image = settings.plan.as_ref().is_some_and(|plan| plan.cluster.own_image().is_some());
-    words.extend((has_image || !planned.is_empty()).then_some("--allow-exec"));
+    let has_program = settings.plan.as_ref().is_some_and(|plan| plan.cluster.own_image().is_some() || plan.other_program().is_some());
+    words.extend((has_program || !planned.is_empty()).then_some("--allow-exec"));
+    let listen = typed.last().and_then(|app| Some(format!("--listen={}", app.get("listen")?)));
+    words.extend(listen.as_deref());
     if let Some(command) = typed.last().and_then(|app| app.get("command")?.as_array()) {
         words.extend(std::iter::once("--").chain(command.iter().filter_map(toml::Value::as_str)));
     }

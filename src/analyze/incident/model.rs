@@ -10,6 +10,7 @@ use serde::Serialize;
 use super::damage::model::Damage;
 use crate::analyze::apps::model::App;
 use crate::analyze::consumers::ConsumerError;
+use crate::analyze::effects::{Command, Flow};
 use crate::analyze::groups::model::{ConsumerGroup, Totals, code};
 use crate::analyze::labels::Labelled;
 use crate::analyze::load::Traffic;
@@ -131,6 +132,11 @@ pub(crate) struct Diagnosis {
     pub(crate) consumer_errors: Vec<ConsumerError>,
     pub(crate) consumer_groups: Vec<ConsumerGroup>,
     pub(crate) apps: Vec<App>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) flows: Vec<Flow>,
+    /// Checks and helpers.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) commands: Vec<Command>,
     /// By producer group or consumer group.
     pub(crate) transactions: BTreeMap<String, TransactionCounts>,
     #[serde(skip_serializing_if = "Vec::is_empty")]

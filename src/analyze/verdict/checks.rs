@@ -5,7 +5,8 @@ use std::collections::BTreeSet;
 use super::Rank::{Aborted, Damage, Doubt, Fail, Hang, Interrupted, Unmeasured, Void};
 use super::{Evidence, LATENESS_MAX_US, LATENESS_P99_MAX_US, Rank, Subject, apps, step_name};
 use crate::analyze::apps::model::App;
-use crate::analyze::findings::{ExpectationFinding, GroupFinding, UnplannedFinding};
+use crate::analyze::effects::Flow;
+use crate::analyze::findings::{ExpectationFinding, GroupFinding, UnplannedFinding, Verdict};
 use crate::analyze::groups::model::{ConsumerGroup, Failure};
 use crate::analyze::parts::Part;
 use crate::analyze::summary::pairs;
@@ -13,6 +14,7 @@ use crate::analyze::workers::Worker;
 use crate::digits::counted;
 use crate::record::apps::{APP_ENGINE, owner_of};
 use crate::record::course::EndCause;
+use crate::record::effects::CommandKind;
 use crate::record::fact::StepOutcome;
 use crate::record::groups::FailureKind;
 use crate::record::step::StepRecord;
@@ -47,6 +49,9 @@ pub(super) const CHECKS: &[(&str, Rank, Rule)] = &[
     ("group_not_resumed", Hang, Rule::ConsumerGroup(group_not_resumed)),
     ("app_crashed", Damage, Rule::App(apps::crashed)),
     ("app_exited", Damage, Rule::App(apps::exited)),
+    ("flow_broken", Damage, Rule::Flow(|flow| flow.broken.iter().map(|how| format!("flow `{}`: {how}", flow.name)).collect())),
+    ("check_failed", Damage, Rule::Command(CommandKind::Check, Verdict::Fail)),
+    ("helper_failed", Fail, Rule::Command(CommandKind::Helper, Verdict::Fail)),
     ("records_lost", Damage, Rule::Strict(records_lost)),
     ("records_skipped", Damage, Rule::Strict(records_skipped)),
     ("client_bug", Damage, Rule::Strict(client_bug)),
@@ -56,6 +61,9 @@ pub(super) const CHECKS: &[(&str, Rank, Rule)] = &[
     ("step_cancelled", Fail, Rule::Step(Some(StepOutcome::Cancelled), "was cancelled: the run ended first")),
     ("step_unfinished", Fail, Rule::Step(None, "did not end")),
     ("expectation_not_met", Fail, Rule::Expectation(expectation_not_met)),
+    ("flow_unknown", Unmeasured, Rule::Flow(|flow| flow.unknown.iter().map(|why| format!("flow `{}`: {why}", flow.name)).collect())),
+    ("check_unknown", Unmeasured, Rule::Command(CommandKind::Check, Verdict::Unknown)),
+    ("helper_unknown", Unmeasured, Rule::Command(CommandKind::Helper, Verdict::Unknown)),
     ("not_audited", Unmeasured, Rule::Strict(not_audited)),
     ("expectation_not_measured", Unmeasured, Rule::Expectation(expectation_not_measured)),
 ];
@@ -75,6 +83,9 @@ pub(super) enum Rule {
     AppSetup(fn(&App) -> Vec<String>),
     App(fn(&Evidence<'_>, &App) -> Vec<String>),
     Strict(fn(&Evidence<'_>, &str) -> Vec<String>),
+    Flow(fn(&Flow) -> Vec<String>),
+    /// A command of this kind has this verdict.
+    Command(CommandKind, Verdict),
     /// A step had this outcome, which the text describes.
     Step(Option<StepOutcome>, &'static str),
     Expectation(fn(&ExpectationFinding) -> Vec<String>),
@@ -94,6 +105,8 @@ impl Rule {
             (Self::AppSetup(find), Subject::AppSetup(app)) => find(app),
             (Self::App(find), Subject::App(app)) => find(run, app),
             (Self::Strict(find), Subject::Strict(name)) => find(run, name),
+            (Self::Flow(find), Subject::Flow(flow)) => find(flow),
+            (Self::Command(kind, verdict), Subject::Command(of)) => reason_if((of.result.kind, of.verdict) == (kind, verdict), &of.summary),
             (Self::Step(outcome, what), Subject::Step(step)) if step.outcome == outcome && !run.allows(step) => {
                 let detail = if step.detail.is_empty() { String::new() } else { format!(" ({})", step.detail) };
                 vec![format!("{} {what}{detail}", step_name(step))]

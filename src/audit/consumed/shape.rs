@@ -6,7 +6,7 @@ use std::ops::Range;
 use roaring::{RoaringBitmap, RoaringTreemap};
 
 use crate::audit::ledger::Author;
-use crate::kafka::wire::log::LogRecord;
+use crate::kafka::wire::log::{Entry, LogRecord};
 use crate::load::payload;
 
 #[derive(Debug, Default)]
@@ -64,7 +64,7 @@ impl LogShape {
         Self { probes, ..Self::default() }
     }
 
-    pub(in crate::audit) fn record(&mut self, record: &LogRecord<'_>, transaction_of: Option<i64>) {
+    pub(in crate::audit) fn record(&mut self, entry @ Entry { record, .. }: &Entry<'_>, transaction_of: Option<i64>) {
         let (offset, value) = (record.offset.unsigned_abs(), record.value.unwrap_or_default());
         self.data.insert(offset);
         if self.probes.contains(&offset) {
@@ -79,7 +79,7 @@ impl LogShape {
             copies.committed.insert(offset);
             copies.count += 1;
         } else if let Some(pending) = pending
-            && let Some(payload::Identity { producer, sequence: Some(number), group_hash: Some(group), .. }) = payload::parse(value)
+            && let Some(payload::Identity { producer, sequence: Some(number), group_hash: Some(group), .. }) = payload::identity(entry)
         {
             pending.numbers.entry((group, producer)).or_default().extend(u32::try_from(number));
         }

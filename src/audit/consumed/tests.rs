@@ -5,7 +5,8 @@ use proptest::prelude::*;
 use super::transactions::Transaction;
 use super::*;
 use crate::ids::{PartitionIndex, ProducerIndex};
-use crate::kafka::wire::log::LogRecord;
+use crate::kafka::wire::headers::Headers;
+use crate::kafka::wire::log::{Entry, LogRecord};
 use crate::load::payload::{COPY_KEY_PREFIX, Payload, fingerprint};
 use crate::record::groups::AnomalyKind::{self, *};
 use crate::record::groups::TransactionOutcome::{self, Aborted, Committed, Indeterminate};
@@ -27,10 +28,10 @@ fn log(text: &str) -> LogShape {
         let record = LogRecord { offset: offset as i64, timestamp_ms: 0, key: None, value: Some(&value) };
         match kind {
             '-' => {}
-            '.' | 'n' => shape.record(&record, None),
-            't' => shape.record(&record, Some(7)),
+            '.' | 'n' => shape.record(&Entry { record, headers: Headers::default() }, None),
+            't' => shape.record(&Entry { record, headers: Headers::default() }, Some(7)),
             'C' | 'A' => shape.marker(&LogRecord { key: Some(&[0, 0, 0, u8::from(kind == 'C')]), ..record }, Some(7)),
-            _ => shape.record(&LogRecord { key: Some(key.as_bytes()), ..record }, Some(7)),
+            _ => shape.record(&Entry { record: LogRecord { key: Some(key.as_bytes()), ..record }, headers: Headers::default() }, Some(7)),
         }
     }
     let start = text.matches('-').count() as u64;

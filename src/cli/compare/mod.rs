@@ -167,6 +167,7 @@ async fn of_plan(path: &Path, arguments: &Arguments, globals: Globals) -> anyhow
         cells = begun.as_begun(&base, &changes, cells);
     }
     let manifest = Manifest::of(&base, &changes, arguments.repeat.unwrap_or(REPEATS), arguments.seed, &cells);
+    cells.iter().try_for_each(|cell| crate::run::samples(&cell.checked.plan).map(drop))?;
     if arguments.dry_run {
         let begun = arguments.out.as_deref().map(|out| compare::begun(out, &manifest)).transpose()?;
         return dry_run(&manifest, &cells, &begun.unwrap_or_default(), false);

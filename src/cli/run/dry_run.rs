@@ -15,10 +15,11 @@ use crate::fault::operation::{Timed, Work};
 use crate::model::describe::join;
 use crate::model::{EngineKind, Estimate, NetworkMode, units};
 use crate::plan::forecast::{Forecast, GroupForecast, RequesterForecast};
-use crate::plan::{Scenario, show, show_groups};
+use crate::plan::{Scenario, show, show_effects, show_groups};
 use crate::report::text::format::wrapped;
 use crate::report::text::style::Style;
 use crate::report::text::table::{Table, WIDTH};
+use crate::run::{Sample, Samples};
 
 /// What figures that come from the plan alone do not hold.
 const IN_PEACE: &str = "Metadata requests are steady-state estimates: one per topic and client, plus periodic refreshes. Steps and \
@@ -36,12 +37,34 @@ pub(super) fn run(
     out: &mut dyn Write,
     colour: bool,
 ) -> anyhow::Result<Exit> {
+    let samples = crate::run::samples(plan)?;
     if json {
-        writeln!(out, "{:#}", fleet.added_to(value(plan, warnings)))?;
+        let mut value = fleet.added_to(value(plan, warnings));
+        if !samples.is_empty() {
+            value["samples"] = json!(samples);
+        }
+        writeln!(out, "{value:#}")?;
     } else {
         write!(out, "{}{}", text(plan, warnings, Style { colour }), fleet.text(Style { colour }))?;
+        let mut lines = Vec::new();
+        part(&mut lines, "Records", sample_lines(&samples).iter().map(|line| format!("  {line}")).collect(), Style { colour });
+        lines.iter().try_for_each(|line| writeln!(out, "{line}"))?;
     }
     Ok(Exit::Success)
+}
+
+pub(in crate::cli) fn sample_lines(all: &[Samples]) -> Vec<String> {
+    let mut lines = Vec::new();
+    for Samples { group, records, samples } in all {
+        let of_file = records.map(|records| format!(", of {} in the file", grouped(records))).unwrap_or_default();
+        lines.push(format!("The first records of `{group}`{of_file}:"));
+        for Sample { key, headers, value } in samples {
+            let headers = headers.iter().map(|(name, value)| format!("{name}: {}  ", value.as_deref().unwrap_or("null")));
+            let before = String::from_iter(key.iter().map(|key| format!("key {key}  ")).chain(headers));
+            lines.push(format!("  {before}{}", value.as_deref().unwrap_or("null")));
+        }
+    }
+    lines
 }
 
 fn text(plan: &Scenario, warnings: &[String], style: Style) -> String {
@@ -62,6 +85,8 @@ fn text(plan: &Scenario, warnings: &[String], style: Style) -> String {
     part(&mut lines, "Consumer groups", groups, style);
     let apps = plan.apps.iter().flat_map(show_groups::app_text).map(|line| format!("  {line}")).collect();
     part(&mut lines, "Applications", apps, style);
+    let effects = show_effects::text(&plan.effects).iter().map(|line| format!("  {line}")).collect();
+    part(&mut lines, "Flows, checks and helpers", effects, style);
     part(&mut lines, "Requesters", requesters(&forecast).lines(style), style);
     let expected = plan.expectations.iter().map(|expectation| format!("  {expectation}")).collect();
     part(&mut lines, "Expectations", expected, style);

@@ -1,4 +1,4 @@
-//! The loopback listeners of one instance: one for each bootstrap server, and one for each broker address that a response names.
+//! The listeners of one instance: one for each bootstrap server, and one for each broker address that a response names.
 //!
 //! While a broker refuses connections, so does its listener.
 
@@ -64,7 +64,7 @@ impl Listeners {
         if advertised.len() >= ADVERTISED_MAX {
             return Err(io::Error::other(format!("the cluster has named more than {ADVERTISED_MAX} addresses")));
         }
-        let socket = listen(0).inspect_err(|error| self.shared.thread.note(error))?;
+        let socket = listen(self.shared.config.host(), 0).inspect_err(|error| self.shared.thread.note(error))?;
         let port = self.serve(node, self.shared.config.direct.get(&node).unwrap_or(&key.1).clone(), socket, false)?;
         advertised.insert(key, port);
         Ok(port)
@@ -82,12 +82,12 @@ impl Listeners {
             Rc::clone(self.shared.sentinels.borrow_mut().entry(target.clone()).or_insert_with(|| Sentinel::spawn(target.clone())));
         let listener = Rc::new(Listener { owner: Rc::clone(self), node, target, port, is_bootstrap, sentinel });
         let retired = if is_bootstrap { CancellationToken::new() } else { self.retired.borrow().clone() };
-        let faults = Arc::clone(&self.shared.faults);
+        let (faults, host) = (Arc::clone(&self.shared.faults), self.shared.config.host());
         spawn_local(async move {
             retired.run_until_cancelled(listener.attend(socket)).await;
             faults.closed_listeners.fetch_add(1, Ordering::Relaxed);
             // Clients keep trying the old port, so nothing else may get it.
-            let _held = bind(port);
+            let _held = bind(host, port);
             std::future::pending::<()>().await;
         });
         Ok(port)
@@ -102,7 +102,7 @@ impl Listener {
                 Ok(listener) => self.accept_until_refused(listener, &mut accepted).await,
                 Err(error) => self.owner.shared.thread.note(&error),
             }
-            let held = bind(self.port);
+            let held = bind(self.owner.shared.config.host(), self.port);
             let closed = &self.owner.shared.faults.closed_listeners;
             closed.fetch_add(1, Ordering::Relaxed);
             sleep(REST).await;
@@ -116,6 +116,7 @@ impl Listener {
         let accept = async {
             loop {
                 match listener.accept().await {
+                    Ok((_, peer)) if self.owner.shared.config.subnet.is_some_and(|subnet| !subnet.contains(peer.ip())) => {}
                     Ok((client, _)) => self.serve(client, std::mem::replace(accepted, *accepted + 1)),
                     Err(error) => {
                         self.owner.shared.thread.note(&error);

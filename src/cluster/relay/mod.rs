@@ -23,6 +23,7 @@ mod proxy;
 #[cfg(test)]
 mod proxy_tests;
 mod sentinel;
+mod subnet;
 #[cfg(test)]
 mod tests;
 
@@ -45,6 +46,7 @@ use tokio_util::sync::CancellationToken;
 
 use connection::{Connection, OfThread};
 pub(crate) use proxy::{Observer, Proxy, ProxyConfig, Source};
+pub(crate) use subnet::Subnet;
 
 use super::Node;
 use crate::clock::Clock;
@@ -99,7 +101,7 @@ impl Relay {
         let (mut listeners, mut moves) = (BTreeMap::new(), BTreeMap::new());
         let mut doors = Vec::with_capacity(legs.len());
         for leg in legs {
-            let socket = listen(leg.port)?;
+            let socket = listen(Ipv4Addr::LOCALHOST, leg.port)?;
             listeners.insert(leg.broker, socket.local_addr()?);
             let (sender, next) = mpsc::channel(1);
             moves.insert(leg.broker, sender);
@@ -141,7 +143,7 @@ impl Relay {
 
     /// Moves a broker's listener to a new port. The old port refuses connections from then on.
     pub(crate) fn move_listener(&self, broker: BrokerId) -> io::Result<HostPort> {
-        let socket = listen(0)?;
+        let socket = listen(Ipv4Addr::LOCALHOST, 0)?;
         let address = socket.local_addr()?;
         let sent = self.moves.get(&broker).and_then(|moves| moves.try_send(socket).ok());
         sent.ok_or_else(|| io::Error::other(format!("the listener of broker {broker} is not running")))?;
@@ -196,17 +198,17 @@ impl Drop for Relay {
 }
 
 /// A listening socket on the loopback.
-fn listen(port: u16) -> io::Result<std::net::TcpListener> {
-    let socket = bind(port)?;
+fn listen(host: Ipv4Addr, port: u16) -> io::Result<std::net::TcpListener> {
+    let socket = bind(host, port)?;
     socket.listen(BACKLOG)?;
     Ok(socket.into())
 }
 
-/// Holds a loopback port, which refuses connections until the socket listens.
-fn bind(port: u16) -> io::Result<Socket> {
+/// Holds a port, which refuses connections until the socket listens.
+fn bind(host: Ipv4Addr, port: u16) -> io::Result<Socket> {
     let socket = Socket::new(Domain::IPV4, Type::STREAM, None)?;
     socket.set_reuse_address(true)?;
-    socket.bind(&SocketAddr::from((Ipv4Addr::LOCALHOST, port)).into())?;
+    socket.bind(&SocketAddr::from((host, port)).into())?;
     socket.set_nonblocking(true)?;
     Ok(socket)
 }
@@ -227,7 +229,7 @@ async fn attend(leg: Leg, (socket, mut next): Sockets, links: watch::Receiver<Ar
             Some(socket) = next.recv() => {
                 let Ok(moved) = TcpListener::from_std(socket) else { return };
                 let old = std::mem::replace(&mut listener, moved).local_addr();
-                retired.extend(old.and_then(|old| bind(old.port())));
+                retired.extend(old.and_then(|old| bind(Ipv4Addr::LOCALHOST, old.port())));
                 continue;
             }
         };

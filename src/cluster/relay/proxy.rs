@@ -4,6 +4,7 @@ use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
 use std::io;
+use std::net::{Ipv4Addr, Ipv6Addr};
 use std::rc::Rc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -16,7 +17,7 @@ use tokio_util::sync::CancellationToken;
 use super::connection::OfThread;
 use super::listeners::Listeners;
 use super::sentinel::Sentinel;
-use super::{Relay, listen};
+use super::{Relay, Subnet, listen};
 use crate::clock::{Clock, Moment};
 use crate::cluster::{Cluster, Node};
 use crate::ids::{BrokerId, HostPort};
@@ -52,9 +53,17 @@ pub(crate) struct ProxyConfig {
     pub(crate) tls: Security,
     pub(crate) links: Option<watch::Receiver<Arc<ClientLinks>>>,
     pub(crate) seed: u64,
+    /// It listens on the gateway of this network, and serves only its containers. `None`: on loopback.
+    pub(crate) subnet: Option<Subnet>,
+    /// The port of the first bootstrap server, for a single instance.
+    pub(crate) port: Option<u16>,
 }
 
 impl ProxyConfig {
+    pub(super) fn host(&self) -> Ipv4Addr {
+        self.subnet.map_or(Ipv4Addr::LOCALHOST, |subnet| subnet.gateway)
+    }
+
     pub(crate) fn of(cluster: &dyn Cluster, group: &str, seed: u64) -> Self {
         let listeners = || cluster.nodes().iter().filter_map(|node| Some((node, node.client_listener.clone()?)));
         Self {
@@ -65,6 +74,7 @@ impl ProxyConfig {
             tls: cluster.access().clients.split().0,
             links: cluster.relay().map(|relay: &Relay| relay.links.subscribe()),
             seed,
+            ..Self::default()
         }
     }
 }
@@ -135,7 +145,8 @@ enum Command {
 /// Dropping it ends all its connections.
 #[derive(Debug)]
 pub(crate) struct Proxy {
-    servers: usize,
+    /// The address and port of each bootstrap server. Port 0 is any.
+    servers: Vec<(Ipv4Addr, u16)>,
     bootstrap: Mutex<BTreeMap<Option<u32>, Vec<HostPort>>>,
     commands: mpsc::Sender<Command>,
     faults: Arc<Faults>,
@@ -149,8 +160,9 @@ impl Proxy {
     pub(crate) fn start(config: ProxyConfig, observer: Arc<dyn Observer>, clock: &Clock) -> io::Result<Self> {
         let (commands, received) = mpsc::channel(COMMANDS_MAX);
         let (bootstrap, faults, refused, end) = Default::default();
-        let mut proxy =
-            Self { servers: config.bootstrap.len(), bootstrap, commands, faults, links: config.links.clone(), refused, end, thread: None };
+        let ports = config.port.into_iter().chain(std::iter::repeat(0)).take(config.bootstrap.len());
+        let servers = ports.map(|port| (config.host(), port)).collect();
+        let mut proxy = Self { servers, bootstrap, commands, faults, links: config.links.clone(), refused, end, thread: None };
         let (clock, faults, refused, end) = (clock.clone(), Arc::clone(&proxy.faults), Arc::clone(&proxy.refused), proxy.end.clone());
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         let work = move || {
@@ -158,12 +170,25 @@ impl Proxy {
             let (_sender, whole) = watch::channel(Arc::default());
             let links = config.links.clone().unwrap_or(whole);
             let thread = Rc::new(OfThread::new(clock, refused, watch::channel(BTreeSet::new()).1));
-            let (view, connections, sentinels) = Default::default();
+            let (view, (connections, sentinels)) = (RefCell::new(View::at(config.host())), Default::default());
             let shared = Shared { config, links, observer, faults, thread, view, connections, sentinels };
             LocalSet::new().block_on(&runtime, end.run_until_cancelled(handle_commands(Rc::new(shared), received)));
         };
         proxy.thread = Some(std::thread::Builder::new().name("chaos-proxy".to_owned()).spawn(work)?);
         Ok(proxy)
+    }
+
+    /// For a program that is not measured.
+    pub(crate) fn unobserved(cluster: &dyn Cluster, name: &str, clock: &Clock) -> io::Result<Self> {
+        Self::start(ProxyConfig::of(cluster, name, 0), Arc::new(Unobserved), clock)
+    }
+
+    /// Whether `localhost` would lead to a proxy on this port, and to nothing else.
+    pub(crate) fn check_port(port: u16) -> io::Result<()> {
+        listen(Ipv4Addr::LOCALHOST, port)?;
+        let in_use =
+            std::net::TcpListener::bind((Ipv6Addr::LOCALHOST, port)).err().filter(|error| error.kind() == io::ErrorKind::AddrInUse);
+        in_use.map_or(Ok(()), Err)
     }
 
     /// The bootstrap servers of an instance. They listen from the first call on, and are never advertised.
@@ -172,7 +197,7 @@ impl Proxy {
         if let Some(servers) = known.get(&instance) {
             return Ok(servers.clone());
         }
-        let sockets: Vec<_> = (0..self.servers).map(|_| listen(0)).collect::<io::Result<_>>()?;
+        let sockets: Vec<_> = self.servers.iter().map(|(host, port)| listen(*host, *port)).collect::<io::Result<_>>()?;
         let servers: Vec<HostPort> = sockets.iter().map(|socket| socket.local_addr().map(HostPort::from)).collect::<io::Result<_>>()?;
         self.send(Command::Open(instance, sockets))?;
         known.insert(instance, servers.clone());

@@ -67,7 +67,7 @@ impl Bench {
             proxy: Proxy::start(config, Arc::clone(&violations) as _, &Clock::real()).unwrap(),
             violations,
             server,
-            advertised: bind(0).unwrap(),
+            advertised: bind(std::net::Ipv4Addr::LOCALHOST, 0).unwrap(),
         }
     }
 
@@ -125,7 +125,7 @@ async fn the_first_connection_after_a_broker_dies_is_refused() {
     let (idle, _) = timeout(HANG, server.accept()).await.unwrap().unwrap();
     let broker_port = server.local_addr().unwrap().port();
     drop((server, idle));
-    let _reserved = bind(broker_port);
+    let _reserved = bind(std::net::Ipv4Addr::LOCALHOST, broker_port);
     // Connecting would itself show the proxy that the broker is down.
     let is_listening = |port| std::fs::read_to_string("/proc/net/tcp").unwrap().contains(&format!(":{port:04X} 00000000:0000 0A"));
     for port in ports {

@@ -80,8 +80,8 @@ impl App {
     }
 
     async fn supervise(self: Arc<Self>, instance: u32, started: Reply, acts: mpsc::Receiver<(Act, Reply)>) {
-        let secrets = self.spec.secrets.iter().cloned().chain(self.place.login.iter().map(|login| login.password.expose().to_owned()));
-        let mut output = Output::new(self.output.join(format!("{}-{instance}.log", self.spec.name)), secrets.collect());
+        let mut output =
+            Output::new(self.output.join(format!("{}-{instance}.log", self.spec.name)), self.place.secrets(&self.spec.program));
         let (mut on_exit, launch) = (Vec::new(), self.launches.fetch_add(1, Ordering::Relaxed));
         let launched = match self.wire.bootstrap(Some(instance)) {
             Ok(bootstrap) => {
@@ -118,7 +118,7 @@ impl App {
             }
             if self.clock.now() >= give_up_at {
                 return Err(format!(
-                    "the process has ended, but {open} of its connections are still open; make the command the application itself, or use `image`"
+                    "the process has ended, but {open} of its connections are still open; make the command the application itself, or use `image` or `compose`"
                 ));
             }
             sleep(POLL_EVERY / 5).await;

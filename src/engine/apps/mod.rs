@@ -3,11 +3,13 @@
 //! They start during `prepare`, which waits for their first connection, so that a slow start does not use up the warm-up.
 
 mod app;
-mod output;
-mod process;
+pub(super) mod output;
+pub(super) mod process;
+pub(super) mod settle;
 mod verifiable;
 mod witness;
 
+use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
@@ -15,13 +17,18 @@ use std::time::Duration;
 use futures_util::future::{BoxFuture, join_all};
 
 use self::app::App;
+use self::process::Place;
+use self::settle::Handover;
 use super::apart::Thread;
+use super::effects::Effects;
 use super::recorder::lock;
-use super::wire::{self, Role, Wire};
+use super::wire::{self, Address, Role, Wire};
 use super::witness::Witness;
 use super::workload::{Awaited, Ending, Setting, Starting, Workload, Workloads};
 use super::{EngineContext, EngineError, GroupHandle};
-use crate::clock::Moment;
+use crate::clock::{Clock, Moment};
+use crate::cluster::compose::Project;
+use crate::cluster::relay::Proxy;
 use crate::cluster::runtime::Capability;
 use crate::ids::{BrokerId, HostPort};
 use crate::member::control::Control;
@@ -33,88 +40,113 @@ use crate::record::fact::{GroupInfo, RunStarted};
 /// The directory of the applications' output, in the run's directory.
 const OUTPUT: &str = "apps";
 
-/// The topics in `CHAOS_TOPICS`. Linux limits a variable to 128 KiB.
-const TOPICS_MAX: usize = 500;
-
 /// The part of the drain that is left after SIGKILL.
 const KILL_WITHIN: Duration = Duration::from_secs(2);
 
 #[derive(Debug)]
-struct Apps {
-    specs: Vec<AppSpec>,
-    seed: u64,
-    is_cluster_new: bool,
+struct Apps<'a> {
+    plan: &'a Scenario,
     /// Why the applications started on a cluster that was not ready.
     not_ready: OnceLock<String>,
-    prefix: String,
-    topics: Vec<String>,
+    handover: Arc<Handover>,
     launched: OnceLock<Vec<Arc<App>>>,
     thread: Mutex<Option<Thread>>,
+    /// By the place of their application in the plan.
+    projects: Mutex<BTreeMap<usize, Arc<Project>>>,
 }
 
+/// The applications, and then the flows, checks and helpers around them.
 pub(super) fn workloads(plan: &Scenario) -> Workloads<'_> {
-    if plan.apps.is_empty() {
-        return Vec::new();
+    let (handover, mut workloads) = (Arc::<Handover>::default(), Workloads::new());
+    if !plan.apps.is_empty() {
+        let (not_ready, launched, thread, projects) = Default::default();
+        workloads.push(Ok(Box::new(Apps { plan, not_ready, handover: Arc::clone(&handover), launched, thread, projects })));
     }
-    let topics = plan.topics.iter().take(TOPICS_MAX).map(|topic| topic.name.to_string()).collect();
-    vec![Ok(Box::new(Apps {
-        specs: plan.apps.clone(),
-        seed: plan.seed,
-        is_cluster_new: plan.existing.is_none(),
-        not_ready: OnceLock::new(),
-        prefix: plan.prefix(),
-        topics,
-        launched: OnceLock::new(),
-        thread: Mutex::default(),
-    }))]
+    if plan.effects.is_empty() {
+        handover.drivers_stopped.cancel();
+    } else {
+        workloads.push(Ok(Box::new(Effects::new(plan, handover))));
+    }
+    workloads
 }
 
 fn failed(spec: &AppSpec, reason: String, is_plan_fault: bool) -> EngineError {
     EngineError::App { app: spec.name.clone(), reason, is_plan_fault }
 }
 
-impl Apps {
+impl Apps<'_> {
     fn launched(&self) -> &[Arc<App>] {
         self.launched.get().map_or(&[], Vec::as_slice)
     }
 
-    async fn create(
-        &self,
-        spec: &AppSpec,
-        Setting { cluster, clock, run, .. }: Setting<'_>,
-        output: &Path,
-        thread: &Thread,
-    ) -> Result<App, EngineError> {
+    async fn create(&self, index: usize, setting: Setting<'_>, output: &Path, thread: &Thread) -> Result<App, EngineError> {
+        let (spec, Setting { cluster, clock, .. }) = (&self.plan.apps[index], setting);
         let guests = spec.image.as_ref().and_then(|_| cluster.guests());
         if let Some((host, image)) = guests.as_ref().zip(spec.image.as_ref()) {
             let missing = |error| failed(spec, format!("the image {image} is not available ({error}); pull or build it first"), false);
             host.daemon().client().inspect_image(image).await.map_err(missing)?;
         }
-        let wire = Wire::start(cluster, &spec.name, Role::App, self.seed, clock)?;
+        let project = lock(&self.projects).get(&index).cloned();
+        let address = Address { subnet: project.as_ref().and_then(|project| project.subnet), port: spec.listen };
+        let wire = Wire::start_at(cluster, &spec.name, Role::App, self.plan.seed, clock, address)?;
         wire.tracker().configure(spec);
-        let login = cluster.access().parts.and_then(|parts| parts.credentials);
-        let place = process::Place { run: run.to_string(), prefix: self.prefix.clone(), topics: self.topics.join(","), guests, login };
+        // An address that cannot be had is an error of the run, not a crash of the application.
+        wire.bootstrap(Some(0))?;
+        let place = Place { guests, project, ..Place::of(self.plan, setting) };
         Ok(App::new(spec.clone(), wire, place, output, clock, &thread.runtime))
     }
 }
 
-impl Workload for Apps {
+impl Workload for Apps<'_> {
     fn check(&self) -> Result<Vec<String>, EngineError> {
-        self.specs.iter().try_for_each(|spec| process::check_program(spec).map_err(|reason| failed(spec, reason, true)))?;
+        let directory = self.plan.directory();
+        for spec in &self.plan.apps {
+            if !spec.is_container() {
+                process::check_program(&spec.program, &directory).map_err(|reason| failed(spec, reason, true))?;
+            }
+            if let Some(file) = spec.compose.as_ref().map(|compose| directory.join(&compose.file)).filter(|file| !file.is_file()) {
+                return Err(failed(
+                    spec,
+                    format!("{} is not a file; a relative path starts at the plan's directory", file.display()),
+                    true,
+                ));
+            }
+        }
         Ok(Vec::new())
     }
 
+    /// The port of a Compose service is on its network's gateway, where the user's own broker can be in the way too.
+    fn check_ports(&self) -> Result<(), EngineError> {
+        for (spec, port) in self.plan.apps.iter().filter(|spec| spec.compose.is_none()).filter_map(|spec| Some((spec, spec.listen?))) {
+            let hint = "stop the program that has it, such as your own broker, or choose another port";
+            Proxy::check_port(port).map_err(|error| failed(spec, format!("cannot listen on port {port}: {error}; {hint}"), false))?;
+        }
+        Ok(())
+    }
+
     fn needs(&self) -> &[Capability] {
-        if self.specs.iter().any(|spec| spec.image.is_some()) { &[Capability::ClientContainers] } else { &[] }
+        if self.plan.apps.iter().any(AppSpec::is_container) { &[Capability::ClientContainers] } else { &[] }
+    }
+
+    fn set_up<'a>(&'a self, setting: Setting<'a>) -> BoxFuture<'a, Result<(), EngineError>> {
+        Box::pin(async move {
+            for (index, spec) in self.plan.apps.iter().enumerate() {
+                let Some((compose, host)) = spec.compose.as_ref().zip(setting.cluster.guests()) else { continue };
+                let (name, file) = (Project::name(setting.run, index), self.plan.directory().join(&compose.file));
+                let project = Project::create(&host, &name, compose, &file, spec.listen.is_some()).await;
+                lock(&self.projects).insert(index, Arc::new(project.map_err(|reason| failed(spec, reason, false))?));
+            }
+            Ok(())
+        })
     }
 
     fn prepare<'a>(&'a self, setting: Setting<'a>) -> BoxFuture<'a, Result<(), EngineError>> {
         Box::pin(async move {
-            let (first, output) = (&self.specs[0], setting.folder.join(OUTPUT));
+            let (first, output) = (&self.plan.apps[0], setting.folder.join(OUTPUT));
             let thread = Thread::start("chaos-apps").map_err(|error| failed(first, format!("cannot start a thread: {error}"), false))?;
             let mut apps = Vec::new();
-            for spec in &self.specs {
-                apps.push(Arc::new(self.create(spec, setting, &output, &thread).await?));
+            for index in 0..self.plan.apps.len() {
+                apps.push(Arc::new(self.create(index, setting, &output, &thread).await?));
             }
             std::fs::create_dir_all(&output)
                 .map_err(|error| failed(first, format!("cannot create {}: {error}", output.display()), false))?;
@@ -122,7 +154,7 @@ impl Workload for Apps {
             let brokers = || setting.cluster.nodes().iter().filter(|node| node.client_listener.is_some());
             let members: Vec<HostPort> =
                 brokers().filter(|node| !node.joins_later).filter_map(|node| node.client_listener.clone()).collect();
-            if self.is_cluster_new
+            if self.plan.existing.is_none()
                 && let Err(why) = witness().ready(&members).await
             {
                 self.not_ready.get_or_init(|| format!("the applications started although {why}"));
@@ -139,7 +171,7 @@ impl Workload for Apps {
     fn describe(&self, run: &mut RunStarted) {
         let info =
             |spec: &AppSpec| GroupInfo { name: spec.name.clone(), engine: APP_ENGINE.to_owned(), producers: spec.count, share: None };
-        run.groups.extend(self.specs.iter().map(info));
+        run.groups.extend(self.plan.apps.iter().map(info));
         run.warnings.extend(self.not_ready.get().cloned());
     }
 
@@ -152,9 +184,11 @@ impl Workload for Apps {
 
     fn start<'a>(&'a self, _: &'a [(BrokerId, HostPort)], context: &'a EngineContext) -> Starting<'a> {
         let thread =
-            lock(&self.thread).take().ok_or_else(|| failed(&self.specs[0], "it was started before it was prepared".to_owned(), false));
+            lock(&self.thread).take().ok_or_else(|| failed(&self.plan.apps[0], "it was started before it was prepared".to_owned(), false));
         let wires = self.launched().iter().map(|app| app.wire.clone()).collect();
-        Box::pin(async { Ok(wire::observed(Box::new(Running { apps: self.launched().to_vec(), _thread: thread? }), wires, context)) })
+        let (apps, handover, settle) = (self.launched().to_vec(), Arc::clone(&self.handover), self.plan.effects.settle);
+        let running = thread.map(|thread| Running { apps, handover, settle, clock: context.clock.clone(), _thread: thread });
+        Box::pin(async { Ok(wire::observed(Box::new(running?), wires, context)) })
     }
 
     fn can_extend(&self) -> bool {
@@ -175,17 +209,27 @@ impl Workload for Apps {
 #[derive(Debug)]
 struct Running {
     apps: Vec<Arc<App>>,
+    handover: Arc<Handover>,
+    /// How long they may work on after the load.
+    settle: Duration,
+    clock: Clock,
     _thread: Thread,
 }
 
 impl GroupHandle for Running {
-    /// An application has no schedule. It gets SIGTERM when the drain begins.
+    /// An application has no schedule. It gets SIGTERM in the drain, after its drivers have ended and it has settled.
     fn stop_sending(&self, _: Moment) {}
 
     fn finish(self: Box<Self>, drain: Duration) -> BoxFuture<'static, ()> {
         Box::pin(async move {
+            let mut settled = Vec::new();
+            if !drain.is_zero() {
+                self.handover.drivers_stopped.cancelled().await;
+                settled = settle::settle(&self.apps, &self.clock, self.settle).await;
+            }
             let grace = drain.saturating_sub(KILL_WITHIN);
             let _ = tokio::time::timeout(grace + KILL_WITHIN * 3 / 4, join_all(self.apps.iter().map(|app| app.stop_all(grace)))).await;
+            settle::hand_over(&self.apps, settled, &self.handover);
             drop(self);
         })
     }

@@ -31,7 +31,7 @@ fn around(line: &str, byte: usize) -> String {
 }
 
 #[derive(Debug)]
-pub(super) struct Output {
+pub(in crate::engine) struct Output {
     path: PathBuf,
     file: Option<File>,
     /// Why the file is incomplete.
@@ -46,7 +46,7 @@ pub(super) struct Output {
 }
 
 impl Output {
-    pub(super) fn new(path: PathBuf, mut secrets: Vec<String>) -> Self {
+    pub(in crate::engine) fn new(path: PathBuf, mut secrets: Vec<String>) -> Self {
         secrets = secrets.iter().flat_map(|secret| secret.lines()).filter(|line| !line.trim().is_empty()).map(str::to_owned).collect();
         let mut this = Self {
             path,
@@ -63,7 +63,7 @@ impl Output {
     }
 
     /// Calls `on_line` for each complete line of standard output.
-    pub(super) fn write(&mut self, at: Moment, piece: &GuestOutput, mut on_line: impl FnMut(&str)) {
+    pub(in crate::engine) fn write(&mut self, at: Moment, piece: &GuestOutput, mut on_line: impl FnMut(&str)) {
         self.written_at = at;
         let (stream, bytes) = match piece {
             GuestOutput::Out(bytes) => (0, bytes),
@@ -85,21 +85,21 @@ impl Output {
     }
 
     /// Adds a line of chaos's own.
-    pub(super) fn note(&mut self, line: &str) {
+    pub(in crate::engine) fn note(&mut self, line: &str) {
         let text = self.keep(line);
         self.save(&text);
     }
 
-    pub(super) fn last_lines(&self) -> Vec<String> {
+    pub(in crate::engine) fn last_lines(&self) -> Vec<String> {
         self.last.iter().cloned().collect()
     }
 
-    pub(super) fn logged_error(&self) -> Option<(String, Moment)> {
+    pub(in crate::engine) fn logged_error(&self) -> Option<(String, Moment)> {
         self.logged_error.clone()
     }
 
     /// Returns the last lines.
-    pub(super) fn finish(mut self) -> Vec<String> {
+    pub(in crate::engine) fn finish(mut self) -> Vec<String> {
         for partial in std::mem::take(&mut self.partial).iter().filter(|partial| !partial.is_empty()) {
             self.note(&String::from_utf8_lossy(partial));
         }

@@ -6,9 +6,10 @@
 use std::io;
 use std::os::unix::fs::PermissionsExt;
 use std::os::unix::process::ExitStatusExt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::pin::Pin;
 use std::process::Stdio;
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::StreamExt;
@@ -19,49 +20,86 @@ use tokio::process::{Child, Command};
 use tokio_util::io::ReaderStream;
 
 use crate::cluster::GuestHost;
+use crate::cluster::compose::Project;
 use crate::cluster::guest::{Guest, GuestEnd, GuestOutput, GuestRequest};
+use crate::digits::joined;
+use crate::engine::workload::Setting;
 use crate::ids::HostPort;
 use crate::kafka::net::security::{Credentials, protocol};
 use crate::member::control::Act;
 use crate::member::launch::{has_changed_state, pid_of};
-use crate::model::AppSpec;
+use crate::model::{AppSpec, Program};
+use crate::plan::Scenario;
 
 /// It reports when it ignores the signals that are meant for the application.
 const WATCHDOG: &str = "trap '' TERM HUP INT; echo; read -r _; kill -KILL 0";
 
 const STATE_WITHIN: Duration = Duration::from_secs(5);
 
-/// What the instances of an application have in common.
-#[derive(Debug)]
-pub(super) struct Place {
-    pub(super) run: String,
-    pub(super) prefix: String,
+/// The topics in `CHAOS_TOPICS`. Linux limits a variable to 128 KiB.
+const TOPICS_MAX: usize = 500;
+
+/// What the instances of an application, or the other programs of a run, have in common.
+#[derive(Debug, Default)]
+pub(in crate::engine) struct Place {
+    pub(in crate::engine) run: String,
+    pub(in crate::engine) prefix: String,
     /// The plan's topics, joined with commas.
-    pub(super) topics: String,
+    pub(in crate::engine) topics: String,
+    /// Where the plan's relative paths start.
+    pub(in crate::engine) directory: PathBuf,
     /// For an application with an image.
-    pub(super) guests: Option<GuestHost>,
-    pub(super) login: Option<Credentials>,
+    pub(in crate::engine) guests: Option<GuestHost>,
+    /// For a Compose service.
+    pub(in crate::engine) project: Option<Arc<Project>>,
+    /// The first Compose project of the run, so that commands can reach its services.
+    pub(in crate::engine) project_name: Option<String>,
+    pub(in crate::engine) login: Option<Credentials>,
 }
 
-pub(super) struct Process {
-    pub(super) output: BoxStream<'static, GuestOutput>,
-    pub(super) handle: Handle,
+impl Place {
+    pub(in crate::engine) fn of(plan: &Scenario, Setting { cluster, run, .. }: Setting<'_>) -> Self {
+        Self {
+            run: run.to_string(),
+            prefix: plan.prefix(),
+            topics: joined(plan.topics.iter().take(TOPICS_MAX).map(|topic| &topic.name), ","),
+            directory: plan.directory(),
+            project_name: plan.apps.iter().position(|app| app.compose.is_some()).map(|index| Project::name(run, index)),
+            login: cluster.access().parts.and_then(|parts| parts.credentials),
+            ..Self::default()
+        }
+    }
+
+    /// What must not appear in the program's saved output.
+    pub(in crate::engine) fn secrets(&self, program: &Program) -> Vec<String> {
+        let password = self.login.iter().map(|login| login.password.expose().to_owned());
+        program.secrets.iter().cloned().chain(password).chain(self.project.iter().flat_map(|project| project.secrets())).collect()
+    }
+}
+
+pub(in crate::engine) struct Process {
+    pub(in crate::engine) output: BoxStream<'static, GuestOutput>,
+    pub(in crate::engine) handle: Handle,
 }
 
 /// Dropping a local one kills what is left of its process group.
-pub(super) enum Handle {
+pub(in crate::engine) enum Handle {
     Local { child: Child, group: Pid, _watchdog: Child },
     Container { end: GuestEnd, _input: Pin<Box<dyn AsyncWrite + Send>> },
 }
 
 /// A mistyped program is best reported before a cluster has started.
-pub(super) fn check_program(spec: &AppSpec) -> Result<(), String> {
-    let Some(program) = spec.command.first().filter(|_| spec.image.is_none()) else { return Ok(()) };
+pub(in crate::engine) fn check_program(spec: &Program, plan_directory: &Path) -> Result<(), String> {
+    let Some(program) = spec.command.first() else { return Ok(()) };
+    let directory = spec.directory.as_ref().map(|directory| plan_directory.join(directory));
+    if let Some(directory) = directory.as_ref().filter(|directory| !directory.is_dir()) {
+        return Err(format!("{} is not a directory; a relative path starts at the plan's directory", directory.display()));
+    }
     let is_executable = |path: &Path| path.metadata().is_ok_and(|file| file.is_file() && file.permissions().mode() & 0o111 != 0);
     let path = spec.env.get("PATH").map(Into::into).or_else(|| std::env::var_os("PATH")).unwrap_or_default();
     let is_path = program.contains('/');
     let is_found = if is_path {
-        is_executable(program.as_ref())
+        is_executable(&directory.unwrap_or_default().join(program))
     } else {
         std::env::split_paths(&path).any(|directory| is_executable(&directory.join(program)))
     };
@@ -70,38 +108,66 @@ pub(super) fn check_program(spec: &AppSpec) -> Result<(), String> {
     }
     let hint = match () {
         () if program.contains(' ') => "give each argument separately, because no shell is involved",
-        () if is_path => "check the path, which is relative to the current directory, and its permissions",
+        () if is_path => "check the path, which is relative to `directory` or else to the current directory, and its permissions",
         () => "check PATH, or give a path such as ./my-service",
     };
     Err(format!("`{program}` is not an executable program; {hint}"))
 }
 
+/// Replaces the placeholders.
+fn filler<'a>(place: &'a Place, instance: u32, bootstrap: &[HostPort]) -> impl Fn(&str) -> String + use<'a> {
+    let (servers, instance) = (joined(bootstrap, ","), instance.to_string());
+    move |text| text.replace("{bootstrap}", &servers).replace("{instance}", &instance).replace("{prefix}", &place.prefix)
+}
+
 /// The variables of an instance, and its command, with the placeholders filled in.
-fn invocation(spec: &AppSpec, place: &Place, instance: u32, bootstrap: &[HostPort]) -> (Vec<(String, String)>, Vec<String>) {
-    let (servers, instance) = (bootstrap.iter().map(ToString::to_string).collect::<Vec<_>>().join(","), instance.to_string());
-    let fill = |text: &String| text.replace("{bootstrap}", &servers).replace("{instance}", &instance).replace("{prefix}", &place.prefix);
-    let mut own = vec![("KAFKA_BOOTSTRAP_SERVERS", servers.as_str()), ("CHAOS_INSTANCE", &instance), ("CHAOS_RUN_ID", &place.run)];
+fn invocation(spec: &Program, place: &Place, instance: u32, bootstrap: &[HostPort]) -> (Vec<(String, String)>, Vec<String>) {
+    let (fill, servers, instance) = (filler(place, instance, bootstrap), joined(bootstrap, ","), instance.to_string());
+    let mut own = vec![("CHAOS_INSTANCE", instance.as_str()), ("CHAOS_RUN_ID", &place.run)];
+    own.extend((!bootstrap.is_empty()).then_some(("KAFKA_BOOTSTRAP_SERVERS", servers.as_str())));
+    own.extend(place.project_name.as_deref().map(|name| ("COMPOSE_PROJECT_NAME", name)));
     own.extend([("CHAOS_PREFIX", place.prefix.as_str()), ("CHAOS_TOPICS", &place.topics)]);
-    if let Some(Credentials { mechanism, user, password }) = &place.login {
+    if let Some(Credentials { mechanism, user, password }) = place.login.as_ref().filter(|_| !bootstrap.is_empty()) {
         own.extend([("KAFKA_SECURITY_PROTOCOL", protocol(false, true)), ("KAFKA_SASL_MECHANISM", mechanism.name())]);
         own.extend([("KAFKA_SASL_USERNAME", user.as_str()), ("KAFKA_SASL_PASSWORD", password.expose())]);
     }
     let own = own.into_iter().filter(|(name, _)| !spec.env.contains_key(*name)).map(|(name, value)| (name.to_owned(), value.to_owned()));
-    (own.chain(spec.env.iter().map(|(name, value)| (name.clone(), fill(value)))).collect(), spec.command.iter().map(fill).collect())
+    (
+        own.chain(spec.env.iter().map(|(name, value)| (name.clone(), fill(value)))).collect(),
+        spec.command.iter().map(|word| fill(word)).collect(),
+    )
 }
 
 impl Process {
     /// `launch` is unique in the application, so that a new container need not wait for the removal of its predecessor.
-    pub(super) async fn launch(spec: &AppSpec, place: &Place, (instance, launch): (u32, u32), bootstrap: &[HostPort]) -> io::Result<Self> {
-        let (environment, command) = invocation(spec, place, instance, bootstrap);
-        let Some((host, image)) = place.guests.as_ref().zip(spec.image.clone()) else { return Self::local(&command, environment).await };
-        let environment = environment.iter().map(|(name, value)| format!("{name}={value}")).collect();
-        let request = GuestRequest { group: format!("{}-{instance}.{launch}", spec.name), image, environment };
-        let Guest { input, output, end } = host.start_application(&request, &command).await.map_err(io::Error::other)?;
+    pub(in crate::engine) async fn launch(
+        spec: &AppSpec,
+        place: &Place,
+        (instance, launch): (u32, u32),
+        bootstrap: &[HostPort],
+    ) -> io::Result<Self> {
+        let (environment, command) = invocation(&spec.program, place, instance, bootstrap);
+        let request = GuestRequest {
+            group: format!("{}-{instance}.{launch}", spec.name),
+            image: spec.image.clone().unwrap_or_default(),
+            environment: environment.iter().map(|(name, value)| format!("{name}={value}")).collect(),
+        };
+        let guest = match (&place.project, &place.guests) {
+            (Some(project), _) => project.start(&request, &command, &filler(place, instance, bootstrap)).await,
+            (None, Some(host)) => host.start_application(&request, &command).await,
+            (None, None) => return Self::local(&spec.program, place, &command, environment).await,
+        };
+        let Guest { input, output, end } = guest.map_err(io::Error::other)?;
         Ok(Self { output: until_error(output), handle: Handle::Container { end, _input: input } })
     }
 
-    async fn local(command: &[String], environment: Vec<(String, String)>) -> io::Result<Self> {
+    /// A program other than an application. Without bootstrap servers, it gets none of Kafka's variables.
+    pub(in crate::engine) async fn launch_local(spec: &Program, place: &Place, bootstrap: &[HostPort]) -> io::Result<Self> {
+        let (environment, command) = invocation(spec, place, 0, bootstrap);
+        Self::local(spec, place, &command, environment).await
+    }
+
+    async fn local(spec: &Program, place: &Place, command: &[String], environment: Vec<(String, String)>) -> io::Result<Self> {
         let (program, arguments) = command.split_first().ok_or(io::ErrorKind::InvalidInput)?;
         // Its own process group also keeps the terminal's Ctrl-C from the application.
         let mut watchdog =
@@ -110,6 +176,9 @@ impl Process {
         ReaderStream::new(ready).next().await;
         let mut command = Command::new(program);
         command.args(arguments).envs(environment).process_group(group.as_raw_nonzero().get());
+        if let Some(directory) = &spec.directory {
+            command.current_dir(place.directory.join(directory));
+        }
         let mut child = command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn()?;
         let (out, err) = child.stdout.take().zip(child.stderr.take()).ok_or(io::ErrorKind::BrokenPipe)?;
         let out = ReaderStream::with_capacity(out, 32 << 10).map(|piece| piece.map(GuestOutput::Out));
@@ -126,7 +195,7 @@ fn until_error<E: Send + 'static>(
 
 impl Handle {
     /// For a pause or its end, returns the evidence.
-    pub(super) async fn apply(&mut self, act: Act) -> Result<String, String> {
+    pub(in crate::engine) async fn apply(&mut self, act: Act) -> Result<String, String> {
         let state = if act == Act::Pause { "paused" } else { "running" };
         match self {
             Self::Container { end, .. } => {
@@ -160,7 +229,7 @@ impl Handle {
     }
 
     /// Waits for the exit code, which is 128 plus the signal for a process that one has ended. May be cancelled.
-    pub(super) async fn exit_code(&mut self) -> Option<i64> {
+    pub(in crate::engine) async fn exit_code(&mut self) -> Option<i64> {
         match self {
             Self::Local { child, .. } => {
                 child.wait().await.ok().and_then(|status| status.code().or(status.signal().map(|n| 128 + n))).map(i64::from)
@@ -174,15 +243,18 @@ impl Handle {
 mod tests {
     use super::*;
 
-    fn spec(command: &[&str]) -> AppSpec {
-        AppSpec { command: command.iter().map(|word| (*word).to_owned()).collect(), ..AppSpec::default() }
+    fn spec(command: &[&str]) -> Program {
+        Program { command: command.iter().map(|word| (*word).to_owned()).collect(), ..Program::default() }
     }
 
     #[test]
     fn a_missing_program_gets_a_hint() {
-        assert_eq!(check_program(&spec(&["sh", "-c", "x"])), Ok(()));
+        assert_eq!(check_program(&spec(&["sh", "-c", "x"]), Path::new("")), Ok(()));
+        let in_bin = Program { directory: Some("bin".to_owned()), ..spec(&["./sh"]) };
+        assert_eq!(check_program(&in_bin, Path::new("/")), Ok(()));
+        assert!(check_program(&in_bin, Path::new("src")).is_err_and(|error| error.starts_with("src/bin is not a directory")));
         for (program, hint) in [("no-such-program", "check PATH"), ("./Cargo.toml", "permissions"), ("sh -c x", "separately")] {
-            assert!(check_program(&spec(&[program])).is_err_and(|error| error.contains(hint)), "{program}");
+            assert!(check_program(&spec(&[program]), Path::new("")).is_err_and(|error| error.contains(hint)), "{program}");
         }
     }
 
@@ -191,7 +263,8 @@ mod tests {
         let script = "sleep 600 & echo \"$1 $KAFKA_BOOTSTRAP_SERVERS $SERVERS\"; wait";
         let mut spec = spec(&["sh", "-c", script, "sh", "$(id);{instance}"]);
         spec.env.insert("SERVERS".to_owned(), "kafka://{bootstrap}".to_owned());
-        let place = Place { run: "run".to_owned(), prefix: "p-".to_owned(), topics: "p-t".to_owned(), guests: None, login: None };
+        let place = Place { run: "run".to_owned(), prefix: "p-".to_owned(), topics: "p-t".to_owned(), ..Place::default() };
+        let spec = AppSpec { program: spec, ..AppSpec::default() };
         let Process { mut output, mut handle } = Process::launch(&spec, &place, (3, 0), &[HostPort::new("127.0.0.1", 1)]).await.unwrap();
         assert_eq!(output.next().await, Some(GuestOutput::Out("$(id);3 127.0.0.1:1 kafka://127.0.0.1:1\n".into())));
         assert_eq!(handle.apply(Act::Pause).await.unwrap(), "the kernel reports that the process is paused");

@@ -137,13 +137,13 @@ impl Arrived {
     fn read(&mut self, fetched: &Fetched, now_us: i64) -> Result<(), LogError> {
         let mut log = fetched.records.clone();
         while let Some(batch) = next_unpacked(&mut log)? {
-            for record in batch.records() {
-                let record = record?;
+            for entry in batch.entries() {
+                let entry = entry?;
                 // The first batch may begin earlier than was asked for.
-                if record.offset < self.next || batch.is_control {
+                if entry.record.offset < self.next || batch.is_control {
                     continue;
                 }
-                let identity = record.value.and_then(payload::parse).filter(|identity| identity.is_intact != Some(false));
+                let identity = payload::identity(&entry).filter(|identity| identity.is_intact != Some(false));
                 match identity.and_then(|identity| identity.due_us) {
                     Some(due_us) => self.ages_us.push((now_us - due_us).max(0).unsigned_abs()),
                     None => self.undated += 1,

@@ -14,6 +14,7 @@ use crate::engine::recorder::figures::{shard_count, thread_number};
 use crate::engine::recorder::lock;
 use crate::engine::share::Share;
 use crate::kafka::net::exhausted;
+use crate::load::content::Contents;
 use crate::record::fact::{Fact, GeneratorSecond};
 use crate::record::histogram::LatencyHistogram;
 use crate::record::second::each_second;
@@ -28,6 +29,8 @@ pub struct Generator {
     refused_before: u64,
     /// The clients that this process runs.
     pub(crate) share: Share,
+    /// The records of those that do not send binary values.
+    pub(crate) contents: Contents,
 }
 
 impl Default for Generator {
@@ -47,11 +50,11 @@ impl Generator {
     /// A generator that has sent nothing yet.
     #[must_use]
     pub fn new() -> Self {
-        Self::of(Share::default())
+        Self::of(Share::default(), Contents::new())
     }
 
-    pub(crate) fn of(share: Share) -> Self {
-        Self { lateness: (0..shard_count()).map(|_| Mutex::default()).collect(), refused_before: exhausted::refused(), share }
+    pub(crate) fn of(share: Share, contents: Contents) -> Self {
+        Self { lateness: (0..shard_count()).map(|_| Mutex::default()).collect(), refused_before: exhausted::refused(), share, contents }
     }
 
     /// Records were handed over so many microseconds after they were due. Only for sends that did not wait behind a blocked one: what a

@@ -13,13 +13,14 @@ use crate::engine::recorder::tells::Tells;
 use crate::ids::{PartitionIndex, TopicName};
 use crate::kafka::event::Failure;
 use crate::kafka::net::producer::{Record, TrySendError};
+use crate::kafka::wire::headers::Extras;
 
 /// One client.
 pub(crate) trait Client: Clone + Send + Sync + 'static {
     /// Takes a record without waiting.
-    fn try_send(&self, now: Moment, record: &Record<'_>) -> Result<(), TrySendError>;
+    fn try_send(&self, now: Moment, record: &Record<'_>, extras: Extras<'_>) -> Result<(), TrySendError>;
     /// Takes a record when there is metadata and memory for it.
-    fn send(&self, record: &Record<'_>) -> impl Future<Output = Result<(), Failure>> + Send;
+    fn send(&self, record: &Record<'_>, extras: Extras<'_>) -> impl Future<Output = Result<(), Failure>> + Send;
     /// Completes or fails everything: every record that was taken has its outcome then.
     fn close(&self, timeout: Duration) -> impl Future<Output = ()> + Send;
     /// What it says of itself now.

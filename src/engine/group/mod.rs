@@ -5,6 +5,7 @@
 
 pub(crate) mod client;
 pub(crate) mod handle;
+mod records;
 pub(crate) mod sender;
 pub(crate) mod state;
 #[cfg(test)]

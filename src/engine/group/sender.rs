@@ -14,16 +14,13 @@ use tokio::time::Instant;
 
 use crate::clock::Moment;
 use crate::engine::group::client::{Client, MakeClient};
+use crate::engine::group::records::Records;
 use crate::engine::group::state::{Group, Made, Stop};
 use crate::engine::recorder::{Blocked, SenderProgress, mark};
 use crate::engine::{BURSTS_PER_TURN, RECORDS_PER_LOOK};
-use crate::ids::{ProducerIndex, TopicName};
 use crate::kafka::event::{BlockedOn, Failure, RecordTag};
-use crate::kafka::net::producer::{Record, TrySendError};
+use crate::kafka::net::producer::TrySendError;
 use crate::load::arrivals::DueTimes;
-use crate::load::keys::Keys;
-use crate::load::payload::Payload;
-use crate::load::seed::{Purpose, producer_seed_u64};
 use crate::model::Load;
 
 /// A producer at work.
@@ -32,7 +29,7 @@ pub(crate) struct Sender<M: MakeClient> {
     progress: Arc<SenderProgress>,
     made: Made<M::Client>,
     stop: watch::Receiver<Stop>,
-    content: Content,
+    records: Records,
     lateness: Lateness,
 }
 
@@ -47,8 +44,8 @@ pub(crate) async fn run<M: MakeClient>(group: Arc<Group<M>>, progress: Arc<Sende
         return;
     }
     let made = group.client_of(&progress);
-    let content = Content::new(&group, progress.producer, progress.slot);
-    let mut sender = Sender { group, progress, made, stop, content, lateness: Lateness::default() };
+    let records = Records::new(&group, progress.producer, progress.slot);
+    let mut sender = Sender { group, progress, made, stop, records, lateness: Lateness::default() };
     match (sender.group.spec.load, due_times) {
         (Load::Closed { wait, every }, _) => sender.run_closed(wait, every).await,
         (_, Some(due_times)) => sender.run_open(due_times).await,
@@ -137,7 +134,7 @@ impl<M: MakeClient> Sender<M> {
         let mut due = self.group.clock.now();
         while !self.is_over(due) {
             let sent_at = due;
-            let tag = RecordTag { mark: mark::pack(self.progress.slot, due), number: self.content.sequence, sent_at };
+            let tag = RecordTag { mark: mark::pack(self.progress.slot, due), number: self.records.sequence, sent_at };
             let give_up_at = self.group.clock.instant_of(sent_at + wait);
             let known = self.made.recorder.begin_wait(tag.mark);
             if let Some(on) = self.hand_over(sent_at, due) {
@@ -169,38 +166,40 @@ impl<M: MakeClient> Sender<M> {
     /// Hands the next record to the client; `Some`: it would have to wait.
     fn hand_over(&mut self, now: Moment, due: Moment) -> Option<BlockedOn> {
         self.progress.hand_over();
-        let topics = &self.group.spec.topics;
-        let (topic, record) = self.content.record(topics, now, due);
-        match self.made.client.try_send(now, &record) {
+        let record = self.records.current(&self.group.spec.topics, now, due).map_err(TrySendError::Failed);
+        match record.and_then(|(record, extras)| self.made.client.try_send(now, &record, extras)) {
             Ok(()) => {}
             Err(TrySendError::WouldBlock(on)) => return Some(on),
-            Err(TrySendError::Failed(failure)) => {
-                let tag = RecordTag { mark: record.mark, number: record.number, sent_at: now };
-                self.made.recorder.not_appended(now, topic, tag, &failure);
-            }
+            Err(TrySendError::Failed(failure)) => self.not_appended(now, now, due, &failure),
         }
-        self.content.next();
+        self.records.advance();
         None
+    }
+
+    fn not_appended(&self, now: Moment, sent_at: Moment, due: Moment, failure: &Failure) {
+        let tag = RecordTag { mark: mark::pack(self.progress.slot, due), number: self.records.sequence, sent_at };
+        self.made.recorder.not_appended(now, self.records.topic_index(&self.group.spec.topics), tag, failure);
     }
 
     /// Hands over the record that has to wait, when the client takes it.
     async fn wait_for_room(&mut self, on: BlockedOn, sent_at: Moment, due: Moment) {
         let topics = &self.group.spec.topics;
-        let (topic, record) = self.content.record(topics, sent_at, due);
-        self.progress.block(Blocked { due, sent_at, topic, on });
-        let result: Result<(), Failure> = self.made.client.send(&record).await;
+        self.progress.block(Blocked { due, sent_at, topic: self.records.topic_index(topics), on });
+        let result = match self.records.current(topics, sent_at, due) {
+            Ok((record, extras)) => self.made.client.send(&record, extras).await,
+            Err(failure) => Err(failure),
+        };
         self.progress.unblock();
         if let Err(failure) = result {
-            let tag = RecordTag { mark: record.mark, number: record.number, sent_at };
-            self.made.recorder.not_appended(self.group.clock.now(), topic, tag, &failure);
+            self.not_appended(self.group.clock.now(), sent_at, due, &failure);
         }
-        self.content.next();
+        self.records.advance();
     }
 
     /// The same, but the record is taken back at `give_up_at`: it never got into the client then.
     async fn wait_for_room_until(&mut self, give_up_at: Instant, on: BlockedOn, tag: RecordTag, wait: Duration) {
         let (sent_at, due) = (tag.sent_at, mark::due(tag.mark));
-        let topic = self.content.topic_index(&self.group.spec.topics);
+        let topic = self.records.topic_index(&self.group.spec.topics);
         if tokio::time::timeout_at(give_up_at, self.wait_for_room(on, sent_at, due)).await.is_ok() {
             return;
         }
@@ -209,58 +208,7 @@ impl<M: MakeClient> Sender<M> {
         let text = format!("not accepted by the client within {} s", wait.as_secs_f64());
         let failure = Failure { kind: "TimeoutException".to_owned(), code: None, text };
         self.made.recorder.taken_back(now, on, topic, tag, &failure);
-        self.content.next();
-    }
-}
-
-/// What a producer's records hold.
-struct Content {
-    slot: u32,
-    sequence: u64,
-    payload: Payload,
-    keys: Option<Keys>,
-    steady: Moment,
-    steady_wall_us: i64,
-}
-
-impl Content {
-    fn new<M: MakeClient>(group: &Group<M>, producer: ProducerIndex, slot: u32) -> Self {
-        let seed = producer_seed_u64(group.seed, &group.spec.name, producer, Purpose::Payload);
-        let steady = group.recorder.facts.origin();
-        Self {
-            slot,
-            sequence: 0,
-            payload: Payload::new(group.spec.record.size_bytes, &group.spec.name, producer, seed),
-            keys: group.spec.record.keys.map(|count| Keys::new(count, seed)),
-            steady,
-            steady_wall_us: group.clock.unix_us_of(steady),
-        }
-    }
-
-    /// The present record and its topic's place: topics take turns.
-    fn record<'a>(&'a mut self, topics: &'a [TopicName], now: Moment, due: Moment) -> (usize, Record<'a>) {
-        let count = topics.len().max(1) as u64;
-        let topic = self.topic_index(topics);
-        let record = Record {
-            topic: &topics[topic],
-            partition: None,
-            key: self.keys.as_mut().map(|keys| keys.key(self.sequence / count)),
-            value: self.payload.write(self.sequence, due.micros_from(self.steady)),
-            timestamp_ms: (self.steady_wall_us + now.micros_from(self.steady)) / 1_000,
-            mark: mark::pack(self.slot, due),
-            number: self.sequence,
-        };
-        (topic, record)
-    }
-
-    /// The present record's topic, as its place in the list.
-    fn topic_index(&self, topics: &[TopicName]) -> usize {
-        (self.sequence % topics.len().max(1) as u64) as usize
-    }
-
-    /// Goes on to the next record.
-    fn next(&mut self) {
-        self.sequence += 1;
+        self.records.advance();
     }
 }
 

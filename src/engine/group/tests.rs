@@ -19,6 +19,7 @@ use crate::engine::{GroupHandle, fixtures};
 use crate::ids::{PartitionIndex, TopicName};
 use crate::kafka::event::{BatchDelivery, BlockedOn, ClientEvent, ClientObserver, Failure, Outcome, RecordTag, UpdateReason};
 use crate::kafka::net::producer::{Record, TrySendError};
+use crate::kafka::wire::headers::Extras;
 use crate::load::payload;
 use crate::model::{Active, Arrivals, Load, RecordSpec};
 use crate::record::fact::{GroupSecond, Totals};
@@ -104,7 +105,7 @@ fn failure(kind: &str) -> Failure {
 }
 
 impl Client for Fake {
-    fn try_send(&self, now: Moment, record: &Record<'_>) -> Result<(), TrySendError> {
+    fn try_send(&self, now: Moment, record: &Record<'_>, _: Extras<'_>) -> Result<(), TrySendError> {
         if matches!(*self.mood.borrow(), Mood::Blocks | Mood::Hangs) {
             return Err(TrySendError::WouldBlock(BlockedOn::Metadata));
         }
@@ -112,7 +113,7 @@ impl Client for Fake {
         Ok(())
     }
 
-    async fn send(&self, record: &Record<'_>) -> Result<(), Failure> {
+    async fn send(&self, record: &Record<'_>, _: Extras<'_>) -> Result<(), Failure> {
         let (sent_at, mut mood, mut closed) = (self.clock.now(), self.mood.clone(), self.closed.subscribe());
         if *mood.borrow() == Mood::Hangs {
             std::future::pending::<()>().await;

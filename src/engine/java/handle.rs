@@ -13,6 +13,7 @@ use crate::clock::{Clock, Moment};
 use crate::cluster::guest::{GuestEnd, GuestRemover};
 use crate::engine::java::book::Book;
 use crate::engine::java::program::{Ear, Program, ProgramError, Voice};
+use crate::engine::java::supply::Supply;
 use crate::engine::recorder::lock;
 use crate::engine::{EngineError, GroupHandle};
 use crate::record::last;
@@ -22,6 +23,8 @@ use crate::record::sink::FactSink;
 const COMMANDS_MAX: usize = 16;
 /// How much longer than its drain a group may take to close and to tell its last line.
 const CLOSE_WITHIN: Duration = Duration::from_secs(4);
+
+const SUPPLY_EVERY: Duration = Duration::from_millis(20);
 
 /// What a group is started with.
 #[derive(Debug)]
@@ -71,18 +74,19 @@ impl Failure {
 
 impl JavaHandle {
     /// Has the program start the group, on the current tokio runtime.
-    pub(super) fn start(program: Program, book: Book, start: Start) -> Self {
+    pub(super) fn start(program: Program, book: Book, supply: Option<Supply>, start: Start) -> Self {
         let (tell, failed) = oneshot::channel();
         let failure = Arc::new(Failure { group: start.group.clone(), tell: Mutex::new(Some(tell)) });
         let (commands, told) = mpsc::channel(COMMANDS_MAX);
         let first = format!(
-            "start {} {} {}\n",
+            "{}start {} {} {}\n",
+            if supply.is_some() { "supplied\n" } else { "" },
             program.offset.nanos_of(start.active_from),
             start.active_from.micros_from(start.steady),
             start.end.map_or(i64::MAX, |end| end.micros_from(start.active_from))
         );
         let remover = program.end.remover();
-        let writer = tokio::spawn(write(program.ear, first, told, Arc::clone(&failure)));
+        let writer = tokio::spawn(write(program.ear, first, told, supply, Arc::clone(&failure)));
         let reader = tokio::spawn(read(program.voice, program.end, book, Arc::clone(&failure)));
         Self {
             start,
@@ -142,7 +146,7 @@ impl GroupHandle for JavaHandle {
     }
 }
 
-async fn write(mut ear: Ear, first: String, mut commands: mpsc::Receiver<String>, failure: Arc<Failure>) {
+async fn write(mut ear: Ear, first: String, mut commands: mpsc::Receiver<String>, mut supply: Option<Supply>, failure: Arc<Failure>) {
     let mut command = Some(first);
     while let Some(text) = command {
         if let Err(error) = ear.tell(&text).await {
@@ -150,7 +154,22 @@ async fn write(mut ear: Ear, first: String, mut commands: mpsc::Receiver<String>
             tokio::time::sleep(CLOSE_WITHIN).await;
             return failure.tell(error);
         }
-        command = commands.recv().await;
+        command = tokio::select! {
+            biased;
+            command = commands.recv() => command,
+            lines = next_records(supply.as_mut()) => Some(lines),
+        };
+    }
+}
+
+/// May be cancelled.
+async fn next_records(supply: Option<&mut Supply>) -> String {
+    let Some(supply) = supply else { return std::future::pending().await };
+    loop {
+        match supply.lines() {
+            lines if lines.is_empty() => tokio::time::sleep(SUPPLY_EVERY).await,
+            lines => return lines,
+        }
     }
 }
 

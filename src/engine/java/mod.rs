@@ -8,6 +8,7 @@ mod handle;
 mod line;
 mod program;
 mod settings;
+mod supply;
 #[cfg(test)]
 pub(super) mod tests;
 mod timeline;
@@ -23,6 +24,7 @@ use crate::cluster::java_image::JavaImage;
 use crate::engine::java::book::{Book, Schedule};
 use crate::engine::java::handle::{JavaHandle, Start};
 use crate::engine::java::program::{Program, ProgramError};
+use crate::engine::java::supply::Supply;
 use crate::engine::producers::Transactions;
 use crate::engine::recorder::second::SecondTeller;
 use crate::engine::recorder::tells::Tells;
@@ -176,7 +178,8 @@ fn start(program: Program, group: &ProducerGroup, context: &EngineContext) -> Ja
         end: end.unwrap_or(Moment(u64::MAX)),
         next_second: Book::first_second(context.clock.now(), context.load_start, steady),
     };
+    let supply = context.generator.contents.get(&group.name).map(|content| Supply::new(content, group, &senders, context));
     let book = Book::new(recorder, senders, Arc::clone(&context.generator), schedule, teller);
     let start = Start { group: group.name.clone(), clock: context.clock.clone(), facts: context.facts.clone(), active_from, steady, end };
-    JavaHandle::start(program, book, start)
+    JavaHandle::start(program, book, supply, start)
 }

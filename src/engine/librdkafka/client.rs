@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use rdkafka::config::ClientConfig;
 use rdkafka::error::KafkaError;
+use rdkafka::message::Header;
 use rdkafka::producer::{BaseProducer, BaseRecord, Producer as _, PurgeConfig};
 use rdkafka::types::RDKafkaErrorCode;
 use tokio::sync::Notify;
@@ -21,6 +22,7 @@ use crate::engine::recorder::client::ClientRecorder;
 use crate::engine::recorder::tells::Tells;
 use crate::kafka::event::{BlockedOn, ClientEvent, ClientObserver, Failure, RecordTag};
 use crate::kafka::net::producer::{Record, TrySendError};
+use crate::kafka::wire::headers::Extras;
 use crate::model::{ProducerGroup, TransactionSpec};
 
 /// Java's default of `max.block.ms`. librdkafka itself never blocks: it says that its queue is full, and the engine tries again.
@@ -114,23 +116,23 @@ impl MakeClient for MakeLibrdkafka {
 }
 
 impl Client for LibrdkafkaClient {
-    fn try_send(&self, now: Moment, record: &Record<'_>) -> Result<(), TrySendError> {
-        self.shared.try_send(now, record)
+    fn try_send(&self, now: Moment, record: &Record<'_>, extras: Extras<'_>) -> Result<(), TrySendError> {
+        self.shared.try_send(now, record, extras)
     }
 
-    async fn send(&self, record: &Record<'_>) -> Result<(), Failure> {
+    async fn send(&self, record: &Record<'_>, extras: Extras<'_>) -> Result<(), Failure> {
         let called = self.shared.clock.now();
         if !self.shared.is_made() || self.shared.transactions.is_some() {
             self.shared.wait_until_made(called).await?;
             self.shared.wait_while(called + self.shared.block_max, Transactions::is_busy).await;
-            match self.shared.try_send(called, record) {
+            match self.shared.try_send(called, record, extras) {
                 Ok(()) => return Ok(()),
                 Err(TrySendError::Failed(failure)) => return Err(failure),
                 Err(TrySendError::WouldBlock(_)) => {}
             }
         }
         let begun = self.shared.clock.now();
-        let sent = self.shared.send(called, record).await;
+        let sent = self.shared.send(called, record, extras).await;
         let now = self.shared.clock.now();
         let event = ClientEvent::Blocked { on: BlockedOn::Memory, took: now.since(begun), satisfied: sent.is_ok() };
         self.shared.recorder.event(now, &event);
@@ -211,14 +213,14 @@ impl Shared {
         Ok(())
     }
 
-    fn try_send(&self, now: Moment, record: &Record<'_>) -> Result<(), TrySendError> {
+    fn try_send(&self, now: Moment, record: &Record<'_>, extras: Extras<'_>) -> Result<(), TrySendError> {
         match &self.transactions {
-            Some(transactions) => transactions.send(self.clock.now(), record.number, || self.produce(now, record)),
-            None => self.produce(now, record),
+            Some(transactions) => transactions.send(self.clock.now(), record.number, || self.produce(now, record, extras)),
+            None => self.produce(now, record, extras),
         }
     }
 
-    fn produce(&self, now: Moment, record: &Record<'_>) -> Result<(), TrySendError> {
+    fn produce(&self, now: Moment, record: &Record<'_>, extras: Extras<'_>) -> Result<(), TrySendError> {
         // That is no wait for memory, and waits for metadata are told of no client of this kind.
         let Some(made) = self.producer.get() else { return Err(TrySendError::WouldBlock(BlockedOn::Metadata)) };
         let producer = made.as_ref().map_err(|failure| TrySendError::Failed(failure.clone()))?;
@@ -229,7 +231,11 @@ impl Shared {
         // Counted first: the outcome may come before `send` has returned.
         outstanding.fetch_add(1, Ordering::AcqRel);
         let tag = Box::new(RecordTag { mark: record.mark, number: record.number, sent_at: now });
-        let mut base = BaseRecord::with_opaque_to(record.topic.as_str(), tag).payload(record.value).timestamp(record.timestamp_ms);
+        let mut base = BaseRecord::with_opaque_to(record.topic.as_str(), tag).timestamp(record.timestamp_ms);
+        base.payload = Some(record.value).filter(|_| !extras.is_tombstone);
+        for (name, value) in extras.headers.iter() {
+            base.headers = Some(base.headers.unwrap_or_default().insert(Header { key: &String::from_utf8_lossy(name), value }));
+        }
         base.key = record.key;
         base.partition = record.partition.map(|partition| partition.0);
         let Err((error, _)) = producer.send(base) else { return Ok(()) };
@@ -242,10 +248,10 @@ impl Shared {
     }
 
     /// Tries again until there is room, within the group's `max.block.ms`.
-    async fn send(&self, sent_at: Moment, record: &Record<'_>) -> Result<(), Failure> {
+    async fn send(&self, sent_at: Moment, record: &Record<'_>, extras: Extras<'_>) -> Result<(), Failure> {
         let give_up_at = sent_at + self.block_max;
         loop {
-            match self.try_send(sent_at, record) {
+            match self.try_send(sent_at, record, extras) {
                 Ok(()) => return Ok(()),
                 Err(TrySendError::Failed(failure)) => return Err(failure),
                 Err(TrySendError::WouldBlock(_)) if self.clock.now() >= give_up_at => {

@@ -13,14 +13,15 @@ use crate::kafka::event::Failure;
 use crate::kafka::metadata::ViewPool;
 use crate::kafka::net::producer::{Producer, Record, TrySendError};
 use crate::kafka::net::security::Security;
+use crate::kafka::wire::headers::Extras;
 
 impl Client for Producer {
-    fn try_send(&self, now: Moment, record: &Record<'_>) -> Result<(), TrySendError> {
-        Self::try_send(self, now, record)
+    fn try_send(&self, now: Moment, record: &Record<'_>, extras: Extras<'_>) -> Result<(), TrySendError> {
+        self.try_send_with(now, record, extras)
     }
 
-    async fn send(&self, record: &Record<'_>) -> Result<(), Failure> {
-        Self::send(self, record).await
+    async fn send(&self, record: &Record<'_>, extras: Extras<'_>) -> Result<(), Failure> {
+        self.send_with(record, extras).await
     }
 
     async fn close(&self, timeout: Duration) {

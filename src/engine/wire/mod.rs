@@ -15,6 +15,7 @@ mod instance;
 mod membership;
 mod outbox;
 mod pace;
+mod positions;
 mod read;
 mod reads;
 mod recovery;
@@ -38,6 +39,7 @@ use super::EngineError;
 use super::recorder::lock;
 use crate::clock::{Clock, Moment};
 use crate::cluster::Cluster;
+use crate::cluster::relay::Subnet;
 use crate::cluster::relay::{Observer, Proxy, ProxyConfig, Source};
 use crate::ids::{BrokerId, HostPort};
 use crate::kafka::proxy::Observation;
@@ -57,10 +59,29 @@ impl Observer for Mutex<Tracker> {
     }
 }
 
+/// Where a proxy listens: see [`ProxyConfig`].
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Address {
+    pub(super) subnet: Option<Subnet>,
+    pub(super) port: Option<u16>,
+}
+
 impl Wire {
     pub(super) fn start(cluster: &dyn Cluster, name: &str, role: Role, seed: u64, clock: &Clock) -> Result<Self, EngineError> {
+        Self::start_at(cluster, name, role, seed, clock, Address::default())
+    }
+
+    pub(super) fn start_at(
+        cluster: &dyn Cluster,
+        name: &str,
+        role: Role,
+        seed: u64,
+        clock: &Clock,
+        Address { subnet, port }: Address,
+    ) -> Result<Self, EngineError> {
         let seed = seed ^ u64::from(crate::load::seed::group_hash(name));
-        Self::with(ProxyConfig::of(cluster, name, seed), role, clock).map_err(|error| no_proxy(name, &error))
+        Self::with(ProxyConfig { subnet, port, ..ProxyConfig::of(cluster, name, seed) }, role, clock)
+            .map_err(|error| no_proxy(name, &error))
     }
 
     fn with(config: ProxyConfig, role: Role, clock: &Clock) -> io::Result<Self> {

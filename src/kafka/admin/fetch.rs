@@ -9,8 +9,8 @@ use kafka_protocol::messages::{FetchRequest, FetchResponse};
 use uuid::Uuid;
 
 use super::describe::wire_name;
-use super::{AdminError, Caller, Failure, RpcError};
-use crate::ids::{LeaderEpoch, PartitionIndex, TopicId, TopicName};
+use super::{AdminError, Caller, End, Failure, RpcError};
+use crate::ids::{LeaderEpoch, PartitionIndex, TopicId, TopicName, TopicPartition};
 use crate::kafka::wire::error::ErrorCode;
 
 /// Stands for the ID of a topic whose brokers report none.
@@ -75,6 +75,14 @@ pub(crate) struct FetchPosition {
     pub(crate) last_epoch: Option<LeaderEpoch>,
 }
 
+/// The batches of one partition in one response.
+#[derive(Debug)]
+pub(crate) struct Piece {
+    pub(crate) log: Bytes,
+    /// The first offset and the producer ID of each aborted transaction in them.
+    pub(crate) aborted: Vec<(i64, i64)>,
+}
+
 impl Caller {
     /// Reads on, of all these partitions at once. The answer is in their order; a partition that the node says nothing of has no item of its own
     /// but an error.
@@ -92,13 +100,35 @@ impl Caller {
         from: &[FetchPosition],
         bounds: FetchBounds,
     ) -> Result<Vec<(Fetched, Option<Divergence>)>, AdminError> {
-        let version_max = if from.iter().any(|position| position.from.topic == NO_TOPIC_ID) { LAST_BY_NAME } else { i16::MAX };
+        let version_max = version_max(from);
         let response = match self.ask_up_to(&request(from, bounds, true), version_max).await {
             Err(RpcError::Unsendable { .. }) => self.ask_up_to(&request(from, bounds, false), version_max).await,
             other => other,
         };
         read(response?, from).map_err(Failure::into_error)
     }
+
+    /// Reads one partition; with `is_committed`, only up to its last stable offset. An error of the partition is an error here.
+    pub(crate) async fn fetch_one(&mut self, from: &FetchPosition, bounds: FetchBounds, is_committed: bool) -> Result<Piece, AdminError> {
+        let from = std::slice::from_ref(from);
+        let response = self.ask_up_to(&request(from, bounds, false).with_isolation_level(is_committed.into()), version_max(from)).await?;
+        Failure::check("Fetch", response.error_code, None).map_err(Failure::into_error)?;
+        let partition = response.responses.into_iter().flat_map(|topic| topic.partitions).next();
+        let partition = partition.ok_or(AdminError::Incomplete { asked: "Fetch", missing: "partition" })?;
+        Failure::check("Fetch", partition.error_code, None).map_err(Failure::into_error)?;
+        let aborted = partition.aborted_transactions.iter().flatten().map(|of| (of.first_offset, of.producer_id.0)).collect();
+        Ok(Piece { log: partition.records.unwrap_or_default(), aborted })
+    }
+
+    pub(crate) async fn end_of(&mut self, end: End, partition: &TopicPartition) -> Result<i64, AdminError> {
+        let offset = self.ends(end, &[(partition.clone(), None)]).await?.remove(partition);
+        let offset = offset.ok_or(AdminError::Incomplete { asked: "ListOffsets", missing: "partition" })?;
+        offset.map_err(|code| AdminError::Refused { asked: "ListOffsets", code, message: None })
+    }
+}
+
+fn version_max(from: &[FetchPosition]) -> i16 {
+    if from.iter().any(|position| position.from.topic == NO_TOPIC_ID) { LAST_BY_NAME } else { i16::MAX }
 }
 
 fn request(from: &[FetchPosition], bounds: FetchBounds, validates: bool) -> FetchRequest {

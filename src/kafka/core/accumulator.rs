@@ -23,8 +23,9 @@ use crate::kafka::core::sequences::Ticket;
 use crate::kafka::core::topic_queues::{Queue, TopicQueues};
 use crate::kafka::event::RecordTag;
 use crate::kafka::metadata::{Snapshot, TopicView};
-use crate::kafka::wire::batch::{Packing, single_record_bytes_max};
+use crate::kafka::wire::batch::{Packing, single_record_bytes_max_with};
 use crate::kafka::wire::compression::Codec;
+use crate::kafka::wire::headers::Extras;
 
 /// Position of a partition's queue: topic slot, partition.
 pub(super) type Slot = (usize, PartitionIndex);
@@ -149,16 +150,28 @@ impl Accumulator {
         now: Moment,
         random: &mut impl Rng,
     ) -> Appended {
+        self.append_with(record, Extras::default(), view, granted_bytes, now, random)
+    }
+
+    pub(crate) fn append_with(
+        &mut self,
+        record: &Append<'_>,
+        extras: Extras<'_>,
+        view: &TopicView,
+        granted_bytes: Option<usize>,
+        now: Moment,
+        random: &mut impl Rng,
+    ) -> Appended {
         let slot = self.slot_of(record.topic);
         let (batch_bytes, topic) = (self.batch_bytes, &mut self.topics[slot]);
         let mut partition = record.partition.unwrap_or_else(|| topic.sticky_partition(view, batch_bytes, random));
-        let mut joined = topic.join(partition, record);
+        let mut joined = topic.join(partition, record, extras);
         if joined.is_none() && record.partition.is_none() {
             // What could not take this record is full now: reason enough to leave the partition, if it has had its bytes.
             let other = topic.sticky_partition(view, batch_bytes, random);
             if other != partition {
                 partition = other;
-                joined = topic.join(partition, record);
+                joined = topic.join(partition, record, extras);
             }
         }
         let (appended_bytes, wake) = match joined {
@@ -169,7 +182,7 @@ impl Accumulator {
                 joined
             }
             None => {
-                let bytes = batch_bytes.max(single_record_bytes_max(record.key, record.value));
+                let bytes = batch_bytes.max(single_record_bytes_max_with(record.key, record.value, extras));
                 let reserved_bytes = match granted_bytes {
                     Some(granted) => granted,
                     None if self.memory.try_take(bytes) => bytes,
@@ -180,7 +193,7 @@ impl Accumulator {
                 if let Some(codec) = self.codec {
                     batch.pack_with(Packing { codec, expected_ratio: topic.ratio.estimate() });
                 }
-                batch.try_append(record.timestamp_ms, record.key, record.value, record.tag);
+                batch.try_append_with(record.timestamp_ms, record.key, record.value, extras, record.tag);
                 (topic.begin(batch), true)
             }
         };

@@ -13,6 +13,7 @@ use crate::kafka::core::backoff::ExponentialBackoff;
 use crate::kafka::core::sequences::Ticket;
 use crate::kafka::event::RecordTag;
 use crate::kafka::wire::batch::{BatchBuilder, Packing, Stamp, restamped};
+use crate::kafka::wire::headers::Extras;
 
 /// A batch.
 #[derive(Debug)]
@@ -91,8 +92,20 @@ impl Batch {
     /// Appends a record unless the batch is closed or has no room.
     #[inline]
     pub fn try_append(&mut self, timestamp_ms: i64, key: Option<&[u8]>, value: &[u8], tag: RecordTag) -> bool {
+        self.try_append_with(timestamp_ms, key, value, Extras::default(), tag)
+    }
+
+    #[inline]
+    pub(crate) fn try_append_with(
+        &mut self,
+        timestamp_ms: i64,
+        key: Option<&[u8]>,
+        value: &[u8],
+        extras: Extras<'_>,
+        tag: RecordTag,
+    ) -> bool {
         let Content::Open(builder) = &mut self.content else { return false };
-        let taken = builder.try_append(timestamp_ms, key, value);
+        let taken = builder.try_append_with(timestamp_ms, key, value, extras);
         if taken {
             self.tags.push(tag);
         }

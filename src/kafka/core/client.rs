@@ -28,6 +28,7 @@ use crate::kafka::event::{ClientEvent, DisconnectCause, Failure, RecordTag, Upda
 use crate::kafka::metadata::{Snapshot, TopicView, ViewPool};
 use crate::kafka::wire::error::ErrorCode;
 use crate::kafka::wire::frame::correlation_id_of;
+use crate::kafka::wire::headers::Extras;
 use crate::kafka::wire::messages::{API_VERSIONS_VERSION_MAX, ApiVersionsAnswer, decode_api_versions, encode_api_versions};
 use crate::kafka::wire::outgoing::OutgoingFrame;
 
@@ -109,8 +110,20 @@ impl ProducerCore {
     /// Appends a record to a topic that the caller found in a snapshot.
     #[inline]
     pub fn append(&mut self, record: &Append<'_>, view: &TopicView, granted_bytes: Option<usize>, now: Moment) -> Appended {
+        self.append_with(record, Extras::default(), view, granted_bytes, now)
+    }
+
+    #[inline]
+    pub(crate) fn append_with(
+        &mut self,
+        record: &Append<'_>,
+        extras: Extras<'_>,
+        view: &TopicView,
+        granted_bytes: Option<usize>,
+        now: Moment,
+    ) -> Appended {
         self.use_topic(record.topic, now);
-        let appended = self.accumulator.append(record, view, granted_bytes, now, &mut self.random);
+        let appended = self.accumulator.append_with(record, extras, view, granted_bytes, now, &mut self.random);
         if self.expiry_check_at.is_none() {
             self.expiry_check_at = Some(now + self.config.delivery_timeout);
         }

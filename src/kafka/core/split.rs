@@ -6,8 +6,8 @@
 
 use crate::kafka::core::batch::{Batch, BatchSize};
 use crate::kafka::core::client::ProducerCore;
-use crate::kafka::wire::batch::{Packing, single_record_bytes_max};
-use crate::kafka::wire::records::{WrittenRecord, records_of};
+use crate::kafka::wire::batch::{Packing, single_record_bytes_max_with};
+use crate::kafka::wire::log::{Entry, next_unpacked};
 
 impl ProducerCore {
     /// Replaces a closed batch by its parts, in front of its queue. `false`: its records cannot be read back, nothing was done.
@@ -30,7 +30,8 @@ impl ProducerCore {
 /// The parts of a closed batch: of up to `batch_bytes`; of half its own size if it is itself a part, and of half its records where that does not
 /// divide it (Java would send it again and again), so that splitting comes to an end.
 fn parts_of(batch: &Batch, batch_bytes: usize, packing: Option<Packing>) -> Option<Vec<Batch>> {
-    let records = records_of(batch.content()).filter(|records| records.len() == batch.tags.len())?;
+    let written = next_unpacked(&mut batch.content()).ok()??;
+    let records = written.entries().collect::<Result<Vec<_>, _>>().ok().filter(|records| records.len() == batch.tags.len())?;
     let target_bytes = match batch.is_part {
         true => records.iter().map(bound).max()?.max(batch.bytes() / 2),
         false => batch_bytes,
@@ -40,18 +41,17 @@ fn parts_of(batch: &Batch, batch_bytes: usize, packing: Option<Packing>) -> Opti
     Some(if is_divided { parts } else { divide(batch, &records, target_bytes, records.len().div_ceil(2), packing) })
 }
 
-fn divide(batch: &Batch, records: &[WrittenRecord], target_bytes: usize, records_max: usize, packing: Option<Packing>) -> Vec<Batch> {
+fn divide(batch: &Batch, records: &[Entry<'_>], target_bytes: usize, records_max: usize, packing: Option<Packing>) -> Vec<Batch> {
     let mut parts: Vec<Batch> = Vec::new();
     for (record, tag) in records.iter().zip(&batch.tags) {
-        let append = |part: &mut Batch| {
-            part.tags.len() < records_max && part.try_append(record.timestamp_ms, record.key.as_deref(), &record.value, *tag)
-        };
-        if !parts.last_mut().is_some_and(append) {
+        let append =
+            |part: &mut Batch| part.try_append_with(record.record.timestamp_ms, record.record.key, record.value(), record.extras(), *tag);
+        if !parts.last_mut().filter(|part| part.tags.len() < records_max).is_some_and(append) {
             let mut part = part_of(batch, target_bytes.max(bound(record)));
             if let Some(packing) = packing {
                 part.pack_with(packing);
             }
-            part.try_append(record.timestamp_ms, record.key.as_deref(), &record.value, *tag);
+            append(&mut part);
             parts.push(part);
         }
     }
@@ -61,8 +61,8 @@ fn divide(batch: &Batch, records: &[WrittenRecord], target_bytes: usize, records
 }
 
 /// What the record takes at most in a batch of its own.
-fn bound(record: &WrittenRecord) -> usize {
-    single_record_bytes_max(record.key.as_deref(), &record.value)
+fn bound(entry: &Entry<'_>) -> usize {
+    single_record_bytes_max_with(entry.record.key, entry.value(), entry.extras())
 }
 
 fn part_of(batch: &Batch, limit_bytes: usize) -> Batch {
@@ -79,7 +79,9 @@ mod tests {
     use crate::clock::Moment;
     use crate::ids::{PartitionIndex, TopicName};
     use crate::kafka::event::RecordTag;
+    use crate::kafka::wire::batch::single_record_bytes_max;
     use crate::kafka::wire::compression::Codec;
+    use crate::kafka::wire::records::records_of;
     use proptest::prelude::*;
 
     fn batch_of(sizes: &[usize]) -> Batch {

@@ -15,6 +15,7 @@ use crate::kafka::core::compression_ratio::CompressionRatio;
 use crate::kafka::core::partitioner::Sticky;
 use crate::kafka::core::sequences::Sequences;
 use crate::kafka::metadata::TopicView;
+use crate::kafka::wire::headers::Extras;
 
 /// One topic's queues.
 #[derive(Debug)]
@@ -67,10 +68,10 @@ impl TopicQueues {
     /// Appends to the last batch of a partition; returns by how much that grew, and whether it is full now. `None`: there is none, or it had no
     /// room and is closed now.
     #[inline]
-    pub(super) fn join(&mut self, partition: PartitionIndex, record: &Append<'_>) -> Option<(usize, bool)> {
+    pub(super) fn join(&mut self, partition: PartitionIndex, record: &Append<'_>, extras: Extras<'_>) -> Option<(usize, bool)> {
         let last = self.waiting.get_mut(&partition)?.back_mut()?;
         let before = last.bytes();
-        if last.try_append(record.timestamp_ms, record.key, record.value, record.tag) {
+        if last.try_append_with(record.timestamp_ms, record.key, record.value, extras, record.tag) {
             return Some((last.bytes() - before, last.is_full()));
         }
         last.close_for_appends();

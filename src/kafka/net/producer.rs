@@ -24,7 +24,8 @@ use crate::kafka::net::connector::{BrokerConnector, Connector, TcpConnector};
 use crate::kafka::net::driver::{Connect, Driver};
 use crate::kafka::net::security::Identity;
 use crate::kafka::net::shared::Shared;
-use crate::kafka::wire::batch::single_record_bytes_max;
+use crate::kafka::wire::batch::single_record_bytes_max_with;
+use crate::kafka::wire::headers::Extras;
 
 /// A record to send.
 #[derive(Clone, Copy, Debug)]
@@ -143,10 +144,14 @@ impl Producer {
     /// # Errors
     /// [`TrySendError::WouldBlock`]: use [`Producer::send`]; [`TrySendError::Failed`]: it can never be sent.
     pub fn try_send(&self, now: Moment, record: &Record<'_>) -> Result<(), TrySendError> {
+        self.try_send_with(now, record, Extras::default())
+    }
+
+    pub(crate) fn try_send_with(&self, now: Moment, record: &Record<'_>, extras: Extras<'_>) -> Result<(), TrySendError> {
         self.refuse_at_once(record).map_err(TrySendError::Failed)?;
         let snapshot = self.shared.cell.load();
         let Some(view) = known_topic(&snapshot, record) else { return Err(TrySendError::WouldBlock(BlockedOn::Metadata)) };
-        match self.append(now, now, record, view, None).map_err(TrySendError::Failed)? {
+        match self.append(now, now, record, extras, view, None).map_err(TrySendError::Failed)? {
             None => Ok(()),
             Some(_) => Err(TrySendError::WouldBlock(BlockedOn::Memory)),
         }
@@ -157,6 +162,10 @@ impl Producer {
     /// # Errors
     /// Why it was never appended, in the Java producer's words.
     pub async fn send(&self, record: &Record<'_>) -> Result<(), Failure> {
+        self.send_with(record, Extras::default()).await
+    }
+
+    pub(crate) async fn send_with(&self, record: &Record<'_>, extras: Extras<'_>) -> Result<(), Failure> {
         self.refuse_at_once(record)?;
         let called_at = self.shared.clock.now();
         let deadline = called_at + self.block_max();
@@ -164,11 +173,11 @@ impl Producer {
             Some(view) => view,
             None => self.blocked(BlockedOn::Metadata, called_at, self.wait_for_topic(record, deadline).await)?,
         };
-        let Some(bytes) = self.append(called_at, self.shared.clock.now(), record, &view, None)? else { return Ok(()) };
+        let Some(bytes) = self.append(called_at, self.shared.clock.now(), record, extras, &view, None)? else { return Ok(()) };
         let waiting_since = self.shared.clock.now();
         let granted = self.blocked(BlockedOn::Memory, waiting_since, self.wait_for_memory(bytes, deadline).await)?;
         // With memory in hand an append is refused only by a client that closes. What it does not need may be the next waiter's.
-        let appended = self.append(called_at, self.shared.clock.now(), record, &view, Some(granted));
+        let appended = self.append(called_at, self.shared.clock.now(), record, extras, &view, Some(granted));
         self.shared.memory_granted.notify_waiters();
         appended.map(|_| ())
     }
@@ -207,10 +216,11 @@ impl Producer {
         sent_at: Moment,
         now: Moment,
         record: &Record<'_>,
+        extras: Extras<'_>,
         view: &TopicView,
         granted_bytes: Option<usize>,
     ) -> Result<Option<usize>, Failure> {
-        let bytes_max = single_record_bytes_max(record.key, record.value);
+        let bytes_max = single_record_bytes_max_with(record.key, record.value, extras);
         let keyed = record.key.filter(|_| record.partition.is_none());
         // Hashed before the lock is taken: other senders need not wait for it.
         let by_key = keyed.map(|key| partition_of_key(key, view.partition_count()));
@@ -233,7 +243,7 @@ impl Producer {
             timestamp_ms: record.timestamp_ms,
             tag: RecordTag { mark: record.mark, number: record.number, sent_at },
         };
-        let appended = core.append(&append, view, granted_bytes, now);
+        let appended = core.append_with(&append, extras, view, granted_bytes, now);
         let total_bytes = core.memory_bytes().0;
         drop(core);
         match appended {

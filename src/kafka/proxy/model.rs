@@ -1,6 +1,7 @@
 //! What the proxy observes of a connection. It holds no record contents.
 
 use std::collections::{BTreeMap, HashMap};
+use std::net::Ipv4Addr;
 use std::time::Duration;
 
 use kafka_protocol::messages::metadata_response::MetadataResponseBroker;
@@ -201,9 +202,15 @@ pub(crate) struct View {
     pub(super) leaders: HashMap<TopicName, BTreeMap<PartitionIndex, Leader>>,
     /// As the brokers advertise themselves.
     pub(super) brokers: BTreeMap<i32, MetadataResponseBroker>,
+    /// The address of the proxy's listeners. `None`: loopback.
+    pub(super) host: Option<Ipv4Addr>,
 }
 
 impl View {
+    pub(crate) fn at(host: Ipv4Addr) -> Self {
+        Self { host: Some(host), ..Self::default() }
+    }
+
     /// Newer versions name a topic by its ID.
     pub(super) fn topic(&self, name: &str, id: Uuid) -> TopicName {
         if name.is_empty() { self.names.get(&id).cloned().unwrap_or_else(|| id.to_string().as_str().into()) } else { name.into() }

@@ -149,7 +149,8 @@ impl Rewrite<'_, '_> {
         let Some(advertised) = u16::try_from(*port).ok().filter(|_| node.0 >= 0) else { return Ok(()) };
         let listener = (self.context.listener)(ids::BrokerId(node.0), HostPort::new(host, advertised));
         *port = listener.map_err(|error| format!("the proxy cannot listen for broker {}: {error}", node.0))?.into();
-        (*host, self.is_changed) = (StrBytes::from_static_str("127.0.0.1"), true);
+        *host = self.context.view.host.unwrap_or(std::net::Ipv4Addr::LOCALHOST).to_string().into();
+        self.is_changed = true;
         Ok(())
     }
 

@@ -30,7 +30,7 @@ pub(crate) struct Context<'a> {
     pub(crate) view: &'a mut View,
     pub(crate) injection: Option<Injection>,
     pub(crate) rng: &'a mut ChaCha12Rng,
-    /// The loopback port that stands for a broker's advertised address.
+    /// The local port that stands for a broker's advertised address.
     pub(crate) listener: &'a mut dyn FnMut(BrokerId, HostPort) -> io::Result<u16>,
     pub(crate) observe: &'a mut dyn FnMut(Observation<'_>),
 }

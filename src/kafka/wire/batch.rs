@@ -8,6 +8,7 @@ use bytes::{Bytes, BytesMut};
 
 use crate::ids::ProducerIdAndEpoch;
 use crate::kafka::wire::compression::{Codec, decompress};
+use crate::kafka::wire::headers::Extras;
 
 /// Bytes before the first record.
 pub const HEADER_BYTES: usize = 61;
@@ -68,8 +69,13 @@ fn write_crc(batch: &mut [u8]) {
 #[must_use]
 #[inline]
 pub fn single_record_bytes_max(key: Option<&[u8]>, value: &[u8]) -> usize {
+    single_record_bytes_max_with(key, value, Extras::default())
+}
+
+#[inline]
+pub(crate) fn single_record_bytes_max_with(key: Option<&[u8]>, value: &[u8], extras: Extras<'_>) -> usize {
     let key_bytes = key.map_or(1, |key| varint_bytes(key.len()) + key.len());
-    HEADER_BYTES + RECORD_OVERHEAD_BYTES_MAX + key_bytes + varint_bytes(value.len()) + value.len() + 1
+    HEADER_BYTES + RECORD_OVERHEAD_BYTES_MAX + key_bytes + varint_bytes(value.len()) + value.len() + extras.headers.encoded().len()
 }
 
 /// How a batch's records are compressed when it closes, and how well that is thought to go.
@@ -149,6 +155,11 @@ impl BatchBuilder {
 
     /// Appends a record, unless it would pass the limit (the first always fits). Returns whether it was taken.
     pub fn try_append(&mut self, timestamp_ms: i64, key: Option<&[u8]>, value: &[u8]) -> bool {
+        self.try_append_with(timestamp_ms, key, value, Extras::default())
+    }
+
+    pub(crate) fn try_append_with(&mut self, timestamp_ms: i64, key: Option<&[u8]>, value: &[u8], extras: Extras<'_>) -> bool {
+        let headers = extras.headers.encoded();
         if self.count == 0 {
             self.base_timestamp_ms = timestamp_ms;
             self.max_timestamp_ms = timestamp_ms;
@@ -161,7 +172,7 @@ impl BatchBuilder {
             + key.map_or(1, |key| varint_bytes(key.len()) + key.len())
             + varint_bytes(value.len())
             + value.len()
-            + 1;
+            + headers.len();
         let record_bytes = varint_bytes(body_bytes) + body_bytes;
         if self.count > 0 && self.bytes() + record_bytes > self.limit_bytes {
             return false;
@@ -181,10 +192,13 @@ impl BatchBuilder {
             }
             None => head.put(zigzag(-1)),
         }
-        head.put((value.len() as u64) << 1);
+        head.put(if extras.is_tombstone { zigzag(-1) } else { (value.len() as u64) << 1 });
         head.append_to(&mut self.buffer);
         self.buffer.extend_from_slice(value);
-        self.buffer.push(0);
+        match headers {
+            [count] => self.buffer.push(*count),
+            _ => self.buffer.extend_from_slice(headers),
+        }
         self.count += 1;
         self.max_timestamp_ms = self.max_timestamp_ms.max(timestamp_ms);
         true

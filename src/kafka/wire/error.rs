@@ -26,6 +26,7 @@ impl ErrorCode {
     pub const LEADER_NOT_AVAILABLE: Self = Self(5);
     /// 6
     pub const NOT_LEADER_OR_FOLLOWER: Self = Self(6);
+    pub(crate) const NOT_ENOUGH_REPLICAS: Self = Self(19);
     /// 7; made by the client too, for requests that timed out.
     pub const REQUEST_TIMED_OUT: Self = Self(7);
     /// 10

@@ -10,6 +10,7 @@ use crate::kafka::wire::batch::{HEADER_BYTES, at};
 use crate::kafka::wire::compression::decompress;
 use crate::kafka::wire::frame::FRAME_BYTES_MAX;
 use crate::kafka::wire::header::{CONTROL_BIT, MAGIC, MAGIC_AT, PREFIX_BYTES, TRANSACTIONAL_BIT, fingerprint, i16_at, i32_at, i64_at};
+use crate::kafka::wire::headers::{Extras, Headers, varint};
 
 /// Most bytes that may come out of one compressed batch: hundreds of times what brokers take by default (`message.max.bytes`).
 const UNPACKED_BYTES_MAX: usize = 256 << 20;
@@ -117,6 +118,25 @@ pub struct LogRecord<'a> {
     pub value: Option<&'a [u8]>,
 }
 
+/// A record with its headers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Entry<'a> {
+    pub(crate) record: LogRecord<'a>,
+    pub(crate) headers: Headers<'a>,
+}
+
+impl<'a> Entry<'a> {
+    /// What it takes, beside the key and value, to write the record again.
+    pub(crate) fn extras(&self) -> Extras<'a> {
+        Extras { headers: self.headers, is_tombstone: self.record.value.is_none() }
+    }
+
+    /// Empty for a tombstone.
+    pub(crate) fn value(&self) -> &'a [u8] {
+        self.record.value.unwrap_or_default()
+    }
+}
+
 impl LogRecord<'_> {
     /// Of a control record: whether it commits its transaction. `None`: it is no transaction marker.
     pub(crate) fn commits(&self) -> Option<bool> {
@@ -206,6 +226,11 @@ fn check(offset: i64, header: &[u8], records: &[u8]) -> Result<(), LogError> {
 impl LogBatch {
     /// Its records, in order. An error is the last item.
     pub fn records(&self) -> impl Iterator<Item = Result<LogRecord<'_>, LogError>> {
+        self.entries().map(|entry| entry.map(|entry| entry.record))
+    }
+
+    /// The same, with their headers.
+    pub(crate) fn entries(&self) -> impl Iterator<Item = Result<Entry<'_>, LogError>> {
         let mut rest = &self.records[..];
         let mut left = self.record_count;
         std::iter::from_fn(move || {
@@ -222,7 +247,7 @@ impl LogBatch {
         })
     }
 
-    fn record<'a>(&self, rest: &mut &'a [u8]) -> Result<LogRecord<'a>, LogError> {
+    fn record<'a>(&self, rest: &mut &'a [u8]) -> Result<Entry<'a>, LogError> {
         let length = self.varint(rest)?;
         let length = usize::try_from(length).map_err(|_| self.malformed("its length is negative"))?;
         let (mut record, behind) = rest.split_at_checked(length).ok_or_else(|| self.malformed("it is truncated"))?;
@@ -240,8 +265,7 @@ impl LogBatch {
             key: self.nullable(&mut record)?,
             value: self.nullable(&mut record)?,
         };
-        // Headers, which controllers do not write, are passed over by the record's length.
-        Ok(read)
+        Ok(Entry { record: read, headers: Headers(record) })
     }
 
     fn nullable<'a>(&self, rest: &mut &'a [u8]) -> Result<Option<&'a [u8]>, LogError> {
@@ -255,18 +279,9 @@ impl LogBatch {
         Ok(Some(bytes))
     }
 
-    /// A zigzag varint of up to ten bytes.
     fn varint(&self, rest: &mut &[u8]) -> Result<i64, LogError> {
-        let mut value = 0_u64;
-        for shift in (0..70).step_by(7) {
-            let Some((byte, behind)) = rest.split_first() else { return Err(self.malformed("a number is truncated")) };
-            *rest = behind;
-            value |= u64::from(byte & 0x7f) << shift;
-            if byte & 0x80 == 0 {
-                return Ok((value >> 1).cast_signed() ^ -(value & 1).cast_signed());
-            }
-        }
-        Err(self.malformed("a number has more than 64 bits"))
+        let is_short = rest.len() < 10;
+        varint(rest).ok_or_else(|| self.malformed(if is_short { "a number is truncated" } else { "a number has more than 64 bits" }))
     }
 
     fn malformed(&self, what: &'static str) -> LogError {

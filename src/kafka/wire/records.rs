@@ -1,6 +1,4 @@
-//! Reading the records of a closed batch back, to put them into smaller ones.
-//!
-//! Parsing is the codec crate's; only what this client itself writes is read, so records have no headers.
+//! Reads the keys and values of a closed batch back, with the codec crate. `log` also reads headers.
 
 use bytes::Bytes;
 use kafka_protocol::records::RecordBatchDecoder;

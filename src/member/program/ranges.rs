@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use rdkafka::error::KafkaResult;
+use rdkafka::message::Headers;
 use rdkafka::topic_partition_list::TopicPartitionListElem;
 use rdkafka::{Message, Offset, TopicPartitionList};
 
@@ -22,9 +23,11 @@ pub(super) fn ranges<M: Message>(records: &[M]) -> Vec<Consumed> {
     let range = |run: &[M]| {
         let (first, last) = (&run[0], &run[run.len() - 1]);
         let (mut bytes, mut due_us) = (0, Vec::<(i64, u32)>::new());
-        for value in run.iter().filter_map(M::payload) {
+        for record in run {
+            let value = record.payload().unwrap_or_default();
             bytes += value.len() as u64;
-            match (payload::due_us(value), due_us.last_mut()) {
+            let headers = record.headers().into_iter().flat_map(Headers::iter).map(|header| (header.key, header.value));
+            match (payload::due_us(value, headers), due_us.last_mut()) {
                 (Some(us), Some((shared_us, count))) if us.abs_diff(*shared_us) <= DUE_RESOLUTION_US => *count += 1,
                 (us, _) => due_us.extend(us.map(|us| (us, 1))),
             }

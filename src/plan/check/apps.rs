@@ -2,19 +2,36 @@
 
 use super::group_names::GroupNames;
 use crate::grammar::problem::Problem;
-use crate::grammar::raw::Fields;
-use crate::model::{AppSpec, secret};
+use crate::grammar::raw::{At, Fields};
+use crate::grammar::words;
+use crate::model::{AppSpec, ComposeService, Program, secret};
 use crate::step::scene::Scene;
 
-pub(super) fn read(fields: &Fields<'_>, names: &mut GroupNames, scene: &Scene<'_>) -> AppSpec {
-    let (words, image, variables) = (fields.texts("command"), fields.text("image"), fields.config("env"));
-    if !fields.has("command") && !fields.has("image") {
-        let problem = Problem::error(fields.span.clone(), "[[apps]] requires `command` or `image`");
-        scene.report(problem.hint("for example `command = [\"python\", \"service.py\"]`").absent());
-    }
+/// The command under this key, with the table's `env` and `directory`.
+pub(super) fn program(fields: &Fields<'_>, key: &str) -> Program {
+    let (words, variables) = (fields.texts(key), fields.config("env"));
     if words.as_ref().is_some_and(|words| words.first().is_none_or(|program| program.value.is_empty())) {
-        scene
-            .report(Problem::error(fields.span_of("command"), "`command` must begin with a program").hint("for example `[\"./service\"]`"));
+        let problem = Problem::error(fields.span_of(key), format!("`{key}` must begin with a program"));
+        fields.problems.push(problem.hint("for example `[\"./service\"]`"));
+    }
+    for variable in variables.iter().filter(|one| one.key.is_empty() || one.key.contains(['=', '\0']) || one.value.contains('\0')) {
+        let problem = Problem::error(variable.key_span.clone(), "this is not a valid environment variable");
+        fields.problems.push(problem.hint("a name cannot be empty or contain `=`, and neither part can contain NUL"));
+    }
+    for word in words.iter().flatten().filter(|word| word.value.contains('\0')) {
+        fields.problems.push(Problem::error(word.span.clone(), "an argument cannot contain NUL").hint("remove the character"));
+    }
+    let command: Vec<String> = words.iter().flatten().map(|word| word.value.to_owned()).collect();
+    let env = variables.iter().map(|variable| (variable.key.clone(), variable.value.clone())).collect();
+    let directory = fields.text("directory").map(|directory| directory.value.to_owned());
+    Program { secrets: secret::of_invocation(&command, &env), command, env, directory }
+}
+
+pub(super) fn read(fields: &Fields<'_>, names: &mut GroupNames, scene: &Scene<'_>) -> AppSpec {
+    let image = fields.text("image");
+    if !["command", "image", "compose"].iter().any(|key| fields.has(key)) {
+        let problem = Problem::error(fields.span.clone(), "[[apps]] requires `command` or `image`");
+        scene.report(problem.hint("for example `command = [\"python\", \"service.py\"]`; `compose` names a Compose service").absent());
     }
     let is_reference = |image: &str| {
         image.starts_with(char::is_alphanumeric) && image.chars().all(|one| one.is_ascii_alphanumeric() || "._-/:@".contains(one))
@@ -22,26 +39,45 @@ pub(super) fn read(fields: &Fields<'_>, names: &mut GroupNames, scene: &Scene<'_
     if let Some(image) = image.as_ref().filter(|image| !is_reference(image.value) || image.value.contains("..")) {
         scene.report(Problem::error(image.span.clone(), "`image` is not an image reference").hint("for example `image = \"service:1.4\"`"));
     }
-    for variable in variables.iter().filter(|one| one.key.is_empty() || one.key.contains(['=', '\0']) || one.value.contains('\0')) {
-        let problem = Problem::error(variable.key_span.clone(), "this is not a valid environment variable");
-        scene.report(problem.hint("a name cannot be empty or contain `=`, and neither part can contain NUL"));
+    let (count, listen) = (fields.integer("count").map_or(1, |count| count as u32), fields.integer("listen").map(|port| port as u16));
+    if listen.is_some() && count > 1 {
+        let problem = Problem::error(fields.span_of("listen"), "`listen` serves one instance");
+        scene.report(problem.hint("remove `count`, or make the application read KAFKA_BOOTSTRAP_SERVERS"));
     }
-    for word in words.iter().flatten().filter(|word| word.value.contains('\0')) {
-        scene.report(Problem::error(word.span.clone(), "an argument cannot contain NUL").hint("remove the character"));
-    }
-    let command: Vec<String> = words.iter().flatten().map(|word| word.value.to_owned()).collect();
-    let env = variables.iter().map(|variable| (variable.key.clone(), variable.value.clone())).collect();
     AppSpec {
         name: names.read(fields, scene),
-        count: fields.integer("count").map_or(1, |count| count as u32),
+        count,
+        program: program(fields, "command"),
         image: image.map(|image| image.value.to_owned()),
+        compose: fields.table("compose").and_then(|compose| compose_service(&compose)),
+        listen,
         start_within: fields.duration("start-within").unwrap_or_default(),
         is_job: fields.choice("kind") == Some("job"),
         writes_irregularly: fields.choice("writes") == Some("irregular"),
         grace: fields.duration("grace").unwrap_or_default(),
-        secrets: secret::of_invocation(&command, &env),
-        command,
-        env,
+    }
+}
+
+fn compose_service(fields: &Fields<'_>) -> Option<ComposeService> {
+    let name = |text: &At<&str>, key| words::name(text, key, fields.problems).map(str::to_owned);
+    let service = name(&fields.text("service")?, "service")?;
+    let with = fields.texts("with").iter().flatten().filter_map(|other| name(other, "with")).filter(|other| *other != service).collect();
+    Some(ComposeService {
+        file: fields.text("file")?.value.to_owned(),
+        service,
+        with,
+        kafka_host: name(&fields.text("kafka-host")?, "kafka-host")?,
+    })
+}
+
+/// Two applications on loopback cannot share a port. A Compose service has a network of its own.
+pub(super) fn check_ports(apps: &[AppSpec], sections: &[Fields<'_>]) {
+    let port = |app: &AppSpec| app.listen.filter(|_| app.compose.is_none());
+    for (at, fields) in sections.iter().enumerate().filter(|(at, _)| port(&apps[*at]).is_some()) {
+        if let Some(other) = apps[..at].iter().find(|other| port(other) == port(&apps[at])) {
+            let problem = Problem::error(fields.span_of("listen"), format!("`{}` already listens on this port", other.name));
+            fields.problems.push(problem.hint("choose another port"));
+        }
     }
 }
 

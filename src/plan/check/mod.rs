@@ -7,6 +7,8 @@ mod apps;
 mod bootstrap;
 mod cluster;
 mod consumers;
+mod content;
+mod effects;
 mod existing;
 mod expect;
 mod expect_windows;
@@ -31,7 +33,7 @@ use crate::grammar::NAME_BYTES_MAX;
 use crate::grammar::problem::{Collector, Problem};
 use crate::grammar::raw::Fields;
 use crate::model::secret::mask_text;
-use crate::model::{AuditSpec, ExistingSpec, Phases, PlanSource};
+use crate::model::{AuditSpec, ExistingSpec, Phases, PlanSource, ProducerSpec};
 use crate::properties;
 use crate::step::scene::{Scene, members, nodes, topics};
 use crate::step::{self, sequence};
@@ -80,6 +82,11 @@ pub(super) fn check(root: &Fields<'_>, source: PlanSource) -> Scenario {
     let context = properties::Context { files: &files, kafka: &cluster.spec.kafka, security: cluster.spec.security.as_ref() };
     let (producers, mut group_names) = producers::read(&producer_fields, context, &scene);
     let apps: Vec<_> = app_fields.iter().map(|fields| apps::read(fields, &mut group_names, &scene)).collect();
+    apps::check_ports(&apps, &app_fields);
+    let prefix = existing.as_ref().map_or("", |existing| existing.prefix.as_str());
+    let content = |(group, fields): (&ProducerSpec, _)| Some((group.name.clone(), content::read(group, fields, prefix, &source.text)?));
+    let contents = producers.iter().zip(&producer_fields).filter_map(content).collect();
+    let effects = effects::read(root, &phase_fields, &producers, &apps, prefix);
     let mut all_names = group_names.clone();
     let (requester_fields, consumer_fields) = (root.tables("requesters"), root.tables("consumers"));
     let requesters = requesters::read(&requester_fields, &mut all_names, &scene);
@@ -115,6 +122,8 @@ pub(super) fn check(root: &Fields<'_>, source: PlanSource) -> Scenario {
         consumers,
         groups,
         apps,
+        contents,
+        effects,
         observed,
         transactions,
         phases: phases(&phase_fields, &steps),
@@ -129,6 +138,7 @@ pub(super) fn check(root: &Fields<'_>, source: PlanSource) -> Scenario {
         node_map,
         watch,
         source,
+        own_directory: None,
     };
     security::check(&plan.cluster, &cluster_fields);
     ramps::check(&plan, &producer_fields, root.problems);

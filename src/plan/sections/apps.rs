@@ -1,15 +1,20 @@
 //! The keys of `[[apps]]`, and `observe`.
 
 use crate::grammar::Need::{Default, Optional, Required};
-use crate::grammar::{Key, Kind, NAME, Table, arguments, key};
+use crate::grammar::{Key, Kind, NAME, OneOf, PATH, Table, arguments, key};
 use crate::model::MEMBERS_MAX;
 
-const TEXT: Kind = Kind::Text { what: "a string", pattern: "" };
+pub(super) const TEXT: Kind = Kind::Text { what: "a string", pattern: "" };
+pub(super) const PORT: Kind = Kind::Integer { min: 1, max: u16::MAX as u64 };
+pub(super) const ENV: Key =
+    key("env", Kind::Config { producer: false }, Optional, "env = { BROKERS = \"{bootstrap}\" }", "Additional environment variables.");
+pub(super) const DIRECTORY: Key =
+    key("directory", PATH, Optional, "directory = \".\"", "Working directory, relative to the plan. Default: the current directory.");
 
 pub(super) static APPS: Table = arguments(
     "[[apps]]",
     "apps",
-    "An unmodified application, measured from the wire. Requires `command`, `image` or both, and `--allow-exec`.",
+    "An unmodified application, measured from the wire. Requires `command`, `image` or `compose`, and `--allow-exec`.",
     &[
         key("name", NAME, Required, "name = \"service\"", "Application name. Instances are NAME/0, NAME/1 and so on."),
         key(
@@ -20,7 +25,16 @@ pub(super) static APPS: Table = arguments(
             "Program and arguments, without a shell. `{bootstrap}`, `{instance}` and `{prefix}` are replaced.",
         ),
         key("image", TEXT, Optional, "image = \"service:1.4\"", "Local container image. `command` replaces its entry point."),
-        key("env", Kind::Config { producer: false }, Optional, "env = { BROKERS = \"{bootstrap}\" }", "Additional environment variables."),
+        key(
+            "compose",
+            Kind::Table(&COMPOSE),
+            Optional,
+            "compose = { file = \"compose.yaml\", service = \"billing\" }",
+            "Service of a Compose file. `command` replaces its entry point.",
+        ),
+        ENV,
+        DIRECTORY,
+        key("listen", PORT, Optional, "listen = 9092", "Fixed port of a bootstrap server, for an address in the code. One instance only."),
         key("count", Kind::Integer { min: 0, max: MEMBERS_MAX }, Default("1"), "count = 3", "Initial number of instances."),
         key(
             "start-within",
@@ -50,6 +64,19 @@ pub(super) static APPS: Table = arguments(
             "grace = \"5m\"",
             "The longest extension of the run while the application has not recovered.",
         ),
+    ],
+    &[OneOf { keys: &["image", "compose", "directory"], required: false }],
+);
+
+static COMPOSE: Table = arguments(
+    "`compose` of `[[apps]]`",
+    "compose-service",
+    "A Compose service, run in a project of its own with a private network and new volumes. Its images must be present.",
+    &[
+        key("file", PATH, Default("compose.yaml"), "file = \"docker-compose.yml\"", "Compose file, relative to the plan."),
+        key("service", NAME, Required, "service = \"billing\"", "The service to test."),
+        key("with", Kind::List(&NAME), Optional, "with = [\"postgres\"]", "Other services to start first. By default, there are none."),
+        key("kafka-host", NAME, Default("kafka"), "kafka-host = \"broker\"", "Host name that leads to `listen` in the container."),
     ],
     &[],
 );

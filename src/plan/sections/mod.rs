@@ -2,8 +2,10 @@
 
 mod apps;
 mod consumers;
+mod effects;
 mod existing;
 mod groups;
+mod record;
 mod requesters;
 mod security;
 
@@ -12,8 +14,10 @@ pub(super) use groups::TRANSACTION;
 
 use self::apps::{APPS, OBSERVE};
 use self::consumers::CONSUMERS;
+use self::effects::{CHECK, FLOW, HELPER};
 use self::existing::{ABORT_IF, COMPOSE_KEY, EXISTING, NODE_KEY, PODS_KEY, WATCH};
 use self::groups::{BOOTSTRAP, GROUPS, TRANSACTION_KEY};
+use self::record::RECORD;
 use self::requesters::REQUESTERS;
 use self::security::SECURITY;
 use crate::grammar::Need::{Default, Optional, Required};
@@ -71,6 +75,9 @@ pub(in super::super) static PLAN: Table = Table {
         key("topic", Kind::Tables(&TOPIC), Optional, "[[topic]]", "Topics to create before the load starts."),
         key("producers", Kind::Tables(&PRODUCERS), Optional, "[[producers]]", "Producer groups. Required unless there is an application."),
         key("apps", Kind::Tables(&APPS), Optional, "[[apps]]", "Unmodified applications."),
+        key("flow", Kind::Tables(&FLOW), Optional, "[[flow]]", "Inputs that must have an output."),
+        key("check", Kind::Tables(&CHECK), Optional, "[[check]]", "Commands that verify the results."),
+        key("helper", Kind::Tables(&HELPER), Optional, "[[helper]]", "Processes that do not use Kafka."),
         key("requesters", Kind::Tables(&REQUESTERS), Optional, "[[requesters]]", "Groups of clients that send only Metadata requests."),
         key("consumers", Kind::Tables(&CONSUMERS), Optional, "[[consumers]]", "Consumers that measure end-to-end latency."),
         key("consumer-groups", Kind::Tables(&GROUPS), Optional, "[[consumer-groups]]", "Consumer groups of real clients."),
@@ -284,7 +291,7 @@ const PRODUCER_KEYS: &[Key] = &[
         "arrivals = \"poisson\"",
         "Distribution of scheduled send times for `rate`.",
     ),
-    key("record", Kind::Table(&RECORD), Optional, "record = { size = \"100 B\", keys = 1000 }", "Record size and keys."),
+    key("record", Kind::Table(&RECORD), Optional, "record = { size = \"100 B\", keys = 1000 }", "Size, template or file of the records."),
     key(
         "active",
         Kind::Table(&ACTIVE),
@@ -324,30 +331,6 @@ static CLOSED: Table = Table {
     choices: &[],
 };
 
-/// `record`.
-static RECORD: Table = Table {
-    name: "`record`",
-    id: "record",
-    about: "Record size and keys.",
-    keys: &[
-        key(
-            "size",
-            Kind::Size { min: 16, max: 64 << 20 },
-            Default("100 B"),
-            "size = \"100 B\"",
-            "Value size. The audit requires at least 20 B, end-to-end latency 28 B, and the checksum 32 B.",
-        ),
-        key(
-            "keys",
-            Kind::Integer { min: 1, max: 0xffff_ffff },
-            Optional,
-            "keys = 1000",
-            "Number of distinct keys. By default, records have no key and use the sticky partitioner.",
-        ),
-    ],
-    choices: &[],
-};
-
 /// `active`.
 pub(super) static ACTIVE: Table = Table {
     name: "`active`",
@@ -375,6 +358,13 @@ pub(in super::super) static PHASES: Table = Table {
         key("warmup", Kind::Duration, Default("5s"), "warmup = \"5s\"", "Load before the baseline, reported separately."),
         key("steady", Kind::Duration, Default("10s"), "steady = \"10s\"", "Baseline period. Step times are relative to its end."),
         key("recovery", Kind::Duration, Default("30s"), "recovery = \"30s\"", "Load after the last step."),
+        key(
+            "settle",
+            Kind::Duration,
+            Default("45s"),
+            "settle = \"2m\"",
+            "With flows or checks: the longest wait after the load for applications to finish their input.",
+        ),
     ],
     choices: &[],
 };

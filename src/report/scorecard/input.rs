@@ -40,7 +40,7 @@ const UNLABELLED: [(&str, Option<usize>); CLUSTER_FAULTS] = [
 ];
 
 /// An application's own reasons that no other part of its score shows.
-const FAILURES: [&str; 3] = ["not_recovered", "app_exited", "records_skipped"];
+const FAILURES: [&str; 6] = ["not_recovered", "app_exited", "records_skipped", "flow_broken", "check_failed", "helper_failed"];
 
 /// The period before an incident that `is_active` covers.
 const ACTIVITY_MS: i64 = 10_000;
@@ -97,6 +97,21 @@ pub(super) struct RunFile {
     incidents: Vec<Incident>,
     #[serde(default)]
     pub(super) apps: Vec<App>,
+    #[serde(default)]
+    pub(super) flows: Vec<Flow>,
+}
+
+#[derive(Debug, Deserialize)]
+pub(super) struct Flow {
+    pub(super) summary: String,
+    pub(super) findings: Vec<FlowFinding>,
+}
+
+#[derive(Debug, Deserialize)]
+pub(super) struct FlowFinding {
+    #[serde(flatten)]
+    pub(super) records: crate::record::effects::FlowFinding,
+    incident: Option<u32>,
 }
 
 #[derive(Debug, Deserialize)]
@@ -208,7 +223,7 @@ impl App {
 
     /// What prevents a PASS, and leaves its outages valid.
     pub(super) fn doubts(&self) -> impl Iterator<Item = &String> {
-        self.reasons_with(&["not_audited"])
+        self.reasons_with(&["not_audited", "flow_unknown", "check_unknown", "helper_unknown"])
     }
 
     fn reasons_with(&self, wanted: &[&str]) -> impl Iterator<Item = &String> {
@@ -295,6 +310,11 @@ impl RunFile {
             Some(root) => self.last_fault(|first| first.step <= root.step),
             None => self.fault_at(incident.start_ms),
         }
+    }
+
+    /// The name of the fault behind a finding.
+    pub(super) fn fault_behind(&self, finding: &FlowFinding) -> Option<&'static str> {
+        Some(FAULTS[self.fault_of(self.incidents.iter().find(|incident| Some(incident.incident) == finding.incident)?)?].name)
     }
 
     /// The application's incidents during a fault, or before the first fault.

@@ -39,6 +39,9 @@ pub(crate) struct Scorecard {
     /// Those that were selected and applied to some application.
     faults: Vec<&'static Fault>,
     apps: Vec<Score>,
+    /// A sentence for each flow of each run.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    flows: Vec<String>,
     warnings: Vec<String>,
 }
 

@@ -2,11 +2,12 @@
 //!
 //! A run that cannot be trusted contributes no figures. A failure in a trusted run counts whatever the other runs showed.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use super::input::{App, Exit, Run, RunFile, Sample};
+use super::input::{App, Exit, Flow, Run, RunFile, Sample};
 use super::{BugScore, Cell, FAULTS, Score, Scorecard, Spread};
 use crate::analyze::findings::Verdict;
+use crate::digits::grouped;
 use crate::report::text::format::moment_ms;
 use crate::report::text::table::fitted;
 
@@ -60,9 +61,29 @@ impl Scorecard {
             unfinished_runs,
             faults: faults.iter().map(|fault| &FAULTS[*fault]).collect(),
             apps,
+            flows: finished
+                .iter()
+                .flat_map(|(number, file)| file.flows.iter().map(|flow| of_run(*number, &flow_text(file, flow))))
+                .collect(),
             warnings,
         }
     }
+}
+
+/// Its counts, and its findings by fault.
+fn flow_text(file: &RunFile, flow: &Flow) -> String {
+    let mut by_fault = BTreeMap::new();
+    for finding in &flow.findings {
+        by_fault.entry((finding.records.kind, file.fault_behind(finding))).or_insert((0, finding.records.examples.first())).0 +=
+            finding.records.count;
+    }
+    let mut text = format!("flow {}", flow.summary);
+    for ((kind, fault), (count, example)) in by_fault {
+        let when = fault.map_or_else(|| "outside the faults".to_owned(), |fault| format!("at {fault}"));
+        let example = example.map(|example| format!(", such as {}", example.place)).unwrap_or_default();
+        text += &format!("; {} {} {when}{example}", grouped(count), kind.words());
+    }
+    text
 }
 
 fn verdict(is_failure: bool, is_unknown: bool) -> Verdict {

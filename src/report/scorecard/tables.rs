@@ -63,9 +63,9 @@ impl Scorecard {
         Titled::new("Records, Metadata requests and known bugs", table)
     }
 
-    /// Bugs, crashes and reasons for unknown results, each with its application.
+    /// Bugs, crashes and reasons for unknown results, each with its application, after the results of the flows.
     pub(super) fn findings(&self) -> Vec<String> {
-        let mut lines = Vec::new();
+        let mut lines = self.flows.clone();
         for app in &self.apps {
             let bugs = app.bugs.iter().map(|bug| bug.describe(app.trusted_runs));
             let all = bugs.chain(app.early_failure()).chain(app.crashes.iter().chain(&app.failures).chain(&app.unknown).cloned());

@@ -8,6 +8,7 @@ pub(crate) mod apps;
 pub(crate) mod audit;
 pub(crate) mod consumer_groups;
 pub(crate) mod consumers;
+pub(crate) mod flows;
 pub(crate) mod format;
 pub(crate) mod groups;
 pub(crate) mod head;

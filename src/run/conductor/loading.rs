@@ -45,7 +45,7 @@ impl Run<'_> {
             facts: facts.clone(),
             ledger: Arc::clone(ledger),
             worker: 0,
-            generator: Arc::new(Generator::of(self.fleet.as_ref().map(Fleet::share).unwrap_or_default())),
+            generator: Arc::new(Generator::of(self.fleet.as_ref().map(Fleet::share).unwrap_or_default(), self.contents.clone())),
         };
         let guards = Arc::new(Guards::default());
         let prober = layers::look(&**cluster, plan, self.clock, facts.clone())?;

@@ -54,6 +54,7 @@ impl Load<'_> {
         if self.workloads.iter().any(|workload| workload.can_extend()) {
             self.phases.hold();
         }
+        self.phases.longer_drain = self.workloads.iter().map(|workload| workload.longer_drain()).sum();
         let mut announced_until = None;
         self.tell(self.phases.phase());
         let mut steps = std::pin::pin!(steps);
@@ -128,7 +129,7 @@ impl Load<'_> {
         self.context.facts.emit(now, Fact::PhaseStarted { phase });
         tracing::debug!(?phase, "phase started");
         let length = match phase {
-            Phase::Drain => Some(DRAIN_MAX),
+            Phase::Drain => Some(DRAIN_MAX + self.phases.longer_drain),
             _ => self.phases.until().map(|until| until.since(now)),
         };
         if phase != Phase::End {

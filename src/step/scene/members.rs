@@ -16,6 +16,8 @@ pub(crate) struct Members {
     /// Groups of consumers or producers with transactions, and their initial sizes.
     transactional: BTreeMap<String, usize>,
     pub(crate) apps: BTreeSet<String>,
+    /// Applications with `listen`, whose port serves one instance.
+    pub(crate) listening: BTreeSet<String>,
 }
 
 impl Members {
@@ -31,6 +33,7 @@ impl Members {
             // Any application can have transactions.
             transactional: transactional.chain(apps).filter_map(sized).collect(),
             apps: apps.iter().filter_map(sized).map(|(name, _)| name).collect(),
+            listening: apps.iter().filter(|fields| fields.has("listen")).filter_map(sized).map(|(name, _)| name).collect(),
         }
     }
 }

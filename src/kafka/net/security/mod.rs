@@ -6,6 +6,7 @@
 mod client_keys;
 mod error;
 mod files;
+pub(crate) mod http;
 mod identity;
 mod java;
 mod oauth;

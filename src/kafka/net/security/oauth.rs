@@ -1,29 +1,25 @@
 //! Obtains OAUTHBEARER tokens with the client credentials grant (RFC 6749, KIP-768), and shares them between connections.
 
 use std::fmt;
-use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use bytes::Bytes;
-use http_body_util::{BodyExt as _, Full, Limited};
+use http_body_util::Full;
 use hyper::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, HOST};
 use hyper::{Request, StatusCode, Uri};
-use hyper_util::rt::TokioIo;
 use serde_json::Value;
-use tokio::net::TcpStream;
 use tokio::sync::Mutex;
 use tokio_rustls::rustls::ClientConfig;
 
-use super::connect_tls;
 use super::error::HandshakeError;
+use super::http::exchange;
 use super::secret::Secret;
 use crate::clock::{Clock, Moment};
 
 const TIMEOUT: Duration = Duration::from_secs(4);
-const RESPONSE_BYTES_MAX: usize = 1 << 20;
 /// The share of its lifetime for which a token is reused: Java's default `sasl.login.refresh.window.factor`.
 const LIFETIME_SHARE: f64 = 0.8;
 /// How long a failure, or a token without `expires_in`, is reused.
@@ -81,7 +77,7 @@ impl TokenSource {
 
     async fn fetch(&self) -> (Moment, Result<Secret, String>) {
         let began = self.clock.now();
-        let response = tokio::time::timeout(TIMEOUT, self.grant.post()).await;
+        let response = tokio::time::timeout(TIMEOUT, exchange(&self.grant.url, self.grant.tls.as_ref(), self.grant.request())).await;
         let response = response.unwrap_or_else(|_| Err(format!("did not respond within {TIMEOUT:?}")));
         match response.and_then(|(status, body)| read_token(status, &body)) {
             Ok((token, Some(lifetime))) => (began + lifetime.mul_f64(LIFETIME_SHARE), Ok(token)),
@@ -102,27 +98,6 @@ impl Grant {
             .header(ACCEPT, "application/json")
             .header(CONTENT_TYPE, "application/x-www-form-urlencoded")
             .body(Full::from(form))
-    }
-
-    /// Errors read as the predicate of "the token endpoint".
-    async fn post(&self) -> Result<(StatusCode, Bytes), String> {
-        let request = self.request().map_err(|error| format!("is not a valid URL: {error}"))?;
-        let host = self.url.host().unwrap_or_default().trim_matches(['[', ']']);
-        let port = self.url.port_u16().unwrap_or(if self.tls.is_some() { 443 } else { 80 });
-        let stream = TcpStream::connect((host, port)).await.map_err(|error| format!("is unreachable: {error}"))?;
-        let stream = connect_tls(self.tls.as_ref(), stream, host).await.map_err(|error| error.to_string())?;
-        let failed = |error: hyper::Error| format!("did not send an HTTP response: {error}");
-        let (mut sender, connection) = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await.map_err(failed)?;
-        let mut exchange = pin!(async {
-            let (head, body) = sender.send_request(request).await.map_err(failed)?.into_parts();
-            let body = Limited::new(body, RESPONSE_BYTES_MAX).collect().await;
-            Ok((head.status, body.map_err(|_| "sent a truncated response, or one larger than 1 MiB".to_owned())?.to_bytes()))
-        });
-        tokio::select! {
-            response = &mut exchange => response,
-            // The exchange reports the connection's error, if it matters.
-            _ = connection => exchange.await,
-        }
     }
 }
 

@@ -34,6 +34,8 @@ final class Group {
     volatile long end;
     /** What is due and not handed over by now never will be. */
     volatile boolean givesUp;
+    /** Records come from chaos. Set before the senders start. */
+    boolean isSupplied;
 
     Group(Settings settings, Time time, long activeSinceSteady, long end) {
         this.settings = settings;

@@ -19,6 +19,8 @@ import org.slf4j.impl.StaticLoggerBinder;
  * <p>Commands come as lines on standard input, after the group's {@link Settings}; what happens goes as lines of JSON to standard output:
  * <pre>
  *   clock N                                        answered with this program's clock
+ *   supplied                                       precedes start: records come as lines, instead of being made here
+ *   record PRODUCER ...                            the next {@link SuppliedRecord} of a producer
  *   start ACTIVE_FROM_NANOS SINCE_STEADY END       the group becomes active then; END as below
  *   stop END                                       no record is due END microseconds after the group became active, or later
  *   finish DRAIN_MILLIS                            stops now, waits for outcomes, closes the clients, tells what is left, ends
@@ -33,6 +35,7 @@ public final class Main {
 
     private final Output output = new Output();
     private final BufferedReader input = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8));
+    private boolean isSupplied;
     private Group group;
     private Reporter reporter;
     private Thread reporting;
@@ -65,7 +68,7 @@ public final class Main {
         }
         output.write(ready.close());
         for (String line = input.readLine(); line != null; line = input.readLine()) {
-            obey(line.split(" "), settings);
+            obey(line.split(" ", -1), settings);
         }
         Runtime.getRuntime().halt(NOBODY_LISTENS);
     }
@@ -73,12 +76,15 @@ public final class Main {
     private void obey(String[] words, Settings settings) throws InterruptedException {
         switch (words[0]) {
             case "clock" -> output.write(new Json().name("clock").open().number(number(words, 1)).number(System.nanoTime()).close());
+            case "supplied" -> isSupplied = true;
+            case "record" -> group.senders.get((int) number(words, 1)).supply(new SuppliedRecord(words));
             case "start" -> {
                 group = new Group(settings, new Time(number(words, 1)), number(words, 2), number(words, 3));
                 reporter = new Reporter(group, output);
                 reporting = new Thread(reporter, "reporter");
                 reporting.setDaemon(true);
                 reporting.start();
+                group.isSupplied = isSupplied;
                 group.start();
             }
             case "stop" -> group.stopAt(number(words, 1));

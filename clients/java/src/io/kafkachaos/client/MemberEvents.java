@@ -11,6 +11,7 @@ import java.util.zip.CRC32C;
 import org.apache.kafka.clients.consumer.ConsumerRecord;
 import org.apache.kafka.clients.consumer.OffsetAndMetadata;
 import org.apache.kafka.common.TopicPartition;
+import org.apache.kafka.common.header.Header;
 
 /** The events of a group member, as docs/reference/members.md specifies them. */
 final class MemberEvents {
@@ -112,12 +113,11 @@ final class MemberEvents {
         long shared = 0;
         long count = 0;
         for (ConsumerRecord<byte[], byte[]> record : run) {
-            ByteBuffer value = value(record);
-            bytes += value.limit();
-            if (value.limit() < DUE_END || value.getInt(0) != MAGIC) {
+            bytes += value(record).limit();
+            Long due = dueMicros(record);
+            if (due == null) {
                 continue;
             }
-            long due = value.getLong(DUE_START);
             if (count > 0 && Math.abs(due - shared) > DUE_RESOLUTION_MICROS) {
                 json.open().number(shared).number(count).close();
                 count = 0;
@@ -130,6 +130,23 @@ final class MemberEvents {
         json.close().name("bytes").number(bytes).endObject();
     }
 
+    /** {@code null} for a record that no producer of the plan has sent. */
+    private static Long dueMicros(ConsumerRecord<byte[], byte[]> record) {
+        if (record.headers().lastHeader("chaos-step") != null) {
+            return null;
+        }
+        Header header = record.headers().lastHeader(SuppliedRecord.ID_HEADER);
+        if (header != null) {
+            return SuppliedRecord.dueMicros(header.value());
+        }
+        ByteBuffer value = value(record);
+        return !isBinary(value) || value.limit() < DUE_END ? null : value.getLong(DUE_START);
+    }
+
+    private static boolean isBinary(ByteBuffer value) {
+        return value.limit() >= Integer.BYTES && value.getInt(0) == MAGIC;
+    }
+
     private static ByteBuffer value(ConsumerRecord<byte[], byte[]> record) {
         return ByteBuffer.wrap(record.value() == null ? new byte[0] : record.value()).order(ByteOrder.LITTLE_ENDIAN);
     }
@@ -137,7 +154,7 @@ final class MemberEvents {
     private static long fingerprint(ConsumerRecord<byte[], byte[]> record) {
         ByteBuffer value = value(record);
         CRC32C checksum = new CRC32C();
-        checksum.update(value.limit(Math.min(value.limit(), DUE_END)));
+        checksum.update(isBinary(value) ? value.limit(Math.min(value.limit(), DUE_END)) : value);
         return checksum.getValue();
     }
 

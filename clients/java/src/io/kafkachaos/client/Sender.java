@@ -1,5 +1,7 @@
 package io.kafkachaos.client;
 
+import java.util.Queue;
+import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.locks.LockSupport;
 import org.apache.kafka.clients.producer.ProducerRecord;
 
@@ -11,6 +13,7 @@ final class Sender implements Runnable {
     /** A {@code send} that takes longer is asked whether it has waited for something. */
     private static final long BLOCKED_MICROS = 1_000;
     private static final long STACK_BYTES = 256 << 10;
+    private static final long SUPPLY_POLL_NANOS = 1_000_000;
     /** No record is being handed over. */
     static final long IDLE = Long.MIN_VALUE;
 
@@ -20,6 +23,8 @@ final class Sender implements Runnable {
     final boolean waitsForOutcome;
     final Thread thread;
     private final Payload payload;
+    /** chaos limits how many wait here. */
+    private final Queue<SuppliedRecord> supplied = new ConcurrentLinkedQueue<>();
     private long sequence;
     private boolean isBehind;
     /** Why the record that is being handed over was not taken. */
@@ -55,7 +60,7 @@ final class Sender implements Runnable {
     }
 
     private void runOpen(DueTimes times) {
-        for (long due = times.nextMicros(); waitUntil(due); due = times.nextMicros()) {
+        for (long due = times.nextMicros(); waitUntil(due) && hasRecord(); due = times.nextMicros()) {
             long now = group.time.nowMicros();
             if (!isBehind) {
                 group.lateness.note(now - due);
@@ -68,25 +73,32 @@ final class Sender implements Runnable {
         if (!waitUntil(group.settings.startMicros(producer))) {
             return;
         }
-        for (long now = group.time.nowMicros(); !isOver(now); now = group.time.nowMicros()) {
+        while (hasRecord()) {
+            long now = group.time.nowMicros();
+            if (isOver(now)) {
+                return;
+            }
             handOver(now, now);
         }
     }
 
     /** A record is due when it is sent; marks of one sender differ, so the next is due a microsecond later at least. */
     private void runClosed() {
-        if (!waitUntil(group.settings.startMicros(producer))) {
+        long next = group.settings.startMicros(producer);
+        if (!waitUntil(next)) {
             return;
         }
-        long due = group.time.nowMicros();
-        while (!isOver(due)) {
+        while (hasRecord()) {
+            long due = Math.max(group.time.nowMicros(), next);
+            if (isOver(due)) {
+                return;
+            }
             Delivery delivery = handOver(due, due);
             waitForOutcome(delivery, due + group.settings.waitMicros);
-            long next = due + Math.max(group.settings.everyMicros, 1);
+            next = due + Math.max(group.settings.everyMicros, 1);
             if (!waitUntil(next)) {
                 return;
             }
-            due = Math.max(group.time.nowMicros(), next);
         }
     }
 
@@ -114,17 +126,38 @@ final class Sender implements Runnable {
         return false;
     }
 
+    void supply(SuppliedRecord record) {
+        supplied.add(record);
+    }
+
+    /** Waits for the next supplied record. In an open loop, that counts as lateness. {@code false}: the load has ended. */
+    private boolean hasRecord() {
+        while (group.isSupplied && supplied.isEmpty()) {
+            if (isOver(group.time.nowMicros())) {
+                return false;
+            }
+            LockSupport.parkNanos(SUPPLY_POLL_NANOS);
+        }
+        return true;
+    }
+
+    private ProducerRecord<byte[], byte[]> record(int topic, long number, long due) {
+        String name = group.settings.topics.get(topic);
+        long dueSinceSteady = due + group.activeSinceSteady;
+        if (group.isSupplied) {
+            return supplied.remove().toRecord(name, dueSinceSteady);
+        }
+        return new ProducerRecord<>(name, payload.key(number / group.settings.topics.size()), payload.value(number, dueSinceSteady));
+    }
+
     private boolean isOver(long due) {
         return due >= group.end || group.givesUp;
     }
 
     private Delivery handOver(long due, long now) {
-        int topics = group.settings.topics.size();
-        int topic = (int) (sequence % topics);
-        byte[] key = payload.key(sequence / topics);
-        byte[] value = payload.value(sequence, due + group.activeSinceSteady);
-        Delivery delivery = new Delivery(this, topic, sequence, due, now);
-        sequence++;
+        long number = sequence++;
+        int topic = (int) (number % group.settings.topics.size());
+        Delivery delivery = new Delivery(this, topic, number, due, now);
         refusal = null;
         boolean wasMade = client.isMade();
         metadataWait.begin();
@@ -134,7 +167,7 @@ final class Sender implements Runnable {
         inSendSince = now;
         inSendDue = due;
         try {
-            client.send(new ProducerRecord<>(group.settings.topics.get(topic), key, value), delivery);
+            client.send(record(topic, number, due), delivery);
         } catch (RuntimeException refused) {
             delivery.thrown(refused);
         }

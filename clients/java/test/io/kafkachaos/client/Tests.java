@@ -2,6 +2,7 @@ package io.kafkachaos.client;
 
 import java.io.BufferedReader;
 import java.io.StringReader;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
@@ -35,6 +36,7 @@ public final class Tests {
     /** @param arguments the file of values that the native load makes, which its own tests hold up to date */
     public static void main(String[] arguments) throws Exception {
         sameAsTheNativeLoad(Path.of(arguments[0]));
+        theIdHeaderIsThatOfTheNativeLoad();
         truthOfExceptions();
         linesAreJson();
         aRampShiftsSchedules();
@@ -56,6 +58,13 @@ public final class Tests {
         for (int line = 0; line < made.size(); line++) {
             check(golden + ", line " + (line + 1), expected.get(line), made.get(line));
         }
+    }
+
+    private static void theIdHeaderIsThatOfTheNativeLoad() {
+        String id = "9092dead-beef-4007-8000-030000000100";
+        byte[] header = SuppliedRecord.idHeader(id, -5, "value".getBytes(StandardCharsets.US_ASCII));
+        check("the header", id + ".fffffffffffb.fbe8e78d", new String(header, StandardCharsets.US_ASCII));
+        check("its send time", -5L, SuppliedRecord.dueMicros(header));
     }
 
     private static void truthOfExceptions() {

@@ -1,0 +1,189 @@
+//! The verdicts of flows, checks and helpers, and the incident behind each finding of a flow.
+
+use serde::Serialize;
+
+use super::findings::Verdict;
+use super::incident::model::Incident;
+use crate::digits::{counted, grouped};
+use crate::ids::TopicName;
+use crate::record::course::RunEvent;
+use crate::record::effects::{CommandKind, CommandResult, FindingKind, FlowCounts, FlowFinding, FlowLatency, FlowOutcome, FlowResult};
+use crate::record::fact::Fact;
+
+/// The exit code of a process that SIGTERM has ended.
+const TERMINATED: i64 = 143;
+
+/// An application can hold an input this long before a fault loses or repeats it. Kafka Streams commits every 30 s.
+const HELD_MS: i64 = 45_000;
+
+/// Inputs can be affected for this long after an incident's outage.
+const AFTERMATH_MS: i64 = 5_000;
+
+/// The last event about each.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Effects {
+    flows: Vec<FlowResult>,
+    commands: Vec<CommandResult>,
+}
+
+/// An entry of `flows` in `run.json`.
+#[derive(Clone, Debug, Serialize)]
+pub(crate) struct Flow {
+    pub(crate) name: String,
+    pub(crate) from: TopicName,
+    pub(crate) to: Option<TopicName>,
+    dead_letter: Option<TopicName>,
+    pub(crate) guarantee: &'static str,
+    pub(crate) verdict: Verdict,
+    pub(crate) apps: Vec<String>,
+    #[serde(flatten)]
+    pub(crate) counts: FlowCounts,
+    pub(crate) latency: Option<FlowLatency>,
+    pub(crate) findings: Vec<Finding>,
+    /// How the guarantee is broken.
+    pub(crate) broken: Vec<String>,
+    pub(crate) unknown: Vec<String>,
+    pub(crate) summary: String,
+    took_ms: u64,
+}
+
+#[derive(Clone, Debug, Serialize)]
+pub(crate) struct Finding {
+    #[serde(flatten)]
+    pub(crate) records: FlowFinding,
+    /// The incident that is closest in time.
+    pub(crate) incident: Option<u32>,
+}
+
+/// An entry of `commands` in `run.json`.
+#[derive(Clone, Debug, Serialize)]
+pub(crate) struct Command {
+    #[serde(flatten)]
+    pub(crate) result: CommandResult,
+    pub(crate) verdict: Verdict,
+    pub(crate) summary: String,
+}
+
+fn replace<T: Clone>(all: &mut Vec<T>, new: &T, name: fn(&T) -> &str) {
+    match all.iter_mut().find(|old| name(old) == name(new)) {
+        Some(old) => *old = new.clone(),
+        None => all.push(new.clone()),
+    }
+}
+
+impl Effects {
+    pub(super) fn fold(&mut self, fact: &Fact) {
+        match RunEvent::of(fact) {
+            Some(RunEvent::Flow(flow)) => replace(&mut self.flows, flow, |flow| &flow.name),
+            Some(RunEvent::Command(command)) => replace(&mut self.commands, command, |command| &command.name),
+            _ => {}
+        }
+    }
+
+    pub(super) fn flows(&self, incidents: &[Incident]) -> Vec<Flow> {
+        self.flows.iter().map(|result| flow(result.clone(), incidents)).collect()
+    }
+
+    pub(super) fn commands(&self) -> Vec<Command> {
+        self.commands.iter().cloned().map(command).collect()
+    }
+}
+
+impl FindingKind {
+    pub(crate) fn words(self) -> &'static str {
+        match self {
+            Self::Missing => "missing",
+            Self::Duplicated => "duplicated",
+            Self::OutOfOrder => "out of order",
+            Self::DeadLettered => "dead-lettered",
+            Self::WithoutInput => "without input",
+        }
+    }
+}
+
+/// An incident of the cluster or of the flow's own applications comes before one of another client, such as a later stage of a pipeline.
+fn incident_of(finding: &FlowFinding, apps: &[String], incidents: &[Incident]) -> Option<u32> {
+    let of_steps = || incidents.iter().filter(|incident| !incident.steps.is_empty() && !incident.is_partial);
+    let is_own = |incident: &&Incident| incident.named_group.as_ref().is_none_or(|group| apps.contains(group));
+    closest(finding, of_steps().filter(is_own)).or_else(|| closest(finding, of_steps()))
+}
+
+/// Inputs are affected during an incident, or just before the fault that finds them in the application's memory. Findings that go on long
+/// before or after it have another cause.
+fn closest<'a>(finding: &FlowFinding, incidents: impl Iterator<Item = &'a Incident>) -> Option<u32> {
+    let (first_ms, last_ms) = finding.first_ms.zip(finding.last_ms)?;
+    let spans = Vec::from_iter(incidents.map(|incident| {
+        let end_ms = incident.end_ms.unwrap_or(i64::MAX - AFTERMATH_MS).max(incident.start_ms + incident.longest_outage_ms);
+        (incident.incident, incident.start_ms, end_ms)
+    }));
+    let is_near = |ms: i64| spans.iter().any(|(_, start_ms, end_ms)| (start_ms - HELD_MS..=end_ms + AFTERMATH_MS).contains(&ms));
+    // The overlap, or the distance as a negative number.
+    let closest = spans.iter().max_by_key(|(_, start_ms, end_ms)| last_ms.min(*end_ms) - first_ms.max(*start_ms));
+    closest.filter(|_| is_near(first_ms) && is_near(last_ms)).map(|(incident, ..)| *incident)
+}
+
+fn flow(result: FlowResult, incidents: &[Incident]) -> Flow {
+    let FlowResult { name, from, to, dead_letter, is_exactly_once, keeps_order, apps, outcome, took_ms } = result;
+    let FlowOutcome { counts, latency, findings, unknown } = outcome;
+    let findings =
+        Vec::from_iter(findings.into_iter().map(|records| Finding { incident: incident_of(&records, &apps, incidents), records }));
+    let mut broken = Vec::new();
+    for (count, is_required, what) in [
+        (counts.missing, true, "had no output"),
+        (counts.duplicated, is_exactly_once, "had more than one output"),
+        (counts.out_of_order, keeps_order, "had an output out of order for its key"),
+    ] {
+        if let Some(count) = count.filter(|count| *count > 0 && is_required) {
+            broken.push(format!("{} of {} {what}", grouped(count), counted(counts.inputs.unwrap_or(0) as usize, "input")));
+        }
+    }
+    let verdict = match (broken.is_empty(), unknown.is_empty()) {
+        (false, _) => Verdict::Fail,
+        (true, false) => Verdict::Unknown,
+        (true, true) => Verdict::Pass,
+    };
+    let guarantee = if is_exactly_once { "exactly-once" } else { "at-least-once" };
+    let summary = format!("{name} ({guarantee}): {}{}", verdict.word(), counts_text(&counts));
+    Flow { name, from, to, dead_letter, guarantee, verdict, apps, counts, latency, findings, broken, unknown, summary, took_ms }
+}
+
+/// Missing and duplicated inputs always appear; the other counts only when there are some.
+fn counts_text(counts: &FlowCounts) -> String {
+    let Some((inputs, outputs)) = counts.inputs.zip(counts.outputs) else { return String::new() };
+    let mut text = format!("; {}, {}", counted(inputs as usize, "input"), counted(outputs as usize, "output"));
+    for (count, name) in [(counts.missing, "missing"), (counts.duplicated, "duplicated")] {
+        text += &count.map_or_else(|| format!(", {name} unknown"), |count| format!(", {} {name}", grouped(count)));
+    }
+    for (count, name) in [
+        (counts.dead_lettered, "dead-lettered"),
+        (counts.out_of_order, "out of order"),
+        (counts.without_input, "without input"),
+        (counts.unread, "unread (lag)"),
+        (counts.unconfirmed, "unconfirmed"),
+        (counts.before_start, "from before the application's first offset"),
+        (counts.repeated_inputs, "repeated in the input"),
+        (counts.poison, "poison"),
+    ] {
+        text.extend(count.filter(|count| *count > 0).map(|count| format!(", {} {name}", grouped(count))));
+    }
+    text
+}
+
+impl CommandKind {
+    pub(crate) fn word(self) -> &'static str {
+        match self {
+            Self::Check => "check",
+            Self::Helper => "helper",
+        }
+    }
+}
+
+fn command(result: CommandResult) -> Command {
+    let (verdict, how) = match result.exit_code {
+        Some(TERMINATED) if result.was_stopped => (Verdict::Pass, "ran until it was stopped".to_owned()),
+        Some(code) => (if code == 0 { Verdict::Pass } else { Verdict::Fail }, format!("exited with code {code}")),
+        None => (Verdict::Unknown, result.unknown.clone().unwrap_or_default()),
+    };
+    let last = result.last_output.last().map(|line| format!(": {}", line.trim())).unwrap_or_default();
+    Command { summary: format!("the {} `{}` {how}{last}", result.kind.word(), result.name), verdict, result }
+}

@@ -1,0 +1,128 @@
+//! Groups the affected records of a flow by kind and time, with a few examples each. Pure.
+//!
+//! The check keeps no text of IDs, so the examples get theirs from a second read of the input.
+
+use std::collections::BTreeMap;
+use std::ops::ControlFlow;
+
+use super::inputs::Inputs;
+use super::{ids, place};
+use crate::ids::TopicPartition;
+use crate::kafka::wire::log::Entry;
+use crate::model::IdSource;
+use crate::record::effects::{Example, FindingKind, FlowFinding};
+
+const EXAMPLES_MAX: usize = 3;
+
+/// Of one kind. More are merged across wider gaps.
+const FINDINGS_MAX: usize = 20;
+const GAP_MS: i64 = 3_000;
+
+/// Replayed timestamps can be spread over weeks. Beyond this many, a record joins the nearest earlier second.
+const SECONDS_MAX: usize = 100_000;
+
+#[derive(Debug, Default)]
+struct Span {
+    count: u64,
+    times_ms: Option<(i64, i64)>,
+    slots: Vec<u32>,
+    outputs: Vec<Example>,
+}
+
+impl Span {
+    fn widen(&mut self, count: u64, times_ms: Option<(i64, i64)>) {
+        self.count += count;
+        self.times_ms = self.times_ms.zip(times_ms).map(|(own, other)| (own.0.min(other.0), own.1.max(other.1))).or(times_ms);
+    }
+
+    fn absorb(&mut self, later: Self) {
+        self.widen(later.count, later.times_ms);
+        self.slots.extend(later.slots.into_iter().take(EXAMPLES_MAX - self.slots.len()));
+        self.outputs.extend(later.outputs.into_iter().take(EXAMPLES_MAX - self.outputs.len()));
+    }
+}
+
+/// By kind and second.
+#[derive(Debug, Default)]
+pub(super) struct Findings(BTreeMap<FindingKind, BTreeMap<i32, Span>>);
+
+/// The findings that want each input as an example, by its slot.
+pub(super) type Wanted = BTreeMap<u32, Vec<usize>>;
+
+impl Findings {
+    fn count(&mut self, kind: FindingKind, at_ms: Option<i32>) -> &mut Span {
+        let (seconds, own) = (self.0.entry(kind).or_default(), at_ms.unwrap_or(0).div_euclid(1_000));
+        let earlier = seconds.range(..=own).next_back().filter(|_| seconds.len() >= SECONDS_MAX).map(|(second, _)| *second);
+        let span = seconds.entry(earlier.unwrap_or(own)).or_default();
+        span.widen(1, at_ms.map(|ms| (ms.into(), ms.into())));
+        span
+    }
+
+    pub(super) fn add(&mut self, kind: FindingKind, at_ms: i32, slot: u32) {
+        let slots = &mut self.count(kind, Some(at_ms)).slots;
+        slots.extend((slots.len() < EXAMPLES_MAX).then_some(slot));
+    }
+
+    pub(super) fn add_output(&mut self, at_ms: Option<i32>, example: impl FnOnce() -> Example) {
+        let outputs = &mut self.count(FindingKind::WithoutInput, at_ms).outputs;
+        outputs.extend((outputs.len() < EXAMPLES_MAX).then(example));
+    }
+
+    pub(super) fn finish(self) -> (Vec<FlowFinding>, Wanted) {
+        let (mut findings, mut wanted) = (Vec::new(), Wanted::new());
+        for (kind, seconds) in self.0 {
+            let (mut spans, mut gap_ms) = (merged(seconds.into_values(), GAP_MS), GAP_MS);
+            while spans.len() > FINDINGS_MAX {
+                gap_ms *= 2;
+                spans = merged(spans, gap_ms);
+            }
+            for Span { count, times_ms, slots, outputs } in spans {
+                slots.into_iter().for_each(|slot| wanted.entry(slot).or_default().push(findings.len()));
+                let (first_ms, last_ms) = times_ms.unzip();
+                findings.push(FlowFinding { kind, count, first_ms, last_ms, examples: outputs });
+            }
+        }
+        (findings, wanted)
+    }
+}
+
+fn merged(spans: impl IntoIterator<Item = Span>, gap_ms: i64) -> Vec<Span> {
+    let mut merged: Vec<Span> = Vec::new();
+    for span in spans {
+        let is_near = |last: &&mut Span| last.times_ms.zip(span.times_ms).is_none_or(|(last, next)| next.0 - last.1 <= gap_ms);
+        match merged.last_mut().filter(is_near) {
+            Some(last) => last.absorb(span),
+            None => merged.push(span),
+        }
+    }
+    merged
+}
+
+/// The examples that still lack their ID and place.
+#[derive(Debug)]
+pub(crate) struct Unnamed {
+    inputs: Inputs,
+    source: IdSource,
+    seed: u64,
+    wanted: Wanted,
+}
+
+impl Unnamed {
+    pub(super) fn new(inputs: Inputs, source: IdSource, seed: u64, wanted: Wanted) -> Self {
+        Self { inputs, source, seed, wanted }
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.wanted.is_empty()
+    }
+
+    /// Takes the inputs again. Ends the read when every example is complete.
+    pub(crate) fn input(&mut self, partition: &TopicPartition, entry: &Entry<'_>, findings: &mut [FlowFinding]) -> ControlFlow<()> {
+        let slot = ids::of_input(&self.source, self.seed, partition, entry).and_then(|id| self.inputs.find(id));
+        for finding in slot.and_then(|slot| self.wanted.remove(&slot)).unwrap_or_default() {
+            let id = ids::text(&self.source, self.seed, partition, entry);
+            findings[finding].examples.push(Example { id, place: place(partition, entry) });
+        }
+        if self.is_empty() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+    }
+}

@@ -1,0 +1,118 @@
+//! Finds the IDs in records and in the lines of a command. Pure.
+
+use std::borrow::Cow;
+use std::hash::{DefaultHasher, Hasher};
+
+use rustc_hash::FxHashSet;
+use serde_json::Value;
+
+use crate::ids::TopicPartition;
+use crate::kafka::wire::log::Entry;
+use crate::load::id::{ID_HEADER, RecordId};
+use crate::load::payload;
+use crate::model::IdSource;
+
+const TEXT_CHARS_MAX: usize = 100;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Id {
+    Generated(RecordId),
+    /// The hash of its text.
+    Named(u64),
+}
+
+pub(super) fn hash(bytes: &[u8]) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    hasher.write(bytes);
+    hasher.finish()
+}
+
+/// A client can copy the ID header from the record that it was processing to the output of another. So that header counts only in a
+/// record without any other ID.
+fn generated(seed: u64, entry: &Entry<'_>, found: &mut dyn FnMut(RecordId)) {
+    let headers = || entry.headers.iter().map(|(name, value)| (name == ID_HEADER.as_bytes(), value.unwrap_or_default()));
+    let others = headers().filter_map(|(is_id_header, value)| (!is_id_header).then_some(value));
+    let mut count = 0;
+    for part in [entry.value(), entry.record.key.unwrap_or_default()].into_iter().chain(others) {
+        count += RecordId::all_in(part).map(&mut *found).count();
+    }
+    if count == 0 {
+        let of_header = headers().find(|(is_id_header, _)| *is_id_header).and_then(|(_, value)| RecordId::all_in(value).next());
+        of_header.or_else(|| RecordId::of(payload::parse(entry.value())?, seed)).into_iter().for_each(found);
+    }
+}
+
+/// The ID that `chaos` gave an input. A replayed value can hold the IDs of an earlier run, so here the header comes first.
+pub(crate) fn generated_id(seed: u64, entry: &Entry<'_>) -> Option<RecordId> {
+    let mut id = entry.headers.get(ID_HEADER).and_then(|header| RecordId::all_in(header).next());
+    if id.is_none() {
+        generated(seed, entry, &mut |found| _ = id.get_or_insert(found));
+    }
+    id
+}
+
+/// A number and the same number in quotes are one ID.
+fn pointed<'a>(pointer: &str, json: &[u8]) -> Option<Cow<'a, [u8]>> {
+    match serde_json::from_slice::<Value>(json).ok()?.pointer_mut(pointer)?.take() {
+        Value::Null => None,
+        Value::String(text) => Some(text.into_bytes().into()),
+        other => Some(other.to_string().into_bytes().into()),
+    }
+}
+
+fn named<'a>(source: &IdSource, partition: &TopicPartition, entry: &Entry<'a>) -> Option<Cow<'a, [u8]>> {
+    match source {
+        IdSource::Generated => None,
+        IdSource::Key => entry.record.key.map(Cow::from),
+        IdSource::Value => entry.record.value.map(Cow::from),
+        IdSource::Header(name) => entry.headers.get(name).map(Cow::from),
+        IdSource::Pointer(pointer) => pointed(pointer, entry.value()),
+        IdSource::Offset => Some(format!("{}/{}", partition.partition, entry.record.offset).into_bytes().into()),
+    }
+}
+
+pub(super) fn of_input(source: &IdSource, seed: u64, partition: &TopicPartition, entry: &Entry<'_>) -> Option<Id> {
+    match source {
+        IdSource::Generated => generated_id(seed, entry).map(Id::Generated),
+        _ => Some(Id::Named(hash(&named(source, partition, entry)?))),
+    }
+}
+
+pub(super) fn of_output(source: &IdSource, seed: u64, partition: &TopicPartition, entry: &Entry<'_>, found: &mut dyn FnMut(Id)) {
+    match source {
+        IdSource::Generated => generated(seed, entry, &mut |id| found(Id::Generated(id))),
+        _ => of_input(source, seed, partition, entry).into_iter().for_each(found),
+    }
+}
+
+/// A named ID is the whole line, unless the line is a JSON object and the source a pointer.
+pub(super) fn of_line(source: &IdSource, line: &[u8], found: &mut dyn FnMut(Id)) {
+    let line = line.trim_ascii();
+    match source {
+        IdSource::Generated => RecordId::all_in(line).map(Id::Generated).for_each(found),
+        IdSource::Pointer(pointer) if line.starts_with(b"{") => {
+            pointed(pointer, line).map(|id| Id::Named(hash(&id))).into_iter().for_each(found);
+        }
+        _ => found(Id::Named(hash(line))),
+    }
+}
+
+/// Takes a line that a command printed before the run. Returns whether it has an ID that this run can generate.
+pub(crate) fn stale_ids(source: &IdSource, seed: u64, line: &[u8], named: &mut FxHashSet<u64>) -> bool {
+    let mut is_stale = false;
+    of_line(source, line, &mut |id| match id {
+        Id::Generated(id) => is_stale |= id.author.has_seed(seed),
+        Id::Named(hash) => _ = named.insert(hash),
+    });
+    is_stale
+}
+
+/// The ID as a report shows it.
+pub(super) fn text(source: &IdSource, seed: u64, partition: &TopicPartition, entry: &Entry<'_>) -> Option<String> {
+    if *source == IdSource::Generated {
+        return generated_id(seed, entry).map(|id| id.to_string());
+    }
+    let id = named(source, partition, entry)?;
+    let printable = |character: char| if character.is_control() { char::REPLACEMENT_CHARACTER } else { character };
+    Some(String::from_utf8_lossy(&id).chars().take(TEXT_CHARS_MAX).map(printable).collect())
+}

@@ -1,0 +1,197 @@
+//! The inputs of a flow in the order of their logs, and the way from an ID to its input. Pure.
+
+use std::ops::ControlFlow;
+
+use rustc_hash::FxHashMap;
+
+use super::ids::{self, Id};
+use super::readers::{Position, Readers};
+use crate::ids::TopicPartition;
+use crate::load::id::{Author, RecordId};
+
+pub(super) const INPUTS_MAX: usize = 200_000_000;
+
+/// Generated IDs are counters, so pages of consecutive ones are full.
+const PAGE: u64 = 256;
+const NO_SLOT: u32 = u32::MAX;
+const NO_KEY: u16 = u16::MAX;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum State {
+    BeforeStart,
+    /// The application has committed a later offset. If it commits none, a later input of the partition has an output.
+    Passed,
+    Unread,
+    /// An application that commits no offsets has received it.
+    Fetched,
+    /// The wire has shown no reader of its partition.
+    Unseen,
+    DeadLettered,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Input {
+    pub(super) at_ms: i32,
+    key: u16,
+    /// Any more are in [`Inputs::more_outputs`].
+    outputs: u8,
+    pub(super) state: State,
+}
+
+impl Input {
+    /// `None` if it has no key, or one that is not tracked.
+    pub(super) fn key(self) -> Option<u16> {
+        Some(self.key).filter(|key| *key != NO_KEY)
+    }
+}
+
+/// The records with one ID that each call for an output.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Sends {
+    pub(super) all: u64,
+    pub(super) passed: u64,
+}
+
+impl Sends {
+    fn one(state: State) -> Self {
+        Self { all: 1, passed: u64::from(state == State::Passed) }
+    }
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Inputs {
+    /// An input's place here is its slot.
+    list: Vec<Input>,
+    generated: FxHashMap<(Author, u64), Box<[u32; PAGE as usize]>>,
+    named: FxHashMap<u64, u32>,
+    /// Only of the IDs with more than one.
+    sends: FxHashMap<u32, Sends>,
+    more_outputs: FxHashMap<u32, u64>,
+    /// The partition that is being read, and the first slot of each.
+    partition: Option<(TopicPartition, Option<Position>)>,
+    partition_starts: Vec<usize>,
+    /// The numbers of that partition's keys, by their hash.
+    keys: FxHashMap<u64, u16>,
+    key_count: u16,
+    has_untracked_keys: bool,
+    pub(super) repeated: u64,
+}
+
+impl Inputs {
+    pub(super) fn len(&self) -> u64 {
+        self.list.len() as u64
+    }
+
+    pub(super) fn is_full(&self) -> bool {
+        self.list.len() >= INPUTS_MAX
+    }
+
+    pub(super) fn has_all_keys(&self) -> bool {
+        !self.has_untracked_keys
+    }
+
+    /// Precedes [`Self::add`].
+    pub(super) fn state_at(&mut self, readers: &Readers, partition: &TopicPartition, offset: i64) -> State {
+        if self.partition.as_ref().is_none_or(|(current, _)| current != partition) {
+            self.partition = Some((partition.clone(), readers.positions.get(partition).copied()));
+            self.partition_starts.push(self.list.len());
+            self.keys.clear();
+        }
+        match self.partition.as_ref().and_then(|(_, position)| *position) {
+            None => State::Unseen,
+            Some(Position { start, .. }) if offset < start => State::BeforeStart,
+            Some(Position { committed: Some(committed), .. }) if offset < committed => State::Passed,
+            Some(Position { committed: None, fetched, .. }) if offset < fetched => State::Fetched,
+            Some(_) => State::Unread,
+        }
+    }
+
+    /// A copy calls for no output of its own.
+    pub(super) fn add(&mut self, id: Id, at_ms: i32, key: Option<&[u8]>, state: State, is_copy: bool) -> ControlFlow<()> {
+        let slot = match id {
+            Id::Generated(RecordId { author, sequence }) => {
+                &mut self.generated.entry((author, sequence / PAGE)).or_insert_with(|| Box::new([NO_SLOT; PAGE as usize]))
+                    [(sequence % PAGE) as usize]
+            }
+            Id::Named(hash) => self.named.entry(hash).or_insert(NO_SLOT),
+        };
+        if *slot == NO_SLOT {
+            *slot = self.list.len() as u32;
+            let key = key.map_or(NO_KEY, |key| self.key_number(id, key));
+            self.list.push(Input { at_ms, key, outputs: 0, state });
+        } else {
+            self.repeated += 1;
+            if !is_copy {
+                let sends = self.sends.entry(*slot).or_insert(Sends::one(self.list[*slot as usize].state));
+                sends.all += 1;
+                sends.passed += u64::from(state == State::Passed);
+            }
+        }
+        if self.is_full() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+    }
+
+    fn key_number(&mut self, id: Id, key: &[u8]) -> u16 {
+        let hash = ids::hash(key);
+        // A key that holds the ID belongs to one input, so it has no order.
+        if id == Id::Named(hash) || RecordId::all_in(key).any(|own| Id::Generated(own) == id) {
+            return NO_KEY;
+        }
+        if let Some(number) = self.keys.get(&hash) {
+            return *number;
+        }
+        if self.key_count == NO_KEY {
+            self.has_untracked_keys = true;
+            return NO_KEY;
+        }
+        self.keys.insert(hash, self.key_count);
+        self.key_count += 1;
+        self.key_count - 1
+    }
+
+    pub(super) fn find(&self, id: Id) -> Option<u32> {
+        match id {
+            Id::Generated(RecordId { author, sequence }) => {
+                Some(self.generated.get(&(author, sequence / PAGE))?[(sequence % PAGE) as usize]).filter(|slot| *slot != NO_SLOT)
+            }
+            Id::Named(hash) => self.named.get(&hash).copied(),
+        }
+    }
+
+    /// Returns the input, and whether this is its first output.
+    pub(super) fn count_output(&mut self, slot: u32) -> (Input, bool) {
+        let input = &mut self.list[slot as usize];
+        match input.outputs.checked_add(1) {
+            Some(outputs) => input.outputs = outputs,
+            None => *self.more_outputs.entry(slot).or_default() += 1,
+        }
+        (*input, input.outputs == 1)
+    }
+
+    pub(super) fn set_dead_lettered(&mut self, slot: u32) {
+        self.list[slot as usize].state = State::DeadLettered;
+    }
+
+    /// Without committed offsets, an output shows that the reader has got past the earlier inputs of the partition.
+    pub(super) fn infer_passed(&mut self) {
+        let mut end = self.list.len();
+        for &start in self.partition_starts.iter().rev() {
+            let partition = &mut self.list[start..std::mem::replace(&mut end, start)];
+            let last = partition.iter().rposition(|input| input.outputs > 0).unwrap_or(0);
+            for input in partition[..last].iter_mut().filter(|input| matches!(input.state, State::Fetched | State::Unseen)) {
+                input.state = State::Passed;
+            }
+        }
+    }
+
+    pub(super) fn has_missing(&self) -> bool {
+        self.list.iter().any(|input| input.outputs == 0 && input.state == State::Passed)
+    }
+
+    /// Each input with its slot and its number of outputs.
+    pub(super) fn all(&self) -> impl Iterator<Item = (u32, Input, u64, Sends)> {
+        (0..).zip(&self.list).map(|(slot, input)| {
+            let outputs = u64::from(input.outputs) + self.more_outputs.get(&slot).copied().unwrap_or(0);
+            (slot, *input, outputs, self.sends.get(&slot).copied().unwrap_or(Sends::one(input.state)))
+        })
+    }
+}

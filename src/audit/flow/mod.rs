@@ -1,0 +1,257 @@
+//! Whether every input of a flow had its effect. Pure.
+//!
+//! All inputs come first, partition by partition, and then the outputs. An input takes 8 bytes, and its generated ID 4 more.
+
+mod findings;
+mod ids;
+mod inputs;
+mod readers;
+#[cfg(test)]
+mod tests;
+
+use std::ops::ControlFlow;
+
+use rustc_hash::{FxHashMap, FxHashSet};
+
+use self::findings::Findings;
+pub(crate) use self::findings::Unnamed;
+use self::ids::Id;
+pub(crate) use self::ids::{generated_id, stale_ids};
+use self::inputs::{Inputs, State};
+pub(crate) use self::readers::{Position, Readers, Reading};
+use crate::digits::counted;
+use crate::ids::TopicPartition;
+use crate::kafka::wire::log::Entry;
+use crate::kafka::wire::marks::Mark;
+use crate::model::{FlowSpec, IdSource};
+use crate::record::effects::{Example, FindingKind, FlowCounts, FlowLatency, FlowOutcome};
+use crate::record::histogram::LatencyHistogram;
+
+/// What a check needs beside the records.
+#[derive(Debug)]
+pub(crate) struct Setup {
+    pub(crate) spec: FlowSpec,
+    pub(crate) seed: u64,
+    /// The start of `steady`, in milliseconds since 1970.
+    pub(crate) origin_ms: i64,
+    pub(crate) readers: Readers,
+    /// The hashes of the named IDs that a command printed before the run.
+    pub(crate) stale: FxHashSet<u64>,
+}
+
+#[derive(Debug)]
+pub(crate) struct FlowCheck {
+    setup: Setup,
+    inputs: Inputs,
+    findings: Findings,
+    tally: Tally,
+    /// For each key number: the latest input with an output in the partition that is being read.
+    latest: FxHashMap<u16, u32>,
+    output_partition: Option<TopicPartition>,
+    latency: LatencyHistogram,
+    /// The inputs that the current output names.
+    named: Vec<u32>,
+    /// Why some outputs may not have been seen.
+    gaps: Vec<String>,
+}
+
+#[derive(Debug, Default)]
+struct Tally {
+    poison: u64,
+    without_id: u64,
+    stale: u64,
+    outputs: u64,
+    without_input: u64,
+    out_of_order: u64,
+    /// Outputs that have their input's timestamp, as in Kafka Streams.
+    copied_timestamps: u64,
+}
+
+fn place(partition: &TopicPartition, entry: &Entry<'_>) -> String {
+    format!("{partition}@{}", entry.record.offset)
+}
+
+impl FlowCheck {
+    pub(crate) fn new(setup: Setup) -> Self {
+        let (inputs, findings, tally, latest, named, gaps) = Default::default();
+        Self { setup, inputs, findings, tally, latest, output_partition: None, latency: LatencyHistogram::new(), named, gaps }
+    }
+
+    fn time_ms(&self, entry: &Entry<'_>) -> i32 {
+        entry.record.timestamp_ms.saturating_sub(self.setup.origin_ms).clamp(i32::MIN.into(), i32::MAX.into()) as i32
+    }
+
+    /// Ends the read at the limit of inputs.
+    pub(crate) fn input(&mut self, partition: &TopicPartition, entry: &Entry<'_>) -> ControlFlow<()> {
+        let mark = Mark::of(entry.headers);
+        if mark == Some(Mark::Poison) {
+            self.tally.poison += 1;
+            return ControlFlow::Continue(());
+        }
+        let Some(id) = ids::of_input(&self.setup.spec.input_id, self.setup.seed, partition, entry) else {
+            self.tally.without_id += 1;
+            return ControlFlow::Continue(());
+        };
+        self.tally.stale += u64::from(matches!(id, Id::Named(hash) if self.setup.stale.contains(&hash)));
+        let state = self.inputs.state_at(&self.setup.readers, partition, entry.record.offset);
+        // Data can use one ID for several events, but a generated ID belongs to one record.
+        let is_copy = mark.is_some() || matches!(id, Id::Generated(_));
+        self.inputs.add(id, self.time_ms(entry), entry.record.key, state, is_copy)
+    }
+
+    /// Fills `named`.
+    fn look_up(&mut self, ids: impl FnOnce(&mut dyn FnMut(Id))) {
+        self.named.clear();
+        ids(&mut |id| self.named.extend(self.inputs.find(id)));
+        self.named.sort_unstable();
+        self.named.dedup();
+    }
+
+    fn look_up_record(&mut self, source: &IdSource, partition: &TopicPartition, entry: &Entry<'_>) {
+        let seed = self.setup.seed;
+        self.look_up(|found| ids::of_output(source, seed, partition, entry, found));
+    }
+
+    pub(crate) fn output(&mut self, source: &IdSource, partition: &TopicPartition, entry: &Entry<'_>) {
+        if self.output_partition.as_ref() != Some(partition) {
+            self.output_partition = Some(partition.clone());
+            self.latest.clear();
+        }
+        self.tally.outputs += 1;
+        self.look_up_record(source, partition, entry);
+        let at_ms = self.time_ms(entry);
+        if self.named.is_empty() {
+            self.tally.without_input += 1;
+            let example = || Example { id: ids::text(source, self.setup.seed, partition, entry), place: place(partition, entry) };
+            self.findings.add_output(Some(at_ms), example);
+        }
+        for &slot in &self.named {
+            let (input, is_first) = self.inputs.count_output(slot);
+            if !is_first {
+                continue;
+            }
+            self.tally.copied_timestamps += u64::from(at_ms <= input.at_ms);
+            self.latency.record(u64::from(at_ms.max(input.at_ms).abs_diff(input.at_ms)) * 1_000);
+            let Some(latest) = input.key().map(|key| self.latest.entry(key).or_insert(slot)) else { continue };
+            if slot < *latest {
+                self.tally.out_of_order += 1;
+                self.findings.add(FindingKind::OutOfOrder, input.at_ms, slot);
+            }
+            *latest = slot.max(*latest);
+        }
+    }
+
+    /// One line that a command has printed. Its text can be a payload, so it is never an example.
+    pub(crate) fn line(&mut self, source: &IdSource, number: u64, line: &[u8]) {
+        if line.trim_ascii().is_empty() {
+            return;
+        }
+        self.tally.outputs += 1;
+        self.look_up(|found| ids::of_line(source, line, found));
+        if self.named.is_empty() {
+            self.tally.without_input += 1;
+            self.findings.add_output(None, || Example { id: None, place: format!("line {number}") });
+        }
+        self.named.iter().for_each(|slot| _ = self.inputs.count_output(*slot));
+    }
+
+    /// A dead letter is usually the input itself, so it has its ID in the same place.
+    pub(crate) fn dead_letter(&mut self, source: &IdSource, partition: &TopicPartition, entry: &Entry<'_>) {
+        self.look_up_record(source, partition, entry);
+        self.named.iter().for_each(|slot| self.inputs.set_dead_lettered(*slot));
+    }
+
+    /// Some outputs may not have been seen, so an input without one is not known to be missing.
+    pub(crate) fn note_gap(&mut self, why: String) {
+        self.gaps.push(why);
+    }
+
+    /// The result, whose examples still need their IDs.
+    pub(crate) fn finish(mut self) -> (FlowOutcome, Unnamed) {
+        self.inputs.infer_passed();
+        let has_no_match = self.tally.outputs > 0 && self.tally.without_input == self.tally.outputs;
+        let behind = self.setup.readers.behind.first().filter(|_| self.inputs.has_missing());
+        if let Some(topic) = behind {
+            self.gaps.push(format!("inputs have no output, but records still waited in {topic}; raise `phases.settle`, or lower the rate"));
+        }
+        if has_no_match && self.inputs.len() > 0 {
+            self.gaps.push("no output has the ID of an input; put {id} into a field that reaches the output, or set `id`".to_owned());
+        }
+        let (counts, ambiguous) = self.count();
+        let unknown = self.doubts(&counts, ambiguous);
+        let quantile = |quantile| Some(self.latency.quantile_us(quantile)? / 1_000);
+        let latency = quantile(0.5).zip(quantile(0.99)).filter(|_| 2 * self.tally.copied_timestamps <= self.latency.count());
+        let max_ms = self.latency.max_us() / 1_000;
+        let latency = latency.map(|(p50_ms, p99_ms)| FlowLatency { p50_ms: p50_ms.min(max_ms), p99_ms: p99_ms.min(max_ms), max_ms });
+        let (findings, wanted) = self.findings.finish();
+        let unnamed = Unnamed::new(self.inputs, self.setup.spec.input_id, self.setup.seed, wanted);
+        (FlowOutcome { counts, latency, findings, unknown }, unnamed)
+    }
+
+    /// Also returns how many IDs have some outputs, but fewer than inputs.
+    fn count(&mut self) -> (FlowCounts, u64) {
+        let [mut delivered, mut missing, mut duplicated, mut surplus, mut ambiguous] = [0; 5];
+        let [mut dead_lettered, mut unread, mut unconfirmed, mut before_start] = [0; 4];
+        for (slot, input, outputs, sends) in self.inputs.all() {
+            let mut find = |kind, count: &mut u64| {
+                *count += 1;
+                self.findings.add(kind, input.at_ms, slot);
+            };
+            delivered += u64::from(outputs > 0);
+            match (outputs, input.state) {
+                (0, State::DeadLettered) => find(FindingKind::DeadLettered, &mut dead_lettered),
+                (0, State::Passed) if self.gaps.is_empty() => find(FindingKind::Missing, &mut missing),
+                (0, State::Passed | State::Fetched) => unconfirmed += 1,
+                (0, State::Unread | State::Unseen) => unread += 1,
+                (0, State::BeforeStart) => before_start += 1,
+                _ if outputs > sends.all => {
+                    surplus += outputs - sends.all;
+                    find(FindingKind::Duplicated, &mut duplicated);
+                }
+                _ => ambiguous += u64::from(outputs < sends.passed),
+            }
+        }
+        let if_certain = |count: u64, is_complete: bool| Some(count).filter(|count| *count > 0 || is_complete);
+        let has_order = self.setup.spec.output_topic().is_some() && self.inputs.has_all_keys();
+        let counts = FlowCounts {
+            inputs: Some(self.inputs.len()),
+            outputs: Some(self.tally.outputs),
+            delivered: Some(delivered),
+            missing: if_certain(missing, unconfirmed + ambiguous + self.tally.stale == 0),
+            duplicated: if_certain(duplicated, self.gaps.is_empty()).filter(|_| self.tally.stale == 0),
+            surplus_outputs: if_certain(surplus, self.gaps.is_empty()).filter(|_| self.tally.stale == 0),
+            dead_lettered: Some(dead_lettered),
+            out_of_order: if_certain(self.tally.out_of_order, has_order && self.gaps.is_empty()),
+            without_input: Some(self.tally.without_input),
+            unread: Some(unread),
+            unconfirmed: Some(unconfirmed),
+            before_start: Some(before_start),
+            repeated_inputs: Some(self.inputs.repeated),
+            poison: Some(self.tally.poison),
+        };
+        (counts, ambiguous)
+    }
+
+    fn doubts(&self, counts: &FlowCounts, ambiguous: u64) -> Vec<String> {
+        let FlowSpec { from, keeps_order, .. } = &self.setup.spec;
+        let of = |count: u64, noun, rest: &str| (count > 0).then(|| format!("{} {rest}", counted(count as usize, noun)));
+        let when = |holds: bool, text: String| holds.then_some(text);
+        let is_explained = !self.gaps.is_empty() || counts.missing > Some(0) || self.tally.without_id > 0;
+        let unconfirmed = counts.unconfirmed.filter(|_| self.gaps.is_empty()).unwrap_or(0);
+        let doubts = [
+            of(self.tally.without_id, "record", &format!("of {from} had no ID; use a template with {{id}}, or set `id`")),
+            of(self.tally.stale, "input", "had an ID that the command printed before the run; empty the sink with `before`"),
+            of(
+                ambiguous,
+                "ID",
+                "had several inputs and fewer outputs, which can be deduplication or loss; use a longer file, or a template",
+            ),
+            of(unconfirmed, "input", "had been fetched and had no output; the application commits no offsets, so that can be lag or loss"),
+            when(self.inputs.is_full(), format!("{from} exceeds the limit of {} inputs", inputs::INPUTS_MAX)),
+            when(self.inputs.len() == 0 && !is_explained, format!("{from} has no input; feed it with a producer or --feed")),
+            when(self.inputs.len() > 0 && counts.delivered == Some(0) && !is_explained, "no input had an output".to_owned()),
+            when(*keeps_order && !self.inputs.has_all_keys(), format!("the order was checked for only {} keys", u16::MAX)),
+        ];
+        self.gaps.iter().cloned().chain(doubts.into_iter().flatten()).collect()
+    }
+}

@@ -1,0 +1,172 @@
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use super::*;
+use crate::ids::{PartitionIndex, ProducerIndex};
+use crate::kafka::wire::headers::HeaderBuffer;
+use crate::kafka::wire::log::LogRecord;
+use crate::load::id::{Author, RecordId};
+use crate::model::{Guarantee, Sink};
+
+const SEED: u64 = 7;
+
+/// A record as `KEY VALUE [HEADER=VALUE]`, where `#N` stands for a generated ID. Each is 100 ms after the one before.
+struct Log(Vec<String>);
+
+fn id(sequence: u64) -> String {
+    RecordId { author: Author::new(1, SEED, ProducerIndex(0)), sequence }.to_string()
+}
+
+fn partition(topic: &str) -> TopicPartition {
+    TopicPartition { topic: topic.into(), partition: PartitionIndex(0) }
+}
+
+impl Log {
+    fn of(text: &str) -> Self {
+        let filled = |record: &str| (0..10).fold(record.to_owned(), |record, number| record.replace(&format!("#{number}"), &id(number)));
+        Self(text.split("; ").filter(|record| !record.is_empty()).map(filled).collect())
+    }
+
+    fn visit(&self, from_ms: i64, mut visit: impl FnMut(&Entry<'_>)) {
+        for (offset, text) in (0..).zip(&self.0) {
+            let (words, mut headers) = (Vec::from_iter(text.split(' ')), HeaderBuffer::default());
+            headers.begin(words.len() - 2);
+            words[2..]
+                .iter()
+                .filter_map(|word| word.split_once('='))
+                .for_each(|(name, value)| headers.push(name.as_bytes(), Some(value.as_bytes())));
+            let record = LogRecord {
+                offset,
+                timestamp_ms: from_ms + 100 * offset,
+                key: Some(words[0].as_bytes()),
+                value: Some(words[1].as_bytes()),
+            };
+            visit(&Entry { record, headers: headers.headers() });
+        }
+    }
+}
+
+fn setup(source: &str, position: Option<Position>) -> Setup {
+    let source = IdSource::parse(source).unwrap();
+    let spec = FlowSpec {
+        name: "f".to_owned(),
+        from: "in".into(),
+        to: Sink::Topic("out".into()),
+        dead_letter: None,
+        guarantee: Guarantee::AtLeastOnce,
+        keeps_order: false,
+        input_id: source.clone(),
+        output_id: source,
+        app: None,
+        before: None,
+        within: Duration::ZERO,
+    };
+    let readers = Readers { positions: BTreeMap::from_iter(position.map(|position| (partition("in"), position))), ..Readers::default() };
+    Setup { spec, seed: SEED, origin_ms: 0, readers, stale: FxHashSet::default() }
+}
+
+fn committed(offset: i64) -> Option<Position> {
+    Some(Position { start: 0, committed: Some(offset), fetched: 99 })
+}
+
+fn check(setup: Setup, inputs: &str, outputs: &str, dead_letters: &str) -> FlowOutcome {
+    let (source, inputs) = (setup.spec.input_id.clone(), Log::of(inputs));
+    let mut check = FlowCheck::new(setup);
+    inputs.visit(0, |entry| _ = check.input(&partition("in"), entry));
+    Log::of(outputs).visit(1_000, |entry| check.output(&source, &partition("out"), entry));
+    Log::of(dead_letters).visit(1_000, |entry| check.dead_letter(&source, &partition("dead"), entry));
+    let (mut outcome, mut unnamed) = check.finish();
+    inputs.visit(0, |entry| _ = unnamed.input(&partition("in"), entry, &mut outcome.findings));
+    outcome
+}
+
+/// The counts that are unknown or not zero.
+fn counts(outcome: &FlowOutcome) -> String {
+    let counts = serde_json::to_value(outcome.counts).unwrap();
+    let shown = counts.as_object().unwrap().iter().filter(|(name, count)| **count != 0 && !["inputs", "outputs"].contains(&name.as_str()));
+    crate::digits::joined(shown.map(|(name, count)| format!("{name}={count}")), " ")
+}
+
+const FOUR: &str = "a #0; a #1; b #2; a #3";
+
+#[test]
+fn each_fate_of_an_input_is_counted_once() {
+    let outcome = check(setup("generated", committed(3)), FOUR, "#0 #0; x invoice-#0; x none", "x #2");
+    assert_eq!(counts(&outcome), "dead_lettered=1 delivered=1 duplicated=1 missing=1 surplus_outputs=1 unread=1 without_input=1");
+    let examples = outcome.findings.iter().map(|of| (of.kind, of.first_ms, of.examples[0].id.clone(), of.examples[0].place.as_str()));
+    let expected = [
+        (FindingKind::Missing, Some(100), Some(id(1)), "in/0@1"),
+        (FindingKind::Duplicated, Some(0), Some(id(0)), "in/0@0"),
+        (FindingKind::DeadLettered, Some(200), Some(id(2)), "in/0@2"),
+        (FindingKind::WithoutInput, Some(1_200), None, "out/0@2"),
+    ];
+    assert_eq!(Vec::from_iter(examples), expected);
+    assert_eq!((outcome.latency.map(|latency| latency.max_ms), outcome.unknown.len()), (Some(1_000), 0));
+}
+
+#[test]
+fn only_inputs_of_one_key_have_an_order() {
+    let order = |outputs| check(setup("generated", committed(4)), FOUR, outputs, "").counts.out_of_order;
+    assert_eq!([order("x #2; x #0; x #1; x #3; x #0"), order("x #3; x #0; x #1; x #2")], [Some(0), Some(2)]);
+}
+
+#[test]
+fn a_copied_id_header_counts_only_where_there_is_no_other_id() {
+    let outcome = check(setup("generated", committed(4)), FOUR, "x #0 chaos-id=#1; x total chaos-id=#2; x y own=#3", "");
+    assert_eq!(counts(&outcome), "delivered=3 missing=1");
+}
+
+#[test]
+fn loss_is_told_from_lag_by_what_is_known_of_the_reader() {
+    let fetched = Some(Position { start: 0, committed: None, fetched: 3 });
+    let late = Some(Position { start: 1, committed: Some(4), fetched: 4 });
+    for (position, expected, doubts) in [
+        (committed(2), "delivered=1 missing=1 unread=2", 0),
+        (late, "before_start=1 delivered=1 missing=2", 0),
+        (fetched, "delivered=1 missing=1 unconfirmed=1 unread=1", 1),
+        (None, "delivered=1 missing=1 unread=2", 0),
+    ] {
+        let outcome = check(setup("generated", position), FOUR, "x #1", "");
+        assert_eq!((counts(&outcome).as_str(), outcome.unknown.len()), (expected, doubts), "{position:?}");
+    }
+}
+
+#[test]
+fn what_cannot_be_known_is_neither_a_pass_nor_a_loss() {
+    let mut behind = setup("generated", committed(4));
+    behind.readers.behind.insert("repartition".into());
+    let stale = Setup { stale: FxHashSet::from_iter([ids::hash(b"b")]), ..setup("key", committed(4)) };
+    for (setup, inputs, outputs, why) in [
+        (behind, FOUR, "x #0", "records still waited in repartition"),
+        (setup("generated", committed(4)), FOUR, "x invoice", "no output has the ID of an input"),
+        (setup("generated", committed(0)), FOUR, "", "no input had an output"),
+        (setup("generated", None), "", "", "in has no input"),
+        (setup("generated", committed(2)), "a #0; a plain", "x #0", "1 record of in had no ID"),
+        (setup("key", committed(4)), FOUR, "a x; a x; b x", "1 ID had several inputs and fewer outputs"),
+        (stale, "b x", "b x", "printed before the run"),
+    ] {
+        let outcome = check(setup, inputs, outputs, "");
+        assert!(outcome.unknown.len() == 1 && outcome.unknown[0].contains(why), "{why}: {outcome:?}");
+        assert!(outcome.counts.missing.is_none_or(|missing| missing == 0), "{why}");
+    }
+}
+
+#[test]
+fn a_named_id_may_have_several_events_but_a_resent_or_poison_record_needs_no_output() {
+    let inputs = r#"k {"n":1}; k {"n":1}; k {"n":2}; k {"n":2} chaos-step=resent; k { chaos-step=poison"#;
+    let outcome = check(setup("/n", committed(5)), inputs, r#"k {"n":"1"}; k {"n":1}; k {"n":2}; k {"n":2}"#, "");
+    assert_eq!(counts(&outcome), "delivered=2 duplicated=1 poison=1 repeated_inputs=2 surplus_outputs=1");
+    assert_eq!(outcome.findings[0].examples[0].id.as_deref(), Some("2"));
+}
+
+#[test]
+fn the_lines_of_a_command_are_matched_and_never_quoted() {
+    let mut check = FlowCheck::new(setup("offset", committed(4)));
+    Log::of(FOUR).visit(0, |entry| _ = check.input(&partition("in"), entry));
+    for (number, line) in (1..).zip(["card number\n", "\r\n"].into_iter().chain(["0/0\r\n"; 300]).chain([" 0/3"])) {
+        check.line(&IdSource::Offset, number, line.as_bytes());
+    }
+    let outcome = check.finish().0;
+    assert_eq!(counts(&outcome), "delivered=2 duplicated=1 missing=2 surplus_outputs=299 without_input=1");
+    assert_eq!(outcome.findings[2].examples, [Example { id: None, place: "line 1".to_owned() }]);
+}

@@ -1,0 +1,72 @@
+//! Lets the applications finish their input after the load, and records how far they got.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use tokio_util::sync::CancellationToken;
+
+use super::app::App;
+use crate::audit::flow::Reading;
+use crate::clock::Clock;
+use crate::engine::recorder::lock;
+use crate::ids::TopicPartition;
+
+const POLL_EVERY: Duration = Duration::from_millis(100);
+
+/// No record has waited for this long, which covers the delay with which the ends of logs are polled.
+const QUIET_FOR: Duration = Duration::from_millis(1_500);
+
+/// If an application keeps feeding another, there is no quiet. After this long, it is enough that no old record waits.
+const BUSY_FOR: Duration = Duration::from_secs(12);
+
+/// What the applications and the workload of flows, checks and helpers share.
+#[derive(Debug, Default)]
+pub(in crate::engine) struct Handover {
+    /// The helpers that drive the applications have ended.
+    pub(in crate::engine) drivers_stopped: CancellationToken,
+    /// By application, once all have ended.
+    pub(in crate::engine) readings: Mutex<BTreeMap<String, Reading>>,
+}
+
+/// One application when the wait ended.
+#[derive(Debug)]
+pub(super) struct Settled {
+    reading: Reading,
+    /// The ends of its partitions when the load ended, if later records can be on their way.
+    owed_until: BTreeMap<TopicPartition, i64>,
+}
+
+pub(super) async fn settle(apps: &[Arc<App>], clock: &Clock, within: Duration) -> Vec<Settled> {
+    let began = clock.now();
+    let ends = Vec::from_iter(apps.iter().map(|app| app.wire.tracker().ends(began)));
+    let mut busy_at = began;
+    loop {
+        let now = clock.now();
+        let (waited, is_busy) = (now.since(began), |age| apps.iter().any(|app| app.wire.tracker().is_busy(now, age)));
+        if is_busy(None) {
+            busy_at = now;
+        }
+        let is_quiet = now.since(busy_at) >= QUIET_FOR;
+        if is_quiet || waited >= within || (waited >= BUSY_FOR && !is_busy(Some(waited / 2))) {
+            let settled = |(app, ends): (&Arc<App>, _)| Settled {
+                reading: Reading { behind: app.wire.tracker().behind(now, waited / 2), ..Reading::default() },
+                owed_until: if is_quiet { BTreeMap::new() } else { ends },
+            };
+            return apps.iter().zip(ends).map(settled).collect();
+        }
+        tokio::time::sleep(POLL_EVERY).await;
+    }
+}
+
+/// After the applications have exited, with their last commits.
+pub(super) fn hand_over(apps: &[Arc<App>], settled: Vec<Settled>, handover: &Handover) {
+    for (app, Settled { mut reading, owed_until }) in apps.iter().zip(settled) {
+        reading.positions = app.wire.tracker().positions();
+        for (position, end) in reading.positions.iter_mut().filter_map(|(name, position)| Some((position, *owed_until.get(name)?))) {
+            position.committed = position.committed.min(Some(end));
+            position.fetched = position.fetched.min(end);
+        }
+        lock(&handover.readings).insert(app.spec.name.clone(), reading);
+    }
+}

@@ -1,0 +1,21 @@
+//! Loads the record sources of a plan's producer groups, in the coordinator and in workers.
+
+use std::collections::BTreeMap;
+
+use super::EngineError;
+use crate::load::content::{Content, Files};
+use crate::plan::Scenario;
+
+pub(crate) fn files(plan: &Scenario) -> Files {
+    Files { directory: plan.directory(), ..Files::default() }
+}
+
+pub(crate) fn load(plan: &Scenario, files: &Files) -> Result<BTreeMap<String, Content>, EngineError> {
+    let mut contents = BTreeMap::new();
+    for (group, spec) in plan.producers.iter().filter_map(|group| Some((group, plan.contents.get(&group.name)?))) {
+        let content = Content::load(group, spec, files);
+        contents
+            .insert(group.name.clone(), content.map_err(|error| EngineError::Config { group: group.name.clone(), source: error.into() })?);
+    }
+    Ok(contents)
+}

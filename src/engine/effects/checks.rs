@@ -1,0 +1,89 @@
+//! `[[check]]`: writes the inputs to a private file, and runs the user's command on it.
+
+use std::collections::BTreeMap;
+use std::io::{self, BufWriter, Write};
+use std::ops::ControlFlow;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD as BASE64;
+use serde_json::{Value, json};
+use tempfile::NamedTempFile;
+
+use super::command::{Command, bytes_of, limit, within_limit};
+use crate::audit::committed::{CommittedReader, Extent};
+use crate::audit::flow::{Readers, Reading, generated_id};
+use crate::ids::TopicPartition;
+use crate::kafka::wire::log::Entry;
+use crate::kafka::wire::marks::Mark;
+use crate::model::CheckSpec;
+use crate::record::effects::{CommandKind, CommandResult};
+
+const OUTPUT_BYTES_MAX: u64 = 64 << 20;
+
+/// What the file says of each input beside its content.
+#[derive(Clone, Copy)]
+pub(super) struct Context<'a> {
+    pub(super) seed: u64,
+    pub(super) readings: &'a BTreeMap<String, Reading>,
+}
+
+pub(super) async fn run(spec: &CheckSpec, mut command: Command, reader: &CommittedReader, context: Context<'_>) -> CommandResult {
+    let file = match inputs_file(spec, reader, context).await {
+        Ok(file) => file,
+        Err(why) => return CommandResult::unknown(CommandKind::Check, &spec.name, format!("was not started, because {why}")),
+    };
+    let path = file.path().display().to_string();
+    command.program.command.iter_mut().for_each(|word| *word = word.replace("{inputs}", &path));
+    command.program.env.insert("CHAOS_INPUTS".to_owned(), path);
+    let mut bytes = 0;
+    let mut read = |piece: &_| {
+        bytes += bytes_of(piece).len() as u64;
+        within_limit(bytes, OUTPUT_BYTES_MAX).map(|()| true)
+    };
+    command.run(limit(spec.within), &mut read).await.result(CommandKind::Check, &spec.name)
+}
+
+/// It holds payloads, so it is not among the results, and is deleted when it is dropped.
+async fn inputs_file(spec: &CheckSpec, reader: &CommittedReader, context: Context<'_>) -> Result<NamedTempFile, String> {
+    let unwritable = |error: io::Error| format!("the file of its inputs cannot be written: {error}");
+    let file = tempfile::Builder::new().prefix("chaos-inputs-").suffix(".jsonl").tempfile().map_err(unwritable)?;
+    let (mut out, mut written) = (BufWriter::new(file.as_file()), Ok(()));
+    for topic in &spec.topics {
+        let readers = Readers::of(topic, None, context.readings, |_| true);
+        let mut write = |partition: &TopicPartition, entry: &Entry<'_>| {
+            if Mark::of(entry.headers) != Some(Mark::Poison) {
+                written = writeln!(out, "{}", line(partition, entry, &readers, context.seed));
+            }
+            if written.is_ok() { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
+        };
+        match reader.read(topic, &mut write).await? {
+            Extent::Whole => std::mem::replace(&mut written, Ok(())).map_err(unwritable)?,
+            Extent::Trimmed => return Err(format!("records of {topic} have been removed")),
+            Extent::NoTopic => return Err(format!("the topic {topic} does not exist")),
+        }
+    }
+    out.flush().map_err(unwritable)?;
+    drop(out);
+    Ok(file)
+}
+
+fn line(partition: &TopicPartition, entry: &Entry<'_>, readers: &Readers, seed: u64) -> Value {
+    let offset = entry.record.offset;
+    let position = readers.positions.get(partition);
+    let mut line = json!({
+        "topic": partition.topic,
+        "partition": partition.partition,
+        "offset": offset,
+        "timestamp": entry.record.timestamp_ms,
+        "id": generated_id(seed, entry).map(|id| id.to_string()),
+        "is_resent": Mark::of(entry.headers).is_some(),
+        "is_read": position.is_some_and(|of| (of.start..of.committed.unwrap_or(of.fetched)).contains(&offset)),
+    });
+    for (name, bytes) in [("key", entry.record.key), ("value", entry.record.value)] {
+        match bytes.map(|bytes| str::from_utf8(bytes).map_err(|_| BASE64.encode(bytes))).transpose() {
+            Ok(text) => line[name] = text.into(),
+            Err(encoded) => line[format!("{name}_base64")] = encoded.into(),
+        }
+    }
+    line
+}

@@ -1,0 +1,142 @@
+//! Reads the input and the outputs of a flow into its check.
+
+use std::ops::ControlFlow;
+
+use rustc_hash::FxHashSet;
+
+use super::command::{Command, limit};
+use crate::audit::committed::{CommittedReader, Extent};
+use crate::audit::flow::{FlowCheck, Setup, stale_ids};
+use crate::digits::{counted, grouped};
+use crate::engine::workload::Progress;
+use crate::ids::{TopicName, TopicPartition};
+use crate::kafka::wire::log::Entry;
+use crate::model::{FlowSpec, Guarantee};
+use crate::record::effects::{FlowOutcome, FlowResult};
+
+/// Of a command's standard output: 200 million IDs.
+const OUTPUT_BYTES_MAX: u64 = 8 << 30;
+
+/// Progress is shown after so many records.
+const PROGRESS_EVERY: u64 = 500_000;
+
+pub(super) fn result(spec: &FlowSpec, apps: Vec<String>, outcome: FlowOutcome, took_ms: u64) -> FlowResult {
+    FlowResult {
+        name: spec.name.clone(),
+        from: spec.from.clone(),
+        to: spec.output_topic().cloned(),
+        dead_letter: spec.dead_letter.clone(),
+        is_exactly_once: spec.guarantee == Guarantee::ExactlyOnce,
+        keeps_order: spec.keeps_order,
+        apps,
+        outcome,
+        took_ms,
+    }
+}
+
+pub(super) async fn run_before(spec: &FlowSpec, command: &Command) -> Result<(), String> {
+    let ended = command.run(limit(spec.within), &mut |_| Ok(true)).await;
+    if ended.exit == Ok(0) { Ok(()) } else { Err(format!("`before` {}", ended.describe())) }
+}
+
+/// The rows of an earlier run would hide what this one loses. The command may fail, because the application may not have created its table.
+pub(super) async fn stale_in(spec: &FlowSpec, sink: &Command, seed: u64) -> Result<FxHashSet<u64>, String> {
+    let (mut named, mut generated) = (FxHashSet::default(), 0);
+    let mut take = |_, line: &[u8]| generated += usize::from(stale_ids(&spec.output_id, seed, line, &mut named));
+    let ended = sink.lines(spec.within, OUTPUT_BYTES_MAX, &mut take).await;
+    match (&ended.exit, generated) {
+        (Err(_), _) => Err(format!("before the run, the command {}", ended.describe())),
+        (Ok(_), 0) => Ok(named),
+        (Ok(_), _) => {
+            let rows = counted(generated, "line");
+            Err(format!(
+                "the command already prints {rows} with IDs of this seed; empty the sink, as `before` can, or choose another --seed"
+            ))
+        }
+    }
+}
+
+/// Counts the records of one read, and shows the count now and then.
+struct Counter<'a> {
+    what: String,
+    records: u64,
+    progress: Progress<'a>,
+}
+
+impl<'a> Counter<'a> {
+    fn new(spec: &FlowSpec, source: impl std::fmt::Display, progress: Progress<'a>) -> Self {
+        let what = format!("checking the flow {}: reading {source}", spec.name);
+        progress(&what);
+        Self { what, records: 0, progress }
+    }
+
+    fn count(&mut self) {
+        self.records += 1;
+        if self.records.is_multiple_of(PROGRESS_EVERY) {
+            (self.progress)(&format!("{}, {} records", self.what, grouped(self.records)));
+        }
+    }
+}
+
+fn gap(topic: &TopicName, read: Result<Extent, String>) -> Option<String> {
+    match read {
+        Ok(Extent::Whole) => None,
+        Ok(Extent::Trimmed) => Some(format!("retention, compaction or a deletion has removed records of {topic}")),
+        Ok(Extent::NoTopic) => Some(format!("the topic {topic} does not exist; check its name, or create it with --topic or [[topic]]")),
+        Err(why) => Some(why),
+    }
+}
+
+pub(super) async fn check(setup: Setup, reader: &CommittedReader, sink: Option<&Command>, progress: Progress<'_>) -> FlowOutcome {
+    let spec = &setup.spec.clone();
+    let (mut check, mut counter) = (FlowCheck::new(setup), Counter::new(spec, &spec.from, progress));
+    let mut take = |partition: &TopicPartition, entry: &Entry<'_>| {
+        counter.count();
+        check.input(partition, entry)
+    };
+    let read = reader.read(&spec.from, &mut take).await;
+    let is_read = matches!(read, Ok(Extent::Whole | Extent::Trimmed));
+    let input_gap = match gap(&spec.from, read) {
+        Some(why) if !is_read => return FlowOutcome::unknown(why),
+        other => other,
+    };
+    if let Some(topic) = spec.output_topic() {
+        let mut counter = Counter::new(spec, topic, progress);
+        let mut take = |partition: &TopicPartition, entry: &Entry<'_>| {
+            counter.count();
+            check.output(&spec.output_id, partition, entry);
+            ControlFlow::Continue(())
+        };
+        let read = reader.read(topic, &mut take).await;
+        gap(topic, read).into_iter().for_each(|why| check.note_gap(why));
+    }
+    if let Some(command) = sink {
+        let mut counter = Counter::new(spec, "its command's output", progress);
+        let mut take = |number, line: &[u8]| {
+            counter.count();
+            check.line(&spec.output_id, number, line);
+        };
+        let ended = command.lines(spec.within, OUTPUT_BYTES_MAX, &mut take).await;
+        if ended.exit != Ok(0) {
+            check.note_gap(format!("the command {}", ended.describe()));
+        }
+    }
+    if let Some(topic) = &spec.dead_letter {
+        let mut take = |partition: &TopicPartition, entry: &Entry<'_>| {
+            check.dead_letter(&spec.input_id, partition, entry);
+            ControlFlow::Continue(())
+        };
+        let read = reader.read(topic, &mut take).await;
+        // An application can create this topic with its first dead letter.
+        let read = read.map(|extent| if extent == Extent::NoTopic { Extent::Whole } else { extent });
+        gap(topic, read).into_iter().for_each(|why| check.note_gap(why));
+    }
+    let (mut outcome, mut unnamed) = check.finish();
+    outcome.unknown.extend(input_gap);
+    if !unnamed.is_empty() {
+        progress(&format!("checking the flow {}: finding examples", spec.name));
+        // The counts hold without examples.
+        let _ = reader.read(&spec.from, &mut |partition, entry| unnamed.input(partition, entry, &mut outcome.findings)).await;
+    }
+    outcome
+}

@@ -1,0 +1,89 @@
+//! `[[helper]]`: services that the applications need, and drivers that give them work.
+
+use std::time::Duration;
+
+use tokio::net::TcpStream;
+use tokio::runtime::Handle;
+use tokio::time::{sleep, timeout};
+use tokio_util::sync::CancellationToken;
+use tokio_util::task::AbortOnDropHandle;
+
+use super::command::{Command, Ended, Until, bytes_of};
+use crate::cluster::guest::GuestOutput;
+use crate::model::{HelperRole, HelperSpec, Readiness};
+use crate::record::effects::{CommandKind, CommandResult};
+
+const POLL_EVERY: Duration = Duration::from_millis(100);
+
+/// Dropping it kills the process.
+#[derive(Debug)]
+pub(super) struct Helper {
+    name: String,
+    stop: CancellationToken,
+    /// The error says why it never started.
+    task: AbortOnDropHandle<Result<Ended, String>>,
+}
+
+async fn until_listening(port: u16) {
+    while TcpStream::connect(("127.0.0.1", port)).await.is_err() && TcpStream::connect(("::1", port)).await.is_err() {
+        sleep(POLL_EVERY).await;
+    }
+}
+
+/// Notes when the output has had a text, even across pieces.
+fn watch_for(text: Option<String>, seen: CancellationToken) -> impl FnMut(&GuestOutput) -> Result<bool, String> {
+    let mut recent = Vec::new();
+    move |piece| {
+        if let Some(text) = text.as_ref().filter(|_| !seen.is_cancelled()) {
+            recent.extend_from_slice(bytes_of(piece));
+            if memchr::memmem::find(&recent, text.as_bytes()).is_some() {
+                seen.cancel();
+            }
+            recent.drain(..recent.len().saturating_sub(text.len()));
+        }
+        Ok(true)
+    }
+}
+
+impl Helper {
+    /// Returns when a service is ready. A driver waits for its port in the background.
+    pub(super) async fn start(spec: &HelperSpec, command: Command, runtime: &Handle) -> Result<Self, String> {
+        let (stop, has_printed) = (CancellationToken::new(), CancellationToken::new());
+        let (HelperSpec { role, within, .. }, stopped) = (spec.clone(), stop.clone());
+        let text = if let HelperRole::Service(Readiness::Output(text)) = &role { Some(text.clone()) } else { None };
+        let mut read = watch_for(text, has_printed.clone());
+        let task = runtime.spawn(async move {
+            if let HelperRole::Driver(Some(port)) = role {
+                let is_open =
+                    stopped.run_until_cancelled(timeout(within, until_listening(port))).await.is_some_and(|waited| waited.is_ok());
+                if !is_open {
+                    return Err(format!("was not started, because port {port} accepted no connection"));
+                }
+            }
+            Ok(command.run(Until::Stop(stopped.cancelled()), &mut read).await)
+        });
+        let mut helper = Self { name: spec.name.clone(), stop, task: AbortOnDropHandle::new(task) };
+        let HelperRole::Service(readiness) = &spec.role else { return Ok(helper) };
+        let ready =
+            async { if let Readiness::Port(port) = readiness { until_listening(*port).await } else { has_printed.cancelled().await } };
+        tokio::select! {
+            biased;
+            ready = timeout(within, ready) => match ready {
+                Ok(()) => Ok(helper),
+                Err(_) => Err(format!("the helper was not ready within {} s; check `ready`, or raise `within`", within.as_secs_f64())),
+            },
+            ended = &mut helper.task => {
+                let how = ended.ok().and_then(Result::ok).map_or_else(|| "failed".to_owned(), |ended| ended.describe());
+                Err(format!("before it was ready, the helper {how}"))
+            }
+        }
+    }
+
+    pub(super) async fn stop(self) -> CommandResult {
+        self.stop.cancel();
+        match self.task.await.map_err(|error| error.to_string()).and_then(|ended| ended) {
+            Ok(ended) => ended.result(CommandKind::Helper, &self.name),
+            Err(why) => CommandResult::unknown(CommandKind::Helper, &self.name, why),
+        }
+    }
+}

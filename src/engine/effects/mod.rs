@@ -1,0 +1,260 @@
+//! `[[flow]]`, `[[check]]` and `[[helper]]` as one workload around the applications.
+//!
+//! ```text
+//! services -> `before` -> applications -> drivers, load -> applications settle and stop -> audit -> flows -> checks -> services stop
+//! ```
+
+mod checks;
+mod command;
+mod flows;
+mod helpers;
+
+use std::collections::BTreeMap;
+use std::net::{Ipv4Addr, TcpStream};
+use std::path::PathBuf;
+use std::sync::{Arc, Mutex, OnceLock};
+use std::time::Duration;
+
+use futures_util::future::{BoxFuture, join_all};
+use rustc_hash::FxHashSet;
+
+use self::command::{Command, STOP_WITHIN};
+use self::helpers::Helper;
+use super::apart::Thread;
+use super::apps::process::{Place, check_program};
+use super::apps::settle::Handover;
+use super::recorder::lock;
+use super::workload::{Progress, Setting, Starting, Workload};
+use super::{EngineContext, EngineError, GroupHandle};
+use crate::audit::committed::CommittedReader;
+use crate::audit::flow::{Readers, Setup};
+use crate::clock::{Clock, Moment, millis};
+use crate::cluster::relay::Proxy;
+use crate::ids::{BrokerId, HostPort, TopicName};
+use crate::model::{CheckSpec, FlowSpec, HelperRole, Program, Readiness};
+use crate::plan::Scenario;
+use crate::record::course::RunEvent;
+use crate::record::effects::{CommandKind, CommandResult, FlowOutcome};
+use crate::record::fact::RunStarted;
+use crate::record::sink::FactSink;
+
+/// The directory of the programs' output, in the run's directory.
+const OUTPUT: &str = "commands";
+
+#[derive(Debug)]
+pub(super) struct Effects<'a> {
+    plan: &'a Scenario,
+    handover: Arc<Handover>,
+    surroundings: OnceLock<Surroundings>,
+    services: Mutex<Vec<Helper>>,
+    drivers: Mutex<Vec<Helper>>,
+    /// By flow.
+    stale: Mutex<BTreeMap<String, FxHashSet<u64>>>,
+}
+
+/// What all programs of a run share.
+#[derive(Debug)]
+struct Surroundings {
+    place: Arc<Place>,
+    output: PathBuf,
+    clock: Clock,
+    /// Follows the helpers.
+    thread: Thread,
+}
+
+impl Surroundings {
+    fn command(&self, log: &str, program: &Program) -> Command {
+        let (log, place) = (self.output.join(format!("{log}.log")), Arc::clone(&self.place));
+        Command { program: program.clone(), place, bootstrap: Vec::new(), log, clock: self.clock.clone() }
+    }
+}
+
+fn failed(name: &str, reason: impl std::fmt::Display, is_plan_fault: bool) -> EngineError {
+    EngineError::App { app: name.to_owned(), reason: reason.to_string(), is_plan_fault }
+}
+
+fn emit(facts: &FactSink, clock: &Clock, event: RunEvent) {
+    facts.emit(clock.now(), event.into_fact());
+}
+
+impl<'a> Effects<'a> {
+    pub(super) fn new(plan: &'a Scenario, handover: Arc<Handover>) -> Self {
+        let (surroundings, services, drivers, stale) = Default::default();
+        Self { plan, handover, surroundings, services, drivers, stale }
+    }
+
+    async fn start_helpers(&self, is_due: fn(&HelperRole) -> bool, started: &Mutex<Vec<Helper>>) -> Result<(), EngineError> {
+        let Some(around) = self.surroundings.get() else { return Ok(()) };
+        for spec in self.plan.effects.helpers.iter().filter(|spec| is_due(&spec.role)) {
+            let helper = Helper::start(spec, around.command(&spec.name, &spec.program), &around.thread.runtime).await;
+            lock(started).push(helper.map_err(|why| failed(&spec.name, why, false))?);
+        }
+        Ok(())
+    }
+
+    /// If no application has read the input, all of them answer for it.
+    fn apps_of(&self, spec: &FlowSpec, readers: &[String]) -> Vec<String> {
+        let apps = self.plan.apps.iter().map(|app| app.name.clone());
+        apps.filter(|app| spec.app.as_ref().map_or(readers.is_empty() || readers.contains(app), |named| named == app)).collect()
+    }
+
+    async fn verify_flow(
+        &self,
+        spec: &FlowSpec,
+        around: &Surroundings,
+        reader: &CommittedReader,
+        facts: &FactSink,
+        progress: Progress<'_>,
+    ) {
+        let is_fed = |topic: &TopicName| self.plan.producers.iter().any(|group| group.topics.contains(topic));
+        let is_end = |topic: &TopicName| is_fed(topic) || [spec.output_topic(), spec.dead_letter.as_ref()].contains(&Some(topic));
+        let readers = Readers::of(&spec.from, spec.app.as_deref(), &lock(&self.handover.readings), is_end);
+        let (apps, began) = (self.apps_of(spec, &readers.apps), around.clock.now());
+        let (origin_ms, stale) =
+            (around.clock.unix_us_of(facts.origin()) / 1_000, lock(&self.stale).remove(&spec.name).unwrap_or_default());
+        let setup = Setup { spec: spec.clone(), seed: self.plan.seed, origin_ms, readers, stale };
+        let (sink, reader) = (
+            spec.command().map(|program| around.command(&spec.name, program)),
+            CommittedReader { patience: spec.within, ..reader.clone() },
+        );
+        let outcome = flows::check(setup, &reader, sink.as_ref(), progress).await;
+        let result = flows::result(spec, apps, outcome, millis(around.clock.now().since(began)));
+        emit(facts, &around.clock, RunEvent::Flow(Box::new(result)));
+    }
+
+    /// The check reaches the cluster as an application does, so it needs no certificates.
+    async fn run_check(&self, spec: &CheckSpec, around: &Surroundings, setting: Setting<'_>, reader: &CommittedReader) -> CommandResult {
+        let proxy = Proxy::unobserved(setting.cluster, &spec.name, setting.clock).and_then(|proxy| Ok((proxy.bootstrap(None)?, proxy)));
+        let (bootstrap, _proxy) = match proxy {
+            Ok(proxy) => proxy,
+            Err(error) => return CommandResult::unknown(CommandKind::Check, &spec.name, format!("could not get its proxy: {error}")),
+        };
+        let (command, readings) =
+            (Command { bootstrap, ..around.command(&spec.name, &spec.program) }, lock(&self.handover.readings).clone());
+        checks::run(spec, command, reader, checks::Context { seed: self.plan.seed, readings: &readings }).await
+    }
+}
+
+impl Workload for Effects<'_> {
+    fn check(&self) -> Result<Vec<String>, EngineError> {
+        for (name, program) in self.plan.effects.programs() {
+            check_program(program, &self.plan.directory()).map_err(|reason| failed(name, reason, true))?;
+        }
+        Ok(Vec::new())
+    }
+
+    fn check_ports(&self) -> Result<(), EngineError> {
+        for spec in &self.plan.effects.helpers {
+            if let HelperRole::Service(Readiness::Port(port)) = spec.role
+                && TcpStream::connect_timeout(&(Ipv4Addr::LOCALHOST, port).into(), Duration::from_secs(1)).is_ok()
+            {
+                return Err(failed(
+                    &spec.name,
+                    format!("port {port} is in use, so it cannot show that the helper is ready; free it"),
+                    false,
+                ));
+            }
+        }
+        Ok(())
+    }
+
+    fn set_up<'b>(&'b self, setting: Setting<'b>) -> BoxFuture<'b, Result<(), EngineError>> {
+        Box::pin(async move {
+            let (output, of_run) = (setting.folder.join(OUTPUT), |error| failed(&self.plan.name, error, false));
+            if self.plan.effects.programs().next().is_some() {
+                std::fs::create_dir_all(&output).map_err(of_run)?;
+            }
+            let (place, thread) = (Arc::new(Place::of(self.plan, setting)), Thread::start("chaos-helpers").map_err(of_run)?);
+            let around = self.surroundings.get_or_init(|| Surroundings { place, output, clock: setting.clock.clone(), thread });
+            self.start_helpers(|role| matches!(role, HelperRole::Service(_)), &self.services).await?;
+            for spec in &self.plan.effects.flows {
+                let of_flow = |why| failed(&spec.name, why, true);
+                if let Some(program) = &spec.before {
+                    flows::run_before(spec, &around.command(&format!("{}.before", spec.name), program)).await.map_err(of_flow)?;
+                }
+                if let Some(program) = spec.command() {
+                    let sink = around.command(&format!("{}.before", spec.name), program);
+                    let stale = flows::stale_in(spec, &sink, self.plan.seed).await.map_err(of_flow)?;
+                    lock(&self.stale).insert(spec.name.clone(), stale);
+                }
+            }
+            Ok(())
+        })
+    }
+
+    /// An application may connect to Kafka only for its first request, and the load waits for that connection.
+    fn prepare<'b>(&'b self, _: Setting<'b>) -> BoxFuture<'b, Result<(), EngineError>> {
+        Box::pin(self.start_helpers(|role| matches!(role, HelperRole::Driver(Some(_))), &self.drivers))
+    }
+
+    fn describe(&self, _: &mut RunStarted) {}
+
+    fn start<'b>(&'b self, _: &'b [(BrokerId, HostPort)], EngineContext { facts, clock, .. }: &'b EngineContext) -> Starting<'b> {
+        Box::pin(async move {
+            let effects = &self.plan.effects;
+            for spec in &effects.flows {
+                let pending = flows::result(spec, self.apps_of(spec, &[]), FlowOutcome::unknown("the run ended before it was checked"), 0);
+                emit(facts, clock, RunEvent::Flow(Box::new(pending)));
+            }
+            let checks = effects.checks.iter().map(|spec| (CommandKind::Check, &spec.name));
+            for (kind, name) in checks.chain(effects.helpers.iter().map(|spec| (CommandKind::Helper, &spec.name))) {
+                emit(facts, clock, RunEvent::Command(CommandResult::unknown(kind, name, "has no result, because the run ended first")));
+            }
+            self.start_helpers(|role| *role == HelperRole::Driver(None), &self.drivers).await?;
+            let drivers = std::mem::take(&mut *lock(&self.drivers));
+            Ok(Box::new(Driving { drivers, handover: Arc::clone(&self.handover), facts: facts.clone(), clock: clock.clone() }) as _)
+        })
+    }
+
+    fn longer_drain(&self) -> Duration {
+        let has_driver = self.plan.effects.helpers.iter().any(|spec| matches!(spec.role, HelperRole::Driver(_)));
+        self.plan.effects.settle + if has_driver { STOP_WITHIN } else { Duration::ZERO }
+    }
+
+    fn verify<'b>(&'b self, setting: Setting<'b>, facts: &'b FactSink, progress: Progress<'b>) -> BoxFuture<'b, ()> {
+        Box::pin(async move {
+            let Some(around) = self.surroundings.get() else { return };
+            let reader = CommittedReader {
+                clock: around.clock.clone(),
+                security: setting.cluster.access().clients,
+                brokers: setting.cluster.nodes().iter().filter_map(|node| Some((node.id, node.client_listener.clone()?))).collect(),
+                patience: self.plan.audit.within,
+            };
+            for spec in &self.plan.effects.flows {
+                self.verify_flow(spec, around, &reader, facts, progress).await;
+            }
+            for spec in &self.plan.effects.checks {
+                progress(&format!("running the check {}", spec.name));
+                emit(facts, &around.clock, RunEvent::Command(self.run_check(spec, around, setting, &reader).await));
+            }
+            let services = std::mem::take(&mut *lock(&self.services));
+            for service in services.into_iter().rev() {
+                emit(facts, &around.clock, RunEvent::Command(service.stop().await));
+            }
+        })
+    }
+}
+
+/// The drivers during the load.
+#[derive(Debug)]
+struct Driving {
+    drivers: Vec<Helper>,
+    handover: Arc<Handover>,
+    facts: FactSink,
+    clock: Clock,
+}
+
+impl GroupHandle for Driving {
+    fn stop_sending(&self, _: Moment) {}
+
+    fn finish(self: Box<Self>, _: Duration) -> BoxFuture<'static, ()> {
+        let Self { drivers, handover, facts, clock } = *self;
+        Box::pin(async move {
+            join_all(drivers.into_iter().map(Helper::stop))
+                .await
+                .into_iter()
+                .for_each(|result| emit(&facts, &clock, RunEvent::Command(result)));
+            handover.drivers_stopped.cancel();
+        })
+    }
+}

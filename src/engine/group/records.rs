@@ -1,0 +1,86 @@
+//! The records of one producer, in the form that its client takes.
+
+use std::sync::Arc;
+
+use crate::clock::Moment;
+use crate::engine::group::client::MakeClient;
+use crate::engine::group::state::Group;
+use crate::engine::recorder::mark;
+use crate::ids::{ProducerIndex, TopicName};
+use crate::kafka::event::Failure;
+use crate::kafka::net::producer::Record;
+use crate::kafka::wire::headers::Extras;
+use crate::load::content::{Writer, Written};
+use crate::load::keys::Keys;
+use crate::load::payload::Payload;
+use crate::load::seed::{Purpose, producer_seed_u64};
+
+enum Source {
+    Binary(Payload, Option<Keys>),
+    /// With whether it holds the current record. A file yields each record once, and a blocked record is asked for twice.
+    Content(Box<Writer>, bool),
+}
+
+pub(super) struct Records {
+    slot: u32,
+    /// Of the current record.
+    pub(super) sequence: u64,
+    source: Source,
+    steady: Moment,
+    steady_wall_us: i64,
+}
+
+impl Records {
+    pub(super) fn new<M: MakeClient>(group: &Group<M>, producer: ProducerIndex, slot: u32) -> Self {
+        let (name, record) = (&group.spec.name, group.spec.record);
+        let source = if let Some(content) = group.generator.contents.get(name) {
+            Source::Content(Box::new(Writer::new(Arc::clone(content), group.seed, producer)), false)
+        } else {
+            let seed = producer_seed_u64(group.seed, name, producer, Purpose::Payload);
+            Source::Binary(Payload::new(record.size_bytes, name, producer, seed), record.keys.map(|count| Keys::new(count, seed)))
+        };
+        let steady = group.recorder.facts.origin();
+        Self { slot, sequence: 0, source, steady, steady_wall_us: group.clock.unix_us_of(steady) }
+    }
+
+    /// Topics take turns.
+    #[inline]
+    pub(super) fn current<'a>(
+        &'a mut self,
+        topics: &'a [TopicName],
+        now: Moment,
+        due: Moment,
+    ) -> Result<(Record<'a>, Extras<'a>), Failure> {
+        let (topic, due_us) = (&topics[self.topic_index(topics)], due.micros_from(self.steady));
+        let (key, value, extras) = match &mut self.source {
+            Source::Binary(payload, keys) => {
+                let key = keys.as_mut().map(|keys| keys.key(self.sequence / topics.len() as u64));
+                (key, payload.write(self.sequence, due_us), Extras::default())
+            }
+            Source::Content(writer, is_written) => {
+                if !std::mem::replace(is_written, true) {
+                    let written = writer.write(self.sequence, (self.steady_wall_us + due_us) / 1_000, Some(due_us));
+                    written.map_err(|text| Failure { kind: "SerializationException".to_owned(), code: None, text })?;
+                }
+                let Written { key, value, extras, .. } = writer.written();
+                (key, value, extras)
+            }
+        };
+        let timestamp_ms = (self.steady_wall_us + now.micros_from(self.steady)) / 1_000;
+        Ok((Record { topic, partition: None, key, value, timestamp_ms, mark: mark::pack(self.slot, due), number: self.sequence }, extras))
+    }
+
+    /// The current record's topic, as its place in the list.
+    #[inline]
+    pub(super) fn topic_index(&self, topics: &[TopicName]) -> usize {
+        (self.sequence % topics.len().max(1) as u64) as usize
+    }
+
+    #[inline]
+    pub(super) fn advance(&mut self) {
+        self.sequence += 1;
+        if let Source::Content(_, is_written) = &mut self.source {
+            *is_written = false;
+        }
+    }
+}

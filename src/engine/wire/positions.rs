@@ -1,0 +1,42 @@
+//! How far an application has got through its input, for the end of a run with flows or checks. Pure.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use super::read::Read;
+use super::tracker::Tracker;
+use crate::audit::flow::Position;
+use crate::clock::Moment;
+use crate::ids::{TopicName, TopicPartition};
+
+impl Tracker {
+    fn inputs(&self) -> impl Iterator<Item = (&TopicPartition, &Read)> {
+        self.reads.all.iter().filter(|(_, read)| !read.is_exempt && !read.is_gone)
+    }
+
+    /// Whether it still works on records: on any, or on those that were readable this long ago. One that hangs or has ended does not.
+    pub(in crate::engine) fn is_busy(&self, now: Moment, age: Option<Duration>) -> bool {
+        let has_work = |read: &Read| age.map_or_else(|| read.backlog.has_work(), |age| read.backlog.is_behind(now, age));
+        self.instances.values().any(super::instance::Instance::is_running)
+            && self.inputs().any(|(_, read)| !read.is_abandoned && has_work(read))
+    }
+
+    /// The topics in which records wait that were readable this long ago.
+    pub(in crate::engine) fn behind(&self, now: Moment, age: Duration) -> BTreeSet<TopicName> {
+        self.inputs().filter(|(_, read)| read.backlog.is_behind(now, age)).map(|(name, _)| name.topic.clone()).collect()
+    }
+
+    pub(in crate::engine) fn ends(&self, now: Moment) -> BTreeMap<TopicPartition, i64> {
+        self.inputs().filter_map(|(name, read)| Some((name.clone(), read.backlog.end(now)?))).collect()
+    }
+
+    /// Of a partition that existed when it started, it owes only the records from its first fetch offset on.
+    pub(in crate::engine) fn positions(&self) -> BTreeMap<TopicPartition, Position> {
+        let position = |Read { backlog, .. }: &Read| Position {
+            start: if backlog.is_new { 0 } else { backlog.origin() },
+            committed: if backlog.is_decided_by_commits() { Some(backlog.progress()) } else { backlog.committed },
+            fetched: backlog.reached(),
+        };
+        self.inputs().map(|(name, read)| (name.clone(), position(read))).collect()
+    }
+}

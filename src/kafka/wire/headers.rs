@@ -1,0 +1,116 @@
+//! The headers of a record, in their form on the wire.
+
+/// The header count and the headers; empty for none. Reading ends at the first malformed one.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Headers<'a>(pub(super) &'a [u8]);
+
+/// What the released record types cannot hold.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Extras<'a> {
+    pub(crate) headers: Headers<'a>,
+    /// The value is null, and must be given as empty.
+    pub(crate) is_tombstone: bool,
+}
+
+impl<'a> Headers<'a> {
+    /// Each name with its value, which may be null.
+    pub(crate) fn iter(self) -> impl Iterator<Item = (&'a [u8], Option<&'a [u8]>)> {
+        let mut rest = self.0;
+        let count = varint(&mut rest).unwrap_or(0);
+        (0..count).map_while(move |_| Some((nullable(&mut rest)??, nullable(&mut rest)?)))
+    }
+
+    /// The value of the last header with this name.
+    pub(crate) fn get(self, name: &str) -> Option<&'a [u8]> {
+        self.iter().filter(|(own, _)| *own == name.as_bytes()).last()?.1
+    }
+
+    /// With the count, also if it is zero.
+    #[inline]
+    pub(crate) fn encoded(self) -> &'a [u8] {
+        if self.0.is_empty() { &[0] } else { self.0 }
+    }
+}
+
+fn nullable<'a>(rest: &mut &'a [u8]) -> Option<Option<&'a [u8]>> {
+    let Ok(length) = usize::try_from(varint(rest)?) else { return Some(None) };
+    rest.split_off(..length).map(Some)
+}
+
+/// A zigzag varint of up to ten bytes.
+pub(super) fn varint(rest: &mut &[u8]) -> Option<i64> {
+    let mut value = 0_u64;
+    for shift in (0..70).step_by(7) {
+        let byte = rest.split_off_first()?;
+        value |= u64::from(byte & 0x7f) << shift;
+        if byte & 0x80 == 0 {
+            return Some((value >> 1).cast_signed() ^ -(value & 1).cast_signed());
+        }
+    }
+    None
+}
+
+/// Encodes the headers of one record after another.
+#[derive(Debug, Default)]
+pub(crate) struct HeaderBuffer(Vec<u8>);
+
+impl HeaderBuffer {
+    /// Exactly `count` calls of [`Self::push`] must follow.
+    pub(crate) fn begin(&mut self, count: usize) {
+        self.0.clear();
+        self.put_length(Some(count));
+    }
+
+    pub(crate) fn push(&mut self, name: &[u8], value: Option<&[u8]>) {
+        for part in [Some(name), value] {
+            self.put_length(part.map(<[u8]>::len));
+            self.0.extend_from_slice(part.unwrap_or_default());
+        }
+    }
+
+    pub(crate) fn headers(&self) -> Headers<'_> {
+        Headers(&self.0)
+    }
+
+    fn put_length(&mut self, length: Option<usize>) {
+        let mut zigzag = length.map_or(1, |length| length << 1);
+        while zigzag >= 0x80 {
+            self.0.push(zigzag as u8 | 0x80);
+            zigzag >>= 7;
+        }
+        self.0.push(zigzag as u8);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use kafka_protocol::records::RecordBatchDecoder;
+
+    use super::*;
+    use crate::kafka::wire::batch::BatchBuilder;
+    use crate::kafka::wire::log::next_unpacked;
+
+    #[test]
+    fn headers_and_tombstones_are_read_back_by_both_decoders() {
+        let (mut buffer, long) = (HeaderBuffer::default(), [7; 300]);
+        buffer.begin(2);
+        buffer.push(b"long", Some(&long));
+        buffer.push(b"null", None);
+        let extras = Extras { headers: buffer.headers(), is_tombstone: true };
+        let mut builder = BatchBuilder::new(1_000, 0);
+        assert!(builder.try_append_with(5, Some(b"key"), &[], extras) && builder.try_append(6, None, b"plain"));
+        let batch = builder.finish(None);
+        let theirs = RecordBatchDecoder::decode(&mut batch.clone()).unwrap().records;
+        let headers = Vec::from_iter(theirs[0].headers.iter().map(|(name, value)| (name.as_str(), value.as_deref())));
+        assert_eq!((headers, &theirs[0].value), (vec![("long", Some(&long[..])), ("null", None)], &None));
+        let ours = next_unpacked(&mut batch.clone()).unwrap().unwrap();
+        let entries = Vec::from_iter(ours.entries().map(Result::unwrap));
+        assert_eq!(entries[0].extras(), extras);
+        assert_eq!([entries[0].headers.get("long"), entries[1].headers.get("long")], [Some(&long[..]), None]);
+    }
+
+    #[test]
+    fn a_count_beyond_the_bytes_yields_only_whole_headers() {
+        assert_eq!(Vec::from_iter(Headers(&[0xfe, 0xff, 0x7f, 2, b'a', 1, 20, b'b']).iter()), [(&b"a"[..], None)]);
+    }
+}

@@ -1,0 +1,105 @@
+//! Opens the files that a plan names for its records, whatever their byte order mark.
+
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::io::{self, Read};
+use std::os::unix::fs::FileExt;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use super::ContentError;
+
+/// Of a template or a schema.
+const TEXT_BYTES_MAX: u64 = 1 << 20;
+
+/// Of a file that is held in memory: one in UTF-16, or one that is copied to pods.
+const COPY_BYTES_MAX: u64 = 64 << 20;
+
+const UTF8_MARK: &[u8] = b"\xef\xbb\xbf";
+
+/// Where the files are.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Files {
+    /// Relative paths start here.
+    pub(crate) directory: PathBuf,
+    /// By their path in the plan. They are used instead of the files.
+    pub(crate) copies: BTreeMap<String, Arc<[u8]>>,
+}
+
+/// The bytes of a file, without a byte order mark.
+#[derive(Clone, Debug)]
+pub(super) enum Source {
+    /// With the offset of its first byte.
+    File(Arc<File>, u64),
+    Memory(Arc<[u8]>),
+}
+
+/// Reads a source from an offset on, independently of other readers.
+#[derive(Debug)]
+pub(super) struct Reader {
+    pub(super) source: Source,
+    pub(super) offset: u64,
+}
+
+impl Read for Reader {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let count = match &self.source {
+            Source::File(file, start) => file.read_at(buffer, start + self.offset)?,
+            Source::Memory(bytes) => bytes.get(self.offset as usize..).unwrap_or_default().read(buffer)?,
+        };
+        self.offset += count as u64;
+        Ok(count)
+    }
+}
+
+impl Source {
+    fn read_all(self, bytes_max: u64) -> io::Result<Vec<u8>> {
+        let mut bytes = Vec::new();
+        if (Reader { source: self, offset: 0 }).take(bytes_max + 1).read_to_end(&mut bytes)? as u64 > bytes_max {
+            return Err(io::Error::other(format!("it exceeds the limit of {} MiB", bytes_max >> 20)));
+        }
+        Ok(bytes)
+    }
+}
+
+impl Files {
+    pub(super) fn open(&self, name: &str) -> Result<Source, ContentError> {
+        let hint = "name a readable file in UTF-8; a relative path starts at the plan's directory";
+        self.source(name).map_err(|error| ContentError::new(self.directory.join(name).display(), format!("cannot be read: {error}"), hint))
+    }
+
+    fn source(&self, name: &str) -> io::Result<Source> {
+        if let Some(copy) = self.copies.get(name) {
+            return Ok(Source::Memory(Arc::clone(copy)));
+        }
+        let path = self.directory.join(name);
+        // Opening a pipe could block forever.
+        if !path.metadata()?.is_file() {
+            return Err(io::Error::other("it is not a regular file"));
+        }
+        let (file, mut mark) = (Arc::new(File::open(path)?), [0; 3]);
+        file.read_at(&mut mark, 0)?;
+        let unit = match mark {
+            [0xff, 0xfe, _] => u16::from_le_bytes,
+            [0xfe, 0xff, _] => u16::from_be_bytes,
+            _ => return Ok(Source::File(file, if mark == UTF8_MARK { 3 } else { 0 })),
+        };
+        let bytes = Source::File(file, 2).read_all(COPY_BYTES_MAX).map_err(|error| io::Error::other(format!("as UTF-16, {error}")))?;
+        let text = String::from_utf16(&Vec::from_iter(bytes.as_chunks().0.iter().map(|pair| unit(*pair)))).map_err(io::Error::other)?;
+        Ok(Source::Memory(text.into_bytes().into()))
+    }
+
+    /// A template or a schema, with Unix line ends.
+    pub(crate) fn text(&self, name: &str) -> Result<String, ContentError> {
+        let invalid = |problem: String| ContentError::new(name, problem, "a template or schema is a short text in UTF-8");
+        let bytes = self.open(name)?.read_all(TEXT_BYTES_MAX).map_err(|error| invalid(error.to_string()))?;
+        let text = String::from_utf8(bytes).map_err(|error| invalid(error.to_string()))?;
+        if text.trim().is_empty() { Err(invalid("the file is empty".to_owned())) } else { Ok(text.replace("\r\n", "\n")) }
+    }
+
+    /// For a worker that cannot read this machine's files.
+    pub(crate) fn copy(&self, name: &str) -> Result<Vec<u8>, ContentError> {
+        let hint = "workers in pods get a copy of the file; use a smaller one, or a template";
+        self.open(name)?.read_all(COPY_BYTES_MAX).map_err(|error| ContentError::new(name, error, hint))
+    }
+}

@@ -1,0 +1,165 @@
+//! Divides a file into its records: lines, or JSON values that follow each other or fill one array.
+
+use std::io::{BufRead, BufReader, Read};
+
+use super::files::{Reader, Source};
+
+const RECORD_BYTES_MAX: usize = 16 << 20;
+
+/// Thousands of producers have one buffer each.
+const BUFFER_BYTES: usize = 8 << 10;
+
+/// Where scanning goes on.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Position {
+    offset: u64,
+    /// The line ends before it.
+    lines: u64,
+    state: State,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+enum State {
+    #[default]
+    Start,
+    Values,
+    InArray,
+    AfterArray,
+}
+
+#[derive(Debug)]
+pub(super) struct Scanner {
+    reader: BufReader<Reader>,
+    is_json: bool,
+    pub(super) position: Position,
+    /// The line on which the last record begins, from 1.
+    pub(super) line: u64,
+}
+
+/// Follows the nesting of JSON text.
+#[derive(Default)]
+struct Nesting {
+    depth: usize,
+    is_in_string: bool,
+    is_escaped: bool,
+}
+
+impl Nesting {
+    fn take(&mut self, byte: u8) {
+        match (self.is_in_string, byte) {
+            (true, _) if self.is_escaped => self.is_escaped = false,
+            (true, b'\\') => self.is_escaped = true,
+            (_, b'"') => self.is_in_string = !self.is_in_string,
+            (false, b'{' | b'[') => self.depth += 1,
+            (false, b'}' | b']') => self.depth = self.depth.saturating_sub(1),
+            _ => {}
+        }
+    }
+
+    fn is_outside(&self) -> bool {
+        self.depth == 0 && !self.is_in_string
+    }
+}
+
+/// Puts a pretty-printed value on one line.
+pub(super) fn compact(json: &mut Vec<u8>) {
+    if json.contains(&b'\n') {
+        let mut nesting = Nesting::default();
+        json.retain(|byte| {
+            nesting.take(*byte);
+            nesting.is_in_string || !byte.is_ascii_whitespace()
+        });
+    }
+}
+
+impl Scanner {
+    pub(super) fn new(source: Source, is_json: bool, position: Position) -> Self {
+        let reader = BufReader::with_capacity(BUFFER_BYTES, Reader { source, offset: position.offset });
+        Self { reader, is_json, position, line: 0 }
+    }
+
+    /// Replaces `record` by the next one. Returns whether there was one.
+    pub(super) fn next(&mut self, record: &mut Vec<u8>) -> Result<bool, String> {
+        record.clear();
+        if self.is_json { self.next_value(record) } else { self.next_line(record) }
+    }
+
+    fn next_line(&mut self, record: &mut Vec<u8>) -> Result<bool, String> {
+        while record.iter().all(u8::is_ascii_whitespace) {
+            record.clear();
+            let count =
+                (&mut self.reader).take(RECORD_BYTES_MAX as u64 + 1).read_until(b'\n', record).map_err(|error| error.to_string())?;
+            self.position.offset += count as u64;
+            self.position.lines += 1;
+            self.line = self.position.lines;
+            match count {
+                0 => return Ok(false),
+                1..=RECORD_BYTES_MAX => {}
+                _ => return Err(too_long()),
+            }
+        }
+        for end in [b'\n', b'\r'] {
+            record.pop_if(|last| *last == end);
+        }
+        Ok(true)
+    }
+
+    pub(super) fn peek(&mut self) -> Result<Option<u8>, String> {
+        Ok(self.reader.fill_buf().map_err(|error| error.to_string())?.first().copied())
+    }
+
+    fn advance(&mut self, byte: u8) {
+        self.reader.consume(1);
+        self.position.offset += 1;
+        self.position.lines += u64::from(byte == b'\n');
+    }
+
+    /// Skips what separates values. Returns whether one follows.
+    fn seek_value(&mut self) -> Result<bool, String> {
+        while let Some(byte) = self.peek()? {
+            self.line = self.position.lines + 1;
+            match (self.position.state, byte) {
+                _ if byte.is_ascii_whitespace() => {}
+                (State::Start, b'[') => self.position.state = State::InArray,
+                (State::InArray, b']') => self.position.state = State::AfterArray,
+                (State::InArray | State::Values, b',') => {}
+                (State::AfterArray, _) => return Err("there is more after the array that holds the records".to_owned()),
+                (State::Start, _) => {
+                    self.position.state = State::Values;
+                    return Ok(true);
+                }
+                (State::InArray | State::Values, _) => return Ok(true),
+            }
+            self.advance(byte);
+        }
+        if self.position.state == State::InArray { Err("the array has no closing `]`".to_owned()) } else { Ok(false) }
+    }
+
+    fn next_value(&mut self, record: &mut Vec<u8>) -> Result<bool, String> {
+        if !self.seek_value()? {
+            return Ok(false);
+        }
+        let mut nesting = Nesting::default();
+        while let Some(byte) = self.peek()? {
+            let ends_scalar = nesting.is_outside() && !record.is_empty() && (byte.is_ascii_whitespace() || b",]".contains(&byte));
+            // The parser names what is wrong with a string that spans lines.
+            if ends_scalar || (nesting.is_in_string && byte == b'\n') {
+                break;
+            }
+            if record.len() == RECORD_BYTES_MAX {
+                return Err(too_long());
+            }
+            nesting.take(byte);
+            record.push(byte);
+            self.advance(byte);
+            if nesting.is_outside() && b"}]\"".contains(&byte) {
+                break;
+            }
+        }
+        Ok(true)
+    }
+}
+
+fn too_long() -> String {
+    format!("the record that begins here has no end within {} MiB", RECORD_BYTES_MAX >> 20)
+}

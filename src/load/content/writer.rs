@@ -1,0 +1,115 @@
+//! Makes the records of one producer, one after the other in the same buffers.
+
+use std::ops::Deref;
+use std::sync::Arc;
+
+use super::render;
+use super::replay::{Cursor, Stored};
+use super::{Content, Values};
+use crate::ids::ProducerIndex;
+use crate::kafka::wire::headers::{Extras, HeaderBuffer};
+use crate::load::id::{self, Author, ID_BYTES, ID_HEADER, RecordId};
+use crate::load::keys::Keys;
+use crate::load::payload::mix;
+use crate::load::seed::{Purpose, group_hash, producer_seed_u64};
+
+/// The last record of a [`Writer`].
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Written<'a> {
+    pub(crate) key: Option<&'a [u8]>,
+    pub(crate) value: &'a [u8],
+    pub(crate) extras: Extras<'a>,
+    /// `None` if the plan turns the ID header off.
+    pub(crate) id: Option<&'a [u8; ID_BYTES]>,
+}
+
+#[derive(Debug)]
+pub(crate) struct Writer<C = Arc<Content>> {
+    content: C,
+    author: Author,
+    producer: ProducerIndex,
+    seed: u64,
+    keys: Option<Keys>,
+    cursor: Option<Cursor>,
+    id: [u8; ID_BYTES],
+    record: Stored,
+    /// The values of the plan's headers.
+    own_headers: Vec<Vec<u8>>,
+    encoded: Vec<u8>,
+    headers: HeaderBuffer,
+}
+
+impl<C: Deref<Target = Content>> Writer<C> {
+    pub(crate) fn new(content: C, plan_seed: u64, producer: ProducerIndex) -> Self {
+        let seed = producer_seed_u64(plan_seed, &content.group, producer, Purpose::Payload);
+        Self {
+            author: Author::new(group_hash(&content.group), plan_seed, producer),
+            producer,
+            seed,
+            keys: content.keys.map(|count| Keys::new(count, seed)),
+            cursor: None,
+            id: [0; ID_BYTES],
+            record: Stored::default(),
+            own_headers: vec![Vec::new(); content.spec.headers.len()],
+            encoded: Vec::new(),
+            headers: HeaderBuffer::default(),
+            content,
+        }
+    }
+
+    /// Makes a record up to its encoding, and returns its value. Sequence numbers must follow each other from 0.
+    #[inline]
+    pub(crate) fn text(&mut self, sequence: u64, unix_ms: i64) -> Result<&[u8], String> {
+        let Self { record, .. } = self;
+        let Content { spec, producers, topics, values, .. } = &*self.content;
+        if let Values::Replay(replay) = values {
+            self.cursor.get_or_insert_with(|| replay.cursor(self.producer.0, *producers)).next(replay, record)?;
+        }
+        self.id = RecordId { author: self.author, sequence }.text();
+        let counter = sequence * u64::from(*producers) + u64::from(self.producer.0);
+        let mut filling = render::Values { id: &self.id, counter, unix_ms, random: mix(self.seed ^ mix(sequence)) };
+        if let Some(template) = &spec.key {
+            filling.render(template, &[], record.key.get_or_insert_default());
+        } else if let Some(keys) = &mut self.keys {
+            keys.key(sequence / topics).clone_into(record.key.get_or_insert_default());
+        }
+        let key = record.key.as_deref().unwrap_or_default();
+        if let Values::Template(template) = values {
+            filling.render(template, key, &mut record.value);
+        }
+        for ((_, template), value) in spec.headers.iter().zip(&mut self.own_headers) {
+            filling.render(template, key, value);
+        }
+        Ok(&record.value)
+    }
+
+    /// Makes a whole record. Without `due_us`, the ID header is left to the caller. The error holds no part of the record.
+    #[inline]
+    pub(crate) fn write(&mut self, sequence: u64, unix_ms: i64, due_us: Option<i64>) -> Result<(), String> {
+        self.text(sequence, unix_ms)?;
+        let (Content { spec, avro, schema_id, .. }, record) = (&*self.content, &mut self.record);
+        if let Some(avro) = avro.as_ref().filter(|_| !record.is_tombstone) {
+            avro.encode(&record.value, *schema_id, &mut self.encoded)?;
+            std::mem::swap(&mut record.value, &mut self.encoded);
+        }
+        let due_us = due_us.filter(|_| spec.has_id_header);
+        self.headers.begin(record.headers.len() + spec.headers.len() + usize::from(due_us.is_some()));
+        for (name, value) in &record.headers {
+            self.headers.push(name, value.as_deref());
+        }
+        for ((name, _), value) in spec.headers.iter().zip(&self.own_headers) {
+            self.headers.push(name.as_bytes(), Some(value));
+        }
+        if let Some(due_us) = due_us {
+            self.headers.push(ID_HEADER.as_bytes(), Some(&id::header(&self.id, due_us, &record.value)));
+        }
+        Ok(())
+    }
+
+    #[inline]
+    pub(crate) fn written(&self) -> Written<'_> {
+        let Stored { key, value, is_tombstone, .. } = &self.record;
+        let extras = Extras { headers: self.headers.headers(), is_tombstone: *is_tombstone };
+        Written { key: key.as_deref(), value, extras, id: Some(&self.id).filter(|_| self.content.spec.has_id_header) }
+    }
+}

@@ -1,0 +1,65 @@
+//! What the records of a producer group hold, if not the default binary values.
+
+use super::template::Template;
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct ContentSpec {
+    pub(crate) value: ValueSpec,
+    pub(crate) key: Option<Template>,
+    pub(crate) headers: Vec<(String, Template)>,
+    pub(crate) avro: Option<AvroSpec>,
+    /// Each record gets the header that the audit and end-to-end latency need.
+    pub(crate) has_id_header: bool,
+}
+
+/// Paths are as the plan gives them.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum ValueSpec {
+    Template(String),
+    TemplateFile(String),
+    /// `None`: the format is detected.
+    File(String, Option<FileFormat>),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum FileFormat {
+    Lines,
+    /// JSON values one after the other, or in one array.
+    Json,
+    /// The output of `kcat -J`.
+    Kcat,
+    /// One Base64 value on each line.
+    Base64,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct AvroSpec {
+    pub(crate) schema_file: String,
+    pub(crate) id: SchemaId,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum SchemaId {
+    Fixed(u32),
+    Registry(RegistrySpec),
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct RegistrySpec {
+    pub(crate) url: String,
+    pub(crate) subject: String,
+    /// The schema is added to the subject if it is missing there.
+    pub(crate) may_register: bool,
+}
+
+impl ContentSpec {
+    /// The files that it names.
+    pub(crate) fn paths(&self) -> impl Iterator<Item = &str> {
+        let value = if let ValueSpec::TemplateFile(path) | ValueSpec::File(path, _) = &self.value { Some(path) } else { None };
+        value.into_iter().chain(self.avro.iter().map(|avro| &avro.schema_file)).map(String::as_str)
+    }
+
+    pub(crate) fn registry(&self) -> Option<&RegistrySpec> {
+        if let SchemaId::Registry(registry) = &self.avro.as_ref()?.id { Some(registry) } else { None }
+    }
+}

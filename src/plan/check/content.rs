@@ -1,0 +1,80 @@
+//! The templates, files and schemas in a producer group's `record`. The files are read when a run starts.
+
+use std::ops::Range;
+
+use crate::grammar::problem::Problem;
+use crate::grammar::raw::Fields;
+use crate::model::template::{Piece, Template};
+use crate::model::{AvroSpec, ContentSpec, FileFormat, ProducerGroup, RegistrySpec, SchemaId, ValueSpec};
+
+/// `None` for binary values. `prefix` begins the topics on an existing cluster.
+pub(super) fn read(group: &ProducerGroup, producers: &Fields<'_>, prefix: &str, text: &str) -> Option<ContentSpec> {
+    let fields = producers.table("record")?;
+    let reject = |key: &str, message: String, hint: &str| fields.problems.push(Problem::error(fields.key_span(key), message).hint(hint));
+    let template = |source: &str, span: Range<usize>| {
+        // Without escapes, the value stands in the plan as it is.
+        let start = text.get(span.clone()).and_then(|written| written.find(source)).map(|at| span.start + at);
+        Template::parse(source).unwrap_or_else(|error| {
+            let span = start.map_or(span, |start| start + error.place.start..start + error.place.end);
+            fields.problems.push(Problem::error(span, error.message).hint(error.hint));
+            Template::default()
+        })
+    };
+    if fields.has("format") && !fields.has("file") {
+        reject("format", "`format` requires `file`".to_owned(), "remove it");
+    }
+    let format = match fields.choice("format") {
+        Some("lines") => Some(FileFormat::Lines),
+        Some("json") => Some(FileFormat::Json),
+        Some("kcat") => Some(FileFormat::Kcat),
+        Some("base64") => Some(FileFormat::Base64),
+        _ => None,
+    };
+    let inline = fields.text("template").inspect(|inline| drop(template(inline.value, inline.span.clone())));
+    let path = |key| fields.text(key).map(|path| path.value.to_owned());
+    let value = inline.map(|inline| ValueSpec::Template(inline.value.to_owned()));
+    let value = value.or(path("template-file").map(ValueSpec::TemplateFile)).or(path("file").map(|path| ValueSpec::File(path, format)));
+    if !["template", "template-file", "file"].iter().any(|key| fields.has(key)) {
+        for key in ["key", "headers", "avro", "id-header"].into_iter().filter(|key| fields.has(key)) {
+            reject(key, format!("`{key}` requires `template`, `template-file` or `file`"), "for example `template = '{\"id\":\"{id}\"}'`");
+        }
+    }
+    let key = fields.text("key").map(|key| template(key.value, key.span));
+    if key.as_ref().is_some_and(|key| key.has(&Piece::Key)) {
+        reject("key", "a key cannot contain `{key}`".to_owned(), "use it in the value or in a header");
+    }
+    let headers = fields.config("headers");
+    for header in headers.iter().filter(|header| ["chaos-id", "chaos-step"].contains(&header.key.as_str())) {
+        fields.problems.push(Problem::error(header.key_span.clone(), "chaos sets this header itself").hint("choose another name"));
+    }
+    let has_id_header = fields.choice("id-header") != Some("off");
+    if !has_id_header && producers.has("transaction") {
+        reject("id-header", "transactions are audited by record identity".to_owned(), "remove `id-header`");
+    }
+    let topic = group.topics.first().map_or("", |topic| topic.as_str().strip_prefix(prefix).unwrap_or_default());
+    Some(ContentSpec {
+        key,
+        headers: headers.into_iter().map(|header| (header.key, template(&header.value, header.value_span))).collect(),
+        avro: fields.table("avro").and_then(|avro| read_avro(&avro, topic)),
+        has_id_header,
+        value: value?,
+    })
+}
+
+fn read_avro(fields: &Fields<'_>, topic: &str) -> Option<AvroSpec> {
+    let schema_file = fields.text("schema")?.value.to_owned();
+    let Some(url) = fields.text("registry") else {
+        for key in ["subject", "register"].into_iter().filter(|key| fields.has(key)) {
+            fields.problems.push(Problem::error(fields.key_span(key), format!("`{key}` requires `registry`")).hint("remove it"));
+        }
+        return Some(AvroSpec { schema_file, id: SchemaId::Fixed(fields.integer("id")? as u32) });
+    };
+    let parsed = url.value.parse::<hyper::Uri>().ok().filter(|url| matches!(url.scheme_str(), Some("http" | "https")));
+    if parsed.is_none_or(|parsed| parsed.query().is_some() || url.value.contains('@')) {
+        let hint = "write http://HOST:PORT or https://HOST, and put any USER:PASSWORD in the variable CHAOS_REGISTRY_USER_INFO";
+        fields.problems.push(Problem::error(url.span.clone(), "`registry` must be an HTTP URL without credentials").hint(hint));
+    }
+    let subject = fields.text("subject").map_or_else(|| format!("{topic}-value"), |subject| subject.value.to_owned());
+    let may_register = fields.choice("register") == Some("if-missing");
+    Some(AvroSpec { schema_file, id: SchemaId::Registry(RegistrySpec { url: url.value.to_owned(), subject, may_register }) })
+}

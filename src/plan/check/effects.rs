@@ -1,0 +1,126 @@
+//! `[[flow]]`, `[[check]]` and `[[helper]]`. Their topics need not be in the plan, because an application can create them.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use super::apps::program;
+use crate::grammar::problem::Problem;
+use crate::grammar::raw::Fields;
+use crate::grammar::words;
+use crate::ids::TopicName;
+use crate::model::{AppSpec, CheckSpec, Effects, FlowSpec, Guarantee, HelperRole, HelperSpec, IdSource, ProducerSpec, Readiness, Sink};
+
+pub(super) fn read(root: &Fields<'_>, phases: &Fields<'_>, producers: &[ProducerSpec], apps: &[AppSpec], prefix: &str) -> Effects {
+    let mut names = Names(BTreeSet::new());
+    let flows: Vec<FlowSpec> = root.tables("flow").iter().filter_map(|fields| flow(fields, &mut names, apps, prefix)).collect();
+    let fed = producers.iter().flat_map(|group| &group.topics).chain(flows.iter().map(|flow| &flow.from));
+    let fed = Vec::from_iter(BTreeSet::from_iter(fed.cloned()));
+    let checks: Vec<CheckSpec> = (1..).zip(root.tables("check")).map(|(number, fields)| check(&fields, number, &mut names, &fed)).collect();
+    let helpers = root.tables("helper").iter().map(|fields| helper(fields, &mut names)).collect();
+    let settle = phases.duration("settle").filter(|_| !flows.is_empty() || !checks.is_empty()).unwrap_or(Duration::ZERO);
+    Effects { flows, checks, helpers, settle }
+}
+
+/// Each has a log file of its name.
+struct Names(BTreeSet<String>);
+
+impl Names {
+    fn read(&mut self, fields: &Fields<'_>, default: String) -> String {
+        let name = fields.text("name").and_then(|name| words::name(&name, "name", fields.problems)).map_or(default, str::to_owned);
+        if !self.0.insert(name.clone()) {
+            let problem = Problem::error(fields.span_of("name"), format!("another flow, check or helper is named `{name}`"));
+            fields.problems.push(problem.hint("give each its own `name`"));
+        }
+        name
+    }
+}
+
+fn topic(fields: &Fields<'_>, key: &str) -> Option<TopicName> {
+    words::name(&fields.text(key)?, key, fields.problems).map(TopicName::from)
+}
+
+fn id_source(fields: &Fields<'_>, key: &str) -> Option<IdSource> {
+    let text = fields.text(key)?;
+    let source = IdSource::parse(text.value);
+    if source.is_none() {
+        let hint = "write \"generated\", \"key\", \"value\", \"offset\", \"header:NAME\", or a JSON pointer such as \"/order/id\"";
+        fields.problems.push(Problem::error(text.span, format!("`{key}` = {:?} is not the place of an ID", text.value)).hint(hint));
+    }
+    source
+}
+
+fn flow(fields: &Fields<'_>, names: &mut Names, apps: &[AppSpec], prefix: &str) -> Option<FlowSpec> {
+    let reject = |key, message: &str, hint: &str| fields.problems.push(Problem::error(fields.span_of(key), message).hint(hint));
+    let (from, to, dead_letter) = (topic(fields, "from"), topic(fields, "to"), topic(fields, "dead-letter"));
+    let (input_id, output_id) = (id_source(fields, "id"), id_source(fields, "output-id"));
+    let keeps_order = fields.choice("order") == Some("per-key");
+    if from.is_some() && from == to {
+        reject("to", "`to` is the same topic as `from`", "name the topic that the application writes to");
+    }
+    if dead_letter.is_some() && [&from, &to].contains(&&dead_letter) {
+        reject("dead-letter", "`dead-letter` is the same topic as `from` or `to`", "name a topic of its own");
+    }
+    if keeps_order && fields.has("command") {
+        reject("order", "the lines of a command have no order", "remove `order`, or check it with [[check]]");
+    }
+    let (input_id, output_id) = (input_id.clone()?, output_id.or(input_id)?);
+    if (input_id == IdSource::Generated) != (output_id == IdSource::Generated) {
+        reject(
+            "output-id",
+            "a generated ID is found anywhere, and a named one only at its place",
+            "name both `id` and `output-id`, or neither",
+        );
+    }
+    if (output_id == IdSource::Offset && to.is_some()) || (input_id == IdSource::Offset && dead_letter.is_some()) {
+        reject(
+            "id",
+            "an offset identifies a record only in its own topic",
+            "set `output-id` to where an output has PARTITION/OFFSET, and remove `dead-letter`",
+        );
+    }
+    let app = fields.text("app").map(|app| app.value.to_owned());
+    // The command after `--` is not in a plan that is only being checked.
+    if let Some(app) = app.as_ref().filter(|name| *name != "app" && apps.iter().all(|app| app.name != **name)) {
+        let problem = Problem::error(fields.span_of("app"), format!("unknown application `{app}`"));
+        fields.problems.push(problem.did_you_mean(app, apps.iter().map(|app| app.name.as_str())));
+    }
+    let plain = |topic: &TopicName| topic.as_str().strip_prefix(prefix).unwrap_or_default().to_owned();
+    let from = from?;
+    Some(FlowSpec {
+        name: names.read(fields, to.as_ref().map_or_else(|| plain(&from), |to| format!("{}-to-{}", plain(&from), plain(to)))),
+        from,
+        to: to.map_or_else(|| Sink::Command(program(fields, "command")), Sink::Topic),
+        dead_letter,
+        guarantee: if fields.choice("guarantee") == Some("exactly-once") { Guarantee::ExactlyOnce } else { Guarantee::AtLeastOnce },
+        keeps_order,
+        input_id,
+        output_id,
+        app,
+        before: fields.has("before").then(|| program(fields, "before")),
+        within: fields.duration("within").unwrap_or_default(),
+    })
+}
+
+fn check(fields: &Fields<'_>, number: u32, names: &mut Names, fed: &[TopicName]) -> CheckSpec {
+    let named =
+        |topics: Vec<_>| topics.iter().filter_map(|topic| words::name(topic, "topics", fields.problems)).map(TopicName::from).collect();
+    CheckSpec {
+        name: names.read(fields, format!("check-{number}")),
+        program: program(fields, "command"),
+        topics: fields.texts("topics").map_or_else(|| fed.to_vec(), named),
+        within: fields.duration("within").unwrap_or_default(),
+    }
+}
+
+fn helper(fields: &Fields<'_>, names: &mut Names) -> HelperSpec {
+    let ready = fields.table("ready").and_then(|ready| {
+        let output = ready.text("output").map(|text| Readiness::Output(text.value.to_owned()));
+        ready.integer("port").map(|port| Readiness::Port(port as u16)).or(output)
+    });
+    HelperSpec {
+        name: names.read(fields, format!("helper-{}", names.0.len())),
+        program: program(fields, "command"),
+        role: ready.map_or_else(|| HelperRole::Driver(fields.integer("after-port").map(|port| port as u16)), HelperRole::Service),
+        within: fields.duration("within").unwrap_or_default(),
+    }
+}

@@ -1,0 +1,76 @@
+//! The keys of a producer group's `record`.
+
+use crate::grammar::Need::{Default, Optional, Required};
+use crate::grammar::{Kind, OneOf, PATH, Table, arguments, key};
+
+const TEMPLATE: Kind = Kind::Text { what: "a template in quotes", pattern: "" };
+const TEXT: Kind = Kind::Text { what: "a string", pattern: "" };
+
+pub(super) static RECORD: Table = arguments(
+    "`record`",
+    "record",
+    "The content of records: binary values of a `size`, a template, or a file to replay. Paths are relative to the plan.",
+    &[
+        key(
+            "size",
+            Kind::Size { min: 16, max: 64 << 20 },
+            Default("100 B"),
+            "size = \"100 B\"",
+            "Value size. The audit requires at least 20 B, end-to-end latency 28 B, and the checksum 32 B.",
+        ),
+        key(
+            "keys",
+            Kind::Integer { min: 1, max: 0xffff_ffff },
+            Optional,
+            "keys = 1000",
+            "Number of distinct keys. By default, records have no key and use the sticky partitioner.",
+        ),
+        key("template", TEMPLATE, Optional, "template = '{\"id\":\"{id}\",\"amount\":{int:1..500}}'", "Template of the value."),
+        key("template-file", PATH, Optional, "template-file = \"order.json\"", "File with the template of the value."),
+        key("file", PATH, Optional, "file = \"orders.jsonl\"", "File of records, replayed in a loop."),
+        key(
+            "format",
+            Kind::Choice { words: &["auto", "lines", "json", "kcat", "base64"] },
+            Default("auto"),
+            "format = \"base64\"",
+            "Format of `file`. `auto` detects all but `base64`, which has one binary value on each line.",
+        ),
+        key("key", TEMPLATE, Optional, "key = \"customer-{int:1..100}\"", "Template of the key."),
+        key("headers", Kind::Config { producer: false }, Optional, "headers = { trace = \"{uuid}\" }", "Templates of headers."),
+        key("avro", Kind::Table(&AVRO), Optional, "avro = { schema = \"order.avsc\", id = 1 }", "Encodes the JSON values as Avro."),
+        key(
+            "id-header",
+            Kind::Choice { words: &["on", "off"] },
+            Default("on"),
+            "id-header = \"off\"",
+            "`off` omits the header `chaos-id` from a template or file. Losses and end-to-end latency are then unknown.",
+        ),
+    ],
+    &[OneOf { keys: &["size", "template", "template-file", "file"], required: false }, OneOf { keys: &["keys", "key"], required: false }],
+);
+
+static AVRO: Table = arguments(
+    "`avro`",
+    "avro",
+    "Avro in Confluent's framing, with a fixed schema ID or one from a schema registry.",
+    &[
+        key("schema", PATH, Required, "schema = \"order.avsc\"", "File with the schema."),
+        key("id", Kind::Integer { min: 0, max: i32::MAX as u64 }, Optional, "id = 1", "Schema ID."),
+        key(
+            "registry",
+            Kind::Text { what: "a URL in quotes", pattern: "^https?://" },
+            Optional,
+            "registry = \"http://localhost:8081\"",
+            "Registry that has the schema. The variable CHAOS_REGISTRY_USER_INFO may hold `USER:PASSWORD`.",
+        ),
+        key("subject", TEXT, Optional, "subject = \"orders-value\"", "Subject in the registry. Default: the first topic, with `-value`."),
+        key(
+            "register",
+            Kind::Choice { words: &["never", "if-missing"] },
+            Default("never"),
+            "register = \"if-missing\"",
+            "`if-missing` adds the schema to the subject, where it stays. It requires `--allow-exec`.",
+        ),
+    ],
+    &[OneOf { keys: &["id", "registry"], required: true }],
+);

@@ -1,0 +1,62 @@
+//! Flows, checks and helpers for `plan show` and dry runs. Commands are quoted and escaped, since users review them before `--allow-exec`.
+
+use serde_json::{Value, json};
+
+use crate::model::secret::{mask_command, mask_properties};
+use crate::model::{Effects, HelperRole, Program, Readiness};
+
+pub(super) fn program(label: &str, program: &Program) -> Vec<String> {
+    let mut lines = Vec::from_iter((!program.command.is_empty()).then(|| format!("  {label} {:?}", mask_command(&program.command))));
+    lines.extend((!program.env.is_empty()).then(|| format!("  env {:?}", mask_properties(&program.env))));
+    lines.extend(program.directory.as_ref().map(|directory| format!("  directory {directory:?}")));
+    lines
+}
+
+pub(crate) fn text(effects: &Effects) -> Vec<String> {
+    let mut lines = Vec::new();
+    for flow in &effects.flows {
+        let to = flow.output_topic().map_or("a command", |topic| topic.as_str());
+        let dead_letter = flow.dead_letter.as_ref().map(|topic| format!(", dead letters in {topic}")).unwrap_or_default();
+        lines.push(format!("flow {}: from {} to {to}, {}{dead_letter}", flow.name, flow.from, flow.guarantee.name()));
+        lines.extend(flow.before.iter().flat_map(|before| program("before", before)));
+        lines.extend(flow.command().into_iter().flat_map(|command| program("command", command)));
+    }
+    for check in &effects.checks {
+        lines.push(format!("check {}", check.name));
+        lines.extend(program("command", &check.program));
+    }
+    for helper in &effects.helpers {
+        let when = match &helper.role {
+            HelperRole::Service(Readiness::Port(port)) => format!("a service, ready on port {port}"),
+            HelperRole::Service(Readiness::Output(text)) => format!("a service, ready after printing {text:?}"),
+            HelperRole::Driver(Some(port)) => format!("runs with the load, once port {port} is open"),
+            HelperRole::Driver(None) => "runs with the load".to_owned(),
+        };
+        lines.push(format!("helper {}: {when}", helper.name));
+        lines.extend(program("command", &helper.program));
+    }
+    lines
+}
+
+/// Adds the keys that the plan uses.
+pub(super) fn add_json(effects: &Effects, plan: &mut Value) {
+    let command = |program: &Program| mask_command(&program.command);
+    let flows = effects.flows.iter().map(|flow| {
+        json!({
+            "name": flow.name,
+            "from": flow.from,
+            "to": flow.output_topic(),
+            "command": flow.command().map(command),
+            "before": flow.before.as_ref().map(command),
+            "dead_letter": flow.dead_letter,
+            "guarantee": flow.guarantee.name(),
+        })
+    });
+    let checks = effects.checks.iter().map(|of| json!({ "name": of.name, "command": command(&of.program), "topics": of.topics }));
+    let helpers = effects.helpers.iter().map(|of| json!({ "name": of.name, "command": command(&of.program) }));
+    for (key, entries) in [("flows", Vec::from_iter(flows)), ("checks", checks.collect()), ("helpers", helpers.collect())] {
+        if !entries.is_empty() {
+            plan[key] = entries.into();
+        }
+    }
+}

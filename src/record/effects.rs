@@ -1,0 +1,130 @@
+//! The results of flows, checks and helpers. Each is recorded as pending when the load starts, and again when it is known.
+
+use serde::{Deserialize, Serialize};
+
+use crate::ids::TopicName;
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct FlowResult {
+    pub(crate) name: String,
+    pub(crate) from: TopicName,
+    /// `None`: a command prints the outputs.
+    pub(crate) to: Option<TopicName>,
+    pub(crate) dead_letter: Option<TopicName>,
+    pub(crate) is_exactly_once: bool,
+    pub(crate) keeps_order: bool,
+    /// The applications that answer for it.
+    pub(crate) apps: Vec<String>,
+    #[serde(flatten)]
+    pub(crate) outcome: FlowOutcome,
+    pub(crate) took_ms: u64,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct FlowOutcome {
+    pub(crate) counts: FlowCounts,
+    /// From the timestamp of an input to that of its first output.
+    pub(crate) latency: Option<FlowLatency>,
+    pub(crate) findings: Vec<FlowFinding>,
+    /// Why the flow cannot pass.
+    pub(crate) unknown: Vec<String>,
+}
+
+impl FlowOutcome {
+    pub(crate) fn unknown(why: impl std::fmt::Display) -> Self {
+        Self { unknown: vec![why.to_string()], ..Self::default() }
+    }
+}
+
+/// `None` is unknown. An input is one ID, however often the topic holds it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct FlowCounts {
+    pub(crate) inputs: Option<u64>,
+    /// The records of the sink.
+    pub(crate) outputs: Option<u64>,
+    /// Inputs with an output.
+    pub(crate) delivered: Option<u64>,
+    /// Inputs without one, which the application has got past.
+    pub(crate) missing: Option<u64>,
+    /// Inputs with too many outputs, and those surplus outputs.
+    pub(crate) duplicated: Option<u64>,
+    pub(crate) surplus_outputs: Option<u64>,
+    /// Inputs with a dead letter and no output.
+    pub(crate) dead_lettered: Option<u64>,
+    pub(crate) out_of_order: Option<u64>,
+    /// Outputs that belong to no input.
+    pub(crate) without_input: Option<u64>,
+    /// Inputs without an output that still waited: lag.
+    pub(crate) unread: Option<u64>,
+    /// Inputs without an output that can be either missing or lag.
+    pub(crate) unconfirmed: Option<u64>,
+    /// Inputs without an output from before the offset at which the application began.
+    pub(crate) before_start: Option<u64>,
+    /// Input records with the ID of an earlier one.
+    pub(crate) repeated_inputs: Option<u64>,
+    /// Input records of `poison` steps, which need no output.
+    pub(crate) poison: Option<u64>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct FlowLatency {
+    pub(crate) p50_ms: u64,
+    pub(crate) p99_ms: u64,
+    pub(crate) max_ms: u64,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum FindingKind {
+    Missing,
+    Duplicated,
+    OutOfOrder,
+    DeadLettered,
+    WithoutInput,
+}
+
+/// Records of one kind that lie close together in time.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct FlowFinding {
+    pub(crate) kind: FindingKind,
+    pub(crate) count: u64,
+    /// The timestamps of the first and last input, or output if there is no input. `None`: a command's lines have none.
+    pub(crate) first_ms: Option<i64>,
+    pub(crate) last_ms: Option<i64>,
+    pub(crate) examples: Vec<Example>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Example {
+    /// `None`: an output that has none.
+    pub(crate) id: Option<String>,
+    /// `TOPIC/PARTITION@OFFSET`, or `line N` of a command's output.
+    pub(crate) place: String,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum CommandKind {
+    Check,
+    Helper,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct CommandResult {
+    pub(crate) kind: CommandKind,
+    pub(crate) name: String,
+    /// `None` if it did not start, or chaos killed it.
+    pub(crate) exit_code: Option<i64>,
+    /// chaos had sent it SIGTERM.
+    pub(crate) was_stopped: bool,
+    /// Why it has no exit code.
+    pub(crate) unknown: Option<String>,
+    pub(crate) last_output: Vec<String>,
+}
+
+impl CommandResult {
+    pub(crate) fn unknown(kind: CommandKind, name: &str, why: impl std::fmt::Display) -> Self {
+        let unknown = Some(why.to_string());
+        Self { kind, name: name.to_owned(), exit_code: None, was_stopped: false, unknown, last_output: Vec::new() }
+    }
+}

@@ -1,0 +1,92 @@
+//! The findings of flows as tables, and as `flows.csv`.
+
+use std::path::Path;
+
+use super::format::{moment_ms, span_ms};
+use super::table::{Table, Titled, fitted};
+use crate::analyze::effects::{Finding, Flow};
+use crate::analyze::incident::model::Diagnosis;
+use crate::digits::{grouped, joined};
+use crate::record::effects::Example;
+use crate::record::error::Result;
+use crate::record::files::{cell, replace_table};
+
+/// In the one-screen summary.
+const ROWS_MAX: usize = 5;
+const INCIDENT_WIDTH: usize = 26;
+const ID_WIDTH: usize = 36;
+
+pub(crate) fn sentence(flow: &Flow) -> String {
+    let span = |ms: u64| span_ms(ms.cast_signed());
+    let latency = flow.latency.map(|of| format!("; latency p50 {}, p99 {}, max {}", span(of.p50_ms), span(of.p99_ms), span(of.max_ms)));
+    flow.summary.clone() + &latency.unwrap_or_default()
+}
+
+fn all(diagnosis: &Diagnosis) -> impl Iterator<Item = (&Flow, &Finding)> {
+    diagnosis.flows.iter().flat_map(|flow| flow.findings.iter().map(move |finding| (flow, finding)))
+}
+
+fn time(finding: &Finding) -> String {
+    match finding.records.first_ms.zip(finding.records.last_ms).map(|(first, last)| (moment_ms(first), moment_ms(last))) {
+        Some((first, last)) if first != last => format!("{first} to {last}"),
+        other => other.map(|(first, _)| first).unwrap_or_default(),
+    }
+}
+
+fn incident(finding: &Finding, diagnosis: &Diagnosis) -> String {
+    let incident = diagnosis.incidents.iter().find(|incident| Some(incident.incident) == finding.incident);
+    incident.map_or_else(|| "none".to_owned(), |incident| format!("{} {}", incident.incident, incident.name))
+}
+
+/// The worst kinds first, and the largest findings of a kind.
+pub(crate) fn overview(diagnosis: &Diagnosis) -> Table {
+    let mut findings = Vec::from_iter(all(diagnosis));
+    findings.sort_by_key(|(_, finding)| (finding.records.kind, std::cmp::Reverse(finding.records.count)));
+    let mut table = Table::new(&["<Flow", "<Finding", "<Sent at", "<Incident", "<Example"]);
+    for (flow, finding @ Finding { records, .. }) in findings.iter().take(ROWS_MAX) {
+        let example = records.examples.first().map(|Example { id, place }| fitted(id.as_ref().unwrap_or(place), ID_WIDTH));
+        let name = if diagnosis.flows.len() > 1 { flow.name.clone() } else { String::new() };
+        let what = format!("{} {}", grouped(records.count), records.kind.words());
+        table.row([name, what, time(finding), fitted(&incident(finding, diagnosis), INCIDENT_WIDTH), example.unwrap_or_default()]);
+    }
+    if findings.len() > ROWS_MAX {
+        table.row([String::new(), format!("{} more in flows.csv", findings.len() - ROWS_MAX), String::new(), String::new(), String::new()]);
+    }
+    table
+}
+
+pub(crate) fn findings(diagnosis: &Diagnosis) -> Titled {
+    let mut table = Table::new(&["<flow", "<finding", "records", "<sent at", "<incident", "<examples"]);
+    for (flow, finding @ Finding { records, .. }) in all(diagnosis) {
+        let example = |Example { id, place }: &Example| id.as_ref().map_or_else(|| place.clone(), |id| format!("{id} ({place})"));
+        let (kind, examples) = (records.kind.words().to_owned(), joined(records.examples.iter().map(example), ", "));
+        table.row([flow.name.clone(), kind, grouped(records.count), time(finding), incident(finding, diagnosis), examples]);
+    }
+    Titled::new("Findings of flows", table)
+}
+
+/// A spreadsheet would run a cell that begins like a formula.
+fn as_text(cell: String) -> String {
+    if cell.trim_start().starts_with(['=', '+', '-', '@']) { format!("'{cell}") } else { cell }
+}
+
+pub(crate) fn write_csv(folder: &Path, diagnosis: &Diagnosis) -> Result<()> {
+    let cells = |(flow, Finding { records, incident }): (&Flow, &Finding)| {
+        let example = records.examples.first();
+        [
+            as_text(flow.name.clone()),
+            records.kind.words().replace([' ', '-'], "_"),
+            records.count.to_string(),
+            cell(records.first_ms),
+            cell(records.last_ms),
+            cell(*incident),
+            as_text(cell(example.and_then(|example| example.id.as_ref()))),
+            as_text(cell(example.map(|example| &example.place))),
+        ]
+    };
+    replace_table(
+        &folder.join("flows.csv"),
+        "flow,kind,count,first_ms,last_ms,incident,example_id,example_place",
+        all(diagnosis).map(cells),
+    )
+}

@@ -1,0 +1,55 @@
+//! Asks the user's schema registry for the ID of a schema, through the REST API of Confluent's.
+
+use std::time::Duration;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD as BASE64;
+use http_body_util::Full;
+use hyper::header::{AUTHORIZATION, CONTENT_TYPE, HOST};
+use hyper::{Request, StatusCode, Uri};
+use serde_json::{Value, json};
+
+use crate::kafka::net::security::http::{exchange, system_tls};
+use crate::model::RegistrySpec;
+
+/// `USER:PASSWORD`. A plan cannot name another variable, because it would send that to a server of its choice.
+const USER_INFO: &str = "CHAOS_REGISTRY_USER_INFO";
+
+const WITHIN: Duration = Duration::from_secs(15);
+
+/// Looks the schema up first, so that an existing one is never registered again.
+pub(super) async fn schema_id(registry: &RegistrySpec, schema: &str) -> Result<u32, String> {
+    let RegistrySpec { url, subject, may_register } = registry;
+    let failed = |why: String| format!("the schema registry at {url} {why}");
+    let mut response = post(registry, "", schema).await.map_err(failed)?;
+    if response.0 == StatusCode::NOT_FOUND && *may_register {
+        response = post(registry, "/versions", schema).await.map_err(failed)?;
+    }
+    let id = response.1["id"].as_u64().and_then(|id| id.try_into().ok());
+    Err(failed(match (response.0, id) {
+        (status, Some(id)) if status.is_success() => return Ok(id),
+        (StatusCode::NOT_FOUND, _) if !may_register => {
+            format!("does not have this schema under the subject {subject:?}; set `subject`, or allow it with `register = \"if-missing\"`")
+        }
+        (status @ (StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN), _) => {
+            format!("returned HTTP {status}; set {USER_INFO}=USER:PASSWORD")
+        }
+        (StatusCode::CONFLICT, _) => format!("rejects the schema as incompatible with the subject {subject:?}"),
+        (status, _) => format!("returned HTTP {status} without a schema ID; check the URL"),
+    }))
+}
+
+async fn post(registry: &RegistrySpec, ending: &str, schema: &str) -> Result<(StatusCode, Value), String> {
+    let url: Uri = registry.url.parse().map_err(|error| format!("is not a valid URL: {error}"))?;
+    let subject = String::from_iter(form_urlencoded::byte_serialize(registry.subject.as_bytes())).replace('+', "%20");
+    let mut request = Request::post(format!("{}/subjects/{subject}{ending}", url.path().trim_end_matches('/')))
+        .header(HOST, url.authority().map_or("", |authority| authority.as_str()))
+        .header(CONTENT_TYPE, "application/vnd.schemaregistry.v1+json");
+    if let Ok(user_info) = std::env::var(USER_INFO) {
+        request = request.header(AUTHORIZATION, format!("Basic {}", BASE64.encode(user_info)));
+    }
+    let (tls, request) = (system_tls(&url)?, request.body(Full::from(json!({ "schema": schema }).to_string())));
+    let response = tokio::time::timeout(WITHIN, exchange(&url, tls.as_ref(), request)).await;
+    let (status, body) = response.map_err(|_| format!("did not respond within {} s", WITHIN.as_secs()))??;
+    Ok((status, serde_json::from_slice(&body).unwrap_or_default()))
+}

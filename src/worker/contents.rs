@@ -1,0 +1,45 @@
+//! Gives a worker the record files and schema IDs of its producer groups.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD as BASE64;
+use serde::{Deserialize, Serialize};
+
+use crate::engine::contents;
+use crate::load::content::{Contents, Files};
+use crate::model::ContentSpec;
+use crate::plan::Scenario;
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(super) struct Delivery {
+    directory: PathBuf,
+    /// In Base64, by their path in the plan. Only for a worker on another machine.
+    copies: BTreeMap<String, Arc<str>>,
+    schema_ids: BTreeMap<String, u32>,
+}
+
+impl Delivery {
+    pub(super) fn of(plan: &Scenario, loaded: &Contents, is_remote: bool) -> Result<Self, String> {
+        let (files, mut copies) = (contents::files(plan), BTreeMap::new());
+        for path in plan.contents.values().flat_map(ContentSpec::paths).filter(|_| is_remote) {
+            copies.insert(path.to_owned(), BASE64.encode(files.copy(path).map_err(|error| error.to_string())?).into());
+        }
+        let schema_ids = loaded.iter().map(|(group, content)| (group.clone(), content.schema_id)).collect();
+        Ok(Self { directory: files.directory, copies, schema_ids })
+    }
+
+    /// Blocks while it reads the files.
+    pub(super) fn load(self, plan: &Scenario) -> Result<Contents, String> {
+        let decoded = |(path, text): (String, Arc<str>)| Ok((path, BASE64.decode(&*text).map_err(|error| error.to_string())?.into()));
+        let files = Files { directory: self.directory, copies: self.copies.into_iter().map(decoded).collect::<Result<_, String>>()? };
+        let mut loaded = Contents::new();
+        for (group, mut content) in contents::load(plan, &files).map_err(|error| error.to_string())? {
+            content.schema_id = *self.schema_ids.get(&group).ok_or("a schema ID is missing")?;
+            loaded.insert(group, Arc::new(content));
+        }
+        Ok(loaded)
+    }
+}
