@@ -47,6 +47,8 @@ TARGET := $(or $(CARGO_TARGET_DIR),target)
 CHAOS := $(TARGET)/release/chaos
 # Where the programs of a private Kubernetes are installed, unless they are on the path.
 KUBERNETES := $(abspath $(TARGET))/kubernetes
+# The same for Docker Compose.
+COMPOSE := $(abspath $(TARGET))/compose
 BENCH := $(TARGET)/release/examples/bench
 # Runs of "make results" per setting, and where they are kept: the same command goes on there after an interruption.
 RESULTS_REPEAT ?= 6
@@ -94,9 +96,10 @@ test-long: live-setup ## test every shipped plan and older Kafka versions; run t
 	scripts/setup image 4.4.0
 	scripts/setup clock
 	scripts/setup examples
-	examples/build confluent-kafka
+	scripts/setup flows $(COMPOSE)
+	examples/build confluent-kafka avro spring streams connect
 	$(if $(SKIP_ROOT),@echo 'not root: leaving out the tests named as_root_*')
-	$(LIVE) full::$(ONLY) $(if $(ONLY),,$(LONG))
+	PATH='$(COMPOSE)/bin':"$$PATH" $(LIVE) full::$(ONLY) $(if $(ONLY),,$(LONG))
 
 .PHONY: test-build
 test-build: c-toolchain
@@ -182,6 +185,10 @@ bench-observers: setup c-toolchain browser ## benchmark the probes, the metadata
 .PHONY: bench-members
 bench-members: setup ## benchmark the throughput and memory of consumer group members
 	cargo bench $(LOCKED) --all-features --bench members
+
+.PHONY: bench-flows
+bench-flows: setup ## benchmark templates against binary records, and the check of a flow of 10 million records
+	cargo bench $(LOCKED) --all-features --bench flows
 
 .PHONY: bench-proxy
 bench-proxy: setup ## benchmark the protocol-aware proxy; CHAOS_BENCH_TOXIPROXY names toxiproxy-server for a comparison
