@@ -12,6 +12,7 @@ mod compare;
 mod damage;
 mod documents;
 mod fleet;
+mod flows;
 mod groups;
 mod installed;
 mod lateness;

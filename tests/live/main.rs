@@ -21,6 +21,7 @@ mod every_step;
 #[path = "../it/documents/examples.rs"]
 mod examples;
 mod existing;
+mod flows;
 mod full;
 mod groups;
 mod java;

@@ -4,6 +4,7 @@ mod blind;
 mod damage;
 mod engine;
 mod existing;
+mod flows;
 mod groups;
 mod idempotence;
 mod layouts;

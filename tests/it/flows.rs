@@ -1,0 +1,159 @@
+//! Records, flows, checks and helpers up to the point where a cluster would start, and the report of a recorded flow.
+
+use std::io::{BufRead, BufReader, Read, Write};
+use std::net::TcpListener;
+
+use serde_json::json;
+
+use crate::groups::replayed;
+use crate::program::{chaos, text};
+
+const HEAD: &str = "name = 'p'\n[[topic]]\nname = 'orders'\npartitions = 1\nreplication = 1\n";
+const SCHEMA: &str = r#"{"type":"record","name":"Order","fields":[{"name":"id","type":"string"}]}"#;
+
+fn feeding(record: &str) -> String {
+    format!("[[producers]]\nname = 'feed'\ntopics = ['orders']\nrate = '1/s'\nrecord = {record}\n")
+}
+
+/// The exit code and output of a command, one directory above the plan. No container engine is reachable, so a run that would start
+/// ends with 3.
+fn outcome(arguments: &[&str], plan: &str) -> (Option<i32>, String) {
+    let folder = tempfile::tempdir().unwrap();
+    std::fs::create_dir(folder.path().join("in")).unwrap();
+    let plan = format!("{HEAD}{plan}");
+    for (name, text) in
+        [("p.toml", &*plan), ("o.avsc", SCHEMA), ("t.json", "{\"id\": \"{id}\"}\r\n"), ("bad.jsonl", "{}\n{\n"), ("r.jsonl", "{}")]
+    {
+        std::fs::write(folder.path().join("in").join(name), text).unwrap();
+    }
+    let engine = format!("unix://{}", folder.path().join("none.sock").display());
+    let mut command = chaos(arguments);
+    let output =
+        command.current_dir(folder.path()).env("DOCKER_HOST", engine).env("CHAOS_REGISTRY_USER_INFO", "ann:pencil").output().unwrap();
+    (output.status.code(), text(&output))
+}
+
+#[test]
+fn a_dry_run_prints_samples_from_files_beside_the_plan() {
+    let plan = feeding("{ template-file = 't.json', key = 'k{counter}', headers = { source = 'test' } }");
+    let (code, output) = outcome(&["run", "in/p.toml", "--dry-run"], &plan);
+    assert!(code == Some(0) && output.contains("key k2  source: test  {\"id\": \"9092"), "{output}");
+}
+
+#[test]
+fn a_bad_file_is_named_by_every_command_before_a_cluster_starts() {
+    for arguments in [
+        &["run", "in/p.toml"][..],
+        &["run", "in/p.toml", "--dry-run"],
+        &["plan", "check", "in/p.toml"],
+        &["compare", "in/p.toml", "--vary", "seed=1,2"],
+        &["suite", "--feed", "orders=in/bad.jsonl", "--", "true"],
+    ] {
+        let (code, output) = outcome(arguments, &feeding("{ file = 'bad.jsonl' }"));
+        assert!(code == Some(2) && output.contains("bad.jsonl:2: the record that begins here is invalid JSON"), "{arguments:?}: {output}");
+    }
+}
+
+#[test]
+fn mistakes_in_the_new_tables_are_named() {
+    let flow = |keys: &str| format!("{}[[flow]]\nfrom = 'orders'\n{keys}\n", feeding("{}"));
+    let app = "[[apps]]\nname = 'a'\ncommand = ['true']\nlisten = 1\n";
+    for (plan, expected) in [
+        (feeding("{ template = '{idd}' }"), "p.toml:10:24"),
+        (feeding("{ template = '{id}', size = '1 KiB' }"), "`size`"),
+        (feeding("{ key = 'k' }"), "`key` requires `template`, `template-file` or `file`"),
+        (feeding("{ template = '{}', avro = { schema = 'o.avsc', registry = 'http://a:pencil@host' } }"), "without credentials"),
+        (flow("to = 'orders'"), "`to` is the same topic as `from`"),
+        (flow("to = 'b'\nid = 'orderId'"), "is not the place of an ID"),
+        (flow("to = 'b'\noutput-id = 'key'"), "name both `id` and `output-id`"),
+        (flow("to = 'b'\napp = 'biling'"), "unknown application `biling`"),
+        (format!("{app}count = 2"), "`listen` serves one instance"),
+        (format!("{app}[[step]]\nat = '0s'\nscale = {{ group = 'a', to = 2 }}"), "`a` has `listen`"),
+    ] {
+        let (code, output) = outcome(&["plan", "check", "in/p.toml"], &plan);
+        assert!(code == Some(2) && output.contains(expected) && !output.contains("pencil"), "{plan}: {output}");
+    }
+}
+
+#[test]
+fn commands_of_a_plan_need_permission_even_beside_a_typed_application() {
+    for table in [
+        "[[flow]]\nfrom = 'orders'\ncommand = ['true']",
+        "[[flow]]\nfrom = 'orders'\nto = 'b'\nbefore = ['true']",
+        "[[check]]\ncommand = ['true']",
+        "[[helper]]\nname = 'h'\ncommand = ['true']",
+    ] {
+        let plan = feeding("{}") + table;
+        let code = |more: &[&str]| outcome(&[&["run", "in/p.toml"], more].concat(), &plan).0;
+        assert_eq!([code(&[]), code(&["--", "true"]), code(&["--allow-exec"])], [Some(2), Some(2), Some(3)], "{table}");
+    }
+}
+
+#[test]
+fn a_taken_port_is_an_error_before_a_cluster_starts() {
+    let taken = TcpListener::bind("127.0.0.1:0").unwrap();
+    let port = taken.local_addr().unwrap().port().to_string();
+    let (code, output) = outcome(&["run", "in/p.toml", "--listen", &port, "--", "true"], "");
+    assert!(code == Some(3) && output.contains(&format!("cannot listen on port {port}")), "{output}");
+}
+
+#[test]
+fn the_suite_tells_a_template_from_records_and_builds_the_flows() {
+    let arguments = "suite --dry-run --feed a=in/t.json --feed b=in/r.jsonl --flow a:out:dead --flow b --sink cat --listen 9092 -- true";
+    let (code, output) = outcome(&Vec::from_iter(arguments.split(' ')), "");
+    let plan: toml::Table = output.parse().unwrap_or_else(|_| panic!("{code:?}: {output}"));
+    let plan = serde_json::to_value(plan).unwrap();
+    assert!(plan["producers"][1]["record"]["template-file"].is_string() && plan["producers"][2]["record"]["file"].is_string(), "{output}");
+    let flows = json!([{ "from": "a", "to": "out", "dead-letter": "dead" }, { "from": "b", "command": ["sh", "-c", "cat"] }]);
+    assert_eq!(plan["flow"], flows);
+    assert!(!output.contains("scale ="), "a fixed port serves one instance");
+}
+
+/// Runs a plan against a registry that gives these responses, and returns the paths that it was asked for.
+fn ask_registry(more_keys: &str, more: &[&str], responses: &'static [(u16, &str)]) -> (Vec<String>, String) {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let url = format!("http://{}/base/", listener.local_addr().unwrap());
+    let serve = move |(status, body): &(u16, &str)| {
+        let mut stream = BufReader::new(listener.accept().unwrap().0);
+        let head = Vec::from_iter((&mut stream).lines().map(Result::unwrap).take_while(|line| !line.is_empty()));
+        let length = head.iter().find_map(|line| line.strip_prefix("content-length: ")).unwrap().parse().unwrap();
+        let mut request = vec![0; length];
+        stream.read_exact(&mut request).unwrap();
+        assert_eq!(serde_json::from_slice::<serde_json::Value>(&request).unwrap(), json!({ "schema": SCHEMA }));
+        assert!(head.contains(&"authorization: Basic YW5uOnBlbmNpbA==".to_owned()), "{head:?}");
+        write!(stream.get_mut(), "HTTP/1.1 {status} -\r\ncontent-length: {}\r\n\r\n{body}", body.len()).unwrap();
+        head[0].split(' ').nth(1).unwrap().to_owned()
+    };
+    let server = std::thread::spawn(move || Vec::from_iter(responses.iter().map(serve)));
+    let plan = feeding(&format!("{{ template-file = 't.json', avro = {{ schema = 'o.avsc', registry = '{url}'{more_keys} }} }}"));
+    let output = outcome(&[&["run", "in/p.toml"], more].concat(), &plan).1;
+    (server.join().unwrap(), output)
+}
+
+#[test]
+fn a_schema_is_registered_only_on_request() {
+    const LOOKUP: &str = "/base/subjects/orders-value";
+    const REGISTER: &str = ", register = 'if-missing'";
+    let (asked, output) = ask_registry("", &[], &[(404, "{}")]);
+    assert!(asked == [LOOKUP] && output.contains("does not have this schema under the subject \"orders-value\""), "{output}");
+    assert!(ask_registry(REGISTER, &[], &[]).1.contains("registers a schema; review it with --dry-run, then add --allow-exec"));
+    let (asked, output) = ask_registry(REGISTER, &["--allow-exec"], &[(404, "{}"), (200, r#"{"id":4}"#)]);
+    assert!(asked == [LOOKUP.to_owned(), format!("{LOOKUP}/versions")] && output.contains("container engine"), "{output}");
+    assert!(ask_registry(REGISTER, &["--allow-exec"], &[(200, r#"{"id":4}"#)]).1.contains("container engine"));
+}
+
+/// The recording replayed a file that no longer exists, whose IDs look like markup and formulas.
+#[test]
+fn a_stored_flow_opens_without_its_files_and_its_ids_stay_text() {
+    let (folder, run) = replayed("flows/store");
+    let (flow, finding) = (&run["flows"][0], &run["flows"][0]["findings"][0]);
+    assert_eq!(json!([run["verdict"], run["apps"][0]["reason_codes"]]), json!(["FAIL", ["flow_broken"]]));
+    assert_eq!(json!([finding["kind"], finding["count"], finding["incident"]]), json!(["missing", flow["missing"], 1]));
+    let read = |name: &str| std::fs::read_to_string(folder.path().join(name)).unwrap();
+    assert!(finding["examples"][0]["id"].as_str().unwrap().starts_with("=<b>"));
+    assert!(read("flows.csv").contains(",'=<b>") && read("report.html").contains("=&lt;b&gt;") && !read("report.html").contains("=<b>"));
+    for name in ["facts.jsonl", "report.html", "flows.csv"] {
+        assert!(!read(name).contains("private-customer"), "{name} holds a payload");
+    }
+    assert!(!run.to_string().contains("private-customer"));
+}
