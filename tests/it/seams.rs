@@ -23,5 +23,9 @@ fn run_knows_no_runtime_by_its_types() {
 
 #[test]
 fn run_knows_no_kind_of_workload() {
-    assert_eq!(unlisted("engine", &[&["workload", "EngineContext", "EngineError", "GroupHandle", "generator"]]), Vec::<String>::new());
+    let traits = ["workload", "EngineContext", "EngineError", "GroupHandle"];
+    let of_all_engines = ["generator", "contents"];
+    // `base64` has a module called `engine` too.
+    let of_base64 = ["general_purpose"];
+    assert_eq!(unlisted("engine", &[&traits, &of_all_engines, &of_base64]), Vec::<String>::new());
 }
