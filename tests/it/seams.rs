@@ -25,7 +25,5 @@ fn run_knows_no_runtime_by_its_types() {
 fn run_knows_no_kind_of_workload() {
     let traits = ["workload", "EngineContext", "EngineError", "GroupHandle"];
     let of_all_engines = ["generator", "contents"];
-    // `base64` has a module called `engine` too.
-    let of_base64 = ["general_purpose"];
-    assert_eq!(unlisted("engine", &[&traits, &of_all_engines, &of_base64]), Vec::<String>::new());
+    assert_eq!(unlisted("engine", &[&traits, &of_all_engines]), Vec::<String>::new());
 }
