@@ -164,6 +164,32 @@ pub(crate) enum GroupProtocol {
     Share,
 }
 
+/// What an application's process is doing when it sends a request. The first one that applies counts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum ClientPhase {
+    Shutdown,
+    StartUp,
+    Rebalance,
+    /// From the firing of a rule until the application works again.
+    Recovery,
+    Transaction,
+    Steady,
+}
+
+impl ClientPhase {
+    pub(crate) const NAMES: [&str; 6] = ["shutdown", "start-up", "rebalance", "recovery", "transaction", "steady"];
+    const ALL: [Self; 6] = [Self::Shutdown, Self::StartUp, Self::Rebalance, Self::Recovery, Self::Transaction, Self::Steady];
+
+    pub(crate) fn name(self) -> &'static str {
+        Self::NAMES[self as usize]
+    }
+
+    pub(crate) fn named(name: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|phase| phase.name() == name)
+    }
+}
+
 /// For tests: a partition of the topic `orders`.
 #[cfg(test)]
 pub(crate) fn orders(partition: i32) -> TopicPartition {

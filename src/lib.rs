@@ -36,6 +36,7 @@ pub mod digits;
 pub mod engine;
 pub mod fault;
 mod grammar;
+mod hunt;
 pub mod ids;
 pub mod kafka;
 pub mod load;

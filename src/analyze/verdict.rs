@@ -76,6 +76,7 @@ enum Subject<'a> {
     ConsumerGroup(&'a ConsumerGroup),
     AppSetup(&'a App),
     App(&'a App),
+    Rules(&'a App),
     /// A producer group, consumer group or application of a strict run.
     Strict(&'a str),
     Flow(&'a Flow),
@@ -123,6 +124,9 @@ fn cases<'a>(&Evidence { analysis, findings, workers, apps, flows, commands, .. 
     for app in processes() {
         add(Check::Trust, app_setup_case(&app.name), vec![Subject::AppSetup(app)]);
         add(Check::Recovery, did_not_crash(app), vec![Subject::App(app)]);
+        if !app.rules.is_empty() {
+            add(Check::Step, format!("every rule of `{}` fired", app.name), vec![Subject::Rules(app)]);
+        }
     }
     let names = findings.groups.iter().map(|group| &group.name).chain(groups().map(|group| &group.name));
     for name in names.filter(|_| analysis.settings.is_strict()) {
@@ -152,7 +156,7 @@ impl Subject<'_> {
     fn clients(self, evidence: &Evidence<'_>) -> Vec<String> {
         let one = match self {
             Self::Producers(group) => Some(group.name.as_str()),
-            Self::AppSetup(app) | Self::App(app) => Some(app.name.as_str()),
+            Self::AppSetup(app) | Self::App(app) | Self::Rules(app) => Some(app.name.as_str()),
             Self::Strict(name) => Some(name),
             Self::Flow(flow) => return flow.apps.clone(),
             Self::Command(_) => return evidence.apps.iter().filter(|app| app.is_process()).map(|app| app.name.clone()).collect(),

@@ -1,4 +1,4 @@
-//! The options of `chaos suite` that feed an application and verify its results. They become tables of the suite's plan.
+//! The options of `chaos suite` and `chaos hunt` that feed an application and verify its results. They become tables of a plan.
 
 use std::path::{Path, PathBuf};
 
@@ -63,6 +63,10 @@ fn shell(command: &str) -> toml::Value {
 }
 
 impl FlowArgs {
+    pub(super) fn has_sink(&self) -> bool {
+        self.sink.is_some()
+    }
+
     /// Paths become absolute, so that the stored plan finds them from its own directory.
     pub(super) fn feeds(&self) -> Result<Vec<Feed>, UsageError> {
         let record = |path: &Path| {

@@ -15,6 +15,7 @@ mod existing;
 mod exit;
 mod flows;
 mod forecast;
+mod hunt;
 mod junit;
 mod kubernetes;
 mod man;
@@ -100,6 +101,7 @@ Examples:
   chaos plan list                              list the plans
   chaos run rolling-restart                    start a cluster, generate load, inject faults and report the impact
   chaos suite -- python my_service.py          test an application against the standard faults
+  chaos hunt -- python my_service.py           search for the fault that breaks it
   chaos compare broker-kill --vary cluster.kafka=3.9.2,4.3.0
                                                compare two variants of a plan over repeated runs
   chaos watch --bootstrap 10.0.0.1:9092        measure the impact of maintenance on your own cluster
@@ -131,6 +133,8 @@ enum Command {
     Run(run::Arguments),
     /// Test applications against the standard faults and print a scorecard
     Suite(suite::Arguments),
+    /// Search for the faults that break an application, and write a plan for each
+    Hunt(hunt::Arguments),
     /// Run and compare variants of a plan, or compare recorded runs
     Compare(compare::Arguments),
     /// Raise a plan's rate or client count until an expectation fails
@@ -236,6 +240,7 @@ fn execute(command: Command, globals: Globals) -> anyhow::Result<Exit> {
     let exit = runtime.block_on(async {
         match command {
             Command::Run(arguments) => run::run(arguments, globals).await,
+            Command::Hunt(arguments) => hunt::run(arguments, globals).await,
             Command::Suite(arguments) => suite::run(arguments, globals).await,
             Command::Compare(arguments) => compare::run(arguments, globals).await,
             Command::Capacity(arguments) => capacity::run(arguments, globals).await,

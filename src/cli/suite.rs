@@ -126,9 +126,7 @@ async fn measure(arguments: &Arguments, globals: Globals) -> anyhow::Result<Exit
     if let Some(brokers) = existing.as_ref().map(|existing| existing.survey.brokers.len()).filter(|brokers| *brokers < 3) {
         return Err(UsageError(format!("the suite needs three brokers, but the cluster has {brokers}; use `chaos run` with a plan")).into());
     }
-    let keys = [(arguments.job, "kind = \"job\"\n"), (arguments.irregular, "writes = \"irregular\"\n")];
-    let mut app_keys: String = keys.into_iter().filter_map(|(is_set, key)| is_set.then_some(key)).collect();
-    app_keys.extend(arguments.listen.map(|port| format!("listen = {port}\n")));
+    let app_keys = app_keys(arguments.job, arguments.irregular, arguments.listen);
     let (feeds, flow_topics, tables) = (arguments.flows.feeds()?, arguments.flows.topics(), arguments.flows.tables()?);
     let options = Options {
         app_keys: &app_keys,
@@ -143,6 +141,7 @@ async fn measure(arguments: &Arguments, globals: Globals) -> anyhow::Result<Exit
         kafka: arguments.kafka.as_deref(),
         seed: arguments.seed,
         existing: existing.as_ref().map(|existing| &existing.additions),
+        trial: None,
     };
     // Invalid options must not leave a directory behind.
     let plan = build(PLAN, options).map_err(PlanError::from)?.plan;
@@ -170,6 +169,14 @@ async fn measure(arguments: &Arguments, globals: Globals) -> anyhow::Result<Exit
     runs.extend(missing.map(Run::missing));
     let exit = publish(folder, &runs, arguments, globals)?;
     Ok(if outcome? { Exit::Interrupted } else { exit })
+}
+
+/// The keys that the options add to the command's `[[apps]]` table.
+pub(super) fn app_keys(is_job: bool, is_irregular: bool, listen: Option<u16>) -> String {
+    let keys = [(is_job, "kind = \"job\"\n"), (is_irregular, "writes = \"irregular\"\n")];
+    let mut text: String = keys.into_iter().filter_map(|(is_set, key)| is_set.then_some(key)).collect();
+    text.extend(listen.map(|port| format!("listen = {port}\n")));
+    text
 }
 
 /// Adds each run to `runs` as it ends. Returns whether a signal stopped the suite.
@@ -222,7 +229,7 @@ fn read_apps(arguments: &Arguments) -> Result<Option<(String, String)>, UsageErr
     Ok(Some((name, text)))
 }
 
-fn folder_error(error: RunError, out: Option<&Path>) -> anyhow::Error {
+pub(super) fn folder_error(error: RunError, out: Option<&Path>) -> anyhow::Error {
     let Some(out) = out.filter(|_| error.is_request_fault()) else { return error.into() };
     UsageError(format!("{} is not empty; --out needs a new or empty directory, with any --junit file outside it", out.display())).into()
 }

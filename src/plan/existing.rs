@@ -78,9 +78,10 @@ pub(crate) fn with_prefix(plan: &Scenario, prefix: &str) -> Result<Scenario, Pro
     Ok(prefixed)
 }
 
-/// Puts `existing.prefix` before every topic name that the grammar knows.
+/// Puts `existing.prefix` or `namespace` before every topic name that the grammar knows.
 pub(super) fn prefix_topics(root: &mut DeTable<'_>) {
-    let prefix = root.get("existing").and_then(|table| table.get_ref().as_table()?.get("prefix")?.get_ref().as_str()).map(str::to_owned);
+    let prefix = root.get("existing").and_then(|table| table.get_ref().as_table()?.get("prefix")?.get_ref().as_str());
+    let prefix = prefix.or_else(|| root.get("namespace")?.get_ref().as_str()).map(str::to_owned);
     prefix.iter().for_each(|prefix| in_table(root, &PLAN, prefix));
 }
 

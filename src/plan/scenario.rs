@@ -7,7 +7,7 @@ use std::time::Duration;
 use crate::fault::operation::Timed;
 use crate::model::{
     AppSpec, AuditSpec, ClusterConfig, ConsumerGroup, ContentSpec, Effects, ExistingSpec, Expectation, GroupSpec, NodeMap, Phases,
-    PlanSource, ProducerSpec, RequesterGroup, TopicSpec, TransactionSpec, WatchSpec,
+    PlanSource, ProducerSpec, RequesterGroup, RuleSpec, TopicSpec, TransactionSpec, WatchSpec,
 };
 
 /// The only form in which the crate works with a plan. Lists are in the order of the file.
@@ -24,6 +24,9 @@ pub(crate) struct Scenario {
     pub(crate) consumers: Vec<ConsumerGroup>,
     pub(crate) groups: Vec<GroupSpec>,
     pub(crate) apps: Vec<AppSpec>,
+    pub(crate) rules: Vec<RuleSpec>,
+    /// A prefix that applications do not see.
+    pub(crate) namespace: Option<String>,
     /// By the name of the producer group. The others send binary values.
     pub(crate) contents: BTreeMap<String, ContentSpec>,
     pub(crate) effects: Effects,
@@ -68,9 +71,9 @@ impl Scenario {
         self.effects.programs().map(|(name, _)| name).next().or(registering.map(|(group, _)| group.as_str()))
     }
 
-    /// Begins the names of the run's topics, groups and transactional IDs. Empty on a cluster that chaos started.
+    /// Begins the names of the run's topics, groups and transactional IDs. It is empty if the run has the cluster to itself.
     pub(crate) fn prefix(&self) -> String {
-        self.existing.as_ref().map(|existing| existing.prefix.clone()).unwrap_or_default()
+        self.existing.as_ref().map(|existing| existing.prefix.clone()).or_else(|| self.namespace.clone()).unwrap_or_default()
     }
 
     /// Whether the plan can run only with `--bootstrap`.

@@ -41,6 +41,7 @@ pub(crate) fn to_text(plan: &Scenario) -> String {
     section(&mut lines, "consumers", plan.consumers.iter().map(consumer).collect());
     section(&mut lines, "groups", groups.iter().flat_map(show_groups::text).collect());
     section(&mut lines, "apps", apps.iter().flat_map(show_groups::app_text).collect());
+    section(&mut lines, "rules", plan.rules.iter().map(show_groups::rule_text).collect());
     section(&mut lines, "verify", super::show_effects::text(&plan.effects));
     section(&mut lines, "audit", audit(plan));
     section(&mut lines, "time", time(plan));

@@ -1,4 +1,4 @@
-//! The plan of `chaos suite`: the selected faults against the user's applications. Called by `cli`.
+//! The plans of `chaos suite` and of a hunt's trials: faults against the user's applications. Called by `cli`.
 
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -16,6 +16,12 @@ use crate::model::suite::selected;
 
 const DEFAULT_TOPIC: &str = "orders";
 const REFERENCE_TOPIC: &str = "chaos-reference";
+
+const IDENTITY: &str = "name = \"suite\"\nabout = \"Runs applications through the standard faults.\"\n";
+const PHASES: &str = "[phases]\nwarmup = \"15s\"\nsteady = \"10s\"\nrecovery = \"30s\"\n";
+
+/// A hunt forms hundreds of groups.
+const OF_TRIALS: &str = "\"group.initial.rebalance.delay.ms\" = 0\n";
 
 /// The cluster that the suite starts.
 const NODES: &str = r#"nodes = 3
@@ -59,6 +65,18 @@ pub(crate) struct Options<'a> {
     pub(crate) seed: Option<u64>,
     /// An existing cluster, with at least three brokers.
     pub(crate) existing: Option<&'a Additions>,
+    /// The plan is for `chaos hunt`, and has this in place of the suite's faults.
+    pub(crate) trial: Option<TrialPlan<'a>>,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct TrialPlan<'a> {
+    pub(crate) about: &'a str,
+    pub(crate) namespace: Option<&'a str>,
+    /// The `[phases]` table.
+    pub(crate) phases: &'a str,
+    /// `[[rule]]` and `[[step]]` tables.
+    pub(crate) faults: &'a str,
 }
 
 #[derive(Clone, Debug)]
@@ -94,10 +112,12 @@ pub(crate) fn build(path: &str, options: Options<'_>) -> Result<Parsed, Problems
             in_file.unwrap_or(problems)
         })
     };
-    // The steps need the applications, and the topic names after `count` has been expanded.
-    let plan = parse("")?.plan;
-    let topics: Vec<String> = plan.topics.iter().map(|topic| topic.name.to_string()).collect();
-    let mut parsed = parse(&steps(&selected(options.faults), Targets { brokers, topics: &topics, apps: &plan.apps }))?;
+    let mut parsed = parse(options.trial.map_or("", |trial| trial.faults))?;
+    if options.trial.is_none() {
+        // The steps need the applications, and the topic names after `count` has been expanded.
+        let topics: Vec<String> = parsed.plan.topics.iter().map(|topic| topic.name.to_string()).collect();
+        parsed = parse(&steps(&selected(options.faults), Targets { brokers, topics: &topics, apps: &parsed.plan.apps }))?;
+    }
     parsed.plan.own_directory = Some(options.apps.and_then(|file| Path::new(file.path).parent()).unwrap_or(Path::new("")).to_owned());
     Ok(parsed)
 }
@@ -150,33 +170,34 @@ fn head(options: Options<'_>, declared: &BTreeSet<&str>) -> String {
     let kafka = options.kafka.map(|version| format!("kafka = {}\n", quoted(version))).unwrap_or_default();
     let nodes = if options.existing.is_some() { "" } else { NODES };
     let creation = if options.creates_topics { AUTO_CREATION } else { "" };
+    let (identity, of_trials, phases) = match options.trial {
+        Some(TrialPlan { about, namespace, phases, .. }) => {
+            let namespace = namespace.map(|prefix| format!("namespace = {}\n", quoted(prefix))).unwrap_or_default();
+            (format!("name = \"hunt\"\nabout = {}\n{namespace}", quoted(about)), OF_TRIALS, phases)
+        }
+        None => (IDENTITY.to_owned(), "", PHASES),
+    };
     let mut text = format!(
-        r#"name = "suite"
-about = "Runs applications through the standard faults."
-seed = {seed}
+        r#"{identity}seed = {seed}
 outage-threshold = "1s"
 checks = "strict"
 
 [cluster]
-{kafka}{nodes}{creation}
-[phases]
-warmup = "15s"
-steady = "10s"
-recovery = "30s"
-"#
+{kafka}{nodes}{of_trials}{creation}
+{phases}"#
     );
+    let reference = options.trial.is_none().then_some(REFERENCE_TOPIC);
     let named = options.topics.iter().chain(options.feeds.iter().map(|feed| &feed.topic));
     let named = Vec::from_iter(named.chain(options.flow_topics.iter().map(|(topic, _)| topic)).map(String::as_str));
     let needs_default = !options.command.is_empty() && named.is_empty();
-    for name in distinct(named.into_iter().chain(needs_default.then_some(DEFAULT_TOPIC)).chain([REFERENCE_TOPIC])) {
+    for name in distinct(named.into_iter().chain(needs_default.then_some(DEFAULT_TOPIC)).chain(reference)) {
         if !declared.contains(name) {
             // Kafka Streams gives an output the timestamp of its input, which would hide the latency of a flow.
             let is_output = options.flow_topics.contains(&(name.to_owned(), true));
             text += &format!("\n{}", topic_table(name, 3, if is_output { r#", "message.timestamp.type" = "LogAppendTime""# } else { "" }));
         }
     }
-    text += &producers("reference", &[REFERENCE_TOPIC], KEYS);
-    text += "observe = \"wire\"\n";
+    text.extend(reference.map(|topic| producers("reference", &[topic], KEYS) + "observe = \"wire\"\n"));
     let binary = distinct(options.feeds.iter().filter(|feed| feed.record.is_none()).map(|feed| feed.topic.as_str()));
     if !binary.is_empty() {
         text += &producers("feed", &binary, KEYS);

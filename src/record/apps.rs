@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::fact::Fact;
-use crate::ids::{BrokerId, GroupProtocol, TopicName, TopicPartition};
+use crate::ids::{BrokerId, ClientPhase, GroupProtocol, TopicName, TopicPartition};
 
 /// The `engine` of an application in `groups`.
 pub(crate) const APP_ENGINE: &str = "app";
@@ -162,6 +162,63 @@ pub(crate) enum AppEvent {
         from: i64,
         to: i64,
     },
+    /// Records were rejected now with a retriable error, and never sent again.
+    NotResent {
+        instance: u32,
+        records: u64,
+        error: String,
+    },
+    /// An instance fetched these offsets after its last commit of a rebalance, and they are now fetched again.
+    Refetched {
+        instance: u32,
+        partition: TopicPartition,
+        from: i64,
+        to: i64,
+    },
+    /// At the start of the run, and at its end.
+    Rule {
+        name: String,
+        description: String,
+        fired: u64,
+    },
+    Fired(Firing),
+    /// An action on a process or on the cluster did not take place.
+    RuleFailed {
+        rule: String,
+        why: String,
+    },
+    /// The application has worked again since the last firing.
+    Recovered,
+    Point(Point),
+    Exchange(Exchange),
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Firing {
+    pub(crate) rule: String,
+    pub(crate) instance: u32,
+    pub(crate) node: BrokerId,
+}
+
+/// A request at which a rule could fire.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Point {
+    pub(crate) api: String,
+    pub(crate) phase: ClientPhase,
+    pub(crate) nth: u64,
+    /// The rule from which the application was recovering.
+    pub(crate) after: Option<String>,
+}
+
+/// A request near a firing. It has had its response now, or lost its connection.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Exchange {
+    pub(crate) instance: u32,
+    pub(crate) node: BrokerId,
+    pub(crate) api: String,
+    pub(crate) took_us: i64,
+    pub(crate) is_answered: bool,
+    pub(crate) error: Option<String>,
 }
 
 impl AppEvent {
@@ -282,6 +339,8 @@ pub(crate) enum Symptom {
     /// It gets no producer ID, cannot begin a transaction, or keeps looking for a broker.
     CannotWrite,
     Silent,
+    /// It has neither read nor written since a rule fired.
+    NotResumed,
 }
 
 impl Symptom {

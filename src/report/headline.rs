@@ -1,6 +1,6 @@
 //! The key numbers of a run, worded once for the terminal, Markdown and HTML.
 
-use crate::analyze::apps::model::App;
+use crate::analyze::apps::model::{App, RuleResult};
 use crate::analyze::findings::{Findings, GroupFinding, Verdict};
 use crate::analyze::groups::model::ConsumerGroup;
 use crate::analyze::incident::damage::model::Harm;
@@ -116,6 +116,11 @@ fn app(app: &App) -> Vec<Row> {
         rows.extend(stall.logged_error.iter().filter(|line| !last.contains(line)).map(|line| remark("Logged", line.trim().to_owned())));
         rows.extend((!last.is_empty()).then(|| remark("Last output", last.iter().map(|line| line.trim()).collect::<Vec<_>>().join(" | "))));
     }
+    let fired = |rule: &RuleResult| format!("`{}` fired {}: {}", rule.name, counted(rule.fired as usize, "time"), rule.description);
+    rows.extend(app.rules.iter().take(LINES_MAX).map(|rule| remark("Rule", fired(rule))));
+    rows.extend(
+        app.rules.len().checked_sub(LINES_MAX).filter(|more| *more > 0).map(|more| remark("Rule", format!("{more} more in run.json"))),
+    );
     rows.extend(apps::lag(app).map(|text| remark("Lag", text)));
     rows.extend(apps::resumed(app).map(|text| remark("Offsets", text)));
     rows.extend(bugs(app));

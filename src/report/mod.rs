@@ -12,6 +12,7 @@ pub(crate) mod forecast;
 mod group_files;
 pub(crate) mod headline;
 pub mod html;
+pub(crate) mod hunt;
 mod incidents;
 pub mod json;
 pub mod junit;

@@ -65,7 +65,7 @@ pub struct Ended {
 pub(super) enum Source<'a> {
     /// The run starts or attaches to a cluster, and tears it down.
     Runtime(&'a dyn Runtime),
-    /// The run resets this cluster; the caller tears it down.
+    /// The run resets this cluster, unless it has a namespace there; the caller tears it down.
     Lent(Arc<dyn Deployment>),
 }
 
@@ -177,7 +177,7 @@ impl Run<'_> {
         let left_workers = workers::remove(self.fleet.as_ref(), self.screen).await;
         let is_panic = matches!(self.stop.cause(), Some(StopCause::Panic(_)));
         let is_failure = is_panic || measured.as_ref().map_or(true, Taken::is_failure);
-        if (is_failure || self.options.request_log) && !self.stop.is_hurried() && !self.is_existing {
+        if (is_failure || self.options.request_log) && !self.stop.is_hurried() && !self.is_existing && !self.is_shared() {
             Logs { options: self.options, screen: self.screen, clock: self.clock, stop: self.stop, folder: &self.folder }
                 .save(&*cluster)
                 .await;
@@ -194,6 +194,11 @@ impl Run<'_> {
         // Only one error can be returned.
         left_workers.iter().filter(|_| down.is_some()).for_each(|error| self.screen.note(Tone::Bad, &error.to_string()));
         self.ended(measured, down.or(left_workers))
+    }
+
+    /// Whether other runs may be using the cluster, each in its own namespace.
+    fn is_shared(&self) -> bool {
+        matches!(self.source, Source::Lent(_)) && self.options.plan.namespace.is_some()
     }
 
     /// What the run came to. A signal is asked for here and not before: one that came while the cluster was removed counts too.
@@ -227,6 +232,7 @@ impl Run<'_> {
         let spec = &self.options.plan.cluster;
         let runtime = match &self.source {
             Source::Runtime(runtime) => runtime,
+            Source::Lent(cluster) if self.is_shared() => return Ok(Arc::clone(cluster)),
             Source::Lent(cluster) => {
                 self.screen.stage("resetting the cluster");
                 cluster.reset(spec, &up).await?;
@@ -281,7 +287,7 @@ impl Run<'_> {
         self.screen.stage("creating topics");
         let admin = Admin::new(cluster::bootstrap(cluster.nodes()), cluster.access().clients.named("chaos-admin"), self.clock.clone());
         if matches!(self.source, Source::Lent(_)) {
-            topics::delete_all(&admin, cluster.nodes()).await?;
+            topics::delete_all(&admin, cluster.nodes(), &plan.prefix()).await?;
         } else if self.options.reuse {
             topics::delete_left_over(&admin, cluster.nodes(), plan).await?;
         }

@@ -11,6 +11,7 @@
 //!            \-> metrics (a thread): the page that intake sets, to whoever asks
 //! cli -> existing -> conductor                          with a prefix, on a cluster that is there already
 //! cli -> compare -> conductor, once per run             one plan with other values, run by run
+//! cli -> hunt -> conductor, once per trial              generated plans that share one cluster
 //! ```
 //!
 //! Not here: how a step is done (`fault`), how records are made (`engine`), what facts mean (`analyze`). Called by `cli`.
@@ -24,6 +25,7 @@ mod conductor;
 mod contents;
 mod error;
 mod existing;
+mod hunt;
 mod intake;
 mod layers;
 mod load;
@@ -51,6 +53,7 @@ pub(crate) use conductor::results_folder;
 pub(crate) use contents::{Sample, Samples, is_template_file, samples};
 pub use error::RunError;
 pub(crate) use existing::{Existing, check as check_cluster, run_at};
+pub(crate) use hunt::Hunt;
 pub use intake::Taken;
 pub(crate) use options::{Permissions, RunOptions, Site};
 pub(crate) use started::warnings;

@@ -155,8 +155,7 @@ impl Stop {
         }));
     }
 
-    /// One that installs no panic hook: the hook is process-wide and would see the panics of other tests.
-    #[cfg(test)]
+    /// One that installs no panic hook: the hook is process-wide and is for the owner of several runs to install.
     pub(super) fn without_panic_hook() -> Self {
         Self(Arc::new(Shared { catches: ().into(), ..Shared::default() }))
     }

@@ -60,13 +60,18 @@ pub(super) async fn delete_left_over(admin: &Admin, nodes: &[Node], plan: &Scena
     delete(admin, nodes, &names).await
 }
 
-/// Deletes every topic that is not one of Kafka's own: on a lent cluster all of them are of earlier runs.
+/// Deletes every topic with this prefix that is not one of Kafka's own.
 ///
 /// # Errors
 /// As [`delete_left_over`].
-pub(super) async fn delete_all(admin: &Admin, nodes: &[Node]) -> Result<(), RunError> {
+pub(super) async fn delete_all(admin: &Admin, nodes: &[Node], prefix: &str) -> Result<(), RunError> {
     let view = admin.metadata(None).await.map_err(RunError::Topics)?;
-    let names: Vec<TopicName> = view.topics.into_iter().filter(|topic| !topic.is_internal).map(|topic| topic.name).collect();
+    let names: Vec<TopicName> = view
+        .topics
+        .into_iter()
+        .filter(|topic| !topic.is_internal && topic.name.as_str().starts_with(prefix))
+        .map(|topic| topic.name)
+        .collect();
     delete(admin, nodes, &names).await
 }
 

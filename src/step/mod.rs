@@ -23,7 +23,7 @@ mod power_loss;
 mod prelude;
 pub(crate) mod process;
 mod produce;
-mod protocol;
+pub(crate) mod protocol;
 pub(crate) mod reassign;
 pub(crate) mod recreate_topic;
 pub(crate) mod repeat;

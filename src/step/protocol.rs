@@ -3,7 +3,8 @@
 //! It needs no undo, because the proxies end with the load. Its repair fails the run if the fault never applied to a request.
 
 use super::prelude::*;
-use crate::kafka::proxy::{ERROR_APIS, Fault, Injection};
+use crate::kafka::proxy::errors::error_apis;
+use crate::kafka::proxy::{Fault, Rule};
 use crate::kafka::wire::names;
 
 const NAME_IN_QUOTES: Kind = Kind::Text { what: "a name in quotes", pattern: "^[A-Za-z_]+$" };
@@ -58,15 +59,16 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
             (Some(Fault::Delay { api, delay }), format!("delay {} by {}", names::api_name(api), show_duration(delay)))
         }
         "throttle" => (Some(Fault::Throttle(delay?)), format!("throttle {}", show_duration(delay?))),
-        "drop-ack" => (Some(Fault::DropAck), name.to_owned()),
+        "drop-ack" => (Some(Fault::LoseResponse(Duration::ZERO)), name.to_owned()),
         "stale-metadata" => (Some(Fault::StaleMetadata), name.to_owned()),
         "wrong-leader-hint" => (Some(Fault::WrongLeaderHint), name.to_owned()),
         "corrupt-fetch" => (Some(Fault::CorruptFetch), name.to_owned()),
         "new-addresses" => (Some(Fault::NewAddresses), name.to_owned()),
         _ => (None, name.to_owned()),
     };
-    let (group, injection) =
-        (group.map(|group| group.value.to_owned()), fault.map(|fault| Injection { fault, share: share.unwrap_or(1.0) }));
+    let api = names::api_key("Produce").filter(|_| name == "drop-ack");
+    let injection = fault.map(|fault| Rule { api, share: share.unwrap_or(1.0), ..Rule::always(fault) });
+    let group = group.map(|group| group.value.to_owned());
     let what = share.map_or_else(|| what.clone(), |share| format!("{what}, share {share}"));
     let once = operation(group.clone(), injection, &what);
     let Some(lasts) = lasts else { return Some(once) };
@@ -79,7 +81,7 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     )
 }
 
-fn operation(group: Option<String>, injection: Option<Injection>, what: &str) -> Operation {
+fn operation(group: Option<String>, injection: Option<Rule>, what: &str) -> Operation {
     let target = format!("{}:", group.as_deref().unwrap_or(ALL_CLIENTS));
     Operation::new(KIND.kind(), format!("{target} {what}"), Work::Call(Call::new(perform, (group.clone(), injection))))
         .about(Subject::Protocol { group })
@@ -128,7 +130,7 @@ fn check_keys(fault: &str, arguments: &Fields<'_>, scene: &Scene<'_>) -> bool {
     is_right
 }
 
-fn api(arguments: &Fields<'_>, for_errors: bool, scene: &Scene<'_>) -> Option<i16> {
+pub(crate) fn api(arguments: &Fields<'_>, for_errors: bool, scene: &Scene<'_>) -> Option<i16> {
     let At { value, span } = arguments.text("api")?;
     let Some(key) = names::api_key(value) else {
         scene.report(
@@ -136,16 +138,15 @@ fn api(arguments: &Fields<'_>, for_errors: bool, scene: &Scene<'_>) -> Option<i1
         );
         return None;
     };
-    if for_errors && !ERROR_APIS.contains(&names::api_name(key).as_str()) {
-        scene.report(
-            Problem::error(span, format!("`error` is not available for {value}")).hint(format!("use one of {}", ERROR_APIS.join(", "))),
-        );
+    if for_errors && !error_apis().any(|api| api == names::api_name(key)) {
+        let hint = format!("use one of {}", crate::digits::joined(error_apis(), ", "));
+        scene.report(Problem::error(span, format!("`error` is not available for {value}")).hint(hint));
         return None;
     }
     Some(key)
 }
 
-fn error(arguments: &Fields<'_>, scene: &Scene<'_>) -> Option<ErrorCode> {
+pub(crate) fn error(arguments: &Fields<'_>, scene: &Scene<'_>) -> Option<ErrorCode> {
     let At { value, span } = arguments.text("error")?;
     let code = names::error_named(value);
     if code.is_none() {
@@ -156,12 +157,12 @@ fn error(arguments: &Fields<'_>, scene: &Scene<'_>) -> Option<ErrorCode> {
     code
 }
 
-async fn perform(step: Attempt, (group, injection): (Option<String>, Option<Injection>)) -> Confirmed {
+async fn perform(step: Attempt, (group, injection): (Option<String>, Option<Rule>)) -> Confirmed {
     let proxies = step.hands.members.proxies.iter().filter(|(name, _)| group.as_ref().is_none_or(|group| group == *name));
     step.request();
     let former: Vec<_> =
         proxies.map(|(_, proxy)| proxy.inject(injection)).collect::<Result<_, _>>().map_err(|error| Outcome::Failed(error.to_string()))?;
-    let detail = match (injection, former.iter().flatten().map(|(_, hits)| *hits).reduce(|sum, hits| sum + hits)) {
+    let detail = match (injection, former.iter().flatten().copied().reduce(|sum, hits| sum + hits)) {
         _ if former.is_empty() => return Err(Outcome::Failed("no client is behind the proxy".to_owned())),
         (Some(_), _) => "the proxy reports that the fault is in force".to_owned(),
         (None, None) => return Err(Outcome::NoOp("no protocol fault was in force".to_owned())),

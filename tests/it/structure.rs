@@ -14,7 +14,7 @@ const LINES_MAX: usize = 500;
 const COMMON: [&str; 3] = ["clock", "ids", "digits"];
 
 /// Module -> paths that it may use besides its own and [`COMMON`]. An entry allows everything below it. A module uses only earlier ones.
-const ALLOWED: [(&str, &[&str]); 27] = [
+const ALLOWED: [(&str, &[&str]); 28] = [
     ("clock", &[]),
     ("ids", &[]),
     ("digits", &[]),
@@ -57,6 +57,8 @@ const ALLOWED: [(&str, &[&str]); 27] = [
             "record::course",
             "cluster::runtime::Capability",
             "kafka::properties",
+            "kafka::proxy::errors",
+            "kafka::wire::names",
             "compat::cluster",
         ],
     ),
@@ -66,7 +68,8 @@ const ALLOWED: [(&str, &[&str]); 27] = [
         "analyze",
         &["record", "model", "plan::command", "plan::read", "plan::Scenario", "kafka::wire::error", "kafka::wire::names", "compat::stored"],
     ),
-    ("report", &["analyze", "record", "model::suite"]),
+    ("hunt", &["analyze", "record", "model", "kafka::proxy::errors"]),
+    ("report", &["analyze", "hunt", "record", "model::suite"]),
     ("ui", &["analyze"]),
     (
         "run",
@@ -84,6 +87,7 @@ const ALLOWED: [(&str, &[&str]); 27] = [
             "probe",
             "record",
             "analyze",
+            "hunt",
             "report",
             "ui",
             "member::control",
@@ -100,6 +104,7 @@ const ALLOWED: [(&str, &[&str]); 27] = [
             "step::scene::release",
             "fault::operation",
             "analyze",
+            "hunt",
             "report",
             "ui",
             "cluster",

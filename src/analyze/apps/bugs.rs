@@ -7,7 +7,7 @@ use super::model::{Bug, BugKind};
 use crate::analyze::incident::model::Cause;
 use crate::analyze::layers::path::{Segment, Why};
 use crate::analyze::window::SECOND_US;
-use crate::digits::grouped;
+use crate::digits::{counted, grouped};
 use crate::ids::{BrokerId, TopicPartition};
 use crate::record::apps::{AppEvent, AppSecond};
 
@@ -103,6 +103,19 @@ pub(super) fn of_event(app: &str, at_us: i64, event: &AppEvent) -> Option<Bug> {
                 to - 1
             );
             bug(BugKind::OffsetJump, second, text)
+        }
+        AppEvent::NotResent { instance, records, error } => {
+            let records = counted(*records as usize, "record");
+            let text = format!("`{app}/{instance}` never sent {records} again after the retriable error {error} at {second} s.");
+            bug(BugKind::NoRetry, second, text)
+        }
+        AppEvent::Refetched { instance, partition, from, to } => {
+            let text = format!(
+                "`{app}/{instance}` kept fetching {partition} after its last commit of a rebalance, so offsets {from} to {} were \
+                 delivered again at {second} s.",
+                to - 1
+            );
+            bug(BugKind::FetchAfterCommit, second, text)
         }
         _ => None,
     }

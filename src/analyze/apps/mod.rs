@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use self::bugs::{Evidence, Misrouted, Stall};
 use self::conduct::Waits;
-use self::model::{App, AppImpact, Bug, Dated, Ended, Offsets, Work};
+use self::model::{App, AppImpact, Bug, Dated, Ended, Offsets, RuleResult, Work};
 use super::Analysis;
 use super::findings::Findings;
 use super::incident::model::{Cause, Incident};
@@ -107,7 +107,22 @@ impl Apps {
                     *longest_us = (first_ok_us.unwrap_or(*time_us) - from_us).max(*longest_us);
                 }
             }
+            AppEvent::Rule { name, description, fired } => match app.rules.iter_mut().find(|rule| rule.name == name) {
+                Some(rule) => rule.fired = fired,
+                None => app.rules.push(RuleResult { name, description, fired, failure: None }),
+            },
+            AppEvent::RuleFailed { rule, why } => {
+                app.rules.iter_mut().filter(|one| one.name == rule).for_each(|one| _ = one.failure.get_or_insert_with(|| why.clone()));
+            }
             _ if self.entries > KEPT_MAX => {}
+            AppEvent::Fired(what) => {
+                // A run that is cut short has no final count.
+                app.rules.iter_mut().filter(|one| one.name == what.rule).for_each(|one| one.fired += 1);
+                app.trace.firings.push(Dated { at_ms, what });
+            }
+            AppEvent::Recovered => app.trace.recoveries_ms.push(at_ms),
+            AppEvent::Point(point) => app.trace.points.push(point),
+            AppEvent::Exchange(what) => app.trace.exchanges.push(Dated { at_ms, what }),
             AppEvent::Exit(exit) if !exit.is_planned || self.drain_us.is_none() => {
                 app.exits.push(Dated { at_ms, what: Ended { is_crash: exit.is_crash(), exit } });
             }

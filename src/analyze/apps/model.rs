@@ -9,7 +9,9 @@ use crate::analyze::incident::model::Cause;
 use crate::analyze::layers::words::seconds;
 use crate::digits::counted;
 use crate::ids::{TopicName, TopicPartition};
-use crate::record::apps::{AppAudit, AppKind, AppSecond, Capped, Client, Exit, GroupUse, Progress, Resumed, Symptom, WireCounts};
+use crate::record::apps::{
+    AppAudit, AppKind, AppSecond, Capped, Client, Exchange, Exit, Firing, GroupUse, Point, Progress, Resumed, Symptom, WireCounts,
+};
 
 const ASKING_SECONDS: usize = 5;
 
@@ -44,6 +46,10 @@ pub(crate) struct App {
     pub(crate) capped_versions: BTreeSet<Capped>,
     /// Why the proxy closed connections.
     pub(crate) protocol_errors: Vec<String>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) rules: Vec<RuleResult>,
+    #[serde(skip)]
+    pub(crate) trace: Trace,
     /// `None` for a group.
     #[serde(flatten)]
     pub(crate) work: Option<Work>,
@@ -71,6 +77,25 @@ pub(crate) struct App {
     pub(crate) seconds: Vec<AppSecond>,
     #[serde(skip)]
     pub(crate) offsets: BTreeMap<TopicPartition, Vec<Offsets>>,
+}
+
+#[derive(Clone, Debug, Serialize)]
+pub(crate) struct RuleResult {
+    pub(crate) name: String,
+    pub(crate) description: String,
+    pub(crate) fired: u64,
+    /// Why its action on a process or on the cluster did not take place.
+    pub(crate) failure: Option<String>,
+}
+
+/// What happened around the firings of rules.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Trace {
+    pub(crate) firings: Vec<Dated<Firing>>,
+    /// When it worked again after a firing.
+    pub(crate) recoveries_ms: Vec<i64>,
+    pub(crate) points: Vec<Point>,
+    pub(crate) exchanges: Vec<Dated<Exchange>>,
 }
 
 /// Whether an application did its work.
@@ -159,6 +184,8 @@ pub(crate) enum BugKind {
     EvictionLoop,
     CommitRewind,
     OffsetJump,
+    NoRetry,
+    FetchAfterCommit,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -284,6 +311,7 @@ impl Hang {
             Symptom::InTransaction => "stopped committing its transactions at",
             Symptom::CannotWrite => "kept trying to write without success from",
             Symptom::Silent => "had written regularly, but fell silent at",
+            Symptom::NotResumed => "did no more work after a rule had fired at",
         };
         let [start, duration] = [self.start_ms, self.duration_ms].map(|ms| seconds(ms * 1_000));
         let mut text = format!("`{app}` {what} {start} s, and had not resumed {duration} s later");
@@ -293,7 +321,7 @@ impl Hang {
             let named = self.partitions[..self.partitions.len() - more].join(", ");
             let unread = self.unread.map_or_else(|| "an unknown number of records".to_owned(), |count| counted(count as usize, "record"));
             text += &format!("; {unread} unread on {named}{rest}");
-        } else if self.symptom == Symptom::Silent {
+        } else if matches!(self.symptom, Symptom::Silent | Symptom::NotResumed) {
             text += "; if it may pause, declare `writes = \"irregular\"`";
         }
         text

@@ -8,6 +8,7 @@ use crate::analyze::settings::{
     HEARTBEAT_INTERVAL, MAX_AGE, MAX_IN_FLIGHT, MIN_ISR, Property, QUORUM_FETCH_TIMEOUT, REPLICA_BACKOFF, REPLICA_LAG, REQUEST_TIMEOUT,
     Settings,
 };
+use crate::digits::shell_word;
 use crate::ids::{BrokerId, StepNumber};
 use crate::model::{Layout, Replication};
 use crate::plan::command::{COMMAND_MARK, SET_MARK, TOPIC_MARK};
@@ -35,9 +36,9 @@ impl Trial {
         let is_fixed = settings.existing().is_some() && changes.iter().any(|change| change.starts_with("cluster."));
         let can_compare = !changes.is_empty() && !is_fixed && settings.plan.as_ref().is_some_and(|plan| plan.watch.is_none());
         let command = settings.plan.as_ref().filter(|_| can_compare).map(|plan| {
-            let (path, text) = (quoted(&plan.source.path), &plan.source.text);
+            let (path, text) = (shell_word(&plan.source.path), &plan.source.text);
             let unprefixed = |change: &String| settings.existing().iter().fold(change.clone(), |change, of| change.replace(&of.prefix, ""));
-            let varied: Vec<String> = changes.iter().map(|change| quoted(&unprefixed(change))).collect();
+            let varied: Vec<String> = changes.iter().map(|change| shell_word(&unprefixed(change))).collect();
             format!("chaos compare {path}{} --vary {}{}", overrides(text, &changes), varied.join(" --along "), additions(settings, text))
         });
         Advice { setting: setting.to_owned(), value, change: change.to_owned(), trade_off: trade_off.to_owned(), command }
@@ -48,7 +49,7 @@ impl Trial {
 fn overrides(text: &str, changes: &[String]) -> String {
     let path = |change: &str| change.split('=').next().unwrap_or_default().replace('"', "");
     let set = text.lines().filter_map(|line| line.strip_prefix(SET_MARK));
-    set.filter(|set| changes.iter().all(|change| path(change) != path(set))).map(|set| format!(" --vary {}", quoted(set))).collect()
+    set.filter(|set| changes.iter().all(|change| path(change) != path(set))).map(|set| format!(" --vary {}", shell_word(set))).collect()
 }
 
 /// The options that repeat what the command line added to the plan. It appended their tables, so they come last.
@@ -66,7 +67,7 @@ fn additions(settings: &Settings, text: &str) -> String {
     if let Some(command) = typed.last().and_then(|app| app.get("command")?.as_array()) {
         words.extend(std::iter::once("--").chain(command.iter().filter_map(toml::Value::as_str)));
     }
-    words.iter().map(|word| format!(" {}", quoted(word))).collect()
+    words.iter().map(|word| format!(" {}", shell_word(word))).collect()
 }
 
 pub(super) fn change(path: &str, from: impl Display, to: impl Display) -> String {
@@ -300,12 +301,6 @@ pub(super) fn topic_path(settings: &Settings, name: &str) -> String {
 /// The path of a named entry of a list in the plan.
 pub(super) fn entry(list: &str, name: &str) -> String {
     if name.contains('.') { format!("{list}.\"{name}\"") } else { format!("{list}.{name}") }
-}
-
-/// One word for a POSIX shell.
-fn quoted(word: &str) -> String {
-    let is_plain = word.chars().all(|character| character.is_ascii_alphanumeric() || "_-./=,".contains(character));
-    if is_plain { word.to_owned() } else { format!("'{}'", word.replace('\'', r"'\''")) }
 }
 
 #[cfg(test)]

@@ -81,3 +81,12 @@ pub(super) fn exited(run: &Evidence<'_>, app @ App { name, .. }: &App) -> Vec<St
     };
     vec![format!("`{name}` {what} (if it may, declare `kind = \"job\"`): {}", at(exit, app))]
 }
+
+pub(super) fn rule_failed(app: &App) -> Vec<String> {
+    app.rules.iter().filter_map(|rule| Some(format!("the action of rule `{}` failed: {}", rule.name, rule.failure.as_ref()?))).collect()
+}
+
+pub(super) fn rule_not_fired(app: &App) -> Vec<String> {
+    let idle = app.rules.iter().filter(|rule| rule.fired == 0);
+    idle.map(|rule| format!("rule `{}` never fired, so it proves nothing ({})", rule.name, rule.description)).collect()
+}

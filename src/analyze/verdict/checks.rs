@@ -55,12 +55,14 @@ pub(super) const CHECKS: &[(&str, Rank, Rule)] = &[
     ("records_lost", Damage, Rule::Strict(records_lost)),
     ("records_skipped", Damage, Rule::Strict(records_skipped)),
     ("client_bug", Damage, Rule::Strict(client_bug)),
+    ("rule_failed", Fail, Rule::Rules(apps::rule_failed)),
     ("step_no_op", Fail, Rule::Step(Some(StepOutcome::NoOp), "changed nothing")),
     ("step_failed", Fail, Rule::Step(Some(StepOutcome::Failed), "failed")),
     ("step_not_observed", Fail, Rule::Step(Some(StepOutcome::NotObserved), "was not confirmed in time")),
     ("step_cancelled", Fail, Rule::Step(Some(StepOutcome::Cancelled), "was cancelled: the run ended first")),
     ("step_unfinished", Fail, Rule::Step(None, "did not end")),
     ("expectation_not_met", Fail, Rule::Expectation(expectation_not_met)),
+    ("rule_not_fired", Unmeasured, Rule::Rules(apps::rule_not_fired)),
     ("flow_unknown", Unmeasured, Rule::Flow(|flow| flow.unknown.iter().map(|why| format!("flow `{}`: {why}", flow.name)).collect())),
     ("check_unknown", Unmeasured, Rule::Command(CommandKind::Check, Verdict::Unknown)),
     ("helper_unknown", Unmeasured, Rule::Command(CommandKind::Helper, Verdict::Unknown)),
@@ -82,6 +84,8 @@ pub(super) enum Rule {
     /// An application that never got to work was not tested.
     AppSetup(fn(&App) -> Vec<String>),
     App(fn(&Evidence<'_>, &App) -> Vec<String>),
+    /// The `[[rule]]` tables of an application.
+    Rules(fn(&App) -> Vec<String>),
     Strict(fn(&Evidence<'_>, &str) -> Vec<String>),
     Flow(fn(&Flow) -> Vec<String>),
     /// A command of this kind has this verdict.
@@ -102,7 +106,7 @@ impl Rule {
                 vec![format!("at {:.1} s, {}", *at_ms as f64 / 1e3, failure.describe(&group.name))]
             }
             (Self::ConsumerGroup(find), Subject::ConsumerGroup(group)) => find(run, group),
-            (Self::AppSetup(find), Subject::AppSetup(app)) => find(app),
+            (Self::AppSetup(find), Subject::AppSetup(app)) | (Self::Rules(find), Subject::Rules(app)) => find(app),
             (Self::App(find), Subject::App(app)) => find(run, app),
             (Self::Strict(find), Subject::Strict(name)) => find(run, name),
             (Self::Flow(find), Subject::Flow(flow)) => find(flow),

@@ -15,12 +15,14 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use bytes::{BufMut, Bytes, BytesMut};
+use futures_util::future::OptionFuture;
 use rand_chacha::ChaCha12Rng;
 use socket2::SockRef;
-use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::sync::watch;
 use tokio_util::io::poll_read_buf;
+use tokio_util::sync::CancellationToken;
 
 use super::decoder::Decoder;
 use super::flow::{Flow, Side, Turn};
@@ -37,6 +39,9 @@ const READ_BYTES: usize = 64 * 1024;
 
 /// A shorter read is copied, so that a few waiting bytes do not keep a whole buffer alive.
 const COPIED_BYTES_MAX: usize = 4 * 1024;
+
+/// Time for a broker to handle a request that is delivered late.
+const HANDLED_WITHIN: Duration = Duration::from_secs(2);
 
 /// What all connections of the relay's thread share.
 #[derive(Debug)]
@@ -139,8 +144,20 @@ impl Connection {
         if session.pump(&mut client, &mut broker).await == Turn::LoseBroker {
             drop(broker);
             session.pretend(&mut client).await;
+        } else if let Some((request, delay)) = session.from.decoder.as_mut().and_then(Decoder::take_held) {
+            drop((session, client));
+            tokio::time::sleep(delay).await;
+            // A broker that has closed the connection does not get the request, as without a proxy.
+            let _ = tokio::time::timeout(HANDLED_WITHIN, deliver(&mut broker, &request)).await;
         }
     }
+}
+
+/// Keeps the connection open until it is cancelled, because a broker discards the requests of a closed one.
+async fn deliver(broker: &mut Stream<TcpStream>, request: &[u8]) -> io::Result<u64> {
+    broker.write_all(request).await?;
+    broker.flush().await?;
+    tokio::io::copy(broker, &mut tokio::io::sink()).await
 }
 
 async fn connect(target: HostPort, tls: Security) -> io::Result<Stream<TcpStream>> {
@@ -193,6 +210,7 @@ impl Session {
             let (now, mut links) = (self.now(), self.from.links.clone());
             let next_at =
                 self.flow.next_at(now).into_iter().chain(self.from.decoder.as_ref().and_then(|decoder| decoder.next_at(now))).min();
+            let gate = self.from.decoder.as_ref().and_then(Decoder::gate);
             let transfer = poll_fn(|context| {
                 let requests = self.read(context, client, Side::Client) | self.write(context, broker, Side::Broker);
                 progress(requests | self.read(context, broker, Side::Broker) | self.write(context, client, Side::Client))
@@ -201,6 +219,7 @@ impl Session {
                 biased;
                 () = transfer => {}
                 () = sleep_until(&clock, next_at) => {}
+                Some(()) = OptionFuture::from(gate.map(CancellationToken::cancelled_owned)) => {}
                 open = links.changed() => if open.is_err() { return Turn::GoOn },
             }
         }
@@ -323,6 +342,9 @@ impl Session {
 
     /// Hands a side what is due to it. Returns whether anything changed.
     fn write(&mut self, context: &mut Context<'_>, stream: &mut (impl AsyncWrite + Unpin), to: Side) -> bool {
+        if to == Side::Broker && self.from.decoder.as_ref().and_then(Decoder::gate).is_some() {
+            return false;
+        }
         let (now, mut stream, mut has_changed) = (self.now(), Pin::new(stream), false);
         while self.turn == Turn::GoOn {
             let mut decoder = self.from.decoder.as_mut().filter(|_| to == Side::Client && !self.flow.is_black_hole());

@@ -12,10 +12,10 @@ use tokio_util::sync::CancellationToken;
 use super::flow::{Flow, Side};
 use super::listeners::Listener;
 use super::pipe::{Due, End};
-use super::proxy::{Shared, Source};
+use super::proxy::{Shared, Source, Trigger};
 use crate::clock::Moment;
 use crate::kafka::net::security::Security;
-use crate::kafka::proxy::{Close, Context, Framer, Observation, Tap};
+use crate::kafka::proxy::{Close, Context, Fault, Framer, Observation, Tap};
 use crate::kafka::wire::frame::FRAME_BYTES_MAX;
 
 /// The default of the brokers' `socket.request.max.bytes`.
@@ -33,12 +33,15 @@ pub(super) struct Decoder {
     is_closed: bool,
     /// Cancelled by the fault `new-addresses`, which drops the connection.
     retired: CancellationToken,
+    /// Requests wait until it is cancelled: see [`Trigger`].
+    gate: Option<CancellationToken>,
 }
 
 impl Decoder {
     pub(super) fn new(listener: Rc<Listener>, source: Source, retired: CancellationToken) -> Self {
         let (requests, responses) = (Framer::new(REQUEST_BYTES_MAX), Framer::new(FRAME_BYTES_MAX));
-        let this = Self { listener, source, requests, responses, tap: Tap::default(), outgoing: Bytes::new(), is_closed: false, retired };
+        let (tap, outgoing) = Default::default();
+        let this = Self { listener, source, requests, responses, tap, outgoing, is_closed: false, retired, gate: None };
         this.observe(Observation::Opened);
         this
     }
@@ -61,6 +64,15 @@ impl Decoder {
 
     pub(super) fn next_at(&self, now: Moment) -> Option<Moment> {
         self.tap.next_at(now)
+    }
+
+    /// `Some` while requests must wait.
+    pub(super) fn gate(&self) -> Option<CancellationToken> {
+        self.gate.as_ref().filter(|gate| !gate.is_cancelled()).cloned()
+    }
+
+    pub(super) fn take_held(&mut self) -> Option<(Bytes, Duration)> {
+        self.tap.take_held()
     }
 
     pub(super) fn framer(&mut self, side: Side) -> &mut Framer {
@@ -124,7 +136,7 @@ impl Decoder {
         work: impl FnOnce(&mut Tap, &mut Context<'_>) -> Result<T, Close>,
     ) -> Option<T> {
         let (owner, source, is_closed) = (&self.listener.owner, self.source, self.is_closed);
-        let Shared { observer, faults, view, .. } = &*owner.shared;
+        let Shared { observer, faults, view, config, .. } = &*owner.shared;
         let mut listener = |node, address| owner.port_of(node, address);
         let mut observe = |observation: Observation<'_>| {
             if matches!(observation, Observation::Injected(_)) {
@@ -133,9 +145,14 @@ impl Decoder {
             if !is_closed {
                 observer.observe(now, source, observation);
             }
+            if let (Observation::Fired { rule, fault: Fault::Action }, Some(triggers)) = (observation, &config.triggers) {
+                let request = self.gate.insert(CancellationToken::new()).clone().drop_guard();
+                // The receiver ends with the load.
+                let _ = triggers.send(Trigger { rule, instance: source.instance.unwrap_or(0), request });
+            }
         };
-        let (injection, view) = (faults.injection(), &mut view.borrow_mut());
-        let outcome = work(&mut self.tap, &mut Context { now, view, injection, rng, listener: &mut listener, observe: &mut observe });
+        let (rules, view, phase) = (&mut faults.rules(), &mut view.borrow_mut(), &|| observer.phase(now, source));
+        let outcome = work(&mut self.tap, &mut Context { now, view, rules, phase, rng, listener: &mut listener, observe: &mut observe });
         if let Err(Close::Violation(why)) = &outcome {
             observe(Observation::Violation(why));
         }

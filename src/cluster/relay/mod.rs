@@ -45,7 +45,7 @@ use tokio::task::{LocalSet, spawn_local};
 use tokio_util::sync::CancellationToken;
 
 use connection::{Connection, OfThread};
-pub(crate) use proxy::{Observer, Proxy, ProxyConfig, Source};
+pub(crate) use proxy::{Observer, Proxy, ProxyConfig, Source, Trigger};
 pub(crate) use subnet::Subnet;
 
 use super::Node;

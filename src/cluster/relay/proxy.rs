@@ -7,12 +7,12 @@ use std::io;
 use std::net::{Ipv4Addr, Ipv6Addr};
 use std::rc::Rc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread::JoinHandle;
 
 use tokio::sync::{mpsc, watch};
 use tokio::task::LocalSet;
-use tokio_util::sync::CancellationToken;
+use tokio_util::sync::{CancellationToken, DropGuard};
 
 use super::connection::OfThread;
 use super::listeners::Listeners;
@@ -20,9 +20,9 @@ use super::sentinel::Sentinel;
 use super::{Relay, Subnet, listen};
 use crate::clock::{Clock, Moment};
 use crate::cluster::{Cluster, Node};
-use crate::ids::{BrokerId, HostPort};
+use crate::ids::{BrokerId, ClientPhase, HostPort};
 use crate::kafka::net::security::Security;
-use crate::kafka::proxy::{Fault, Injection, Observation, View};
+use crate::kafka::proxy::{Fault, Namespace, Observation, Rule, Rules, View};
 use crate::model::ClientLinks;
 
 /// More than an application has instances.
@@ -41,6 +41,19 @@ pub(crate) struct Source {
 /// Called on the proxy's thread, so it must not block.
 pub(crate) trait Observer: Debug + Send + Sync {
     fn observe(&self, at: Moment, source: Source, observation: Observation<'_>);
+
+    fn phase(&self, _: Moment, _: Source) -> ClientPhase {
+        ClientPhase::Steady
+    }
+}
+
+/// A rule with [`Fault::Action`] has fired.
+#[derive(Debug)]
+pub(crate) struct Trigger {
+    pub(crate) rule: usize,
+    pub(crate) instance: u32,
+    /// The request reaches the broker when this is dropped.
+    pub(crate) request: DropGuard,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -57,6 +70,12 @@ pub(crate) struct ProxyConfig {
     pub(crate) subnet: Option<Subnet>,
     /// The port of the first bootstrap server, for a single instance.
     pub(crate) port: Option<u16>,
+    pub(crate) namespace: Option<Namespace>,
+    /// In force from the first connection.
+    pub(crate) rules: Vec<Rule>,
+    pub(crate) triggers: Option<mpsc::UnboundedSender<Trigger>>,
+    /// See `kafka::proxy::Produce::records`.
+    pub(crate) hashes_records: bool,
 }
 
 impl ProxyConfig {
@@ -110,15 +129,16 @@ impl Relay {
 /// What the handle and the thread share.
 #[derive(Debug, Default)]
 pub(super) struct Faults {
-    injection: Mutex<Option<Injection>>,
+    rules: Mutex<Rules>,
+    /// Since the last `protocol` step.
     pub(super) hits: AtomicU64,
     /// The listeners that refuse connections.
     pub(super) closed_listeners: AtomicU64,
 }
 
 impl Faults {
-    pub(super) fn injection(&self) -> Option<Injection> {
-        *self.injection.lock().unwrap_or_else(PoisonError::into_inner)
+    pub(super) fn rules(&self) -> MutexGuard<'_, Rules> {
+        self.rules.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -159,7 +179,8 @@ pub(crate) struct Proxy {
 impl Proxy {
     pub(crate) fn start(config: ProxyConfig, observer: Arc<dyn Observer>, clock: &Clock) -> io::Result<Self> {
         let (commands, received) = mpsc::channel(COMMANDS_MAX);
-        let (bootstrap, faults, refused, end) = Default::default();
+        let (bootstrap, refused, end) = Default::default();
+        let faults = Arc::new(Faults { rules: Mutex::new(Rules::new(&config.rules)), ..Faults::default() });
         let ports = config.port.into_iter().chain(std::iter::repeat(0)).take(config.bootstrap.len());
         let servers = ports.map(|port| (config.host(), port)).collect();
         let mut proxy = Self { servers, bootstrap, commands, faults, links: config.links.clone(), refused, end, thread: None };
@@ -170,7 +191,8 @@ impl Proxy {
             let (_sender, whole) = watch::channel(Arc::default());
             let links = config.links.clone().unwrap_or(whole);
             let thread = Rc::new(OfThread::new(clock, refused, watch::channel(BTreeSet::new()).1));
-            let (view, (connections, sentinels)) = (RefCell::new(View::at(config.host())), Default::default());
+            let view = RefCell::new(View::new(config.host(), config.namespace.clone(), config.hashes_records));
+            let (connections, sentinels) = Default::default();
             let shared = Shared { config, links, observer, faults, thread, view, connections, sentinels };
             LocalSet::new().block_on(&runtime, end.run_until_cancelled(handle_commands(Rc::new(shared), received)));
         };
@@ -179,8 +201,8 @@ impl Proxy {
     }
 
     /// For a program that is not measured.
-    pub(crate) fn unobserved(cluster: &dyn Cluster, name: &str, clock: &Clock) -> io::Result<Self> {
-        Self::start(ProxyConfig::of(cluster, name, 0), Arc::new(Unobserved), clock)
+    pub(crate) fn unobserved(cluster: &dyn Cluster, name: &str, namespace: Option<String>, clock: &Clock) -> io::Result<Self> {
+        Self::start(ProxyConfig { namespace: namespace.map(Namespace), ..ProxyConfig::of(cluster, name, 0) }, Arc::new(Unobserved), clock)
     }
 
     /// Whether `localhost` would lead to a proxy on this port, and to nothing else.
@@ -204,19 +226,20 @@ impl Proxy {
         Ok(servers)
     }
 
-    /// Replaces the fault in force. Returns the former one, and how often it was applied.
-    pub(crate) fn inject(&self, injection: Option<Injection>) -> io::Result<Option<(Injection, u64)>> {
-        if injection.is_some_and(|injection| injection.fault == Fault::NewAddresses) {
+    /// Replaces the rule of the last `protocol` step. If there was one, returns how often it was applied.
+    pub(crate) fn inject(&self, rule: Option<Rule>) -> io::Result<Option<u64>> {
+        if rule.is_some_and(|rule| rule.fault == Fault::NewAddresses) {
             return self.send(Command::NewAddresses).map(|()| None);
         }
-        let former = std::mem::replace(&mut *self.faults.injection.lock().unwrap_or_else(PoisonError::into_inner), injection);
+        let fired = self.faults.rules().replace_step_rule(rule);
         let hits = self.faults.hits.swap(0, Ordering::Relaxed);
-        Ok(former.map(|former| (former, hits)))
+        // A rule can fire on a response that it does not change, and the plan's rules have hits of their own.
+        Ok(fired.map(|fired| fired.min(hits)))
     }
 
     /// Whether neither a protocol fault nor a link fault is in force.
     pub(crate) fn is_undisturbed(&self) -> bool {
-        self.faults.injection().is_none() && self.links.as_ref().is_none_or(|links| links.borrow().is_whole())
+        !self.faults.rules().has_step_rule() && self.links.as_ref().is_none_or(|links| links.borrow().is_whole())
     }
 
     /// Whether a client can try to connect without the proxy seeing it.

@@ -15,7 +15,7 @@ use tokio::time::{sleep, timeout};
 use super::{BACKLOG, Observer, Proxy, ProxyConfig, Source, bind};
 use crate::clock::{Clock, Moment};
 use crate::ids::BrokerId;
-use crate::kafka::proxy::{Fault, Injection, Observation};
+use crate::kafka::proxy::{Fault, Observation, Rule};
 use crate::kafka::wire::frame::{decode_response, encode_request, encode_response};
 
 /// Only turns a hang into a failure.
@@ -145,7 +145,7 @@ async fn after_new_addresses_only_the_bootstrap_servers_remain() {
     let bench = Bench::new().await;
     bench.advertised.listen(BACKLOG).unwrap();
     let old = bench.advertised_port().await;
-    bench.proxy.inject(Some(Injection { fault: Fault::NewAddresses, share: 1.0 })).unwrap();
+    bench.proxy.inject(Some(Rule::always(Fault::NewAddresses))).unwrap();
     until_refused(old, true).await;
     let new = bench.advertised_port().await;
     assert!(new != old && connect(new).await.is_ok());

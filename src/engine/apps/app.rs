@@ -74,6 +74,10 @@ impl App {
         join_all(self.up().into_iter().filter_map(stop)).await;
     }
 
+    pub(super) fn size(&self) -> u32 {
+        self.size.load(Ordering::Relaxed)
+    }
+
     fn up(&self) -> Vec<u32> {
         let instances: Vec<u32> = lock(&self.supervisors).keys().copied().collect();
         instances.into_iter().filter(|instance| self.wire.tracker().state(*instance) != ProcessState::Exited).collect()

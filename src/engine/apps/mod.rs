@@ -2,6 +2,7 @@
 //!
 //! They start during `prepare`, which waits for their first connection, so that a slow start does not use up the warm-up.
 
+mod actions;
 mod app;
 pub(super) mod output;
 pub(super) mod process;
@@ -15,22 +16,27 @@ use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
 use futures_util::future::{BoxFuture, join_all};
+use tokio::sync::mpsc;
 
+use self::actions::Actor;
 use self::app::App;
 use self::process::Place;
 use self::settle::Handover;
 use super::apart::Thread;
 use super::effects::Effects;
 use super::recorder::lock;
-use super::wire::{self, Address, Role, Wire};
+use super::wire::{self, Role, Wire};
 use super::witness::Witness;
 use super::workload::{Awaited, Ending, Setting, Starting, Workload, Workloads};
 use super::{EngineContext, EngineError, GroupHandle};
 use crate::clock::{Clock, Moment};
+use crate::cluster::bootstrap;
 use crate::cluster::compose::Project;
-use crate::cluster::relay::Proxy;
+use crate::cluster::relay::{Proxy, ProxyConfig};
 use crate::cluster::runtime::Capability;
 use crate::ids::{BrokerId, HostPort};
+use crate::kafka::admin::Admin;
+use crate::kafka::proxy::Namespace;
 use crate::member::control::Control;
 use crate::model::AppSpec;
 use crate::plan::Scenario;
@@ -79,7 +85,7 @@ impl Apps<'_> {
         self.launched.get().map_or(&[], Vec::as_slice)
     }
 
-    async fn create(&self, index: usize, setting: Setting<'_>, output: &Path, thread: &Thread) -> Result<App, EngineError> {
+    async fn create(&self, index: usize, setting: Setting<'_>, output: &Path, thread: &Thread) -> Result<Arc<App>, EngineError> {
         let (spec, Setting { cluster, clock, .. }) = (&self.plan.apps[index], setting);
         let guests = spec.image.as_ref().and_then(|_| cluster.guests());
         if let Some((host, image)) = guests.as_ref().zip(spec.image.as_ref()) {
@@ -87,13 +93,38 @@ impl Apps<'_> {
             host.daemon().client().inspect_image(image).await.map_err(missing)?;
         }
         let project = lock(&self.projects).get(&index).cloned();
-        let address = Address { subnet: project.as_ref().and_then(|project| project.subnet), port: spec.listen };
-        let wire = Wire::start_at(cluster, &spec.name, Role::App, self.plan.seed, clock, address)?;
+        let rules: Vec<_> = self.plan.rules.iter().filter(|rule| rule.app == spec.name).cloned().collect();
+        // The trials of a hunt have a namespace. Those without rules show where rules can fire.
+        let follows_rules = !rules.is_empty() || self.plan.namespace.is_some();
+        let (triggers, triggered) = mpsc::unbounded_channel();
+        let config = ProxyConfig {
+            subnet: project.as_ref().and_then(|project| project.subnet),
+            port: spec.listen,
+            namespace: self.plan.namespace.clone().map(Namespace),
+            rules: wire::proxy_rules(&rules).ok_or_else(|| failed(spec, "one of its rules is invalid".to_owned(), true))?,
+            triggers: Some(triggers),
+            hashes_records: follows_rules,
+            ..ProxyConfig::of(cluster, &spec.name, self.plan.seed)
+        };
+        let wire = Wire::start_with(config, Role::App, clock)?;
         wire.tracker().configure(spec);
+        if follows_rules {
+            wire.tracker().follow_rules(clock.now(), rules.clone());
+        }
         // An address that cannot be had is an error of the run, not a crash of the application.
         wire.bootstrap(Some(0))?;
         let place = Place { guests, project, ..Place::of(self.plan, setting) };
-        Ok(App::new(spec.clone(), wire, place, output, clock, &thread.runtime))
+        let app = Arc::new(App::new(spec.clone(), wire, place, output, clock, &thread.runtime));
+        let actor = Actor {
+            app: Arc::clone(&app),
+            rules,
+            witness: Witness::new(cluster, clock),
+            admin: Admin::new(bootstrap(cluster.nodes()), cluster.access().clients.named("chaos-rules"), clock.clone()),
+            topics: Vec::from_iter(self.plan.topics.iter().map(|topic| topic.name.clone())).into(),
+            prefix: self.plan.prefix(),
+        };
+        thread.runtime.spawn(actor.follow(triggered));
+        Ok(app)
     }
 }
 
@@ -146,7 +177,7 @@ impl Workload for Apps<'_> {
             let thread = Thread::start("chaos-apps").map_err(|error| failed(first, format!("cannot start a thread: {error}"), false))?;
             let mut apps = Vec::new();
             for index in 0..self.plan.apps.len() {
-                apps.push(Arc::new(self.create(index, setting, &output, &thread).await?));
+                apps.push(self.create(index, setting, &output, &thread).await?);
             }
             std::fs::create_dir_all(&output)
                 .map_err(|error| failed(first, format!("cannot create {}: {error}", output.display()), false))?;

@@ -59,10 +59,12 @@ pub(in crate::engine) struct Place {
 
 impl Place {
     pub(in crate::engine) fn of(plan: &Scenario, Setting { cluster, run, .. }: Setting<'_>) -> Self {
+        let hidden = plan.namespace.as_deref().unwrap_or_default();
+        let topics = plan.topics.iter().take(TOPICS_MAX).filter_map(|topic| topic.name.as_str().strip_prefix(hidden));
         Self {
             run: run.to_string(),
-            prefix: plan.prefix(),
-            topics: joined(plan.topics.iter().take(TOPICS_MAX).map(|topic| &topic.name), ","),
+            prefix: if hidden.is_empty() { plan.prefix() } else { String::new() },
+            topics: joined(topics, ","),
             directory: plan.directory(),
             project_name: plan.apps.iter().position(|app| app.compose.is_some()).map(|index| Project::name(run, index)),
             login: cluster.access().parts.and_then(|parts| parts.credentials),

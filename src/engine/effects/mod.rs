@@ -124,7 +124,8 @@ impl<'a> Effects<'a> {
 
     /// The check reaches the cluster as an application does, so it needs no certificates.
     async fn run_check(&self, spec: &CheckSpec, around: &Surroundings, setting: Setting<'_>, reader: &CommittedReader) -> CommandResult {
-        let proxy = Proxy::unobserved(setting.cluster, &spec.name, setting.clock).and_then(|proxy| Ok((proxy.bootstrap(None)?, proxy)));
+        let proxy = Proxy::unobserved(setting.cluster, &spec.name, self.plan.namespace.clone(), setting.clock);
+        let proxy = proxy.and_then(|proxy| Ok((proxy.bootstrap(None)?, proxy)));
         let (bootstrap, _proxy) = match proxy {
             Ok(proxy) => proxy,
             Err(error) => return CommandResult::unknown(CommandKind::Check, &spec.name, format!("could not get its proxy: {error}")),

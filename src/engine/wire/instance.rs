@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use super::outbox::{Gap, Outbox, Role, absolute_us};
 use super::pace::Pace;
+use super::rules::Lifetime;
 use super::writes::{Sent, Writes};
 use crate::clock::Moment;
 use crate::engine::recorder::pair::GAP_MIN;
@@ -61,6 +62,7 @@ pub(super) struct Instance {
     /// Until then, a commit is taken to be part of giving up its partitions.
     pub(super) rebalancing_until: Moment,
     pub(super) pace: Pace,
+    pub(super) lifetime: Lifetime,
     /// The stall of a writer whose process has ended, up to that end. It continues until a later process writes.
     downtime: Option<(TopicPartition, Gap)>,
     /// A `scale` step has removed it, so its silence is intended.

@@ -19,7 +19,10 @@ mod positions;
 mod read;
 mod reads;
 mod recovery;
+mod refetches;
+mod resends;
 mod rhythm;
+mod rules;
 mod seconds;
 #[cfg(test)]
 mod tests;
@@ -34,14 +37,14 @@ use std::sync::{Arc, Mutex, MutexGuard};
 
 pub(super) use self::handle::observed;
 pub(super) use self::outbox::Role;
+pub(super) use self::rules::proxy_rules;
 pub(super) use self::tracker::Tracker;
 use super::EngineError;
 use super::recorder::lock;
 use crate::clock::{Clock, Moment};
 use crate::cluster::Cluster;
-use crate::cluster::relay::Subnet;
 use crate::cluster::relay::{Observer, Proxy, ProxyConfig, Source};
-use crate::ids::{BrokerId, HostPort};
+use crate::ids::{BrokerId, ClientPhase, HostPort};
 use crate::kafka::proxy::Observation;
 use crate::member::control::Control;
 
@@ -57,31 +60,21 @@ impl Observer for Mutex<Tracker> {
     fn observe(&self, at: Moment, source: Source, observation: Observation<'_>) {
         lock(self).observe(at, source, observation);
     }
-}
 
-/// Where a proxy listens: see [`ProxyConfig`].
-#[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Address {
-    pub(super) subnet: Option<Subnet>,
-    pub(super) port: Option<u16>,
+    fn phase(&self, at: Moment, source: Source) -> ClientPhase {
+        lock(self).phase(at, source.instance.unwrap_or(0))
+    }
 }
 
 impl Wire {
     pub(super) fn start(cluster: &dyn Cluster, name: &str, role: Role, seed: u64, clock: &Clock) -> Result<Self, EngineError> {
-        Self::start_at(cluster, name, role, seed, clock, Address::default())
+        Self::start_with(ProxyConfig::of(cluster, name, seed), role, clock)
     }
 
-    pub(super) fn start_at(
-        cluster: &dyn Cluster,
-        name: &str,
-        role: Role,
-        seed: u64,
-        clock: &Clock,
-        Address { subnet, port }: Address,
-    ) -> Result<Self, EngineError> {
-        let seed = seed ^ u64::from(crate::load::seed::group_hash(name));
-        Self::with(ProxyConfig { subnet, port, ..ProxyConfig::of(cluster, name, seed) }, role, clock)
-            .map_err(|error| no_proxy(name, &error))
+    pub(super) fn start_with(config: ProxyConfig, role: Role, clock: &Clock) -> Result<Self, EngineError> {
+        let name = config.group.clone();
+        let seed = config.seed ^ u64::from(crate::load::seed::group_hash(&name));
+        Self::with(ProxyConfig { seed, ..config }, role, clock).map_err(|error| no_proxy(&name, &error))
     }
 
     fn with(config: ProxyConfig, role: Role, clock: &Clock) -> io::Result<Self> {

@@ -129,18 +129,31 @@ impl Tracker {
 
     /// Until when the run should go on for this application. `None`: it works, has no process, or has had its time.
     pub(in crate::engine) fn awaited_until(&mut self, now: Moment, ending: Ending) -> Option<Moment> {
-        self.running().next()?;
+        if self.rules.is_acting() {
+            return Some(now + RESUMES_WITHIN);
+        }
+        let for_rules = self.rules.awaited_until(ending.steps_ended);
+        let ending = self.rules.ending(ending, now);
+        let is_following_rule = now < ending.planned && self.rules.has_fired();
+        if self.running().next().is_none() {
+            return is_following_rule.then_some(ending.planned);
+        }
         let habits = &self.reads.habits;
         let reads = self.reads.all.values().filter_map(|read| read.unproven_since(now, habits, ending));
         let writes = self.running().filter_map(|instance| Some(self.writing_unproven(instance, now, ending.steps_ended)?.0));
-        let until = self.recovers_by(reads.chain(writes).max()?, now, ending).min(ending.planned + self.recovery.grace);
-        let until = Some(until).filter(|until| *until > now.max(ending.planned))?;
+        let unproven = reads.chain(writes).chain(self.rules.interrupted_since()).chain(self.resends.owed_since()).max();
+        let until = unproven.map(|from| self.recovers_by(from, now, ending).min(ending.planned + self.recovery.grace));
+        let Some(until) = until.filter(|until| *until > now.max(ending.planned)) else {
+            let for_rules = for_rules.filter(|until| *until > now && self.rules.interrupted_since().is_none());
+            return for_rules.or(is_following_rule.then_some(ending.planned));
+        };
         self.recovery.extended_until = now;
         Some(until)
     }
 
     /// Decides which stalls never ended. One that began in the grace period counts only if it has had its own time.
     pub(in crate::engine) fn conclude(&mut self, now: Moment, ending: Ending) {
+        let ending = self.rules.ending(ending, now);
         if self.recovery.extended_until > ending.planned {
             self.outbox.event(now, AppEvent::Grace { for_us: self.recovery.extended_until.micros_from(ending.planned) });
         }
@@ -153,12 +166,27 @@ impl Tracker {
             self.conclude_writes(now, index, ending.steps_ended, &is_hang);
             self.report_lost_coordinator(now, index);
         }
+        self.conclude_rules(now, &is_hang);
         let unanswered =
             |connection: &mut Connection| Some((connection.instance?, connection.node, connection.in_flight.take_unanswered(now)?));
         for (index, node, pending) in Vec::from_iter(self.connections.values_mut().filter_map(unanswered)) {
             self.report_unanswered(now, index, node, pending);
         }
         self.recovery.is_concluded = true;
+    }
+
+    /// These need no rhythm. An application that reads is judged by its backlog.
+    fn conclude_rules(&mut self, now: Moment, is_hang: &dyn Fn(Moment, Duration) -> bool) {
+        let must_work = !self.recovery.is_job && !self.recovery.writes_irregularly && self.reads.all.is_empty();
+        let interrupted =
+            self.rules.interrupted_since().filter(|from| must_work && is_hang(*from, self.recovery.grace.min(REQUEST_TIMEOUT)));
+        if let Some(from) = interrupted.filter(|_| self.recovery.stalled_from.is_none()) {
+            self.report_stall(now, Stall { for_us: now.micros_from(from), ..stall(Symptom::NotResumed, None) });
+        }
+        let dropped = self.resends.take_dropped(|from| is_hang(from, OPEN_STALL_MIN));
+        if let Some((at, event)) = dropped.filter(|_| self.recovery.stalled_from.is_none()) {
+            self.outbox.event(at, event);
+        }
     }
 
     /// The stalls of reads end here in any case. `is_hang` gets the start of one, and the wait that the application's rhythm allows.

@@ -119,6 +119,7 @@ impl Tracker {
             (instance.generation, instance.stopping_at, instance.has_connected) = (instance.generation + 1, None, false);
             instance.process = self.figures.processes;
             instance.is_reading = false;
+            instance.lifetime = Default::default();
             instance.is_removed = false;
             instance.pace.is_irregular = self.recovery.writes_irregularly;
             instance.pace.restart(at, true);
@@ -168,6 +169,8 @@ impl Tracker {
         self.figures.totals.indeterminate += instance.end();
         self.outbox.group(at, GroupEvent::Process { process: instance.process, member: index, state: groups::ProcessState::Exited });
         self.abandon_transactions(at, index);
+        self.resends.forget(index);
+        self.refetches.forget();
         if self.closed_at.is_none() && !is_done {
             self.reads.trouble(index, None, at);
         }
@@ -181,6 +184,7 @@ impl Tracker {
             let has_process = self.instances.values().any(Instance::is_running);
             self.conclude_reads(at, Ending::default(), &|from, allowed| has_process && at.since(from) > allowed);
             self.outbox.group(at, GroupEvent::Closing);
+            self.end_trace();
         }
         self.closed_at.get_or_insert(at);
         self.instances.values_mut().for_each(|instance| _ = instance.stopping_at.get_or_insert(at));
@@ -200,6 +204,7 @@ impl Tracker {
         self.reads.sample_group(at, &mut self.outbox);
         self.reads.report_final(at, &mut self.outbox);
         self.report_transactions(at);
+        self.report_rules(at);
     }
 
     pub(super) fn take_second(&mut self, second: i64, at: Moment, is_refusing: bool) -> GroupService {

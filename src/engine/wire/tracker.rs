@@ -12,6 +12,9 @@ use super::membership::Groups;
 use super::outbox::{Outbox, Role, absolute_us};
 use super::reads::{Reads, Wanted};
 use super::recovery::Recovery;
+use super::refetches::Refetches;
+use super::resends::Resends;
+use super::rules::Rules;
 use super::seconds::Figures;
 use super::transactions::{Transactions, is_for_transaction_coordinator};
 use crate::audit::apps::AppClaims;
@@ -62,6 +65,10 @@ pub(in crate::engine) struct Tracker {
     pub(super) groups: Groups,
     pub(super) transactions: Transactions,
     pub(super) recovery: Recovery,
+    pub(super) rules: Rules,
+    /// This and the next are followed only with the rules.
+    pub(super) resends: Resends,
+    pub(super) refetches: Refetches,
     pub(super) figures: Figures,
     /// The end of the load.
     pub(super) closed_at: Option<Moment>,
@@ -85,6 +92,9 @@ impl Tracker {
             groups: Groups::default(),
             transactions: Transactions::default(),
             recovery: Recovery::default(),
+            rules: Rules::default(),
+            resends: Resends::default(),
+            refetches: Refetches::default(),
             figures: Figures::default(),
             closed_at: None,
             epoch_us,
@@ -111,6 +121,7 @@ impl Tracker {
                 Observation::Unanswered(call) => self.unanswered(at, index, &mut connection, call),
                 Observation::Closed { by_client } => self.closed(at, index, &connection, by_client),
                 Observation::Injected(lasts) => self.injected(at, index, lasts),
+                Observation::Fired { rule, fault } => self.fired(at, (index, connection.node), rule, fault),
                 Observation::Violation(detail) => self.once(at, AppEvent::Violation { instance: index, detail: detail.to_owned() }),
             }
         }
@@ -181,6 +192,9 @@ impl Tracker {
             Body::Produce(produce) => self.produce(at, index, connection, produce),
             Body::Fetch(fetch) => self.fetch(at, index, connection, fetch),
             _ => self.coordinator_request(index, call),
+        }
+        if self.rules.is_on {
+            self.rules_request(index, call);
         }
     }
 
@@ -260,6 +274,9 @@ impl Tracker {
         }
         for (partition, leader) in partitions.iter().filter_map(|one| Some((&one.partition, one.hint?))) {
             self.give(index, partition, Given { leader, at, by: connection.node, version: None }, false);
+        }
+        if self.rules.is_on {
+            self.rules_response(at, (index, connection.node), (call, reply), errors.first().copied().map(ErrorCode));
         }
     }
 
@@ -383,6 +400,9 @@ impl Tracker {
 
     fn unanswered(&mut self, at: Moment, index: u32, connection: &mut Connection, call: &Call) {
         connection.unanswered += 1;
+        if self.rules.is_on {
+            self.trace(at, (index, connection.node), call, None);
+        }
         connection.was_overdue |= connection.in_flight.deadline().is_some_and(|deadline| at.since(deadline) > OVERDUE_AFTER);
         self.note_unanswered(at, index, connection, call);
         connection.had_metadata_in_flight |= matches!(call.body, Body::Metadata(_));

@@ -2,11 +2,12 @@
 
 use std::collections::BTreeMap;
 
+use kafka_protocol::messages::leave_group_request::MemberIdentity;
 use kafka_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use kafka_protocol::messages::offset_fetch_request::OffsetFetchRequestGroup;
 use kafka_protocol::messages::{
-    ConsumerGroupDescribeRequest, DeleteGroupsRequest, DescribeGroupsRequest, FindCoordinatorRequest, GroupId, ListGroupsRequest,
-    OffsetCommitRequest, OffsetFetchRequest,
+    ConsumerGroupDescribeRequest, ConsumerGroupHeartbeatRequest, DeleteGroupsRequest, DescribeGroupsRequest, FindCoordinatorRequest,
+    GroupId, LeaveGroupRequest, ListGroupsRequest, OffsetCommitRequest, OffsetFetchRequest,
 };
 use kafka_protocol::protocol::StrBytes;
 
@@ -14,6 +15,7 @@ use super::describe::wire_name;
 use super::{Admin, AdminError, ErrorCode, Failure, RpcError};
 use crate::ids::{BrokerId, HostPort, PartitionIndex, TopicPartition};
 
+const UNKNOWN_MEMBER_ID: i16 = 25;
 const GROUP_ID_NOT_FOUND: i16 = 69;
 
 /// Stands for a response that lacks the requested entry.
@@ -93,6 +95,26 @@ impl Admin {
         let request = DeleteGroupsRequest::default().with_groups_names(vec![id(group)]);
         let code = only("DeleteGroups", self.ask(coordinator, &request).await?.results)?.error_code;
         if code == GROUP_ID_NOT_FOUND { Ok(()) } else { check("DeleteGroups", code) }
+    }
+
+    /// Ends a member's session, as its timeout would. One that is gone counts as removed.
+    pub(crate) async fn remove_member(
+        &self,
+        coordinator: &HostPort,
+        group: &str,
+        member: &str,
+        is_kip_848: bool,
+    ) -> Result<(), AdminError> {
+        let member = StrBytes::from(member.to_owned());
+        let (api, code) = if is_kip_848 {
+            let request = ConsumerGroupHeartbeatRequest::default().with_group_id(id(group)).with_member_id(member).with_member_epoch(-1);
+            ("ConsumerGroupHeartbeat", self.ask(coordinator, &request).await?.error_code)
+        } else {
+            let members = vec![MemberIdentity::default().with_member_id(member)];
+            let response = self.ask(coordinator, &LeaveGroupRequest::default().with_group_id(id(group)).with_members(members)).await?;
+            ("LeaveGroup", response.members.first().map_or(response.error_code, |one| one.error_code))
+        };
+        if code == UNKNOWN_MEMBER_ID { Ok(()) } else { check(api, code) }
     }
 
     /// Partitions without a committed offset are left out.

@@ -21,7 +21,7 @@ pub(super) fn request(header: &Header, view: &View) -> Option<Body> {
         return heartbeat(&mut flexible_since(0)?, GroupProtocol::Streams).map(Body::Member);
     }
     Some(match ApiKey::try_from(header.api).ok()? {
-        ApiKey::JoinGroup => Body::Member(join(&mut flexible_since(6)?, version)?),
+        ApiKey::JoinGroup => Body::Member(join(&mut flexible_since(6)?, version, view)?),
         ApiKey::SyncGroup => {
             let mut reader = flexible_since(4)?;
             let group = reader.text()?;
@@ -66,8 +66,8 @@ fn partitions_of(topic: &TopicName, reader: &mut Reader) -> Option<Vec<TopicPart
     reader.array(|reader| Some(partition(topic, reader.i32()?)))
 }
 
-fn named_partitions(reader: &mut Reader) -> Option<Vec<TopicPartition>> {
-    Some(reader.array(|reader| partitions_of(&reader.text()?.as_str().into(), reader))?.concat())
+fn named_partitions(reader: &mut Reader, view: &View) -> Option<Vec<TopicPartition>> {
+    Some(reader.array(|reader| partitions_of(&view.embedded_topic(&reader.text()?), reader))?.concat())
 }
 
 fn partitions_by_id(reader: &mut Reader, view: &View) -> Option<Vec<TopicPartition>> {
@@ -75,7 +75,7 @@ fn partitions_by_id(reader: &mut Reader, view: &View) -> Option<Vec<TopicPartiti
 }
 
 /// Other kinds of groups, such as those of Connect workers, read no partitions.
-fn join(reader: &mut Reader, version: i16) -> Option<Membership> {
+fn join(reader: &mut Reader, version: i16, view: &View) -> Option<Membership> {
     let group = reader.text()?;
     let session_timeout = Some(millis(reader.i32()?));
     let rebalance_timeout = if version >= 1 { Some(millis(reader.i32()?)) } else { session_timeout };
@@ -85,16 +85,16 @@ fn join(reader: &mut Reader, version: i16) -> Option<Membership> {
     let subscriptions = reader.structs(|reader| reader.text().and_then(|_assignor| reader.bytes()))?;
     let mut subscription = Reader::new(subscriptions.into_iter().next()?, false)?;
     subscription.skip(2)?;
-    let topics = topic_names(&mut subscription)?;
+    let topics = subscription.array(|reader| Some(view.embedded_topic(&reader.text()?)))?;
     // Only a cooperative member lists partitions here. Any other has given up all of them.
-    let owned = subscription.bytes().and_then(|_user_data| named_partitions(&mut subscription)).unwrap_or_default();
+    let owned = subscription.bytes().and_then(|_user_data| named_partitions(&mut subscription, view)).unwrap_or_default();
     Some(Membership { is_static, session_timeout, rebalance_timeout, topics, owned: Some(owned), ..member })
 }
 
 /// The partitions in a SyncGroup response.
-pub(super) fn assignment(bytes: Bytes) -> Option<Vec<TopicPartition>> {
+pub(super) fn assignment(bytes: Bytes, view: &View) -> Option<Vec<TopicPartition>> {
     let mut reader = Reader::new(bytes, false)?;
-    reader.skip(2).map_or(Some(Vec::new()), |()| named_partitions(&mut reader))
+    reader.skip(2).map_or(Some(Vec::new()), |()| named_partitions(&mut reader, view))
 }
 
 /// The fields that the heartbeats of consumer, share and streams groups begin with.

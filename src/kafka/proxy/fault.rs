@@ -1,35 +1,24 @@
 //! Protocol faults, and the responses that the proxy gives in a broker's place.
 //!
-//! A request that would change state is never forwarded when it is to fail, so an injected error means what a real one means.
+//! A request that would change state is not forwarded when it gets [`Fault::Error`], so an injected error means what a real one means.
 
 use std::time::Duration;
 
 use bytes::Bytes;
+use kafka_protocol::messages::add_partitions_to_txn_response::{AddPartitionsToTxnPartitionResult, AddPartitionsToTxnTopicResult};
 use kafka_protocol::messages::offset_commit_response::{OffsetCommitResponsePartition, OffsetCommitResponseTopic};
 use kafka_protocol::messages::produce_response::{LeaderIdAndEpoch, NodeEndpoint, PartitionProduceResponse, TopicProduceResponse};
+use kafka_protocol::messages::txn_offset_commit_response::{TxnOffsetCommitResponsePartition, TxnOffsetCommitResponseTopic};
 use kafka_protocol::messages::*;
 
-use super::model::{Call, View};
+use super::errors::error_apis;
+use super::model::{Body, Call, View};
 use super::request::{Decoded, has_version};
+use super::response::{LIST_OFFSETS_MAX, REBOOTSTRAP_SINCE, SESSION_ERRORS, SESSIONS_SINCE};
 use crate::ids::PartitionIndex;
 use crate::kafka::wire::error::ErrorCode;
 use crate::kafka::wire::frame::encode_response;
 use crate::kafka::wire::names::api_key;
-
-/// The APIs for which [`Fault::Error`] is available.
-pub(crate) const ERROR_APIS: [&str; 11] = [
-    "Produce",
-    "Fetch",
-    "Metadata",
-    "FindCoordinator",
-    "OffsetCommit",
-    "JoinGroup",
-    "SyncGroup",
-    "Heartbeat",
-    "ConsumerGroupHeartbeat",
-    "InitProducerId",
-    "EndTxn",
-];
 
 /// The first version of Produce with leader hints (KIP-951).
 const HINTS_SINCE: i16 = 10;
@@ -40,8 +29,19 @@ pub(crate) enum Fault {
         api: i16,
         code: ErrorCode,
     },
-    /// The broker gets the Produce request, and the connection is reset in place of its response.
-    DropAck,
+    /// The broker gets the request, and the error replaces its response.
+    ErrorAfter {
+        api: i16,
+        code: ErrorCode,
+    },
+    /// Neither this request nor a later one reaches the broker. The connection is silent for this long, and is then reset.
+    LoseRequest(Duration),
+    /// The same from the response on.
+    LoseResponse(Duration),
+    /// The connection is reset, and the broker gets the request after this time.
+    Hold(Duration),
+    /// The request waits until the proxy's owner has acted on a process or on the cluster.
+    Action,
     Delay {
         api: i16,
         delay: Duration,
@@ -54,34 +54,47 @@ pub(crate) enum Fault {
     NewAddresses,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq)]
-pub(crate) struct Injection {
-    pub(crate) fault: Fault,
-    /// The probability with which it hits a request that it applies to.
-    pub(crate) share: f64,
-}
-
 /// One fault of each kind, and an error for each API.
 pub(super) fn samples() -> impl Iterator<Item = Fault> {
-    let errors = ERROR_APIS.into_iter().filter_map(api_key).map(|api| Fault::Error { api, code: ErrorCode::NOT_LEADER_OR_FOLLOWER });
-    let (delay, throttle) = (Fault::Delay { api: 0, delay: Duration::ZERO }, Fault::Throttle(Duration::ZERO));
-    errors.chain([Fault::DropAck, delay, throttle, Fault::StaleMetadata, Fault::WrongLeaderHint, Fault::CorruptFetch])
+    let (code, time) = (ErrorCode::NOT_LEADER_OR_FOLLOWER, Duration::ZERO);
+    let errors = error_apis().filter_map(api_key).flat_map(move |api| [Fault::Error { api, code }, Fault::ErrorAfter { api, code }]);
+    let timed = [Fault::LoseRequest, Fault::LoseResponse, Fault::Hold, Fault::Throttle].map(|fault| fault(time));
+    let others = [Fault::Delay { api: 0, delay: time }, Fault::Action, Fault::StaleMetadata, Fault::WrongLeaderHint, Fault::CorruptFetch];
+    errors.chain(timed).chain(others)
+}
+
+/// Whether the proxy can write an error into the response to this request.
+fn can_fail(call: &Call, code: ErrorCode) -> bool {
+    let version = call.version;
+    match ApiKey::try_from(call.api) {
+        Ok(ApiKey::Produce) => matches!(call.body, Body::Produce(_)),
+        Ok(ApiKey::Fetch) if SESSION_ERRORS.contains(&code.0) => version >= SESSIONS_SINCE,
+        Ok(ApiKey::Metadata) if code == ErrorCode::REBOOTSTRAP_REQUIRED => version >= REBOOTSTRAP_SINCE,
+        Ok(ApiKey::AddPartitionsToTxn) => version <= 3,
+        Ok(ApiKey::TxnOffsetCommit) => has_version::<TxnOffsetCommitRequest>(version),
+        Ok(ApiKey::ListOffsets) => (1..=LIST_OFFSETS_MAX).contains(&version),
+        _ => true,
+    }
 }
 
 impl Fault {
-    pub(super) fn applies_to(self, key: i16) -> bool {
-        let api = ApiKey::try_from(key);
+    pub(super) fn applies_to(self, call: &Call) -> bool {
+        let key = ApiKey::try_from(call.api);
         match self {
-            Self::Error { api, .. } | Self::Delay { api, .. } => api == key,
-            Self::DropAck | Self::WrongLeaderHint => api == Ok(ApiKey::Produce),
-            Self::Throttle(_) => matches!(api, Ok(ApiKey::Produce | ApiKey::Fetch)),
-            Self::StaleMetadata => matches!(api, Ok(ApiKey::Metadata | ApiKey::Produce | ApiKey::Fetch)),
-            Self::CorruptFetch => api == Ok(ApiKey::Fetch),
+            Self::LoseRequest(_) | Self::Hold(_) | Self::Action => true,
+            _ if !call.expects_response => false,
+            Self::Error { api, code } | Self::ErrorAfter { api, code } => api == call.api && can_fail(call, code),
+            Self::Delay { api, .. } => api == call.api,
+            Self::LoseResponse(_) => true,
+            Self::WrongLeaderHint => key == Ok(ApiKey::Produce),
+            Self::Throttle(_) => matches!(key, Ok(ApiKey::Produce | ApiKey::Fetch)),
+            Self::StaleMetadata => matches!(key, Ok(ApiKey::Metadata | ApiKey::Produce | ApiKey::Fetch)),
+            Self::CorruptFetch => key == Ok(ApiKey::Fetch),
             Self::NewAddresses => false,
         }
     }
 
-    /// The response to a request that the fault keeps from the broker. `None`: the request is forwarded.
+    /// The response that the proxy gives in the broker's place. `None`: the broker's response is passed on, perhaps with changes.
     pub(super) fn respond(self, call: &Call, request: Decoded, view: &View) -> Option<Result<Bytes, String>> {
         let (id, version) = (call.correlation_id, call.version);
         macro_rules! failed {
@@ -89,7 +102,8 @@ impl Fault {
                 has_version::<$response>(version).then(|| encode_response(id, version, &$response::default().with_error_code($code.0)))
             };
         }
-        match (self, request) {
+        let fault = if let Self::ErrorAfter { api, code } = self { Self::Error { api, code } } else { self };
+        match (fault, request) {
             (Self::WrongLeaderHint, Decoded::Produce(request)) => {
                 let hints = (version >= HINTS_SINCE).then_some(view);
                 Some(encode_response(id, version, &rejected(request, ErrorCode::NOT_LEADER_OR_FOLLOWER, hints)))
@@ -103,12 +117,19 @@ impl Fault {
                 });
                 Some(encode_response(id, version, &OffsetCommitResponse::default().with_topics(topics.collect())))
             }
+            (Self::Error { code, .. }, Decoded::AddPartitions(request)) => Some(encode_response(id, version, &not_added(request, code))),
+            (Self::Error { code, .. }, Decoded::TransactionalCommit(request)) => {
+                Some(encode_response(id, version, &not_committed(request, code)))
+            }
             (Self::Error { code, api }, _) => match ApiKey::try_from(api).ok()? {
                 ApiKey::JoinGroup => failed!(JoinGroupResponse, code),
                 ApiKey::SyncGroup => failed!(SyncGroupResponse, code),
                 ApiKey::Heartbeat => failed!(HeartbeatResponse, code),
                 ApiKey::ConsumerGroupHeartbeat => failed!(ConsumerGroupHeartbeatResponse, code),
                 ApiKey::InitProducerId => failed!(InitProducerIdResponse, code),
+                ApiKey::ShareGroupHeartbeat => failed!(ShareGroupHeartbeatResponse, code),
+                ApiKey::LeaveGroup => failed!(LeaveGroupResponse, code),
+                ApiKey::AddOffsetsToTxn => failed!(AddOffsetsToTxnResponse, code),
                 ApiKey::EndTxn => failed!(EndTxnResponse, code),
                 _ => None,
             },
@@ -144,4 +165,22 @@ fn rejected(request: ProduceRequest, code: ErrorCode, hints: Option<&View>) -> P
         response.responses.push(rejected.with_partition_responses(partitions));
     }
     response
+}
+
+fn not_added(request: AddPartitionsToTxnRequest, code: ErrorCode) -> AddPartitionsToTxnResponse {
+    let failed = |index| AddPartitionsToTxnPartitionResult::default().with_partition_index(index).with_partition_error_code(code.0);
+    let topics = request.v3_and_below_topics.into_iter().map(|topic| {
+        let partitions = topic.partitions.into_iter().map(failed).collect();
+        AddPartitionsToTxnTopicResult::default().with_name(topic.name).with_results_by_partition(partitions)
+    });
+    AddPartitionsToTxnResponse::default().with_results_by_topic_v3_and_below(topics.collect())
+}
+
+fn not_committed(request: TxnOffsetCommitRequest, code: ErrorCode) -> TxnOffsetCommitResponse {
+    let failed = |index| TxnOffsetCommitResponsePartition::default().with_partition_index(index).with_error_code(code.0);
+    let topics = request.topics.into_iter().map(|topic| {
+        let partitions = topic.partitions.iter().map(|one| failed(one.partition_index)).collect();
+        TxnOffsetCommitResponseTopic::default().with_name(topic.name).with_partitions(partitions)
+    });
+    TxnOffsetCommitResponse::default().with_topics(topics.collect())
 }

@@ -9,12 +9,15 @@
 //! `engine::wire` turns the observations into events.
 
 mod coordination;
+pub(crate) mod errors;
 mod fault;
 mod framer;
 mod model;
+mod namespace;
 mod reader;
 mod request;
 mod response;
+mod rules;
 mod tap;
 #[cfg(test)]
 pub(crate) mod tests;
@@ -23,22 +26,34 @@ use bytes::Bytes;
 use rand_chacha::ChaCha12Rng;
 use rand_chacha::rand_core::SeedableRng;
 
-pub(crate) use self::fault::{ERROR_APIS, Fault, Injection};
+pub(crate) use self::fault::Fault;
 pub(crate) use self::framer::Framer;
 pub(crate) use self::model::*;
+pub(crate) use self::namespace::Namespace;
+pub(crate) use self::rules::{Rule, Rules};
 pub(crate) use self::tap::{Close, Context, Tap};
 use crate::clock::Moment;
+use crate::ids::ClientPhase;
 
 /// Passes arbitrary bytes through a proxied connection, as requests and then as responses, and returns how many frames came out. The
-/// first byte selects a fault. This is the entry point of the fuzzer.
+/// first byte selects a fault and a namespace. This is the entry point of the fuzzer.
 #[doc(hidden)]
 #[must_use]
 pub fn fuzz(data: &[u8]) -> usize {
     let [choice, stream @ ..] = data else { return 0 };
-    let (mut view, mut rng, mut tap) = (View::default(), ChaCha12Rng::seed_from_u64(0), Tap::default());
-    let injection = fault::samples().nth(usize::from(*choice % 32)).map(|fault| Injection { fault, share: 1.0 });
-    let (mut listener, mut observe) = (|_, _| Ok(1), |_: Observation<'_>| {});
-    let mut context = Context { now: Moment(1), view: &mut view, injection, rng: &mut rng, listener: &mut listener, observe: &mut observe };
+    let (mut rng, mut tap) = (ChaCha12Rng::seed_from_u64(0), Tap::default());
+    let namespace = (*choice >= 128).then(|| Namespace("fuzz-".to_owned()));
+    let mut view = View::new(std::net::Ipv4Addr::LOCALHOST, namespace, true);
+    let mut rules = Rules::new(fault::samples().nth(usize::from(*choice % 64)).map(Rule::always).as_slice());
+    let mut context = Context {
+        now: Moment(1),
+        view: &mut view,
+        rules: &mut rules,
+        phase: &|| ClientPhase::Steady,
+        rng: &mut rng,
+        listener: &mut |_, _| Ok(1),
+        observe: &mut |_: Observation<'_>| {},
+    };
     let (mut framer, mut frames) = (Framer::new(data.len()), Vec::new());
     let _ = stream.chunks(97).try_for_each(|piece| framer.push(Bytes::copy_from_slice(piece), &mut frames));
     let mut responses = frames.split_off(frames.len().div_ceil(2)).into_iter();

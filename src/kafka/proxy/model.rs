@@ -7,6 +7,8 @@ use std::time::Duration;
 use kafka_protocol::messages::metadata_response::MetadataResponseBroker;
 use uuid::Uuid;
 
+use super::fault::Fault;
+use super::namespace::Namespace;
 use crate::clock::Moment;
 use crate::ids::{BrokerId, GroupProtocol, LeaderEpoch, PartitionIndex, TopicId, TopicName, TopicPartition};
 use crate::kafka::wire::error::ErrorCode;
@@ -24,6 +26,11 @@ pub(crate) enum Observation<'a> {
     },
     /// A protocol fault was applied. The client feels it for at least this long.
     Injected(Duration),
+    /// The plan's rule at this position has fired on a request.
+    Fired {
+        rule: usize,
+        fault: Fault,
+    },
     /// Follows each request that is still in flight when its connection ends.
     Unanswered(&'a Call),
     Closed {
@@ -43,6 +50,8 @@ pub(crate) struct Call {
     pub(crate) client_id: Option<String>,
     pub(crate) bytes: usize,
     pub(crate) sent_at: Moment,
+    /// Produce with `acks=0` has none.
+    pub(crate) expects_response: bool,
     pub(crate) body: Body,
 }
 
@@ -77,6 +86,8 @@ pub(crate) struct Produce {
     /// The transactional ID.
     pub(crate) transaction: Option<String>,
     pub(crate) batches: Vec<(TopicPartition, BatchHeader)>,
+    /// For each batch, a hash of each record's key and value. Empty unless the [`View`] asks for them.
+    pub(crate) records: Vec<Vec<u64>>,
 }
 
 /// OffsetCommit, or TxnOffsetCommit with its transactional ID.
@@ -204,11 +215,18 @@ pub(crate) struct View {
     pub(super) brokers: BTreeMap<i32, MetadataResponseBroker>,
     /// The address of the proxy's listeners. `None`: loopback.
     pub(super) host: Option<Ipv4Addr>,
+    pub(super) namespace: Option<Namespace>,
+    pub(super) hashes_records: bool,
 }
 
 impl View {
-    pub(crate) fn at(host: Ipv4Addr) -> Self {
-        Self { host: Some(host), ..Self::default() }
+    pub(crate) fn new(host: Ipv4Addr, namespace: Option<Namespace>, hashes_records: bool) -> Self {
+        Self { host: Some(host), namespace, hashes_records, ..Self::default() }
+    }
+
+    /// A topic in a subscription or an assignment, which the namespace has not renamed.
+    pub(super) fn embedded_topic(&self, name: &str) -> TopicName {
+        self.namespace.as_ref().map_or_else(|| name.into(), |namespace| namespace.qualified(name).as_str().into())
     }
 
     /// Newer versions name a topic by its ID.

@@ -1,15 +1,21 @@
 //! Decodes requests. The client is not trusted: every count is checked against the frame before anything is allocated.
 
+use std::hash::BuildHasher;
+
 use bytes::{Buf, Bytes};
 use kafka_protocol::messages::offset_commit_request::OffsetCommitRequestTopic;
-use kafka_protocol::messages::{ApiKey, ApiVersionsRequest, FetchRequest, MetadataRequest, ProduceRequest};
+use kafka_protocol::messages::{
+    AddPartitionsToTxnRequest, ApiKey, ApiVersionsRequest, FetchRequest, MetadataRequest, ProduceRequest, TxnOffsetCommitRequest,
+};
 use kafka_protocol::protocol::{Message, Request};
+use rustc_hash::FxBuildHasher;
 
 use super::coordination;
 use super::model::{Body, Commit, Fetch, Produce, View, partition};
 use super::reader::millis;
 use crate::kafka::wire::frame::request_body;
 use crate::kafka::wire::header::produced;
+use crate::kafka::wire::log::next_unpacked;
 
 /// The highest version of OffsetCommit whose layout is known.
 const COMMIT_VERSION_MAX: i16 = 10;
@@ -31,6 +37,8 @@ pub(super) enum Decoded {
     Other,
     Produce(ProduceRequest),
     Commit(Vec<OffsetCommitRequestTopic>),
+    AddPartitions(AddPartitionsToTxnRequest),
+    TransactionalCommit(TxnOffsetCommitRequest),
 }
 
 /// `frame` has no length prefix.
@@ -77,19 +85,32 @@ pub(super) fn body(frame: &Bytes, header: &Header, view: &View) -> Result<(Body,
             let commit = Commit { group, offsets: coordination::offsets(&topics, view), transaction: None };
             (Body::Commit(commit), Decoded::Commit(topics))
         }
+        // The broker judges a request that cannot be decoded.
+        ApiKey::AddPartitionsToTxn => (Body::Other, decode(frame, api, version).map_or(Decoded::Other, Decoded::AddPartitions)),
+        ApiKey::TxnOffsetCommit => (other().0, decode(frame, api, version).map_or(Decoded::Other, Decoded::TransactionalCommit)),
         _ => other(),
     })
 }
 
 fn produce(request: ProduceRequest, view: &View) -> (Body, Decoded) {
-    let mut batches = Vec::new();
+    let (mut batches, mut records) = (Vec::new(), Vec::new());
     for topic in &request.topic_data {
         let name = view.topic(&topic.name, topic.topic_id);
-        batches
-            .extend(topic.partition_data.iter().filter_map(|data| Some((partition(&name, data.index), produced(data.records.as_ref()?)?))));
+        for (index, log) in topic.partition_data.iter().filter_map(|data| Some((data.index, data.records.as_ref()?))) {
+            let Some(header) = produced(log) else { continue };
+            batches.push((partition(&name, index), header));
+            records.extend(view.hashes_records.then(|| record_hashes(log.clone())));
+        }
     }
     let transaction = request.transactional_id.as_ref().map(|id| id.to_string()).filter(|id| !id.is_empty());
-    (Body::Produce(Produce { acks: request.acks, timeout: millis(request.timeout_ms), transaction, batches }), Decoded::Produce(request))
+    let produce = Produce { acks: request.acks, timeout: millis(request.timeout_ms), transaction, batches, records };
+    (Body::Produce(produce), Decoded::Produce(request))
+}
+
+/// A batch that cannot be read has none, and the broker rejects it.
+fn record_hashes(mut log: Bytes) -> Vec<u64> {
+    let Ok(Some(batch)) = next_unpacked(&mut log) else { return Vec::new() };
+    batch.records().map_while(Result::ok).map(|record| FxBuildHasher.hash_one((record.key, record.value))).collect()
 }
 
 fn fetch(request: &FetchRequest, view: &View) -> Fetch {

@@ -9,6 +9,7 @@ use kafka_protocol::protocol::{Message, Request, StrBytes};
 use super::coordination;
 use super::fault::Fault;
 use super::model::{Call, Content, Leader, PartitionReply, Reply, Topic, partition};
+use super::namespace::Namespace;
 use super::request::has_version;
 use super::tap::Context;
 use crate::ids::{self, HostPort, PartitionIndex, TopicId, TopicPartition};
@@ -34,11 +35,17 @@ const BROKER_ENDPOINTS: i8 = 1;
 const COORDINATORS_SINCE: i16 = 4;
 
 /// FETCH_SESSION_ID_NOT_FOUND, INVALID_FETCH_SESSION_EPOCH and FETCH_SESSION_TOPIC_ID_ERROR fail a whole Fetch, never a partition.
-const SESSION_ERRORS: [i16; 3] = [70, 71, 106];
-const SESSIONS_SINCE: i16 = 7;
+pub(super) const SESSION_ERRORS: [i16; 3] = [70, 71, 106];
+pub(super) const SESSIONS_SINCE: i16 = 7;
 
 /// From this version on, REBOOTSTRAP_REQUIRED fails a whole Metadata request (KIP-1102). It never fails a topic.
-const REBOOTSTRAP_SINCE: i16 = 13;
+pub(super) const REBOOTSTRAP_SINCE: i16 = 13;
+
+/// The highest version of ListOffsets whose response has the layout of the codec's last one.
+pub(super) const LIST_OFFSETS_MAX: i16 = 11;
+
+/// From this version on, OffsetFetch has an error of the whole group.
+const GROUP_ERROR_SINCE: i16 = 2;
 
 /// The work on one response.
 pub(super) struct Rewrite<'a, 'b> {
@@ -91,6 +98,7 @@ macro_rules! addresses {
 impl Rewrite<'_, '_> {
     /// Returns the frame for the client, and what it says.
     pub(super) fn response(&mut self, frame: Bytes) -> Result<(Bytes, Reply), String> {
+        let is_error = matches!(self.fault, Some(Fault::Error { .. }));
         match ApiKey::try_from(self.call.api) {
             // An error response has version 0, whatever was requested.
             Ok(ApiKey::ApiVersions) if frame.get(8..10) != Some(&[0, 0]) => Ok((frame, Reply::default())),
@@ -101,6 +109,11 @@ impl Rewrite<'_, '_> {
             Ok(ApiKey::FindCoordinator) => self.edit::<FindCoordinatorRequest>(frame, Self::coordinator),
             Ok(ApiKey::OffsetCommit) => self.edit::<OffsetCommitRequest>(frame, Self::commit),
             Ok(ApiKey::OffsetFetch) => self.edit::<OffsetFetchRequest>(frame, Self::offsets),
+            Ok(ApiKey::ListOffsets) if is_error => {
+                let version = self.call.version.min(ListOffsetsResponse::VERSIONS.max);
+                self.edit_as::<ListOffsetsRequest>(frame, version, Self::failed_offsets)
+            }
+            Ok(ApiKey::OffsetForLeaderEpoch) if is_error => self.edit::<OffsetForLeaderEpochRequest>(frame, Self::failed_epochs),
             Ok(ApiKey::DescribeCluster) => self.edit::<DescribeClusterRequest>(frame, |this, response| {
                 if response.endpoint_type == BROKER_ENDPOINTS {
                     addresses!(this, response.brokers, broker_id)?;
@@ -114,8 +127,8 @@ impl Rewrite<'_, '_> {
             Ok(ApiKey::JoinGroup) => self.edit::<JoinGroupRequest>(frame, |_, response| {
                 reply(response.error_code, Content::Joined { member: response.member_id.to_string(), generation: response.generation_id })
             }),
-            Ok(ApiKey::SyncGroup) => self.edit::<SyncGroupRequest>(frame, |_, response| {
-                reply(response.error_code, Content::Assigned(coordination::assignment(response.assignment.clone())))
+            Ok(ApiKey::SyncGroup) => self.edit::<SyncGroupRequest>(frame, |this, response| {
+                reply(response.error_code, Content::Assigned(coordination::assignment(response.assignment.clone(), this.context.view)))
             }),
             Ok(ApiKey::Heartbeat) => self.edit::<HeartbeatRequest>(frame, |_, response| reply(response.error_code, Content::Other)),
             Ok(ApiKey::InitProducerId) => {
@@ -136,7 +149,16 @@ impl Rewrite<'_, '_> {
 
     /// Versions that the codec lacks pass through. No stable version among them holds an address: see [`REWRITTEN`].
     fn edit<R: Request>(&mut self, frame: Bytes, edit: fn(&mut Self, &mut R::Response) -> Outcome) -> Result<(Bytes, Reply), String> {
-        let Call { version, correlation_id, .. } = *self.call;
+        self.edit_as::<R>(frame, self.call.version, edit)
+    }
+
+    fn edit_as<R: Request>(
+        &mut self,
+        frame: Bytes,
+        version: i16,
+        edit: fn(&mut Self, &mut R::Response) -> Outcome,
+    ) -> Result<(Bytes, Reply), String> {
+        let correlation_id = self.call.correlation_id;
         if !has_version::<R::Response>(version) {
             return Ok(self.unchanged(frame));
         }
@@ -204,6 +226,11 @@ impl Rewrite<'_, '_> {
                 (api.max_version, self.is_changed) = (*max, true);
             }
         }
+        if self.context.view.namespace.is_some() {
+            let offered = |api: &api_versions_response::ApiVersion| Namespace::highest_version(api.api_key).unwrap_or(-1);
+            response.api_keys.iter_mut().for_each(|api| api.max_version = api.max_version.min(offered(api)));
+            self.is_changed = true;
+        }
         response.api_keys.retain(|api| api.min_version <= api.max_version);
         reply(response.error_code, Content::Capped(capped))
     }
@@ -211,6 +238,10 @@ impl Rewrite<'_, '_> {
     fn metadata(&mut self, response: &mut MetadataResponse) -> Outcome {
         if let Some(code) = self.whole_error(&[ErrorCode::REBOOTSTRAP_REQUIRED.0], REBOOTSTRAP_SINCE) {
             *response = MetadataResponse::default().with_error_code(code);
+        }
+        if let Some(namespace) = &self.context.view.namespace {
+            response.topics.retain(|topic| topic.name.as_ref().is_none_or(|name| name.is_empty() || namespace.contains(name)));
+            self.is_changed = true;
         }
         let is_stale = self.fault == Some(Fault::StaleMetadata);
         if is_stale {
@@ -349,7 +380,44 @@ impl Rewrite<'_, '_> {
         reply(0, Content::Partitions(partitions))
     }
 
+    fn failed_offsets(&mut self, response: &mut ListOffsetsResponse) -> Outcome {
+        let mut code = 0;
+        self.fail(&mut code);
+        for one in response.topics.iter_mut().flat_map(|topic| &mut topic.partitions) {
+            *one = list_offsets_response::ListOffsetsPartitionResponse::default().with_partition_index(one.partition_index);
+            one.error_code = code;
+        }
+        reply(code, Content::Other)
+    }
+
+    fn failed_epochs(&mut self, response: &mut OffsetForLeaderEpochResponse) -> Outcome {
+        let mut code = 0;
+        self.fail(&mut code);
+        for one in response.topics.iter_mut().flat_map(|topic| &mut topic.partitions) {
+            *one = offset_for_leader_epoch_response::EpochEndOffset::default().with_partition(one.partition).with_error_code(code);
+        }
+        reply(code, Content::Other)
+    }
+
+    fn fail_offset_fetch(&mut self, response: &mut OffsetFetchResponse) {
+        if self.call.version < GROUP_ERROR_SINCE {
+            for one in response.topics.iter_mut().flat_map(|topic| &mut topic.partitions) {
+                if self.fail(&mut one.error_code) {
+                    one.committed_offset = -1;
+                }
+            }
+        } else if response.groups.is_empty() && self.fail(&mut response.error_code) {
+            response.topics.clear();
+        }
+        for group in &mut response.groups {
+            if self.fail(&mut group.error_code) {
+                group.topics.clear();
+            }
+        }
+    }
+
     fn offsets(&mut self, response: &mut OffsetFetchResponse) -> Outcome {
+        self.fail_offset_fetch(response);
         let mut partitions = Vec::new();
         for topic in &response.topics {
             let name = topic.name.as_str().into();

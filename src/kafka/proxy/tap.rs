@@ -8,15 +8,15 @@ use bytes::Bytes;
 use kafka_protocol::messages::api_versions_response::ApiVersion;
 use kafka_protocol::messages::{ApiKey, ApiVersionsResponse};
 use kafka_protocol::protocol::Message;
-use rand::RngExt;
 use rand_chacha::ChaCha12Rng;
 
-use super::fault::{Fault, Injection};
+use super::fault::Fault;
 use super::model::{Body, Call, Observation, Produce, View};
 use super::request::{self, Header};
 use super::response::{REWRITTEN, Rewrite};
+use super::rules::Rules;
 use crate::clock::Moment;
-use crate::ids::{BrokerId, HostPort};
+use crate::ids::{BrokerId, ClientPhase, HostPort};
 use crate::kafka::wire::error::ErrorCode;
 use crate::kafka::wire::frame::{correlation_id_of, encode_response};
 use crate::kafka::wire::names::api_name;
@@ -28,7 +28,9 @@ const IN_FLIGHT_MAX: usize = 4_096;
 pub(crate) struct Context<'a> {
     pub(crate) now: Moment,
     pub(crate) view: &'a mut View,
-    pub(crate) injection: Option<Injection>,
+    pub(crate) rules: &'a mut Rules,
+    /// Of the connection's process, after the request has been observed.
+    pub(crate) phase: &'a dyn Fn() -> ClientPhase,
     pub(crate) rng: &'a mut ChaCha12Rng,
     /// The local port that stands for a broker's advertised address.
     pub(crate) listener: &'a mut dyn FnMut(BrokerId, HostPort) -> io::Result<u16>,
@@ -49,6 +51,8 @@ struct Pending {
     fault: Option<Fault>,
     /// The response, if it has arrived or the proxy gives it.
     response: Option<Bytes>,
+    /// It takes the place of the broker's response.
+    replacement: Option<Bytes>,
 }
 
 #[derive(Debug, Default)]
@@ -59,6 +63,12 @@ pub(crate) struct Tap {
     tokens: u8,
     /// A delay or throttle holds responses back until then.
     not_before: Moment,
+    /// The connection is silent until `not_before`, and is then reset.
+    is_lost: bool,
+    /// No further request reaches the broker.
+    is_cut: bool,
+    /// See [`Fault::Hold`].
+    held: Option<(Bytes, Duration)>,
 }
 
 impl Tap {
@@ -71,38 +81,81 @@ impl Tap {
         Some(self.not_before).filter(|at| *at > now)
     }
 
-    /// Takes a request frame, and returns it unless the proxy responds itself.
-    pub(crate) fn request(&mut self, frame: Bytes, context: &mut Context<'_>) -> Result<Option<Bytes>, Close> {
+    /// A request that the broker is to get after this time, although the client's connection has ended.
+    pub(crate) fn take_held(&mut self) -> Option<(Bytes, Duration)> {
+        self.held.take()
+    }
+
+    /// Takes a request frame, and returns what the broker is to get now.
+    pub(crate) fn request(&mut self, mut frame: Bytes, context: &mut Context<'_>) -> Result<Option<Bytes>, Close> {
         if self.tokens > 0 {
             self.tokens -= 1;
-            self.pending.push_back(Pending { call: None, fault: None, response: None });
+            self.pending.push_back(Pending { call: None, fault: None, response: None, replacement: None });
             return Ok(Some(frame));
         }
-        let header = request::header(frame.slice(4..)).map_err(Close::Violation)?;
+        let mut header = request::header(frame.slice(4..)).map_err(Close::Violation)?;
         let Header { api, version, correlation_id, .. } = header;
         let invalid = |why| Close::Violation(format!("a {} request of version {version} is invalid: {why}", api_name(api)));
         if let Some((_, max)) = REWRITTEN.iter().find(|(key, max)| *key as i16 == api && version > *max) {
             return Err(invalid(format!("the proxy offers versions up to {max}")));
         }
+        if let Some(namespace) = &context.view.namespace {
+            frame = namespace.request(frame, api, version).map_err(invalid)?;
+            header = request::header(frame.slice(4..)).map_err(invalid)?;
+        }
         let (body, decoded) = request::body(&frame.slice(4..), &header, context.view).map_err(invalid)?;
         self.tokens = sasl_tokens(&header).map_err(invalid)?;
         let is_first = !std::mem::replace(&mut self.has_begun, true);
         let client_id = is_first.then(|| String::from_utf8_lossy(&header.client_id).into_owned());
-        let call = Call { api, version, correlation_id, client_id, bytes: frame.len(), sent_at: context.now, body };
+        let expects_response = expects_response(&body, &header);
+        let call = Call { api, version, correlation_id, client_id, bytes: frame.len(), sent_at: context.now, expects_response, body };
         (context.observe)(Observation::Request(&call));
-        if !expects_response(&call, &header) {
-            return Ok(Some(frame));
+        let fault = self.choose(&call, &frame, context);
+        let own = fault.and_then(|fault| fault.respond(&call, decoded, context.view)).transpose().map_err(Close::Violation)?;
+        let mut pending = Pending { call: None, fault, response: None, replacement: None };
+        match (fault, own) {
+            (Some(Fault::ErrorAfter { .. }), own @ Some(_)) => pending.replacement = own,
+            // The request changes nothing, so it makes no difference that the broker gets it.
+            (Some(Fault::ErrorAfter { api, code }), None) => pending.fault = Some(Fault::Error { api, code }),
+            (_, own @ Some(_)) => {
+                (context.observe)(Observation::Injected(Duration::ZERO));
+                (pending.fault, pending.response) = (None, own);
+            }
+            (_, None) => pending.response = unsupported_version(&call).transpose().map_err(Close::Violation)?,
         }
-        let hit = context.injection.filter(|one| one.fault.applies_to(api) && context.rng.random::<f64>() < one.share);
-        let fault = hit.map(|injection| injection.fault);
-        let injected = fault.and_then(|fault| fault.respond(&call, decoded, context.view));
-        if injected.is_some() {
-            (context.observe)(Observation::Injected(Duration::ZERO));
+        let is_forwarded = pending.response.is_none() && !self.is_cut;
+        if expects_response {
+            self.pending.push_back(Pending { call: Some(call), ..pending });
         }
-        let response = injected.or_else(|| unsupported_version(&call)).transpose().map_err(Close::Violation)?;
-        let is_forwarded = response.is_none();
-        self.pending.push_back(Pending { call: Some(call), fault: fault.filter(|_| is_forwarded), response });
         Ok(is_forwarded.then_some(frame))
+    }
+
+    /// Applies the faults that end the connection at a request, and returns any other.
+    fn choose(&mut self, call: &Call, frame: &Bytes, context: &mut Context<'_>) -> Option<Fault> {
+        if self.is_lost {
+            return None;
+        }
+        let (fault, rule) = context.rules.choose(call, context.phase, context.rng)?;
+        if let Some(rule) = rule {
+            (context.observe)(Observation::Fired { rule, fault });
+        }
+        let silence = match fault {
+            Fault::LoseRequest(silence) => silence,
+            Fault::Hold(delay) => {
+                self.held = Some((frame.clone(), delay));
+                Duration::ZERO
+            }
+            _ => return Some(fault),
+        };
+        self.is_cut = true;
+        self.lose(silence, context);
+        None
+    }
+
+    fn lose(&mut self, silence: Duration, context: &mut Context<'_>) {
+        (context.observe)(Observation::Injected(silence));
+        self.is_lost = true;
+        self.not_before = context.now + silence;
     }
 
     /// The next frame for the client, if one is due. `arrived` yields the broker's frames.
@@ -114,10 +167,15 @@ impl Tap {
         if context.now < self.not_before {
             return Ok(None);
         }
-        let Some(frame) = self.pending.front_mut().and_then(|first| first.response.take()).or_else(&mut arrived) else { return Ok(None) };
+        if self.is_lost {
+            return Err(Close::Injected);
+        }
+        let Some(mut frame) = self.pending.front_mut().and_then(|first| first.response.take()).or_else(&mut arrived) else {
+            return Ok(None);
+        };
         let unexpected = || Close::Violation("the broker sent a response that matches no request".to_owned());
         let first = self.pending.front_mut().ok_or_else(unexpected)?;
-        match first.fault.take_if(|fault| matches!(fault, Fault::Delay { .. } | Fault::DropAck)) {
+        match first.fault.take_if(|fault| matches!(fault, Fault::Delay { .. } | Fault::LoseResponse(_))) {
             Some(Fault::Delay { delay, .. }) => {
                 (context.observe)(Observation::Injected(delay));
                 self.not_before = context.now + delay;
@@ -127,19 +185,23 @@ impl Tap {
                     return Ok(None);
                 }
             }
-            Some(_) => {
-                (context.observe)(Observation::Injected(Duration::ZERO));
-                return Err(Close::Injected);
+            Some(Fault::LoseResponse(silence)) => {
+                self.lose(silence, context);
+                return if context.now < self.not_before { Ok(None) } else { Err(Close::Injected) };
             }
-            None => {}
+            _ => {}
         }
         let Some(call) = &first.call else { return Ok(self.pending.pop_front().map(|_| frame)) };
         if correlation_id_of(&frame[4..]) != Some(call.correlation_id) {
             return Err(unexpected());
         }
+        if let Some(replacement) = first.replacement.take() {
+            (context.observe)(Observation::Injected(Duration::ZERO));
+            frame = replacement;
+        }
         let (bytes, fault) = (frame.len(), first.fault);
         let mut rewrite = Rewrite { call, context, fault, is_changed: false, is_injected: false };
-        let (frame, reply) = rewrite.response(frame).map_err(Close::Violation)?;
+        let (mut frame, reply) = rewrite.response(frame).map_err(Close::Violation)?;
         if rewrite.is_injected {
             // A broker that throttles a client reads nothing from it for that time (KIP-219).
             let muted = if let Some(Fault::Throttle(time)) = fault { time } else { Duration::ZERO };
@@ -147,6 +209,9 @@ impl Tap {
             (context.observe)(Observation::Injected(muted));
         }
         (context.observe)(Observation::Response { call, reply: &reply, bytes });
+        if let Some(namespace) = &context.view.namespace {
+            frame = namespace.response(frame, call.api, call.version).map_err(Close::Violation)?;
+        }
         self.pending.pop_front();
         Ok(Some(frame))
     }
@@ -158,10 +223,10 @@ impl Tap {
 }
 
 /// Produce with `acks=0` has none. Before version 3 `acks` is the first field.
-fn expects_response(call: &Call, header: &Header) -> bool {
-    match call.body {
+fn expects_response(body: &Body, header: &Header) -> bool {
+    match *body {
         Body::Produce(Produce { acks, .. }) => acks != 0,
-        _ => call.api != ApiKey::Produce as i16 || !header.rest.starts_with(&[0, 0]),
+        _ => header.api != ApiKey::Produce as i16 || !header.rest.starts_with(&[0, 0]),
     }
 }
 

@@ -1,10 +1,10 @@
 //! The layouts of the group coordinator's responses; see `layouts`.
 
-use crate::kafka::wire::shape::Kind::{Array, Bytes, Fixed, Struct, Text};
+use crate::kafka::wire::shape::Kind::{Array, Bytes, Fixed, Name, Struct, Text};
 use crate::kafka::wire::shape::{Field, since, within};
 
 const COORDINATORS: &[Field] = &[
-    since(4, Text),     // key
+    since(4, Name),     // key
     since(4, Fixed(4)), // node id
     since(4, Text),     // host
     since(4, Fixed(6)), // port, error code
@@ -33,7 +33,7 @@ const CLASSIC_MEMBERS: &[Field] = &[
 const CLASSIC_GROUPS: &[Field] = &[
     since(0, Fixed(2)), // error code
     since(6, Text),     // error message
-    since(0, Text),     // group id
+    since(0, Name),     // group id
     since(0, Text),     // state
     since(0, Text),     // protocol type
     since(0, Text),     // protocol data
@@ -44,7 +44,7 @@ const CLASSIC_GROUPS: &[Field] = &[
 pub(super) const DESCRIBE_GROUPS: &[Field] = &[since(1, Fixed(4)), since(0, Array(&Struct(CLASSIC_GROUPS)))];
 
 /// Topic id, topic name and partitions, for each topic.
-const ASSIGNMENT: &[Field] = &[since(0, Array(&Struct(&[since(0, Fixed(16)), since(0, Text), since(0, Array(&Fixed(4)))])))];
+const ASSIGNMENT: &[Field] = &[since(0, Array(&Struct(&[since(0, Fixed(16)), since(0, Name), since(0, Array(&Fixed(4)))])))];
 
 const CONSUMER_MEMBERS: &[Field] = &[
     since(0, Text),               // member id
@@ -53,7 +53,7 @@ const CONSUMER_MEMBERS: &[Field] = &[
     since(0, Fixed(4)),           // member epoch
     since(0, Text),               // client id
     since(0, Text),               // client host
-    since(0, Array(&Text)),       // subscribed topic names
+    since(0, Array(&Name)),       // subscribed topic names
     since(0, Text),               // subscribed topic regex
     since(0, Struct(ASSIGNMENT)), // current
     since(0, Struct(ASSIGNMENT)), // target
@@ -63,7 +63,7 @@ const CONSUMER_MEMBERS: &[Field] = &[
 const CONSUMER_GROUPS: &[Field] = &[
     since(0, Fixed(2)), // error code
     since(0, Text),     // error message
-    since(0, Text),     // group id
+    since(0, Name),     // group id
     since(0, Text),     // state
     since(0, Fixed(8)), // group epoch, assignment epoch
     since(0, Text),     // assignor name
@@ -80,9 +80,9 @@ const FETCHED_PARTITIONS: &[Field] = &[
     since(0, Fixed(2)),  // error code
 ];
 
-const FETCHED_TOPICS: &[Field] = &[within(0, 9, Text), since(10, Fixed(16)), since(0, Array(&Struct(FETCHED_PARTITIONS)))];
+const FETCHED_TOPICS: &[Field] = &[within(0, 9, Name), since(10, Fixed(16)), since(0, Array(&Struct(FETCHED_PARTITIONS)))];
 
-const FETCHED_GROUPS: &[Field] = &[since(8, Text), since(8, Array(&Struct(FETCHED_TOPICS))), since(8, Fixed(2))];
+const FETCHED_GROUPS: &[Field] = &[since(8, Name), since(8, Array(&Struct(FETCHED_TOPICS))), since(8, Fixed(2))];
 
 pub(super) const OFFSET_FETCH: &[Field] = &[
     since(3, Fixed(4)), // throttle time ms
@@ -92,7 +92,7 @@ pub(super) const OFFSET_FETCH: &[Field] = &[
 ];
 
 const COMMITTED_TOPICS: &[Field] = &[
-    within(0, 9, Text),                              // name
+    within(0, 9, Name),                              // name
     since(10, Fixed(16)),                            // topic id
     since(0, Array(&Struct(&[since(0, Fixed(6))]))), // partitions: index, error code
 ];
@@ -100,7 +100,7 @@ const COMMITTED_TOPICS: &[Field] = &[
 pub(super) const OFFSET_COMMIT: &[Field] = &[since(3, Fixed(4)), since(0, Array(&Struct(COMMITTED_TOPICS)))];
 
 const LISTED_GROUPS: &[Field] = &[
-    since(0, Text), // group id
+    since(0, Name), // group id
     since(0, Text), // protocol type
     since(4, Text), // state
     since(5, Text), // type
@@ -109,4 +109,4 @@ const LISTED_GROUPS: &[Field] = &[
 pub(super) const LIST_GROUPS: &[Field] = &[since(1, Fixed(4)), since(0, Fixed(2)), since(0, Array(&Struct(LISTED_GROUPS)))];
 
 /// Throttle time, then the ID and error code of each group.
-pub(super) const DELETE_GROUPS: &[Field] = &[since(0, Fixed(4)), since(0, Array(&Struct(&[since(0, Text), since(0, Fixed(2))])))];
+pub(super) const DELETE_GROUPS: &[Field] = &[since(0, Fixed(4)), since(0, Array(&Struct(&[since(0, Name), since(0, Fixed(2))])))];

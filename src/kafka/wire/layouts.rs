@@ -9,7 +9,7 @@ use crate::kafka::wire::group_layouts::{
     CONSUMER_GROUP_DESCRIBE, DELETE_GROUPS, DESCRIBE_GROUPS, FIND_COORDINATOR, LIST_GROUPS, OFFSET_COMMIT, OFFSET_FETCH,
 };
 use crate::kafka::wire::proxy_layouts::response_layout_of;
-use crate::kafka::wire::shape::Kind::{Array, Bytes, Fixed, Optional, Struct, Text};
+use crate::kafka::wire::shape::Kind::{Array, Bytes, Fixed, Name, Optional, Resource, Struct, Text};
 use crate::kafka::wire::shape::{Field, Layout, since, tagged, within};
 
 /// The layout of the response to an API; `None`: this client does not ask for it.
@@ -56,7 +56,7 @@ pub(super) fn layout_of(api: ApiKey) -> Option<Layout> {
 
 /// The result for one user, topic or feature.
 pub(super) const NAMED_RESULTS: &[Field] = &[
-    since(0, Text),     // name
+    since(0, Name),     // name
     since(0, Fixed(2)), // error code
     since(0, Text),     // error message
 ];
@@ -119,7 +119,7 @@ const METADATA_PARTITIONS: &[Field] = &[
 
 const METADATA_TOPICS: &[Field] = &[
     since(0, Fixed(2)),                            // error code
-    since(0, Text),                                // name
+    since(0, Name),                                // name
     since(10, Fixed(16)),                          // topic id
     since(1, Fixed(1)),                            // is internal
     since(0, Array(&Struct(METADATA_PARTITIONS))), // partitions
@@ -155,7 +155,7 @@ const PRODUCE_PARTITIONS: &[Field] = &[
 ];
 
 const PRODUCE_TOPICS: &[Field] = &[
-    within(0, 12, Text),                          // name
+    within(0, 12, Name),                          // name
     since(13, Fixed(16)),                         // topic id
     since(0, Array(&Struct(PRODUCE_PARTITIONS))), // partition responses
 ];
@@ -185,7 +185,7 @@ const CREATE_TOPICS_CONFIGS: &[Field] = &[
 ];
 
 const CREATE_TOPICS_RESULTS: &[Field] = &[
-    since(0, Text),                                  // name
+    since(0, Name),                                  // name
     since(7, Fixed(16)),                             // topic id
     since(0, Fixed(2)),                              // error code
     since(1, Text),                                  // error message
@@ -200,7 +200,7 @@ const CREATE_TOPICS: &[Field] = &[
 ];
 
 const DELETE_TOPICS_RESULTS: &[Field] = &[
-    since(0, Text),      // name
+    since(0, Name),      // name
     since(6, Fixed(16)), // topic id
     since(0, Fixed(2)),  // error code
     since(5, Text),      // error message
@@ -212,7 +212,7 @@ const DELETE_TOPICS: &[Field] = &[
 ];
 
 const DELETE_RECORDS_TOPICS: &[Field] = &[
-    since(0, Text),                                   // name
+    since(0, Name),                                   // name
     since(0, Array(&Struct(&[since(0, Fixed(14))]))), // partitions: index, low watermark, error code
 ];
 
@@ -289,7 +289,7 @@ const LIST_OFFSETS_PARTITIONS: &[Field] = &[
 ];
 
 const LIST_OFFSETS_TOPICS: &[Field] = &[
-    since(0, Text),                                    // name
+    since(0, Name),                                    // name
     since(0, Array(&Struct(LIST_OFFSETS_PARTITIONS))), // partitions
 ];
 
@@ -309,14 +309,14 @@ const TOPIC_PARTITIONS: &[Field] = &[
 
 const TOPIC_PARTITIONS_TOPICS: &[Field] = &[
     since(0, Fixed(2)),                         // error code
-    since(0, Text),                             // name
+    since(0, Name),                             // name
     since(0, Fixed(17)),                        // topic id, is internal
     since(0, Array(&Struct(TOPIC_PARTITIONS))), // partitions
     since(0, Fixed(4)),                         // topic authorized operations
 ];
 
 const TOPIC_PARTITIONS_CURSOR: &[Field] = &[
-    since(0, Text),     // topic name
+    since(0, Name),     // topic name
     since(0, Fixed(4)), // partition index
 ];
 
@@ -355,7 +355,7 @@ const FETCH_PARTITIONS: &[Field] = &[
 ];
 
 const FETCH_TOPICS: &[Field] = &[
-    within(0, 12, Text),                        // topic
+    within(0, 12, Name),                        // topic
     since(13, Fixed(16)),                       // topic id
     since(0, Array(&Struct(FETCH_PARTITIONS))), // partitions
 ];
@@ -461,10 +461,9 @@ const CONFIG_ENTRIES: &[Field] = &[
 ];
 
 const CONFIG_RESULTS: &[Field] = &[
-    since(0, Fixed(2)),                       // error code
-    since(0, Text),                           // error message
-    since(0, Fixed(1)),                       // resource type
-    since(0, Text),                           // resource name
+    since(0, Fixed(2)), // error code
+    since(0, Text),     // error message
+    since(0, Resource),
     since(0, Array(&Struct(CONFIG_ENTRIES))), // configs
 ];
 
@@ -476,8 +475,7 @@ const DESCRIBE_CONFIGS: &[Field] = &[
 const ALTERED_RESOURCES: &[Field] = &[
     since(0, Fixed(2)), // error code
     since(0, Text),     // error message
-    since(0, Fixed(1)), // resource type
-    since(0, Text),     // resource name
+    since(0, Resource),
 ];
 
 const INCREMENTAL_ALTER_CONFIGS: &[Field] = &[

@@ -20,6 +20,7 @@ pub mod produce_request;
 pub mod producer_id;
 mod proxy_layouts;
 pub mod records;
+mod request_layouts;
 pub(crate) mod shape;
 pub mod versions;
 

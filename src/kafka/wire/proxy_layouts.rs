@@ -2,8 +2,9 @@
 
 use kafka_protocol::messages::ApiKey;
 
-use crate::kafka::wire::shape::Kind::{Array, Bytes, Fixed, Optional, Struct, Text};
-use crate::kafka::wire::shape::{Field, Layout, since, tagged, within};
+use crate::kafka::wire::request_layouts;
+use crate::kafka::wire::shape::Kind::{Array, Bytes, Fixed, Name, Optional, Struct, Text};
+use crate::kafka::wire::shape::{Field, Kind, Layout, since, tagged, within};
 
 pub(super) fn request_layout_of(api: ApiKey) -> Option<Layout> {
     let (flexible_since, fields) = match api {
@@ -12,7 +13,7 @@ pub(super) fn request_layout_of(api: ApiKey) -> Option<Layout> {
         ApiKey::Produce => (9, PRODUCE_REQUEST),
         ApiKey::Fetch => (12, FETCH_REQUEST),
         ApiKey::OffsetCommit => (8, OFFSET_COMMIT_REQUEST),
-        _ => return None,
+        _ => return request_layouts::layout_of(api),
     };
     Some(Layout { flexible_since, fields })
 }
@@ -24,6 +25,10 @@ pub(super) fn response_layout_of(api: ApiKey) -> Option<Layout> {
         ApiKey::Heartbeat => (4, HEARTBEAT),
         ApiKey::ConsumerGroupHeartbeat => (0, CONSUMER_GROUP_HEARTBEAT),
         ApiKey::EndTxn => (3, END_TXN),
+        ApiKey::LeaveGroup => (4, LEAVE_GROUP),
+        ApiKey::OffsetForLeaderEpoch => (4, OFFSET_FOR_LEADER_EPOCH),
+        ApiKey::AddPartitionsToTxn => (3, ADD_PARTITIONS_TO_TXN),
+        ApiKey::TxnOffsetCommit => (3, TXN_OFFSET_COMMIT),
         ApiKey::ShareFetch => (0, SHARE_FETCH),
         ApiKey::ShareAcknowledge => (0, SHARE_ACKNOWLEDGE),
         _ => return None,
@@ -37,20 +42,20 @@ const API_VERSIONS_REQUEST: &[Field] = &[
 ];
 
 const METADATA_REQUEST: &[Field] = &[
-    since(0, Array(&Struct(&[since(10, Fixed(16)), since(0, Text)]))), // topics: id, name
+    since(0, Array(&Struct(&[since(10, Fixed(16)), since(0, Name)]))), // topics: id, name
     since(4, Fixed(1)),                                                // allow auto topic creation
     within(8, 10, Fixed(1)),                                           // include cluster authorized operations
     since(8, Fixed(1)),                                                // include topic authorized operations
 ];
 
 const PRODUCED_TOPICS: &[Field] = &[
-    within(0, 12, Text),                                              // name
+    within(0, 12, Name),                                              // name
     since(13, Fixed(16)),                                             // topic id
     since(0, Array(&Struct(&[since(0, Fixed(4)), since(0, Bytes)]))), // partitions: index, records
 ];
 
 const PRODUCE_REQUEST: &[Field] = &[
-    since(3, Text),     // transactional id
+    since(3, Name),     // transactional id
     since(0, Fixed(6)), // acks, timeout ms
     since(0, Array(&Struct(PRODUCED_TOPICS))),
 ];
@@ -66,9 +71,9 @@ const WANTED_PARTITIONS: &[Field] = &[
     tagged(1, 18, Fixed(8)),  // high watermark
 ];
 
-const WANTED_TOPICS: &[Field] = &[within(0, 12, Text), since(13, Fixed(16)), since(0, Array(&Struct(WANTED_PARTITIONS)))];
+const WANTED_TOPICS: &[Field] = &[within(0, 12, Name), since(13, Fixed(16)), since(0, Array(&Struct(WANTED_PARTITIONS)))];
 
-const FORGOTTEN_TOPICS: &[Field] = &[within(7, 12, Text), since(13, Fixed(16)), since(7, Array(&Fixed(4)))];
+const FORGOTTEN_TOPICS: &[Field] = &[within(7, 12, Name), since(13, Fixed(16)), since(7, Array(&Fixed(4)))];
 
 const FETCH_REQUEST: &[Field] = &[
     tagged(0, 12, Text),                            // cluster id
@@ -88,10 +93,10 @@ const COMMITTED_PARTITIONS: &[Field] = &[
     since(0, Text),         // metadata
 ];
 
-const COMMITTED_TOPICS: &[Field] = &[within(0, 9, Text), since(10, Fixed(16)), since(0, Array(&Struct(COMMITTED_PARTITIONS)))];
+const COMMITTED_TOPICS: &[Field] = &[within(0, 9, Name), since(10, Fixed(16)), since(0, Array(&Struct(COMMITTED_PARTITIONS)))];
 
 const OFFSET_COMMIT_REQUEST: &[Field] = &[
-    since(0, Text),         // group id
+    since(0, Name),         // group id
     since(1, Fixed(4)),     // generation or member epoch
     since(1, Text),         // member id
     since(7, Text),         // group instance id
@@ -124,6 +129,32 @@ const END_TXN: &[Field] = &[
     since(0, Fixed(6)),  // throttle time ms, error code
     since(5, Fixed(10)), // producer id and epoch
 ];
+
+const LEAVE_GROUP: &[Field] = &[
+    since(1, Fixed(4)),                                                              // throttle time ms
+    since(0, Fixed(2)),                                                              // error code
+    since(3, Array(&Struct(&[since(3, Text), since(3, Text), since(3, Fixed(2))]))), // members: id, instance id, error code
+];
+
+/// Error code, partition, leader epoch and end offset.
+const EPOCH_ENDS: &[Field] = &[since(0, Name), since(0, Array(&Struct(&[since(0, Fixed(18))])))];
+
+const OFFSET_FOR_LEADER_EPOCH: &[Field] = &[since(2, Fixed(4)), since(0, Array(&Struct(EPOCH_ENDS)))];
+
+/// Index and error code.
+const PARTITION_ERRORS: Kind = Array(&Struct(&[since(0, Fixed(6))]));
+
+const ADDED_TOPICS: &[Field] = &[since(0, Name), since(0, PARTITION_ERRORS)];
+
+const ADD_PARTITIONS_TO_TXN: &[Field] = &[
+    since(0, Fixed(4)), // throttle time ms
+    since(4, Fixed(2)), // error code
+    since(4, Array(&Struct(&[since(4, Name), since(4, Array(&Struct(ADDED_TOPICS)))]))),
+    within(0, 3, Array(&Struct(ADDED_TOPICS))),
+];
+
+const TXN_OFFSET_COMMIT: &[Field] =
+    &[since(0, Fixed(4)), since(0, Array(&Struct(&[within(0, 5, Name), since(6, Fixed(16)), since(0, PARTITION_ERRORS)])))];
 
 const ASSIGNED_TOPICS: &[Field] = &[since(0, Fixed(16)), since(0, Array(&Fixed(4)))];
 

@@ -4,6 +4,8 @@
 //! the process. So every frame is walked first: each count and length must be borne out by bytes that are there. A frame that passes makes the
 //! codec allocate in proportion to its size. Not here: which fields a response has (`layouts`), what they mean (`messages`).
 
+use std::ops::Range;
+
 use kafka_protocol::messages::ApiKey;
 
 use crate::kafka::wire::layouts::layout_of;
@@ -36,6 +38,12 @@ pub(super) enum Kind {
     Fixed(usize),
     /// A string, perhaps null.
     Text,
+    /// A string that names a topic, a group or a transactional ID.
+    Name,
+    /// A string with a regular expression for topics.
+    Pattern,
+    /// The type of a configuration resource, and its name.
+    Resource,
     /// Bytes, perhaps null; records too.
     Bytes,
     /// An array, perhaps null.
@@ -66,33 +74,90 @@ pub(super) const fn tagged(tag: u32, since: i16, kind: Kind) -> Field {
 /// # Errors
 /// What is wrong with it, in words.
 pub(super) fn check(frame: &[u8], api: ApiKey, version: i16, header_version: i16) -> Result<(), String> {
-    let layout = layout_of(api).ok_or("this client has no schema for the response")?;
-    let mut walker = Walker { rest: frame, version, is_flexible: header_version > 0, elements_left: usize::MAX };
-    walker.fields(&[since(0, Kind::Fixed(4))])?;
-    walker.is_flexible = version >= layout.flexible_since;
-    walker.fields(layout.fields)
+    Walker::new(frame, version, None).response(api, header_version)
 }
 
 /// The same for a request frame. Returns the length of its header.
 pub(super) fn check_request(frame: &[u8], api: ApiKey, version: i16) -> Result<usize, String> {
-    let layout = request_layout_of(api).ok_or("the proxy has no schema for the request")?;
-    // The client ID is never a compact string.
-    let mut walker = Walker { rest: frame, version, is_flexible: false, elements_left: REQUEST_ELEMENTS_MAX };
-    walker.fields(&[since(0, Kind::Fixed(8)), since(0, Kind::Text)])?;
-    walker.is_flexible = version >= layout.flexible_since;
-    walker.fields(&[])?;
-    let header_bytes = frame.len() - walker.rest.len();
-    walker.fields(layout.fields).map(|()| header_bytes)
+    Walker::new(frame, version, None).request(api)
 }
+
+/// Where a frame has a name that is neither null nor empty.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct NameAt {
+    /// The position of its length.
+    pub(crate) start: usize,
+    pub(crate) text: Range<usize>,
+    pub(crate) is_compact: bool,
+    pub(crate) is_pattern: bool,
+}
+
+/// The names in a request frame without its length prefix. `None`: the API has no layout.
+pub(crate) fn request_names(frame: &[u8], api: ApiKey, version: i16) -> Option<Result<Vec<NameAt>, String>> {
+    let mut walker = Walker::new(frame, version, Some(Vec::new()));
+    request_layout_of(api).map(|_| walker.request(api).map(|_| walker.names.unwrap_or_default()))
+}
+
+/// The same for a response.
+pub(crate) fn response_names(frame: &[u8], api: ApiKey, version: i16) -> Option<Result<Vec<NameAt>, String>> {
+    let mut walker = Walker::new(frame, version, Some(Vec::new()));
+    layout_of(api).map(|_| walker.response(api, api.response_header_version(version)).map(|()| walker.names.unwrap_or_default()))
+}
+
+/// The resource types of topics and groups.
+const NAMED_RESOURCES: [u8; 2] = [2, 32];
 
 struct Walker<'a> {
     rest: &'a [u8],
     version: i16,
     is_flexible: bool,
     elements_left: usize,
+    frame_bytes: usize,
+    /// `None`: they are not wanted.
+    names: Option<Vec<NameAt>>,
 }
 
-impl Walker<'_> {
+impl<'a> Walker<'a> {
+    fn new(frame: &'a [u8], version: i16, names: Option<Vec<NameAt>>) -> Self {
+        Self { rest: frame, version, is_flexible: false, elements_left: usize::MAX, frame_bytes: frame.len(), names }
+    }
+
+    fn response(&mut self, api: ApiKey, header_version: i16) -> Result<(), String> {
+        let layout = layout_of(api).ok_or("this client has no schema for the response")?;
+        self.is_flexible = header_version > 0;
+        self.fields(&[since(0, Kind::Fixed(4))])?;
+        self.is_flexible = self.version >= layout.flexible_since;
+        self.fields(layout.fields)
+    }
+
+    /// Returns the length of the header.
+    fn request(&mut self, api: ApiKey) -> Result<usize, String> {
+        let layout = request_layout_of(api).ok_or("the proxy has no schema for the request")?;
+        self.elements_left = REQUEST_ELEMENTS_MAX;
+        // The client ID is never a compact string.
+        self.fields(&[since(0, Kind::Fixed(8)), since(0, Kind::Text)])?;
+        self.is_flexible = self.version >= layout.flexible_since;
+        self.fields(&[])?;
+        let header_bytes = self.position();
+        self.fields(layout.fields).map(|()| header_bytes)
+    }
+
+    /// Not valid inside a tagged field, where no layout has a name.
+    fn position(&self) -> usize {
+        self.frame_bytes - self.rest.len()
+    }
+
+    fn name(&mut self, is_pattern: bool) -> Result<(), String> {
+        let start = self.position();
+        let bytes = self.text_bytes()?.unwrap_or(0);
+        let text = self.position()..self.position().saturating_add(bytes);
+        self.skip("string", bytes)?;
+        if let Some(names) = self.names.as_mut().filter(|_| bytes > 0) {
+            names.push(NameAt { start, text, is_compact: self.is_flexible, is_pattern });
+        }
+        Ok(())
+    }
+
     fn fields(&mut self, fields: &[Field]) -> Result<(), String> {
         let version = self.version;
         let is_there = |field: &&Field| (field.since..=field.until).contains(&version);
@@ -131,6 +196,12 @@ impl Walker<'_> {
                 Some(bytes) => self.skip("string", bytes),
                 None => Ok(()),
             },
+            Kind::Name => self.name(false),
+            Kind::Pattern => self.name(true),
+            Kind::Resource => {
+                let [kind] = self.take()?;
+                self.value(if NAMED_RESOURCES.contains(&kind) { &Kind::Name } else { &Kind::Text })
+            }
             // Bytes are counted as an array's elements are.
             Kind::Bytes => self.array(&Kind::Fixed(1)),
             Kind::Array(element) => self.array(element),

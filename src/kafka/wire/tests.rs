@@ -56,7 +56,11 @@ impl Grower {
                 self.random.fill_bytes(&mut random);
                 self.bytes.put_slice(&random);
             }
-            Kind::Text => {
+            Kind::Resource => {
+                self.bytes.put_u8(2);
+                self.value(&Kind::Name);
+            }
+            Kind::Text | Kind::Name | Kind::Pattern => {
                 let length = self.random.random_range(0..6);
                 if self.is_flexible {
                     self.varint(length + 1);
@@ -161,6 +165,37 @@ proptest! {
         reads_request_alike::<ProduceRequest>(seed);
         reads_request_alike::<FetchRequest>(seed);
         reads_request_alike::<OffsetCommitRequest>(seed);
+        reads_request_alike::<ListOffsetsRequest>(seed);
+        reads_request_alike::<OffsetFetchRequest>(seed);
+        reads_request_alike::<FindCoordinatorRequest>(seed);
+        reads_request_alike::<JoinGroupRequest>(seed);
+        reads_request_alike::<HeartbeatRequest>(seed);
+        reads_request_alike::<LeaveGroupRequest>(seed);
+        reads_request_alike::<SyncGroupRequest>(seed);
+        reads_request_alike::<DescribeGroupsRequest>(seed);
+        reads_request_alike::<DeleteGroupsRequest>(seed);
+        reads_request_alike::<ConsumerGroupDescribeRequest>(seed);
+        reads_request_alike::<CreateTopicsRequest>(seed);
+        reads_request_alike::<DeleteTopicsRequest>(seed);
+        reads_request_alike::<DeleteRecordsRequest>(seed);
+        reads_request_alike::<CreatePartitionsRequest>(seed);
+        reads_request_alike::<DescribeConfigsRequest>(seed);
+        reads_request_alike::<IncrementalAlterConfigsRequest>(seed);
+        reads_request_alike::<DescribeTopicPartitionsRequest>(seed);
+        reads_request_alike::<InitProducerIdRequest>(seed);
+        reads_request_alike::<OffsetForLeaderEpochRequest>(seed);
+        reads_request_alike::<AddPartitionsToTxnRequest>(seed);
+        reads_request_alike::<AddOffsetsToTxnRequest>(seed);
+        reads_request_alike::<EndTxnRequest>(seed);
+        reads_request_alike::<TxnOffsetCommitRequest>(seed);
+        reads_request_alike::<ConsumerGroupHeartbeatRequest>(seed);
+        reads_request_alike::<ShareGroupHeartbeatRequest>(seed);
+        reads_request_alike::<ShareFetchRequest>(seed);
+        reads_request_alike::<ShareAcknowledgeRequest>(seed);
+        reads_alike::<LeaveGroupRequest>(seed);
+        reads_alike::<OffsetForLeaderEpochRequest>(seed);
+        reads_alike::<AddPartitionsToTxnRequest>(seed);
+        reads_alike::<TxnOffsetCommitRequest>(seed);
         reads_alike::<JoinGroupRequest>(seed);
         reads_alike::<SyncGroupRequest>(seed);
         reads_alike::<HeartbeatRequest>(seed);

@@ -18,6 +18,7 @@ mod groups;
 mod producers;
 mod ramps;
 mod requesters;
+mod rules;
 mod security;
 mod zookeeper;
 
@@ -83,7 +84,9 @@ pub(super) fn check(root: &Fields<'_>, source: PlanSource) -> Scenario {
     let (producers, mut group_names) = producers::read(&producer_fields, context, &scene);
     let apps: Vec<_> = app_fields.iter().map(|fields| apps::read(fields, &mut group_names, &scene)).collect();
     apps::check_ports(&apps, &app_fields);
-    let prefix = existing.as_ref().map_or("", |existing| existing.prefix.as_str());
+    let rules = rules::read(&root.tables("rule"), &apps, &scene);
+    let namespace = rules::namespace(root);
+    let prefix = existing.as_ref().map(|existing| existing.prefix.as_str()).or(namespace.as_deref()).unwrap_or_default();
     let content = |(group, fields): (&ProducerSpec, _)| Some((group.name.clone(), content::read(group, fields, prefix, &source.text)?));
     let contents = producers.iter().zip(&producer_fields).filter_map(content).collect();
     let effects = effects::read(root, &phase_fields, &producers, &apps, prefix);
@@ -122,6 +125,8 @@ pub(super) fn check(root: &Fields<'_>, source: PlanSource) -> Scenario {
         consumers,
         groups,
         apps,
+        rules,
+        namespace,
         contents,
         effects,
         observed,

@@ -7,6 +7,7 @@ mod existing;
 mod groups;
 mod record;
 mod requesters;
+mod rules;
 mod security;
 
 pub(super) use existing::NODES_FILE;
@@ -71,6 +72,13 @@ pub(in super::super) static PLAN: Table = Table {
             "event-compression = \"gzip\"",
             "`gzip` writes `facts.jsonl.gz` instead of `facts.jsonl`. Use it with thousands of clients.",
         ),
+        key(
+            "namespace",
+            Kind::Text { what: "a prefix in quotes", pattern: "^[A-Za-z0-9][A-Za-z0-9_-]{0,31}$" },
+            Optional,
+            "namespace = \"trial-7-\"",
+            "Prefix of the run's topics, groups and transactional IDs. The proxy hides it from applications.",
+        ),
         key("cluster", Kind::Table(&CLUSTER), Optional, "[cluster]", "The cluster to start."),
         key("topic", Kind::Tables(&TOPIC), Optional, "[[topic]]", "Topics to create before the load starts."),
         key("producers", Kind::Tables(&PRODUCERS), Optional, "[[producers]]", "Producer groups. Required unless there is an application."),
@@ -84,6 +92,7 @@ pub(in super::super) static PLAN: Table = Table {
         key("phases", Kind::Table(&PHASES), Optional, "[phases]", "Durations of the phases before and after the steps."),
         key("audit", Kind::Table(&AUDIT), Optional, "[audit]", "Whether the topics are read back after the load."),
         key("step", Kind::Tables(&STEP), Optional, "[[step]]", "Timed actions, in order of `at`."),
+        key("rule", Kind::Tables(&rules::RULE), Optional, "[[rule]]", "Faults at particular requests of an application."),
         key("expect", Kind::Tables(&EXPECT), Optional, "[[expect]]", "Conditions that determine the verdict."),
         key("abort-if", Kind::Tables(&ABORT_IF), Optional, "[[abort-if]]", "Conditions that stop the run early."),
         COMPOSE_KEY,

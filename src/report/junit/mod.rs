@@ -4,6 +4,7 @@
 //! Jenkins, GitLab and GitHub's reporters read alike. Times are in seconds; a case that takes no time of its own has none. Made for `chaos run` and
 //! `chaos report`, which write it.
 
+pub(super) mod cases;
 pub(super) mod xml;
 
 use std::path::Path;

@@ -3,23 +3,16 @@
 use super::{Cell, Score, Scorecard};
 use crate::analyze::findings::Verdict;
 use crate::digits::grouped;
-use crate::report::junit::xml::{Element, document};
+use crate::report::junit::cases::{self, ERROR, FAILURE, SKIPPED};
 
-const FAILURE: &str = "failure";
-const ERROR: &str = "error";
-const SKIPPED: &str = "skipped";
-
-/// A test case's name, and its element and message unless it passed. Names identify cases in CI systems and must not change.
-type Case = (&'static str, Option<(&'static str, String)>);
+type Case = cases::Case<'static>;
 
 impl Scorecard {
     /// The whole document.
     pub(crate) fn junit(&self) -> String {
         let mut suites: Vec<(&str, Vec<Case>)> = self.apps.iter().map(|app| (app.name.as_str(), cases(app))).collect();
         suites.extend(self.incompleteness().map(|why| ("suite", vec![("every run finished", Some((ERROR, why)))])));
-        let all: Vec<Case> = suites.iter().flat_map(|(_, cases)| cases.clone()).collect();
-        let root = counted(Element::new("testsuites").attribute("name", "chaos"), &all);
-        document(&suites.iter().fold(root, |root, (name, cases)| root.child(suite(name, cases))))
+        cases::suites(&suites)
     }
 }
 
@@ -57,22 +50,4 @@ fn fault(app: &Score, cell: &Cell) -> Case {
         Some(Verdict::Unknown | Verdict::Interrupted) => Some((ERROR, app.unknown.join("\n"))),
     };
     (cell.fault, outcome)
-}
-
-fn suite(app: &str, cases: &[Case]) -> Element {
-    let mut suite = counted(Element::new("testsuite").attribute("name", app), cases);
-    for (name, outcome) in cases {
-        let mut case = Element::new("testcase").attribute("classname", app).attribute("name", name);
-        if let Some((kind, text)) = outcome {
-            case = case.child(Element::new(kind).attribute("message", text.lines().next().unwrap_or("")).text(text));
-        }
-        suite = suite.child(case);
-    }
-    suite
-}
-
-fn counted(element: Element, cases: &[Case]) -> Element {
-    let count = |wanted: &str| cases.iter().filter(|(_, outcome)| outcome.as_ref().is_some_and(|(kind, _)| *kind == wanted)).count();
-    let counts = [("tests", cases.len()), ("failures", count(FAILURE)), ("errors", count(ERROR)), ("skipped", count(SKIPPED))];
-    counts.into_iter().fold(element, |element, (name, count)| element.attribute(name, &count.to_string()))
 }

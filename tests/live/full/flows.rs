@@ -183,7 +183,7 @@ services:
       - >-
         nslookup -type=a cache. && tool="java -XX:TieredStopAtLevel=1 -cp /opt/kafka/libs/*" && set -f &&
         $$tool org.apache.kafka.tools.consumer.ConsoleConsumer --bootstrap-server kafka:9092 --topic orders --from-beginning |
-        $$tool org.apache.kafka.tools.ConsoleProducer --bootstrap-server ${KAFKA_BOOTSTRAP_SERVERS} --topic copies --sync
+        $$tool org.apache.kafka.tools.ConsoleProducer --bootstrap-server ${KAFKA_BOOTSTRAP_SERVERS} --topic copies --sync --timeout 0
 volumes:
   data: { name: chaos-test-precious }
 "#;

@@ -1,0 +1,242 @@
+//! `chaos hunt`: searches for the faults that break an application, and writes a plan for each.
+
+use std::io::Write;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use anyhow::Context;
+use serde::{Deserialize, Serialize};
+
+use super::flows::FlowArgs;
+use super::{Exit, Globals, Output, UsageError, junit};
+use crate::clock::Clock;
+use crate::hunt::{Search, Settings, Summary, Trial};
+use crate::model::secret::mask_plan;
+use crate::model::units::{self, show_duration};
+use crate::plan::suite::{Options, TrialPlan, build};
+use crate::plan::{Parsed, PlanError};
+use crate::report::hunt as report;
+use crate::report::junit::unfinished;
+use crate::run::{Hunt, Stop, results_folder};
+
+const NAME: &str = "hunt";
+const STATE: &str = "state.json";
+const STATE_FORMAT: u32 = 1;
+const PARALLEL_MAX: i64 = 32;
+
+/// Arguments of `chaos hunt`.
+#[derive(Debug, clap::Args)]
+#[command(after_help = "\
+Examples:
+  chaos hunt -- python producer.py
+  chaos hunt --feed orders --parallel 4 -- python consumer.py
+  chaos hunt --feed orders=order.json --flow orders:invoices --for 30m -- java -jar billing.jar
+  chaos hunt --feed orders --resume results/my-hunt -- python consumer.py
+
+The application gets the address in KAFKA_BOOTSTRAP_SERVERS and through {bootstrap} in its arguments.
+Ctrl-C reports the findings so far and exits with code 130.")]
+pub(super) struct Arguments {
+    /// Create this topic; repeatable [default: orders]
+    #[arg(long, value_name = "NAME", value_parser = super::apps::topic_name)]
+    topic: Vec<String>,
+    #[command(flatten)]
+    flows: FlowArgs,
+    /// How long to search, including the start of the cluster
+    #[arg(long = "for", value_name = "DURATION", default_value = "10m", value_parser = time)]
+    time: Duration,
+    /// Run this many trials at once. Only for an application that keeps no state outside Kafka
+    #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u8).range(1..=PARALLEL_MAX))]
+    parallel: u8,
+    /// A shell command that resets the application's outside state before each trial
+    #[arg(long, value_name = "COMMAND")]
+    reset: Option<String>,
+    /// The command is a job, which may exit with 0 while input waits
+    #[arg(long)]
+    job: bool,
+    /// The command may fall silent after it has written regularly
+    #[arg(long)]
+    irregular: bool,
+    /// Give the command a bootstrap server on this port of localhost, for an address in its code
+    #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1..))]
+    listen: Option<u16>,
+    /// Let the brokers create the topics that clients ask for
+    #[arg(long)]
+    auto_create_topics: bool,
+    /// Kafka version
+    #[arg(long, value_name = "VERSION", env = "CHAOS_KAFKA", value_parser = super::kafka_version)]
+    kafka: Option<String>,
+    /// Random seed, which orders faults of equal rank and generates the input
+    #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u64).range(..=i64::MAX.unsigned_abs()))]
+    seed: u64,
+    /// Try the faults in random order, as a baseline for benchmarks
+    #[arg(long, hide = true)]
+    random_order: bool,
+    /// Directory for the results, new or empty [default: results/<UTC time>-hunt]
+    #[arg(long, value_name = "DIR")]
+    out: Option<PathBuf>,
+    /// Continue the hunt in this directory; repeat its other options and its command
+    #[arg(long, value_name = "DIR", conflicts_with = "out")]
+    resume: Option<PathBuf>,
+    /// Write the result as JUnit XML to this file
+    #[arg(long, value_name = "FILE")]
+    junit: Option<PathBuf>,
+    /// Print the result as JSON
+    #[arg(long)]
+    json: bool,
+    /// Show no progress
+    #[arg(long, short)]
+    quiet: bool,
+    /// The application to test, with its arguments
+    #[arg(last = true, required = true, value_name = "COMMAND")]
+    command: Vec<String>,
+}
+
+fn time(text: &str) -> Result<Duration, String> {
+    let time = units::duration(text).map_err(|error| format!("{error}; {}", error.hint()))?;
+    if time.is_zero() { Err("write a duration such as 10m".to_owned()) } else { Ok(time) }
+}
+
+/// `state.json`.
+#[derive(Deserialize, Serialize)]
+struct State<S> {
+    format: u32,
+    /// Of the plan without faults, with its secrets masked.
+    plan: String,
+    search: S,
+}
+
+/// Runs the command.
+///
+/// # Errors
+/// Invalid arguments, or an environment in which the hunt cannot run.
+pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Result<Exit> {
+    let file = arguments.junit.as_deref();
+    file.map_or(Ok(()), |file| junit::begin(file, NAME))?;
+    let outcome = hunt(&arguments, globals).await;
+    if let (Err(error), Some(file)) = (&outcome, file) {
+        // The original error is more useful than a failure to record it.
+        let _ = junit::write(file, &unfinished(NAME, &error.to_string()));
+    }
+    outcome
+}
+
+async fn hunt(arguments: &Arguments, globals: Globals) -> anyhow::Result<Exit> {
+    let has_outside_state = arguments.reset.is_some() || arguments.listen.is_some() || arguments.flows.has_sink();
+    if arguments.parallel > 1 && has_outside_state {
+        return Err(UsageError("with --reset, --sink or --listen, trials run one at a time; remove --parallel".to_owned()).into());
+    }
+    if arguments.flows.has_sink() && arguments.reset.is_none() {
+        return Err(UsageError("--sink would show the outputs of earlier trials; add --reset COMMAND to remove them".to_owned()).into());
+    }
+    // Invalid options must not leave a directory behind.
+    let base = arguments.plan(None, None, "")?;
+    crate::run::samples(&base.plan)?;
+    crate::run::warnings(&base.plan)?;
+    let (clock, plan) = (Clock::real(), mask_plan(&base.plan.source.text));
+    let (folder, mut search) = match &arguments.resume {
+        Some(folder) => (folder.clone(), resumed(folder, &plan)?),
+        None => {
+            let out = arguments.out.as_deref();
+            let folder = results_folder(out, NAME, &clock).map_err(|error| super::suite::folder_error(error, out))?;
+            let settings = Settings { seed: arguments.seed, may_scale: arguments.listen.is_none(), is_random: arguments.random_order };
+            (folder.path().to_owned(), Search::new(settings))
+        }
+    };
+    let (stop, screen) = (Stop::default(), globals.screen(arguments.quiet, &clock));
+    stop.listen_to_signals()?;
+    let save = |search: &Search, is_interrupted| {
+        let state = State { format: STATE_FORMAT, plan: plan.clone(), search };
+        replace(&folder.join(STATE), &serde_json::to_string(&state)?)?;
+        let summary = search.summary(is_interrupted);
+        arguments.write_results(&summary, &folder).map(|()| summary)
+    };
+    let hunt = Hunt {
+        plan: &|trial, namespace| arguments.plan(Some(trial), Some(namespace), ""),
+        base: &base,
+        // If the process is killed, the files say that the hunt did not end.
+        save: &|search| save(search, true).map(drop),
+        folder: &folder,
+        time: arguments.time,
+        parallel: arguments.parallel.into(),
+        reset: arguments.reset.as_deref(),
+        screen: &screen,
+        clock: &clock,
+        stop: &stop,
+    };
+    if let Err(error) = hunt.run(&mut search).await {
+        // Only an empty directory is removed, so that the same --out works on the next attempt.
+        let _ = std::fs::remove_dir(&folder);
+        return Err(error);
+    }
+    let summary = save(&search, stop.cause().is_some_and(|cause| cause.signal().is_some()))?;
+    let mut out = Output::stdout();
+    if arguments.json {
+        writeln!(out, "{}", serde_json::to_string_pretty(&summary)?)?;
+    } else {
+        let text = report::text(&summary, &folder, globals.colours_on(&std::io::stdout()));
+        writeln!(out, "{text}Report: {}", folder.join("hunt.html").display())?;
+    }
+    arguments.junit.as_deref().map_or(Ok(()), |file| junit::write(file, &report::junit(&summary)))?;
+    Ok(Exit::from(summary.verdict))
+}
+
+fn resumed(folder: &Path, plan: &str) -> Result<Search, UsageError> {
+    let path = folder.join(STATE);
+    let unusable = |why: String| UsageError(format!("cannot resume from {}: {why}", path.display()));
+    let text = std::fs::read_to_string(&path).map_err(|error| unusable(format!("{error}; name a directory written by `chaos hunt`")))?;
+    let state: State<Search> = serde_json::from_str(&text).map_err(|error| unusable(format!("{error}; start a new hunt")))?;
+    if state.format != STATE_FORMAT || !state.search.is_consistent() {
+        return Err(unusable("it is damaged, or from a later release; start a new hunt".to_owned()));
+    }
+    if let Some((stored, given)) = state.plan.lines().chain([""]).zip(plan.lines().chain([""])).find(|(stored, given)| stored != given) {
+        return Err(unusable(format!("that hunt had `{stored}` where this one has `{given}`; repeat its options and its command")));
+    }
+    Ok(state.search)
+}
+
+impl Arguments {
+    /// `about` is empty except in the plan of a finding.
+    fn plan(&self, trial: Option<&Trial>, namespace: Option<&str>, about: &str) -> anyhow::Result<Parsed> {
+        let mut app_keys = super::suite::app_keys(self.job, self.irregular, self.listen);
+        app_keys.extend(trial.and_then(|trial| trial.grace).map(|grace| format!("grace = \"{}\"\n", show_duration(grace))));
+        let (feeds, flow_topics, tables) = (self.flows.feeds()?, self.flows.topics(), self.flows.tables()?);
+        let (phases, faults) = trial.map(|trial| (trial.phases(), trial.tables())).unwrap_or_default();
+        let options = Options {
+            topics: &self.topic,
+            feeds: &feeds,
+            flow_topics: &flow_topics,
+            tables: &tables,
+            creates_topics: self.auto_create_topics,
+            command: &self.command,
+            app_keys: &app_keys,
+            kafka: self.kafka.as_deref(),
+            seed: Some(self.seed),
+            trial: Some(TrialPlan { about, namespace, phases: &phases, faults: &faults }),
+            ..Options::default()
+        };
+        Ok(build("hunt.toml", options).map_err(PlanError::from)?)
+    }
+
+    fn write_results(&self, summary: &Summary, folder: &Path) -> anyhow::Result<()> {
+        for finding in summary.findings.iter().chain(&summary.unconfirmed) {
+            let reset = if self.reset.is_some() { " Run the command of --reset first." } else { "" };
+            let plan = self.plan(Some(&finding.reproduction), None, &format!("The application {}.{reset}", finding.description))?.plan;
+            replace(&folder.join(&finding.plan), &mask_plan(&plan.source.text))?;
+        }
+        for (name, count) in [("finding", summary.findings.len()), ("unconfirmed", summary.unconfirmed.len())] {
+            let outdated = (count + 1..).map(|number| std::fs::remove_file(folder.join(format!("{name}-{number}.toml"))));
+            outdated.take_while(Result::is_ok).for_each(drop);
+        }
+        replace(&folder.join("hunt.json"), &(serde_json::to_string_pretty(summary)? + "\n"))?;
+        replace(&folder.join("hunt.xml"), &report::junit(summary))?;
+        replace(&folder.join("hunt.html"), &report::html(summary, folder))
+    }
+}
+
+/// A hunt that is killed leaves the former file or the new one.
+fn replace(path: &Path, text: &str) -> anyhow::Result<()> {
+    let partial = path.with_extension("partial");
+    std::fs::write(&partial, text)
+        .and_then(|()| std::fs::rename(&partial, path))
+        .with_context(|| format!("cannot write {}", path.display()))
+}

@@ -1,0 +1,200 @@
+//! The actions of rules that the proxy cannot perform: those on a process, and those on the cluster.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::{join_all, try_join_all};
+use tokio::sync::{Mutex, mpsc};
+use tokio::time::{sleep, timeout};
+
+use super::app::App;
+use crate::cluster::relay::Trigger;
+use crate::engine::wire::Tracker;
+use crate::engine::witness::Witness;
+use crate::ids::{GroupProtocol, TopicName};
+use crate::kafka::admin::{Admin, AdminError, ClusterView, Election, KeyType, Replicas};
+use crate::kafka::proxy::Membership;
+use crate::member::control::{Act, ActError, Members};
+use crate::model::{RuleAction, RuleSpec};
+use crate::record::apps::ProcessState;
+
+/// From SIGTERM to SIGKILL.
+const STOPS_WITHIN: Duration = Duration::from_secs(10);
+
+/// An added instance that gets no work is stopped after this time.
+const JOINS_WITHIN: Duration = Duration::from_secs(20);
+
+const MOVED_WITHIN: Duration = Duration::from_secs(20);
+const POLL_EVERY: Duration = Duration::from_millis(20);
+
+#[derive(Debug)]
+pub(super) struct Actor {
+    pub(super) app: Arc<App>,
+    pub(super) rules: Vec<RuleSpec>,
+    pub(super) witness: Witness,
+    pub(super) admin: Admin,
+    /// The plan's. Leaders move one firing at a time.
+    pub(super) topics: Mutex<Vec<TopicName>>,
+    /// Begins the names of the groups that belong to the run.
+    pub(super) prefix: String,
+}
+
+impl Actor {
+    pub(super) async fn follow(self, mut triggers: mpsc::UnboundedReceiver<Trigger>) {
+        let this = Arc::new(self);
+        while let Some(trigger) = triggers.recv().await {
+            let this = Arc::clone(&this);
+            tokio::spawn(async move {
+                let rule = trigger.rule;
+                let outcome = this.perform(trigger).await;
+                this.app.wire.tracker().acted(this.witness.clock.now(), rule, outcome);
+            });
+        }
+    }
+
+    async fn perform(&self, Trigger { rule, instance, request }: Trigger) -> Result<(), String> {
+        let fault = &self.rules[rule].fault;
+        let delay = fault.delay().unwrap_or_default();
+        match fault.action {
+            RuleAction::Kill => {
+                self.act(instance, Act::Kill).await?;
+                drop(request);
+                self.start_again(instance, delay).await
+            }
+            RuleAction::Restart => {
+                drop(request);
+                self.act(instance, Act::Stop(STOPS_WITHIN)).await?;
+                self.start_again(instance, delay).await
+            }
+            RuleAction::Pause => {
+                self.act(instance, Act::Pause).await?;
+                drop(request);
+                sleep(delay).await;
+                self.act(instance, Act::Unpause).await
+            }
+            RuleAction::AddInstance => {
+                drop(request);
+                self.add_instance(delay).await
+            }
+            RuleAction::MoveLeaders => {
+                let topics = self.topics.lock().await;
+                timeout(MOVED_WITHIN, self.move_leaders(&topics)).await.map_err(|_| "the leaders did not move in time")?
+            }
+            RuleAction::Evict => {
+                let member = self.app.wire.tracker().member(instance).ok_or("the process is not a member of a consumer group")?;
+                self.evict(&member).await
+            }
+            other => Err(format!("`{}` is an action of the proxy", other.name())),
+        }
+    }
+
+    async fn act(&self, instance: u32, act: Act) -> Result<(), String> {
+        let done = async { Arc::clone(&self.app).act(instance, act)?.await };
+        done.await.map(drop).map_err(|(ActError::NoOp(why) | ActError::Failed(why))| why)
+    }
+
+    async fn start_again(&self, instance: u32, downtime: Duration) -> Result<(), String> {
+        self.expire_session(instance).await;
+        sleep(downtime).await;
+        if self.app.wire.tracker().is_closed() {
+            return Ok(());
+        }
+        self.act(instance, Act::Start).await?;
+        // The time that the program needs to load is no part of its recovery.
+        self.wait_for(instance, self.app.spec.start_within, Tracker::has_connected).await;
+        Ok(())
+    }
+
+    /// The verdict judges an instance that exits, or does not get this far in time.
+    async fn wait_for(&self, instance: u32, within: Duration, is_done: fn(&Tracker, u32) -> bool) {
+        let is_waiting = || {
+            let tracker = self.app.wire.tracker();
+            tracker.state(instance) != ProcessState::Exited && !is_done(&tracker, instance)
+        };
+        let done = async {
+            while is_waiting() {
+                sleep(POLL_EVERY).await;
+            }
+        };
+        let _ = timeout(within, done).await;
+    }
+
+    /// Removes the member of a process that has ended without leaving its group. If that fails, its session expires by itself.
+    async fn expire_session(&self, instance: u32) {
+        let member = self.app.wire.tracker().member(instance);
+        if let Some(member) = member.filter(|member| !member.is_static) {
+            let _ = self.evict(&member).await;
+        }
+    }
+
+    async fn add_instance(&self, works_for: Duration) -> Result<(), String> {
+        let instance = self.app.size();
+        self.app.resize(instance + 1);
+        self.act(instance, Act::Start).await?;
+        self.wait_for(instance, self.app.spec.start_within, Tracker::has_connected).await;
+        self.wait_for(instance, JOINS_WITHIN, Tracker::has_progressed).await;
+        sleep(works_for).await;
+        self.app.resize(instance);
+        let state = self.app.wire.tracker().state(instance);
+        if state == ProcessState::Running {
+            self.act(instance, Act::Stop(STOPS_WITHIN)).await?;
+        }
+        self.expire_session(instance).await;
+        Ok(())
+    }
+
+    async fn evict(&self, Membership { group, member, protocol, .. }: &Membership) -> Result<(), String> {
+        if !group.starts_with(&self.prefix) {
+            return Err(format!("the group {group:?} is not the run's; make the application use CHAOS_PREFIX"));
+        }
+        let (_, coordinator) = self.witness.find(KeyType::Group, group).await.map_err(|error| error.to_string())?;
+        let removed = self.admin.remove_member(coordinator, group, member, *protocol == GroupProtocol::Consumer).await;
+        removed.map_err(|error| error.to_string())
+    }
+
+    /// Returns when every broker that responds shows the new leaders.
+    async fn move_leaders(&self, topics: &[TopicName]) -> Result<(), String> {
+        let view = self.admin.metadata(Some(topics)).await.map_err(|error| error.to_string())?;
+        let moves = rotated(&view);
+        if moves.is_empty() {
+            return Err("no partition of the plan's topics has a second in-sync replica".to_owned());
+        }
+        let elect = async |(topic, replicas): &(TopicName, Vec<Replicas>)| {
+            self.admin.reassign(topic, replicas).await?;
+            let partitions: Vec<_> = replicas.iter().map(|(partition, _)| *partition).collect();
+            self.admin.elect_leaders(Election::Preferred, topic, &partitions).await?;
+            Ok::<_, AdminError>(())
+        };
+        try_join_all(moves.iter().map(elect)).await.map_err(|error| error.to_string())?;
+        loop {
+            let views = join_all(self.witness.brokers.values().map(|broker| self.witness.admin.metadata_of(broker, Some(topics)))).await;
+            if views.iter().any(Result::is_ok) && views.iter().flatten().all(|view| shows(view, &moves)) {
+                return Ok(());
+            }
+            sleep(POLL_EVERY).await;
+        }
+    }
+}
+
+/// For each partition with an in-sync follower, its replicas with the next such follower first.
+fn rotated(view: &ClusterView) -> Vec<(TopicName, Vec<Replicas>)> {
+    let mut moves = Vec::new();
+    for topic in &view.topics {
+        let mut partitions = Vec::new();
+        for one in &topic.partitions {
+            let Some(next) = one.replicas.iter().position(|node| Some(*node) != one.leader && one.isr.contains(node)) else { continue };
+            let mut replicas = one.replicas.clone();
+            replicas.rotate_left(next);
+            partitions.push((one.partition, replicas));
+        }
+        moves.extend((!partitions.is_empty()).then(|| (topic.name.clone(), partitions)));
+    }
+    moves
+}
+
+fn shows(view: &ClusterView, moves: &[(TopicName, Vec<Replicas>)]) -> bool {
+    moves.iter().all(|(topic, partitions)| {
+        let leader = |index| view.topic(topic)?.partition(index)?.leader;
+        partitions.iter().all(|(index, replicas)| leader(*index) == replicas.first().copied())
+    })
+}

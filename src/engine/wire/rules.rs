@@ -1,0 +1,287 @@
+//! The tracker's part for `[[rule]]`: the phase of each request, the recovery from each firing, and the trace around it. Pure.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::time::Duration;
+
+use super::instance::Instance;
+use super::tracker::Tracker;
+use crate::clock::Moment;
+use crate::engine::workload::Ending;
+use crate::ids::{BrokerId, ClientPhase, GroupProtocol};
+use crate::kafka::proxy::{Body, Call, Content, Fault, Membership, Reply, Rule};
+use crate::kafka::wire::error::ErrorCode;
+use crate::kafka::wire::names::{api_key, api_name, error_named};
+use crate::model::{RuleAction, RuleSpec};
+use crate::record::apps::{AppEvent, Exchange, Firing, Point};
+
+/// Start-up lasts this long after the first progress, so that the application's rhythm is known before a later rule fires.
+const FIRST_START_UP: Duration = Duration::from_millis(1_500);
+const LATER_START_UP: Duration = Duration::from_millis(300);
+
+/// Requests from this time after a fault show whether the application works again. Earlier ones were decided before it.
+const REACTS_WITHIN: Duration = Duration::from_millis(300);
+
+/// An application owes further writes after a fault if it had made this many, the last one within this time.
+const WRITES_MIN: u32 = 3;
+const WROTE_WITHIN: Duration = Duration::from_secs(3);
+
+/// The exchanges that are recorded before and after a firing.
+const TRACED_BEFORE: usize = 8;
+const TRACED_AFTER: usize = 60;
+
+/// Later firings of a rule are only counted. One that fires on every request would otherwise never let the run end.
+const FIRINGS_MAX: u64 = 100;
+
+/// The default of the brokers' `connections.max.idle.ms`.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(600);
+
+/// The first and the second request of an API in a phase are points.
+const OCCURRENCES_MAX: u8 = 2;
+
+/// Of one process.
+#[derive(Debug, Default)]
+pub(super) struct Lifetime {
+    first_progress: Option<Moment>,
+    member: Option<Membership>,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Rules {
+    specs: Vec<RuleSpec>,
+    fired: Vec<u64>,
+    /// Whether anything here is followed.
+    pub(super) is_on: bool,
+    /// The last rule that fired, and when its fault ended.
+    last: Option<(usize, Moment)>,
+    running_actions: u32,
+    /// It has not worked since that fault.
+    is_interrupted: bool,
+    owes_write: bool,
+    /// The end of the last recovery.
+    calm_since: Moment,
+    writes: u32,
+    wrote_at: Moment,
+    occurrences: BTreeMap<(ClientPhase, i16), u8>,
+    recent: VecDeque<(Moment, Exchange)>,
+    to_trace: usize,
+}
+
+impl Rules {
+    /// When the last fault ended, unless the application has worked since.
+    pub(super) fn interrupted_since(&self) -> Option<Moment> {
+        self.last.filter(|_| self.is_interrupted).map(|(_, ended)| ended)
+    }
+
+    /// A firing counts as a step: the recovery phase begins again after it.
+    pub(super) fn ending(&self, ending: Ending, now: Moment) -> Ending {
+        let steps_ended = self.last.map_or(ending.steps_ended, |(_, ended)| ended.min(now).max(ending.steps_ended));
+        Ending { steps_ended, planned: steps_ended + ending.planned.since(ending.steps_ended) }
+    }
+
+    pub(super) fn has_fired(&self) -> bool {
+        self.last.is_some()
+    }
+
+    pub(super) fn is_acting(&self) -> bool {
+        self.running_actions > 0
+    }
+
+    /// Until when the run waits for the rules that can still fire before the end of the load.
+    pub(super) fn awaited_until(&self, steps_ended: Moment) -> Option<Moment> {
+        let has_fired = |name: &String| self.specs.iter().zip(&self.fired).any(|(spec, fired)| spec.name == *name && *fired > 0);
+        let is_pending = |(spec, fired): &(&RuleSpec, &u64)| {
+            let is_past = matches!(spec.fault.phase, Some(ClientPhase::Shutdown | ClientPhase::StartUp | ClientPhase::Recovery));
+            **fired < spec.fault.times.min(FIRINGS_MAX) && !is_past && spec.after.as_ref().is_none_or(has_fired)
+        };
+        let within = self.specs.iter().zip(&self.fired).filter(is_pending).map(|(spec, _)| spec.within).max()?;
+        Some(steps_ended.max(self.calm_since) + within)
+    }
+}
+
+/// The rules of one application, for its proxy. The plan check has accepted their names.
+pub(in crate::engine) fn proxy_rules(specs: &[RuleSpec]) -> Option<Vec<Rule>> {
+    let rule = |RuleSpec { fault: spec, after, .. }: &RuleSpec| {
+        let api = api_key(&spec.api)?;
+        let code = || spec.error.as_deref().and_then(error_named);
+        let fault = match spec.action {
+            RuleAction::Error => Fault::Error { api, code: code()? },
+            RuleAction::ErrorAfter => Fault::ErrorAfter { api, code: code()? },
+            RuleAction::Reset => Fault::LoseRequest(Duration::ZERO),
+            RuleAction::LoseRequest => Fault::LoseRequest(spec.delay().unwrap_or(IDLE_TIMEOUT)),
+            RuleAction::LoseResponse => Fault::LoseResponse(spec.delay().unwrap_or(IDLE_TIMEOUT)),
+            RuleAction::Delay => Fault::Delay { api, delay: spec.delay()? },
+            RuleAction::Hold => Fault::Hold(spec.delay()?),
+            _ => Fault::Action,
+        };
+        let after = specs.iter().position(|earlier| Some(&earlier.name) == after.as_ref());
+        Some(Rule { fault, api: Some(api), phase: spec.phase, after, nth: spec.nth, times: spec.times, share: 1.0 })
+    };
+    specs.iter().map(rule).collect()
+}
+
+impl Tracker {
+    pub(in crate::engine) fn follow_rules(&mut self, at: Moment, specs: Vec<RuleSpec>) {
+        self.rules = Rules { fired: vec![0; specs.len()], specs, is_on: true, ..Rules::default() };
+        self.report_rules(at);
+    }
+
+    pub(super) fn report_rules(&mut self, at: Moment) {
+        for (spec, &fired) in self.rules.specs.iter().zip(&self.rules.fired) {
+            self.outbox.event(at, AppEvent::Rule { name: spec.name.clone(), description: spec.fault.to_string(), fired });
+        }
+    }
+
+    pub(super) fn phase(&self, now: Moment, index: u32) -> ClientPhase {
+        let Some(instance) = self.instances.get(&index) else { return ClientPhase::StartUp };
+        let start_up = if instance.process == 0 { FIRST_START_UP } else { LATER_START_UP };
+        if !instance.is_up() || self.recovery.is_concluded {
+            ClientPhase::Shutdown
+        } else if instance.lifetime.first_progress.is_none_or(|first| now.since(first) < start_up) {
+            ClientPhase::StartUp
+        } else if instance.joining_since.is_some() || now < instance.rebalancing_until {
+            ClientPhase::Rebalance
+        } else if self.rules.is_interrupted || self.resends.owed_since().is_some() {
+            ClientPhase::Recovery
+        } else if instance.pace.transactions.is_empty() {
+            ClientPhase::Steady
+        } else {
+            ClientPhase::Transaction
+        }
+    }
+
+    pub(super) fn rules_request(&mut self, index: u32, call: &Call) {
+        let phase = self.phase(call.sent_at, index);
+        if let Body::Member(member) = &call.body {
+            let known = &mut self.instance(index).lifetime.member;
+            let is_static = member.is_static || known.as_ref().is_some_and(|known| known.is_static);
+            *known = (!member.is_leaving && !member.member.is_empty()).then(|| Membership { is_static, ..member.clone() });
+        }
+        self.resends.request(call);
+        if !call.expects_response {
+            self.progressed(call.sent_at, index, call.sent_at, true);
+        }
+        if let Some(event) = self.refetches.request(index, call, phase) {
+            self.once(call.sent_at, event);
+        }
+        let rules = &mut self.rules;
+        let nth = rules.occurrences.entry((phase, call.api)).or_default();
+        if *nth < OCCURRENCES_MAX {
+            *nth += 1;
+            let after = rules.last.filter(|_| rules.is_interrupted).map(|(rule, _)| rules.specs[rule].name.clone());
+            self.outbox.event(call.sent_at, AppEvent::Point(Point { api: api_name(call.api), phase, nth: (*nth).into(), after }));
+        }
+    }
+
+    pub(super) fn rules_response(
+        &mut self,
+        at: Moment,
+        (index, node): (u32, BrokerId),
+        (call, reply): (&Call, &Reply),
+        error: Option<ErrorCode>,
+    ) {
+        self.trace(at, (index, node), call, Some(error));
+        self.resends.response(at, index, call, reply);
+        self.refetches.response(call, error.is_none());
+        let has_records = matches!(&reply.content, Content::Partitions(all) if all.iter().any(|one| one.records > 0));
+        let is_write = match &call.body {
+            _ if error.is_some() => return,
+            Body::Produce(produce) if produce.transaction.is_none() => true,
+            Body::EndTransaction { commits: true, .. } => true,
+            Body::Fetch(_) if has_records => false,
+            _ => return,
+        };
+        self.progressed(at, index, call.sent_at, is_write);
+    }
+
+    fn progressed(&mut self, at: Moment, index: u32, sent_at: Moment, is_write: bool) {
+        self.instance(index).lifetime.first_progress.get_or_insert(at);
+        let rules = &mut self.rules;
+        if is_write {
+            rules.writes = rules.writes.saturating_add(1);
+            rules.wrote_at = at;
+        }
+        let Some(ended) = rules.interrupted_since().filter(|ended| !rules.is_acting() && sent_at >= *ended + REACTS_WITHIN) else { return };
+        rules.owes_write &= !is_write;
+        let is_ready = |one: &Instance| !one.is_running() || (one.lifetime.first_progress.is_some() && one.joining_since.is_none());
+        let mut reads = self.reads.all.values().filter(|read| !read.is_exempt && !read.is_gone);
+        if !rules.owes_write
+            && self.instances.values().all(is_ready)
+            && reads.all(|read| read.received_at > ended || !read.backlog.has_undelivered())
+        {
+            rules.is_interrupted = false;
+            rules.calm_since = at;
+            self.outbox.event(at, AppEvent::Recovered);
+        }
+    }
+
+    pub(super) fn fired(&mut self, at: Moment, (instance, node): (u32, BrokerId), rule: usize, fault: Fault) {
+        let rules = &mut self.rules;
+        rules.fired[rule] += 1;
+        rules.running_actions += u32::from(fault == Fault::Action);
+        if rules.fired[rule] > FIRINGS_MAX {
+            return;
+        }
+        let ends = at + if let Fault::Hold(time) | Fault::Delay { delay: time, .. } = fault { time } else { Duration::ZERO };
+        rules.last = Some((rule, rules.last.map_or(ends, |(_, ended)| ended.max(ends))));
+        rules.is_interrupted = self.closed_at.is_none();
+        rules.owes_write |= rules.writes >= WRITES_MIN && at.since(rules.wrote_at) <= WROTE_WITHIN && !self.recovery.writes_irregularly;
+        rules.occurrences.retain(|(phase, _), _| *phase >= ClientPhase::Transaction);
+        rules.recent.drain(..).for_each(|(at, exchange)| self.outbox.event(at, AppEvent::Exchange(exchange)));
+        rules.to_trace = TRACED_AFTER;
+        self.outbox.event(at, AppEvent::Fired(Firing { rule: rules.specs[rule].name.clone(), instance, node }));
+    }
+
+    /// An action on a process or on the cluster is over.
+    pub(in crate::engine) fn acted(&mut self, at: Moment, rule: usize, outcome: Result<(), String>) {
+        self.rules.running_actions -= 1;
+        if let Some((_, ended)) = self.rules.last.as_mut().filter(|_| self.rules.fired[rule] <= FIRINGS_MAX) {
+            *ended = at.max(*ended);
+        }
+        self.reads.habits.disturbed_at = self.reads.habits.disturbed_at.max(at);
+        if let Err(why) = outcome {
+            self.once(at, AppEvent::RuleFailed { rule: self.rules.specs[rule].name.clone(), why });
+        }
+    }
+
+    /// `response` is `None` if there was none, and otherwise its error.
+    pub(super) fn trace(&mut self, at: Moment, (instance, node): (u32, BrokerId), call: &Call, response: Option<Option<ErrorCode>>) {
+        let exchange = Exchange {
+            instance,
+            node,
+            api: api_name(call.api),
+            took_us: at.micros_from(call.sent_at),
+            is_answered: response.is_some(),
+            error: response.flatten().map(ErrorCode::name),
+        };
+        let rules = &mut self.rules;
+        if rules.to_trace > 0 {
+            rules.to_trace -= 1;
+            return self.outbox.event(at, AppEvent::Exchange(exchange));
+        }
+        if rules.recent.len() == TRACED_BEFORE {
+            rules.recent.pop_front();
+        }
+        rules.recent.push_back((at, exchange));
+    }
+
+    /// The last exchanges before the end of the load.
+    pub(super) fn end_trace(&mut self) {
+        if self.rules.has_fired() {
+            self.rules.recent.drain(..).for_each(|(at, exchange)| self.outbox.event(at, AppEvent::Exchange(exchange)));
+        }
+    }
+
+    /// The group member of an instance's last process, unless it has left.
+    pub(in crate::engine) fn member(&self, index: u32) -> Option<Membership> {
+        let member = self.instances.get(&index)?.lifetime.member.clone();
+        member.filter(|member| matches!(member.protocol, GroupProtocol::Classic | GroupProtocol::Consumer))
+    }
+
+    pub(in crate::engine) fn has_progressed(&self, index: u32) -> bool {
+        self.instances.get(&index).is_some_and(|instance| instance.lifetime.first_progress.is_some())
+    }
+
+    pub(in crate::engine) fn is_closed(&self) -> bool {
+        self.closed_at.is_some()
+    }
+}

@@ -1,0 +1,220 @@
+//! The faults to try at the points that runs have shown, each with a rank. A lower rank is tried earlier.
+//!
+//! Ranks follow how often a cluster causes a fault, and how much time a correct client needs to recover from it. They never depend on the
+//! client library.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use super::fault::{Fault, Injection};
+use crate::ids::ClientPhase;
+use crate::kafka::proxy::errors::{BrokerError, Effect, Origin, Reaction, errors_of};
+use crate::model::{RequestFault, RuleAction};
+use crate::record::apps::Point;
+
+/// The APIs whose requests change something, so that it matters whether a request or its response is lost.
+const WRITING: [&str; 9] = [
+    "Produce",
+    "OffsetCommit",
+    "TxnOffsetCommit",
+    "EndTxn",
+    "InitProducerId",
+    "AddPartitionsToTxn",
+    "AddOffsetsToTxn",
+    "LeaveGroup",
+    "ShareAcknowledge",
+];
+
+/// A member that loses these responses leaves a second member ID behind, for which the group waits a whole session.
+const JOINING: [&str; 3] = ["JoinGroup", "SyncGroup", "ConsumerGroupHeartbeat"];
+
+/// The APIs that a working application sends all the time, best first.
+const DATA: [&str; 3] = ["Produce", "Fetch", "ShareFetch"];
+
+/// Longer than the usual poll timeout, and shorter than any request timeout.
+const DELAY_MS: u64 = 2_000;
+
+/// Long enough for the client to reconnect, retry and go on.
+const HOLD_MS: u64 = 500;
+
+/// Resets race with whatever the client is doing, so one is rarely enough.
+const WRITE_RESETS: u64 = 16;
+const READ_RESETS: u64 = 4;
+
+const BROKER_KILL_RANK: u32 = 3;
+
+/// Added for a fault from which a correct client needs one of its long timers to recover.
+const SLOW: u32 = 10;
+
+/// What the clean run has shown of the application.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(super) struct Profile {
+    pub(super) points: Vec<Point>,
+    /// The longest time between two requests of an API, in seconds.
+    pub(super) intervals: BTreeMap<String, u64>,
+    pub(super) is_member: bool,
+    pub(super) uses_group: bool,
+    pub(super) uses_transactions: bool,
+    /// One partition that it reads or writes.
+    pub(super) partition: Option<String>,
+    /// What the wire cannot show of it.
+    pub(super) blind_spots: Vec<String>,
+}
+
+pub(super) type Ranked = (u32, Fault);
+
+impl Profile {
+    fn is_routine(&self, api: &str) -> bool {
+        self.points.iter().any(|point| point.api == api && point.phase >= ClientPhase::Transaction)
+    }
+
+    pub(super) fn interval(&self, api: &str) -> Duration {
+        Duration::from_secs(self.intervals.get(api).copied().filter(|_| self.is_routine(api)).unwrap_or(1))
+    }
+
+    /// A longer recovery is suspect. A member notices a rebalance by its next heartbeat, and proves its progress by its next commit.
+    pub(super) fn patience(&self) -> Duration {
+        let of_group = self.interval("Heartbeat").max(self.interval("OffsetCommit") * 3 / 2);
+        Duration::from_secs(5) + if self.uses_group { of_group } else { Duration::ZERO }
+    }
+
+    /// Roughly the time that a fault adds to a trial.
+    pub(super) fn cost(&self, fault: &Fault) -> Duration {
+        let cost = |request: &RequestFault| {
+            let action = match request.action {
+                RuleAction::AddInstance => 6,
+                RuleAction::Restart | RuleAction::Kill | RuleAction::Evict => 2,
+                _ => 0,
+            };
+            let wait = if request.phase >= Some(ClientPhase::Transaction) { self.interval(&request.api) * 3 / 4 } else { Duration::ZERO };
+            (wait + Duration::from_secs(action) + request.delay().unwrap_or_default()) * request.times as u32
+        };
+        fault.requests().map(cost).sum()
+    }
+
+    /// The request at which the faults that need no particular request are injected.
+    fn anchor(&self) -> Option<&Point> {
+        let routine = |api: &str| self.points.iter().filter(|point| point.api == api && point.nth == 1).max_by_key(|point| point.phase);
+        DATA.into_iter().filter(|api| self.is_routine(api)).find_map(routine)
+    }
+
+    pub(super) fn singles(&self, may_scale: bool) -> Vec<Ranked> {
+        let mut faults = Vec::new();
+        if let Some(anchor) = self.anchor() {
+            let events = [
+                (0, RuleAction::MoveLeaders, None, true),
+                (0, RuleAction::Restart, Some(500), true),
+                (0, RuleAction::AddInstance, Some(1_000), self.is_member && may_scale),
+                (1, RuleAction::Kill, None, true),
+                (2, RuleAction::Evict, None, self.is_member),
+                (5, RuleAction::Pause, Some(DELAY_MS), true),
+            ];
+            let possible = events.into_iter().filter(|(.., is_possible)| *is_possible);
+            faults.extend(possible.map(|(rank, action, delay_ms, _)| (rank, Fault::of(at(anchor, action, delay_ms)))));
+        }
+        // What a shutdown breaks shows only after the next start, so those points are tried in pairs with a restart.
+        for point in self.points.iter().filter(|point| point.phase != ClientPhase::Shutdown) {
+            let is_routine = point.phase >= ClientPhase::Transaction;
+            let has_second = self.points.iter().any(|other| (&other.api, other.phase, other.nth) == (&point.api, point.phase, 2));
+            let extra = match point.nth {
+                1 if is_routine && !has_second && !WRITING.contains(&point.api.as_str()) => 6,
+                1 => 0,
+                _ if is_routine => continue,
+                _ => 5,
+            };
+            // Faults at the first start take a trial each, and the routine requests get theirs later anyway.
+            let extra = extra + if !is_routine && self.is_routine(&point.api) { 4 } else { 0 };
+            faults.extend(at_point(point).into_iter().map(|(rank, request)| (rank + extra, Fault::of(request))));
+        }
+        let roles = [
+            self.uses_transactions.then(|| "transaction-coordinator-of(app)".to_owned()),
+            self.uses_group.then(|| "coordinator-of(app)".to_owned()),
+            self.partition.as_ref().map(|partition| format!("leader-of({partition})")),
+        ];
+        let kills = roles.into_iter().flatten().map(|kill_broker| Fault(vec![Injection::Broker { kill_broker }]));
+        faults.extend((BROKER_KILL_RANK..).zip(kills));
+        faults
+    }
+
+    /// The second faults for a request that the application sent while it recovered from `first`. `None`: single faults cover the point.
+    pub(super) fn pairs(&self, first: &RequestFault, point: &Point) -> Option<Pairs> {
+        let is_routine = self.is_routine(&point.api);
+        let extra = match (first.action, point.phase) {
+            _ if point.nth > 1 || first.phase < Some(ClientPhase::Transaction) => return None,
+            (RuleAction::Restart, ClientPhase::StartUp) if is_routine => 4,
+            (RuleAction::Restart, ClientPhase::StartUp) => 1,
+            (RuleAction::Restart, ClientPhase::Shutdown) => 3,
+            (RuleAction::AddInstance, ClientPhase::Rebalance) if DATA.contains(&point.api.as_str()) => 5,
+            (RuleAction::AddInstance, ClientPhase::Rebalance) => 1 + 2 * u32::from(!WRITING.contains(&point.api.as_str())),
+            (RuleAction::Restart | RuleAction::Kill | RuleAction::AddInstance | RuleAction::Pause, _) => return None,
+            (RuleAction::MoveLeaders, ClientPhase::Recovery) if !is_routine => 1,
+            (_, ClientPhase::Recovery | ClientPhase::Rebalance) if !is_routine => 4,
+            // The retry of a request whose outcome is unknown.
+            (RuleAction::LoseResponse, ClientPhase::Recovery) if point.api == first.api => 2,
+            _ => return None,
+        };
+        let trigger = if first.action.is_outside_proxy() || point.api == first.api { first.action.name() } else { "any" };
+        let first = Injection::Request(RequestFault { times: 1, ..first.clone() });
+        let pair = |(rank, second)| (rank + extra, Fault(vec![first.clone(), Injection::Request(second)]));
+        Some(Pairs {
+            aim: format!("{trigger} {} {}", point.phase.name(), point.api),
+            faults: at_point(point).into_iter().map(pair).collect(),
+        })
+    }
+}
+
+pub(super) struct Pairs {
+    /// Many first faults lead to the same request. Only the first of them gets pairs.
+    pub(super) aim: String,
+    pub(super) faults: Vec<Ranked>,
+}
+
+fn at(point: &Point, action: RuleAction, delay_ms: Option<u64>) -> RequestFault {
+    RequestFault { api: point.api.clone(), phase: Some(point.phase), nth: point.nth, times: 1, action, error: None, delay_ms }
+}
+
+fn at_point(point: &Point) -> Vec<(u32, RequestFault)> {
+    let api = point.api.as_str();
+    let (is_data, is_writing) = (DATA.contains(&api), WRITING.contains(&api));
+    let is_routine = point.phase >= ClientPhase::Transaction;
+    let joining = if JOINING.contains(&api) { SLOW } else { 0 };
+    let times = if is_writing { WRITE_RESETS } else { READ_RESETS };
+    let resets = RequestFault { times: if is_data && is_routine { times } else { 1 }, ..at(point, RuleAction::Reset, None) };
+    let mut faults = vec![
+        (if is_data { 1 } else { 3 } + joining, resets),
+        (if is_routine { 4 } else { 1 }, at(point, RuleAction::Delay, Some(DELAY_MS))),
+        (2 * SLOW, at(point, RuleAction::LoseRequest, None)),
+    ];
+    if is_writing || joining > 0 {
+        faults.push((2 + joining, at(point, RuleAction::LoseResponse, Some(0))));
+    }
+    if is_writing {
+        faults.push((if is_routine { 3 } else { 7 }, at(point, RuleAction::Hold, Some(HOLD_MS))));
+    }
+    if is_writing && is_routine {
+        faults.push((2, at(point, RuleAction::Kill, None)));
+    }
+    let (injected, real): (Vec<&BrokerError>, Vec<_>) = errors_of(api).iter().partition(|error| error.origin == Origin::Injected);
+    for (rank, error) in (1..).zip(injected) {
+        let rank = if error.reaction == Reaction::MayStop { 5 } else { rank };
+        let with = |action| RequestFault { error: Some(error.name.to_owned()), ..at(point, action, None) };
+        // The name of one such error says that the records were appended.
+        faults.extend((!error.name.ends_with("AFTER_APPEND")).then(|| (rank, with(RuleAction::Error))));
+        faults.extend((error.effect == Effect::Unknown).then(|| (rank + u32::from(!is_data), with(RuleAction::ErrorAfter))));
+    }
+    if real.iter().any(|error| error.origin == Origin::LeaderMove) {
+        faults.push((2, at(point, RuleAction::MoveLeaders, None)));
+    }
+    // A member has no ID before its first JoinGroup.
+    if real.iter().any(|error| error.origin == Origin::Eviction) && (point.phase != ClientPhase::StartUp || api == "SyncGroup") {
+        faults.push((3, at(point, RuleAction::Evict, None)));
+    }
+    let extra = match api {
+        "ApiVersions" => 4,
+        _ if errors_of(api).is_empty() && !is_data && !is_writing => 8,
+        _ => 0,
+    };
+    faults.into_iter().map(|(rank, fault)| (rank + extra, fault)).collect()
+}

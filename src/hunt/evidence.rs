@@ -1,0 +1,95 @@
+//! The requests and the log lines around the faults of a finding.
+
+use serde::{Deserialize, Serialize};
+
+use crate::analyze::apps::model::App;
+
+/// Of a longer sequence or log, the middle is left out.
+const FIRST: usize = 18;
+const LAST: usize = 6;
+
+const LINES_BEFORE_ERROR: usize = 3;
+const LINE_CHARS_MAX: usize = 240;
+const ERROR_WORDS: [&str; 5] = ["error", "exception", "failed", "fatal", "panic"];
+
+/// One row of the sequence diagram.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "kind", rename_all = "snake_case")]
+pub(crate) enum Message {
+    /// `count` equal exchanges in a row, from this time on. `broker` is that of the first.
+    Exchange {
+        at_ms: i64,
+        instance: u32,
+        broker: i32,
+        api: String,
+        response: String,
+        is_success: bool,
+        count: usize,
+    },
+    Fault {
+        at_ms: i64,
+        description: String,
+    },
+    Omitted {
+        count: usize,
+    },
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Evidence {
+    pub(crate) sequence: Vec<Message>,
+    pub(crate) log: Vec<String>,
+}
+
+impl Evidence {
+    pub(super) fn of(app: &App, log: &str) -> Self {
+        Self { sequence: shortened(sequence(app), |count| Message::Omitted { count }), log: excerpt(log) }
+    }
+}
+
+fn sequence(app: &App) -> Vec<Message> {
+    let mut timed = Vec::new();
+    for firing in &app.trace.firings {
+        let description = app.rules.iter().find(|rule| rule.name == firing.what.rule).map(|rule| rule.description.clone());
+        timed.extend(description.map(|description| (firing.at_ms, Message::Fault { at_ms: firing.at_ms, description })));
+    }
+    for exchange in &app.trace.exchanges {
+        let (at_ms, one) = (exchange.at_ms, &exchange.what);
+        let response = if one.is_answered { one.error.as_deref().unwrap_or("OK") } else { "no response" }.to_owned();
+        let is_success = one.is_answered && one.error.is_none();
+        let (instance, broker, api) = (one.instance, one.node.0, one.api.clone());
+        timed.push((at_ms, Message::Exchange { at_ms, instance, broker, api, response, is_success, count: 1 }));
+    }
+    timed.sort_by_key(|(at_ms, _)| *at_ms);
+    let mut all: Vec<Message> = timed.into_iter().map(|(_, message)| message).collect();
+    all.dedup_by(|next, first| match (next, first) {
+        (Message::Exchange { instance, api, response, .. }, Message::Exchange { instance: by, api: of, response: got, count, .. }) => {
+            let is_repeat = (instance, api, response) == (by, of, got);
+            *count += usize::from(is_repeat);
+            is_repeat
+        }
+        _ => false,
+    });
+    // Of a fault that fired repeatedly, the last firings matter.
+    let faults: Vec<usize> = (0..all.len()).filter(|at| matches!(all[*at], Message::Fault { .. })).collect();
+    let start = faults.iter().rev().take(2).next_back().map_or(0, |at| at.saturating_sub(LINES_BEFORE_ERROR));
+    all.split_off(start)
+}
+
+/// From shortly before the first error on, or else the end.
+fn excerpt(log: &str) -> Vec<String> {
+    let lines: Vec<&str> = log.lines().collect();
+    let is_error = |line: &&str| ERROR_WORDS.iter().any(|word| line.to_lowercase().contains(word));
+    let start = lines.iter().position(is_error).map_or(lines.len().saturating_sub(FIRST), |at| at.saturating_sub(LINES_BEFORE_ERROR));
+    let printable = |line: &&str| line.chars().take(LINE_CHARS_MAX).map(|one| if one.is_control() { ' ' } else { one }).collect();
+    shortened(lines[start..].iter().map(printable).collect(), |count| format!("... {count} more lines"))
+}
+
+fn shortened<T>(mut all: Vec<T>, gap: impl Fn(usize) -> T) -> Vec<T> {
+    if all.len() > FIRST + LAST + 1 {
+        let omitted = FIRST..all.len() - LAST;
+        let marker = gap(omitted.len());
+        all.splice(omitted, [marker]);
+    }
+    all
+}

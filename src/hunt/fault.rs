@@ -1,0 +1,205 @@
+//! The faults of a hunt, and the trials that hold them.
+
+use std::fmt;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use crate::digits::joined;
+use crate::ids::ClientPhase;
+use crate::kafka::proxy::errors::{Reaction, broker_error};
+use crate::model::units::show_duration;
+use crate::model::{RequestFault, RuleAction};
+
+/// A race that one firing in ten triggers is then missed twice in a thousand runs.
+const TIMES_MAX: u64 = 60;
+
+/// Each of these takes seconds.
+const ACTIONS_MAX: u64 = 4;
+
+const TIMES_FACTOR: u64 = 12;
+
+/// The field names are an interface: `hunt.json` holds them in `rules`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(untagged)]
+pub(crate) enum Injection {
+    Request(RequestFault),
+    /// The broker with this role is killed, and stays down.
+    Broker {
+        kill_broker: String,
+    },
+}
+
+/// One injection, or two, of which the second is aimed at the recovery from the first.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Fault(pub(crate) Vec<Injection>);
+
+impl Injection {
+    pub(super) fn request(&self) -> Option<&RequestFault> {
+        if let Self::Request(request) = self { Some(request) } else { None }
+    }
+
+    /// A correct client may stop on it.
+    pub(super) fn is_fatal(&self) -> bool {
+        let known = self.request().and_then(|request| broker_error(&request.api, request.error.as_deref()?));
+        known.is_some_and(|known| known.reaction == Reaction::MayStop)
+    }
+
+    /// Each firing then waits for the recovery from the one before, so more of them do not use up the client's retries.
+    fn is_repeatable(&self) -> bool {
+        self.request().is_some_and(|request| request.phase >= Some(ClientPhase::Transaction)) && !self.is_fatal()
+    }
+}
+
+impl Fault {
+    pub(super) fn of(request: RequestFault) -> Self {
+        Self(vec![Injection::Request(request)])
+    }
+
+    pub(super) fn requests(&self) -> impl DoubleEndedIterator<Item = &RequestFault> {
+        self.0.iter().filter_map(Injection::request)
+    }
+
+    pub(super) fn kills_broker(&self) -> bool {
+        self.0.iter().any(|injection| injection.request().is_none())
+    }
+
+    /// A trial has only one first start.
+    pub(super) fn needs_first_start(&self) -> bool {
+        self.requests().next().is_some_and(|first| first.phase == Some(ClientPhase::StartUp))
+    }
+
+    pub(super) fn with_times(&self, times: u64) -> Self {
+        let mut fault = self.clone();
+        if fault.0[0].is_repeatable() {
+            for injection in &mut fault.0 {
+                if let Injection::Request(request) = injection {
+                    request.times = times;
+                }
+            }
+        }
+        fault
+    }
+
+    pub(super) fn times(&self) -> u64 {
+        self.requests().next().map_or(1, |first| first.times)
+    }
+
+    /// More likely to trigger a race, unless it is at its limit.
+    pub(super) fn stronger(&self) -> Self {
+        let is_slow = self.requests().any(|request| request.action.is_outside_proxy() || request.delay_ms > Some(1_000));
+        self.with_times((self.times() * TIMES_FACTOR).min(if is_slow { ACTIONS_MAX } else { TIMES_MAX }))
+    }
+}
+
+impl fmt::Display for Injection {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Request(request) => request.fmt(f),
+            Self::Broker { kill_broker } => write!(f, "the broker {kill_broker} is killed and stays down"),
+        }
+    }
+}
+
+impl fmt::Display for Fault {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&joined(&self.0, ", and then "))
+    }
+}
+
+/// A fault in a trial, with the position of the catalog entry that it comes from.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Part {
+    pub(super) entry: usize,
+    pub(super) fault: Fault,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Purpose {
+    Clean,
+    Search,
+    Suspect(usize),
+    /// A repeat without a fault.
+    Control,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct Trial {
+    pub(crate) number: u32,
+    pub(super) purpose: Purpose,
+    pub(super) parts: Vec<Part>,
+    /// How long the application may take to recover. `None`: as long as in any run.
+    pub(crate) grace: Option<Duration>,
+    /// How long the run waits for a rule to fire.
+    pub(super) within: Duration,
+}
+
+pub(super) fn rule_name(part: usize, injection: usize) -> String {
+    if injection == 0 { format!("fault-{}", part + 1) } else { format!("fault-{}-then", part + 1) }
+}
+
+impl Trial {
+    /// No other trial may share the cluster with it.
+    pub(crate) fn kills_broker(&self) -> bool {
+        self.parts.iter().any(|part| part.fault.kills_broker())
+    }
+
+    pub(crate) fn is_clean_run(&self) -> bool {
+        self.purpose == Purpose::Clean
+    }
+
+    pub(crate) fn describe(&self) -> String {
+        match (self.purpose, &self.parts[..]) {
+            (Purpose::Clean, _) => "clean run".to_owned(),
+            (Purpose::Control, _) => "repeat without a fault".to_owned(),
+            (_, [only]) => only.fault.to_string(),
+            (_, parts) => format!("{} faults", parts.len()),
+        }
+    }
+
+    /// The `[phases]` table. Rules extend the run by themselves.
+    pub(crate) fn phases(&self) -> String {
+        let (warmup, steady, recovery) = match self.purpose {
+            // Two commits at the usual interval.
+            Purpose::Clean => (1, 1, 11),
+            Purpose::Control => (1, 1, 4),
+            _ if self.kills_broker() => (3, 2, 5),
+            _ => (1, 1, 1),
+        };
+        format!("[phases]\nwarmup = \"{warmup}s\"\nsteady = \"{steady}s\"\nrecovery = \"{recovery}s\"\n")
+    }
+
+    /// The `[[rule]]` and `[[step]]` tables.
+    pub(crate) fn tables(&self) -> String {
+        let mut text = String::new();
+        for (part, Part { fault, .. }) in self.parts.iter().enumerate() {
+            for (at, injection) in fault.0.iter().enumerate() {
+                text += &match injection {
+                    Injection::Request(request) => self.rule_table(part, at, request),
+                    Injection::Broker { kill_broker } => {
+                        format!("\n[[step]]\nat = \"0s\"\nkill = {{ broker = {} }}\n", toml::Value::from(kill_broker.as_str()))
+                    }
+                };
+            }
+        }
+        text
+    }
+
+    fn rule_table(&self, part: usize, at: usize, request: &RequestFault) -> String {
+        let texts = [
+            ("name", Some(rule_name(part, at))),
+            ("after", at.checked_sub(1).map(|first| rule_name(part, first))),
+            ("api", Some(request.api.clone())),
+            ("phase", request.phase.map(|phase| phase.name().to_owned())),
+            ("action", Some(request.action.name().to_owned())),
+            ("error", request.error.clone()),
+            ("delay", request.delay().map(show_duration)),
+            ("within", self.grace.map(|_| show_duration(self.within))),
+        ];
+        let mut text = "\n[[rule]]\n".to_owned();
+        text.extend(texts.into_iter().filter_map(|(key, value)| Some(format!("{key} = {}\n", toml::Value::from(value?)))));
+        let counts = [("nth", request.nth), ("times", request.times)];
+        text.extend(counts.into_iter().filter(|(_, count)| *count > 1).map(|(key, count)| format!("{key} = {count}\n")));
+        text
+    }
+}

@@ -1,0 +1,239 @@
+//! What a trial has shown, read from the analysis of its run.
+
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use super::catalog::Profile;
+use super::evidence::Evidence;
+use super::fault::{Fault, Part, Trial, rule_name};
+use crate::analyze::apps::model::{App, Bug, BugKind, Hang};
+use crate::analyze::findings::{Findings, Verdict};
+use crate::analyze::incident::model::Diagnosis;
+use crate::record::apps::{Point, Symptom as Stall};
+
+/// With one of these reasons, the trial was not the planned experiment.
+const VOIDING: [&str; 8] = [
+    "interrupted",
+    "incomplete_recording",
+    "events_lost",
+    "proxy_file_limit",
+    "tracking_limit",
+    "client_file_limit",
+    "unplanned_fault",
+    "rule_failed",
+];
+
+/// With one of these, the lack of a symptom proves nothing.
+const INCONCLUSIVE: [&str; 6] = ["flow_unknown", "check_unknown", "helper_unknown", "app_input_unknown", "step_failed", "step_no_op"];
+
+/// A hunt measures no latency, and says what it could not audit.
+const HARMLESS: [&str; 3] = ["generator_late", "generator_stalled", "not_audited"];
+
+/// If chaos itself got no CPU time for this long, the application may have got none either.
+const STARVED_US: u64 = 2_000_000;
+
+/// In the order in which one explains another. The names are an interface: `hunt.json` holds them in `symptom`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Kind {
+    Crash,
+    Hang,
+    Loss,
+    Skipped,
+    BrokenGuarantee,
+    CheckFailed,
+    FailedSends,
+    Repeated,
+    RequestLoop,
+    ClientBug,
+}
+
+impl Kind {
+    /// The application may only be slow, so the symptom counts only after the full wait of an ordinary run.
+    pub(super) fn needs_full_wait(self) -> bool {
+        matches!(self, Self::Hang | Self::FailedSends | Self::RequestLoop | Self::BrokenGuarantee | Self::CheckFailed)
+    }
+
+    /// What a correct client may do after an error that is fatal by design.
+    pub(super) fn is_stopping(self) -> bool {
+        matches!(self, Self::Crash | Self::Hang | Self::FailedSends)
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Symptom {
+    pub(super) kind: Kind,
+    /// A few words. Equal words and an equal API mean one cause.
+    pub(super) title: String,
+    /// As the run reports it.
+    pub(super) detail: String,
+    pub(super) at_ms: Option<i64>,
+}
+
+/// The injections of one part that fired.
+#[derive(Clone, Debug)]
+pub(super) struct Fired {
+    pub(super) part: Part,
+    pub(super) is_complete: bool,
+    pub(super) times: u64,
+    pub(super) last_ms: i64,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Outcome {
+    /// The one that explains most first.
+    pub(super) symptoms: Vec<Symptom>,
+    /// In order of time.
+    pub(super) fired: Vec<Fired>,
+    /// The application had not worked again after the last firing.
+    pub(super) is_interrupted: bool,
+    /// By the part from which the application was recovering.
+    pub(super) points: Vec<(usize, Point)>,
+    /// Why the trial proves nothing.
+    pub(super) doubt: Option<String>,
+    /// How long the run waited for the application's recovery.
+    pub(super) waited: Duration,
+    /// The reasons for which a run without faults is not healthy, and their verdict.
+    pub(super) problems: Vec<String>,
+    pub(super) is_failure: bool,
+    pub(super) profile: Profile,
+    pub(super) evidence: Evidence,
+}
+
+impl Outcome {
+    /// `log` is the application's output. `namespace` is removed from the names of topics and groups.
+    pub(crate) fn of(trial: &Trial, findings: &Findings, diagnosis: &Diagnosis, log: &str, namespace: &str) -> Self {
+        let texts = findings.reasons.iter().map(|text| text.replace(namespace, ""));
+        let reasons: Vec<(&str, String)> = diagnosis.reason_codes.iter().copied().zip(texts).collect();
+        let reason = |codes: &[&str]| reasons.iter().find(|(code, _)| codes.contains(code)).map(|(_, text)| text.clone());
+        let problems = reasons.iter().filter(|(code, _)| !HARMLESS.contains(code)).map(|(_, text)| text.clone()).collect();
+        let is_failure = matches!(findings.verdict, Verdict::Fail | Verdict::Hang);
+        let Some(app) = diagnosis.apps.iter().find(|app| app.is_process()) else {
+            return Self { doubt: Some("the application did not start".to_owned()), problems, is_failure, ..Self::default() };
+        };
+        let mut symptoms = symptoms(app, &reasons);
+        symptoms.iter_mut().for_each(|symptom| symptom.detail = symptom.detail.replace(namespace, ""));
+        let is_starved = findings.generator.standstill_max_us > STARVED_US;
+        let doubt = reason(&VOIDING)
+            .filter(|_| !app.has_crashed() || reason(&VOIDING[..VOIDING.len() - 1]).is_some())
+            .or_else(|| is_starved.then(|| "the machine was overloaded".to_owned()))
+            .or_else(|| reason(&INCONCLUSIVE).filter(|_| symptoms.is_empty()));
+        let last_firing = app.trace.firings.last().map(|firing| firing.at_ms);
+        let part_of = |rule: &str| (0..trial.parts.len()).find(|part| rule_name(*part, 0) == rule);
+        Self {
+            symptoms,
+            fired: fired(trial, app),
+            is_interrupted: last_firing > app.trace.recoveries_ms.last().copied(),
+            points: app.trace.points.iter().filter_map(|point| Some((part_of(point.after.as_deref()?)?, point.clone()))).collect(),
+            doubt,
+            waited: Duration::from_millis(app.work.as_ref().map_or(0, |work| work.grace_ms.unsigned_abs())),
+            problems,
+            is_failure,
+            profile: profile(app, diagnosis, namespace),
+            evidence: Evidence::of(app, log),
+        }
+    }
+
+    /// Whether the trial's files are worth keeping.
+    pub(crate) fn is_remarkable(&self) -> bool {
+        !self.symptoms.is_empty() || self.doubt.is_some()
+    }
+}
+
+fn fired(trial: &Trial, app: &App) -> Vec<Fired> {
+    let mut all = Vec::new();
+    for (position, Part { entry, fault }) in trial.parts.iter().enumerate() {
+        let firings = |at| app.trace.firings.iter().filter(move |firing| firing.what.rule == rule_name(position, at));
+        let has_fired = |at: &usize| fault.0[*at].request().is_none() || firings(*at).next().is_some();
+        let count = (0..fault.0.len()).take_while(has_fired).count();
+        if count > 0 {
+            all.push(Fired {
+                part: Part { entry: *entry, fault: Fault(fault.0[..count].to_vec()) },
+                is_complete: count == fault.0.len(),
+                times: firings(0).count() as u64,
+                last_ms: (0..count).flat_map(firings).map(|firing| firing.at_ms).max().unwrap_or(0),
+            });
+        }
+    }
+    all.sort_by_key(|fired| fired.last_ms);
+    all
+}
+
+fn symptoms(app: &App, reasons: &[(&str, String)]) -> Vec<Symptom> {
+    let symptom = |kind, title: &str, detail: String, at_ms| Symptom { kind, title: title.to_owned(), detail, at_ms };
+    let mut all = Vec::new();
+    for (code, text) in reasons {
+        let (kind, title) = match *code {
+            "app_crashed" => (Kind::Crash, "crashes"),
+            "app_exited" => (Kind::Crash, "exits with code 0 and leaves its work undone"),
+            "not_recovered" | "nothing_acknowledged" if app.stalls().is_empty() => (Kind::Hang, "does not recover"),
+            "records_lost" => (Kind::Loss, "loses acknowledged records"),
+            "records_skipped" => (Kind::Skipped, "skips records"),
+            "flow_broken" => (Kind::BrokenGuarantee, "breaks the guarantee of a flow"),
+            "check_failed" => (Kind::CheckFailed, "fails a check"),
+            _ => continue,
+        };
+        let exit = app.exits.iter().find(|exit| !exit.what.exit.is_planned).filter(|_| kind == Kind::Crash);
+        all.push(symptom(kind, title, text.clone(), exit.map(|exit| exit.at_ms)));
+    }
+    all.extend(app.stalls().iter().map(|stall| symptom(Kind::Hang, stall_title(stall), stall.describe(&app.name), Some(stall.start_ms))));
+    for Bug { bug, at_ms, evidence } in &app.bugs {
+        let (kind, title) = match bug {
+            BugKind::OffsetJump => (Kind::Skipped, "skips records"),
+            BugKind::NoRetry => (Kind::FailedSends, "drops records without a retry"),
+            BugKind::FetchAfterCommit => (Kind::Repeated, "gets records again after a clean rebalance"),
+            BugKind::CommitRewind => (Kind::Repeated, "moves its committed offset back"),
+            BugKind::RequestLoop => (Kind::RequestLoop, "repeats a request without progress"),
+            BugKind::MetadataStorm | BugKind::EndlessRefresh => (Kind::RequestLoop, "floods the brokers with Metadata requests"),
+            BugKind::NoReconnectBackoff => (Kind::RequestLoop, "reconnects without a backoff"),
+            BugKind::WrongLeader | BugKind::NoRefresh | BugKind::NoRebootstrap => (Kind::ClientBug, "does not follow the cluster"),
+            BugKind::EvictionLoop => (Kind::ClientBug, "keeps losing its place in the group"),
+        };
+        // These times are rounded down to a second.
+        all.push(symptom(kind, title, evidence.trim_end_matches('.').to_owned(), Some(at_ms + 999)));
+    }
+    all.sort_by_key(|symptom| symptom.kind);
+    all
+}
+
+fn stall_title(stall: &Hang) -> &'static str {
+    match stall.symptom {
+        Stall::NeverFetched | Stall::FetchesNothing | Stall::FetchesStopped => "stops reading",
+        Stall::CommitsStopped => "stops committing",
+        Stall::InTransaction => "stops committing its transactions",
+        Stall::Unacknowledged | Stall::CannotWrite | Stall::Silent => "stops writing",
+        Stall::NotResumed => "stops working",
+    }
+}
+
+fn profile(app: &App, diagnosis: &Diagnosis, namespace: &str) -> Profile {
+    let first = app.seconds.first().map_or(0, |one| one.second);
+    let interval = |api: &String| {
+        let seconds: Vec<i64> = app.seconds.iter().filter(|one| one.counts.requests.contains_key(api)).map(|one| one.second).collect();
+        // The first gap can span the start-up.
+        let gaps = Vec::from_iter(seconds.windows(2).map(|pair| pair[1].abs_diff(pair[0])));
+        let usual = gaps.iter().skip(usize::from(gaps.len() > 1)).max().copied();
+        (api.clone(), usual.or(seconds.first().map(|only| only.abs_diff(first))).unwrap_or(0).max(1))
+    };
+    let intervals = app.counts.requests.keys().map(interval).collect();
+    let group = app.work.as_ref().and_then(|work| work.group.as_ref());
+    let has_flow = !diagnosis.flows.is_empty() || !diagnosis.commands.is_empty();
+    let blind_spots = [
+        (
+            app.reads() && !has_flow && !app.is_verifiable(),
+            "whether each fetched record was processed, or processed twice; add --flow or --check",
+        ),
+        (app.writes() && !has_flow && !app.is_verifiable(), "sends that fail before they reach the wire, or after an unknown outcome"),
+        (app.writes_without_acks(), "the loss of records that are sent with acks=0"),
+    ];
+    Profile {
+        points: app.trace.points.clone(),
+        intervals,
+        is_member: group.is_some_and(|group| group.protocol.is_some()),
+        uses_group: group.is_some_and(|group| group.id.is_some()),
+        uses_transactions: app.counts.requests.contains_key("EndTxn"),
+        partition: app.topics.iter().find_map(|topic| Some(format!("{}/0", topic.as_str().strip_prefix(namespace)?))),
+        blind_spots: blind_spots.into_iter().filter(|(applies, _)| *applies).map(|(_, text)| text.to_owned()).collect(),
+    }
+}

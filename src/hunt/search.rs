@@ -1,0 +1,371 @@
+//! The state of a hunt: chooses each trial, and records what it has shown. `--resume` reads it from `state.json`.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use rand::{Rng, SeedableRng};
+use rand_chacha::ChaCha12Rng;
+use serde::{Deserialize, Serialize};
+
+use super::catalog::{Profile, Ranked};
+use super::fault::{Fault, Injection, Part, Purpose, Trial};
+use super::outcome::{Fired, Kind, Outcome, Symptom};
+use super::suspect::{REPEATS_MAX, REPEATS_MIN, Stage, Suspect};
+use crate::model::RuleAction;
+
+/// One process gets faults one after another, each after its recovery from the last, for about this long.
+const TRIAL_COST_MAX: Duration = Duration::from_secs(24);
+const TRIAL_FAULTS_MAX: usize = 16;
+
+/// A trial takes faults of this many ranks. Filling it with unlikely ones would delay the likely ones that did not fit.
+const RANKS_PER_TRIAL: u32 = 4;
+
+/// A fault is given up after so many trials in which it did not fire, or which proved nothing.
+const MISSES_MAX: u32 = 2;
+
+/// A hunt is given up after so many trials in a row that proved nothing.
+const DOUBTS_MAX: u32 = 5;
+
+/// The time to keep for each suspect: the full wait, and two repeats.
+const CONFIRMATION: Duration = Duration::from_secs(80);
+
+/// The share of the time that is kept for further repeats of the findings.
+const REPEAT_SHARE: u32 = 8;
+
+/// A client learns that a killed broker is gone when the controller fences it.
+const FAILOVER: Duration = Duration::from_secs(15);
+
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Settings {
+    pub(crate) seed: u64,
+    /// Whether a second instance can run beside the first.
+    pub(crate) may_scale: bool,
+    /// The ranks are ignored. This is the baseline of the benchmark.
+    pub(crate) is_random: bool,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Budget {
+    pub(crate) total: Duration,
+    pub(crate) remaining: Duration,
+    pub(crate) is_parallel: bool,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Status {
+    Pending,
+    Held,
+    /// See the suspect at this position.
+    Suspect(usize),
+    NeverFired,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(super) struct Entry {
+    pub(super) fault: Fault,
+    /// The rank, and a seeded number that orders equal ranks.
+    order: (u32, u32),
+    pub(super) status: Status,
+    misses: u32,
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Search {
+    pub(super) settings: Settings,
+    /// `None` until the clean run has passed.
+    pub(super) profile: Option<Profile>,
+    /// Why the hunt cannot go on, and whether that is a failure of the application.
+    #[serde(skip)]
+    pub(super) obstacle: Option<(Vec<String>, bool)>,
+    pub(super) entries: Vec<Entry>,
+    aims: BTreeSet<String>,
+    pub(super) suspects: Vec<Suspect>,
+    /// The symptoms of each run without a fault.
+    pub(super) controls: Vec<Vec<Kind>>,
+    started: u32,
+    pub(super) trials: u32,
+    #[serde(skip)]
+    doubts: u32,
+    pub(crate) elapsed: Duration,
+    searched_for: Duration,
+    confirmed_for: Duration,
+    #[serde(skip)]
+    running: Vec<Trial>,
+}
+
+impl Search {
+    pub(crate) fn new(settings: Settings) -> Self {
+        Self { settings, ..Self::default() }
+    }
+
+    /// Whether every position in a stored state exists.
+    pub(crate) fn is_consistent(&self) -> bool {
+        let is_known = |at: usize| at < self.suspects.len();
+        let is_valid_entry = |entry: &Entry| !entry.fault.0.is_empty() && !matches!(entry.status, Status::Suspect(at) if !is_known(at));
+        let is_valid = |suspect: &Suspect| {
+            let is_open = |at: usize| is_known(at) && !matches!(self.suspects[at].stage, Stage::Merged(_));
+            suspect.fits(self.entries.len()) && !matches!(suspect.stage, Stage::Merged(at) if !is_open(at))
+        };
+        self.entries.iter().all(is_valid_entry) && self.suspects.iter().all(is_valid)
+    }
+
+    /// `None`: nothing can start before a running trial has ended, or the hunt is over.
+    pub(crate) fn start(&mut self, budget: Budget) -> Option<Trial> {
+        if self.obstacle.is_some() || self.running.iter().any(|trial| trial.kills_broker() || trial.purpose == Purpose::Clean) {
+            return None;
+        }
+        let (purpose, parts, is_full_wait) = if self.profile.is_some() { self.choose(budget)? } else { (Purpose::Clean, Vec::new(), true) };
+        let mut trial = self.trial(purpose, parts, is_full_wait);
+        if trial.kills_broker() && !self.running.is_empty() {
+            return None;
+        }
+        self.started += 1;
+        trial.number = self.started;
+        self.running.push(trial.clone());
+        Some(trial)
+    }
+
+    pub(super) fn trial(&self, purpose: Purpose, parts: Vec<Part>, is_full_wait: bool) -> Trial {
+        let intervals =
+            parts.iter().flat_map(|part| part.fault.requests()).filter_map(|one| Some(self.profile.as_ref()?.interval(&one.api)));
+        // A request can come just while the application recovers from another fault.
+        let within = intervals.max().unwrap_or_default() + Duration::from_secs(2);
+        let grace = (!is_full_wait).then(|| self.patience(&parts));
+        Trial { number: 0, purpose, parts, grace, within }
+    }
+
+    fn patience(&self, parts: &[Part]) -> Duration {
+        let failover = if parts.iter().any(|part| part.fault.kills_broker()) { FAILOVER } else { Duration::ZERO };
+        self.profile.as_ref().map(Profile::patience).unwrap_or_default() + failover
+    }
+
+    /// One at a time, confirming gets no more time than searching, so that a few slow recoveries cannot use up the hunt.
+    fn choose(&self, Budget { total, remaining, is_parallel }: Budget) -> Option<(Purpose, Vec<Part>, bool)> {
+        let is_idle = |purpose| self.running.iter().all(|trial| trial.purpose != purpose);
+        let in_stage = |stage| (0..self.suspects.len()).filter(move |at| self.suspects[*at].stage == stage);
+        let investigate = |at: usize| {
+            let (parts, is_full_wait) = self.suspects[at].next();
+            is_idle(Purpose::Suspect(at)).then_some((Purpose::Suspect(at), parts, is_full_wait))
+        };
+        let has_findings = in_stage(Stage::Reproduced).next().is_some();
+        let controls = self.controls.len() + self.running.iter().filter(|trial| trial.purpose == Purpose::Control).count();
+        let control = |wanted: u32| (has_findings && controls < wanted as usize).then(|| (Purpose::Control, Vec::new(), false));
+        let confirm = || control(REPEATS_MIN).or_else(|| in_stage(Stage::Confirming).find_map(investigate));
+        let reserved =
+            CONFIRMATION * in_stage(Stage::Confirming).count() as u32 + if has_findings { total / REPEAT_SHARE } else { Duration::ZERO };
+        let is_confirmation_due = is_parallel || self.confirmed_for <= self.searched_for || remaining <= reserved;
+        let search = || Some((Purpose::Search, self.next_faults(), false)).filter(|(_, parts, _)| !parts.is_empty());
+        let repeat = || {
+            let mut open: Vec<usize> = in_stage(Stage::Reproduced).filter(|at| self.suspects[*at].repeats < REPEATS_MAX).collect();
+            open.sort_by_key(|at| self.suspects[*at].repeats);
+            let fewest = open.first().map_or(REPEATS_MAX, |at| self.suspects[*at].repeats);
+            control(fewest).or_else(|| open.into_iter().find_map(investigate))
+        };
+        in_stage(Stage::Isolating)
+            .find_map(investigate)
+            .or_else(|| confirm().filter(|_| is_confirmation_due))
+            .or_else(|| search().filter(|_| remaining > reserved))
+            .or_else(confirm)
+            .or_else(repeat)
+            .or_else(search)
+    }
+
+    fn next_faults(&self) -> Vec<Part> {
+        let Some(profile) = &self.profile else { return Vec::new() };
+        let is_free = |at: &usize| self.running.iter().flat_map(|trial| &trial.parts).all(|part| part.entry != *at);
+        let mut pending: Vec<usize> =
+            (0..self.entries.len()).filter(|at| self.entries[*at].status == Status::Pending).filter(is_free).collect();
+        pending.retain(|at| !self.begins_with_known_problem(&self.entries[*at].fault));
+        pending.sort_by_key(|at| self.entries[*at].order);
+        let first_rank = pending.first().map_or(0, |at| self.entries[*at].order.0);
+        let (mut parts, mut cost) = (Vec::<Part>::new(), Duration::ZERO);
+        for entry in pending.into_iter().take_while(|at| self.entries[*at].order.0 < first_rank + RANKS_PER_TRIAL) {
+            let fault = self.entries[entry].fault.clone();
+            // The proxy cannot tell when the application has recovered from these.
+            let is_alone = fault.kills_broker() || fault.requests().any(|one| one.action == RuleAction::LoseRequest);
+            if is_alone && parts.is_empty() {
+                return vec![Part { entry, fault }];
+            }
+            let is_first_start_taken = fault.needs_first_start() && parts.iter().any(|part| part.fault.needs_first_start());
+            let fits = parts.is_empty() || (cost + profile.cost(&fault) <= TRIAL_COST_MAX && parts.len() < TRIAL_FAULTS_MAX);
+            if fits && !is_alone && !is_first_start_taken {
+                cost += profile.cost(&fault);
+                parts.push(Part { entry, fault });
+            }
+        }
+        // A fault that may stop the application goes last.
+        parts.sort_by_key(|part| part.fault.0.iter().any(Injection::is_fatal));
+        parts
+    }
+
+    fn begins_with_known_problem(&self, fault: &Fault) -> bool {
+        let known = self.suspects.iter().filter(|suspect| matches!(suspect.stage, Stage::Confirming | Stage::Reproduced | Stage::Excused));
+        known.into_iter().any(|suspect| matches!(&suspect.best[..], [only] if only.fault.with_times(1).0[..] == fault.with_times(1).0[..1]))
+    }
+
+    /// The trial was cut short, and its faults are tried again.
+    pub(crate) fn cancel(&mut self, trial: &Trial) {
+        self.running.retain(|running| running.number != trial.number);
+    }
+
+    /// Returns a line for the user if there is news.
+    pub(crate) fn record(&mut self, trial: &Trial, outcome: &Outcome, took: Duration) -> Option<String> {
+        self.cancel(trial);
+        self.trials += 1;
+        let is_isolating = matches!(trial.purpose, Purpose::Suspect(at) if self.suspects[at].stage == Stage::Isolating);
+        *(if trial.purpose == Purpose::Search || is_isolating { &mut self.searched_for } else { &mut self.confirmed_for }) += took;
+        if let Some(why) = &outcome.doubt {
+            return Some(self.record_doubt(trial, why));
+        }
+        self.doubts = 0;
+        match trial.purpose {
+            Purpose::Clean => return self.record_clean(outcome),
+            Purpose::Control => self.controls.push(outcome.symptoms.iter().map(|symptom| symptom.kind).collect()),
+            Purpose::Search => return self.record_search(trial, outcome),
+            Purpose::Suspect(at) => {
+                let (before, patience) = (self.suspects[at].stage, self.patience(&trial.parts));
+                self.suspects[at].record(trial.number, outcome, patience);
+                return self.settle(at, before);
+            }
+        }
+        None
+    }
+
+    fn record_doubt(&mut self, trial: &Trial, why: &str) -> String {
+        self.doubts += 1;
+        if self.doubts >= DOUBTS_MAX {
+            self.obstacle = Some((vec![format!("{DOUBTS_MAX} trials in a row proved nothing, the last because {why}")], false));
+        }
+        if trial.purpose == Purpose::Search {
+            // Alone, a fault that spoils its trials is given up without taking others with it.
+            trial.parts.iter().take(1).for_each(|part| self.miss(part.entry));
+        }
+        format!("trial {} proves nothing: {why}", trial.number)
+    }
+
+    fn record_clean(&mut self, outcome: &Outcome) -> Option<String> {
+        self.confirmed_for = Duration::ZERO;
+        if !outcome.problems.is_empty() {
+            let reasons = outcome.problems.iter().map(|problem| format!("the run without faults is not healthy: {problem}"));
+            self.obstacle = Some((reasons.collect(), outcome.is_failure));
+            return None;
+        }
+        self.controls.push(Vec::new());
+        self.add(outcome.profile.singles(self.settings.may_scale));
+        self.profile = Some(outcome.profile.clone());
+        Some(format!("the clean run is healthy; {} single faults to try", self.entries.len()))
+    }
+
+    fn add(&mut self, faults: Vec<Ranked>) {
+        for (rank, fault) in faults {
+            if self.entries.iter().all(|entry| entry.fault != fault) {
+                let mut random = ChaCha12Rng::seed_from_u64(self.settings.seed);
+                random.set_stream(self.entries.len() as u64);
+                let order = (if self.settings.is_random { 0 } else { rank }, random.next_u32());
+                self.entries.push(Entry { fault, order, status: Status::Pending, misses: 0 });
+            }
+        }
+    }
+
+    fn miss(&mut self, entry: usize) {
+        let entry = &mut self.entries[entry];
+        entry.misses += 1;
+        if entry.misses >= MISSES_MAX {
+            entry.status = Status::NeverFired;
+        }
+    }
+
+    fn record_search(&mut self, trial: &Trial, outcome: &Outcome) -> Option<String> {
+        let Some((symptom, last)) = outcome.symptoms.first().zip(outcome.fired.last()) else {
+            if !outcome.symptoms.is_empty() {
+                self.controls.push(outcome.symptoms.iter().map(|symptom| symptom.kind).collect());
+            }
+            // Without its recovery, the last fault has not held, and those behind it have not had their turn.
+            let proven = &outcome.fired[..outcome.fired.len().saturating_sub(outcome.is_interrupted.into())];
+            self.hold(trial, outcome, proven);
+            let unproven = trial.parts.iter().filter(|part| self.entries[part.entry].status == Status::Pending);
+            let is_blamed = |part: &&Part| !outcome.is_interrupted || outcome.fired.iter().any(|fired| fired.part.entry == part.entry);
+            Vec::from_iter(unproven.filter(is_blamed)).into_iter().for_each(|part| self.miss(part.entry));
+            return None;
+        };
+        let culprit = culprit(symptom, outcome).unwrap_or(last);
+        let mut suspect = Suspect::new(symptom.clone(), outcome, culprit, (trial.number, self.elapsed));
+        // The application worked again after each earlier fault, and nothing else went wrong.
+        if outcome.is_interrupted && outcome.symptoms.iter().all(|symptom| symptom.kind <= Kind::Hang || symptom.kind == Kind::RequestLoop)
+        {
+            self.hold(trial, outcome, &outcome.fired[..outcome.fired.len() - 1]);
+            suspect.entries = vec![last.part.entry];
+        }
+        let at = self.suspects.len();
+        suspect.entries.iter().for_each(|entry| self.entries[*entry].status = Status::Suspect(at));
+        self.suspects.push(suspect);
+        self.settle(at, Stage::Isolating)
+    }
+
+    /// Marks these faults as held, and adds the pairs that their recoveries suggest.
+    fn hold(&mut self, trial: &Trial, outcome: &Outcome, fired: &[Fired]) {
+        for Fired { part, .. } in fired.iter().filter(|fired| fired.is_complete) {
+            self.entries[part.entry].status = Status::Held;
+            let [Injection::Request(first)] = &part.fault.0[..] else { continue };
+            for (_, point) in outcome.points.iter().filter(|(position, _)| trial.parts[*position].entry == part.entry) {
+                let pairs = self.profile.as_ref().and_then(|profile| profile.pairs(first, point));
+                if let Some(pairs) = pairs.filter(|pairs| self.aims.insert(pairs.aim.clone())) {
+                    self.add(pairs.faults);
+                }
+            }
+        }
+    }
+
+    /// Follows a change of a suspect's stage.
+    fn settle(&mut self, at: usize, before: Stage) -> Option<String> {
+        if self.suspects[at].stage == before {
+            return None;
+        }
+        if before == Stage::Isolating {
+            let suspect = &mut self.suspects[at];
+            let cleared = std::mem::replace(&mut suspect.entries, suspect.best.iter().map(|part| part.entry).collect());
+            cleared.into_iter().for_each(|entry| self.entries[entry].status = Status::Pending);
+            suspect.entries.iter().for_each(|entry| self.entries[*entry].status = Status::Suspect(at));
+            self.merge(at);
+        } else if !matches!(self.suspects[at].stage, Stage::Confirming | Stage::Reproduced) {
+            if self.suspects[at].stage == Stage::NotReproduced {
+                for entry in self.suspects[at].entries.clone() {
+                    self.entries[entry].misses += 1;
+                    let is_open = self.entries[entry].misses < MISSES_MAX;
+                    self.entries[entry].status = if is_open { Status::Pending } else { Status::Suspect(at) };
+                }
+            }
+            // Those that were merged with it need their own confirmation now.
+            let merged: Vec<usize> = (0..self.suspects.len()).filter(|other| self.suspects[*other].stage == Stage::Merged(at)).collect();
+            for other in merged {
+                self.suspects[other].stage = Stage::Confirming;
+                self.merge(other);
+            }
+        }
+        let suspect = &self.suspects[at];
+        let word = match suspect.stage {
+            Stage::Confirming if before == Stage::Isolating => "suspect".to_owned(),
+            Stage::Reproduced => "reproduced".to_owned(),
+            Stage::Slow(seconds) => format!("cleared, because it recovers after {seconds} s"),
+            Stage::NotReproduced => "not reproduced".to_owned(),
+            _ => return None,
+        };
+        Some(format!("{word}: {}", suspect.describe()))
+    }
+
+    fn merge(&mut self, at: usize) {
+        let is_open = |suspect: &Suspect| matches!(suspect.stage, Stage::Confirming | Stage::Reproduced);
+        let is_same =
+            |other: &usize| *other != at && is_open(&self.suspects[*other]) && self.suspects[*other].has_cause_of(&self.suspects[at]);
+        if let Some(other) = (0..self.suspects.len()).find(is_same).filter(|_| self.suspects[at].stage == Stage::Confirming) {
+            self.suspects[at].stage = Stage::Merged(other);
+        }
+    }
+}
+
+/// The last fault before the symptom began. The last of all, if the application did not recover from it.
+fn culprit<'a>(symptom: &Symptom, outcome: &'a Outcome) -> Option<&'a Fired> {
+    let began_ms = symptom.at_ms.filter(|_| !outcome.is_interrupted)?;
+    outcome.fired.iter().rfind(|fired| fired.last_ms <= began_ms).or(outcome.fired.first())
+}

@@ -1,0 +1,198 @@
+//! The result of a hunt. The field names and codes are an interface: `hunt.json` holds them.
+
+use serde::Serialize;
+
+use super::evidence::Evidence;
+use super::fault::{Injection, Purpose, Trial};
+use super::outcome::Kind;
+use super::search::{Entry, Search, Status};
+use super::suspect::{REPEATS_MIN, Stage, Suspect};
+use crate::analyze::findings::Verdict;
+use crate::digits::joined;
+
+const FORMAT: u32 = 1;
+
+#[derive(Clone, Debug, Serialize)]
+pub(crate) struct Summary {
+    format: u32,
+    pub(crate) verdict: Verdict,
+    /// Why the hunt stopped early, or why its verdict is unknown.
+    pub(crate) reasons: Vec<String>,
+    pub(crate) seed: u64,
+    pub(crate) duration_ms: u64,
+    pub(crate) trials: u32,
+    pub(crate) faults_tried: usize,
+    pub(crate) faults_not_tried: usize,
+    pub(crate) findings: Vec<Finding>,
+    /// Seen, but not reproduced often enough, or also seen without a fault.
+    pub(crate) unconfirmed: Vec<Finding>,
+    /// Slow recoveries, and stops that are by design.
+    pub(crate) remarks: Vec<String>,
+    pub(crate) not_judged: Vec<String>,
+    pub(crate) coverage: Vec<Cell>,
+}
+
+#[derive(Clone, Debug, Serialize)]
+pub(crate) struct Finding {
+    pub(crate) verdict: Verdict,
+    symptom: Kind,
+    pub(crate) description: String,
+    /// As the run reports it.
+    pub(crate) detail: String,
+    rules: Vec<Injection>,
+    /// A file in the hunt's directory.
+    pub(crate) plan: String,
+    pub(crate) reproduced: u32,
+    pub(crate) repeats: u32,
+    pub(crate) reproduced_without_fault: usize,
+    pub(crate) repeats_without_fault: usize,
+    found_after_ms: u64,
+    /// The trial whose files show it.
+    pub(crate) trial: u32,
+    /// Other faults that showed the same symptom once.
+    pub(crate) also: Vec<String>,
+    #[serde(flatten)]
+    pub(crate) evidence: Evidence,
+    /// What its plan holds.
+    #[serde(skip)]
+    pub(crate) reproduction: Trial,
+}
+
+/// In the order in which one stands for several in a table.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum CellResult {
+    Broke,
+    Unconfirmed,
+    Slow,
+    StoppedByDesign,
+    Held,
+    NeverFired,
+    NotTried,
+}
+
+/// One fault. Of a pair, `api`, `phase` and `fault` are those of the second.
+#[derive(Clone, Debug, Serialize)]
+pub(crate) struct Cell {
+    pub(crate) api: String,
+    pub(crate) phase: Option<&'static str>,
+    pub(crate) fault: String,
+    pub(crate) description: String,
+    pub(crate) result: CellResult,
+}
+
+impl Suspect {
+    pub(super) fn describe(&self) -> String {
+        format!("{} after {}", self.symptom.title, self.faults())
+    }
+
+    fn faults(&self) -> String {
+        joined(self.best.iter().map(|part| &part.fault), "; ")
+    }
+}
+
+impl Search {
+    pub(crate) fn summary(&self, is_interrupted: bool) -> Summary {
+        let listed = |name: &str, is_wanted: &dyn Fn(CellResult) -> bool| {
+            let is_own = |at: &usize| !matches!(self.suspects[*at].stage, Stage::Merged(_));
+            let suspects = (0..self.suspects.len()).filter(is_own).filter(|at| is_wanted(self.result_of(*at)));
+            Vec::from_iter(suspects.zip(1..).map(|(at, number)| self.finding(at, format!("{name}-{number}.toml"))))
+        };
+        let findings = listed("finding", &|result| result == CellResult::Broke);
+        let unconfirmed = listed("unconfirmed", &|result| result == CellResult::Unconfirmed);
+        let coverage: Vec<Cell> = self.entries.iter().map(|entry| self.cell(entry)).collect();
+        let faults_tried = coverage.iter().filter(|cell| cell.result <= CellResult::Held).count();
+        let (mut reasons, is_failure) = self.obstacle.clone().unwrap_or_default();
+        let failed_controls = self.controls.iter().filter(|symptoms| !symptoms.is_empty()).count();
+        if failed_controls > 0 {
+            reasons.push(format!("the application failed in {failed_controls} of {} runs without a fault", self.controls.len()));
+        }
+        if reasons.is_empty() && faults_tried == 0 {
+            reasons.push("no fault was tried; allow more time with --for".to_owned());
+        }
+        let verdict = match &findings[..] {
+            _ if is_interrupted => Verdict::Interrupted,
+            [] if is_failure => Verdict::Fail,
+            [] if reasons.is_empty() && unconfirmed.is_empty() => Verdict::Pass,
+            [] => Verdict::Unknown,
+            some if some.iter().any(|finding| finding.verdict == Verdict::Hang) => Verdict::Hang,
+            _ => Verdict::Fail,
+        };
+        Summary {
+            format: FORMAT,
+            verdict,
+            reasons,
+            seed: self.settings.seed,
+            duration_ms: self.elapsed.as_millis() as u64,
+            trials: self.trials,
+            faults_tried,
+            faults_not_tried: coverage.len() - faults_tried,
+            findings,
+            unconfirmed,
+            remarks: self.suspects.iter().filter_map(remark).collect(),
+            not_judged: self.profile.iter().flat_map(|profile| profile.blind_spots.clone()).collect(),
+            coverage,
+        }
+    }
+
+    fn without_fault(&self, kind: Kind) -> usize {
+        self.controls.iter().filter(|symptoms| symptoms.contains(&kind)).count()
+    }
+
+    fn result_of(&self, at: usize) -> CellResult {
+        let suspect = &self.suspects[at];
+        match suspect.stage {
+            Stage::Reproduced if self.controls.len() >= REPEATS_MIN as usize && self.without_fault(suspect.symptom.kind) == 0 => {
+                CellResult::Broke
+            }
+            Stage::Merged(other) => self.result_of(other),
+            Stage::Slow(_) => CellResult::Slow,
+            Stage::Excused => CellResult::StoppedByDesign,
+            Stage::Reproduced | Stage::Isolating | Stage::Confirming | Stage::NotReproduced => CellResult::Unconfirmed,
+        }
+    }
+
+    fn finding(&self, at: usize, plan: String) -> Finding {
+        let suspect = &self.suspects[at];
+        let kind = suspect.symptom.kind;
+        Finding {
+            verdict: if kind == Kind::Hang { Verdict::Hang } else { Verdict::Fail },
+            symptom: kind,
+            description: suspect.describe(),
+            detail: suspect.symptom.detail.clone(),
+            rules: suspect.injections().cloned().collect(),
+            plan,
+            reproduced: suspect.reproduced,
+            repeats: suspect.repeats,
+            reproduced_without_fault: self.without_fault(kind),
+            repeats_without_fault: self.controls.len(),
+            found_after_ms: suspect.found_after.as_millis() as u64,
+            trial: suspect.trial,
+            also: self.suspects.iter().filter(|other| other.stage == Stage::Merged(at)).map(Suspect::faults).collect(),
+            evidence: suspect.evidence.clone(),
+            reproduction: self.trial(Purpose::Suspect(at), suspect.best.clone(), true),
+        }
+    }
+
+    fn cell(&self, entry: &Entry) -> Cell {
+        let (api, phase, fault) = match entry.fault.requests().next_back() {
+            Some(last) => (last.api.clone(), last.phase.map(|phase| phase.name()), last.label()),
+            None => ("any".to_owned(), None, "broker kill".to_owned()),
+        };
+        let result = match entry.status {
+            Status::Pending => CellResult::NotTried,
+            Status::NeverFired => CellResult::NeverFired,
+            Status::Held => CellResult::Held,
+            Status::Suspect(at) => self.result_of(at),
+        };
+        Cell { api, phase, fault, description: entry.fault.to_string(), result }
+    }
+}
+
+fn remark(suspect: &Suspect) -> Option<String> {
+    match suspect.stage {
+        Stage::Slow(seconds) => Some(format!("needs about {seconds} s to recover after {}", suspect.faults())),
+        Stage::Excused => Some(format!("{}, which can be by design", suspect.describe())),
+        _ => None,
+    }
+}

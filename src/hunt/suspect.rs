@@ -1,0 +1,208 @@
+//! A symptom on its way to a finding: first the faults are reduced, and then the trial is repeated.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use super::evidence::Evidence;
+use super::fault::{Fault, Injection, Part};
+use super::outcome::{Fired, Kind, Outcome, Symptom};
+use crate::ids::ClientPhase;
+use crate::model::RuleAction;
+
+/// Reproductions, and runs without the fault, that a finding needs.
+pub(super) const REPEATS_MIN: u32 = 3;
+
+/// With time to spare, it gets this many.
+pub(super) const REPEATS_MAX: u32 = 10;
+
+/// Up to this many faults are removed one at a time. More are halved.
+const FEW: usize = 3;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Stage {
+    Isolating,
+    Confirming,
+    Reproduced,
+    /// It has the cause of the suspect at this position.
+    Merged(usize),
+    /// The application recovered after this many seconds.
+    Slow(u64),
+    /// The application stopped as designed.
+    Excused,
+    NotReproduced,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(super) struct Suspect {
+    pub(super) symptom: Symptom,
+    pub(super) stage: Stage,
+    /// The fewest faults that have shown the symptom.
+    pub(super) best: Vec<Part>,
+    /// The catalog entries whose result depends on it.
+    pub(super) entries: Vec<usize>,
+    candidates: VecDeque<Vec<Part>>,
+    tried: Vec<Vec<Part>>,
+    /// Trials of `best`, and those that showed the symptom.
+    pub(super) repeats: u32,
+    pub(super) reproduced: u32,
+    has_waited: bool,
+    /// Its symptom has been seen in a second trial.
+    has_recurred: bool,
+    pub(super) found_after: Duration,
+    /// The last trial that showed the symptom.
+    pub(super) trial: u32,
+    pub(super) evidence: Evidence,
+}
+
+impl Suspect {
+    /// `culprit` is the most likely one of the faults that fired.
+    pub(super) fn new(symptom: Symptom, outcome: &Outcome, culprit: &Fired, (trial, found_after): (u32, Duration)) -> Self {
+        let best: Vec<Part> = outcome.fired.iter().map(|fired| fired.part.clone()).collect();
+        let mut this = Self {
+            symptom,
+            stage: Stage::Isolating,
+            entries: best.iter().map(|part| part.entry).collect(),
+            tried: vec![best.clone()],
+            best,
+            candidates: VecDeque::new(),
+            repeats: 1,
+            reproduced: 1,
+            has_waited: false,
+            has_recurred: false,
+            found_after,
+            trial,
+            evidence: outcome.evidence.clone(),
+        };
+        if this.best.len() > 1 {
+            let stronger = Part { fault: culprit.part.fault.stronger(), ..culprit.part.clone() };
+            this.candidates.extend([vec![culprit.part.clone()], vec![stronger]]);
+        }
+        this.add_candidates(culprit.times);
+        this
+    }
+
+    /// Whether it refers only to a catalog of this size.
+    pub(super) fn fits(&self, entries: usize) -> bool {
+        let mut parts = self.candidates.iter().flatten().chain(&self.best);
+        self.entries.iter().all(|entry| *entry < entries) && parts.all(|part| part.entry < entries && !part.fault.0.is_empty())
+    }
+
+    /// The faults of its next trial, and whether that needs the full wait.
+    pub(super) fn next(&self) -> (Vec<Part>, bool) {
+        match self.candidates.front() {
+            Some(candidate) => (candidate.clone(), false),
+            None => (self.best.clone(), self.symptom.kind.needs_full_wait() && !self.has_waited),
+        }
+    }
+
+    /// `patience` is the wait of a short trial.
+    pub(super) fn record(&mut self, trial: u32, outcome: &Outcome, patience: Duration) {
+        let is_full_wait = self.next().1;
+        let symptom = outcome.symptoms.iter().find(|symptom| symptom.kind == self.symptom.kind && !outcome.fired.is_empty());
+        if let Some(symptom) = symptom.filter(|_| !self.has_waited) {
+            (self.symptom, self.trial, self.evidence) = (symptom.clone(), trial, outcome.evidence.clone());
+        }
+        self.has_recurred |= symptom.is_some();
+        if let Some(candidate) = self.candidates.pop_front() {
+            self.tried.push(candidate);
+            if symptom.is_some() {
+                self.best = outcome.fired.iter().map(|fired| fired.part.clone()).collect();
+                self.candidates.clear();
+            }
+            return self.add_candidates(outcome.fired.last().filter(|_| symptom.is_some()).map_or(0, |fired| fired.times));
+        }
+        self.repeats += 1;
+        if symptom.is_some() {
+            self.reproduced += 1;
+            self.has_waited |= is_full_wait;
+        } else if is_full_wait && outcome.waited >= patience {
+            self.stage = Stage::Slow(outcome.waited.as_secs());
+            return;
+        } else if !self.has_recurred && self.tried.len() > 1 {
+            // The trials of the isolation did not show it either.
+            self.stage = Stage::NotReproduced;
+            return;
+        } else if self.strengthen() {
+            (self.repeats, self.reproduced, self.stage) = (0, 0, Stage::Confirming);
+        }
+        let has_waited = self.has_waited || !self.symptom.kind.needs_full_wait();
+        if self.reproduced >= REPEATS_MIN && has_waited {
+            self.stage = Stage::Reproduced;
+        } else if self.repeats - self.reproduced >= REPEATS_MIN {
+            self.stage = Stage::NotReproduced;
+        }
+    }
+
+    /// Makes a lone fault fire more often. Returns whether that was possible.
+    fn strengthen(&mut self) -> bool {
+        let [only] = &mut self.best[..] else { return false };
+        let stronger = only.fault.stronger();
+        std::mem::replace(&mut only.fault, stronger) != only.fault
+    }
+
+    /// Adds the smaller variants of `best`, and ends the isolation if there are none. A lone fault has just fired `times` times.
+    fn add_candidates(&mut self, times: u64) {
+        let smaller: Vec<Vec<Part>> = match &self.best[..] {
+            [only] => shorter(&only.fault, times).into_iter().map(|fault| vec![Part { fault, ..only.clone() }]).collect(),
+            few if few.len() <= FEW => (0..few.len()).map(|left_out| [&few[..left_out], &few[left_out + 1..]].concat()).collect(),
+            many => {
+                let (first, second) = many.split_at(many.len() / 2);
+                vec![second.to_vec(), first.to_vec()]
+            }
+        };
+        self.candidates.extend(smaller);
+        let mut seen = self.tried.clone();
+        self.candidates.retain(|candidate| {
+            let is_new = !seen.contains(candidate);
+            seen.push(candidate.clone());
+            is_new
+        });
+        if self.candidates.is_empty() {
+            // One firing is not enough, so it is a race. The trials that showed it ended at a firing that this fault has too.
+            if self.best.iter().any(|part| part.fault.times() > 1) && self.symptom.kind <= Kind::Hang {
+                self.strengthen();
+            }
+            self.stage = if self.is_by_design() { Stage::Excused } else { Stage::Confirming };
+        }
+    }
+
+    /// A second instance can fail for reasons of its own, such as a port or a transactional ID that is taken.
+    fn is_by_design(&self) -> bool {
+        let injections: Vec<&Injection> = self.injections().collect();
+        let only_scales = matches!(injections[..], [Injection::Request(only)] if only.action == RuleAction::AddInstance);
+        let is_fatal = injections.iter().any(|injection| injection.is_fatal());
+        (is_fatal && self.symptom.kind.is_stopping()) || (only_scales && self.symptom.kind == Kind::Crash)
+    }
+
+    pub(super) fn injections(&self) -> impl DoubleEndedIterator<Item = &Injection> {
+        self.best.iter().flat_map(|part| &part.fault.0)
+    }
+
+    /// The same symptom after a fault on the same API, or after the same event.
+    pub(super) fn has_cause_of(&self, other: &Self) -> bool {
+        let target = |suspect: &Self| match suspect.injections().next_back()? {
+            Injection::Request(request) if request.action.is_outside_proxy() => Some(request.action.name().to_owned()),
+            Injection::Request(request) => Some(request.api.clone()),
+            Injection::Broker { .. } => None,
+        };
+        self.symptom.title == other.symptom.title && target(self) == target(other)
+    }
+}
+
+/// A fault that needed several firings is a race, and keeps them.
+fn shorter(fault: &Fault, times: u64) -> Vec<Fault> {
+    let mut variants = Vec::new();
+    if let [_, Injection::Request(second)] = &fault.0[..]
+        && second.phase == Some(ClientPhase::StartUp)
+    {
+        variants.push(Fault::of(second.clone()).with_times(1));
+    }
+    if times == 1 {
+        variants.push(fault.with_times(1));
+    }
+    variants.retain(|variant| variant != fault);
+    variants
+}

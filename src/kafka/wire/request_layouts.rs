@@ -1,0 +1,242 @@
+//! The layouts of the requests that the proxy needs only to rename them or to respond with an error; see `layouts`.
+
+use kafka_protocol::messages::ApiKey;
+
+use crate::kafka::wire::shape::Kind::{Array, Bytes, Fixed, Name, Optional, Pattern, Resource, Struct, Text};
+use crate::kafka::wire::shape::{Field, Kind, Layout, since, within};
+
+pub(super) fn layout_of(api: ApiKey) -> Option<Layout> {
+    let (flexible_since, fields) = match api {
+        ApiKey::ListOffsets => (6, LIST_OFFSETS),
+        ApiKey::OffsetForLeaderEpoch => (4, OFFSET_FOR_LEADER_EPOCH),
+        ApiKey::FindCoordinator => (3, FIND_COORDINATOR),
+        ApiKey::OffsetFetch => (6, OFFSET_FETCH),
+        ApiKey::JoinGroup => (6, JOIN_GROUP),
+        ApiKey::SyncGroup => (4, SYNC_GROUP),
+        ApiKey::Heartbeat => (4, HEARTBEAT),
+        ApiKey::LeaveGroup => (4, LEAVE_GROUP),
+        ApiKey::ConsumerGroupHeartbeat => (0, CONSUMER_GROUP_HEARTBEAT),
+        ApiKey::ShareGroupHeartbeat => (0, SHARE_GROUP_HEARTBEAT),
+        ApiKey::ShareFetch => (0, SHARE_FETCH),
+        ApiKey::ShareAcknowledge => (0, SHARE_ACKNOWLEDGE),
+        ApiKey::InitProducerId => (2, INIT_PRODUCER_ID),
+        ApiKey::AddPartitionsToTxn => (3, ADD_PARTITIONS_TO_TXN),
+        ApiKey::AddOffsetsToTxn => (3, ADD_OFFSETS_TO_TXN),
+        ApiKey::TxnOffsetCommit => (3, TXN_OFFSET_COMMIT),
+        ApiKey::EndTxn => (3, END_TXN),
+        ApiKey::DescribeGroups => (5, DESCRIBE_GROUPS),
+        ApiKey::ConsumerGroupDescribe => (0, CONSUMER_GROUP_DESCRIBE),
+        ApiKey::DeleteGroups => (2, DELETE_GROUPS),
+        ApiKey::CreateTopics => (5, CREATE_TOPICS),
+        ApiKey::DeleteTopics => (4, DELETE_TOPICS),
+        ApiKey::DeleteRecords => (2, DELETE_RECORDS),
+        ApiKey::CreatePartitions => (2, CREATE_PARTITIONS),
+        ApiKey::DescribeConfigs => (4, DESCRIBE_CONFIGS),
+        ApiKey::IncrementalAlterConfigs => (1, INCREMENTAL_ALTER_CONFIGS),
+        ApiKey::DescribeTopicPartitions => (0, DESCRIBE_TOPIC_PARTITIONS),
+        _ => return None,
+    };
+    Some(Layout { flexible_since, fields })
+}
+
+const INDEXES: Kind = Array(&Fixed(4));
+const NAMED_INDEXES: Kind = Array(&Struct(&[since(0, Name), since(0, INDEXES)]));
+const INDEXES_BY_ID: Kind = Array(&Struct(&[since(0, Fixed(16)), since(0, INDEXES)]));
+
+/// Assignor and subscription, or member ID and assignment.
+const NAMED_BYTES: Kind = Array(&Struct(&[since(0, Text), since(0, Bytes)]));
+
+/// Index, leader epoch and timestamp.
+const TIMESTAMPS: Kind = Array(&Struct(&[since(0, Fixed(4)), since(4, Fixed(4)), since(0, Fixed(8))]));
+
+const LIST_OFFSETS: &[Field] = &[
+    since(0, Fixed(4)), // replica id
+    since(2, Fixed(1)), // isolation level
+    since(0, Array(&Struct(&[since(0, Name), since(0, TIMESTAMPS)]))),
+    since(10, Fixed(4)), // timeout ms
+];
+
+/// Partitions of 12 bytes each: an index, and either two epochs or an offset.
+const TOPICS_WITH_POSITIONS: Kind = Array(&Struct(&[since(0, Name), since(0, Array(&Struct(&[since(0, Fixed(12))])))]));
+
+const OFFSET_FOR_LEADER_EPOCH: &[Field] = &[
+    since(3, Fixed(4)), // replica id
+    since(0, TOPICS_WITH_POSITIONS),
+];
+
+const FIND_COORDINATOR: &[Field] = &[
+    within(0, 3, Name), // key
+    since(1, Fixed(1)), // key type
+    since(4, Array(&Name)),
+];
+
+const FETCHING_GROUPS: &[Field] = &[
+    since(8, Name),     // group id
+    since(9, Text),     // member id
+    since(9, Fixed(4)), // member epoch
+    within(8, 9, NAMED_INDEXES),
+    since(10, INDEXES_BY_ID),
+];
+
+const OFFSET_FETCH: &[Field] = &[
+    within(0, 7, Name), // group id
+    within(0, 7, NAMED_INDEXES),
+    since(8, Array(&Struct(FETCHING_GROUPS))),
+    since(7, Fixed(1)), // require stable
+];
+
+const JOIN_GROUP: &[Field] = &[
+    since(0, Name),     // group id
+    since(0, Fixed(4)), // session timeout ms
+    since(1, Fixed(4)), // rebalance timeout ms
+    since(0, Text),     // member id
+    since(5, Text),     // group instance id
+    since(0, Text),     // protocol type
+    since(0, NAMED_BYTES),
+    since(8, Text), // reason
+];
+
+const SYNC_GROUP: &[Field] = &[
+    since(0, Name),     // group id
+    since(0, Fixed(4)), // generation
+    since(0, Text),     // member id
+    since(3, Text),     // group instance id
+    since(5, Text),     // protocol type
+    since(5, Text),     // protocol name
+    since(0, NAMED_BYTES),
+];
+
+const HEARTBEAT: &[Field] = &[
+    since(0, Name),     // group id
+    since(0, Fixed(4)), // generation
+    since(0, Text),     // member id
+    since(3, Text),     // group instance id
+];
+
+const LEAVE_GROUP: &[Field] = &[
+    since(0, Name),                                                              // group id
+    within(0, 2, Text),                                                          // member id
+    since(3, Array(&Struct(&[since(3, Text), since(3, Text), since(5, Text)]))), // members: id, instance id, reason
+];
+
+const CONSUMER_GROUP_HEARTBEAT: &[Field] = &[
+    since(0, Name),         // group id
+    since(0, Text),         // member id
+    since(0, Fixed(4)),     // member epoch
+    since(0, Text),         // instance id
+    since(0, Text),         // rack id
+    since(0, Fixed(4)),     // rebalance timeout ms
+    since(0, Array(&Name)), // subscribed topics
+    since(1, Pattern),
+    since(0, Text), // assignor
+    since(0, INDEXES_BY_ID),
+];
+
+const SHARE_GROUP_HEARTBEAT: &[Field] = &[
+    since(0, Name),         // group id
+    since(0, Text),         // member id
+    since(0, Fixed(4)),     // member epoch
+    since(0, Text),         // rack id
+    since(0, Array(&Name)), // subscribed topics
+];
+
+/// First and last offset, and the types of acknowledgement.
+const ACKNOWLEDGEMENTS: Kind = Array(&Struct(&[since(0, Fixed(16)), since(0, Array(&Fixed(1)))]));
+
+const ACKNOWLEDGED_TOPICS: Kind =
+    Array(&Struct(&[since(0, Fixed(16)), since(0, Array(&Struct(&[since(0, Fixed(4)), since(0, ACKNOWLEDGEMENTS)])))]));
+
+const SHARE_FETCH: &[Field] = &[
+    since(0, Name),      // group id
+    since(0, Text),      // member id
+    since(0, Fixed(24)), // session epoch, max wait ms, min and max bytes, max records, batch size
+    since(0, ACKNOWLEDGED_TOPICS),
+    since(0, INDEXES_BY_ID),
+];
+
+const SHARE_ACKNOWLEDGE: &[Field] = &[
+    since(0, Name),     // group id
+    since(0, Text),     // member id
+    since(0, Fixed(4)), // session epoch
+    since(0, ACKNOWLEDGED_TOPICS),
+];
+
+const INIT_PRODUCER_ID: &[Field] = &[
+    since(0, Name),      // transactional id
+    since(0, Fixed(4)),  // timeout ms
+    since(3, Fixed(10)), // producer id and epoch
+    since(6, Fixed(2)),  // enable two-phase commit, keep prepared transaction
+];
+
+const ADD_PARTITIONS_TO_TXN: &[Field] = &[
+    since(4, Array(&Struct(&[since(4, Name), since(4, Fixed(11)), since(4, NAMED_INDEXES)]))), // only brokers send these
+    within(0, 3, Name),                                                                        // transactional id
+    within(0, 3, Fixed(10)),                                                                   // producer id and epoch
+    within(0, 3, NAMED_INDEXES),
+];
+
+const ADD_OFFSETS_TO_TXN: &[Field] = &[
+    since(0, Name),      // transactional id
+    since(0, Fixed(10)), // producer id and epoch
+    since(0, Name),      // group id
+];
+
+/// Index, offset, leader epoch and metadata.
+const OFFSETS: Kind = Array(&Struct(&[since(0, Fixed(12)), since(2, Fixed(4)), since(0, Text)]));
+
+const TXN_OFFSET_COMMIT: &[Field] = &[
+    since(0, Name),      // transactional id
+    since(0, Name),      // group id
+    since(0, Fixed(10)), // producer id and epoch
+    since(3, Fixed(4)),  // generation
+    since(3, Text),      // member id
+    since(3, Text),      // group instance id
+    since(0, Array(&Struct(&[within(0, 5, Name), since(6, Fixed(16)), since(0, OFFSETS)]))),
+];
+
+const END_TXN: &[Field] = &[
+    since(0, Name),      // transactional id
+    since(0, Fixed(11)), // producer id and epoch, committed
+];
+
+const DESCRIBE_GROUPS: &[Field] = &[since(0, Array(&Name)), since(3, Fixed(1))];
+
+const CONSUMER_GROUP_DESCRIBE: &[Field] = &[since(0, Array(&Name)), since(0, Fixed(1))];
+
+const DELETE_GROUPS: &[Field] = &[since(0, Array(&Name))];
+
+const NEW_TOPICS: &[Field] = &[
+    since(0, Name),
+    since(0, Fixed(6)),                                                 // partitions, replication factor
+    since(0, Array(&Struct(&[since(0, Fixed(4)), since(0, INDEXES)]))), // assignments
+    since(0, Array(&Struct(&[since(0, Text), since(0, Text)]))),        // configs
+];
+
+/// Each of the next four ends with its timeout, and two with `validate only`.
+const CREATE_TOPICS: &[Field] = &[since(0, Array(&Struct(NEW_TOPICS))), since(0, Fixed(5))];
+
+const DELETE_TOPICS: &[Field] =
+    &[since(6, Array(&Struct(&[since(6, Name), since(6, Fixed(16))]))), within(0, 5, Array(&Name)), since(0, Fixed(4))];
+
+const DELETE_RECORDS: &[Field] = &[since(0, TOPICS_WITH_POSITIONS), since(0, Fixed(4))];
+
+const CREATE_PARTITIONS: &[Field] =
+    &[since(0, Array(&Struct(&[since(0, Name), since(0, Fixed(4)), since(0, Array(&Struct(&[since(0, INDEXES)])))]))), since(0, Fixed(5))];
+
+const DESCRIBE_CONFIGS: &[Field] = &[
+    since(0, Array(&Struct(&[since(0, Resource), since(0, Array(&Text))]))),
+    since(1, Fixed(1)), // include synonyms
+    since(3, Fixed(1)), // include documentation
+];
+
+/// Name, operation and value.
+const CONFIG_CHANGES: Kind = Array(&Struct(&[since(0, Text), since(0, Fixed(1)), since(0, Text)]));
+
+const INCREMENTAL_ALTER_CONFIGS: &[Field] =
+    &[since(0, Array(&Struct(&[since(0, Resource), since(0, CONFIG_CHANGES)]))), since(0, Fixed(1))];
+
+const DESCRIBE_TOPIC_PARTITIONS: &[Field] = &[
+    since(0, Array(&Struct(&[since(0, Name)]))),
+    since(0, Fixed(4)),                                        // partition limit
+    since(0, Optional(&[since(0, Name), since(0, Fixed(4))])), // cursor
+];

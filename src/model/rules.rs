@@ -1,0 +1,131 @@
+//! `[[rule]]`: a fault at a particular request of an application.
+
+use std::fmt;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use super::units::show_duration;
+use crate::ids::ClientPhase;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum RuleAction {
+    Error,
+    ErrorAfter,
+    Reset,
+    LoseRequest,
+    LoseResponse,
+    Delay,
+    Hold,
+    Kill,
+    Restart,
+    Pause,
+    AddInstance,
+    MoveLeaders,
+    Evict,
+}
+
+impl RuleAction {
+    pub(crate) const NAMES: [&str; 13] = [
+        "error",
+        "error-after",
+        "reset",
+        "lose-request",
+        "lose-response",
+        "delay",
+        "hold",
+        "kill",
+        "restart",
+        "pause",
+        "add-instance",
+        "move-leaders",
+        "evict",
+    ];
+
+    pub(crate) fn name(self) -> &'static str {
+        Self::NAMES[self as usize]
+    }
+
+    pub(crate) fn named(name: &str) -> Option<Self> {
+        Self::deserialize(serde::de::value::StrDeserializer::<serde::de::value::Error>::new(name)).ok()
+    }
+
+    /// It acts on a process or on the cluster, and not on the connection.
+    pub(crate) fn is_outside_proxy(self) -> bool {
+        self >= Self::Kill
+    }
+}
+
+/// Which request gets which fault. The field names are an interface: `hunt.json` holds them.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct RequestFault {
+    pub(crate) api: String,
+    pub(crate) phase: Option<ClientPhase>,
+    pub(crate) nth: u64,
+    pub(crate) times: u64,
+    pub(crate) action: RuleAction,
+    pub(crate) error: Option<String>,
+    pub(crate) delay_ms: Option<u64>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct RuleSpec {
+    pub(crate) name: String,
+    pub(crate) app: String,
+    /// An earlier rule of the same application.
+    pub(crate) after: Option<String>,
+    /// How long the run waits for it to fire.
+    pub(crate) within: Duration,
+    pub(crate) fault: RequestFault,
+}
+
+impl RequestFault {
+    pub(crate) fn delay(&self) -> Option<Duration> {
+        self.delay_ms.map(Duration::from_millis)
+    }
+
+    /// The fault without its request: `ILLEGAL_GENERATION`, `delay 2s`.
+    pub(crate) fn label(&self) -> String {
+        match (&self.error, self.action, self.delay_ms) {
+            (Some(error), RuleAction::ErrorAfter, _) => format!("{error} after forwarding"),
+            (Some(error), ..) => error.clone(),
+            (None, action, None | Some(0)) => action.name().to_owned(),
+            (None, action, Some(ms)) => format!("{} {}", action.name(), show_duration(Duration::from_millis(ms))),
+        }
+    }
+}
+
+/// `one OffsetCommit gets ILLEGAL_GENERATION`.
+impl fmt::Display for RequestFault {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { api, phase, nth, times, action, error, .. } = self;
+        let mut request = if *nth == 1 { format!("one {api}") } else { format!("{api} number {nth}") };
+        request += match phase {
+            Some(ClientPhase::StartUp) => " at start-up",
+            Some(ClientPhase::Shutdown) => " at shutdown",
+            Some(ClientPhase::Rebalance) => " in a rebalance",
+            Some(ClientPhase::Recovery) => " in the recovery",
+            Some(ClientPhase::Transaction) => " in a transaction",
+            Some(ClientPhase::Steady) | None => "",
+        };
+        let error = error.as_deref().unwrap_or_default();
+        let delay = show_duration(self.delay().unwrap_or_default());
+        match action {
+            RuleAction::Error => write!(f, "{request} gets {error}"),
+            RuleAction::ErrorAfter => write!(f, "{request} takes effect and gets {error}"),
+            RuleAction::Reset => write!(f, "the connection is reset at {request}"),
+            RuleAction::LoseRequest => write!(f, "{request} is lost"),
+            RuleAction::LoseResponse => write!(f, "the response to {request} is lost"),
+            RuleAction::Delay => write!(f, "the response to {request} is {delay} late"),
+            RuleAction::Hold => write!(f, "{request} reaches the broker {delay} after its connection is reset"),
+            RuleAction::Kill => write!(f, "the process is killed at {request}"),
+            RuleAction::Restart => write!(f, "the process is restarted at {request}"),
+            RuleAction::Pause => write!(f, "the process is paused for {delay} at {request}"),
+            RuleAction::AddInstance => write!(f, "another instance joins at {request}"),
+            RuleAction::MoveLeaders => write!(f, "the leaders move at {request}"),
+            RuleAction::Evict => write!(f, "the member is evicted at {request}"),
+        }?;
+        if *times > 1 { write!(f, ", up to {times} times") } else { Ok(()) }
+    }
+}

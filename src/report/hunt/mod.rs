@@ -1,0 +1,60 @@
+//! The result of `chaos hunt` as text, HTML and JUnit XML.
+
+mod diagram;
+mod html;
+mod junit;
+
+use std::path::Path;
+
+pub(crate) use self::html::html;
+pub(crate) use self::junit::junit;
+use super::text::style::Style;
+use crate::digits::{counted, shell_word};
+use crate::hunt::{Finding, Summary};
+
+pub(crate) fn trial_folder(number: u32) -> String {
+    format!("trials/{number}")
+}
+
+/// `Found 1 problem in 184 trials (4 min)`.
+fn headline(summary: &Summary) -> String {
+    let found = if summary.findings.is_empty() { "no problem".to_owned() } else { counted(summary.findings.len(), "problem") };
+    let seconds = summary.duration_ms / 1_000;
+    let time = if seconds < 120 { format!("{seconds} s") } else { format!("{} min", (seconds + 30) / 60) };
+    format!("Found {found} in {} ({time})", counted(summary.trials as usize, "trial"))
+}
+
+fn coverage(summary: &Summary) -> String {
+    format!("{} tried, {} not tried", counted(summary.faults_tried, "fault"), summary.faults_not_tried)
+}
+
+fn repeats(finding: &Finding) -> String {
+    let Finding { reproduced, repeats, reproduced_without_fault, repeats_without_fault, .. } = finding;
+    format!("{reproduced} of {repeats} with the fault, {reproduced_without_fault} of {repeats_without_fault} without.")
+}
+
+fn command(finding: &Finding, folder: &Path) -> String {
+    format!("chaos run {} --allow-exec", shell_word(&folder.join(&finding.plan).display().to_string()))
+}
+
+pub(crate) fn text(summary: &Summary, folder: &Path, colour: bool) -> String {
+    let style = Style { colour };
+    let mut lines = vec![style.heading(&headline(summary))];
+    for (finding, number) in summary.findings.iter().zip(1..) {
+        lines.push(format!("{number:<2} {}  {}", style.verdict(finding.verdict), finding.description));
+        lines.push(format!("         {}  {}", repeats(finding), command(finding, folder)));
+        if !finding.also.is_empty() {
+            lines.push(format!("         The report lists {} with this symptom.", counted(finding.also.len(), "other fault")));
+        }
+    }
+    for finding in &summary.unconfirmed {
+        lines.push(format!("{}  {}", style.warning("Unconfirmed"), finding.description));
+        lines.push(format!("         {}  {}", repeats(finding), command(finding, folder)));
+    }
+    lines.push(String::new());
+    lines.push(format!("{}: {}", style.verdict(summary.verdict), coverage(summary)));
+    lines.extend(summary.reasons.iter().map(|reason| format!("Reason: {reason}")));
+    lines.extend(summary.remarks.iter().map(|remark| format!("Note: it {remark}")));
+    lines.extend(summary.not_judged.iter().map(|what| format!("Not judged: {what}")));
+    lines.join("\n") + "\n"
+}

@@ -1,0 +1,161 @@
+//! Runs the trials of a hunt on one cluster. Each is an ordinary run in a namespace of its own.
+
+use std::path::Path;
+use std::process::Stdio;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
+
+use super::conductor::up_options;
+use super::logs::LOGS;
+use super::{Permissions, RunError, RunOptions, Site, Stop, StopCause, run_at, topics};
+use crate::clock::{Clock, Moment};
+use crate::cluster::runtime::{self, Deployment};
+use crate::cluster::{self, RunId};
+use crate::engine::EngineError;
+use crate::hunt::{Budget, Outcome, Search, Trial};
+use crate::kafka::admin::Admin;
+use crate::plan::Parsed;
+use crate::record::course::EndCause;
+use crate::report::hunt::trial_folder;
+use crate::ui::colour::Tone;
+use crate::ui::{Screen, Style};
+
+const RESET_WITHIN: Duration = Duration::from_secs(60);
+
+/// What the trials of a hunt share.
+pub(crate) struct Hunt<'a> {
+    /// The plan of a trial in a namespace.
+    pub(crate) plan: &'a dyn Fn(&Trial, &str) -> anyhow::Result<Parsed>,
+    /// A plan with the `[cluster]` of all trials.
+    pub(crate) base: &'a Parsed,
+    /// Saves the results so far.
+    pub(crate) save: &'a dyn Fn(&Search) -> anyhow::Result<()>,
+    pub(crate) folder: &'a Path,
+    pub(crate) time: Duration,
+    pub(crate) parallel: usize,
+    /// A shell command that precedes each trial.
+    pub(crate) reset: Option<&'a str>,
+    pub(crate) screen: &'a Screen,
+    pub(crate) clock: &'a Clock,
+    pub(crate) stop: &'a Stop,
+}
+
+impl Hunt<'_> {
+    /// Returns when the time is up, nothing is left to try, or a signal has come. The cluster is removed in any case.
+    pub(crate) async fn run(&self, search: &mut Search) -> anyhow::Result<()> {
+        let began = self.clock.now();
+        let workloads = super::started::workloads(&self.base.plan, &mut Vec::new())?;
+        workloads.iter().try_for_each(|workload| workload.check_ports()).map_err(RunError::from)?;
+        self.stop.catch_panics();
+        let mut options = up_options(self.screen, self.clock);
+        options.logs_on_failure = Some(self.folder.join(LOGS));
+        let id = RunId::fresh(self.clock);
+        let cluster = tokio::select! {
+            biased;
+            () = self.stop.requested() => return Ok(()),
+            cluster = runtime::DEFAULT.start(&self.base.plan.cluster, &id, &options) => cluster.map_err(RunError::from)?,
+        };
+        let outcome = self.trials(&cluster, search, began).await;
+        self.screen.stage("removing the cluster");
+        let removed = cluster.teardown().await;
+        self.screen.clear();
+        if let Some(StopCause::Panic(text)) = self.stop.cause() {
+            return Err(RunError::Panicked(text.clone()).into());
+        }
+        outcome.and(removed.map_err(|error| RunError::from(error).into()))
+    }
+
+    /// After an error, the running trials are stopped in order, so that their processes end.
+    async fn trials(&self, cluster: &Arc<dyn Deployment>, search: &mut Search, began: Moment) -> anyhow::Result<()> {
+        let (earlier, deadline) = (search.elapsed, began + self.time);
+        let mut running = FuturesUnordered::new();
+        let mut failure = None;
+        loop {
+            while running.len() < self.parallel && self.stop.cause().is_none() && self.clock.now() < deadline {
+                let remaining = deadline.since(self.clock.now());
+                let Some(trial) = search.start(Budget { total: self.time, remaining, is_parallel: self.parallel > 1 }) else { break };
+                let summary = search.summary(false);
+                let counts = format!("{} tried, {} found, {} s left", summary.faults_tried, summary.findings.len(), remaining.as_secs());
+                self.screen.stage(&format!("trial {} ({counts}): {}", trial.number, trial.describe()));
+                running.push(async move {
+                    let began = self.clock.now();
+                    let outcome = self.trial(cluster, &trial, deadline).await;
+                    (trial, outcome, self.clock.now().since(began))
+                });
+            }
+            let Some((trial, outcome, took)) = running.next().await else { return failure.map_or(Ok(()), Err) };
+            search.elapsed = earlier + self.clock.now().since(began);
+            match &outcome {
+                Ok(Some(outcome)) => search.record(&trial, outcome, took).iter().for_each(|news| self.screen.note(Tone::Plain, news)),
+                _ => search.cancel(&trial),
+            }
+            if let Err(error) = outcome.and_then(|_| (self.save)(search)) {
+                self.stop.abort(EndCause::Error, error.to_string());
+                failure.get_or_insert(error);
+            }
+        }
+    }
+
+    /// `None`: it was cut short.
+    async fn trial(&self, cluster: &Arc<dyn Deployment>, trial: &Trial, deadline: Moment) -> anyhow::Result<Option<Outcome>> {
+        let (namespace, folder) = (format!("trial-{}-", trial.number), self.folder.join(trial_folder(trial.number)));
+        // A hunt that was killed may have begun a trial with this number.
+        let _ = std::fs::remove_dir_all(&folder);
+        let permissions = Permissions { programs: true, ..Permissions::default() };
+        let mut options = RunOptions::new(&(self.plan)(trial, &namespace)?, Site::default(), permissions, Some(folder.clone()));
+        options.lent = Some(Arc::clone(cluster));
+        let (stop, screen) = (Stop::without_panic_hook(), Screen::new(Style::Quiet, false, self.clock.clone()));
+        let cut_short = || async {
+            let _ = tokio::time::timeout_at(self.clock.instant_of(deadline), self.stop.requested()).await;
+        };
+        tokio::select! {
+            () = cut_short() => return Ok(None),
+            reset = self.reset_state() => reset?,
+        }
+        let mut run = std::pin::pin!(run_at(&options, &screen, self.clock, &stop));
+        let ended = tokio::select! {
+            ended = &mut run => ended?,
+            () = cut_short() => {
+                stop.abort(EndCause::Error, "the hunt has ended".to_owned());
+                let _ = run.await;
+                let _ = std::fs::remove_dir_all(&folder);
+                return Ok(None);
+            }
+        };
+        // A process that printed nothing has an empty file, and one that did not start has none.
+        let log = String::from_utf8_lossy(&std::fs::read(folder.join("apps/app-0.log")).unwrap_or_default()).into_owned();
+        let outcome = Outcome::of(trial, &ended.taken.findings, ended.taken.diagnosis(), &log, &namespace);
+        if !outcome.is_remarkable() && !trial.is_clean_run() {
+            let _ = std::fs::remove_dir_all(&folder);
+        }
+        tokio::select! {
+            () = cut_short() => {}
+            cleaned = self.clean_up(cluster, trial, &namespace) => cleaned?,
+        }
+        Ok(Some(outcome))
+    }
+
+    async fn clean_up(&self, cluster: &Arc<dyn Deployment>, trial: &Trial, namespace: &str) -> anyhow::Result<()> {
+        if trial.kills_broker() {
+            cluster.reset(&self.base.plan.cluster, &up_options(&self.screen.of_a_part(), self.clock)).await.map_err(RunError::from)?;
+        }
+        let admin = Admin::new(cluster::bootstrap(cluster.nodes()), cluster.access().clients.named("chaos-admin"), self.clock.clone());
+        Ok(topics::delete_all(&admin, cluster.nodes(), namespace).await?)
+    }
+
+    async fn reset_state(&self) -> anyhow::Result<()> {
+        let Some(script) = self.reset else { return Ok(()) };
+        let mut command = tokio::process::Command::new("sh");
+        command.args(["-c", script]).stdin(Stdio::null()).stdout(Stdio::null()).kill_on_drop(true);
+        let reason = match tokio::time::timeout(RESET_WITHIN, command.status()).await {
+            Ok(Ok(status)) if status.success() => return Ok(()),
+            Ok(Ok(status)) => format!("the command of --reset failed ({status}); it must also succeed when there is nothing to reset"),
+            Ok(Err(error)) => format!("the command of --reset did not start: {error}"),
+            Err(_) => format!("the command of --reset did not end within {} s", RESET_WITHIN.as_secs()),
+        };
+        Err(RunError::from(EngineError::App { app: "app".to_owned(), reason, is_plan_fault: true }).into())
+    }
+}
