@@ -43,6 +43,7 @@ const HOLD_MS: u64 = 500;
 const WRITE_RESETS: u64 = 16;
 const READ_RESETS: u64 = 4;
 
+const POISON_RANK: u32 = 1;
 const BROKER_KILL_RANK: u32 = 3;
 
 /// Added for a fault from which a correct client needs one of its long timers to recover.
@@ -59,6 +60,8 @@ pub(super) struct Profile {
     pub(super) uses_transactions: bool,
     /// One partition that it reads or writes.
     pub(super) partition: Option<String>,
+    /// The topics that it reads and that the hunt feeds.
+    pub(super) inputs: Vec<String>,
     /// What the wire cannot show of it.
     pub(super) blind_spots: Vec<String>,
 }
@@ -135,6 +138,7 @@ impl Profile {
         ];
         let kills = roles.into_iter().flatten().map(|kill_broker| Fault(vec![Injection::Broker { kill_broker }]));
         faults.extend((BROKER_KILL_RANK..).zip(kills));
+        faults.extend(self.inputs.iter().map(|topic| (POISON_RANK, Fault(vec![Injection::Poison { poison: topic.clone() }]))));
         faults
     }
 

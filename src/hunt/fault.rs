@@ -8,8 +8,8 @@ use serde::{Deserialize, Serialize};
 use crate::digits::joined;
 use crate::ids::ClientPhase;
 use crate::kafka::proxy::errors::{Reaction, broker_error};
+use crate::model::RequestFault;
 use crate::model::units::show_duration;
-use crate::model::{RequestFault, RuleAction};
 
 /// A race that one firing in ten triggers is then missed twice in a thousand runs.
 const TIMES_MAX: u64 = 60;
@@ -27,6 +27,10 @@ pub(crate) enum Injection {
     /// The broker with this role is killed, and stays down.
     Broker {
         kill_broker: String,
+    },
+    /// This topic gets a malformed record.
+    Poison {
+        poison: String,
     },
 }
 
@@ -61,6 +65,11 @@ impl Fault {
     }
 
     pub(super) fn kills_broker(&self) -> bool {
+        self.0.iter().any(|injection| matches!(injection, Injection::Broker { .. }))
+    }
+
+    /// It is a `[[step]]`, and not a `[[rule]]`.
+    pub(super) fn is_step(&self) -> bool {
         self.0.iter().any(|injection| injection.request().is_none())
     }
 
@@ -97,6 +106,7 @@ impl fmt::Display for Injection {
         match self {
             Self::Request(request) => request.fmt(f),
             Self::Broker { kill_broker } => write!(f, "the broker {kill_broker} is killed and stays down"),
+            Self::Poison { poison } => write!(f, "a malformed record is written to {poison}"),
         }
     }
 }
@@ -163,7 +173,7 @@ impl Trial {
             // Two commits at the usual interval.
             Purpose::Clean => (1, 1, 11),
             Purpose::Control => (1, 1, 4),
-            _ if self.kills_broker() => (3, 2, 5),
+            _ if self.parts.iter().any(|part| part.fault.is_step()) => (3, 2, 5),
             _ => (1, 1, 1),
         };
         format!("[phases]\nwarmup = \"{warmup}s\"\nsteady = \"{steady}s\"\nrecovery = \"{recovery}s\"\n")
@@ -176,9 +186,8 @@ impl Trial {
             for (at, injection) in fault.0.iter().enumerate() {
                 text += &match injection {
                     Injection::Request(request) => self.rule_table(part, at, request),
-                    Injection::Broker { kill_broker } => {
-                        format!("\n[[step]]\nat = \"0s\"\nkill = {{ broker = {} }}\n", toml::Value::from(kill_broker.as_str()))
-                    }
+                    Injection::Broker { kill_broker } => step_table("kill", "broker", kill_broker),
+                    Injection::Poison { poison } => step_table("poison", "topic", poison),
                 };
             }
         }
@@ -202,4 +211,8 @@ impl Trial {
         text.extend(counts.into_iter().filter(|(_, count)| *count > 1).map(|(key, count)| format!("{key} = {count}\n")));
         text
     }
+}
+
+fn step_table(action: &str, key: &str, value: &str) -> String {
+    format!("\n[[step]]\nat = \"0s\"\n{action} = {{ {key} = {} }}\n", toml::Value::from(value))
 }

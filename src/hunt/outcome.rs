@@ -102,8 +102,9 @@ pub(crate) struct Outcome {
 }
 
 impl Outcome {
-    /// `log` is the application's output. `namespace` is removed from the names of topics and groups.
-    pub(crate) fn of(trial: &Trial, findings: &Findings, diagnosis: &Diagnosis, log: &str, namespace: &str) -> Self {
+    /// `log` is the application's output. `namespace` is removed from the names of topics and groups. `fed` are the topics that
+    /// the plan writes to, without it.
+    pub(crate) fn of(trial: &Trial, findings: &Findings, diagnosis: &Diagnosis, log: &str, namespace: &str, fed: &[&str]) -> Self {
         let texts = findings.reasons.iter().map(|text| text.replace(namespace, ""));
         let reasons: Vec<(&str, String)> = diagnosis.reason_codes.iter().copied().zip(texts).collect();
         let reason = |codes: &[&str]| reasons.iter().find(|(code, _)| codes.contains(code)).map(|(_, text)| text.clone());
@@ -130,7 +131,7 @@ impl Outcome {
             waited: Duration::from_millis(app.work.as_ref().map_or(0, |work| work.grace_ms.unsigned_abs())),
             problems,
             is_failure,
-            profile: profile(app, diagnosis, namespace),
+            profile: profile(app, diagnosis, namespace, fed),
             evidence: Evidence::of(app, log),
         }
     }
@@ -182,7 +183,7 @@ fn symptoms(app: &App, reasons: &[(&str, String)]) -> Vec<Symptom> {
         let (kind, title) = match bug {
             BugKind::OffsetJump => (Kind::Skipped, "skips records"),
             BugKind::NoRetry => (Kind::FailedSends, "drops records without a retry"),
-            BugKind::FetchAfterCommit => (Kind::Repeated, "gets records again after a clean rebalance"),
+            BugKind::FetchAfterCommit => (Kind::Repeated, "gets records twice in a clean rebalance"),
             BugKind::CommitRewind => (Kind::Repeated, "moves its committed offset back"),
             BugKind::RequestLoop => (Kind::RequestLoop, "repeats a request without progress"),
             BugKind::MetadataStorm | BugKind::EndlessRefresh => (Kind::RequestLoop, "floods the brokers with Metadata requests"),
@@ -207,7 +208,7 @@ fn stall_title(stall: &Hang) -> &'static str {
     }
 }
 
-fn profile(app: &App, diagnosis: &Diagnosis, namespace: &str) -> Profile {
+fn profile(app: &App, diagnosis: &Diagnosis, namespace: &str, fed: &[&str]) -> Profile {
     let first = app.seconds.first().map_or(0, |one| one.second);
     let interval = |api: &String| {
         let seconds: Vec<i64> = app.seconds.iter().filter(|one| one.counts.requests.contains_key(api)).map(|one| one.second).collect();
@@ -218,6 +219,7 @@ fn profile(app: &App, diagnosis: &Diagnosis, namespace: &str) -> Profile {
     };
     let intervals = app.counts.requests.keys().map(interval).collect();
     let group = app.work.as_ref().and_then(|work| work.group.as_ref());
+    let inputs = app.inputs.iter().filter_map(|topic| topic.as_str().strip_prefix(namespace)).filter(|topic| fed.contains(topic));
     let has_flow = !diagnosis.flows.is_empty() || !diagnosis.commands.is_empty();
     let blind_spots = [
         (
@@ -234,6 +236,7 @@ fn profile(app: &App, diagnosis: &Diagnosis, namespace: &str) -> Profile {
         uses_group: group.is_some_and(|group| group.id.is_some()),
         uses_transactions: app.counts.requests.contains_key("EndTxn"),
         partition: app.topics.iter().find_map(|topic| Some(format!("{}/0", topic.as_str().strip_prefix(namespace)?))),
+        inputs: inputs.map(str::to_owned).collect(),
         blind_spots: blind_spots.into_iter().filter(|(applies, _)| *applies).map(|(_, text)| text.to_owned()).collect(),
     }
 }

@@ -176,14 +176,14 @@ impl Search {
         let is_free = |at: &usize| self.running.iter().flat_map(|trial| &trial.parts).all(|part| part.entry != *at);
         let mut pending: Vec<usize> =
             (0..self.entries.len()).filter(|at| self.entries[*at].status == Status::Pending).filter(is_free).collect();
-        pending.retain(|at| !self.begins_with_known_problem(&self.entries[*at].fault));
+        pending.retain(|at| !self.has_known_problem(&self.entries[*at].fault));
         pending.sort_by_key(|at| self.entries[*at].order);
         let first_rank = pending.first().map_or(0, |at| self.entries[*at].order.0);
         let (mut parts, mut cost) = (Vec::<Part>::new(), Duration::ZERO);
         for entry in pending.into_iter().take_while(|at| self.entries[*at].order.0 < first_rank + RANKS_PER_TRIAL) {
             let fault = self.entries[entry].fault.clone();
             // The proxy cannot tell when the application has recovered from these.
-            let is_alone = fault.kills_broker() || fault.requests().any(|one| one.action == RuleAction::LoseRequest);
+            let is_alone = fault.is_step() || fault.requests().any(|one| one.action == RuleAction::LoseRequest);
             if is_alone && parts.is_empty() {
                 return vec![Part { entry, fault }];
             }
@@ -199,9 +199,13 @@ impl Search {
         parts
     }
 
-    fn begins_with_known_problem(&self, fault: &Fault) -> bool {
-        let known = self.suspects.iter().filter(|suspect| matches!(suspect.stage, Stage::Confirming | Stage::Reproduced | Stage::Excused));
-        known.into_iter().any(|suspect| matches!(&suspect.best[..], [only] if only.fault.with_times(1).0[..] == fault.with_times(1).0[..1]))
+    fn has_known_problem(&self, fault: &Fault) -> bool {
+        let is_known = |suspect: &&Suspect| !matches!(suspect.stage, Stage::Isolating | Stage::NotReproduced);
+        let is_part = |suspect: &Suspect| match &suspect.best[..] {
+            [only] => matches!(&only.fault.with_times(1).0[..], [lone] if fault.with_times(1).0.contains(lone)),
+            _ => false,
+        };
+        self.suspects.iter().filter(is_known).any(is_part)
     }
 
     /// The trial was cut short, and its faults are tried again.
@@ -291,11 +295,12 @@ impl Search {
         };
         let culprit = culprit(symptom, outcome).unwrap_or(last);
         let mut suspect = Suspect::new(symptom.clone(), outcome, culprit, (trial.number, self.elapsed));
-        // The application worked again after each earlier fault, and nothing else went wrong.
-        if outcome.is_interrupted && outcome.symptoms.iter().all(|symptom| symptom.kind <= Kind::Hang || symptom.kind == Kind::RequestLoop)
-        {
-            self.hold(trial, outcome, &outcome.fired[..outcome.fired.len() - 1]);
-            suspect.entries = vec![last.part.entry];
+        // The faults before the culprit have held, unless a symptom may have begun earlier.
+        let has_stopped = |one: &Symptom| outcome.is_interrupted && (one.kind <= Kind::Hang || one.kind == Kind::RequestLoop);
+        if outcome.symptoms.iter().all(|one| has_stopped(one) || (one.kind != Kind::Hang && one.at_ms >= Some(culprit.last_ms))) {
+            let earlier = outcome.fired.iter().take_while(|fired| fired.part != culprit.part).count();
+            self.hold(trial, outcome, &outcome.fired[..earlier]);
+            suspect.entries.drain(..earlier);
         }
         let at = self.suspects.len();
         suspect.entries.iter().for_each(|entry| self.entries[*entry].status = Status::Suspect(at));

@@ -177,7 +177,7 @@ impl Search {
     fn cell(&self, entry: &Entry) -> Cell {
         let (api, phase, fault) = match entry.fault.requests().next_back() {
             Some(last) => (last.api.clone(), last.phase.map(|phase| phase.name()), last.label()),
-            None => ("any".to_owned(), None, "broker kill".to_owned()),
+            None => ("any".to_owned(), None, if entry.fault.kills_broker() { "broker kill" } else { "poison record" }.to_owned()),
         };
         let result = match entry.status {
             Status::Pending => CellResult::NotTried,

@@ -101,7 +101,7 @@ impl Suspect {
     /// `patience` is the wait of a short trial.
     pub(super) fn record(&mut self, trial: u32, outcome: &Outcome, patience: Duration) {
         let is_full_wait = self.next().1;
-        let symptom = outcome.symptoms.iter().find(|symptom| symptom.kind == self.symptom.kind && !outcome.fired.is_empty());
+        let symptom = self.symptom_in(outcome);
         if let Some(symptom) = symptom.filter(|_| !self.has_waited) {
             (self.symptom, self.trial, self.evidence) = (symptom.clone(), trial, outcome.evidence.clone());
         }
@@ -134,6 +134,13 @@ impl Suspect {
         } else if self.repeats - self.reproduced >= REPEATS_MIN {
             self.stage = Stage::NotReproduced;
         }
+    }
+
+    /// One defect can show as a hang in one trial and as failed sends in the next. Fewer faults with any symptom are a better suspect.
+    fn symptom_in<'a>(&self, outcome: &'a Outcome) -> Option<&'a Symptom> {
+        let (kind, all) = (self.symptom.kind, || outcome.symptoms.iter().filter(|_| !outcome.fired.is_empty()));
+        let is_akin = |other: &&Symptom| self.stage == Stage::Isolating || (kind.is_stopping() && other.kind.is_stopping());
+        all().find(|other| other.kind == kind).or_else(|| all().find(is_akin))
     }
 
     /// Makes a lone fault fire more often. Returns whether that was possible.
@@ -186,6 +193,7 @@ impl Suspect {
         let target = |suspect: &Self| match suspect.injections().next_back()? {
             Injection::Request(request) if request.action.is_outside_proxy() => Some(request.action.name().to_owned()),
             Injection::Request(request) => Some(request.api.clone()),
+            Injection::Poison { poison } => Some(poison.clone()),
             Injection::Broker { .. } => None,
         };
         self.symptom.title == other.symptom.title && target(self) == target(other)

@@ -1,1 +1,273 @@
+//! Whole hunts against a simulated consumer, which has a planted bug or none.
 
+use std::time::Duration;
+
+use super::catalog::Profile;
+use super::fault::{Fault, Injection, Part, Purpose};
+use super::outcome::{Fired, Kind, Symptom};
+use super::*;
+use crate::analyze::findings::Verdict;
+use crate::ids::ClientPhase::{self, Rebalance, Recovery, Shutdown, StartUp, Steady};
+use crate::kafka::proxy::errors::{Effect, Origin, broker_error};
+use crate::model::{RequestFault, RuleAction};
+use crate::plan::suite::{Feed, Options, TrialPlan, build};
+use crate::record::apps::Point;
+
+const TEN_MINUTES: Duration = Duration::from_secs(600);
+
+fn points(phase: ClientPhase, apis: &[&str]) -> Vec<Point> {
+    let point = |api: &str, nth| Point { api: api.to_owned(), phase, nth, after: None };
+    apis.iter().flat_map(|api| [point(api, 1), point(api, 2)]).collect()
+}
+
+fn start_up() -> Vec<Point> {
+    points(StartUp, &["ApiVersions", "Metadata", "FindCoordinator", "JoinGroup", "SyncGroup", "OffsetFetch", "ListOffsets", "Fetch"])
+}
+
+fn profile() -> Profile {
+    Profile {
+        points: [start_up(), points(Steady, &["Fetch", "Heartbeat", "OffsetCommit"]), points(Shutdown, &["LeaveGroup"])].concat(),
+        intervals: [("Heartbeat".to_owned(), 3), ("OffsetCommit".to_owned(), 5)].into(),
+        is_member: true,
+        uses_group: true,
+        partition: Some("orders/0".to_owned()),
+        inputs: vec!["orders".to_owned()],
+        ..Profile::default()
+    }
+}
+
+fn recovery_points(first: &RequestFault) -> Vec<Point> {
+    match first.action {
+        RuleAction::Restart => [start_up(), points(Shutdown, &["OffsetCommit", "LeaveGroup"])].concat(),
+        RuleAction::AddInstance => points(Rebalance, &["OffsetCommit", "JoinGroup", "SyncGroup"]),
+        RuleAction::MoveLeaders => points(Recovery, &["Metadata", "OffsetForLeaderEpoch", "Fetch"]),
+        _ => points(Recovery, &["FindCoordinator", "Fetch"]),
+    }
+}
+
+fn symptom(kind: Kind) -> Symptom {
+    Symptom { kind, title: format!("{kind:?}"), detail: "<b>detail</b>".to_owned(), at_ms: None }
+}
+
+/// What a fault does to the application in a trial.
+type Bug<'a> = &'a dyn Fn(&Trial, &Fault) -> Option<Kind>;
+
+fn simulate(trial: &Trial, bug: Bug<'_>) -> (Outcome, Duration) {
+    let (mut outcome, mut took) = (Outcome { profile: profile(), ..Outcome::default() }, Duration::from_secs(5));
+    for (position, part) in trial.parts.iter().enumerate() {
+        took += profile().cost(&part.fault);
+        outcome.fired.push(Fired { part: part.clone(), is_complete: true, times: part.fault.times(), last_ms: took.as_millis() as i64 });
+        outcome.points.extend(part.fault.requests().take(1).flat_map(recovery_points).map(|point| (position, point)));
+        let Some(kind) = bug(trial, &part.fault) else { continue };
+        outcome.symptoms.push(symptom(kind));
+        if kind <= Kind::Hang {
+            outcome.is_interrupted = true;
+            took += if kind == Kind::Hang { trial.grace.unwrap_or(Duration::from_secs(50)) } else { Duration::ZERO };
+            break;
+        }
+    }
+    outcome.symptoms.sort_by_key(|symptom| symptom.kind);
+    (outcome, took)
+}
+
+fn continue_hunt(search: &mut Search, total: Duration, mut run: impl FnMut(&Trial) -> (Outcome, Duration)) {
+    let deadline = search.elapsed + total;
+    while let Some(remaining) = deadline.checked_sub(search.elapsed) {
+        let Some(trial) = search.start(Budget { total, remaining, is_parallel: false }) else { break };
+        let (outcome, took) = run(&trial);
+        search.elapsed += took;
+        search.record(&trial, &outcome, took);
+    }
+}
+
+fn new_search(seed: u64) -> Search {
+    Search::new(Settings { seed, may_scale: true, is_random: false })
+}
+
+fn hunt_with(total: Duration, run: impl FnMut(&Trial) -> (Outcome, Duration)) -> Summary {
+    let mut search = new_search(1);
+    continue_hunt(&mut search, total, run);
+    search.summary(false)
+}
+
+fn hunt(bug: Bug<'_>) -> Summary {
+    hunt_with(TEN_MINUTES, |trial| simulate(trial, bug))
+}
+
+fn on(words: &'static str, kind: Kind) -> impl Fn(&Trial, &Fault) -> Option<Kind> {
+    move |_, fault| fault.to_string().contains(words).then_some(kind)
+}
+
+fn descriptions(findings: &[Finding]) -> Vec<&str> {
+    findings.iter().map(|finding| finding.description.as_str()).collect()
+}
+
+#[test]
+fn a_healthy_application_passes_and_the_untried_faults_are_counted() {
+    let summary = hunt(&|_, _| None);
+    assert_eq!((summary.verdict, summary.findings.len(), summary.unconfirmed.len()), (Verdict::Pass, 0, 0));
+    assert!(summary.faults_tried > 100 && summary.faults_not_tried > 0, "{} {}", summary.faults_tried, summary.faults_not_tried);
+    assert_eq!(hunt_with(Duration::from_secs(100_000), |trial| simulate(trial, &|_, _| None)).faults_not_tried, 0);
+    assert_eq!(hunt_with(Duration::from_secs(1), |trial| simulate(trial, &|_, _| None)).verdict, Verdict::Unknown);
+}
+
+#[test]
+fn a_bug_is_reduced_to_its_fault_and_repeated_with_and_without_it() {
+    let rows = [
+        ("one OffsetCommit gets ILLEGAL_GENERATION", Kind::Crash, "Crash after one OffsetCommit gets ILLEGAL_GENERATION"),
+        ("the leaders move at one Fetch", Kind::Hang, "Hang after the leaders move at one Fetch"),
+        ("one Heartbeat gets NOT_COORDINATOR", Kind::Loss, "Loss after one Heartbeat gets NOT_COORDINATOR"),
+        ("one OffsetFetch at start-up is 2s late", Kind::Skipped, "Skipped after the response to one OffsetFetch at start-up is 2s late"),
+        (
+            "then the response to one OffsetCommit in a rebalance is 2s late",
+            Kind::Repeated,
+            "Repeated after another instance joins at one Fetch, and then the response to one OffsetCommit in a rebalance is 2s late",
+        ),
+    ];
+    for (words, kind, expected) in rows {
+        let summary = hunt(&on(words, kind));
+        assert_eq!(descriptions(&summary.findings), [expected]);
+        let finding = &summary.findings[0];
+        assert_eq!((summary.verdict, summary.unconfirmed.len()), (finding.verdict, 0));
+        assert!(finding.reproduced >= 3 && finding.reproduced == finding.repeats && finding.repeats_without_fault >= 3, "{finding:?}");
+    }
+}
+
+#[test]
+fn a_race_gets_a_fault_that_fires_often() {
+    let race = |_: &Trial, fault: &Fault| (fault.to_string().contains("reset at one Fetch,") && fault.times() >= 4).then_some(Kind::Hang);
+    assert_eq!(descriptions(&hunt(&race).findings), ["Hang after the connection is reset at one Fetch, up to 48 times"]);
+}
+
+#[test]
+fn faults_with_one_cause_are_one_finding() {
+    let summary = hunt(&on("one Heartbeat gets", Kind::Crash));
+    assert!(summary.findings.len() == 1 && !summary.findings[0].also.is_empty(), "{:?}", summary.findings);
+}
+
+#[test]
+fn a_slow_recovery_is_a_remark_and_no_finding() {
+    let summary = hunt_with(TEN_MINUTES, |trial| {
+        let (outcome, took) =
+            simulate(trial, &|trial, fault| on("the leaders move", Kind::Hang)(trial, fault).filter(|_| trial.grace.is_some()));
+        (Outcome { waited: Duration::from_secs(30), ..outcome }, took)
+    });
+    assert_eq!(summary.verdict, Verdict::Pass);
+    assert_eq!(summary.remarks[0], "needs about 30 s to recover after the leaders move at one Fetch");
+}
+
+#[test]
+fn a_fatal_error_may_stop_the_application_but_not_skip_records() {
+    let long = |kind| hunt_with(10 * TEN_MINUTES, |trial| simulate(trial, &on("one Fetch gets UNKNOWN_SERVER_ERROR", kind)));
+    let stopped = long(Kind::Crash);
+    assert_eq!((stopped.verdict, stopped.remarks.len()), (Verdict::Pass, 1));
+    assert_eq!(long(Kind::Skipped).verdict, Verdict::Fail);
+}
+
+#[test]
+fn what_happens_once_or_also_without_a_fault_is_neither_a_finding_nor_a_pass() {
+    let once = hunt(&|trial, _| (trial.number == 2).then_some(Kind::Loss));
+    assert_eq!((once.verdict, once.findings.len(), once.unconfirmed.len()), (Verdict::Unknown, 0, 1));
+
+    let always = hunt_with(TEN_MINUTES, |trial| {
+        let (outcome, took) = simulate(trial, &|_, _| None);
+        (Outcome { symptoms: Vec::from_iter((trial.purpose != Purpose::Clean).then(|| symptom(Kind::Loss))), ..outcome }, took)
+    });
+    assert_eq!((always.verdict, always.findings.len()), (Verdict::Unknown, 0));
+}
+
+#[test]
+fn an_overloaded_machine_or_an_unhealthy_clean_run_ends_the_hunt_without_a_finding() {
+    let starved = hunt_with(TEN_MINUTES, |trial| {
+        let (outcome, took) = simulate(trial, &|_, _| Some(Kind::Hang));
+        (Outcome { doubt: (trial.number > 1).then(|| "the machine was overloaded".to_owned()), ..outcome }, took)
+    });
+    assert_eq!((starved.verdict, starved.trials, starved.findings.len() + starved.unconfirmed.len()), (Verdict::Unknown, 6, 0));
+
+    for (is_failure, verdict) in [(true, Verdict::Fail), (false, Verdict::Unknown)] {
+        let outcome = Outcome { problems: vec!["why".to_owned()], is_failure, ..Outcome::default() };
+        let summary = hunt_with(TEN_MINUTES, |_| (outcome.clone(), Duration::from_secs(5)));
+        assert_eq!((summary.verdict, summary.trials, &*summary.reasons[0]), (verdict, 1, "the run without faults is not healthy: why"));
+    }
+}
+
+#[test]
+fn the_seed_decides_the_trials_and_a_stored_state_continues_them() {
+    let bug = on("one Heartbeat gets NOT_COORDINATOR", Kind::Loss);
+    let trials = |seed, is_stored: bool| {
+        let (mut search, mut trials) = (new_search(seed), Vec::new());
+        for _ in 0..12 {
+            if is_stored {
+                search = serde_json::from_str(&serde_json::to_string(&search).unwrap()).unwrap();
+                assert!(search.is_consistent());
+            }
+            let trial = search.start(Budget { total: TEN_MINUTES, remaining: TEN_MINUTES, is_parallel: false }).unwrap();
+            let (outcome, took) = simulate(&trial, &bug);
+            search.record(&trial, &outcome, took);
+            trials.push(trial.tables());
+        }
+        trials
+    };
+    assert_eq!(trials(1, false), trials(1, true));
+    assert_ne!(trials(1, false), trials(2, false));
+}
+
+#[test]
+fn parallel_trials_share_no_fault_and_a_broker_kill_runs_alone() {
+    let (mut search, mut running, mut kills) = (new_search(1), Vec::<Trial>::new(), 0);
+    loop {
+        while let Some(trial) =
+            (running.len() < 4).then(|| search.start(Budget { total: TEN_MINUTES, remaining: TEN_MINUTES, is_parallel: true })).flatten()
+        {
+            assert!(running.iter().flat_map(|other| &other.parts).all(|part| !trial.parts.contains(part)));
+            running.push(trial);
+        }
+        if running.is_empty() {
+            break;
+        }
+        if running.iter().any(Trial::kills_broker) {
+            assert_eq!(running.len(), 1);
+            kills += 1;
+        }
+        let trial = running.remove(0);
+        let (outcome, took) = simulate(&trial, &|_, _| None);
+        search.record(&trial, &outcome, took);
+    }
+    assert_eq!(kills, 2);
+}
+
+#[test]
+fn every_fault_is_one_that_a_broker_can_cause_and_makes_a_valid_plan() {
+    let mut search = new_search(1);
+    continue_hunt(&mut search, Duration::from_secs(100_000), |trial| simulate(trial, &|_, _| None));
+    for request in search.entries.iter().flat_map(|entry| entry.fault.requests()) {
+        let Some(error) = &request.error else { continue };
+        let known = broker_error(&request.api, error).unwrap();
+        assert!(known.origin == Origin::Injected && (request.action == RuleAction::Error || known.effect == Effect::Unknown), "{request}");
+    }
+    let (command, feeds) = (["true".to_owned()], [Feed { topic: "orders".to_owned(), record: None }]);
+    let (steps, rules): (Vec<_>, Vec<_>) = search.entries.iter().map(|entry| entry.fault.clone()).partition(Fault::is_step);
+    for faults in rules.chunks(90).chain(steps.chunks(1)) {
+        let trial = search.trial(Purpose::Search, faults.iter().map(|fault| Part { entry: 0, fault: fault.clone() }).collect(), false);
+        let plan = TrialPlan { about: "", namespace: Some("trial-1-"), phases: &trial.phases(), faults: &trial.tables() };
+        let parsed = build("hunt.toml", Options { command: &command, feeds: &feeds, trial: Some(plan), ..Options::default() }).unwrap();
+        let read: Vec<Injection> = parsed.plan.rules.into_iter().map(|rule| Injection::Request(rule.fault)).collect();
+        assert_eq!(read, Vec::from_iter(faults.iter().filter(|fault| !fault.is_step()).flat_map(|fault| fault.0.clone())));
+        assert_eq!(parsed.warnings.lines(), [""; 0]);
+    }
+}
+
+#[test]
+fn the_reports_show_a_finding_and_keep_the_applications_text_as_text() {
+    let mut summary = hunt(&on("one OffsetCommit gets ILLEGAL_GENERATION", Kind::Crash));
+    summary.findings[0].evidence.log.push("<script>alert(1)</script>".to_owned());
+    let folder = std::path::Path::new("my hunt");
+    let text = crate::report::hunt::text(&summary, folder, false);
+    assert!(text.starts_with("Found 1 problem in ") && text.contains("chaos run 'my hunt/finding-1.toml' --allow-exec"), "{text}");
+    for page in [crate::report::hunt::html(&summary, folder), crate::report::hunt::junit(&summary)] {
+        assert!(page.contains("ILLEGAL_GENERATION") && page.contains("broke") && !page.contains("<b>") && !page.contains("<script>alert"));
+    }
+    let finding = &serde_json::to_value(&summary).unwrap()["findings"][0];
+    let expected = serde_json::json!(["crash", "ILLEGAL_GENERATION", "finding-1.toml"]);
+    assert_eq!(serde_json::json!([finding["symptom"], finding["rules"][0]["error"], finding["plan"]]), expected);
+}

@@ -16,6 +16,7 @@ use crate::cluster::runtime::{self, Deployment};
 use crate::cluster::{self, RunId};
 use crate::engine::EngineError;
 use crate::hunt::{Budget, Outcome, Search, Trial};
+use crate::ids::TopicName;
 use crate::kafka::admin::Admin;
 use crate::plan::Parsed;
 use crate::record::course::EndCause;
@@ -127,7 +128,8 @@ impl Hunt<'_> {
         };
         // A process that printed nothing has an empty file, and one that did not start has none.
         let log = String::from_utf8_lossy(&std::fs::read(folder.join("apps/app-0.log")).unwrap_or_default()).into_owned();
-        let outcome = Outcome::of(trial, &ended.taken.findings, ended.taken.diagnosis(), &log, &namespace);
+        let fed = Vec::from_iter(self.base.plan.producers.iter().flat_map(|group| &group.topics).map(TopicName::as_str));
+        let outcome = Outcome::of(trial, &ended.taken.findings, ended.taken.diagnosis(), &log, &namespace, &fed);
         if !outcome.is_remarkable() && !trial.is_clean_run() {
             let _ = std::fs::remove_dir_all(&folder);
         }

@@ -83,3 +83,53 @@ fn mistakes_get_an_error_with_a_hint() {
         assert!(exit == Some(2) && output.contains(part), "{plan}: {output}");
     }
 }
+
+#[test]
+fn a_mistake_in_a_rule_is_named_with_its_place() {
+    let rule = |keys: &str| format!("{APP}[[rule]]\n{}\n", keys.replace(", ", "\n"));
+    let rows = [
+        ("api = 'Produce', action = 'reset', phase = 'steady', times = 3", 0, "the connection is reset at one Produce, up to 3 times"),
+        ("api = 'Produce', action = 'error', error = 'NOT_COORDINATOR'", 0, "not among the errors"),
+        ("api = 'Produce', action = 'error-after', error = 'NOT_ENOUGH_REPLICAS'", 0, "only if Produce has not taken effect"),
+        ("api = 'Prodce', action = 'reset'", 2, "Produce"),
+        ("api = 'Produce', action = 'error'", 2, "`error` requires `error`"),
+        ("api = 'Produce', action = 'hold'", 2, "`hold` requires `delay`"),
+        ("api = 'Produce', action = 'reset', delay = '1s'", 2, "`delay` does not apply to `reset`"),
+        ("api = 'ApiVersions', action = 'error', error = 'NOT_COORDINATOR'", 2, "not available for ApiVersions"),
+        ("api = 'Produce', action = 'reset', after = 'rule-1'", 2, "not an earlier rule"),
+        ("api = 'Produce', action = 'reset', app = 'b'", 2, "`b` is not an application"),
+        ("api = 'Produce', action = 'reset', nth = 0", 2, "nth"),
+    ];
+    for (keys, code, words) in rows {
+        let (exit, output) = outcome("run", &rule(keys), &["--dry-run"]);
+        assert!(exit == Some(code) && output.contains(words) && (code == 0 || output.contains("p.toml:")), "{keys}: {output}");
+    }
+}
+
+#[test]
+fn a_namespace_prefixes_the_topics_and_must_be_plain() {
+    let with = |namespace: &str| outcome_of_whole("run", &format!("namespace = '{namespace}'\n{HEAD}{APP}"), &["--dry-run"]);
+    assert!(matches!(with("t7-"), (Some(0), output) if output.contains("t7-orders")));
+    assert!(matches!(with("t.*"), (Some(2), output) if output.contains("p.toml:1:")));
+}
+
+#[test]
+fn a_hunt_rejects_bad_options_before_it_creates_anything() {
+    let rows: [(&[&str], i32, &str); 8] = [
+        (&[], 2, "<COMMAND>"),
+        (&["--for", "0s", "--", "true"], 2, "such as 10m"),
+        (&["--parallel", "2", "--reset", "true", "--", "true"], 2, "one at a time"),
+        (&["--flow", "orders", "--sink", "cat x", "--", "true"], 2, "add --reset"),
+        (&["--feed", "orders=missing.json", "--", "true"], 2, "missing.json"),
+        (&["--resume", ".", "--", "true"], 2, "written by `chaos hunt`"),
+        (&["--out", "out", "--", "no-such-program"], 2, "check PATH"),
+        (&["--out", "out", "--", "true"], 3, "none.sock"),
+    ];
+    for (arguments, code, words) in rows {
+        let folder = tempfile::tempdir().unwrap();
+        let engine = format!("unix://{}", folder.path().join("none.sock").display());
+        let output = chaos(&["hunt"]).args(arguments).current_dir(folder.path()).env("DOCKER_HOST", engine).output().unwrap();
+        assert!(output.status.code() == Some(code) && text(&output).contains(words), "{arguments:?}: {}", text(&output));
+        assert_eq!(std::fs::read_dir(folder.path()).unwrap().count(), 0, "{arguments:?}");
+    }
+}

@@ -61,8 +61,12 @@ async fn until_refused(port: u16, is_refused: bool) {
 
 impl Bench {
     async fn new() -> Self {
+        Self::with(ProxyConfig::default()).await
+    }
+
+    async fn with(config: ProxyConfig) -> Self {
         let (server, violations) = (TcpListener::bind("127.0.0.1:0").await.unwrap(), Arc::new(Violations::default()));
-        let config = ProxyConfig { bootstrap: vec![(BrokerId(1), server.local_addr().unwrap().into())], ..ProxyConfig::default() };
+        let config = ProxyConfig { bootstrap: vec![(BrokerId(1), server.local_addr().unwrap().into())], ..config };
         Self {
             proxy: Proxy::start(config, Arc::clone(&violations) as _, &Clock::real()).unwrap(),
             violations,
@@ -162,4 +166,30 @@ async fn a_bad_frame_closes_only_its_connection() {
         assert!(bench.violations.0.lock().unwrap().pop().is_some_and(|why| why.contains(part)), "{part}");
     }
     bench.advertised_port().await;
+}
+
+fn metadata_request() -> Bytes {
+    encode_request(7, &"any".into(), 12, &MetadataRequest::default()).unwrap().freeze()
+}
+
+#[tokio::test]
+async fn a_held_request_reaches_the_broker_after_its_client_was_reset() {
+    let bench = Bench::with(ProxyConfig { rules: vec![Rule::always(Fault::Hold(Duration::from_millis(50)))], ..Default::default() }).await;
+    let mut client = bench.client().await;
+    client.write_all(&metadata_request()).await.unwrap();
+    assert_eq!(timeout(HANG, client.read_u8()).await.unwrap().unwrap_err().kind(), ErrorKind::ConnectionReset);
+    assert_eq!(frame(&mut bench.requested().await).await, metadata_request()[4..]);
+}
+
+#[tokio::test]
+async fn a_request_waits_for_the_action_that_it_triggers() {
+    let (triggers, mut triggered) = tokio::sync::mpsc::unbounded_channel();
+    let bench = Bench::with(ProxyConfig { rules: vec![Rule::always(Fault::Action)], triggers: Some(triggers), ..Default::default() }).await;
+    let mut client = bench.client().await;
+    client.write_all(&metadata_request()).await.unwrap();
+    let trigger = timeout(HANG, triggered.recv()).await.unwrap().unwrap();
+    let mut requested = std::pin::pin!(bench.requested());
+    assert!(timeout(Duration::from_millis(100), &mut requested).await.is_err());
+    drop(trigger);
+    assert_eq!(frame(&mut requested.await).await, metadata_request()[4..]);
 }

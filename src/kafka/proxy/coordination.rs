@@ -197,6 +197,7 @@ pub(super) fn first_error(api: i16, version: i16, rest: Bytes) -> Option<i16> {
         Err(()) if api == STREAMS_GROUP_HEARTBEAT => (0, 0, None),
         Ok(ApiKey::ShareGroupHeartbeat) => (0, 0, None),
         Ok(ApiKey::AddOffsetsToTxn) => (3, 0, None),
+        Ok(ApiKey::LeaveGroup) => (4, 1, None),
         Ok(ApiKey::OffsetCommit) => (8, 3, Some((4, 0))),
         Ok(ApiKey::AddPartitionsToTxn) if version <= 3 => (3, 0, Some((4, 0))),
         Ok(ApiKey::TxnOffsetCommit) => (3, 0, Some((4, 0))),

@@ -6,6 +6,7 @@ mod engine;
 mod existing;
 mod flows;
 mod groups;
+mod hunt;
 mod idempotence;
 mod layouts;
 mod long_outage;

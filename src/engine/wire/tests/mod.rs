@@ -1,6 +1,7 @@
 //! Scripted observations in, events out.
 
 mod reading;
+mod rules;
 mod writing;
 
 use std::time::{Duration, UNIX_EPOCH};
@@ -34,7 +35,7 @@ fn partition() -> TopicPartition {
 }
 
 fn call(ms: u64, api: i16, body: Body) -> Call {
-    Call { api, version: 9, correlation_id: 1, client_id: None, bytes: 100, sent_at: at(ms), body }
+    Call { api, version: 9, correlation_id: 1, client_id: None, bytes: 100, sent_at: at(ms), expects_response: true, body }
 }
 
 fn of_partition(partition: TopicPartition, error: Option<ErrorCode>) -> PartitionReply {

@@ -7,7 +7,8 @@ use rand::SeedableRng;
 use rand_chacha::ChaCha12Rng;
 
 use super::samples::*;
-use super::{Close, Connection, Content, ERROR_APIS, Fault, Injection, LISTENER, Leader, contains, decoded, versions};
+use super::{Close, Connection, Content, Fault, LISTENER, Leader, Rule, Rules, contains, decoded, versions};
+use crate::kafka::proxy::errors::{error_apis, errors_of};
 use crate::kafka::wire::error::ErrorCode;
 use crate::kafka::wire::frame::correlation_id_of;
 use crate::kafka::wire::log::next_batch;
@@ -22,11 +23,14 @@ fn error(api: ApiKey, code: ErrorCode) -> Fault {
 
 /// Returns the name of the API.
 fn fails<R: Sample>(is_forwarded: bool, code_in: fn(&R::Response) -> i16) -> String {
-    for version in versions::<R>() {
-        let mut connection = Connection::with(Fault::Error { api: R::KEY, code: CODE });
+    let faults = [(Fault::Error { api: R::KEY, code: CODE }, is_forwarded), (Fault::ErrorAfter { api: R::KEY, code: CODE }, true)];
+    // Only brokers send the later versions of AddPartitionsToTxn.
+    let of_clients = versions::<R>().filter(|version| R::KEY != ApiKey::AddPartitionsToTxn as i16 || *version <= 3);
+    for (version, (fault, is_forwarded)) in of_clients.flat_map(|version| faults.map(|fault| (version, fault))) {
+        let mut connection = Connection::with(fault);
         let frame = connection.exchange(version, &R::request(version), &R::response(version));
         let observed = match &connection.replies[0].content {
-            Content::Partitions(partitions) => partitions[0].error.filter(|_| partitions[0].offset.is_none()),
+            Content::Partitions(partitions) if !partitions.is_empty() => partitions[0].error.filter(|_| partitions[0].offset.is_none()),
             Content::Metadata(topics) => topics[0].error.filter(|_| topics[0].leaders.is_empty()),
             _ => connection.replies[0].error,
         };
@@ -39,21 +43,41 @@ fn fails<R: Sample>(is_forwarded: bool, code_in: fn(&R::Response) -> i16) -> Str
 }
 
 #[test]
-fn an_error_reaches_the_client_and_changes_nothing_on_the_broker() {
+fn an_error_reaches_the_client_and_a_change_reaches_the_broker_only_if_that_is_wanted() {
     let tested = [
         fails::<ProduceRequest>(false, |got| got.responses[0].partition_responses[0].error_code),
         fails::<FetchRequest>(true, |got| got.responses[0].partitions[0].error_code),
         fails::<MetadataRequest>(true, |got| got.topics[0].error_code),
+        fails::<ListOffsetsRequest>(true, |got| got.topics[0].partitions[0].error_code),
+        fails::<OffsetForLeaderEpochRequest>(true, |got| got.topics[0].partitions[0].error_code),
         fails::<FindCoordinatorRequest>(true, |got| got.coordinators.first().map_or(got.error_code, |one| one.error_code)),
         fails::<OffsetCommitRequest>(false, |got| got.topics[0].partitions[0].error_code),
+        fails::<OffsetFetchRequest>(true, |got| {
+            let of_partition = got.topics.first().map(|topic| topic.partitions[0].error_code);
+            of_partition.or(got.groups.first().map(|group| group.error_code)).unwrap_or(got.error_code)
+        }),
         fails::<JoinGroupRequest>(false, |got| got.error_code),
         fails::<SyncGroupRequest>(false, |got| got.error_code),
         fails::<HeartbeatRequest>(false, |got| got.error_code),
+        fails::<LeaveGroupRequest>(false, |got| got.error_code),
         fails::<ConsumerGroupHeartbeatRequest>(false, |got| got.error_code),
+        fails::<ShareGroupHeartbeatRequest>(false, |got| got.error_code),
         fails::<InitProducerIdRequest>(false, |got| got.error_code),
+        fails::<AddPartitionsToTxnRequest>(false, |got| got.results_by_topic_v3_and_below[0].results_by_partition[0].partition_error_code),
+        fails::<AddOffsetsToTxnRequest>(false, |got| got.error_code),
+        fails::<TxnOffsetCommitRequest>(false, |got| got.topics[0].partitions[0].error_code),
         fails::<EndTxnRequest>(false, |got| got.error_code),
     ];
-    assert_eq!(tested, ERROR_APIS);
+    assert_eq!(tested[..], Vec::from_iter(error_apis()));
+}
+
+#[test]
+fn the_table_of_errors_has_kafkas_names_once_for_each_api() {
+    for api in error_apis() {
+        let names: std::collections::BTreeSet<_> = errors_of(api).iter().map(|error| error_named(error.name).unwrap().name()).collect();
+        assert_eq!(names.len(), errors_of(api).len(), "{api}");
+        assert!(errors_of(api).iter().all(|error| names.contains(error.name)), "{api}");
+    }
 }
 
 #[test]
@@ -92,7 +116,7 @@ fn a_local_response_waits_for_earlier_ones() {
 #[test]
 fn a_dropped_acknowledgement_closes_the_connection_after_the_broker_has_responded() {
     for version in versions::<ProduceRequest>() {
-        let mut connection = Connection::with(Fault::DropAck);
+        let mut connection = Connection::with(Fault::LoseResponse(Duration::ZERO));
         assert!(connection.send(&request_frame(7, version, &ProduceRequest::request(version))).unwrap().is_some());
         assert_eq!(connection.receive(None), Ok(None));
         assert_eq!(connection.receive(Some(response_frame(7, version, &ProduceRequest::response(version)))), Err(Close::Injected));
@@ -143,7 +167,7 @@ fn stale_metadata_keeps_the_old_brokers_and_leaders_until_the_fault_ends() {
         let mut connection = Connection::with(Fault::StaleMetadata);
         let stale = connection.exchange(version, &MetadataRequest::request(version), &moved);
         assert_eq!(decoded::<MetadataRequest>(&stale, version), Connection::new().sample::<MetadataRequest>(version));
-        connection.injection = None;
+        connection.rules = Rules::default();
         let fresh = connection.exchange(version, &MetadataRequest::request(version), &moved);
         assert_eq!(decoded::<MetadataRequest>(&fresh, version).topics, moved.topics);
     }
@@ -154,7 +178,7 @@ fn stale_metadata_keeps_a_partition_without_a_leader() {
     let (mut connection, mut leaderless) = (Connection::new(), MetadataRequest::response(12));
     leaderless.topics[0].partitions[0] = message!(metadata_response::MetadataResponsePartition { error_code: 5, leader_id: BrokerId(-1) });
     connection.exchange(12, &MetadataRequest::request(12), &leaderless);
-    connection.injection = Some(Injection { fault: Fault::StaleMetadata, share: 1.0 });
+    connection.rules = Rules::new(&[Rule::always(Fault::StaleMetadata)]);
     assert_eq!(connection.sample::<MetadataRequest>(12).topics, leaderless.topics);
 }
 
@@ -214,8 +238,8 @@ fn new_addresses_hit_no_request() {
 #[test]
 fn the_seed_decides_which_requests_are_hit() {
     let hits = |seed, share| {
-        let injection = Some(Injection { fault: error(ApiKey::Heartbeat, CODE), share });
-        let mut connection = Connection { injection, rng: ChaCha12Rng::seed_from_u64(seed), ..Connection::new() };
+        let rules = Rules::new(&[Rule { share, ..Rule::always(error(ApiKey::Heartbeat, CODE)) }]);
+        let mut connection = Connection { rules, rng: ChaCha12Rng::seed_from_u64(seed), ..Connection::new() };
         (0..400).filter(|_| connection.sample::<HeartbeatRequest>(4).error_code != 0).collect::<Vec<_>>()
     };
     assert_eq!(hits(1, 0.25), hits(1, 0.25));

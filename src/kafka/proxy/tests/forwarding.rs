@@ -192,7 +192,8 @@ fn unknown_apis_and_versions_pass_and_are_observed() {
 #[test]
 fn produce_without_acks_awaits_no_response() {
     let unacknowledged = |version| request_frame(1, version, &ProduceRequest::request(version).with_acks(0));
-    let mut connection = Connection::with(super::Fault::DropAck);
+    let drop_ack = super::Rule { api: Some(0), ..super::Rule::always(super::Fault::LoseResponse(Duration::ZERO)) };
+    let mut connection = Connection { rules: super::Rules::new(&[drop_ack]), ..Connection::new() };
     for frame in versions::<ProduceRequest>().map(unacknowledged).chain([raw_request(0, 2, &[0; 10])]) {
         assert_eq!(connection.send(&frame), Ok(Some(frame)));
         assert_eq!(connection.tap.in_flight().count(), 0);

@@ -4,6 +4,8 @@ mod coordination;
 mod faults;
 mod forwarding;
 mod malformed;
+mod namespace;
+mod rules;
 mod samples;
 
 use std::fmt::Debug;
@@ -50,12 +52,14 @@ struct Connection {
     tap: Tap,
     view: View,
     rng: ChaCha12Rng,
-    injection: Option<Injection>,
+    rules: Rules,
+    phase: ClientPhase,
     now: Moment,
     can_listen: bool,
     calls: Vec<Call>,
     replies: Vec<Reply>,
     injected: Vec<Duration>,
+    fired: Vec<usize>,
     forwarded: usize,
 }
 
@@ -65,12 +69,14 @@ impl Connection {
             tap: Tap::default(),
             view: View::default(),
             rng: ChaCha12Rng::seed_from_u64(1),
-            injection: None,
+            rules: Rules::default(),
+            phase: ClientPhase::Steady,
             now: Moment(1),
             can_listen: true,
             calls: Vec::new(),
             replies: Vec::new(),
             injected: Vec::new(),
+            fired: Vec::new(),
             forwarded: 0,
         }
     }
@@ -79,7 +85,9 @@ impl Connection {
     fn with(fault: impl Into<Option<Fault>>) -> Self {
         let mut first = Self::new();
         first.sample::<kafka_protocol::messages::MetadataRequest>(12);
-        Self { view: first.view, injection: fault.into().map(|fault| Injection { fault, share: 1.0 }), ..Self::new() }
+        let mut rules = Rules::default();
+        rules.replace_step_rule(fault.into().map(Rule::always));
+        Self { view: first.view, rules, ..Self::new() }
     }
 
     fn in_context<T>(&mut self, work: impl FnOnce(&mut Tap, &mut Context<'_>) -> T) -> T {
@@ -91,10 +99,11 @@ impl Connection {
             Observation::Request(call) => self.calls.push(call.clone()),
             Observation::Response { reply, .. } => self.replies.push(reply.clone()),
             Observation::Injected(time) => self.injected.push(time),
+            Observation::Fired { rule, .. } => self.fired.push(rule),
             other => panic!("{other:?} is for the owner of the sockets to report"),
         };
-        let (now, view, injection, rng) = (self.now, &mut self.view, self.injection, &mut self.rng);
-        work(&mut self.tap, &mut Context { now, view, injection, rng, listener: &mut listener, observe: &mut observe })
+        let (now, view, rules, rng, phase) = (self.now, &mut self.view, &mut self.rules, &mut self.rng, self.phase);
+        work(&mut self.tap, &mut Context { now, view, rules, phase: &|| phase, rng, listener: &mut listener, observe: &mut observe })
     }
 
     fn send(&mut self, frame: &Bytes) -> Result<Option<Bytes>, Close> {

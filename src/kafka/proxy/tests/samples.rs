@@ -97,6 +97,7 @@ macro_rules! default_samples {
 }
 
 default_samples!(JoinGroupRequest, SyncGroupRequest, HeartbeatRequest, ConsumerGroupHeartbeatRequest, InitProducerIdRequest, EndTxnRequest);
+default_samples!(LeaveGroupRequest, ShareGroupHeartbeatRequest, AddOffsetsToTxnRequest);
 
 impl Sample for ApiVersionsRequest {
     fn request(version: i16) -> Self {
@@ -239,6 +240,47 @@ impl Sample for OffsetFetchRequest {
         let partitions = vec![message!(OffsetFetchResponsePartitions { committed_offset: 42 })];
         let topics = vec![message!(OffsetFetchResponseTopics { name: name(), partitions: partitions })];
         message!(OffsetFetchResponse { groups: vec![message!(OffsetFetchResponseGroup { topics: topics })] })
+    }
+}
+
+impl Sample for ListOffsetsRequest {
+    fn response(_: i16) -> ListOffsetsResponse {
+        use list_offsets_response::*;
+        let partitions = vec![message!(ListOffsetsPartitionResponse { offset: 42 })];
+        message!(ListOffsetsResponse { topics: vec![message!(ListOffsetsTopicResponse { name: name(), partitions: partitions })] })
+    }
+}
+
+impl Sample for OffsetForLeaderEpochRequest {
+    fn response(_: i16) -> OffsetForLeaderEpochResponse {
+        use offset_for_leader_epoch_response::*;
+        let partitions = vec![message!(EpochEndOffset { end_offset: 42 })];
+        message!(OffsetForLeaderEpochResponse {
+            topics: vec![message!(OffsetForLeaderTopicResult { topic: name(), partitions: partitions })]
+        })
+    }
+}
+
+impl Sample for AddPartitionsToTxnRequest {
+    fn request(_: i16) -> Self {
+        let topic = message!(add_partitions_to_txn_request::AddPartitionsToTxnTopic { name: name(), partitions: vec![0] });
+        message!(Self { v3_and_below_topics: vec![topic] })
+    }
+
+    fn response(_: i16) -> AddPartitionsToTxnResponse {
+        Default::default()
+    }
+}
+
+impl Sample for TxnOffsetCommitRequest {
+    fn request(_: i16) -> Self {
+        use txn_offset_commit_request::*;
+        let partitions = vec![TxnOffsetCommitRequestPartition::default()];
+        message!(Self { topics: vec![message!(TxnOffsetCommitRequestTopic { name: name(), partitions: partitions })] })
+    }
+
+    fn response(_: i16) -> TxnOffsetCommitResponse {
+        Default::default()
     }
 }
 
