@@ -42,7 +42,8 @@ OPTIMISED := RUSTC_WORKSPACE_WRAPPER='$(CURDIR)/scripts/$(if $(CLIPPY),clippy-an
 LIVE := $(OPTIMISED) cargo test $(LOCKED) --all-features --test live -- --test-threads 64 $(SKIP_ROOT)
 # Live tests that "make test" leaves to "make test-long", beside those in tests/live/full: fakes and recordings cover the same features.
 LONG := compare::a_comparison trace::every_layer losses::records workers::workers_send kill::a_kill groups::transactions \
-  operations::a_revoked operations::an_upgraded runs::a_client_link security::mutual_tls delete_and_recover:: refresh::refreshes
+  operations::a_revoked operations::an_upgraded runs::a_client_link security::mutual_tls delete_and_recover:: refresh::refreshes \
+  operations::changes_in_zookeeper tail::a_log runs::a_kept_cluster
 TARGET := $(or $(CARGO_TARGET_DIR),target)
 CHAOS := $(TARGET)/release/chaos
 # Where the programs of a private Kubernetes are installed, unless they are on the path.
