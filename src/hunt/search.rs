@@ -29,8 +29,8 @@ const DOUBTS_MAX: u32 = 5;
 /// The time to keep for each suspect: the full wait, and two repeats.
 const CONFIRMATION: Duration = Duration::from_secs(80);
 
-/// The share of the time that is kept for further repeats of the findings.
-const REPEAT_SHARE: u32 = 8;
+/// No search trial starts in this last share of the time. It is for the last suspect, and for further repeats of the findings.
+const RESERVE_SHARE: u32 = 8;
 
 /// A client learns that a killed broker is gone when the controller fences it.
 const FAILOVER: Duration = Duration::from_secs(15);
@@ -152,8 +152,7 @@ impl Search {
         let controls = self.controls.len() + self.running.iter().filter(|trial| trial.purpose == Purpose::Control).count();
         let control = |wanted: u32| (has_findings && controls < wanted as usize).then(|| (Purpose::Control, Vec::new(), false));
         let confirm = || control(REPEATS_MIN).or_else(|| in_stage(Stage::Confirming).find_map(investigate));
-        let reserved =
-            CONFIRMATION * in_stage(Stage::Confirming).count() as u32 + if has_findings { total / REPEAT_SHARE } else { Duration::ZERO };
+        let reserved = CONFIRMATION * in_stage(Stage::Confirming).count() as u32 + total / RESERVE_SHARE;
         let is_confirmation_due = is_parallel || self.confirmed_for <= self.searched_for || remaining <= reserved;
         let search = || Some((Purpose::Search, self.next_faults(), false)).filter(|(_, parts, _)| !parts.is_empty());
         let repeat = || {
@@ -168,7 +167,6 @@ impl Search {
             .or_else(|| search().filter(|_| remaining > reserved))
             .or_else(confirm)
             .or_else(repeat)
-            .or_else(search)
     }
 
     fn next_faults(&self) -> Vec<Part> {
@@ -293,6 +291,9 @@ impl Search {
             Vec::from_iter(unproven.filter(is_blamed)).into_iter().for_each(|part| self.miss(part.entry));
             return None;
         };
+        // A client may stop after a fatal error, but that excuses no loss.
+        let is_fatal = last.part.fault.0.iter().any(Injection::is_fatal);
+        let symptom = outcome.symptoms.iter().find(|one| is_fatal && !one.kind.is_stopping()).unwrap_or(symptom);
         let culprit = culprit(symptom, outcome).unwrap_or(last);
         let mut suspect = Suspect::new(symptom.clone(), outcome, culprit, (trial.number, self.elapsed));
         // The faults before the culprit have held, unless a symptom may have begun earlier.

@@ -1,5 +1,7 @@
 //! The result of a hunt. The field names and codes are an interface: `hunt.json` holds them.
 
+use std::collections::BTreeSet;
+
 use serde::Serialize;
 
 use super::evidence::Evidence;
@@ -118,6 +120,9 @@ impl Search {
             some if some.iter().any(|finding| finding.verdict == Verdict::Hang) => Verdict::Hang,
             _ => Verdict::Fail,
         };
+        if verdict == Verdict::Unknown && !unconfirmed.is_empty() {
+            reasons.push("a symptom is unconfirmed; run its plan, or continue with --resume".to_owned());
+        }
         Summary {
             format: FORMAT,
             verdict,
@@ -155,6 +160,7 @@ impl Search {
     fn finding(&self, at: usize, plan: String) -> Finding {
         let suspect = &self.suspects[at];
         let kind = suspect.symptom.kind;
+        let merged = self.suspects.iter().filter(|other| other.stage == Stage::Merged(at)).map(Suspect::faults);
         Finding {
             verdict: if kind == Kind::Hang { Verdict::Hang } else { Verdict::Fail },
             symptom: kind,
@@ -168,7 +174,7 @@ impl Search {
             repeats_without_fault: self.controls.len(),
             found_after_ms: suspect.found_after.as_millis() as u64,
             trial: suspect.trial,
-            also: self.suspects.iter().filter(|other| other.stage == Stage::Merged(at)).map(Suspect::faults).collect(),
+            also: Vec::from_iter(merged.filter(|faults| *faults != suspect.faults()).collect::<BTreeSet<_>>()),
             evidence: suspect.evidence.clone(),
             reproduction: self.trial(Purpose::Suspect(at), suspect.best.clone(), true),
         }

@@ -136,10 +136,12 @@ impl Suspect {
         }
     }
 
-    /// One defect can show as a hang in one trial and as failed sends in the next. Fewer faults with any symptom are a better suspect.
+    /// One defect can show as a hang in one trial, and as failed sends or a request loop in the next.
+    /// Fewer faults with any symptom are a better suspect.
     fn symptom_in<'a>(&self, outcome: &'a Outcome) -> Option<&'a Symptom> {
         let (kind, all) = (self.symptom.kind, || outcome.symptoms.iter().filter(|_| !outcome.fired.is_empty()));
-        let is_akin = |other: &&Symptom| self.stage == Stage::Isolating || (kind.is_stopping() && other.kind.is_stopping());
+        let is_stall = |kind: Kind| kind.is_stopping() || kind == Kind::RequestLoop;
+        let is_akin = |other: &&Symptom| self.stage == Stage::Isolating || (is_stall(kind) && is_stall(other.kind));
         all().find(|other| other.kind == kind).or_else(|| all().find(is_akin))
     }
 

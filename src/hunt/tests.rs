@@ -157,11 +157,28 @@ fn a_slow_recovery_is_a_remark_and_no_finding() {
 }
 
 #[test]
+fn a_stall_that_ends_is_still_a_finding_if_it_was_a_request_loop() {
+    let summary = hunt_with(TEN_MINUTES, |trial| {
+        let kind = if trial.grace.is_some() { Kind::Hang } else { Kind::RequestLoop };
+        let (outcome, took) = simulate(trial, &on("the leaders move at one Fetch", kind));
+        (Outcome { waited: Duration::from_secs(30), ..outcome }, took)
+    });
+    assert_eq!(descriptions(&summary.findings), ["RequestLoop after the leaders move at one Fetch"]);
+}
+
+#[test]
 fn a_fatal_error_may_stop_the_application_but_not_skip_records() {
     let long = |kind| hunt_with(10 * TEN_MINUTES, |trial| simulate(trial, &on("one Fetch gets UNKNOWN_SERVER_ERROR", kind)));
     let stopped = long(Kind::Crash);
     assert_eq!((stopped.verdict, stopped.remarks.len()), (Verdict::Pass, 1));
     assert_eq!(long(Kind::Skipped).verdict, Verdict::Fail);
+
+    let both = hunt_with(10 * TEN_MINUTES, |trial| {
+        let (mut outcome, took) = simulate(trial, &on("one Fetch gets UNKNOWN_SERVER_ERROR", Kind::Crash));
+        outcome.symptoms.extend(outcome.is_interrupted.then(|| symptom(Kind::Loss)));
+        (outcome, took)
+    });
+    assert_eq!(descriptions(&both.findings), ["Loss after one Fetch gets UNKNOWN_SERVER_ERROR"]);
 }
 
 #[test]

@@ -56,7 +56,7 @@ fn finding(finding: &Finding, number: u32, folder: &Path) -> Markup {
         div class="evidence" {
             @if !finding.evidence.sequence.is_empty() { (diagram(&finding.evidence.sequence)) }
             @if !finding.evidence.log.is_empty() {
-                figure { figcaption { "The application's log" } pre tabindex="0" { (finding.evidence.log.join("\n")) } }
+                figure { figcaption { "The application's log" } pre { (finding.evidence.log.join("\n")) } }
             }
         }
     }
