@@ -11,6 +11,7 @@ use super::search::{Entry, Search, Status};
 use super::suspect::{REPEATS_MIN, Stage, Suspect};
 use crate::analyze::findings::Verdict;
 use crate::digits::joined;
+use crate::ids::ClientPhase;
 
 const FORMAT: u32 = 1;
 
@@ -182,7 +183,7 @@ impl Search {
 
     fn cell(&self, entry: &Entry) -> Cell {
         let (api, phase, fault) = match entry.fault.requests().next_back() {
-            Some(last) => (last.api.clone(), last.phase.map(|phase| phase.name()), last.label()),
+            Some(last) => (last.api.clone(), last.phase.map(ClientPhase::name), last.label()),
             None => ("any".to_owned(), None, if entry.fault.kills_broker() { "broker kill" } else { "poison record" }.to_owned()),
         };
         let result = match entry.status {

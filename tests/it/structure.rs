@@ -58,6 +58,7 @@ const ALLOWED: [(&str, &[&str]); 28] = [
             "cluster::runtime::Capability",
             "kafka::properties",
             "kafka::proxy::errors",
+            "kafka::wire::error",
             "kafka::wire::names",
             "compat::cluster",
         ],

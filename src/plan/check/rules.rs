@@ -5,6 +5,7 @@ use crate::grammar::raw::Fields;
 use crate::grammar::words;
 use crate::ids::ClientPhase;
 use crate::kafka::proxy::errors::{Effect, broker_error};
+use crate::kafka::wire::error::ErrorCode;
 use crate::kafka::wire::names::api_name;
 use crate::model::{AppSpec, RequestFault, RuleAction, RuleSpec};
 use crate::step::protocol;
@@ -88,7 +89,7 @@ fn fault(fields: &Fields<'_>, app: Option<&AppSpec>, scene: &Scene<'_>) -> Optio
         scene.report(problem.hint("make it read KAFKA_BOOTSTRAP_SERVERS, and remove `listen`"));
     }
     let fault = RequestFault {
-        error: protocol::error(fields, scene).map(|code| code.name()),
+        error: protocol::error(fields, scene).map(ErrorCode::name),
         api: api_name(protocol::api(fields, is_error, scene)?),
         phase: fields.choice("phase").and_then(ClientPhase::named),
         nth: fields.integer("nth")?,
