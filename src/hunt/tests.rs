@@ -273,18 +273,3 @@ fn every_fault_is_one_that_a_broker_can_cause_and_makes_a_valid_plan() {
         assert_eq!(parsed.warnings.lines(), [""; 0]);
     }
 }
-
-#[test]
-fn the_reports_show_a_finding_and_keep_the_applications_text_as_text() {
-    let mut summary = hunt(&on("one OffsetCommit gets ILLEGAL_GENERATION", Kind::Crash));
-    summary.findings[0].evidence.log.push("<script>alert(1)</script>".to_owned());
-    let folder = std::path::Path::new("my hunt");
-    let text = crate::report::hunt::text(&summary, folder, false);
-    assert!(text.starts_with("Found 1 problem in ") && text.contains("chaos run 'my hunt/finding-1.toml' --allow-exec"), "{text}");
-    for page in [crate::report::hunt::html(&summary, folder), crate::report::hunt::junit(&summary)] {
-        assert!(page.contains("ILLEGAL_GENERATION") && page.contains("broke") && !page.contains("<b>") && !page.contains("<script>alert"));
-    }
-    let finding = &serde_json::to_value(&summary).unwrap()["findings"][0];
-    let expected = serde_json::json!(["crash", "ILLEGAL_GENERATION", "finding-1.toml"]);
-    assert_eq!(serde_json::json!([finding["symptom"], finding["rules"][0]["error"], finding["plan"]]), expected);
-}

@@ -84,9 +84,17 @@ fn mistakes_get_an_error_with_a_hint() {
     }
 }
 
+/// The exit code and output of `chaos plan show`.
+fn shown(plan: &str) -> (Option<i32>, String) {
+    let folder = tempfile::tempdir().unwrap();
+    std::fs::write(folder.path().join("p.toml"), plan).unwrap();
+    let output = chaos(&["plan", "show", "p.toml"]).current_dir(folder.path()).output().unwrap();
+    (output.status.code(), text(&output))
+}
+
 #[test]
 fn a_mistake_in_a_rule_is_named_with_its_place() {
-    let rule = |keys: &str| format!("{APP}[[rule]]\n{}\n", keys.replace(", ", "\n"));
+    let rule = |keys: &str| format!("{HEAD}{APP}[[rule]]\n{}\n", keys.replace(", ", "\n"));
     let rows = [
         ("api = 'Produce', action = 'reset', phase = 'steady', times = 3", 0, "the connection is reset at one Produce, up to 3 times"),
         ("api = 'Produce', action = 'error', error = 'NOT_COORDINATOR'", 0, "not among the errors"),
@@ -101,14 +109,14 @@ fn a_mistake_in_a_rule_is_named_with_its_place() {
         ("api = 'Produce', action = 'reset', nth = 0", 2, "nth"),
     ];
     for (keys, code, words) in rows {
-        let (exit, output) = outcome("run", &rule(keys), &["--dry-run"]);
+        let (exit, output) = shown(&rule(keys));
         assert!(exit == Some(code) && output.contains(words) && (code == 0 || output.contains("p.toml:")), "{keys}: {output}");
     }
 }
 
 #[test]
 fn a_namespace_prefixes_the_topics_and_must_be_plain() {
-    let with = |namespace: &str| outcome_of_whole("run", &format!("namespace = '{namespace}'\n{HEAD}{APP}"), &["--dry-run"]);
+    let with = |namespace: &str| shown(&format!("namespace = '{namespace}'\n{HEAD}{APP}"));
     assert!(matches!(with("t7-"), (Some(0), output) if output.contains("t7-orders")));
     assert!(matches!(with("t.*"), (Some(2), output) if output.contains("p.toml:1:")));
 }

@@ -69,7 +69,7 @@ const ALLOWED: [(&str, &[&str]); 28] = [
         "analyze",
         &["record", "model", "plan::command", "plan::read", "plan::Scenario", "kafka::wire::error", "kafka::wire::names", "compat::stored"],
     ),
-    ("hunt", &["analyze", "record", "model", "kafka::proxy::errors"]),
+    ("hunt", &["analyze", "record", "model", "kafka::proxy::errors", "plan::suite"]),
     ("report", &["analyze", "hunt", "record", "model::suite"]),
     ("ui", &["analyze"]),
     (

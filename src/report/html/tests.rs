@@ -248,3 +248,25 @@ fn a_run_that_was_cut_off_or_never_began_has_a_page_too() {
     let nothing = page_of(&Sample { facts: Sample::new(&[("steady", 1)]).at(-2_000, stopped).facts });
     assert!(nothing.contains("INTERRUPTED") && !nothing.contains("<figure"), "there is nothing to draw");
 }
+
+/// The state is from a hunt on the Java 3.8.0 consumer.
+#[test]
+fn a_stored_hunt_is_reported_and_the_applications_log_stays_text() {
+    use crate::report::hunt;
+
+    let state: serde_json::Value = serde_json::from_str(include_str!("../../../tests/data/hunt/state.json")).unwrap();
+    let search: crate::hunt::Search = serde_json::from_value(state["search"].clone()).unwrap();
+    let mut summary = search.summary(false);
+    summary.findings[0].evidence.log.push("<script>alert(1)</script>".to_owned());
+    summary.findings[0].detail.push_str("<b>");
+    let folder = std::path::Path::new("my hunt");
+    let text = hunt::text(&summary, folder, false);
+    assert!(text.starts_with("Found 1 problem in 7 trials") && text.contains("chaos run 'my hunt/finding-1.toml' --allow-exec"), "{text}");
+    for page in [hunt::html(&summary, folder), hunt::junit(&summary)] {
+        assert!(page.contains("COORDINATOR_NOT_AVAILABLE") && page.contains("broke"));
+        assert!(!page.contains("<b>") && !page.contains("<script>alert"));
+    }
+    let finding = &serde_json::to_value(&summary).unwrap()["findings"][0];
+    let expected = serde_json::json!(["crash", "COORDINATOR_NOT_AVAILABLE", "finding-1.toml"]);
+    assert_eq!(serde_json::json!([finding["symptom"], finding["rules"][0]["error"], finding["plan"]]), expected);
+}
