@@ -1,29 +1,11 @@
 // Produces numbered records with KafkaJS's default settings.
 
-import { Console } from "node:console";
 import { performance } from "node:perf_hooks";
 import process from "node:process";
 import { setTimeout as sleep } from "node:timers/promises";
-import { Kafka } from "kafkajs";
+import { kafka, onSignal, report, topic } from "./common.mjs";
 
-// KafkaJS logs through the console, and stdout is reserved for outcomes.
-globalThis.console = new Console(process.stderr);
-
-const servers = process.env.KAFKA_BOOTSTRAP_SERVERS;
-if (!servers || process.argv.length !== 3) {
-  process.stderr.write("usage: KAFKA_BOOTSTRAP_SERVERS=HOST:PORT,... node producer.mjs TOPIC\n");
-  process.exit(1);
-}
-const topic = process.argv[2];
-const producer = new Kafka({ brokers: servers.split(",") }).producer();
-
-/**
- * @param {Record<string, string | number>} event
- * @returns {void}
- */
-function report(event) {
-  process.stdout.write(`${JSON.stringify(event)}\n`);
-}
+const producer = kafka.producer();
 
 /**
  * @param {string[]} values
@@ -41,9 +23,7 @@ async function send(values) {
 await producer.connect();
 
 let stopping = false;
-for (const signal of ["SIGTERM", "SIGINT"]) {
-  process.once(signal, () => (stopping = true));
-}
+onSignal(() => (stopping = true));
 
 const INTERVAL_MS = 1000 / 20;
 const start = performance.now();

@@ -1,15 +1,12 @@
-// Package load holds what the Go producers share: their arguments, pacing and report format.
+// Package load holds what the Go programs share: their arguments, pacing and report format.
 package load
 
 import (
-	"context"
 	"encoding/json"
 	"log"
 	"os"
-	"os/signal"
 	"strconv"
 	"strings"
-	"syscall"
 	"time"
 )
 
@@ -32,7 +29,7 @@ func FromEnvironment() Load {
 
 // Run calls send with the process ID and a counter until SIGTERM or SIGINT. It catches up after a slow call, which a ticker would not.
 func (l Load) Run(send func(value []byte)) {
-	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, os.Interrupt)
+	ctx, stop := UntilSignal()
 	defer stop()
 	due := time.Now()
 	for counter := 0; ctx.Err() == nil; counter++ {

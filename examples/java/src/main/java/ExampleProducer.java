@@ -55,7 +55,7 @@ public final class ExampleProducer {
         report("error", topic, value, "\"message\":" + quote(error.toString()));
     }
 
-    private static void report(String outcome, String topic, String value, String fields) {
+    static void report(String outcome, String topic, String value, String fields) {
         System.out.println(
                 "{\"name\":\"producer_send_" + outcome + "\",\"topic\":" + quote(topic) + ",\"value\":\"" + value + "\"," + fields + "}");
     }
