@@ -63,12 +63,20 @@ struct PartitionClaims {
     displaced: u64,
     /// Fingerprints of batches that were rejected or got no response.
     doubtful: FxHashSet<u64>,
+    /// The same with their contents, if they are idempotent.
+    doubtful_contents: FxHashSet<(u64, u32)>,
     consumed: RoaringTreemap,
 }
 
 impl PartitionClaims {
     fn has_sent(&self, batch: &LogBatch) -> bool {
         self.acknowledged.contains_key(&(batch.base_offset, batch.fingerprint)) || self.doubtful.contains(&batch.fingerprint)
+    }
+
+    /// Whether the log has a failed batch in place of the acknowledged one with this content, which reused its sequence numbers.
+    fn is_displaced_by(&self, batch: &LogBatch, content: u32) -> bool {
+        let stored = self.doubtful.contains(&batch.fingerprint).then(|| batch.content());
+        stored.is_some_and(|stored| stored != content && self.doubtful_contents.contains(&(batch.fingerprint, stored)))
     }
 }
 
@@ -95,9 +103,11 @@ impl AppClaims {
         }
     }
 
-    pub(crate) fn doubtful(&mut self, partition: &TopicPartition, fingerprint: u64) {
+    pub(crate) fn doubtful(&mut self, partition: &TopicPartition, batch: &BatchHeader) {
         if self.has_room() {
-            self.partitions.entry(partition.clone()).or_default().doubtful.insert(fingerprint);
+            let claims = self.partitions.entry(partition.clone()).or_default();
+            claims.doubtful.insert(batch.fingerprint);
+            claims.doubtful_contents.extend((batch.content != 0).then_some((batch.fingerprint, batch.content)));
         }
     }
 
@@ -179,7 +189,8 @@ impl LogCheck<'_> {
                 None => &mut seen.records,
             };
             if let Some(claims) = of_partition {
-                match claims.acknowledged.get(&(batch.base_offset, batch.fingerprint)) {
+                let acknowledged = claims.acknowledged.get(&(batch.base_offset, batch.fingerprint));
+                match acknowledged.filter(|(_, content)| !claims.is_displaced_by(batch, *content)) {
                     Some((records, _)) => seen.found += u64::from(*records) * u64::from(batch.base_offset >= self.start),
                     None if claims.doubtful.contains(&batch.fingerprint) => {
                         seen.written_without_ack += (batch.next_offset - batch.base_offset).unsigned_abs();

@@ -361,12 +361,30 @@ fn an_applications_batches_must_be_where_they_were_acknowledged() {
             [log[0], log[2]]
                 .into_iter()
                 .for_each(|(offset, fingerprint)| claims.acknowledged(&partition(), offset, &header(fingerprint, 1)));
-            claims.doubtful(&partition(), log[1].1);
+            claims.doubtful(&partition(), &header(log[1].1, 1));
             // Overwritten by another batch, and beyond the end.
             claims.acknowledged(&partition(), 3, &header(7, 1));
             claims.acknowledged(&partition(), 4, &header(8, 5));
         });
         assert_eq!([audit.found, audit.lost, audit.written_without_ack, audit.duplicated], [Some(2), Some(6), Some(1), None], "{start}");
+    }
+}
+
+#[test]
+fn a_batch_that_reuses_the_sequence_numbers_of_a_failed_but_stored_one_is_lost() {
+    let stored = next_unpacked(&mut Log::new().values(vec![b"0".to_vec()], false).bytes.freeze()).unwrap().unwrap().content();
+    let rows = [
+        ("the failed batch was stored", stored, 7, 1),
+        ("the failed batch was not stored", 7, stored, 0),
+        ("the same batch was retried", stored, stored, 0),
+        ("the broker compressed it again", 7, 8, 0),
+    ];
+    for (case, failed, acknowledged, lost) in rows {
+        let audit = app_audit(&["0"], 0, |claims, log| {
+            claims.doubtful(&partition(), &BatchHeader { content: failed, ..header(log[0].1, 1) });
+            claims.acknowledged(&partition(), 0, &BatchHeader { content: acknowledged, ..header(log[0].1, 1) });
+        });
+        assert_eq!([audit.lost, audit.written_without_ack], [Some(lost); 2], "{case}");
     }
 }
 

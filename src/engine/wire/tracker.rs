@@ -346,7 +346,7 @@ impl Tracker {
             if let Some(code) = error.filter(|code| *code != ErrorCode::DUPLICATE_SEQUENCE_NUMBER) {
                 instance.counts.rejected_batches += 1;
                 instance.failed(at, node, sent, code, &mut self.outbox);
-                self.claims.iter_mut().for_each(|claims| claims.doubtful(partition, batch.fingerprint));
+                self.claims.iter_mut().for_each(|claims| claims.doubtful(partition, batch));
                 continue;
             }
             instance.acknowledged(at, sent_at, partition, &mut self.outbox);
@@ -412,7 +412,7 @@ impl Tracker {
         for sent @ (partition, batch) in batches {
             instance.counts.unanswered_batches += 1;
             instance.failed(at, connection.node, sent, ErrorCode::NETWORK_EXCEPTION, &mut self.outbox);
-            self.claims.iter_mut().for_each(|claims| claims.doubtful(partition, batch.fingerprint));
+            self.claims.iter_mut().for_each(|claims| claims.doubtful(partition, batch));
         }
     }
 

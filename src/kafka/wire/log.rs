@@ -103,6 +103,8 @@ pub struct LogBatch {
     base_timestamp_ms: i64,
     record_count: i32,
     records: Bytes,
+    /// The records as they are stored, which may be compressed.
+    stored: Bytes,
 }
 
 /// A record of a [`LogBatch`].
@@ -206,7 +208,8 @@ fn next_packed(log: &mut Bytes) -> Result<Option<(LogBatch, i16)>, LogError> {
         append_time_ms: (attributes & LOG_APPEND_TIME_BIT != 0).then(|| i64_at(&header, at::MAX_TIMESTAMP)),
         base_timestamp_ms: i64_at(&header, at::BASE_TIMESTAMP),
         record_count: records,
-        records: batch,
+        records: batch.clone(),
+        stored: batch,
     };
     Ok(Some((batch, attributes & CODEC_BITS)))
 }
@@ -224,6 +227,11 @@ fn check(offset: i64, header: &[u8], records: &[u8]) -> Result<(), LogError> {
 }
 
 impl LogBatch {
+    /// Equals the `content` of the produced batch, unless the broker has compressed the records again.
+    pub(crate) fn content(&self) -> u32 {
+        crc32c::crc32c(&self.stored)
+    }
+
     /// Its records, in order. An error is the last item.
     pub fn records(&self) -> impl Iterator<Item = Result<LogRecord<'_>, LogError>> {
         self.entries().map(|entry| entry.map(|entry| entry.record))
