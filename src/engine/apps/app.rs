@@ -139,7 +139,7 @@ impl App {
         on_exit: &mut Vec<Reply>,
     ) -> Option<i64> {
         let read = |output: &mut Output, piece: GuestOutput| {
-            output.write(self.clock.now(), &piece, |line| verifiable::read(line, instance, &self.wire));
+            output.write(self.clock.now(), &piece, |line| verifiable::read(line, &self.place.namespace, instance, &self.wire));
         };
         let mut kill_at = None;
         let code = loop {

@@ -44,6 +44,8 @@ const TOPICS_MAX: usize = 500;
 pub(in crate::engine) struct Place {
     pub(in crate::engine) run: String,
     pub(in crate::engine) prefix: String,
+    /// The proxy adds this to the topics that the program names.
+    pub(in crate::engine) namespace: String,
     /// The plan's topics, joined with commas.
     pub(in crate::engine) topics: String,
     /// Where the plan's relative paths start.
@@ -64,6 +66,7 @@ impl Place {
         Self {
             run: run.to_string(),
             prefix: if hidden.is_empty() { plan.prefix() } else { String::new() },
+            namespace: hidden.to_owned(),
             topics: joined(topics, ","),
             directory: plan.directory(),
             project_name: plan.apps.iter().position(|app| app.compose.is_some()).map(|index| Project::name(run, index)),

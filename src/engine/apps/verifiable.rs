@@ -25,8 +25,15 @@ struct Consumed {
     max_offset: u64,
 }
 
-fn parse(line: &str) -> Option<Event> {
-    serde_json::from_str(Some(line).filter(|line| line.starts_with('{'))?).ok()
+/// The topics get the names that they have in the cluster.
+fn parse(line: &str, namespace: &str) -> Option<Event> {
+    let mut event = serde_json::from_str(Some(line).filter(|line| line.starts_with('{'))?).ok()?;
+    let qualify = |topic: &mut TopicName| *topic = format!("{namespace}{topic}").as_str().into();
+    match &mut event {
+        Event::ProducerSendSuccess { topic, .. } | Event::ProducerSendError { topic, .. } => qualify(topic),
+        Event::RecordsConsumed { partitions } => partitions.iter_mut().for_each(|one| qualify(&mut one.topic)),
+    }
+    Some(event)
 }
 
 /// Whether a line is routine, and so does not help to explain a crash.
@@ -34,8 +41,8 @@ pub(super) fn is_event(line: &str) -> bool {
     line.starts_with('{') && ["\"producer_send_success\"", "\"records_consumed\""].iter().any(|name| line.contains(name))
 }
 
-pub(super) fn read(line: &str, instance: u32, wire: &Wire) {
-    match parse(line) {
+pub(super) fn read(line: &str, namespace: &str, instance: u32, wire: &Wire) {
+    match parse(line, namespace) {
         Some(Event::ProducerSendSuccess { topic, value }) => wire.tracker().reported(instance, topic, value.as_deref(), true),
         Some(Event::ProducerSendError { topic, value }) => wire.tracker().reported(instance, topic, value.as_deref(), false),
         Some(Event::RecordsConsumed { partitions }) => {
@@ -57,13 +64,13 @@ mod tests {
     #[test]
     fn only_the_events_of_the_verifiable_clients_are_read() {
         let sent = r#"{"timestamp":1,"name":"producer_send_success","key":null,"value":"7","offset":3,"topic":"t","partition":0}"#;
-        assert_eq!(parse(sent), Some(Event::ProducerSendSuccess { topic: "t".into(), value: Some("7".to_owned()) }));
+        assert_eq!(parse(sent, "own-"), Some(Event::ProducerSendSuccess { topic: "own-t".into(), value: Some("7".to_owned()) }));
         let read =
             r#"{"name":"records_consumed","count":2,"partitions":[{"topic":"t","partition":1,"count":2,"minOffset":4,"maxOffset":5}]}"#;
-        let partitions = vec![Consumed { topic: "t".into(), partition: PartitionIndex(1), min_offset: 4, max_offset: 5 }];
-        assert_eq!(parse(read), Some(Event::RecordsConsumed { partitions }));
+        let partitions = vec![Consumed { topic: "own-t".into(), partition: PartitionIndex(1), min_offset: 4, max_offset: 5 }];
+        assert_eq!(parse(read, "own-"), Some(Event::RecordsConsumed { partitions }));
         for line in ["", "started", "{", r#"{"name":"startup_complete"}"#, r#"{"level":"info"}"#] {
-            assert_eq!(parse(line), None, "{line}");
+            assert_eq!(parse(line, ""), None, "{line}");
         }
     }
 }

@@ -24,6 +24,8 @@ const OUTPUT_BYTES_MAX: u64 = 64 << 20;
 #[derive(Clone, Copy)]
 pub(super) struct Context<'a> {
     pub(super) seed: u64,
+    /// The command knows the topics without this prefix.
+    pub(super) namespace: &'a str,
     pub(super) readings: &'a BTreeMap<String, Reading>,
 }
 
@@ -52,7 +54,7 @@ async fn inputs_file(spec: &CheckSpec, reader: &CommittedReader, context: Contex
         let readers = Readers::of(topic, None, context.readings, |_| true);
         let mut write = |partition: &TopicPartition, entry: &Entry<'_>| {
             if Mark::of(entry.headers) != Some(Mark::Poison) {
-                written = writeln!(out, "{}", line(partition, entry, &readers, context.seed));
+                written = writeln!(out, "{}", line(partition, entry, &readers, context));
             }
             if written.is_ok() { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
         };
@@ -67,11 +69,12 @@ async fn inputs_file(spec: &CheckSpec, reader: &CommittedReader, context: Contex
     Ok(file)
 }
 
-fn line(partition: &TopicPartition, entry: &Entry<'_>, readers: &Readers, seed: u64) -> Value {
+fn line(partition: &TopicPartition, entry: &Entry<'_>, readers: &Readers, Context { seed, namespace, .. }: Context<'_>) -> Value {
     let offset = entry.record.offset;
+    let topic = partition.topic.as_str();
     let position = readers.positions.get(partition);
     let mut line = json!({
-        "topic": partition.topic,
+        "topic": topic.strip_prefix(namespace).unwrap_or(topic),
         "partition": partition.partition,
         "offset": offset,
         "timestamp": entry.record.timestamp_ms,

@@ -132,7 +132,8 @@ impl<'a> Effects<'a> {
         };
         let (command, readings) =
             (Command { bootstrap, ..around.command(&spec.name, &spec.program) }, lock(&self.handover.readings).clone());
-        checks::run(spec, command, reader, checks::Context { seed: self.plan.seed, readings: &readings }).await
+        let namespace = self.plan.namespace.as_deref().unwrap_or_default();
+        checks::run(spec, command, reader, checks::Context { seed: self.plan.seed, namespace, readings: &readings }).await
     }
 }
 
