@@ -55,6 +55,8 @@ pub(super) struct Backlog {
     history: VecDeque<(Moment, i64)>,
     /// The partition appeared during the run, so all its records are meant for the application.
     pub(super) is_new: bool,
+    /// Its reader subscribes to the topic. Others, such as monitors, may go to the end whenever they like.
+    pub(super) is_subscribed: bool,
     /// Its first fetch offset.
     start: Option<i64>,
     pub(super) position: Option<i64>,
@@ -171,6 +173,8 @@ impl Backlog {
     pub(super) fn requested(&mut self, at: Moment, instance: u32, offset: i64, is_new_reader: bool) {
         // The batches of old message formats are not decoded, so there only a new reader's offset can be judged.
         let owed_from = self.committed.or(self.is_new.then_some(0)).filter(|_| is_new_reader || self.delivered.is_some());
+        // Before its first commit, a member owes the records after those that it has received.
+        let owed_from = owed_from.or(self.delivered.filter(|_| self.is_subscribed && !is_new_reader));
         let reached = owed_from.map(|from| from.max(self.position.max(self.delivered).unwrap_or(from)));
         if let Some(reached) = reached.filter(|reached| offset > *reached && self.jumps.len() < JUMPS_MAX) {
             self.jumps.push(Slip { at, instance, offsets: reached..offset });

@@ -122,6 +122,7 @@ impl Reads {
         read.active_until = at + max_wait + IDLE_AFTER;
         let Some(offset) = offset else { return };
         let before = read.backlog.position;
+        read.backlog.is_subscribed = is_member;
         // Without a group, an application may read a topic from its start again and again.
         if is_member {
             read.backlog.note_retry(at, offset);

@@ -222,6 +222,22 @@ fn offsets_are_jumped_over_only_if_no_response_holds_them() {
 }
 
 #[test]
+fn a_member_may_not_jump_before_its_first_commit_either() {
+    for (is_member, has_received, expected) in [(true, true, 1), (true, false, 0), (false, true, 0)] {
+        let mut script = Script::new(Role::App);
+        if is_member {
+            script.tracker.reads.subscribe(&partition().topic);
+        }
+        if has_received {
+            script.read(0, 0..10);
+        }
+        script.fetch(20, 1, 10);
+        script.fetch(30, 1, 50);
+        assert_eq!(script.events(100).iter().filter(|event| matches!(event, AppEvent::Jumped { from: 10, to: 50, .. })).count(), expected);
+    }
+}
+
+#[test]
 fn one_fetch_between_two_failures_does_not_divide_a_stall() {
     for (fetches_until_ms, expected) in
         [(23_000, vec![(20_500, Some(28_000))]), (25_000, vec![(20_500, Some(23_000)), (25_250, Some(28_000))])]
