@@ -8,6 +8,7 @@ use anyhow::Context;
 use serde::{Deserialize, Serialize};
 
 use super::flows::FlowArgs;
+use super::suite::AppArgs;
 use super::{Exit, Globals, Output, UsageError, junit};
 use crate::clock::Clock;
 use crate::hunt::{Search, Settings, Summary, Trial};
@@ -16,7 +17,6 @@ use crate::model::units::{self, show_duration};
 use crate::plan::suite::{Options, TrialPlan, build};
 use crate::plan::{Parsed, PlanError};
 use crate::report::hunt as report;
-use crate::report::junit::unfinished;
 use crate::run::{Hunt, Stop, results_folder};
 
 const NAME: &str = "hunt";
@@ -50,15 +50,8 @@ pub(super) struct Arguments {
     /// A shell command that resets the application's outside state before each trial
     #[arg(long, value_name = "COMMAND")]
     reset: Option<String>,
-    /// The command is a job, which may exit with 0 while input waits
-    #[arg(long)]
-    job: bool,
-    /// The command may fall silent after it has written regularly
-    #[arg(long)]
-    irregular: bool,
-    /// Give the command a bootstrap server on this port of localhost, for an address in its code
-    #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1..))]
-    listen: Option<u16>,
+    #[command(flatten)]
+    app: AppArgs,
     /// Let the brokers create the topics that clients ask for
     #[arg(long)]
     auto_create_topics: bool,
@@ -110,18 +103,11 @@ struct State<S> {
 /// # Errors
 /// Invalid arguments, or an environment in which the hunt cannot run.
 pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Result<Exit> {
-    let file = arguments.junit.as_deref();
-    file.map_or(Ok(()), |file| junit::begin(file, NAME))?;
-    let outcome = hunt(&arguments, globals).await;
-    if let (Err(error), Some(file)) = (&outcome, file) {
-        // The original error is more useful than a failure to record it.
-        let _ = junit::write(file, &unfinished(NAME, &error.to_string()));
-    }
-    outcome
+    junit::guarding(arguments.junit.as_deref(), NAME, hunt(&arguments, globals)).await
 }
 
 async fn hunt(arguments: &Arguments, globals: Globals) -> anyhow::Result<Exit> {
-    let has_outside_state = arguments.reset.is_some() || arguments.listen.is_some() || arguments.flows.has_sink();
+    let has_outside_state = arguments.reset.is_some() || arguments.app.listen.is_some() || arguments.flows.has_sink();
     if arguments.parallel > 1 && has_outside_state {
         return Err(UsageError("with --reset, --sink or --listen, trials run one at a time; remove --parallel".to_owned()).into());
     }
@@ -138,7 +124,7 @@ async fn hunt(arguments: &Arguments, globals: Globals) -> anyhow::Result<Exit> {
         None => {
             let out = arguments.out.as_deref();
             let folder = results_folder(out, NAME, &clock).map_err(|error| super::suite::folder_error(error, out))?;
-            let settings = Settings { seed: arguments.seed, may_scale: arguments.listen.is_none(), is_random: arguments.random_order };
+            let settings = Settings { seed: arguments.seed, may_scale: arguments.app.listen.is_none(), is_random: arguments.random_order };
             (folder.path().to_owned(), Search::new(settings))
         }
     };
@@ -197,7 +183,7 @@ fn resumed(folder: &Path, plan: &str) -> Result<Search, UsageError> {
 impl Arguments {
     /// `about` is empty except in the plan of a finding.
     fn plan(&self, trial: Option<&Trial>, namespace: Option<&str>, about: &str) -> anyhow::Result<Parsed> {
-        let mut app_keys = super::suite::app_keys(self.job, self.irregular, self.listen);
+        let mut app_keys = self.app.keys();
         app_keys.extend(trial.and_then(|trial| trial.grace).map(|grace| format!("grace = \"{}\"\n", show_duration(grace))));
         let (feeds, flow_topics, tables) = (self.flows.feeds()?, self.flows.topics(), self.flows.tables()?);
         let (phases, faults) = trial.map(|trial| (trial.phases(), trial.tables())).unwrap_or_default();

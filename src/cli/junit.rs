@@ -23,3 +23,14 @@ pub(super) fn write(path: &Path, document: &str) -> anyhow::Result<()> {
 pub(super) fn begin(path: &Path, plan: &str) -> anyhow::Result<()> {
     write(path, &junit::unfinished(plan, "the run was killed before it reported a result"))
 }
+
+/// Runs a command whose last step writes the file. Until then, and after an error, the file says that there is no result.
+///
+/// # Errors
+/// The command's, or if the file cannot be written.
+pub(super) async fn guarding<T>(path: Option<&Path>, name: &str, command: impl Future<Output = anyhow::Result<T>>) -> anyhow::Result<T> {
+    let Some(path) = path else { return command.await };
+    begin(path, name)?;
+    // The original error is more useful than a failure to record it.
+    command.await.inspect_err(|error| _ = write(path, &junit::unfinished(name, &error.to_string())))
+}

@@ -14,7 +14,6 @@ use crate::clock::Clock;
 use crate::model::secret::mask_plan;
 use crate::plan::suite::{AppsFile, Options, build};
 use crate::plan::{Parsed, PlanError};
-use crate::report::junit::unfinished;
 use crate::report::scorecard::{Run, Scorecard};
 use crate::run::{Existing, Permissions, RunError, RunOptions, Site, Stop, results_folder, run_at};
 use crate::ui::colour::Tone;
@@ -52,15 +51,8 @@ pub(super) struct Arguments {
     /// Inject only these faults or sets of faults, separated by commas [default: all]
     #[arg(long, value_name = "NAME", value_delimiter = ',', value_parser = PossibleValuesParser::new(crate::model::suite::words()))]
     faults: Vec<String>,
-    /// The command is a job, which may exit with 0 while input waits
-    #[arg(long, requires = "command")]
-    job: bool,
-    /// The command may fall silent after it has written regularly
-    #[arg(long, requires = "command")]
-    irregular: bool,
-    /// Give the command a bootstrap server on this port of localhost, for an address in its code
-    #[arg(long, value_name = "PORT", requires = "command", value_parser = clap::value_parser!(u16).range(1..))]
-    listen: Option<u16>,
+    #[command(flatten)]
+    app: AppArgs,
     /// Let the brokers create the topics that clients ask for
     #[arg(long, conflicts_with = "bootstrap")]
     auto_create_topics: bool,
@@ -101,23 +93,42 @@ pub(super) struct Arguments {
     command: Vec<String>,
 }
 
+/// The options of `chaos suite` and `chaos hunt` that describe the command.
+#[derive(Debug, clap::Args)]
+pub(super) struct AppArgs {
+    /// The command is a job, which may exit with 0 while input waits
+    #[arg(long, requires = "command")]
+    job: bool,
+    /// The command may fall silent after it has written regularly
+    #[arg(long, requires = "command")]
+    irregular: bool,
+    /// Give the command a bootstrap server on this port of localhost, for an address in its code
+    #[arg(long, value_name = "PORT", requires = "command", value_parser = clap::value_parser!(u16).range(1..))]
+    pub(super) listen: Option<u16>,
+}
+
+impl AppArgs {
+    /// The keys that they add to the command's `[[apps]]` table.
+    pub(super) fn keys(&self) -> String {
+        let keys = [(self.job, "kind = \"job\"\n"), (self.irregular, "writes = \"irregular\"\n")];
+        let mut text: String = keys.into_iter().filter_map(|(is_set, key)| is_set.then_some(key)).collect();
+        text.extend(self.listen.map(|port| format!("listen = {port}\n")));
+        text
+    }
+}
+
 /// Runs the command.
 ///
 /// # Errors
 /// Invalid arguments, or an environment in which the suite cannot run.
 pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Result<Exit> {
-    let file = arguments.junit.as_deref();
-    // The result of an earlier suite must not remain in the file if this one is killed.
-    file.map_or(Ok(()), |file| junit::begin(file, NAME))?;
-    let outcome = match &arguments.report {
-        Some(folder) => recorded_runs(folder).and_then(|runs| publish(folder, &runs, &arguments, globals)),
-        None => measure(&arguments, globals).await,
+    let suite = async {
+        match &arguments.report {
+            Some(folder) => recorded_runs(folder).and_then(|runs| publish(folder, &runs, &arguments, globals)),
+            None => measure(&arguments, globals).await,
+        }
     };
-    if let (Err(error), Some(file)) = (&outcome, file) {
-        // The original error is more useful than a failure to record it.
-        let _ = junit::write(file, &unfinished(NAME, &error.to_string()));
-    }
-    outcome
+    junit::guarding(arguments.junit.as_deref(), NAME, suite).await
 }
 
 async fn measure(arguments: &Arguments, globals: Globals) -> anyhow::Result<Exit> {
@@ -126,7 +137,7 @@ async fn measure(arguments: &Arguments, globals: Globals) -> anyhow::Result<Exit
     if let Some(brokers) = existing.as_ref().map(|existing| existing.survey.brokers.len()).filter(|brokers| *brokers < 3) {
         return Err(UsageError(format!("the suite needs three brokers, but the cluster has {brokers}; use `chaos run` with a plan")).into());
     }
-    let app_keys = app_keys(arguments.job, arguments.irregular, arguments.listen);
+    let app_keys = arguments.app.keys();
     let (feeds, flow_topics, tables) = (arguments.flows.feeds()?, arguments.flows.topics(), arguments.flows.tables()?);
     let options = Options {
         app_keys: &app_keys,
@@ -169,14 +180,6 @@ async fn measure(arguments: &Arguments, globals: Globals) -> anyhow::Result<Exit
     runs.extend(missing.map(Run::missing));
     let exit = publish(folder, &runs, arguments, globals)?;
     Ok(if outcome? { Exit::Interrupted } else { exit })
-}
-
-/// The keys that the options add to the command's `[[apps]]` table.
-pub(super) fn app_keys(is_job: bool, is_irregular: bool, listen: Option<u16>) -> String {
-    let keys = [(is_job, "kind = \"job\"\n"), (is_irregular, "writes = \"irregular\"\n")];
-    let mut text: String = keys.into_iter().filter_map(|(is_set, key)| is_set.then_some(key)).collect();
-    text.extend(listen.map(|port| format!("listen = {port}\n")));
-    text
 }
 
 /// Adds each run to `runs` as it ends. Returns whether a signal stopped the suite.
