@@ -4,6 +4,7 @@ Each prints `got ID` before it can commit an input, and `wrote ID` when a broker
 or a database in the current directory, which is their own record.
 """
 
+import contextlib
 import json
 import os
 import queue
@@ -13,7 +14,7 @@ import sys
 import threading
 import time
 
-from confluent_kafka import Consumer, Producer, TopicPartition
+from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 
 KIND, HAS_BUG = sys.argv[1], sys.argv[2] == "bug"
 NAME = f"{KIND}-{sys.argv[2]}"
@@ -28,8 +29,27 @@ def subscribe(topic, config=None):
     return consumer
 
 
+def is_order(message):
+    try:
+        return message.error() is None and "id" in json.loads(message.value())
+    except ValueError:
+        return False
+
+
 def receive(consumer, timeout=0.1):
-    return [message for message in consumer.consume(1000, timeout) if message.error() is None]
+    return [message for message in consumer.consume(1000, timeout) if is_order(message)]
+
+
+def commit(consumer, **which):
+    """A later commit, or the next owner of the partition, makes up for one that fails."""
+    with contextlib.suppress(KafkaException):
+        consumer.commit(asynchronous=False, **which)
+
+
+def store(consumer, message):
+    """It fails if the partition has gone to another member."""
+    with contextlib.suppress(KafkaException):
+        consumer.store_offsets(message)
 
 
 def order_id(message):
@@ -59,11 +79,11 @@ def commit_first():
     while not stopping.is_set():
         ids = [order_id(message) for message in receive(consumer, 0.001)]
         if ids and HAS_BUG:
-            consumer.commit(asynchronous=False)
+            commit(consumer)
         time.sleep(1)
         append(ids)
         if ids and not HAS_BUG:
-            consumer.commit(asynchronous=False)
+            commit(consumer)
     consumer.close()
 
 
@@ -77,7 +97,7 @@ def queued():
             time.sleep(max(0, due - time.monotonic()))
             append([one])
             if not HAS_BUG:
-                consumer.store_offsets(message)
+                store(consumer, message)
 
     worker = threading.Thread(target=work)
     worker.start()
@@ -85,7 +105,7 @@ def queued():
         for message in receive(consumer):
             waiting.put((time.monotonic() + 2, order_id(message), message))
             if HAS_BUG:
-                consumer.store_offsets(message)
+                store(consumer, message)
     waiting.put(None)
     worker.join()
     consumer.close()
@@ -104,7 +124,7 @@ def swallowing():
             unsent = [] if HAS_BUG else failed
             time.sleep(0.1 if unsent else 0)
         if ids:
-            consumer.commit(asynchronous=False)
+            commit(consumer)
     consumer.close()
 
 
@@ -115,7 +135,7 @@ def unflushed():
     while not stopping.is_set():
         producer.flush()
         if unconfirmed:
-            consumer.commit(asynchronous=False)
+            commit(consumer)
         unconfirmed = 0
         for message in receive(consumer, 2):
             send(producer, order_id(message))
@@ -123,7 +143,7 @@ def unflushed():
     if not HAS_BUG:
         producer.flush()
     if unconfirmed:
-        consumer.commit(asynchronous=False)
+        commit(consumer)
     consumer.close()
     os._exit(0)
 
@@ -138,7 +158,7 @@ def inserting():
         if rows:
             with database:
                 database.executemany("INSERT OR IGNORE INTO orders VALUES (?)", rows)
-            consumer.commit(asynchronous=False)
+            commit(consumer)
     consumer.close()
 
 
@@ -158,7 +178,7 @@ def looping():
                 continue
             producer.produce("rejected", message.value())
         producer.flush()
-        consumer.commit(message, asynchronous=False)
+        commit(consumer, message=message)
     consumer.close()
 
 
