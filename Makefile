@@ -56,7 +56,7 @@ RESULTS_REPEAT ?= 6
 RESULTS_WORK ?= $(TARGET)/results
 
 BASH_SCRIPTS := scripts/optimise-library scripts/clippy-and-compile .ci/run scripts/setup scripts/kubernetes \
-  scripts/api scripts/compat images/kafka/build clients/java/build examples/build
+  scripts/api scripts/bench-hunt scripts/compat images/kafka/build clients/java/build examples/build
 SH_SCRIPTS := clients/java/run $(addprefix images/kafka/root/, etc/kafka/docker/run \
   $(addprefix opt/kafka/bin/, kafka-run-class.sh log-options make-class-archive tool))
 
@@ -190,6 +190,12 @@ bench-members: setup ## benchmark the throughput and memory of consumer group me
 .PHONY: bench-flows
 bench-flows: setup ## benchmark templates against binary records, and the check of a flow of 10 million records
 	cargo bench $(LOCKED) --all-features --bench flows
+
+.PHONY: bench-hunt
+bench-hunt: setup build ## benchmark "chaos hunt" on a Go producer, in ranked and in random order (6 minutes)
+	scripts/setup examples
+	examples/build franz-go
+	scripts/bench-hunt $(CHAOS) --parallel 4 --for 3m -- examples/out/franz-go orders
 
 .PHONY: bench-proxy
 bench-proxy: setup ## benchmark the protocol-aware proxy; CHAOS_BENCH_TOXIPROXY names toxiproxy-server for a comparison
