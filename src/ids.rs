@@ -171,6 +171,9 @@ pub(crate) enum ClientPhase {
     Shutdown,
     StartUp,
     Rebalance,
+    /// A Produce request repeats records of the one at which a rule's `after` rule fired. Only the rule can tell, so this is never the
+    /// phase of a process.
+    Retry,
     /// From the firing of a rule until the application works again.
     Recovery,
     Transaction,
@@ -178,8 +181,8 @@ pub(crate) enum ClientPhase {
 }
 
 impl ClientPhase {
-    pub(crate) const NAMES: [&str; 6] = ["shutdown", "start-up", "rebalance", "recovery", "transaction", "steady"];
-    const ALL: [Self; 6] = [Self::Shutdown, Self::StartUp, Self::Rebalance, Self::Recovery, Self::Transaction, Self::Steady];
+    pub(crate) const NAMES: [&str; 7] = ["shutdown", "start-up", "rebalance", "retry", "recovery", "transaction", "steady"];
+    const ALL: [Self; 7] = [Self::Shutdown, Self::StartUp, Self::Rebalance, Self::Retry, Self::Recovery, Self::Transaction, Self::Steady];
 
     pub(crate) fn name(self) -> &'static str {
         Self::NAMES[self as usize]

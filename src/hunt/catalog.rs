@@ -33,11 +33,20 @@ const JOINING: [&str; 3] = ["JoinGroup", "SyncGroup", "ConsumerGroupHeartbeat"];
 /// The APIs that a working application sends all the time, best first.
 const DATA: [&str; 3] = ["Produce", "Fetch", "ShareFetch"];
 
+/// The APIs on whose responses a consumer's position depends.
+const POSITIONING: [&str; 3] = ["Fetch", "OffsetForLeaderEpoch", "OffsetFetch"];
+
 /// Longer than the usual poll timeout, and shorter than any request timeout.
 const DELAY_MS: u64 = 2_000;
 
 /// Long enough for the client to reconnect, retry and go on.
 const HOLD_MS: u64 = 500;
+
+/// Long enough for a producer to have several batches in flight.
+const SILENCE_MS: u64 = 1_000;
+
+/// The rank of the faults at an API that the clean run never used, which is the least tested code of a client.
+const RARE_API_RANK: u32 = 1;
 
 /// Resets race with whatever the client is doing, so one is rarely enough.
 const WRITE_RESETS: u64 = 16;
@@ -156,16 +165,21 @@ impl Profile {
             (RuleAction::MoveLeaders, ClientPhase::Recovery) if !is_routine => 1,
             (_, ClientPhase::Recovery | ClientPhase::Rebalance) if !is_routine => 4,
             // The retry of a request whose outcome is unknown.
-            (RuleAction::LoseResponse, ClientPhase::Recovery) if point.api == first.api => 2,
+            (RuleAction::LoseResponse | RuleAction::LoseRequest, ClientPhase::Recovery) if point.api == first.api => 2,
             _ => return None,
         };
         let trigger = if first.action.is_outside_proxy() || point.api == first.api { first.action.name() } else { "any" };
+        let aim = format!("{trigger} {} {}", point.phase.name(), point.api);
+        // A producer's next request often has other records, for another broker.
+        let is_retry = point.api == "Produce" && first.api == point.api && point.phase == ClientPhase::Recovery;
+        let point = Point { phase: if is_retry { ClientPhase::Retry } else { point.phase }, ..point.clone() };
+        let is_rare = self.points.iter().all(|known| known.api != point.api);
         let first = Injection::Request(RequestFault { times: 1, ..first.clone() });
-        let pair = |(rank, second)| (rank + extra, Fault(vec![first.clone(), Injection::Request(second)]));
-        Some(Pairs {
-            aim: format!("{trigger} {} {}", point.phase.name(), point.api),
-            faults: at_point(point).into_iter().map(pair).collect(),
-        })
+        let pair = |(rank, second)| {
+            let rank = if is_rare && rank < SLOW { RARE_API_RANK } else { rank };
+            (rank + extra, Fault(vec![first.clone(), Injection::Request(second)]))
+        };
+        Some(Pairs { aim, faults: at_point(&point).into_iter().map(pair).collect() })
     }
 }
 
@@ -197,13 +211,19 @@ fn at_point(point: &Point) -> Vec<(u32, RequestFault)> {
     if is_writing {
         faults.push((if is_routine { 3 } else { 7 }, at(point, RuleAction::Hold, Some(HOLD_MS))));
     }
+    if api == "Produce" && is_routine {
+        faults.push((1, at(point, RuleAction::LoseRequest, Some(SILENCE_MS))));
+    }
     if is_writing && is_routine {
         faults.push((2, at(point, RuleAction::Kill, None)));
     }
     let (injected, real): (Vec<&BrokerError>, Vec<_>) = errors_of(api).iter().partition(|error| error.origin == Origin::Injected);
     for (rank, error) in (1..).zip(injected) {
-        let rank = if error.reaction == Reaction::MayStop { 5 } else { rank };
-        let with = |action| RequestFault { error: Some(error.name.to_owned()), ..at(point, action, None) };
+        let is_fatal = error.reaction == Reaction::MayStop;
+        let rank = if is_fatal { 5 } else { rank };
+        // A consumer that gives up its position skips only the records that have arrived meanwhile.
+        let delay_ms = (is_fatal && POSITIONING.contains(&api)).then_some(DELAY_MS);
+        let with = |action| RequestFault { error: Some(error.name.to_owned()), ..at(point, action, delay_ms) };
         // The name of one such error says that the records were appended.
         faults.extend((!error.name.ends_with("AFTER_APPEND")).then(|| (rank, with(RuleAction::Error))));
         faults.extend((error.effect == Effect::Unknown).then(|| (rank + u32::from(!is_data), with(RuleAction::ErrorAfter))));

@@ -161,11 +161,14 @@ impl Search {
             let fewest = open.first().map_or(REPEATS_MAX, |at| self.suspects[*at].repeats);
             control(fewest).or_else(|| open.into_iter().find_map(investigate))
         };
+        let doubt_recovery = || (0..self.suspects.len()).filter(|at| self.suspects[*at].may_hide_hang()).find_map(investigate);
         in_stage(Stage::Isolating)
             .find_map(investigate)
             .or_else(|| confirm().filter(|_| is_confirmation_due))
+            .or_else(|| doubt_recovery().filter(|_| is_parallel))
             .or_else(|| search().filter(|_| remaining > reserved))
             .or_else(confirm)
+            .or_else(doubt_recovery)
             .or_else(repeat)
     }
 
@@ -181,7 +184,7 @@ impl Search {
         for entry in pending.into_iter().take_while(|at| self.entries[*at].order.0 < first_rank + RANKS_PER_TRIAL) {
             let fault = self.entries[entry].fault.clone();
             // The proxy cannot tell when the application has recovered from these.
-            let is_alone = fault.is_step() || fault.requests().any(|one| one.action == RuleAction::LoseRequest);
+            let is_alone = fault.is_step() || fault.requests().any(|one| one.action == RuleAction::LoseRequest && one.delay_ms.is_none());
             if is_alone && parts.is_empty() {
                 return vec![Part { entry, fault }];
             }
@@ -198,12 +201,19 @@ impl Search {
     }
 
     fn has_known_problem(&self, fault: &Fault) -> bool {
-        let is_known = |suspect: &&Suspect| !matches!(suspect.stage, Stage::Isolating | Stage::NotReproduced);
-        let is_part = |suspect: &Suspect| match &suspect.best[..] {
-            [only] => matches!(&only.fault.with_times(1).0[..], [lone] if fault.with_times(1).0.contains(lone)),
-            _ => false,
+        let explains = |suspect: &Suspect| {
+            let [Part { fault: known, .. }] = &suspect.best[..] else { return false };
+            match (suspect.stage, &known.with_times(1).0[..]) {
+                (Stage::Isolating | Stage::NotReproduced, _) => false,
+                // A client that mishandles an error does so in every phase.
+                (Stage::Confirming | Stage::Reproduced | Stage::Merged(_), [Injection::Request(lone)]) if lone.error.is_some() => {
+                    fault.requests().any(|one| (&one.api, &one.error, one.action) == (&lone.api, &lone.error, lone.action))
+                }
+                (_, [lone]) => fault.with_times(1).0.contains(lone),
+                _ => false,
+            }
         };
-        self.suspects.iter().filter(is_known).any(is_part)
+        self.suspects.iter().any(explains)
     }
 
     /// The trial was cut short, and its faults are tried again.
@@ -264,7 +274,12 @@ impl Search {
             if self.entries.iter().all(|entry| entry.fault != fault) {
                 let mut random = ChaCha12Rng::seed_from_u64(self.settings.seed);
                 random.set_stream(self.entries.len() as u64);
-                let order = (if self.settings.is_random { 0 } else { rank }, random.next_u32());
+                // A step needs a trial of its own, so it must not wait behind the pairs that keep joining its rank.
+                let order = match (self.settings.is_random, fault.is_step()) {
+                    (true, _) => (0, random.next_u32()),
+                    (false, true) => (rank, 0),
+                    (false, false) => (rank, random.next_u32()),
+                };
                 self.entries.push(Entry { fault, order, status: Status::Pending, misses: 0 });
             }
         }
@@ -351,7 +366,7 @@ impl Search {
         }
         let suspect = &self.suspects[at];
         let word = match suspect.stage {
-            Stage::Confirming if before == Stage::Isolating => "suspect".to_owned(),
+            Stage::Confirming => "suspect".to_owned(),
             Stage::Reproduced => "reproduced".to_owned(),
             Stage::Slow(seconds) => format!("cleared, because it recovers after {seconds} s"),
             Stage::NotReproduced => "not reproduced".to_owned(),

@@ -95,16 +95,27 @@ impl Suspect {
 }
 
 impl Search {
+    pub(crate) fn faults_tried(&self) -> usize {
+        self.entries.iter().filter(|entry| self.result_of_entry(entry) <= CellResult::Held).count()
+    }
+
+    pub(crate) fn findings(&self) -> usize {
+        self.suspects_with(CellResult::Broke).count()
+    }
+
+    /// The positions of the suspects with this result, except those that are merged with another.
+    fn suspects_with(&self, result: CellResult) -> impl Iterator<Item = usize> {
+        (0..self.suspects.len()).filter(move |at| !matches!(self.suspects[*at].stage, Stage::Merged(_)) && self.result_of(*at) == result)
+    }
+
     pub(crate) fn summary(&self, is_interrupted: bool) -> Summary {
-        let listed = |name: &str, is_wanted: &dyn Fn(CellResult) -> bool| {
-            let is_own = |at: &usize| !matches!(self.suspects[*at].stage, Stage::Merged(_));
-            let suspects = (0..self.suspects.len()).filter(is_own).filter(|at| is_wanted(self.result_of(*at)));
-            Vec::from_iter(suspects.zip(1..).map(|(at, number)| self.finding(at, format!("{name}-{number}.toml"))))
+        let listed = |name: &str, result| {
+            Vec::from_iter(self.suspects_with(result).zip(1..).map(|(at, number)| self.finding(at, format!("{name}-{number}.toml"))))
         };
-        let findings = listed("finding", &|result| result == CellResult::Broke);
-        let unconfirmed = listed("unconfirmed", &|result| result == CellResult::Unconfirmed);
+        let findings = listed("finding", CellResult::Broke);
+        let unconfirmed = listed("unconfirmed", CellResult::Unconfirmed);
         let coverage: Vec<Cell> = self.entries.iter().map(|entry| self.cell(entry)).collect();
-        let faults_tried = coverage.iter().filter(|cell| cell.result <= CellResult::Held).count();
+        let faults_tried = self.faults_tried();
         let (mut reasons, is_failure) = self.obstacle.clone().unwrap_or_default();
         let failed_controls = self.controls.iter().filter(|symptoms| !symptoms.is_empty()).count();
         if failed_controls > 0 {
@@ -186,19 +197,25 @@ impl Search {
             Some(last) => (last.api.clone(), last.phase.map(ClientPhase::name), last.label()),
             None => ("any".to_owned(), None, if entry.fault.kills_broker() { "broker kill" } else { "poison record" }.to_owned()),
         };
-        let result = match entry.status {
+        Cell { api, phase, fault, description: entry.fault.to_string(), result: self.result_of_entry(entry) }
+    }
+
+    fn result_of_entry(&self, entry: &Entry) -> CellResult {
+        match entry.status {
             Status::Pending => CellResult::NotTried,
             Status::NeverFired => CellResult::NeverFired,
             Status::Held => CellResult::Held,
             Status::Suspect(at) => self.result_of(at),
-        };
-        Cell { api, phase, fault, description: entry.fault.to_string(), result }
+        }
     }
 }
 
 fn remark(suspect: &Suspect) -> Option<String> {
     match suspect.stage {
-        Stage::Slow(seconds) => Some(format!("needs about {seconds} s to recover after {}", suspect.faults())),
+        Stage::Slow(seconds) => {
+            let trials = suspect.recoveries.max(1);
+            Some(format!("needs about {seconds} s to recover after {}; it recovered in {trials} of {trials} full waits", suspect.faults()))
+        }
         Stage::Excused => Some(format!("{}, which can be by design", suspect.describe())),
         _ => None,
     }

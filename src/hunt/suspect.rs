@@ -49,6 +49,9 @@ pub(super) struct Suspect {
     pub(super) repeats: u32,
     pub(super) reproduced: u32,
     has_waited: bool,
+    /// Trials with the full wait since the first slow recovery, in which the application recovered.
+    #[serde(default)]
+    pub(super) recoveries: u32,
     /// Its symptom has been seen in a second trial.
     has_recurred: bool,
     pub(super) found_after: Duration,
@@ -71,6 +74,7 @@ impl Suspect {
             repeats: 1,
             reproduced: 1,
             has_waited: false,
+            recoveries: 0,
             has_recurred: false,
             found_after,
             trial,
@@ -94,8 +98,14 @@ impl Suspect {
     pub(super) fn next(&self) -> (Vec<Part>, bool) {
         match self.candidates.front() {
             Some(candidate) => (candidate.clone(), false),
-            None => (self.best.clone(), self.symptom.kind.needs_full_wait() && !self.has_waited),
+            // A short wait cannot tell a slow recovery from a hang.
+            None => (self.best.clone(), self.symptom.kind.needs_full_wait() && (!self.has_waited || self.recoveries > 0)),
         }
+    }
+
+    /// A fault after which the application recovers slowly may also lose a race, and then hang.
+    pub(super) fn may_hide_hang(&self) -> bool {
+        matches!(self.stage, Stage::Slow(_)) && self.recoveries < REPEATS_MIN
     }
 
     /// `patience` is the wait of a short trial.
@@ -114,12 +124,20 @@ impl Suspect {
             }
             return self.add_candidates(outcome.fired.last().filter(|_| symptom.is_some()).map_or(0, |fired| fired.times));
         }
+        if let Stage::Slow(_) = self.stage {
+            if symptom.is_none() {
+                self.recoveries += 1;
+                return;
+            }
+            // The short trials before may have been slow recoveries too.
+            (self.repeats, self.reproduced, self.stage) = (self.recoveries, 0, Stage::Confirming);
+        }
         self.repeats += 1;
         if symptom.is_some() {
             self.reproduced += 1;
             self.has_waited |= is_full_wait;
-        } else if is_full_wait && outcome.waited >= patience {
-            self.stage = Stage::Slow(outcome.waited.as_secs());
+        } else if is_full_wait && !self.has_waited && outcome.waited >= patience {
+            (self.stage, self.recoveries) = (Stage::Slow(outcome.waited.as_secs()), 1);
             return;
         } else if !self.has_recurred && self.tried.len() > 1 {
             // The trials of the isolation did not show it either.

@@ -153,7 +153,35 @@ fn a_slow_recovery_is_a_remark_and_no_finding() {
         (Outcome { waited: Duration::from_secs(30), ..outcome }, took)
     });
     assert_eq!(summary.verdict, Verdict::Pass);
-    assert_eq!(summary.remarks[0], "needs about 30 s to recover after the leaders move at one Fetch");
+    assert_eq!(summary.remarks[0], "needs about 30 s to recover after the leaders move at one Fetch; it recovered in 3 of 3 full waits");
+}
+
+#[test]
+fn a_slow_recovery_does_not_clear_a_fault_that_hangs_in_other_trials() {
+    for (hangs_from, verdict) in [(2, Verdict::Hang), (u32::MAX, Verdict::Pass)] {
+        let mut full_waits = 0;
+        let summary = hunt_with(10 * TEN_MINUTES, |trial| {
+            let is_full_wait = trial.grace.is_none() && !trial.parts.is_empty();
+            full_waits += u32::from(is_full_wait);
+            let is_stalled = !is_full_wait || full_waits >= hangs_from;
+            let (outcome, took) =
+                simulate(trial, &|trial, fault| on("the leaders move at one Fetch", Kind::Hang)(trial, fault).filter(|_| is_stalled));
+            (Outcome { waited: Duration::from_secs(30), ..outcome }, took)
+        });
+        assert_eq!(summary.verdict, verdict);
+    }
+}
+
+#[test]
+fn the_second_fault_of_a_producer_aims_at_the_retry_of_the_same_records() {
+    let profile = Profile { points: points(Steady, &["Produce"]), ..Profile::default() };
+    let singles = profile.singles(false);
+    let lost =
+        singles.iter().flat_map(|(_, fault)| fault.requests()).find(|one| one.action == RuleAction::LoseRequest && one.delay_ms.is_some());
+    let pairs = profile.pairs(lost.unwrap(), &points(Recovery, &["Produce"])[0]).unwrap();
+    let expected =
+        "one Produce is lost, and its connection is reset 1s later, and then one Produce with the same records gets NOT_ENOUGH_REPLICAS";
+    assert!(pairs.faults.iter().any(|(_, fault)| fault.to_string() == expected));
 }
 
 #[test]
@@ -178,7 +206,7 @@ fn a_fatal_error_may_stop_the_application_but_not_skip_records() {
         outcome.symptoms.extend(outcome.is_interrupted.then(|| symptom(Kind::Loss)));
         (outcome, took)
     });
-    assert_eq!(descriptions(&both.findings), ["Loss after one Fetch gets UNKNOWN_SERVER_ERROR"]);
+    assert_eq!(descriptions(&both.findings), ["Loss after one Fetch gets UNKNOWN_SERVER_ERROR after 2s"]);
 }
 
 #[test]

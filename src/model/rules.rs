@@ -85,6 +85,11 @@ impl RequestFault {
         self.delay_ms.map(Duration::from_millis)
     }
 
+    /// The time before an injected error.
+    pub(crate) fn error_delay(&self) -> Duration {
+        self.delay().filter(|_| self.error.is_some()).unwrap_or_default()
+    }
+
     /// The fault without its request: `ILLEGAL_GENERATION`, `delay 2s`.
     pub(crate) fn label(&self) -> String {
         match (&self.error, self.action, self.delay_ms) {
@@ -105,6 +110,7 @@ impl fmt::Display for RequestFault {
             Some(ClientPhase::StartUp) => " at start-up",
             Some(ClientPhase::Shutdown) => " at shutdown",
             Some(ClientPhase::Rebalance) => " in a rebalance",
+            Some(ClientPhase::Retry) => " with the same records",
             Some(ClientPhase::Recovery) => " in the recovery",
             Some(ClientPhase::Transaction) => " in a transaction",
             Some(ClientPhase::Steady) | None => "",
@@ -115,6 +121,7 @@ impl fmt::Display for RequestFault {
             RuleAction::Error => write!(f, "{request} gets {error}"),
             RuleAction::ErrorAfter => write!(f, "{request} takes effect and gets {error}"),
             RuleAction::Reset => write!(f, "the connection is reset at {request}"),
+            RuleAction::LoseRequest if self.delay_ms > Some(0) => write!(f, "{request} is lost, and its connection is reset {delay} later"),
             RuleAction::LoseRequest => write!(f, "{request} is lost"),
             RuleAction::LoseResponse => write!(f, "the response to {request} is lost"),
             RuleAction::Delay => write!(f, "the response to {request} is {delay} late"),
@@ -126,6 +133,9 @@ impl fmt::Display for RequestFault {
             RuleAction::MoveLeaders => write!(f, "the leaders move at {request}"),
             RuleAction::Evict => write!(f, "the member is evicted at {request}"),
         }?;
+        if !self.error_delay().is_zero() {
+            write!(f, " after {delay}")?;
+        }
         if *times > 1 { write!(f, ", up to {times} times") } else { Ok(()) }
     }
 }

@@ -62,7 +62,7 @@ pub(crate) fn app_text(app: &AppSpec) -> Vec<String> {
     lines
 }
 
-pub(super) fn rule_text(rule: &crate::model::RuleSpec) -> String {
+pub(crate) fn rule_text(rule: &crate::model::RuleSpec) -> String {
     let after = rule.after.as_ref().map(|earlier| format!(" after {earlier},")).unwrap_or_default();
     format!("{} ({}):{after} {}", rule.name, rule.app, rule.fault)
 }

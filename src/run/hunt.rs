@@ -78,8 +78,7 @@ impl Hunt<'_> {
             while running.len() < self.parallel && self.stop.cause().is_none() && self.clock.now() < deadline {
                 let remaining = deadline.since(self.clock.now());
                 let Some(trial) = search.start(Budget { total: self.time, remaining, is_parallel: self.parallel > 1 }) else { break };
-                let summary = search.summary(false);
-                let counts = format!("{} tried, {} found, {} s left", summary.faults_tried, summary.findings.len(), remaining.as_secs());
+                let counts = format!("{} tried, {} found, {} s left", search.faults_tried(), search.findings(), remaining.as_secs());
                 self.screen.stage(&format!("trial {} ({counts}): {}", trial.number, trial.describe()));
                 running.push(async move {
                     let began = self.clock.now();

@@ -102,6 +102,7 @@ fn a_mistake_in_a_rule_is_named_with_its_place() {
         ("api = 'Prodce', action = 'reset'", 2, "Produce"),
         ("api = 'Produce', action = 'error'", 2, "`error` requires `error`"),
         ("api = 'Produce', action = 'hold'", 2, "`hold` requires `delay`"),
+        ("api = 'Produce', action = 'reset', phase = 'retry'", 2, "the phase `retry` requires"),
         ("api = 'Produce', action = 'reset', delay = '1s'", 2, "`delay` does not apply to `reset`"),
         ("api = 'ApiVersions', action = 'error', error = 'NOT_COORDINATOR'", 2, "not available for ApiVersions"),
         ("api = 'Produce', action = 'reset', after = 'rule-1'", 2, "not an earlier rule"),

@@ -85,6 +85,7 @@ fn text(plan: &Scenario, warnings: &[String], style: Style) -> String {
     part(&mut lines, "Consumer groups", groups, style);
     let apps = plan.apps.iter().flat_map(show_groups::app_text).map(|line| format!("  {line}")).collect();
     part(&mut lines, "Applications", apps, style);
+    part(&mut lines, "Rules", plan.rules.iter().map(|rule| format!("  {}", show_groups::rule_text(rule))).collect(), style);
     let effects = show_effects::text(&plan.effects).iter().map(|line| format!("  {line}")).collect();
     part(&mut lines, "Flows, checks and helpers", effects, style);
     part(&mut lines, "Requesters", requesters(&forecast).lines(style), style);

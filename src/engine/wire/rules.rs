@@ -35,6 +35,9 @@ const FIRINGS_MAX: u64 = 100;
 /// The default of the brokers' `connections.max.idle.ms`.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(600);
 
+/// No client notices a shorter silence by itself, so such a fault lasts until its reset.
+const UNNOTICED: Duration = Duration::from_secs(2);
+
 /// The first and the second request of an API in a phase are points.
 const OCCURRENCES_MAX: u8 = 2;
 
@@ -90,7 +93,7 @@ impl Rules {
     pub(super) fn awaited_until(&self, steps_ended: Moment) -> Option<Moment> {
         let has_fired = |name: &String| self.specs.iter().zip(&self.fired).any(|(spec, fired)| spec.name == *name && *fired > 0);
         let is_pending = |(spec, fired): &(&RuleSpec, &u64)| {
-            let is_past = matches!(spec.fault.phase, Some(ClientPhase::Shutdown | ClientPhase::StartUp | ClientPhase::Recovery));
+            let is_past = spec.fault.phase.is_some_and(|phase| phase < ClientPhase::Transaction && phase != ClientPhase::Rebalance);
             **fired < spec.fault.times.min(FIRINGS_MAX) && !is_past && spec.after.as_ref().is_none_or(has_fired)
         };
         let within = self.specs.iter().zip(&self.fired).filter(is_pending).map(|(spec, _)| spec.within).max()?;
@@ -114,7 +117,16 @@ pub(in crate::engine) fn proxy_rules(specs: &[RuleSpec]) -> Option<Vec<Rule>> {
             _ => Fault::Action,
         };
         let after = specs.iter().position(|earlier| Some(&earlier.name) == after.as_ref());
-        Some(Rule { fault, api: Some(api), phase: spec.phase, after, nth: spec.nth, times: spec.times, share: 1.0 })
+        Some(Rule {
+            fault,
+            wait: spec.error_delay(),
+            api: Some(api),
+            phase: spec.phase,
+            after,
+            nth: spec.nth,
+            times: spec.times,
+            share: 1.0,
+        })
     };
     specs.iter().map(rule).collect()
 }
@@ -151,10 +163,12 @@ impl Tracker {
 
     pub(super) fn rules_request(&mut self, index: u32, call: &Call) {
         let phase = self.phase(call.sent_at, index);
-        if let Body::Member(member) = &call.body {
+        if let Body::Member(member) = &call.body
+            && !member.is_leaving
+        {
             let known = &mut self.instance(index).lifetime.member;
             let is_static = member.is_static || known.as_ref().is_some_and(|known| known.is_static);
-            *known = (!member.is_leaving && !member.member.is_empty()).then(|| Membership { is_static, ..member.clone() });
+            *known = (!member.member.is_empty()).then(|| Membership { is_static, ..member.clone() });
         }
         self.resends.request(call);
         if !call.expects_response {
@@ -182,6 +196,9 @@ impl Tracker {
         self.trace(at, (index, node), call, Some(error));
         self.resends.response(at, index, call, reply);
         self.refetches.response(call, error.is_none());
+        if error.is_none() && matches!(&call.body, Body::Member(member) if member.is_leaving) {
+            self.instance(index).lifetime.member = None;
+        }
         let has_records = matches!(&reply.content, Content::Partitions(all) if all.iter().any(|one| one.records > 0));
         let is_write = match &call.body {
             _ if error.is_some() => return,
@@ -221,7 +238,11 @@ impl Tracker {
         if rules.fired[rule] > FIRINGS_MAX {
             return;
         }
-        let ends = at + if let Fault::Hold(time) | Fault::Delay { delay: time, .. } = fault { time } else { Duration::ZERO };
+        let ends = match fault {
+            Fault::Hold(time) | Fault::Delay { delay: time, .. } => at + time,
+            Fault::LoseRequest(silence) | Fault::LoseResponse(silence) if silence <= UNNOTICED => at + silence,
+            _ => at + rules.specs[rule].fault.error_delay(),
+        };
         rules.last = Some((rule, rules.last.map_or(ends, |(_, ended)| ended.max(ends))));
         rules.is_interrupted = self.closed_at.is_none();
         rules.owes_write |= rules.writes >= WRITES_MIN && at.since(rules.wrote_at) <= WROTE_WITHIN && !self.recovery.writes_irregularly;

@@ -1,15 +1,19 @@
 //! Decides which fault, if any, a request gets.
 
+use std::time::Duration;
+
 use rand::RngExt;
 use rand_chacha::ChaCha12Rng;
 
 use super::fault::Fault;
-use super::model::Call;
+use super::model::{Body, Call};
 use crate::ids::ClientPhase;
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) struct Rule {
     pub(crate) fault: Fault,
+    /// The connection's responses wait this long first.
+    pub(crate) wait: Duration,
     /// `None`: every API that the fault applies to.
     pub(crate) api: Option<i16>,
     pub(crate) phase: Option<ClientPhase>,
@@ -25,7 +29,7 @@ pub(crate) struct Rule {
 impl Rule {
     /// It fires on every request that the fault applies to.
     pub(crate) fn always(fault: Fault) -> Self {
-        Self { fault, api: None, phase: None, after: None, nth: 1, times: u64::MAX, share: 1.0 }
+        Self { fault, wait: Duration::ZERO, api: None, phase: None, after: None, nth: 1, times: u64::MAX, share: 1.0 }
     }
 }
 
@@ -34,6 +38,19 @@ struct Counted {
     rule: Rule,
     matched: u64,
     fired: u64,
+    /// The hash of the first record of each batch at which it last fired, until a rule fires at their retry.
+    records: Vec<u64>,
+}
+
+impl Counted {
+    fn new(rule: Rule) -> Self {
+        Self { rule, matched: 0, fired: 0, records: Vec::new() }
+    }
+}
+
+/// The hashes of the records of each batch.
+fn batches(call: &Call) -> &[Vec<u64>] {
+    if let Body::Produce(produce) = &call.body { &produce.records } else { &[] }
 }
 
 /// The plan's rules in their order, and after them the rule of the last `protocol` step.
@@ -45,14 +62,14 @@ pub(crate) struct Rules {
 
 impl Rules {
     pub(crate) fn new(planned: &[Rule]) -> Self {
-        Self { all: planned.iter().map(|&rule| Counted { rule, matched: 0, fired: 0 }).collect(), planned: planned.len() }
+        Self { all: planned.iter().copied().map(Counted::new).collect(), planned: planned.len() }
     }
 
     /// If a step's rule was in force, returns how often it fired.
     pub(crate) fn replace_step_rule(&mut self, rule: Option<Rule>) -> Option<u64> {
         let fired = self.all.get(self.planned).map(|former| former.fired);
         self.all.truncate(self.planned);
-        self.all.extend(rule.map(|rule| Counted { rule, matched: 0, fired: 0 }));
+        self.all.extend(rule.map(Counted::new));
         fired
     }
 
@@ -60,16 +77,18 @@ impl Rules {
         self.all.len() > self.planned
     }
 
-    /// The fault of the first rule that is due, and the rule's position if it is one of the plan's. Every rule counts the request.
-    pub(super) fn choose(&mut self, call: &Call, phase: impl Fn() -> ClientPhase, rng: &mut ChaCha12Rng) -> Option<(Fault, Option<usize>)> {
+    /// The first rule that is due, and its position if it is one of the plan's. Every rule counts the request.
+    pub(super) fn choose(&mut self, call: &Call, phase: impl Fn() -> ClientPhase, rng: &mut ChaCha12Rng) -> Option<(Rule, Option<usize>)> {
         let mut chosen = None;
         for at in 0..self.all.len() {
             let Counted { rule, fired, .. } = self.all[at];
+            let repeats = |earlier: usize| batches(call).iter().flatten().any(|record| self.all[earlier].records.contains(record));
+            let is_in = |wanted| if wanted == ClientPhase::Retry { rule.after.is_some_and(repeats) } else { wanted == phase() };
             let is_match = fired < rule.times
                 && rule.api.is_none_or(|api| api == call.api)
                 && rule.fault.applies_to(call)
                 && rule.after.is_none_or(|earlier| self.all[earlier].fired > 0)
-                && rule.phase.is_none_or(|wanted| wanted == phase());
+                && rule.phase.is_none_or(is_in);
             if !is_match {
                 continue;
             }
@@ -79,7 +98,42 @@ impl Rules {
             }
         }
         let at = chosen?;
+        let rule = self.all[at].rule;
         self.all[at].fired += 1;
-        Some((self.all[at].rule.fault, Some(at).filter(|at| *at < self.planned)))
+        self.all[at].records = batches(call).iter().filter_map(|records| records.first().copied()).collect();
+        if let Some(earlier) = rule.after.filter(|_| rule.phase == Some(ClientPhase::Retry)) {
+            self.all[earlier].records.clear();
+        }
+        Some((rule, Some(at).filter(|at| *at < self.planned)))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use rand::SeedableRng;
+
+    use super::*;
+    use crate::clock::Moment;
+    use crate::kafka::proxy::Produce;
+
+    #[test]
+    fn a_retry_is_the_next_request_with_the_records_of_the_earlier_firing() {
+        let first = Rule { times: 1, ..Rule::always(Fault::LoseRequest(Duration::ZERO)) };
+        let mut rules = Rules::new(&[first, Rule { after: Some(0), phase: Some(ClientPhase::Retry), times: 2, ..first }]);
+        let mut choose = |records: &[u64]| {
+            let call = Call {
+                api: 0,
+                version: 9,
+                correlation_id: 0,
+                client_id: Default::default(),
+                bytes: 0,
+                sent_at: Moment::default(),
+                expects_response: true,
+                body: Body::Produce(Produce { records: vec![records.to_vec()], ..Produce::default() }),
+            };
+            rules.choose(&call, || ClientPhase::Recovery, &mut ChaCha12Rng::seed_from_u64(1)).and_then(|(_, rule)| rule)
+        };
+        let requests: [&[u64]; 4] = [&[1, 2], &[3], &[4, 1, 2], &[1, 2]];
+        assert_eq!(requests.map(&mut choose), [Some(0), None, Some(1), None]);
     }
 }

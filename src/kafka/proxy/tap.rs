@@ -14,7 +14,7 @@ use super::fault::Fault;
 use super::model::{Body, Call, Observation, Produce, View};
 use super::request::{self, Header};
 use super::response::{REWRITTEN, Rewrite};
-use super::rules::Rules;
+use super::rules::{Rule, Rules};
 use crate::clock::Moment;
 use crate::ids::{BrokerId, ClientPhase, HostPort};
 use crate::kafka::wire::error::ErrorCode;
@@ -135,9 +135,13 @@ impl Tap {
         if self.is_lost {
             return None;
         }
-        let (fault, rule) = context.rules.choose(call, context.phase, context.rng)?;
-        if let Some(rule) = rule {
+        let (Rule { fault, wait, .. }, position) = context.rules.choose(call, context.phase, context.rng)?;
+        if let Some(rule) = position {
             (context.observe)(Observation::Fired { rule, fault });
+        }
+        if !wait.is_zero() {
+            (context.observe)(Observation::Injected(wait));
+            self.not_before = self.not_before.max(context.now + wait);
         }
         let silence = match fault {
             Fault::LoseRequest(silence) => silence,

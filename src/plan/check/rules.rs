@@ -72,7 +72,7 @@ fn fault(fields: &Fields<'_>, app: Option<&AppSpec>, scene: &Scene<'_>) -> Optio
     let action = fields.choice("action").and_then(RuleAction::named)?;
     let is_error = matches!(action, RuleAction::Error | RuleAction::ErrorAfter);
     let needs_delay = matches!(action, RuleAction::Delay | RuleAction::Hold | RuleAction::Pause);
-    let takes_delay = !is_error && !matches!(action, RuleAction::Reset | RuleAction::MoveLeaders | RuleAction::Evict);
+    let takes_delay = !matches!(action, RuleAction::Reset | RuleAction::MoveLeaders | RuleAction::Evict);
     for (key, is_required, is_allowed, example) in
         [("error", is_error, is_error, "NOT_COORDINATOR"), ("delay", needs_delay, takes_delay, "2s")]
     {
@@ -97,6 +97,10 @@ fn fault(fields: &Fields<'_>, app: Option<&AppSpec>, scene: &Scene<'_>) -> Optio
         action,
         delay_ms: fields.duration("delay").map(|delay| delay.as_millis() as u64),
     };
+    if fault.phase == Some(ClientPhase::Retry) && (fault.api != "Produce" || !fields.has("after")) {
+        let problem = Problem::error(fields.span_of("phase"), "the phase `retry` requires `api = \"Produce\"` and `after`");
+        scene.report(problem.hint("name the rule at whose Produce request the records were first sent, or use `recovery`"));
+    }
     warn_if_unrealistic(&fault, fields, scene);
     Some(fault)
 }

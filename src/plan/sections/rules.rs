@@ -27,7 +27,7 @@ pub(super) static RULE: Table = arguments(
             Kind::Duration,
             Optional,
             "delay = \"2s\"",
-            "Length of `delay`, `hold` and `pause`, the silence before the reset in `lose-request` and `lose-response` (default: 10m), \
+            "Length of `delay`, `hold` and `pause`, the time before an error, the silence before the reset in `lose-request` and `lose-response` (default: 10m), \
              the downtime in `kill` and `restart`, or how long the new instance of `add-instance` works.",
         ),
         key("within", Kind::Duration, Default("15s"), "within = \"1m\"", "How long the run waits for it while no other rule fires."),

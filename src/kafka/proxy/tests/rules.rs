@@ -66,6 +66,15 @@ fn a_lost_request_takes_later_ones_with_it_and_ends_in_a_reset() {
 }
 
 #[test]
+fn an_error_can_come_late() {
+    let mut connection = with(&[Rule { wait: SECOND, ..once(16) }]);
+    assert_eq!(connection.send(&request_frame(1, 4, &HeartbeatRequest::default())), Ok(None));
+    assert_eq!(connection.receive(None), Ok(None));
+    connection.now = connection.now + SECOND;
+    assert!(connection.receive(None).unwrap().is_some());
+}
+
+#[test]
 fn a_lost_response_is_silence_and_then_a_reset() {
     let mut connection = with(&[Rule::always(Fault::LoseResponse(SECOND))]);
     assert!(connection.send(&request_frame(1, 4, &HeartbeatRequest::default())).unwrap().is_some());
