@@ -8,8 +8,8 @@ use serde::{Deserialize, Serialize};
 use crate::digits::joined;
 use crate::ids::ClientPhase;
 use crate::kafka::proxy::errors::{Reaction, broker_error};
-use crate::model::RequestFault;
 use crate::model::units::show_duration;
+use crate::model::{RequestFault, RuleAction};
 
 /// A race that one firing in ten triggers is then missed twice in a thousand runs.
 const TIMES_MAX: u64 = 60;
@@ -92,6 +92,18 @@ impl Fault {
 
     pub(super) fn times(&self) -> u64 {
         self.requests().next().map_or(1, |first| first.times)
+    }
+
+    /// A rank, the lowest for the likeliest cause of lost or duplicated records. `None`: it rarely is one.
+    pub(super) fn risk_to_records(&self) -> Option<u8> {
+        let rank = |request: &RequestFault| match (request.action, request.api == "Produce") {
+            (RuleAction::Kill, _) | (RuleAction::ErrorAfter, true) => Some(0),
+            (RuleAction::Restart, _) | (RuleAction::LoseResponse | RuleAction::Hold, true) => Some(1),
+            (RuleAction::Error, true) => Some(2),
+            (_, true) => Some(3),
+            (_, false) => None,
+        };
+        self.requests().filter_map(rank).min()
     }
 
     /// More likely to trigger a race, unless it is at its limit.

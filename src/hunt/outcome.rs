@@ -55,6 +55,11 @@ impl Kind {
         matches!(self, Self::Hang | Self::FailedSends | Self::RequestLoop | Self::BrokenGuarantee | Self::CheckFailed)
     }
 
+    /// A busy machine cannot cause it.
+    pub(super) fn is_damage(self) -> bool {
+        matches!(self, Self::Crash | Self::Loss | Self::Skipped | Self::BrokenGuarantee | Self::CheckFailed)
+    }
+
     /// What a correct client may do after an error that is fatal by design.
     pub(super) fn is_stopping(self) -> bool {
         matches!(self, Self::Crash | Self::Hang | Self::FailedSends)

@@ -233,7 +233,7 @@ impl Search {
         self.doubts = 0;
         match trial.purpose {
             Purpose::Clean => return self.record_clean(outcome),
-            Purpose::Control => self.controls.push(outcome.symptoms.iter().map(|symptom| symptom.kind).collect()),
+            Purpose::Control => self.record_control(trial, outcome),
             Purpose::Search => return self.record_search(trial, outcome),
             Purpose::Suspect(at) => {
                 let (before, patience) = (self.suspects[at].stage, self.patience(&trial.parts));
@@ -242,6 +242,16 @@ impl Search {
             }
         }
         None
+    }
+
+    /// The clean run may have missed a race. Damage in two runs without a fault ends the hunt as that run would have.
+    fn record_control(&mut self, trial: &Trial, outcome: &Outcome) {
+        let is_repeated = |symptom: &&Symptom| self.controls.iter().any(|earlier| earlier.contains(&symptom.kind));
+        if let Some(symptom) = outcome.symptoms.iter().filter(|symptom| symptom.kind.is_damage()).find(is_repeated) {
+            let reason = format!("the application {} without any fault, as in trial {}: {}", symptom.title, trial.number, symptom.detail);
+            self.obstacle = Some((vec![reason], true));
+        }
+        self.controls.push(outcome.symptoms.iter().map(|symptom| symptom.kind).collect());
     }
 
     fn record_doubt(&mut self, trial: &Trial, why: &str) -> String {
@@ -296,7 +306,7 @@ impl Search {
     fn record_search(&mut self, trial: &Trial, outcome: &Outcome) -> Option<String> {
         let Some((symptom, last)) = outcome.symptoms.first().zip(outcome.fired.last()) else {
             if !outcome.symptoms.is_empty() {
-                self.controls.push(outcome.symptoms.iter().map(|symptom| symptom.kind).collect());
+                self.record_control(trial, outcome);
             }
             // Without its recovery, the last fault has not held, and those behind it have not had their turn.
             let proven = &outcome.fired[..outcome.fired.len().saturating_sub(outcome.is_interrupted.into())];

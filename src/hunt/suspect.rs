@@ -80,7 +80,12 @@ impl Suspect {
             trial,
             evidence: outcome.evidence.clone(),
         };
-        if this.best.len() > 1 {
+        if this.best.len() > 1 && matches!(this.symptom.kind, Kind::Loss | Kind::BrokenGuarantee | Kind::CheckFailed) {
+            // These show only at the end of a trial, so their time names no fault.
+            let mut likely = Vec::from_iter(this.best.iter().filter_map(|part| Some((part.fault.risk_to_records()?, part.clone()))));
+            likely.sort_by_key(|(rank, part)| (*rank, part.fault.0.len()));
+            this.candidates.extend(likely.into_iter().take(FEW).map(|(_, part)| vec![part]));
+        } else if this.best.len() > 1 {
             let stronger = Part { fault: culprit.part.fault.stronger(), ..culprit.part.clone() };
             this.candidates.extend([vec![culprit.part.clone()], vec![stronger]]);
         }

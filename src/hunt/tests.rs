@@ -134,6 +134,17 @@ fn a_bug_is_reduced_to_its_fault_and_repeated_with_and_without_it() {
 }
 
 #[test]
+fn a_broken_guarantee_is_first_blamed_on_a_kill() {
+    let (bug, mut broken) = (on("is killed at one Fetch", Kind::BrokenGuarantee), Vec::new());
+    hunt_with(TEN_MINUTES, |trial| {
+        let (outcome, took) = simulate(trial, &bug);
+        broken.extend((!outcome.symptoms.is_empty()).then_some((trial.number, trial.parts.len())));
+        (outcome, took)
+    });
+    assert!(broken[0].1 > 1 && broken[1] == (broken[0].0 + 1, 1), "{broken:?}");
+}
+
+#[test]
 fn a_race_gets_a_fault_that_fires_often() {
     let race = |_: &Trial, fault: &Fault| (fault.to_string().contains("reset at one Fetch,") && fault.times() >= 4).then_some(Kind::Hang);
     assert_eq!(descriptions(&hunt(&race).findings), ["Hang after the connection is reset at one Fetch, up to 48 times"]);
@@ -214,11 +225,13 @@ fn what_happens_once_or_also_without_a_fault_is_neither_a_finding_nor_a_pass() {
     let once = hunt(&|trial, _| (trial.number == 2).then_some(Kind::Loss));
     assert_eq!((once.verdict, once.findings.len(), once.unconfirmed.len()), (Verdict::Unknown, 0, 1));
 
-    let always = hunt_with(TEN_MINUTES, |trial| {
-        let (outcome, took) = simulate(trial, &|_, _| None);
-        (Outcome { symptoms: Vec::from_iter((trial.purpose != Purpose::Clean).then(|| symptom(Kind::Loss))), ..outcome }, took)
-    });
-    assert_eq!((always.verdict, always.findings.len()), (Verdict::Unknown, 0));
+    for (kind, verdict) in [(Kind::Loss, Verdict::Fail), (Kind::ClientBug, Verdict::Unknown)] {
+        let always = hunt_with(TEN_MINUTES, |trial| {
+            let (outcome, took) = simulate(trial, &|_, _| None);
+            (Outcome { symptoms: Vec::from_iter((trial.purpose != Purpose::Clean).then(|| symptom(kind))), ..outcome }, took)
+        });
+        assert_eq!((always.verdict, always.findings.len()), (verdict, 0));
+    }
 }
 
 #[test]
