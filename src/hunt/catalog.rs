@@ -53,7 +53,7 @@ const WRITE_RESETS: u64 = 16;
 const READ_RESETS: u64 = 4;
 
 const POISON_RANK: u32 = 1;
-const BROKER_KILL_RANK: u32 = 2;
+const BROKER_KILL_RANK: u32 = 1;
 
 /// Added for a fault from which a correct client needs one of its long timers to recover.
 const SLOW: u32 = 10;

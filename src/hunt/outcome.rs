@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::catalog::Profile;
 use super::evidence::Evidence;
-use super::fault::{Fault, Part, Trial, rule_name};
+use super::fault::{Fault, Injection, Part, Trial, rule_name};
 use crate::analyze::apps::model::{App, Bug, BugKind, Hang};
 use crate::analyze::findings::{Findings, Verdict};
 use crate::analyze::incident::model::Diagnosis;
@@ -128,8 +128,8 @@ impl Outcome {
         let last_firing = app.trace.firings.last().map(|firing| firing.at_ms);
         let part_of = |rule: &str| (0..trial.parts.len()).find(|part| rule_name(*part, 0) == rule);
         Self {
+            fired: fired(trial, app, !symptoms.is_empty()),
             symptoms,
-            fired: fired(trial, app),
             is_interrupted: last_firing > app.trace.recoveries_ms.last().copied(),
             points: app.trace.points.iter().filter_map(|point| Some((part_of(point.after.as_deref()?)?, point.clone()))).collect(),
             doubt,
@@ -147,11 +147,16 @@ impl Outcome {
     }
 }
 
-fn fired(trial: &Trial, app: &App) -> Vec<Fired> {
+fn fired(trial: &Trial, app: &App, has_symptoms: bool) -> Vec<Fired> {
     let mut all = Vec::new();
     for (position, Part { entry, fault }) in trial.parts.iter().enumerate() {
         let firings = |at| app.trace.firings.iter().filter(move |firing| firing.what.rule == rule_name(position, at));
-        let has_fired = |at: &usize| fault.0[*at].request().is_none() || firings(*at).next().is_some();
+        let has_fired = |at: &usize| match fault.0[*at] {
+            Injection::Request(_) => firings(*at).next().is_some(),
+            Injection::Broker { .. } => true,
+            // An application that lags may not have come to the record.
+            Injection::Poison { .. } => has_symptoms || !app.is_falling_behind(),
+        };
         let count = (0..fault.0.len()).take_while(has_fired).count();
         if count > 0 {
             all.push(Fired {
