@@ -42,6 +42,8 @@ pub(super) struct Transaction {
     pub(super) is_committing: bool,
     /// Its first EndTxn request.
     pub(super) held_since: Option<Moment>,
+    /// It was open during a stall of its requests. The writer has recovered only when it ends.
+    has_stalled: bool,
 }
 
 impl Transaction {
@@ -83,6 +85,9 @@ impl Pace {
 
     /// A new process has started, or a stall of one partition has covered the time until now.
     pub(super) fn restart(&mut self, at: Moment, is_new_process: bool) {
+        for open in self.transactions.values_mut() {
+            open.has_stalled = !is_new_process && (open.has_stalled || Some(open.since) >= self.since);
+        }
         self.since = self.since.map(|_| at);
         self.is_starting |= is_new_process;
         self.rejected_since = self.rejected_since.filter(|_| !is_new_process).map(|_| at);
@@ -160,6 +165,11 @@ impl Pace {
         Some((from, if open.is_some() { Symptom::InTransaction } else { Symptom::Silent }))
     }
 
+    /// The start of a transaction that has been through a stall, and has not ended.
+    pub(super) fn unfinished_since(&self) -> Option<Moment> {
+        self.transactions.values().filter(|open| open.has_stalled).map(|open| open.since).min()
+    }
+
     fn held_since(&self, now: Moment) -> Option<Moment> {
         self.transactions
             .values()
@@ -213,6 +223,7 @@ impl Pace {
         if self.unprompted < UNPROMPTED_MIN && self.last_input.is_some() {
             self.unprompted = if is_unprompted { self.unprompted + 1 } else { 0 };
         }
+        self.transactions.values_mut().for_each(|open| open.has_stalled = false);
         self.since = Some(at);
         self.first.get_or_insert(at);
         self.is_starting = false;

@@ -110,7 +110,8 @@ impl Tracker {
         let unanswered = unanswered.filter(|pending| self.reads.all.is_empty() && !instance.pace.has_advanced(pending.due));
         let trying = instance.pace.trying_since().filter(|_| !instance.pace.is_irregular).map(|from| (from, Symptom::CannotWrite));
         let unanswered = unanswered.map(|pending| (pending.due, Symptom::Unacknowledged));
-        let all: Vec<_> = stalls.chain(due).chain(trying).chain(unanswered).collect();
+        let unfinished = instance.pace.unfinished_since().map(|from| (from, Symptom::InTransaction));
+        let all: Vec<_> = stalls.chain(due).chain(unfinished).chain(trying).chain(unanswered).collect();
         all.iter().map(|(from, _)| *from).min().zip(all.iter().map(|(_, symptom)| *symptom).min())
     }
 

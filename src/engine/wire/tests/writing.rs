@@ -112,6 +112,26 @@ fn a_transaction_that_cannot_end_is_a_stall_even_if_it_is_the_first() {
 }
 
 #[test]
+fn a_late_acknowledgement_is_no_recovery_until_its_transaction_ends() {
+    for (ends, expected) in [(false, &[Symptom::InTransaction][..]), (true, &[])] {
+        let (id, mut pending) = (|| "copier".to_owned(), None);
+        let outcome = Script::new(Role::App).run(5_000, |script, ms| {
+            let is_working = ms < 5_000 || (ends && ms > 15_000);
+            if is_working || ms == 5_000 {
+                pending = Some(script.send_in(ms, 1, ms.cast_signed(), Some(id())));
+            }
+            if is_working || ms == 15_000 {
+                script.respond(ms, 1, pending.as_ref().unwrap(), &result(None));
+            }
+            if is_working {
+                script.exchange(ms, ApiKey::EndTxn, Body::EndTransaction { id: id(), commits: true }, None);
+            }
+        });
+        assert_eq!(Vec::from_iter(outcome.stalls.iter().map(|stall| stall.symptom)), expected);
+    }
+}
+
+#[test]
 fn an_exit_with_0_is_giving_up_only_after_an_error() {
     for error in [None, Some(ErrorCode::NOT_LEADER_OR_FOLLOWER)] {
         let mut script = Script::regular(0);
