@@ -185,7 +185,9 @@ impl Trial {
             // Two commits at the usual interval.
             Purpose::Clean => (1, 1, 11),
             Purpose::Control => (1, 1, 4),
-            _ if self.parts.iter().any(|part| part.fault.is_step()) => (3, 2, 5),
+            _ if self.kills_broker() => (3, 2, 5),
+            // The poison record comes early, so that a slow application gets to it.
+            _ if self.parts.iter().any(|part| part.fault.is_step()) => (1, 1, 12),
             _ => (1, 1, 1),
         };
         format!("[phases]\nwarmup = \"{warmup}s\"\nsteady = \"{steady}s\"\nrecovery = \"{recovery}s\"\n")

@@ -20,6 +20,9 @@ const TRIAL_FAULTS_MAX: usize = 16;
 /// A trial takes faults of this many ranks. Filling it with unlikely ones would delay the likely ones that did not fit.
 const RANKS_PER_TRIAL: u32 = 4;
 
+/// Where trials run in parallel, one that needs the whole cluster costs more, and comes this many ranks later.
+const EXCLUSIVE_RANKS: u32 = 3;
+
 /// A fault is given up after so many trials in which it did not fire, or which proved nothing.
 const MISSES_MAX: u32 = 2;
 
@@ -154,7 +157,7 @@ impl Search {
         let confirm = || control(REPEATS_MIN).or_else(|| in_stage(Stage::Confirming).find_map(investigate));
         let reserved = CONFIRMATION * in_stage(Stage::Confirming).count() as u32 + total / RESERVE_SHARE;
         let is_confirmation_due = is_parallel || self.confirmed_for <= self.searched_for || remaining <= reserved;
-        let search = || Some((Purpose::Search, self.next_faults(), false)).filter(|(_, parts, _)| !parts.is_empty());
+        let search = || Some((Purpose::Search, self.next_faults(is_parallel), false)).filter(|(_, parts, _)| !parts.is_empty());
         let repeat = || {
             let mut open: Vec<usize> = in_stage(Stage::Reproduced).filter(|at| self.suspects[*at].repeats < REPEATS_MAX).collect();
             open.sort_by_key(|at| self.suspects[*at].repeats);
@@ -172,16 +175,20 @@ impl Search {
             .or_else(repeat)
     }
 
-    fn next_faults(&self) -> Vec<Part> {
+    fn next_faults(&self, is_parallel: bool) -> Vec<Part> {
         let Some(profile) = &self.profile else { return Vec::new() };
         let is_free = |at: &usize| self.running.iter().flat_map(|trial| &trial.parts).all(|part| part.entry != *at);
         let mut pending: Vec<usize> =
             (0..self.entries.len()).filter(|at| self.entries[*at].status == Status::Pending).filter(is_free).collect();
         pending.retain(|at| !self.has_known_problem(&self.entries[*at].fault));
-        pending.sort_by_key(|at| self.entries[*at].order);
-        let first_rank = pending.first().map_or(0, |at| self.entries[*at].order.0);
+        let order = |at: &usize| {
+            let Entry { fault, order: (rank, tiebreak), .. } = &self.entries[*at];
+            (rank + if is_parallel && fault.kills_broker() && !self.settings.is_random { EXCLUSIVE_RANKS } else { 0 }, *tiebreak)
+        };
+        pending.sort_by_key(order);
+        let first_rank = pending.first().map_or(0, |at| order(at).0);
         let (mut parts, mut cost) = (Vec::<Part>::new(), Duration::ZERO);
-        for entry in pending.into_iter().take_while(|at| self.entries[*at].order.0 < first_rank + RANKS_PER_TRIAL) {
+        for entry in pending.into_iter().take_while(|at| order(at).0 < first_rank + RANKS_PER_TRIAL) {
             let fault = self.entries[entry].fault.clone();
             // The proxy cannot tell when the application has recovered from these.
             let is_alone = fault.is_step() || fault.requests().any(|one| one.action == RuleAction::LoseRequest && one.delay_ms.is_none());
