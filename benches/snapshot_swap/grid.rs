@@ -1,39 +1,20 @@
-//! How readers get at the current snapshot, and what a swap of it costs: this project's cell against other ways.
+//! The full grid. Each round measures every case once, and one undisturbed `arc-swap` load as the unit; the table shows medians.
 //!
-//! Not with criterion: what counts is the work of several threads together. A read's CPU time is its readers' CPU time by their reads, its wall
-//! time each reader's own time by its reads; with more readers than cores only the first says what a read costs. Each round measures everything
-//! once, and one undisturbed `arc-swap` load as the unit; the table shows medians.
-//!
-//! `cargo bench --bench snapshot_swap -- --out DIR` also writes `snapshot_swap.csv`; `--test` only sees that all works. Other words filter by name.
-
-#![allow(clippy::unwrap_used, clippy::print_stdout, clippy::print_stderr, reason = "a benchmark may panic, and prints its result")]
-
-mod cells;
-mod measure;
-#[path = "../../tools/stats.rs"]
-#[allow(dead_code, unused_imports, reason = "shared with the tools, which also show ranges and test it")]
-mod stats;
-#[path = "../support/mod.rs"]
-mod support;
-#[path = "../../tools/swap_rows.rs"]
-#[allow(dead_code, reason = "shared with the page of results, which also judges the rows")]
-mod swap_rows;
+//! With more readers than cores, only a read's CPU time says what it costs.
 
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cells::{WAYS, Way, alone};
-use measure::{Reads, drop_of_the_last_holder, reads_under_swaps, until_all_see};
-use stats::Spread;
-use swap_rows::{DROP, MOST_SWAPS_PER_SECOND, OURS, READERS, READS, Row, SEEN, UNIT};
+use crate::cells::{WAYS, Way, alone};
+use crate::measure::{Reads, drop_of_the_last_holder, reads_under_swaps, until_all_see};
+use crate::stats::Spread;
+use crate::swap_rows::{self, DROP, MOST_SWAPS_PER_SECOND, OURS, READERS, READS, Row, SEEN, UNIT};
+use crate::{snapshots, support};
 
 /// Partitions in the snapshot.
 const PARTITIONS: [i32; 3] = [10, 1_000, 100_000];
 const SWAPS_PER_SECOND: [u32; 3] = [0, 10, MOST_SWAPS_PER_SECOND];
-
-/// Snapshots that the writer publishes in turn; they share their topics, as consecutive snapshots of a client do.
-const POOL: u64 = 16;
 
 /// How much is done.
 struct Plan {
@@ -56,7 +37,7 @@ struct Case {
     round: u32,
 }
 
-fn main() {
+pub(crate) fn run() {
     let options = Options::read(std::env::args().skip(1));
     let plan = if options.test { &TEST } else { &FULL };
     let ways: Vec<&Way> = WAYS.iter().filter(|way| options.takes(way.name)).collect();
@@ -79,8 +60,7 @@ fn main() {
 }
 
 fn measure_all(ways: &[&Way], plan: &Plan, partitions: i32, round: u32, rows: &mut Vec<Row>) {
-    let first = Arc::new(support::cluster::snapshot(partitions, 1));
-    let pool: Vec<_> = (2..2 + POOL).map(|version| Arc::new(support::cluster::again(&first, version))).collect();
+    let (first, pool) = snapshots(partitions);
     let unit = reads_under_swaps(alone(Arc::clone(&first)), &pool, 0, plan.length);
     rows.push(reads_row(Case { way: UNIT, partitions, readers: 1, swaps_per_second: 0, round }, unit));
     for way in ways {
@@ -171,6 +151,7 @@ impl Options {
         while let Some(word) = words.next() {
             match word.as_str() {
                 "--bench" => options.test = false,
+                "--grid" => {}
                 "--test" => is_test_asked = true,
                 "--out" => options.out = Some(PathBuf::from(words.next().expect("--out DIR"))),
                 other if other.starts_with('-') => eprintln!("snapshot_swap: {other} has no meaning here"),

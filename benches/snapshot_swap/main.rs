@@ -1,0 +1,45 @@
+//! What it costs readers to get the current metadata snapshot while a writer swaps it: this project's cell against other ways.
+//!
+//! By default, two cases run through criterion, and a table of ratios follows. `--grid` runs every combination of readers, swap rate and
+//! partitions instead, and `--out DIR` also writes its rows to `snapshot_swap.csv`. Other words filter by name.
+
+#![allow(clippy::unwrap_used, clippy::print_stdout, clippy::print_stderr, reason = "a benchmark may panic, and prints its result")]
+
+mod cells;
+mod grid;
+mod measure;
+#[path = "../../tools/stats.rs"]
+#[allow(dead_code, unused_imports, reason = "shared with the tools, which also show ranges and test it")]
+mod stats;
+mod summary;
+#[path = "../support/mod.rs"]
+mod support;
+#[path = "../../tools/swap_rows.rs"]
+#[allow(dead_code, reason = "shared with the page of results, which also judges the rows")]
+mod swap_rows;
+
+use std::sync::Arc;
+
+use kafka_chaos::kafka::metadata::Snapshot;
+
+/// Snapshots that the writer publishes in turn.
+const POOL: u64 = 16;
+
+/// The first snapshot and the later ones. They share their topics, as consecutive snapshots of a client do.
+fn snapshots(partitions: i32) -> (Arc<Snapshot>, Vec<Arc<Snapshot>>) {
+    let first = Arc::new(support::cluster::snapshot(partitions, 1));
+    let pool = (2..2 + POOL).map(|version| Arc::new(support::cluster::again(&first, version))).collect();
+    (first, pool)
+}
+
+fn main() {
+    let has = |flag: &str| std::env::args().any(|word| word == flag);
+    let is_grid = has("--grid") || has("--out");
+    // `cargo bench` passes `--bench`. Without it, both parts only show that they work.
+    if is_grid || !has("--bench") {
+        grid::run();
+    }
+    if !is_grid {
+        summary::run();
+    }
+}
