@@ -57,6 +57,8 @@ pub(super) struct Backlog {
     pub(super) is_new: bool,
     /// Its reader subscribes to the topic. Others, such as monitors, may go to the end whenever they like.
     pub(super) is_subscribed: bool,
+    /// It has received records since its group last had no offset for it, when `auto.offset.reset` rightly decided.
+    pub(super) has_position: bool,
     /// Its first fetch offset.
     start: Option<i64>,
     pub(super) position: Option<i64>,
@@ -174,7 +176,7 @@ impl Backlog {
         // The batches of old message formats are not decoded, so there only a new reader's offset can be judged.
         let owed_from = self.committed.or(self.is_new.then_some(0)).filter(|_| is_new_reader || self.delivered.is_some());
         // Before its first commit, a member owes the records after those that it has received.
-        let owed_from = owed_from.or(self.delivered.filter(|_| self.is_subscribed && !is_new_reader));
+        let owed_from = owed_from.or(self.delivered.filter(|_| self.is_subscribed && self.has_position && !is_new_reader));
         let reached = owed_from.map(|from| from.max(self.position.max(self.delivered).unwrap_or(from)));
         if let Some(reached) = reached.filter(|reached| offset > *reached && self.jumps.len() < JUMPS_MAX) {
             self.jumps.push(Slip { at, instance, offsets: reached..offset });
@@ -194,6 +196,7 @@ impl Backlog {
             }
             !jump.offsets.is_empty()
         });
+        self.has_position = true;
         self.delivered = self.delivered.max(Some(end));
         self.data_end = self.data_end.max(data_end.unwrap_or(0));
     }

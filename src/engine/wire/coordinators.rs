@@ -68,10 +68,7 @@ impl Tracker {
                 self.groups.joined(at, instance.process, &request.group, (member, *generation), &mut self.outbox);
             }
             // OffsetFetch.
-            (_, Content::Partitions(all)) => {
-                let known = all.iter().filter_map(|one| Some((&one.partition, one.offset?)));
-                known.for_each(|(partition, offset)| self.reads.looked_up(partition, offset));
-            }
+            (_, Content::Partitions(all)) => all.iter().for_each(|one| self.reads.looked_up(&one.partition, one.offset)),
             (request, Content::Assigned(partitions)) if errors.is_empty() => {
                 let took = instance.joining_since.take().map_or(Duration::ZERO, |since| at.since(since));
                 self.outbox.event(at, AppEvent::Rebalance { instance: index, took_us: took.as_micros() as i64 });

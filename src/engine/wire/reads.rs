@@ -187,7 +187,10 @@ impl Reads {
         }
         if !busy.is_empty() {
             for (name, read) in self.all.iter_mut().filter(|(_, read)| read.reader.is_some_and(|reader| busy.contains(&reader))) {
-                if read.backlog.is_decided_by_commits() && read.backlog.unfinished() > 0 {
+                if read.backlog.retried_offset().is_some() {
+                    // It has its turn, and keeps failing at one record.
+                    continue;
+                } else if read.backlog.is_decided_by_commits() && read.backlog.unfinished() > 0 {
                     read.wait.busy(at);
                 } else if read.is_failing {
                     continue;
@@ -233,10 +236,11 @@ impl Reads {
     }
 
     /// From an OffsetFetch response, which can also be of a group that the application only monitors.
-    pub(super) fn looked_up(&mut self, of: &TopicPartition, offset: i64) {
-        match self.all.get_mut(of) {
-            Some(read) => read.backlog.committed = Some(offset),
-            None => _ = self.looked_up.insert(of.clone(), offset),
+    pub(super) fn looked_up(&mut self, of: &TopicPartition, offset: Option<i64>) {
+        match (self.all.get_mut(of), offset) {
+            (Some(read), Some(_)) => read.backlog.committed = offset,
+            (Some(read), None) => read.backlog.has_position = false,
+            (None, _) => self.looked_up.extend(offset.map(|offset| (of.clone(), offset))),
         }
     }
 

@@ -164,7 +164,7 @@ def inserting():
 
 def looping():
     """Goes back to a record that it cannot parse, instead of sending it to a dead-letter topic."""
-    consumer, producer = subscribe("fragile"), Producer(SERVERS)
+    consumer, producer = subscribe("fragile"), Producer(SERVERS | {"linger.ms": 0})
     while not stopping.is_set():
         message = consumer.poll(0.1)
         if message is None or message.error():

@@ -55,10 +55,14 @@ impl Script {
     }
 
     fn read(&mut self, ms: u64, offsets: std::ops::Range<i64>) {
-        let fetch = Fetch { max_wait: Duration::from_millis(500), offsets: vec![(partition(), Some(offsets.start))], ..Fetch::default() };
+        self.read_from(ms, partition(), offsets);
+    }
+
+    fn read_from(&mut self, ms: u64, of: TopicPartition, offsets: std::ops::Range<i64>) {
+        let fetch = Fetch { max_wait: Duration::from_millis(500), offsets: vec![(of.clone(), Some(offsets.start))], ..Fetch::default() };
         let call = self.request(1, call(ms, ApiKey::Fetch as i16, Body::Fetch(fetch)));
         let end = (!offsets.is_empty()).then_some(offsets.end);
-        let reply = PartitionReply { offset: end, data_end: end, records: offsets.count() as u64, ..of_partition(partition(), None) };
+        let reply = PartitionReply { offset: end, data_end: end, records: offsets.count() as u64, ..of_partition(of, None) };
         self.respond(ms, 1, &call, &Reply { error: None, content: Content::Partitions(vec![reply]) });
     }
 }
@@ -197,6 +201,24 @@ fn a_member_that_keeps_going_back_to_one_record_hangs_although_it_never_commits(
 }
 
 #[test]
+fn slow_progress_on_one_partition_excuses_another_that_queues_but_not_one_that_is_retried() {
+    for (is_retried, expected) in [(false, vec![]), (true, vec![crate::ids::orders(1)])] {
+        let mut script = Script::new(Role::App);
+        script.tracker.reads.subscribe(&partition().topic);
+        let outcome = script.run(60_000, |script, ms| {
+            script.poll_leader(ms, 2, input(ms));
+            let new = input(ms - 250)..input(ms);
+            script.read(ms, new.clone());
+            script.read_from(ms, crate::ids::orders(1), if is_retried && ms % 500 == 0 { 0..new.end } else { new });
+            if ms % 2_000 == 0 {
+                script.exchange(ms, ApiKey::OffsetCommit, commit(input(ms) / 3), None);
+            }
+        });
+        assert_eq!(Vec::from_iter(outcome.stalls.into_iter().flat_map(|stall| stall.partitions)), expected);
+    }
+}
+
+#[test]
 fn one_advance_after_the_steps_does_not_clear_a_consumer_with_a_backlog() {
     let slow = Consumer { commits: |ms| (ms % 4_000 == 0).then(|| input(ms) / 3), ..HEALTHY };
     assert_eq!((slow.run().stalls, slow.run().ended_ms), (vec![], 68_000));
@@ -223,7 +245,9 @@ fn offsets_are_jumped_over_only_if_no_response_holds_them() {
 
 #[test]
 fn a_member_may_not_jump_before_its_first_commit_either() {
-    for (is_member, has_received, expected) in [(true, true, 1), (true, false, 0), (false, true, 0)] {
+    for (is_member, has_received, has_rejoined, expected) in
+        [(true, true, false, 1), (true, true, true, 0), (true, false, false, 0), (false, true, false, 0)]
+    {
         let mut script = Script::new(Role::App);
         if is_member {
             script.tracker.reads.subscribe(&partition().topic);
@@ -232,6 +256,9 @@ fn a_member_may_not_jump_before_its_first_commit_either() {
             script.read(0, 0..10);
         }
         script.fetch(20, 1, 10);
+        if has_rejoined {
+            script.exchange(25, ApiKey::OffsetFetch, Body::Other, None);
+        }
         script.fetch(30, 1, 50);
         assert_eq!(script.events(100).iter().filter(|event| matches!(event, AppEvent::Jumped { from: 10, to: 50, .. })).count(), expected);
     }
