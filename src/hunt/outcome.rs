@@ -10,7 +10,7 @@ use super::fault::{Fault, Injection, Part, Trial, rule_name};
 use crate::analyze::apps::model::{App, Bug, BugKind, Hang};
 use crate::analyze::findings::{Findings, Verdict};
 use crate::analyze::incident::model::Diagnosis;
-use crate::record::apps::{Point, Symptom as Stall};
+use crate::record::apps::{Exchange, Point, Symptom as Stall};
 
 /// With one of these reasons, the trial was not the planned experiment.
 const VOIDING: [&str; 8] = [
@@ -32,6 +32,13 @@ const HARMLESS: [&str; 3] = ["generator_late", "generator_stalled", "not_audited
 
 /// If chaos itself got no CPU time for this long, the application may have got none either.
 const STARVED_US: u64 = 2_000_000;
+
+/// A broker answers these from its memory.
+const PROMPT_APIS: [&str; 6] = ["ApiVersions", "Metadata", "FindCoordinator", "OffsetFetch", "ListOffsets", "Heartbeat"];
+
+/// The brokers lack CPU time if most of at least so many such requests take this long. A few are slow because of the trial's faults.
+const PROMPT_REQUESTS_MIN: usize = 8;
+const PROMPT_US: i64 = 200_000;
 
 /// In the order in which one explains another. The names are an interface: `hunt.json` holds them in `symptom`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -120,7 +127,9 @@ impl Outcome {
         };
         let mut symptoms = symptoms(app, &reasons);
         symptoms.iter_mut().for_each(|symptom| symptom.detail = symptom.detail.replace(namespace, ""));
-        let is_starved = findings.generator.standstill_max_us > STARVED_US;
+        let is_only_slow = !symptoms.is_empty() && symptoms.iter().all(|symptom| symptom.kind == Kind::Hang);
+        let exchanges = app.trace.exchanges.iter().map(|exchange| &exchange.what);
+        let is_starved = findings.generator.standstill_max_us > STARVED_US || (is_only_slow && are_brokers_starved(exchanges));
         let doubt = reason(&VOIDING)
             .filter(|_| !app.has_crashed() || reason(&VOIDING[..VOIDING.len() - 1]).is_some())
             .or_else(|| is_starved.then(|| "the machine was overloaded".to_owned()))
@@ -145,6 +154,12 @@ impl Outcome {
     pub(crate) fn is_remarkable(&self) -> bool {
         !self.symptoms.is_empty() || self.doubt.is_some()
     }
+}
+
+pub(super) fn are_brokers_starved<'a>(exchanges: impl Iterator<Item = &'a Exchange>) -> bool {
+    let prompt = exchanges.filter(|exchange| exchange.is_answered && PROMPT_APIS.contains(&exchange.api.as_str()));
+    let (slow, fast): (Vec<_>, Vec<_>) = prompt.partition(|exchange| exchange.took_us > PROMPT_US);
+    slow.len() + fast.len() >= PROMPT_REQUESTS_MIN && slow.len() > fast.len()
 }
 
 fn fired(trial: &Trial, app: &App, has_symptoms: bool) -> Vec<Fired> {
