@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::fault::{Fault, Injection};
 use crate::ids::ClientPhase;
-use crate::kafka::proxy::errors::{BrokerError, Effect, Origin, Reaction, errors_of};
+use crate::kafka::proxy::errors::{BrokerError, Effect, Origin, Reaction, broker_error, errors_of};
 use crate::model::{RequestFault, RuleAction};
 use crate::record::apps::Point;
 
@@ -112,6 +112,16 @@ impl Profile {
         DATA.into_iter().filter(|api| self.is_routine(api)).find_map(routine)
     }
 
+    /// Any broker issues the ID of a producer without transactions, so no broker tells that producer to find its coordinator.
+    fn faults_at(&self, point: &Point) -> impl Iterator<Item = (u32, RequestFault)> + use<> {
+        let has_coordinator = point.api != "InitProducerId" || self.uses_transactions;
+        let needs_coordinator = |fault: &RequestFault| {
+            let error = fault.error.as_deref().and_then(|error| broker_error(&fault.api, error));
+            error.is_some_and(|error| error.reaction == Reaction::FindCoordinator)
+        };
+        at_point(point).into_iter().filter(move |(_, fault)| has_coordinator || !needs_coordinator(fault))
+    }
+
     pub(super) fn singles(&self, may_scale: bool) -> Vec<Ranked> {
         let mut faults = Vec::new();
         if let Some(anchor) = self.anchor() {
@@ -138,7 +148,7 @@ impl Profile {
             };
             // Faults at the first start take a trial each, and the routine requests get theirs later anyway.
             let extra = extra + if !is_routine && self.is_routine(&point.api) { 4 } else { 0 };
-            faults.extend(at_point(point).into_iter().map(|(rank, request)| (rank + extra, Fault::of(request))));
+            faults.extend(self.faults_at(point).map(|(rank, request)| (rank + extra, Fault::of(request))));
         }
         let roles = [
             self.uses_transactions.then(|| "transaction-coordinator-of(app)".to_owned()),
@@ -179,7 +189,7 @@ impl Profile {
             let rank = if is_rare && rank < SLOW { RARE_API_RANK } else { rank };
             (rank + extra, Fault(vec![first.clone(), Injection::Request(second)]))
         };
-        Some(Pairs { aim, faults: at_point(&point).into_iter().map(pair).collect() })
+        Some(Pairs { aim, faults: self.faults_at(&point).map(pair).collect() })
     }
 }
 

@@ -184,6 +184,15 @@ fn a_slow_recovery_does_not_clear_a_fault_that_hangs_in_other_trials() {
 }
 
 #[test]
+fn only_a_transactional_producer_is_sent_to_its_coordinator() {
+    for uses_transactions in [false, true] {
+        let profile = Profile { points: points(StartUp, &["InitProducerId"]), uses_transactions, ..Profile::default() };
+        let is_sent = profile.singles(false).iter().any(|(_, fault)| fault.to_string().contains("COORDINATOR_NOT_AVAILABLE"));
+        assert_eq!(is_sent, uses_transactions);
+    }
+}
+
+#[test]
 fn the_second_fault_of_a_producer_aims_at_the_retry_of_the_same_records() {
     let profile = Profile { points: points(Steady, &["Produce"]), ..Profile::default() };
     let singles = profile.singles(false);

@@ -67,8 +67,9 @@ impl Tracker {
             (Body::Member(request), Content::Joined { member, generation }) => {
                 self.groups.joined(at, instance.process, &request.group, (member, *generation), &mut self.outbox);
             }
-            // OffsetFetch.
-            (_, Content::Partitions(all)) => all.iter().for_each(|one| self.reads.looked_up(&one.partition, one.offset)),
+            (_, Content::Partitions(all)) if call.api == ApiKey::OffsetFetch as i16 => {
+                all.iter().for_each(|one| self.reads.looked_up(&one.partition, one.offset))
+            }
             (request, Content::Assigned(partitions)) if errors.is_empty() => {
                 let took = instance.joining_since.take().map_or(Duration::ZERO, |since| at.since(since));
                 self.outbox.event(at, AppEvent::Rebalance { instance: index, took_us: took.as_micros() as i64 });
