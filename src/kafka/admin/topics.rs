@@ -252,7 +252,8 @@ impl Change for TopicName {
     fn results(response: DeleteTopicsResponse) -> Vec<Outcome> {
         let outcome = |result: DeletableTopicResult| Outcome {
             name: result.name.unwrap_or_default(),
-            code: result.error_code,
+            // The controller looks the ID up first. An earlier attempt can delete the topic between its two steps.
+            code: if result.error_code == ErrorCode::UNKNOWN_TOPIC_ID.0 { Self::ALREADY.0 } else { result.error_code },
             message: result.error_message,
             id: result.topic_id,
         };
@@ -309,5 +310,13 @@ mod tests {
             let passing = settle(vec![outcome], &mut pending, sent_before, &mut refused);
             assert_eq!((passing.len(), pending.len(), refused.len()), (1, 1, 0));
         }
+    }
+
+    #[test]
+    fn a_retried_deletion_that_finds_no_topic_id_has_succeeded() {
+        let topic = TopicName::from("orders");
+        let result = DeletableTopicResult::default().with_name(Some(wire_name(&topic))).with_error_code(ErrorCode::UNKNOWN_TOPIC_ID.0);
+        let results = TopicName::results(DeleteTopicsResponse::default().with_responses(vec![result]));
+        assert_eq!(results[0].code, <TopicName as Change>::ALREADY.0);
     }
 }
