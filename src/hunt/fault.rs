@@ -95,8 +95,12 @@ impl Fault {
     }
 
     /// A rank, the lowest for the likeliest cause of lost or duplicated records. `None`: it rarely is one.
-    pub(super) fn risk_to_records(&self) -> Option<u8> {
+    ///
+    /// `were_acknowledged`: brokers had the records, so the end of a process cannot have lost them.
+    pub(super) fn risk_to_records(&self, were_acknowledged: bool) -> Option<u8> {
         let rank = |request: &RequestFault| match (request.action, request.api == "Produce") {
+            (RuleAction::Kill | RuleAction::Restart, _) if were_acknowledged => None,
+            (RuleAction::MoveLeaders, true) if were_acknowledged => Some(0),
             (RuleAction::Kill, _) | (RuleAction::ErrorAfter, true) => Some(0),
             (RuleAction::Restart, _) | (RuleAction::LoseResponse | RuleAction::Hold, true) => Some(1),
             (RuleAction::Error, true) => Some(2),

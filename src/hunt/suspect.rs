@@ -82,7 +82,9 @@ impl Suspect {
         };
         if this.best.len() > 1 && matches!(this.symptom.kind, Kind::Loss | Kind::BrokenGuarantee | Kind::CheckFailed) {
             // These show only at the end of a trial, so their time names no fault.
-            let mut likely = Vec::from_iter(this.best.iter().filter_map(|part| Some((part.fault.risk_to_records()?, part.clone()))));
+            let mut likely = Vec::from_iter(
+                this.best.iter().filter_map(|part| Some((part.fault.risk_to_records(this.symptom.kind == Kind::Loss)?, part.clone()))),
+            );
             likely.sort_by_key(|(rank, part)| (*rank, part.fault.0.len()));
             this.candidates.extend(likely.into_iter().take(FEW).map(|(_, part)| vec![part]));
         } else if this.best.len() > 1 {
