@@ -68,7 +68,7 @@ impl Tracker {
                 self.groups.joined(at, instance.process, &request.group, (member, *generation), &mut self.outbox);
             }
             (_, Content::Partitions(all)) if call.api == ApiKey::OffsetFetch as i16 => {
-                all.iter().for_each(|one| self.reads.looked_up(&one.partition, one.offset))
+                all.iter().for_each(|one| self.reads.looked_up(&one.partition, one.offset));
             }
             (request, Content::Assigned(partitions)) if errors.is_empty() => {
                 let took = instance.joining_since.take().map_or(Duration::ZERO, |since| at.since(since));
