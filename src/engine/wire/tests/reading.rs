@@ -257,7 +257,9 @@ fn a_member_may_not_jump_before_its_first_commit_either() {
         }
         script.fetch(20, 1, 10);
         if has_rejoined {
-            script.exchange(25, ApiKey::OffsetFetch, Body::Other, None);
+            let lookup = script.request(2, call(25, ApiKey::OffsetFetch as i16, Body::Other));
+            let without_offset = PartitionReply { offset: None, ..of_partition(partition(), None) };
+            script.respond(25, 2, &lookup, &Reply { error: None, content: Content::Partitions(vec![without_offset]) });
         }
         script.fetch(30, 1, 50);
         assert_eq!(script.events(100).iter().filter(|event| matches!(event, AppEvent::Jumped { from: 10, to: 50, .. })).count(), expected);
