@@ -3,7 +3,7 @@
 mod apps;
 mod checks;
 
-use self::checks::CHECKS;
+use self::checks::{CHECKS, Rule};
 use super::Analysis;
 use super::apps::model::App;
 use super::effects::{Command, Flow};
@@ -52,6 +52,14 @@ impl Rank {
             Self::Fail | Self::Damage | Self::Aborted => Verdict::Fail,
         }
     }
+}
+
+/// Whether a reason with this code blames the clients or an expectation, and not the experiment. The checks of a strict run do not count:
+/// their findings are known in every run.
+pub(crate) fn is_failure_of_client(code: &str) -> bool {
+    let is_damage = |rank: Rank, rule| matches!(rank, Rank::Aborted | Rank::Hang | Rank::Damage) && !matches!(rule, Rule::Strict(_));
+    ["expectation_not_met", "helper_failed"].contains(&code)
+        || CHECKS.iter().any(|&(known, rank, rule)| known == code && is_damage(rank, rule))
 }
 
 /// What the checks read.

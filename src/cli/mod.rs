@@ -15,6 +15,7 @@ mod existing;
 mod exit;
 mod flows;
 mod forecast;
+mod gate;
 mod hunt;
 mod junit;
 mod kubernetes;

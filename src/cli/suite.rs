@@ -9,11 +9,13 @@ use clap::builder::PossibleValuesParser;
 
 use super::existing::ExistingArgs;
 use super::flows::FlowArgs;
+use super::gate::{Baseline, GateArgs};
 use super::{Exit, Globals, Output, UsageError, junit};
 use crate::clock::Clock;
 use crate::model::secret::mask_plan;
 use crate::plan::suite::{AppsFile, Options, build};
 use crate::plan::{Parsed, PlanError};
+use crate::report::scorecard::gate::{GATED_METRICS, subjects};
 use crate::report::scorecard::{Run, Scorecard};
 use crate::run::{Existing, Permissions, RunError, RunOptions, Site, Stop, results_folder, run_at};
 use crate::ui::colour::Tone;
@@ -31,6 +33,7 @@ Examples:
   chaos suite --feed orders=order.json --flow orders:invoices -- java -jar billing.jar
   chaos suite --faults cluster -- python my_service.py
   chaos suite --apps apps.toml --allow-exec --repeat 3 --junit target/chaos.xml
+  chaos suite --baseline results/main --tolerance outage.max=25% -- python my_service.py
   chaos suite --report results/my-suite --markdown
 
 Applications get the address in KAFKA_BOOTSTRAP_SERVERS and through {bootstrap} in their arguments. A run of all faults takes
@@ -71,6 +74,8 @@ pub(super) struct Arguments {
     /// Rebuild the scorecard from the runs in this directory instead of running anything
     #[arg(long, value_name = "DIR", conflicts_with_all = ["topic", "feed", "flow", "check", "faults", "apps", "repeat", "seed", "out", "dry_run", "command", "bootstrap"])]
     report: Option<PathBuf>,
+    #[command(flatten)]
+    gate: GateArgs,
     /// Write the scorecard as JUnit XML to this file
     #[arg(long, value_name = "FILE")]
     junit: Option<PathBuf>,
@@ -123,15 +128,23 @@ impl AppArgs {
 /// Invalid arguments, or an environment in which the suite cannot run.
 pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Result<Exit> {
     let suite = async {
+        let baseline = baseline(&arguments.gate)?;
         match &arguments.report {
-            Some(folder) => recorded_runs(folder).and_then(|runs| publish(folder, &runs, &arguments, globals)),
-            None => measure(&arguments, globals).await,
+            Some(folder) => recorded_runs(folder).and_then(|runs| publish(folder, &runs, &arguments, baseline.as_ref(), globals)),
+            None => measure(&arguments, baseline.as_ref(), globals).await,
         }
     };
     junit::guarding(arguments.junit.as_deref(), NAME, suite).await
 }
 
-async fn measure(arguments: &Arguments, globals: Globals) -> anyhow::Result<Exit> {
+fn baseline(gate: &GateArgs) -> Result<Option<Baseline>, UsageError> {
+    if let Some(name) = gate.tolerance.iter().map(|tolerance| tolerance.metric.name()).find(|name| !GATED_METRICS.contains(name)) {
+        return Err(UsageError(format!("--tolerance: the suite does not compare {name}; choose from {}", GATED_METRICS.join(", "))));
+    }
+    gate.read(|folder| Ok(subjects(&recorded_runs(folder)?)))
+}
+
+async fn measure(arguments: &Arguments, baseline: Option<&Baseline>, globals: Globals) -> anyhow::Result<Exit> {
     let apps = read_apps(arguments)?;
     let existing = arguments.cluster.connect().await?;
     if let Some(brokers) = existing.as_ref().map(|existing| existing.survey.brokers.len()).filter(|brokers| *brokers < 3) {
@@ -178,7 +191,7 @@ async fn measure(arguments: &Arguments, globals: Globals) -> anyhow::Result<Exit
     }
     let missing = (1..=arguments.repeat).skip(runs.len());
     runs.extend(missing.map(Run::missing));
-    let exit = publish(folder, &runs, arguments, globals)?;
+    let exit = publish(folder, &runs, arguments, baseline, globals)?;
     Ok(if outcome? { Exit::Interrupted } else { exit })
 }
 
@@ -248,13 +261,13 @@ fn recorded_runs(folder: &Path) -> anyhow::Result<Vec<Run>> {
         });
     }
     if runs.is_empty() {
-        return Err(UsageError(format!("{} has no run-1; --report needs a directory written by `chaos suite`", folder.display())).into());
+        return Err(UsageError(format!("{} has no run-1; name a directory written by `chaos suite`", folder.display())).into());
     }
     Ok(runs)
 }
 
 /// Prints the scorecard and writes its files.
-fn publish(folder: &Path, runs: &[Run], arguments: &Arguments, globals: Globals) -> anyhow::Result<Exit> {
+fn publish(folder: &Path, runs: &[Run], arguments: &Arguments, baseline: Option<&Baseline>, globals: Globals) -> anyhow::Result<Exit> {
     let scorecard = Scorecard::of(runs);
     let (json, markdown, xml) = (scorecard.json()?, scorecard.markdown(), scorecard.junit());
     let page = folder.join("scorecard.html");
@@ -271,7 +284,8 @@ fn publish(folder: &Path, runs: &[Run], arguments: &Arguments, globals: Globals)
         writeln!(out, "{}\nReport: {}", scorecard.text(globals.colours_on(&std::io::stdout())), page.display())?;
     }
     arguments.junit.as_deref().map_or(Ok(()), |file| junit::write(file, &xml))?;
-    Ok(Exit::from(scorecard.verdict()))
+    out.flush()?;
+    baseline.map_or(Ok(Exit::from(scorecard.verdict())), |baseline| baseline.judge(&subjects(runs), arguments.json, arguments.markdown))
 }
 
 fn write_file(path: &Path, text: &str) -> anyhow::Result<()> {

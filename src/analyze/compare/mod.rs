@@ -29,6 +29,7 @@ mod drift;
 mod exchange;
 mod figures;
 pub mod findings;
+pub(crate) mod gate;
 pub mod model;
 mod order;
 pub(crate) mod refresh;

@@ -17,8 +17,10 @@ use self::kafka::Kafka;
 use self::told::{Files, Format, Shown, tell};
 use super::apps::AppArgs;
 use super::existing::ExistingArgs;
+use super::gate::{Baseline, GateArgs};
 use super::kubernetes::WorkerArgs;
 use super::{Exit, Globals, Output, UsageError};
+use crate::analyze::compare::gate::Subject;
 use crate::analyze::compare::model::CellRuns;
 use crate::clock::Clock;
 use crate::plan::vary::{self, Change, Variant};
@@ -39,10 +41,11 @@ Examples:
   chaos compare --resume results/2026-11-29T21-48-16Z-compare-refresh-rate --again
   chaos compare results/2026-11-29T21-48-16Z-compare-refresh-rate
   chaos compare results/before results/after
+  chaos compare broker-kill --repeat 3 --baseline results/main --tolerance outage.max=25%
 
 Ctrl-C stops the current run, removes the cluster and reports the finished runs; --resume continues.
-Exit codes: 0 compared, whatever the result; 1 aborted; 2 invalid arguments; 3 environment error; 4 no usable run;
-130 interrupted.")]
+Exit codes: 0 compared, whatever the result; 1 aborted, or worse than --baseline; 2 invalid arguments; 3 environment
+error; 4 no usable run; 130 interrupted.")]
 pub(super) struct Arguments {
     /// A plan (TOML) to run, a comparison directory to report, or run directories to compare
     #[arg(value_name = "PLAN|DIR", required_unless_present_any = ["resume", "cells"])]
@@ -69,6 +72,8 @@ pub(super) struct Arguments {
     /// Name a variant and its run directories; repeat for each variant, starting with the baseline
     #[arg(long = "cell", value_name = "NAME=DIR,DIR", conflicts_with_all = ["targets", "vary", "along", "repeat", "seed", "dry_run"])]
     cells: Vec<CellOfFolders>,
+    #[command(flatten)]
+    gate: GateArgs,
     /// Print the variants, run order and estimated duration without starting anything
     #[arg(long)]
     dry_run: bool,
@@ -129,18 +134,33 @@ pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Resul
         // Not clap's `requires`: what conflicts with `--resume` would lift it.
         return Err(ArgumentsError::NeedsResume { option: "--again" }.into());
     }
-    if let Some(folder) = &arguments.resume {
-        return resume(folder, &arguments, globals).await;
-    }
-    match &arguments.targets[..] {
-        [plan] if !plan.is_dir() => of_plan(plan, &arguments, globals).await,
-        [] => of_cells(&arguments.cells, &arguments, globals),
-        folders => of_folders(folders, &arguments, globals),
-    }
+    let baseline = arguments.gate.read(stored_subjects)?;
+    let (exit, folder) = match (&arguments.resume, &arguments.targets[..]) {
+        (Some(folder), _) => resume(folder, &arguments, globals).await?,
+        (None, [plan]) if !plan.is_dir() => of_plan(plan, &arguments, globals).await?,
+        (None, [folder]) if Manifest::read(folder)?.is_some() => {
+            (of_folders(&arguments.targets, &arguments, globals)?, Some(folder.clone()))
+        }
+        _ if arguments.gate.is_given() => {
+            return Err(UsageError("--baseline needs a plan or the directory of a comparison, not those of runs".to_owned()).into());
+        }
+        (None, []) => (of_cells(&arguments.cells, &arguments, globals)?, None),
+        (None, folders) => (of_folders(folders, &arguments, globals)?, None),
+    };
+    let judge = |(baseline, folder): (Baseline, PathBuf)| baseline.judge(&stored_subjects(&folder)?, arguments.json, arguments.markdown);
+    baseline.zip(folder).map_or(Ok(exit), judge)
+}
+
+/// The exit code without a baseline, and the directory of a comparison that ran to its end.
+type Finished = (Exit, Option<PathBuf>);
+
+fn stored_subjects(folder: &Path) -> anyhow::Result<Vec<Subject>> {
+    let manifest = Manifest::read(folder)?.ok_or_else(|| CompareError::NoComparison { folder: folder.to_owned() })?;
+    Ok(compare::gate::subjects(folder, &manifest)?)
 }
 
 /// A plan with other values.
-async fn of_plan(path: &Path, arguments: &Arguments, globals: Globals) -> anyhow::Result<Exit> {
+async fn of_plan(path: &Path, arguments: &Arguments, globals: Globals) -> anyhow::Result<Finished> {
     let existing = arguments.cluster.connect().await?;
     let text = arguments.apps.text(path, existing.as_ref().map(|existing| existing.survey.brokers.len()))?;
     let text = existing.iter().fold(text, |text, existing| existing.additions.apply(&text));
@@ -180,7 +200,7 @@ async fn of_plan(path: &Path, arguments: &Arguments, globals: Globals) -> anyhow
 }
 
 /// A comparison that was begun.
-async fn resume(folder: &Path, arguments: &Arguments, globals: Globals) -> anyhow::Result<Exit> {
+async fn resume(folder: &Path, arguments: &Arguments, globals: Globals) -> anyhow::Result<Finished> {
     if arguments.dry_run {
         // Neither takes the folder nor makes anything in it: another process may be at work there.
         let manifest = Manifest::read(folder)?.ok_or_else(|| CompareError::NoComparison { folder: folder.to_owned() })?;
@@ -194,9 +214,9 @@ async fn resume(folder: &Path, arguments: &Arguments, globals: Globals) -> anyho
     carry_out(opened, &cells, existing, permissions, &Clock::real(), arguments, globals).await
 }
 
-fn dry_run(manifest: &Manifest, cells: &[Variant], states: &[State], again: bool) -> anyhow::Result<Exit> {
+fn dry_run(manifest: &Manifest, cells: &[Variant], states: &[State], again: bool) -> anyhow::Result<Finished> {
     write!(Output::stdout(), "{}", dry::text(manifest, cells, states, again))?;
-    Ok(Exit::Success)
+    Ok((Exit::Success, None))
 }
 
 async fn carry_out(
@@ -207,7 +227,7 @@ async fn carry_out(
     clock: &Clock,
     arguments: &Arguments,
     globals: Globals,
-) -> anyhow::Result<Exit> {
+) -> anyhow::Result<Finished> {
     let stderr = std::io::stderr();
     let screen = globals.screen(arguments.quiet, clock);
     let stop = Stop::default();
@@ -237,7 +257,7 @@ async fn carry_out(
         if let Some(text) = advice(&opened.path, &opened.manifest)? {
             writeln!(std::io::stderr(), "{}", globals.painter_for(&stderr).paint(Tone::Warning, &text))?;
         }
-        return Ok(exit);
+        return Ok((exit, Some(opened.path.clone())));
     }
     let (all, path) = (opened.manifest.runs.len(), opened.path.clone());
     let next = if opened.remove_if_empty() { String::new() } else { format!("; resume with: chaos compare --resume {}", path.display()) };
@@ -245,7 +265,7 @@ async fn carry_out(
     // The exit code says it to those who do not read.
     let _ = writeln!(std::io::stderr(), "{}", globals.painter_for(&stderr).paint(Tone::Warning, &text));
     // Without a signal, an `[[abort-if]]` has stopped it.
-    Ok(if stop.cause().is_some_and(|cause| cause.signal().is_some()) { Exit::Interrupted } else { Exit::Failed })
+    Ok((if stop.cause().is_some_and(|cause| cause.signal().is_some()) { Exit::Interrupted } else { Exit::Failed }, None))
 }
 
 /// Says where the comparison is, and what of it is there.

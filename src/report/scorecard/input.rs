@@ -221,6 +221,11 @@ impl App {
         self.reasons_with(&FAILURES)
     }
 
+    /// The same, each with its code.
+    pub(super) fn coded_failures(&self) -> impl Iterator<Item = (&String, &String)> {
+        self.reasons.iter().zip(&self.reason_codes).filter(|(_, code)| FAILURES.contains(&code.as_str()))
+    }
+
     /// What prevents a PASS, and leaves its outages valid.
     pub(super) fn doubts(&self) -> impl Iterator<Item = &String> {
         self.reasons_with(&["not_audited", "flow_unknown", "check_unknown", "helper_unknown"])

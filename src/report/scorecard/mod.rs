@@ -7,6 +7,7 @@
 //!
 //! Everything here is pure. Scorecards get published, so text from a run loses its control characters and absolute paths. Called by `cli`.
 
+pub(crate) mod gate;
 mod html;
 mod input;
 mod junit;

@@ -66,6 +66,27 @@ fn outages_are_medians_and_unknown_counts_stay_unknown() {
 }
 
 #[test]
+fn the_gate_accepts_the_problems_of_the_baseline_and_no_others() {
+    use crate::analyze::compare::gate::{Gate, Tolerance};
+    let subjects = |runs: &[Value]| super::gate::subjects(&Vec::from_iter(runs.iter().map(|run| Run::parse(1, &run.to_string()).unwrap())));
+    let lossy = |outage_ms| {
+        let mut run = with_outage(1, outage_ms);
+        run["apps"][0]["lost"] = json!(5);
+        run
+    };
+    let baseline = subjects(&[9_900, 10_000, 10_100].map(lossy));
+    let gate = |run: Value| Gate::of(&baseline, &subjects(&[run]), &[Tolerance::parse("outage.max=20%").unwrap()]);
+    let mut hung = lossy(10_000);
+    hung["apps"][0]["incidents"][7]["never_recovered"] = json!(6);
+    assert_eq!(gate(lossy(11_000)).verdict(), Verdict::Pass);
+    assert!(gate(lossy(13_000)).to_string().contains("worse    app: outage.max at kill went from 10.0 s to 13.0 s"));
+    assert!(gate(hung).to_string().contains("worse    app (new): hangs at addresses"));
+    assert_eq!(gate(with_reason("events_lost", "events were lost")).verdict(), Verdict::Unknown);
+    assert_eq!(Gate::of(&subjects(&[run()]), &subjects(&[lossy(0)]), &[]).verdict(), Verdict::Fail);
+    assert!(super::gate::GATED_METRICS.iter().all(|name| Tolerance::parse(&format!("{name}=1%")).is_ok()));
+}
+
+#[test]
 fn a_hang_or_crash_in_one_run_fails() {
     let (mut hung, mut crashed) = (run(), run());
     hung["apps"][0]["incidents"][7]["never_recovered"] = json!(6);

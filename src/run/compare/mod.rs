@@ -11,6 +11,7 @@
 mod error;
 mod figures;
 mod folder;
+pub(crate) mod gate;
 mod grouping;
 mod line;
 mod load;

@@ -63,3 +63,21 @@ fn an_unfinished_comparison_resumes_with_the_same_plans() {
     assert!(printed.contains("chaos 0.1.0 started this comparison"), "{printed}");
     assert!(output.status.code() == Some(3) && printed.contains("cannot reach a container engine"), "{printed}");
 }
+
+#[test]
+fn stored_results_are_baselines_that_accept_their_own_problems() {
+    let (suite, comparison) = (unpack("0c850cb/suite"), unpack("0c850cb/comparison"));
+    let rows: [(_, &[&str], _, _); 7] = [
+        (&suite, &["suite", "--report", ".", "--baseline", "."], 0, "(known)"),
+        (&suite, &["suite", "--report", ".", "--baseline", ".", "--markdown"], 0, "## Against the baseline: PASS"),
+        (&suite, &["suite", "--baseline", ".", "--tolerance", "outage.max=1s", "--", "true"], 2, "record the baseline with --repeat"),
+        (&suite, &["suite", "--baseline", ".", "--tolerance", "latency.p99=1s", "--", "true"], 2, "the suite does not compare latency.p99"),
+        (&comparison, &["compare", ".", "--baseline", "."], 0, "Against the baseline: PASS"),
+        (&comparison, &["compare", ".", "--baseline", "runs"], 2, "--baseline runs: "),
+        (&comparison, &["compare", "runs", "runs", "--baseline", "."], 2, "--baseline needs a plan"),
+    ];
+    for (folder, arguments, code, expected) in rows {
+        let output = chaos_in(folder.path(), arguments);
+        assert!(output.status.code() == Some(code) && text(&output).contains(expected), "{arguments:?}: {}", text(&output));
+    }
+}

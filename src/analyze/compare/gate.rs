@@ -1,0 +1,245 @@
+//! The regression gate: whether results are worse than a stored baseline. Pure.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use super::SIGNIFICANCE;
+use super::sample::{Sample, float, mean};
+use super::student::two_sided_quantile;
+use super::values::value;
+use crate::analyze::findings::Verdict;
+use crate::model::{MetricId, Unit, units};
+
+/// The noise of a metric is estimated from the baseline, which needs this many values of it.
+pub(crate) const BASELINE_RUNS_MIN: usize = 3;
+
+/// The metrics that are worse when they fall.
+const HIGHER_IS_BETTER: [&str; 12] = [
+    "records.due",
+    "records.sent",
+    "records.ok",
+    "records.ok-per-second",
+    "records.found",
+    "consumers.records",
+    "requesters.sent",
+    "requesters.ok",
+    "group.processed",
+    "group.transactions.committed",
+    "transactions.committed",
+    "partitions.cached.min",
+];
+
+/// `--tolerance METRIC=AMOUNT`.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) struct Tolerance {
+    pub(crate) metric: MetricId,
+    amount: Amount,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum Amount {
+    /// Of the baseline's mean.
+    Share(f64),
+    /// In the metric's unit.
+    Fixed(f64),
+}
+
+impl Tolerance {
+    pub(crate) fn parse(text: &str) -> Result<Self, String> {
+        let (name, amount) = text.split_once('=').ok_or("write METRIC=AMOUNT, such as outage.max=20% or latency.p99=50ms")?;
+        let (name, amount) = (name.trim(), amount.trim());
+        let metric = MetricId::find(name).ok_or_else(|| format!("`{name}` is not a metric; `chaos plan reference` lists them"))?;
+        let number = |text: &str| text.trim().parse::<f64>().ok().filter(|number| number.is_finite() && *number >= 0.0);
+        let is_time = metric.info().unit == Unit::Ms;
+        let parsed = match amount.strip_suffix('%') {
+            Some(percent) => number(percent).map(|percent| Amount::Share(percent / 100.0)),
+            None if is_time => units::duration(amount).ok().map(|time| Amount::Fixed(time.as_secs_f64() * 1e3)),
+            None => number(amount).map(Amount::Fixed),
+        };
+        let fixed = if is_time { "a duration such as 500ms" } else { "a number such as 10" };
+        parsed.map(|amount| Self { metric, amount }).ok_or_else(|| format!("the tolerance of `{name}` is a share such as 20%, or {fixed}"))
+    }
+
+    fn allowed(self, baseline: f64) -> f64 {
+        match self.amount {
+            Amount::Share(share) => share * baseline.abs(),
+            Amount::Fixed(amount) => amount,
+        }
+    }
+}
+
+/// What the runs of one variant or application have shown.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Subject {
+    pub(crate) name: String,
+    /// Losses, hangs, crashes and client bugs of any run: a key that is the same in every run, and a description.
+    pub(crate) problems: BTreeMap<String, String>,
+    /// Why a lack of problems proves nothing.
+    pub(crate) doubts: Vec<String>,
+    /// By metric and scope, such as a group or a fault: the value of each usable run that knows it.
+    pub(crate) values: BTreeMap<(&'static str, String), Vec<f64>>,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Gate {
+    regressions: Vec<String>,
+    unknown: Vec<String>,
+    notes: Vec<String>,
+}
+
+impl Gate {
+    pub(crate) fn of(baseline: &[Subject], current: &[Subject], tolerances: &[Tolerance]) -> Self {
+        let mut gate = Self::default();
+        let missing = baseline.iter().filter(|before| current.iter().all(|now| now.name != before.name));
+        gate.unknown.extend(missing.map(|before| format!("{}: it is in the baseline, but was not run", before.name)));
+        let nothing = Subject::default();
+        for now in current {
+            let before = baseline.iter().find(|before| before.name == now.name).unwrap_or(&nothing);
+            for (key, problem) in &now.problems {
+                let (list, word) =
+                    if before.problems.contains_key(key) { (&mut gate.notes, "known") } else { (&mut gate.regressions, "new") };
+                list.push(format!("{} ({word}): {problem}", now.name));
+            }
+            gate.unknown.extend(now.doubts.iter().map(|doubt| format!("{}: {doubt}", now.name)));
+            for ((metric, scope), values) in &now.values {
+                let own: Vec<Tolerance> = tolerances.iter().copied().filter(|one| one.metric.name() == *metric).collect();
+                let stored = before.values.get(&(*metric, scope.clone())).map_or(&[][..], Vec::as_slice);
+                gate.judge(format!("{}: {metric} {scope}", now.name).trim_end(), stored, values, &own);
+            }
+        }
+        let all_values = || current.iter().flat_map(|now| &now.values);
+        let is_measured = |name: &str| all_values().any(|((metric, _), values)| *metric == name && !values.is_empty());
+        let unmeasured = tolerances.iter().map(|one| one.metric.name()).filter(|name| !is_measured(name));
+        gate.unknown.extend(unmeasured.map(|name| format!("no run has measured {name}")));
+        gate
+    }
+
+    /// Of several tolerances for one metric, the largest counts.
+    fn judge(&mut self, name: &str, stored: &[f64], values: &[f64], tolerances: &[Tolerance]) {
+        let Some(Tolerance { metric, .. }) = tolerances.first().filter(|_| !stored.is_empty() || !values.is_empty()) else { return };
+        let unit = metric.info().unit;
+        let Some(before) = Sample::of(stored, unit).filter(|_| stored.len() >= BASELINE_RUNS_MIN) else {
+            let needed = format!("{name} is known in {} runs of the baseline, and needs {BASELINE_RUNS_MIN}", stored.len());
+            return self.unknown.push(needed);
+        };
+        let Some(now) = mean(values) else { return self.unknown.push(format!("{name} was not measured")) };
+        let worse_by = if HIGHER_IS_BETTER.contains(&metric.name()) { before.mean - now } else { now - before.mean };
+        let allowed = tolerances.iter().map(|one| one.allowed(before.mean)).fold(0.0, f64::max);
+        // A one-sided t-test. A regression may also add variance, which must not excuse it, so only the baseline's counts.
+        let error = (before.variance * (1.0 / before.count + 1.0 / float(values.len()))).sqrt();
+        let noise = two_sided_quantile(2.0 * SIGNIFICANCE, before.count - 1.0) * error;
+        if worse_by > allowed {
+            let [from, to, allowed_text, noise_text] = [before.mean, now, allowed, noise].map(|number| value(unit, number));
+            let change = format!("{name} went from {from} to {to} (tolerance {allowed_text}, noise {noise_text})");
+            if worse_by > noise {
+                self.regressions.push(change);
+            } else {
+                self.notes.push(format!("{change}; more baseline runs would lower the noise"));
+            }
+        }
+    }
+
+    pub(crate) fn verdict(&self) -> Verdict {
+        match (&self.regressions[..], &self.unknown[..]) {
+            ([], []) => Verdict::Pass,
+            ([], _) => Verdict::Unknown,
+            _ => Verdict::Fail,
+        }
+    }
+
+    /// Each with its label, the worst first.
+    pub(crate) fn lines(&self) -> impl Iterator<Item = (&'static str, &String)> {
+        let lists = [("worse", &self.regressions), ("unknown", &self.unknown), ("note", &self.notes)];
+        lists.into_iter().flat_map(|(label, list)| list.iter().map(move |line| (label, line)))
+    }
+}
+
+impl fmt::Display for Gate {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        writeln!(f, "Against the baseline: {}", self.verdict().word())?;
+        self.lines().try_for_each(|(label, line)| writeln!(f, "  {label:<7}  {}", line.replace(char::is_control, " ")))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use rand::{RngExt, SeedableRng};
+    use rand_chacha::ChaCha12Rng;
+
+    use super::*;
+
+    fn subject(metric: &'static str, values: &[f64]) -> Subject {
+        Subject { name: "app".to_owned(), values: [((metric, String::new()), values.to_vec())].into(), ..Subject::default() }
+    }
+
+    fn gate(tolerances: &[&str], before: &[f64], now: &[f64]) -> Gate {
+        let tolerances: Vec<Tolerance> = tolerances.iter().map(|text| Tolerance::parse(text).unwrap()).collect();
+        let metric = tolerances[0].metric.name();
+        Gate::of(&[subject(metric, before)], &[subject(metric, now)], &tolerances)
+    }
+
+    #[test]
+    fn a_metric_is_worse_only_beyond_the_tolerance_and_the_noise() {
+        let (steady, noisy) = ([990.0, 1_000.0, 1_010.0], [500.0, 1_000.0, 1_500.0]);
+        let verdict = |tolerances: &[&str], before: &[f64], now: &[f64]| gate(tolerances, before, now).verdict();
+        assert_eq!(verdict(&["outage.max=20%"], &steady, &[1_250.0]), Verdict::Fail);
+        assert_eq!(verdict(&["outage.max=20%"], &steady, &[1_150.0]), Verdict::Pass);
+        assert_eq!(verdict(&["outage.max=20%"], &steady, &[100.0]), Verdict::Pass);
+        assert_eq!(verdict(&["outage.max=20%"], &noisy, &[1_250.0]), Verdict::Pass);
+        assert_eq!(verdict(&["outage.max=20%"], &steady, &[1_000.0, 9_000.0]), Verdict::Fail);
+        assert_eq!(verdict(&["outage.max=20%", "outage.max=2s"], &[0.0; 3], &[1_900.0]), Verdict::Pass);
+        assert_eq!(verdict(&["outage.max=20%", "outage.max=2s"], &[0.0; 3], &[2_100.0]), Verdict::Fail);
+        assert_eq!(verdict(&["records.ok-per-second=100"], &steady, &[850.0]), Verdict::Fail);
+        assert_eq!(verdict(&["records.ok-per-second=100"], &steady, &[2_000.0]), Verdict::Pass);
+        // Student's t is 6.965 with two degrees of freedom, and the standard error is 10 * sqrt(4 / 3).
+        assert_eq!(
+            gate(&["outage.max=20%"], &steady, &[1_250.0]).to_string(),
+            "Against the baseline: FAIL\n  worse    app: outage.max went from 1.00 s to 1.25 s (tolerance 200 ms, noise 80.4 ms)\n"
+        );
+    }
+
+    #[test]
+    fn what_cannot_be_compared_is_no_pass() {
+        for (before, now) in [(&[1.0, 1.0][..], &[1.0][..]), (&[1.0; 3], &[]), (&[], &[1.0]), (&[], &[])] {
+            assert_eq!(gate(&["outage.max=20%"], before, now).verdict(), Verdict::Unknown, "{before:?} {now:?}");
+        }
+        let healthy = || subject("outage.max", &[]);
+        assert_eq!(Gate::of(&[healthy()], &[], &[]).verdict(), Verdict::Unknown);
+        assert_eq!(Gate::of(&[healthy()], &[Subject { doubts: vec!["why".to_owned()], ..healthy() }], &[]).verdict(), Verdict::Unknown);
+    }
+
+    #[test]
+    fn only_a_problem_that_the_baseline_lacks_is_a_regression() {
+        let with = |keys: &[&str]| {
+            [Subject { problems: keys.iter().map(|key| ((*key).to_owned(), (*key).to_owned())).collect(), ..Subject::default() }]
+        };
+        assert_eq!(Gate::of(&with(&["loss", "hang"]), &with(&["loss"]), &[]).verdict(), Verdict::Pass);
+        assert_eq!(Gate::of(&with(&["loss"]), &with(&["loss", "hang"]), &[]).verdict(), Verdict::Fail);
+        assert_eq!(Gate::of(&[], &with(&["loss"]), &[]).verdict(), Verdict::Fail);
+    }
+
+    #[test]
+    fn noise_alone_fails_about_one_gate_in_a_hundred_even_without_a_tolerance() {
+        let mut random = ChaCha12Rng::seed_from_u64(1);
+        let mut runs = || Vec::from_iter((0..3).map(|_| (0..12).map(|_| 100.0 * random.random::<f64>()).sum::<f64>()));
+        let failures = (0..2_000).filter(|_| gate(&["outage.max=0%"], &runs(), &runs()).verdict() == Verdict::Fail).count();
+        assert!((5..=40).contains(&failures), "{failures}");
+    }
+
+    #[test]
+    fn a_tolerance_names_a_metric_and_an_amount_in_its_unit() {
+        for name in HIGHER_IS_BETTER {
+            assert!(MetricId::find(name).is_some(), "{name}");
+        }
+        for (text, expected) in [
+            ("20%", "write METRIC=AMOUNT"),
+            ("outage=1s", "`outage` is not a metric"),
+            ("outage.max=5", "or a duration such as 500ms"),
+            ("records.failed=1s", "or a number such as 10"),
+            ("records.failed=-5%", "a share such as 20%"),
+            ("records.failed=NaN", "a share such as 20%"),
+        ] {
+            assert!(Tolerance::parse(text).unwrap_err().contains(expected), "{text}");
+        }
+    }
+}

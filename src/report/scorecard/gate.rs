@@ -1,0 +1,53 @@
+//! The runs of a suite, for the regression gate.
+
+use super::input::{App, Run, RunFile};
+use super::score::publishable;
+use super::{FAULTS, Scorecard};
+use crate::analyze::compare::gate::Subject;
+use crate::digits::grouped;
+
+/// The metrics that a suite knows of each application. The first one is per fault.
+pub(crate) const GATED_METRICS: [&str; 5] =
+    ["outage.max", "records.lost", "records.duplicated", "records.failed", "metadata-requests.total"];
+
+/// One subject for each application.
+pub(crate) fn subjects(runs: &[Run]) -> Vec<Subject> {
+    let scorecard = Scorecard::of(runs);
+    let subject = |score: &super::Score| {
+        let doubts = score.unknown.iter().cloned().chain(scorecard.incompleteness()).collect();
+        let mut subject = Subject { name: score.name.clone(), doubts, ..Subject::default() };
+        for file in runs.iter().filter_map(|run| run.file.as_ref()) {
+            file.apps.iter().filter(|app| publishable(&app.name) == score.name).for_each(|app| add(file, app, &mut subject));
+        }
+        subject
+    };
+    scorecard.apps.iter().map(subject).collect()
+}
+
+fn add(file: &RunFile, app: &App, subject: &mut Subject) {
+    let is_trusted = file.distrust(app).is_empty();
+    let mut problems: Vec<(String, String)> = Vec::new();
+    for fault in [None].into_iter().chain((0..FAULTS.len()).filter(|fault| file.includes(*fault)).map(Some)) {
+        let when = fault.map_or_else(|| "before the first fault".to_owned(), |fault| format!("at {}", FAULTS[fault].name));
+        let sample = file.sample(app, fault);
+        // A crash needs no trusted measurement.
+        let symptoms = [("hangs", sample.is_hang && is_trusted), ("crashes", sample.is_crash)];
+        problems.extend(
+            symptoms.into_iter().filter(|(_, is_seen)| *is_seen).map(|(verb, _)| format!("{verb} {when}")).map(|text| (text.clone(), text)),
+        );
+        if fault.is_some() && is_trusted {
+            subject.values.entry((GATED_METRICS[0], when)).or_default().extend(sample.outage_ms.map(|ms| ms as f64));
+        }
+    }
+    if is_trusted {
+        problems.extend(app.lost.filter(|lost| *lost > 0).map(|lost| ("lost".to_owned(), format!("loses {} records", grouped(lost)))));
+        problems.extend(app.bugs.iter().map(|bug| (bug.bug.clone(), format!("{}: {}", bug.bug, bug.evidence))));
+        problems.extend(app.coded_failures().map(|(reason, code)| (code.clone(), reason.clone())));
+        for (metric, count) in GATED_METRICS[1..].iter().zip([app.lost, app.duplicated, app.failed, Some(app.metadata_requests)]) {
+            subject.values.entry((metric, String::new())).or_default().extend(count.map(|count| count as f64));
+        }
+    }
+    for (key, text) in problems {
+        subject.problems.entry(key).or_insert_with(|| publishable(&text));
+    }
+}

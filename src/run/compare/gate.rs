@@ -1,0 +1,74 @@
+//! Reads a stored comparison for the regression gate.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use super::CompareError;
+use super::manifest::{Manifest, RUNS};
+use super::order::Role;
+use super::state::{State, states};
+use crate::analyze::compare::gate::Subject;
+use crate::analyze::verdict::is_failure_of_client;
+use crate::digits::grouped;
+use crate::report::replay::Replay;
+
+/// Above 0, these are problems even in a run that is not strict.
+const LOSSES: [&str; 3] = ["records.lost", "group.skipped", "group.output.lost"];
+
+/// One subject for each variant. Control and unusable runs add their problems, but no values.
+pub(crate) fn subjects(folder: &Path, manifest: &Manifest) -> Result<Vec<Subject>, CompareError> {
+    let named = |name: &str| Subject { name: if name.is_empty() { "the plan" } else { name }.to_owned(), ..Subject::default() };
+    let mut subjects: Vec<Subject> = manifest.cells.iter().map(|cell| named(&cell.name)).collect();
+    let mut usable = vec![0; subjects.len()];
+    for (run, state) in manifest.runs.iter().zip(states(folder, manifest)?) {
+        let Some(subject) = subjects.get_mut(run.cell) else { continue };
+        if !state.is_finished() {
+            subject.doubts.push(format!("the run {} did not finish", run.folder));
+            continue;
+        }
+        let replay = Replay::read(&folder.join(RUNS).join(&run.folder))?;
+        for (key, problem) in problems(&replay) {
+            subject.problems.entry(key).or_insert_with(|| format!("{problem}, in {}", run.folder));
+        }
+        if run.role != Role::Control && !matches!(state, State::Unusable(_)) {
+            usable[run.cell] += 1;
+            add_values(&replay, subject);
+        }
+    }
+    let untested = subjects.iter_mut().zip(usable).filter(|(_, usable)| *usable == 0);
+    untested.for_each(|(subject, _)| subject.doubts.push("no run is usable".to_owned()));
+    Ok(subjects)
+}
+
+/// Each metric in its default window.
+fn add_values(replay: &Replay, subject: &mut Subject) {
+    let metrics = replay.analysis().metrics(replay.findings());
+    for metric in metrics.iter().filter(|metric| metric.key.window == metric.key.metric.info().window) {
+        let scope = metric.key.group.as_ref().map(|group| format!("of {group}")).unwrap_or_default();
+        let values = subject.values.entry((metric.key.metric.name(), scope)).or_default();
+        values.extend(metric.value.as_ref().ok().filter(|value| value.is_finite()));
+    }
+}
+
+fn problems(replay: &Replay) -> BTreeMap<String, String> {
+    let (findings, diagnosis) = (replay.findings(), replay.analysis().diagnosis());
+    let mut all = BTreeMap::new();
+    for (reason, code) in findings.reasons.iter().zip(&diagnosis.reason_codes).filter(|(_, code)| is_failure_of_client(code)) {
+        let check = findings.checks.iter().find(|check| check.reasons.contains(reason)).map_or("", |check| &check.name);
+        all.insert(format!("{code} {check}"), reason.clone());
+    }
+    for metric in replay.analysis().metrics(findings).iter().filter(|metric| LOSSES.contains(&metric.key.metric.name())) {
+        if let (Some(group), Ok(count @ 1.0..)) = (&metric.key.group, &metric.value) {
+            let key = format!("{} of {group}", metric.key.metric.name());
+            all.insert(key.clone(), format!("{key} is {count}"));
+        }
+    }
+    for app in &diagnosis.apps {
+        for (verb, count) in [("lost", app.audit.lost), ("skipped", app.audit.skipped)] {
+            let count = count.filter(|count| *count > 0 && app.is_process());
+            all.extend(count.map(|count| (format!("{verb} {}", app.name), format!("`{}` {verb} {} records", app.name, grouped(count)))));
+        }
+        all.extend(app.bugs.iter().map(|bug| (format!("{:?} {}", bug.bug, app.name), bug.evidence.trim_end_matches('.').to_owned())));
+    }
+    all
+}
