@@ -1,4 +1,4 @@
-"""Writes transactions of one second, and aborts every second one."""
+"""Writes transactions of one second, and aborts every second one. Those records are reported as failed in advance."""
 
 import itertools
 import json
@@ -9,6 +9,11 @@ import threading
 import time
 
 from confluent_kafka import Producer
+
+
+def report(name: str, topic: str, values: list[str]) -> None:
+    for value in values:
+        print(json.dumps({"name": name, "topic": topic, "value": value}), flush=True)
 
 
 def main() -> None:
@@ -25,18 +30,19 @@ def main() -> None:
     producer.init_transactions()
     for first in itertools.takewhile(lambda _: not stopping.is_set(), itertools.count(0, 10)):
         values = [f"{os.getpid()}.{first + index}" for index in range(10)]
+        commits = first % 20 == 0
+        if not commits:
+            report("producer_send_error", topic, values)
         producer.begin_transaction()
         for value in values:
             producer.produce(topic, key=value, value=value)
             time.sleep(0.1)
-        commits = first % 20 == 0
+        producer.flush()
         if commits:
             producer.commit_transaction()
+            report("producer_send_success", topic, values)
         else:
             producer.abort_transaction()
-        for value in values:
-            name = "producer_send_success" if commits else "producer_send_error"
-            print(json.dumps({"name": name, "topic": topic, "value": value}), flush=True)
 
 
 if __name__ == "__main__":

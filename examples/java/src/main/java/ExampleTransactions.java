@@ -7,7 +7,7 @@ import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.common.serialization.StringSerializer;
 
-/** Writes transactions of one second, and aborts every second one. */
+/** Writes transactions of one second, and aborts every second one. Those records are reported as failed in advance. */
 public final class ExampleTransactions {
     private ExampleTransactions() {}
 
@@ -26,18 +26,21 @@ public final class ExampleTransactions {
             producer.initTransactions();
             for (int first = 0; !Shutdown.isRequested(); first += 10) {
                 List<String> values = IntStream.range(first, first + 10).mapToObj(n -> ProcessHandle.current().pid() + "." + n).toList();
+                boolean commits = first % 20 == 0;
+                if (!commits) {
+                    values.forEach(value -> ExampleProducer.report("error", topic, value, "\"committed\":false"));
+                }
                 producer.beginTransaction();
                 for (String value : values) {
                     producer.send(new ProducerRecord<>(topic, value, value));
                     LockSupport.parkNanos(TimeUnit.MILLISECONDS.toNanos(100));
                 }
-                boolean commits = first % 20 == 0;
                 if (commits) {
                     producer.commitTransaction();
+                    values.forEach(value -> ExampleProducer.report("success", topic, value, "\"committed\":true"));
                 } else {
                     producer.abortTransaction();
                 }
-                values.forEach(value -> ExampleProducer.report(commits ? "success" : "error", topic, value, "\"committed\":" + commits));
             }
         }
     }
