@@ -1,4 +1,4 @@
-//! Progress on a terminal: a bar for the phase, a live line per group, and lines that stay above them.
+//! Progress on a terminal: a bar for the phase, a live line per group, and permanent lines above them.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -10,13 +10,13 @@ use super::{Draw, figures};
 use crate::analyze::live::LiveGroup;
 use crate::clock::{Clock, Moment};
 
-/// Redraws per second at most: progress must not cost what it watches.
+/// Limits redraws so that the display does not slow the run.
 const DRAWS_PER_SECOND: u8 = 5;
 
-/// Characters of the phase's bar.
+/// Width of the phase bar in characters.
 const BAR_WIDTH: u64 = 30;
 
-/// Draws over the same lines of standard error.
+/// Redraws the same lines of standard error.
 #[derive(Debug)]
 pub(super) struct Bars {
     painter: Painter,
@@ -27,7 +27,6 @@ pub(super) struct Bars {
     phase: Option<RunningPhase>,
 }
 
-/// A phase on the screen.
 #[derive(Debug)]
 struct RunningPhase {
     name: &'static str,
@@ -49,13 +48,12 @@ impl Bars {
     }
 }
 
-/// A line that holds a message and nothing else.
 fn message_line() -> ProgressBar {
     let style = ProgressStyle::with_template("{wide_msg}").unwrap_or_else(|_| ProgressStyle::default_bar());
     ProgressBar::no_length().with_style(style)
 }
 
-/// The phase's line: a bar with the time left, or the time passed where the end is an event.
+/// The phase's line: a bar with the time left, or the elapsed time if the phase has no planned length.
 fn phase_text(name: &str, passed: Duration, length: Option<Duration>, painter: Painter) -> String {
     let Some(length) = length else { return format!("{name:<9} {} s", passed.as_secs()) };
     let filled = if length.is_zero() {

@@ -1,14 +1,12 @@
-//! When colours are used, and which.
-//!
-//! Pure: whether the output is a terminal and what the environment says is handed in.
+//! Colour selection. Pure: the caller supplies the terminal state and the environment.
 
-/// What the user asked for.
+/// The user's colour setting.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum ColourChoice {
     /// Colours on a terminal, unless `NO_COLOR` is set.
     #[default]
     Auto,
-    /// Colours in any case.
+    /// Always use colours.
     Always,
     /// No colours.
     Never,
@@ -26,27 +24,27 @@ impl ColourChoice {
     }
 }
 
-/// What a line is about; decides its colour.
+/// The kind of a line, which determines its colour.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Tone {
-    /// Something that happens.
+    /// An ordinary event.
     Plain,
-    /// Something ended well.
+    /// A success.
     Good,
-    /// Something did not.
+    /// A failure.
     Bad,
-    /// Something to know.
+    /// A warning.
     Warning,
-    /// A change of the cluster that the plan asked for.
+    /// A cluster change made by a plan step.
     Step,
     /// Less important than its surroundings.
     Faint,
 }
 
-/// Paints text, or leaves it alone.
+/// Colours text if colours are enabled.
 #[derive(Clone, Copy, Debug)]
 pub struct Painter {
-    /// Whether it paints.
+    /// Whether to emit ANSI colour codes.
     pub enabled: bool,
 }
 

@@ -1,4 +1,4 @@
-//! A group's live figures as one line of text.
+//! Formats a group's live metrics as one line.
 
 use super::colour::{Painter, Tone};
 use crate::analyze::live::Progress;

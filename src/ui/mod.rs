@@ -1,7 +1,7 @@
-//! What a person sees while a run goes: bars on a terminal, plain lines elsewhere, or nothing.
+//! Displays the progress of a run on standard error: bars on a terminal, plain lines elsewhere, or nothing.
 //!
-//! Draws to standard error; the summary at the end is the report's and goes to standard output. Knows figures and texts, not what they
-//! mean. Called by `run`, from the thread that takes in the facts and from the conductor; all handles of a [`Screen`] draw the same.
+//! `run` calls it from the event thread and from the conductor; all clones of a [`Screen`] share one display. The final summary belongs to
+//! the report and goes to standard output.
 
 mod bars;
 pub mod colour;
@@ -20,16 +20,16 @@ use colour::{Painter, Tone};
 /// How progress is shown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Style {
-    /// Bars and live lines that are drawn over.
+    /// Bars and live lines that are redrawn in place.
     Bars,
-    /// Lines with time stamps, each written once.
+    /// Timestamped lines, each written once.
     Lines,
-    /// Nothing.
+    /// No progress output.
     Quiet,
 }
 
 impl Style {
-    /// What suits an output: `is_drawn` says whether it is a terminal that can be drawn over.
+    /// Chooses the style for an output. `can_redraw` is true for a terminal that supports redrawing.
     #[must_use]
     pub fn suiting(is_quiet: bool, is_drawn: bool) -> Self {
         match (is_quiet, is_drawn) {
@@ -42,19 +42,19 @@ impl Style {
 
 /// One way of showing progress.
 trait Draw: Debug + Send {
-    /// What is being done now; replaces the stage or phase before.
+    /// Shows the current activity, replacing the previous stage or phase.
     fn stage(&mut self, text: &str);
-    /// A phase of the load has begun; `length` as planned, `None` if it ends by an event.
+    /// Starts a load phase. `length` is its planned length, or `None` if an event ends it.
     fn phase(&mut self, name: &'static str, length: Option<Duration>);
-    /// A line that stays.
+    /// Prints a permanent line.
     fn note(&mut self, tone: Tone, text: &str);
-    /// The groups' figures now.
+    /// Updates the groups' live metrics.
     fn groups(&mut self, groups: &[LiveGroup]);
-    /// Takes everything down that does not stay.
+    /// Removes everything except the permanent lines.
     fn clear(&mut self);
 }
 
-/// How many texts of parts are remembered, so that each is shown once.
+/// Maximum number of warnings remembered for deduplication.
 const TOLD_MAX: usize = 1_000;
 
 /// A handle on the screen; cheap to clone.
@@ -62,14 +62,14 @@ const TOLD_MAX: usize = 1_000;
 pub struct Screen {
     drawn: Arc<Mutex<Box<dyn Draw>>>,
     style: Style,
-    /// Whether this handle shows a part of something larger.
+    /// Whether this handle belongs to one part of a larger job, such as one run of a comparison.
     is_part: bool,
-    /// Warnings that parts have shown.
+    /// Warnings that parts have already shown.
     told: Arc<Mutex<BTreeSet<String>>>,
 }
 
 impl Screen {
-    /// A screen of a style. `colours` as [`colour::ColourChoice::decide`] says.
+    /// Creates a screen. `colours` is the result of [`colour::ColourChoice::decide`].
     #[must_use]
     pub fn new(style: Style, colours: bool, clock: Clock) -> Self {
         let painter = Painter { enabled: colours };
@@ -81,52 +81,52 @@ impl Screen {
         Self { drawn: Arc::new(Mutex::new(draw)), style, is_part: false, told: Arc::default() }
     }
 
-    /// A handle on the same screen for one of several parts of what goes on. It leaves no ordinary lines behind, only bars and live figures
-    /// where there are some, and warnings: each text once, whichever part says it.
+    /// A handle on the same screen for one part of a larger job. It shows bars and live metrics (if the style has bars), failures and
+    /// warnings, but no ordinary lines. Each warning is shown once across all parts.
     #[must_use]
     pub fn of_a_part(&self) -> Self {
         Self { is_part: true, ..self.clone() }
     }
 
-    /// What is being done now, outside the load.
+    /// Shows the current activity outside the load phases.
     pub fn stage(&self, text: &str) {
         if self.shows_progress() {
             self.draw().stage(text);
         }
     }
 
-    /// A phase of the load has begun; `length` as planned, `None` if it ends by an event.
+    /// Starts a load phase. `length` is its planned length, or `None` if an event ends it.
     pub fn phase(&self, name: &'static str, length: Option<Duration>) {
         if self.shows_progress() {
             self.draw().phase(name, length);
         }
     }
 
-    /// A line that stays.
+    /// Prints a permanent line.
     pub fn note(&self, tone: Tone, text: &str) {
         if !self.is_part || self.is_news(tone, text) {
             self.draw().note(tone, text);
         }
     }
 
-    /// The groups' figures now.
+    /// Updates the groups' live metrics.
     pub fn groups(&self, groups: &[LiveGroup]) {
         if self.shows_progress() {
             self.draw().groups(groups);
         }
     }
 
-    /// Takes everything down that does not stay. The screen can still be used.
+    /// Removes everything except the permanent lines. The screen remains usable.
     pub fn clear(&self) {
         self.draw().clear();
     }
 
     fn draw(&self) -> MutexGuard<'_, Box<dyn Draw>> {
-        // A panic while drawing must not take the run's other threads with it.
+        // A panic while drawing must not propagate to the run's other threads.
         self.drawn.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// A part's progress is for bars, which are drawn over: as lines it would bury what stays.
+    /// A part shows progress only as bars, because progress lines would bury the permanent lines.
     fn shows_progress(&self) -> bool {
         !self.is_part || self.style == Style::Bars
     }
@@ -136,7 +136,7 @@ impl Screen {
             Tone::Bad => true,
             Tone::Warning => {
                 let mut told = self.told.lock().unwrap_or_else(PoisonError::into_inner);
-                // Beyond the bound a text may be shown again.
+                // Beyond the limit, a warning may be repeated.
                 if told.len() >= TOLD_MAX { !told.contains(text) } else { told.insert(text.to_owned()) }
             }
             Tone::Plain | Tone::Good | Tone::Step | Tone::Faint => false,
@@ -144,7 +144,6 @@ impl Screen {
     }
 }
 
-/// Shows nothing.
 #[derive(Debug)]
 struct Nothing;
 
@@ -160,7 +159,7 @@ impl Draw for Nothing {
 mod tests {
     use super::*;
 
-    /// Keeps what would be drawn.
+    /// Records the drawing calls.
     #[derive(Clone, Debug, Default)]
     struct Kept(Arc<Mutex<Vec<String>>>);
 
@@ -180,7 +179,7 @@ mod tests {
         fn clear(&mut self) {}
     }
 
-    /// What is drawn of two parts and the whole in this style.
+    /// The output of two parts and their parent screen in this style.
     fn drawn(style: Style) -> Vec<String> {
         let kept = Kept::default();
         let whole = Screen { drawn: Arc::new(Mutex::new(Box::new(kept.clone()))), style, is_part: false, told: Arc::default() };

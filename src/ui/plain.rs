@@ -1,4 +1,4 @@
-//! Progress without a terminal: lines with time stamps, each written once.
+//! Progress without a terminal: timestamped lines, each written once.
 
 use std::fmt::Debug;
 use std::io::Write;
@@ -9,10 +9,10 @@ use super::{Draw, figures};
 use crate::analyze::live::LiveGroup;
 use crate::clock::{Clock, Moment};
 
-/// Shortest time between two lines of figures.
+/// Minimum interval between metrics lines.
 const FIGURES_EVERY: Duration = Duration::from_secs(5);
 
-/// Writes lines to `out`. A line that cannot be written is dropped: progress is not the run's result.
+/// Writes lines to `out`. Write errors are ignored, because progress is not part of the run's result.
 #[derive(Debug)]
 pub(super) struct Plain<W> {
     painter: Painter,

@@ -16,7 +16,7 @@ use crate::plan::Scenario;
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(super) struct Delivery {
     directory: PathBuf,
-    /// In Base64, by their path in the plan. Only for a worker on another machine.
+    /// File contents in Base64, keyed by their path in the plan. Only for a worker on another machine.
     copies: BTreeMap<String, Arc<str>>,
     schema_ids: BTreeMap<String, u32>,
 }

@@ -47,7 +47,7 @@ impl Fleet {
     /// Time for the start command to reach the workers, and for them to create their clients' tasks.
     pub(crate) const LEAD: Duration = Duration::from_secs(1);
 
-    /// Starts nothing.
+    /// Does not start the workers.
     pub(crate) fn new(workers: &Workers, plan: &Scenario, contents: &Contents, run: &RunId, clock: &Clock) -> Result<Self, ClusterError> {
         let platform: Arc<dyn Platform> = match &workers.job {
             Some(settings) => Arc::new(Job::new(settings.clone(), workers.count, plan, run, clock)),
@@ -67,7 +67,7 @@ impl Fleet {
         self.links.0.len()
     }
 
-    /// What remains for the coordinator.
+    /// The clients that the coordinator runs itself.
     pub(crate) fn share(&self) -> Share {
         self.coordinator.clone()
     }
@@ -112,7 +112,7 @@ impl Fleet {
         join_all(self.links.0.iter().map(|link| link.reached(Stage::Done))).await;
     }
 
-    /// Closes the streams, and tells the audit which records it must not expect an outcome for.
+    /// Closes the streams, and marks the producers and groups of lost workers as unknown for the audit.
     pub(crate) async fn close(&self, ledger: &Ledger) {
         let mut tasks = std::mem::take(&mut *self.tasks.lock().unwrap_or_else(PoisonError::into_inner));
         tasks.shutdown().await;
@@ -147,7 +147,7 @@ impl Workload for Fleet {
             link.begin(&context.facts, &context.ledger);
             let [load_start, steady] = [context.load_start, context.steady].map(|moment| link.offset().remote(moment));
             link.send(Command::Load(LoadCommand::Start { load_start, steady }));
-            // It was lost while the other workloads were prepared.
+            // Reports a worker that was lost while the other workloads were being prepared.
             link.loss().into_iter().for_each(|reason| link.emit(WorkerEvent::Lost { reason }));
         }
         Box::pin(async { Ok(Box::new(self.links.clone()) as _) })
@@ -170,7 +170,7 @@ impl Remote for Links {
         self.0.iter().any(|link| link.share.divided(group).is_some())
     }
 
-    /// Members that a `scale` step adds are dealt in turn.
+    /// Members that a `scale` step adds are assigned round-robin.
     fn launch(&self, settings: &Settings, member: u32) -> io::Result<Process> {
         let planned = self.0.iter().find(|link| link.share.divided(&settings.group).is_some_and(|range| range.contains(&member)));
         let link = Arc::clone(planned.unwrap_or(&self.0[member as usize % self.0.len()]));

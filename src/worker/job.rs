@@ -25,7 +25,7 @@ const PULLED_WITHIN: Duration = Duration::from_secs(90);
 
 const POLL_EVERY: Duration = Duration::from_millis(500);
 
-/// A pod that runs accepts a connection within this time.
+/// A running pod accepts a connection within this time.
 const ACCEPT_WITHIN: Duration = Duration::from_secs(20);
 
 /// The kubelet reports the exit of a container within a few seconds.

@@ -21,7 +21,7 @@ use crate::record::fact::Fact;
 use crate::record::sink::FactSink;
 use crate::record::workers::{WorkerEvent, WorkerFact};
 
-/// Before the load starts. Afterwards, only every tenth ping is sent.
+/// The ping interval before the load starts. Afterwards, only every tenth ping is sent.
 const PING_EVERY: Duration = Duration::from_millis(100);
 
 /// A worker is ready after this many pings.
@@ -64,7 +64,7 @@ impl Link {
         format!("worker {}{}", self.worker, self.name.get().map_or_else(String::new, |name| format!(" ({name})")))
     }
 
-    /// A lost worker ignores it.
+    /// The command is dropped if the worker is lost.
     pub(super) fn send(&self, command: Command) {
         let _ = self.commands.send(command);
     }
@@ -99,7 +99,8 @@ impl Link {
         }
     }
 
-    /// Serves the stream until it fails, and then reports the worker as lost. The stream is closed first, which stops a worker that lives.
+    /// Serves the stream until it fails, then reports the worker as lost. The stream is closed first, which stops a worker that is still
+    /// running.
     pub(super) async fn serve(self: Arc<Self>, Connection { name, stream }: Connection, platform: Arc<dyn Platform>) {
         self.name.get_or_init(|| name);
         let Some(commands) = self.unsent.lock().unwrap_or_else(PoisonError::into_inner).take() else { return };

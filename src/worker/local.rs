@@ -33,7 +33,7 @@ impl Processes {
 
     async fn start_one(&self, worker: u32) -> io::Result<Connection> {
         let ((ours, theirs), errors) = (UnixStream::pair()?, tempfile::tempfile()?);
-        // Its own process group keeps the terminal's Ctrl-C from it.
+        // A separate process group shields the worker from the terminal's Ctrl-C.
         let child = Command::new(own_program())
             .args(["worker", "--", &worker.to_string()])
             .process_group(0)

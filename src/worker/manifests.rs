@@ -10,7 +10,7 @@ use crate::plan::Scenario;
 
 /// The argument of a worker in a pod.
 pub(super) const IN_POD: &str = "pod";
-/// It listens only on the pod's loopback interface, which the API server reaches by port forwarding.
+/// A worker listens only on the pod's loopback interface, which the API server reaches by port forwarding.
 pub(super) const PORT: u16 = 7477;
 pub(super) const CREDENTIALS_FILE: &str = "/var/run/secrets/chaos/credentials.json";
 const RUN_LABEL: &str = "io.kafka-chaos.run";
@@ -18,7 +18,7 @@ const RUN_LABEL: &str = "io.kafka-chaos.run";
 /// After a pod is scheduled, this covers pulling its image.
 pub(super) const START_WITHIN: Duration = Duration::from_secs(300);
 
-/// Kubernetes removes a finished Job after this time. It lets the coordinator read why a pod failed.
+/// Kubernetes removes a finished Job after this delay, which lets the coordinator read why a pod failed.
 const KEPT_SECONDS: u32 = 10;
 
 /// An evicted worker is not replaced, so Karpenter and the Cluster Autoscaler must leave it alone.
@@ -116,7 +116,7 @@ impl JobSettings {
             "containers": [container],
             "volumes": [{ "name": "credentials", "secret": { "secretName": name(run) } }],
         });
-        // It ends pods that never start after the coordinator is gone. A running worker notices that by itself.
+        // The deadline ends pods that never start once the coordinator is gone. A running worker detects a lost coordinator itself.
         let deadline = plan.timeline().end_at.most.saturating_add(self.schedule_within + START_WITHIN + Duration::from_secs(3_600));
         let own = self.annotations.iter().map(|(key, value)| (key.as_str(), value.as_str()));
         let annotations: BTreeMap<&str, &str> = NO_EVICTION.into_iter().chain(own).collect();
@@ -124,7 +124,7 @@ impl JobSettings {
             "completionMode": "Indexed",
             "completions": count,
             "parallelism": count,
-            // A failed worker is neither replaced nor takes the others with it.
+            // A failed worker is not replaced and does not fail the other workers.
             "backoffLimitPerIndex": 0,
             "activeDeadlineSeconds": deadline.as_secs().min(u32::MAX.into()),
             "ttlSecondsAfterFinished": KEPT_SECONDS,
@@ -133,7 +133,7 @@ impl JobSettings {
         json!({ "apiVersion": "batch/v1", "kind": "Job", "metadata": self.metadata(run), "spec": spec })
     }
 
-    /// The Job owns it, so it is removed with the Job. `credentials` are in Base64.
+    /// The Job owns the Secret, so both are removed together. `credentials` are in Base64.
     pub(super) fn secret(&self, run: &str, job_uid: &str, credentials: &str) -> Value {
         let (mut metadata, (_, file)) = (self.metadata(run), CREDENTIALS_FILE.rsplit_once('/').unwrap_or_default());
         metadata["ownerReferences"] = json!([{ "apiVersion": "batch/v1", "kind": "Job", "name": name(run), "uid": job_uid }]);

@@ -23,7 +23,7 @@ pub(super) struct Pipes(Mutex<State>);
 struct State {
     open: BTreeMap<u64, (mpsc::UnboundedSender<Piece>, oneshot::Sender<Option<i64>>)>,
     next_id: u64,
-    /// Why no member can run any more.
+    /// Once set, the reason why no more members can be launched.
     closed: Option<String>,
 }
 
@@ -46,7 +46,7 @@ impl Pipes {
         Ok((id, outputs, exited))
     }
 
-    /// A supervisor that has ended no longer listens.
+    /// Send errors are ignored: the member's supervisor may already have ended.
     pub(super) fn deliver(&self, id: u64, report: MemberReport) {
         let decoded = |text| BASE64_STANDARD.decode(text).map(Into::into).map_err(io::Error::other);
         let (mut state, is_last) = (self.state(), matches!(report, MemberReport::Failed(_)));

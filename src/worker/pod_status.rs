@@ -1,4 +1,4 @@
-//! What a worker's pod says about itself. Pure.
+//! Interprets the status of a worker's pod. Pure.
 
 use serde_json::Value;
 
@@ -6,7 +6,7 @@ use super::last_line;
 use super::protocol::GREETING;
 use crate::cluster::kubernetes::{is_deleted, items, text};
 
-/// What registries say if another attempt cannot help.
+/// Registry errors for which a retry cannot help.
 const FINAL_PULL_ERRORS: [&str; 6] = ["not found", "manifest unknown", "does not exist", "denied", "unauthorized", "no such host"];
 
 #[derive(Debug, PartialEq, Eq)]
@@ -14,10 +14,10 @@ pub(super) enum PodStatus {
     Starting,
     /// An autoscaler may still add a node.
     Unschedulable(String),
-    /// The kubelet tries again, and limits the rate of pulls. It completes "the pod".
+    /// The kubelet retries with backoff. The text continues a sentence that starts with "the pod".
     PullFailed(String),
     Running,
-    /// It completes "the pod".
+    /// The text continues a sentence that starts with "the pod".
     Failed(String),
 }
 

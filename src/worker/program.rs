@@ -1,6 +1,6 @@
 //! `chaos worker`: runs a share of a plan's clients for one coordinator, and exits when that is gone.
 //!
-//! The stream and the events are handled on the main thread, so they do not delay the records of the runtime's threads.
+//! The stream and the events are handled on the main thread, so they do not delay the runtime threads that send records.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -38,15 +38,15 @@ use crate::record::sink::{self, FactSource};
 /// The coordinator connects as soon as a pod runs.
 const CONNECT_WITHIN: Duration = Duration::from_secs(30);
 
-/// Events that may wait for the stream.
+/// Capacity of the queue of events waiting for the stream.
 const EVENTS_MAX: usize = 1 << 20;
 const REPORTS_MAX: usize = 1_024;
 
 const BROKER_WITHIN: Duration = Duration::from_secs(8);
 
-/// `place` is the argument that the coordinator has passed: the worker's number, or that it runs in a pod.
+/// `placement` is the argument from the coordinator: the worker's number, or `IN_POD`.
 pub(crate) async fn run(place: &str) -> io::Result<()> {
-    // A task that panics would leave its producers out unnoticed.
+    // Exit on any panic. Otherwise the producers of a panicked task would stop unnoticed.
     let hook = std::panic::take_hook();
     std::panic::set_hook(Box::new(move |panic| {
         hook(panic);
@@ -79,7 +79,7 @@ struct Worker {
     clock: Clock,
     credentials: Option<ClientFiles>,
     access: OnceLock<Access>,
-    /// Overtakes `results`, so that a backlog of events delays neither pings nor members.
+    /// Has priority over `results`, so that a backlog of events delays neither pings nor members.
     urgent: mpsc::Sender<Report>,
     results: mpsc::Sender<Report>,
 }
@@ -153,7 +153,7 @@ impl Worker {
         }
     }
 
-    /// Follows the commands for the load, and returns the last report.
+    /// Executes the load commands and returns the last report.
     async fn load(&self, mut commands: mpsc::UnboundedReceiver<LoadCommand>) -> Result<Report, String> {
         let unexpected = || "a command arrived out of order".to_owned();
         let Some(LoadCommand::Prepare(assignment)) = commands.recv().await else { return Err(unexpected()) };
@@ -198,7 +198,7 @@ impl Worker {
         let drive = async {
             let drain = loop {
                 match commands.recv().await {
-                    // Records that were sent while the command travelled must count as due.
+                    // Records sent while the command was in flight must count as due.
                     Some(LoadCommand::StopSending(end)) => handles.iter().for_each(|of| of.stop_sending(Moment(end).max(self.clock.now()))),
                     Some(LoadCommand::Finish(drain)) => break drain,
                     _ => return Err(unexpected()),

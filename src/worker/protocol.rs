@@ -32,7 +32,7 @@ impl<S: AsyncRead + AsyncWrite + Send + Unpin> Stream for S {}
 /// From the coordinator. It can hold credentials, so it has no `Debug`.
 #[derive(Serialize, Deserialize)]
 pub(super) enum Command {
-    /// With the coordinator's time, which the response repeats.
+    /// Carries the coordinator's time, which the response echoes.
     Ping(u64),
     Load(LoadCommand),
     Launch {
@@ -46,7 +46,7 @@ pub(super) enum Command {
     },
 }
 
-/// In this order.
+/// Sent in the order of declaration.
 #[derive(Serialize, Deserialize)]
 pub(super) enum LoadCommand {
     Prepare(Box<Assignment>),
@@ -88,7 +88,7 @@ pub(super) enum Report {
         overdue: u64,
         sent_after: Option<u64>,
     },
-    /// Its clients are closed. Events and outcomes may still follow.
+    /// The worker's clients are closed. Events and outcomes may still follow.
     Drained,
     Producer(Producer),
     Done {
@@ -107,7 +107,7 @@ pub(super) enum MemberReport {
     Exited(Option<i64>),
 }
 
-/// A producer's entry of the ledger.
+/// A producer's ledger entry.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct Producer {
     group: String,
@@ -142,9 +142,9 @@ impl Producer {
     }
 }
 
-/// The stream of a worker of this version.
+/// The stream of a worker whose version has been checked.
 pub(super) struct Connection {
-    /// Its process or pod.
+    /// The worker's process or pod.
     pub(super) name: String,
     pub(super) stream: BufReader<Box<dyn Stream>>,
 }
@@ -180,7 +180,7 @@ async fn read_line(reader: &mut (dyn AsyncBufRead + Send + Unpin), line: &mut Ve
     Ok(())
 }
 
-/// `line` is a buffer. The parser's own message could quote a credential.
+/// `line` is a scratch buffer. The parser's error is discarded because it could quote a credential.
 pub(super) async fn receive<T: DeserializeOwned>(reader: &mut (dyn AsyncBufRead + Send + Unpin), line: &mut Vec<u8>) -> io::Result<T> {
     read_line(reader, line).await?;
     serde_json::from_slice(line).map_err(|_| io::Error::other("a message was invalid; both sides must be the same build of chaos"))

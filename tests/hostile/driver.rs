@@ -1,4 +1,4 @@
-//! A whole producer among brokers that mean harm, in virtual time.
+//! A complete producer against hostile brokers, in virtual time.
 
 use std::io;
 use std::sync::{Arc, Mutex};
@@ -21,15 +21,15 @@ use super::fake_broker::{Call, Reply, messages, prefixed, serve};
 use super::samples::{api_versions, metadata};
 use super::{alone, peak_bytes_of};
 
-/// Memory that a client may take beside its buffers, whatever its brokers send.
+/// Memory that a client may use in addition to its buffers, whatever its brokers send.
 const BYTES_MAX: usize = 8 * 1024 * 1024;
 
-/// Connects to a broker that answers one request in `honesty` well and spoils the others.
+/// Connects to a broker that sends a valid response with probability `valid_ratio`, and a corrupt one otherwise.
 #[derive(Clone, Debug)]
 struct HostileConnector {
     random: Arc<Mutex<ChaCha8Rng>>,
     honesty: f64,
-    /// The newest Produce version that it speaks.
+    /// The highest Produce version that the broker supports.
     produce_max: i16,
     /// Requests that no producer should send.
     absurd: Arc<Mutex<Vec<String>>>,
@@ -78,11 +78,11 @@ impl HostileConnector {
     }
 }
 
-/// What a hostile broker sends instead.
+/// Corrupts a valid response frame.
 fn spoilt(honest: &[u8], random: &mut ChaCha8Rng) -> Bytes {
     let mut frame = honest.to_vec();
     match random.random_range(0..5) {
-        // The right correlation id, and then anything.
+        // The correct correlation ID, followed by random bytes.
         0 => {
             frame.truncate(4);
             let more = random.random_range(0..200);
@@ -95,15 +95,15 @@ fn spoilt(honest: &[u8], random: &mut ChaCha8Rng) -> Bytes {
             }
         }
         2 => frame.truncate(random.random_range(4..frame.len())),
-        // No frame at all.
+        // Random bytes without framing.
         3 => return (0..random.random_range(1..400)).map(|_| random.next_u32() as u8).collect(),
-        // A length that is never delivered.
+        // A length prefix whose bytes never arrive.
         _ => return Bytes::from_static(&[7, 0xff, 0xff, 0xff, 0, 0, 0, 0]),
     }
     prefixed(&frame)
 }
 
-/// Marks of records with whether they were acknowledged, in the order of their outcomes.
+/// Each record's mark and whether it was acknowledged, in order of completion.
 #[derive(Debug, Default)]
 struct Outcomes(Mutex<Vec<(u64, bool)>>);
 
@@ -116,8 +116,8 @@ impl ClientObserver for Outcomes {
     }
 }
 
-/// Sends for some (virtual) seconds, closes, and wants one outcome for every record that was taken. How many were, and how many of these were
-/// acknowledged.
+/// Sends for a few virtual seconds, closes the producer, and asserts exactly one outcome per accepted record. Returns the numbers of
+/// accepted and acknowledged records.
 async fn live_among_enemies(seed: u64, honesty: f64) -> (usize, usize) {
     let random = Arc::new(Mutex::new(ChaCha8Rng::seed_from_u64(seed)));
     let outcomes = Arc::new(Outcomes::default());
@@ -127,7 +127,7 @@ async fn live_among_enemies(seed: u64, honesty: f64) -> (usize, usize) {
     let config = ProducerConfig::from_properties(&properties.into()).unwrap();
     let bootstrap = vec![HostPort::new("broker", 9092)];
     let clock = Clock::real();
-    // Topics by their names, and by their ids.
+    // Version 12 identifies topics by name, version 13 by ID.
     let produce_max = if seed.is_multiple_of(2) { 12 } else { 13 };
     let absurd = Arc::new(Mutex::new(Vec::new()));
     let connector = HostileConnector { random, honesty, produce_max, absurd: Arc::clone(&absurd) };

@@ -1,4 +1,4 @@
-//! The frame reader and every decoder against spoilt bytes.
+//! Feeds corrupt bytes to the frame reader and every decoder.
 
 use bytes::Bytes;
 use kafka_chaos::kafka::wire::frame::{FRAME_BYTES_MAX, FrameReader};
@@ -7,11 +7,11 @@ use proptest::prelude::*;
 use super::samples::{self, Sample, metadata};
 use super::{alone, peak_bytes_of};
 
-/// What decoding may take per byte of the frame (the codec's structs are wider than what they stand for on the wire), and besides.
+/// Memory limit for decoding: a factor per frame byte (the codec's structs are larger than their wire form), plus a constant.
 const BYTES_PER_BYTE_MAX: usize = 48;
 const BYTES_BESIDES_MAX: usize = 64 * 1024;
 
-/// Decodes, and holds the memory that it took against the frame's size.
+/// Decodes the frame and checks peak memory against the frame's size.
 fn decode_within_bounds(sample: &Sample, frame: Vec<u8>) -> bool {
     let most = frame.len() * BYTES_PER_BYTE_MAX + BYTES_BESIDES_MAX;
     let frame = Bytes::from(frame);
@@ -24,7 +24,7 @@ fn decode_within_bounds(sample: &Sample, frame: Vec<u8>) -> bool {
 #[test]
 fn no_count_at_any_place_makes_room_for_what_is_not_there() {
     let _alone = alone();
-    // As a length of four bytes, of two, and as varints: full, and one that is just too long.
+    // Huge counts as 32-bit and 16-bit lengths, as the largest varint, and as an overlong varint.
     let counts: [&[u8]; 6] =
         [&[0x7f, 0xff, 0xff, 0xff], &[0x00, 0x0f, 0xff, 0xff], &[0xff; 4], &[0x7f, 0xff], &[0xff, 0xff, 0xff, 0xff, 0x0f], &[0xff; 10]];
     for sample in samples::all() {
@@ -53,7 +53,7 @@ fn a_large_honest_answer_takes_memory_in_proportion() {
 
 const CASES: u32 = 400;
 
-// Each holds the lock while values are made up too: the count is the process's.
+// The property tests also hold the lock while generating values, because allocations are counted process-wide.
 
 #[test]
 fn random_bytes_are_refused_or_read_within_bounds() {
@@ -100,7 +100,7 @@ fn the_frame_reader_keeps_no_more_than_it_was_given() {
     });
 }
 
-/// Bytes of the frames that come of these pieces, up to the first impossible length.
+/// Total size of the frames in these chunks, up to the first invalid length.
 fn read_all(pieces: &[Vec<u8>]) -> usize {
     let mut reader = FrameReader::default();
     let mut framed = 0;

@@ -1,4 +1,4 @@
-//! The controller's log against spoilt bytes: batches, the records in them, and what they do to an image.
+//! Feeds a corrupt metadata log to the batch reader, the record decoder and the metadata image.
 
 use bytes::{BufMut, Bytes, BytesMut};
 use kafka_chaos::kafka::raft::image::Image;
@@ -8,15 +8,15 @@ use proptest::prelude::*;
 
 use super::{alone, peak_bytes_of};
 
-/// What reading may take per byte of the log, and besides.
+/// Memory limit for reading: a factor per log byte, plus a constant.
 const BYTES_PER_BYTE_MAX: usize = 48;
 const BYTES_BESIDES_MAX: usize = 64 * 1024;
-/// Bytes of a batch before its first record, and where its checksum and what that covers begin.
+/// Size of the batch header, position of the checksum, and start of the range that it covers.
 const HEADER_BYTES: usize = 61;
 const CHECKSUM_AT: usize = 17;
 const CHECKED_FROM: usize = 21;
 
-/// Values of records as controllers write them: a topic, two partitions, their change, a broker's registration and change, a property.
+/// Record values as controllers write them: a topic, two partitions, a partition change, a broker registration and its change, a config.
 fn values() -> Vec<Vec<u8>> {
     let topic_id = [7; 16];
     let brokers = |count: u8| [vec![count + 1], (0..count).flat_map(|id| [0, 0, 0, id]).collect()].concat();
@@ -42,7 +42,7 @@ fn values() -> Vec<Vec<u8>> {
     ]
 }
 
-/// A batch of all of them.
+/// One batch that contains all of `values`.
 pub(crate) fn batches() -> Bytes {
     let mut records = BytesMut::new();
     for (delta, value) in (0_u8..).zip(values()) {
@@ -72,7 +72,7 @@ fn varint(mut value: usize) -> Vec<u8> {
     bytes
 }
 
-/// One who means harm writes a checksum that fits.
+/// Recomputes the checksum, as a hostile broker would.
 fn with_checksum(mut batch: Vec<u8>) -> Bytes {
     if batch.len() > CHECKED_FROM {
         let checksum = crc32c::crc32c(&batch[CHECKED_FROM..]);
@@ -81,7 +81,7 @@ fn with_checksum(mut batch: Vec<u8>) -> Bytes {
     batch.into()
 }
 
-/// Reads a log as the tail does; how many records went into the image.
+/// Reads a log as the metadata log tailer does. Returns the number of records replayed into the image.
 fn read(mut log: Bytes) -> usize {
     let (mut image, mut replayed) = (Image::default(), 0);
     while let Ok(Some(batch)) = next_batch(&mut log) {

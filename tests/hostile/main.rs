@@ -1,6 +1,6 @@
-//! Bytes from a broker that means harm: nothing panics, hangs, or takes more memory than its frame can account for.
+//! Input from a hostile broker must not cause a panic, a hang, or memory use out of proportion to the frame.
 //!
-//! A binary of its own, because it counts what the whole process allocates.
+//! This is a separate binary because it counts the allocations of the whole process.
 
 #![allow(clippy::unwrap_used, reason = "a test may panic")]
 
@@ -25,7 +25,7 @@ fn alone() -> MutexGuard<'static, ()> {
     MEASURING.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// Runs `work`; returns by how much the process's memory rose above where it was, at most.
+/// Runs `work` and returns the peak increase in the process's allocated memory.
 fn peak_bytes_of(work: impl FnOnce()) -> usize {
     let before = ALLOCATIONS.current_usage();
     ALLOCATIONS.reset_peak_usage();

@@ -1,4 +1,4 @@
-//! Well-formed responses of every kind, to be spoilt.
+//! Well-formed responses of every kind, for the tests to corrupt.
 
 use bytes::Bytes;
 use kafka_chaos::kafka::wire::frame::decode_response;
@@ -51,7 +51,7 @@ use uuid::Uuid;
 use super::fake_broker::encode;
 use super::fake_broker::messages::{self, text};
 
-/// A response frame without its length prefix, and what reads it.
+/// A response frame without its length prefix, and its decoder.
 pub(crate) struct Sample {
     pub(crate) what: String,
     pub(crate) frame: Bytes,
@@ -60,7 +60,7 @@ pub(crate) struct Sample {
 }
 
 impl Sample {
-    /// Whether these bytes are read as such a response.
+    /// Whether `frame` decodes as this kind of response.
     pub(crate) fn reads(&self, frame: Bytes) -> bool {
         (self.decode)(frame, self.version)
     }
@@ -87,7 +87,7 @@ fn name(of: &str) -> TopicName {
     TopicName(text(of))
 }
 
-/// What a broker speaks, Produce up to this version.
+/// The broker's supported versions, with Produce up to `produce_max`.
 pub(crate) fn api_versions(produce_max: i16) -> ApiVersionsResponse {
     messages::api_versions(&[
         (ApiKey::Produce, 0, produce_max),
