@@ -1,4 +1,4 @@
-//! What the command line adds to a plan: the application after `--`, and topics. It is added as text, so the stored plan is complete.
+//! Adds the application after `--` and `--topic` options to a plan. They are appended as text, so the stored plan is complete.
 
 use std::collections::BTreeSet;
 

@@ -1,7 +1,7 @@
 //! Copies the files that `config-file` names into the plan's text, as `[[config-files]]` tables.
 //!
-//! The text is then complete: checking, varying, storing and resuming it need no file. A value is copied only if its property is known
-//! and is no secret, so nothing else can reach a diagnostic or a result. Not here: what the properties mean (`check::properties`).
+//! The text is then self-contained: checking, varying, storing and resuming it need no other file. A value is copied only if its property
+//! is known and not a secret, so nothing else can reach a diagnostic or a result. `crate::properties` interprets the values.
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -24,12 +24,12 @@ const NAME_BYTES_MAX: usize = 200;
 /// A longer name without a separator is more likely a line of a private key.
 const WORD_BYTES_MAX: usize = 24;
 
-/// The text of the plan at `plan`, followed by a copy of each file that it names and does not hold yet.
+/// The text of the plan at `plan`, followed by a copy of each file that it names and has not embedded yet.
 pub(crate) fn embed(plan: &Path, text: &str) -> Result<String, Problems> {
     embed_for(plan, text, &[text])
 }
 
-/// The same, for the files that any of these variants of the text names.
+/// Like `embed`, for the files that any variant of the text names.
 pub(crate) fn embed_for(plan: &Path, text: &str, variants: &[impl AsRef<str>]) -> Result<String, Problems> {
     let (mut copies, mut bytes) = (BTreeMap::new(), text.len());
     for variant in variants.iter().map(AsRef::as_ref) {
@@ -58,7 +58,7 @@ pub(crate) fn embed_for(plan: &Path, text: &str, variants: &[impl AsRef<str>]) -
     Ok(copies.values().fold(text.to_owned(), |text, copy| text + copy))
 }
 
-/// The files that a plan names and holds no copy of. Invalid TOML names none; the plan's check reports it.
+/// The files that a plan names but has not embedded. Invalid TOML yields none, and is reported when the plan is checked.
 fn missing(text: &str) -> Vec<(String, Range<usize>)> {
     let Ok(root) = DeTable::parse(text) else { return Vec::new() };
     let strings = |section: &str, key: &str| -> Vec<(String, Range<usize>)> {

@@ -99,7 +99,7 @@ fn in_value(value: &mut DeValue<'_>, kind: &Kind, prefix: &str) {
         (Kind::TopicList, DeValue::Array(items)) => items.iter_mut().for_each(|item| in_value(item.get_mut(), &TOPIC_NAME, prefix)),
         (Kind::Text { what, .. }, DeValue::String(name)) if *what == TOPIC_NAME.what() => name.to_mut().insert_str(0, prefix),
         (Kind::Target | Kind::Sender | Kind::Text { pattern: CONDITION_PATTERN, .. }, DeValue::String(text)) => {
-            // Every role of the form NAME(TOPIC/PARTITION). That of a transaction coordinator has a group instead.
+            // Prefixes every role of the form NAME(TOPIC/PARTITION), except a transaction coordinator, which names a group.
             if let Some(length) = words::call(text).filter(|_| Coordinator::parse(text).is_none()).map(|(role, ..)| role.len()) {
                 text.to_mut().insert_str(length + 1, prefix);
             }

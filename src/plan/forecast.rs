@@ -1,7 +1,6 @@
-//! What a run will be like, as far as a plan tells before anything runs: records, connections, Metadata requests, memory.
+//! Estimates a run's records, connections, Metadata requests and memory from the plan alone, for `chaos run --dry-run`.
 //!
-//! Pure arithmetic over the plan and its time line, with the expected times. Not here: what steps cause, which is what a run is for; ports,
-//! which `cluster` knows. Called by `chaos run --dry-run`.
+//! It uses the timeline's expected times and ignores the effects of steps.
 
 use std::num::NonZeroU32;
 use std::time::Duration;
@@ -12,57 +11,57 @@ use crate::model::{Active, EngineKind, Load, ProducerGroup, RequesterGroup};
 /// `metadata.max.age.ms` where a group does not set it.
 const METADATA_MAX_AGE_MS: u64 = 300_000;
 
-/// A plan's figures before the run.
+/// Estimates for a plan, before it runs.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Forecast {
-    /// Nodes to start, those that join later included.
+    /// Number of nodes to start, including those that join later.
     pub nodes: usize,
-    /// Memory limits of all of them together, in bytes.
+    /// Sum of the nodes' memory limits, in bytes.
     pub memory_bytes: u64,
-    /// Groups of producers, in plan order.
+    /// Producer groups, in plan order.
     pub groups: Vec<GroupForecast>,
-    /// Groups of requesters, in plan order.
+    /// Requester groups, in plan order.
     pub requesters: Vec<RequesterForecast>,
-    /// Consumers.
+    /// Number of consumers, including the members of consumer groups.
     pub consumers: u64,
-    /// Most connections of them: each has one to every broker to read, and one to ask who leads.
+    /// Maximum number of consumer connections, for fetching and for metadata.
     pub consumer_connections_max: u64,
 }
 
-/// A group of producers before the run.
+/// Estimates for a producer group.
 #[derive(Clone, Debug, PartialEq)]
 pub struct GroupForecast {
-    /// Its name.
+    /// The group's name.
     pub name: String,
-    /// How many producers.
+    /// Number of producers.
     pub producers: u32,
-    /// How many clients they send through.
+    /// Number of clients that the producers send through.
     pub clients: u32,
-    /// Records per second while the group sends; in a closed loop the most. `None`: as many as clients and brokers can.
+    /// Records per second while the group sends; an upper bound in a closed loop. `None` if the rate is unlimited.
     pub records_per_second: Option<f64>,
-    /// Bytes of their values per second; `None` likewise.
+    /// Value bytes per second. `None` if the rate is unlimited or the value size is unknown.
     pub bytes_per_second: Option<f64>,
-    /// For how long it sends, by the expected times.
+    /// Expected duration of sending.
     pub sends_for: Duration,
-    /// Records that become due in that time; `None` if their number depends on how fast they are taken.
+    /// Records scheduled in that time. `None` if the number depends on throughput.
     pub records: Option<f64>,
-    /// Most connections: each client may have one to each broker, and to begin with one by its bootstrap list.
+    /// Maximum number of connections: each client may have one per broker, plus a bootstrap connection.
     pub connections_max: u64,
-    /// Metadata requests in peace, from each client's start to the end of the run: one for each topic, and those for age. `None`: the client has
-    /// rules of its own.
+    /// Metadata requests in steady state, from each client's start to the end of the run: one per topic, plus the refreshes for
+    /// `metadata.max.age.ms`. `None` if the client follows other rules.
     pub metadata_requests: Option<u64>,
 }
 
-/// A group of requesters before the run.
+/// Estimates for a requester group.
 #[derive(Clone, Debug, PartialEq)]
 pub struct RequesterForecast {
-    /// Its name.
+    /// The group's name.
     pub name: String,
-    /// How many requesters, each with one connection.
+    /// Number of requesters, each with one connection.
     pub requesters: u32,
-    /// Metadata requests per second while the group asks.
+    /// Metadata requests per second while the group is active.
     pub requests_per_second: f64,
-    /// Metadata requests that become due in the run.
+    /// Metadata requests scheduled during the run.
     pub metadata_requests: f64,
 }
 
@@ -83,14 +82,14 @@ impl Forecast {
         }
     }
 
-    /// Clients of all kinds.
+    /// Total number of clients of all kinds.
     #[must_use]
     pub fn clients(&self) -> u64 {
         let producers: u64 = self.groups.iter().map(|group| u64::from(group.clients)).sum();
         producers + self.consumers + self.requesters.iter().map(|group| u64::from(group.requesters)).sum::<u64>()
     }
 
-    /// Most connections of all clients together.
+    /// Maximum number of connections of all clients.
     #[must_use]
     pub fn connections_max(&self) -> u64 {
         let producers: u64 = self.groups.iter().map(|group| group.connections_max).sum();
@@ -102,7 +101,7 @@ fn producers(group: &ProducerGroup, value_bytes: Option<usize>, brokers: u64, en
     let clients = group.share.map_or(group.count, |share| group.count.div_ceil(share.get()));
     let count = f64::from(group.count);
     let sends_for = within(&group.active, end);
-    // What the ramp takes from all producers together, as a length of the whole group's.
+    // Producer-seconds of sending, allowing for the ramp.
     let sending = producer_seconds(group, sends_for);
     let records_per_second = match group.load {
         Load::Open { rate_per_second, .. } => Some(rate_per_second * count),
@@ -123,12 +122,12 @@ fn producers(group: &ProducerGroup, value_bytes: Option<usize>, brokers: u64, en
     }
 }
 
-/// From its first producer's start.
+/// When a producer starts, relative to the group's first producer.
 fn start_of(group: &ProducerGroup, producer: u32) -> Duration {
     group.ramp.mul_f64(f64::from(producer) / f64::from(group.count.max(1)))
 }
 
-/// For how many seconds its producers send, all together.
+/// Total sending time of the group's producers, in seconds.
 fn producer_seconds(group: &ProducerGroup, sends_for: Duration) -> f64 {
     if group.ramp.is_zero() {
         return f64::from(group.count) * sends_for.as_secs_f64();
@@ -136,8 +135,8 @@ fn producer_seconds(group: &ProducerGroup, sends_for: Duration) -> f64 {
     (0..group.count).map(|producer| sends_for.saturating_sub(start_of(group, producer)).as_secs_f64()).sum()
 }
 
-/// In peace: a client asks once for each new topic, and again whenever what it knows is too old, whether or not it sends. It is made when its
-/// first producer starts, and lives until the run ends.
+/// In steady state, a client sends one request per new topic and another whenever its metadata expires, even if it is idle. It lives from
+/// the start of its first producer to the end of the run.
 fn metadata_requests(group: &ProducerGroup, clients: u32, end: Duration) -> Option<u64> {
     if group.engine == EngineKind::Librdkafka {
         return None;
@@ -164,7 +163,7 @@ fn requesters(group: &RequesterGroup, end: Duration) -> RequesterForecast {
     }
 }
 
-/// How much of the run a group is at work.
+/// How long a group is active during the run.
 fn within(active: &Active, end: Duration) -> Duration {
     active.until.unwrap_or(end).min(end).saturating_sub(active.from)
 }
@@ -215,7 +214,7 @@ mod tests {
     fn producers_that_start_later_send_and_ask_less() {
         let late = "active = { from = \"25s\" }\nconfig = { \"metadata.max.age.ms\" = 2000 }\n";
         let group = group(&format!("count = 4\nrate = \"5/s\"\nramp = \"8s\"\n{late}"));
-        // Of 45 s they live for 20, 18, 16 and 14.
+        // They live for 20, 18, 16 and 14 s of the 45 s.
         assert_eq!((group.sends_for, group.records), (Duration::from_secs(20), Some(5.0 * 68.0)));
         assert_eq!(group.metadata_requests, Some(10 + 9 + 8 + 7 + 4 * 2));
         // The last two would start after the end.

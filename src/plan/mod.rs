@@ -1,11 +1,11 @@
-//! Plans: the TOML that says which cluster, which load and which steps.
+//! Plans: the TOML files that define a run's cluster, load and steps.
 //!
 //! ```text
 //! text -> syntax (tree with places) -> raw (by the grammar) -> check (finds all problems) -> Scenario (nothing left to guess)
 //!   \-> vary: the same text with other values, for comparisons
 //! ```
 //!
-//! Not here: running anything. Called by `cli` and `run`; `step` reads the arguments of steps.
+//! `step` parses the arguments of steps.
 
 pub(crate) mod built_in;
 pub(crate) mod canary;
@@ -50,7 +50,7 @@ pub use crate::model::units;
 pub use crate::properties::producer_config;
 pub(crate) use scenario::Scenario;
 
-/// Largest plan that is read: more is no plan, but a wrong file.
+/// The maximum size of a plan. A larger file is assumed to be the wrong file.
 const PLAN_BYTES_MAX: u64 = 1 << 20;
 
 /// A plan that can run, with the problems that do not prevent it.
@@ -60,25 +60,25 @@ pub(crate) struct Parsed {
     pub(crate) warnings: Problems,
 }
 
-/// Why there is no plan.
+/// Why a plan could not be loaded.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum PlanError {
     /// The file could not be read.
     #[error("cannot read the plan {path}: {source}", path = path.display())]
     Unreadable {
-        /// Which file.
+        /// The plan's path.
         path: PathBuf,
-        /// Why.
+        /// The underlying I/O error.
         source: io::Error,
     },
-    /// The plan has problems; warnings are among them.
+    /// The plan has errors. The list also includes its warnings.
     #[error(transparent)]
     Invalid(#[from] Problems),
 }
 
 impl PlanError {
-    /// The error for a terminal: all problems with their places. No line end after the last.
+    /// Formats the error for a terminal, with the location of each problem and no trailing newline.
     #[must_use]
     pub fn render(&self, colour: bool) -> String {
         match self {
@@ -155,18 +155,18 @@ fn sha256(text: &str) -> String {
     hex(&Sha256::digest(text.as_bytes()))
 }
 
-/// Whether `chaos` can run this version of Kafka.
+/// Checks that `chaos` can run this version of Kafka.
 ///
 /// # Errors
-/// What is wrong with it, and a hint.
+/// The reason that the version is rejected, with a hint.
 pub fn check_kafka_version(text: &str) -> Result<(), String> {
     release::kafka_version(text).map_err(|(wrong, hint)| format!("{wrong}; {hint}"))
 }
 
-/// A listener's address, written `host:port`, with brackets around an IPv6 address.
+/// Parses a listener address: `host:port`, with brackets around an IPv6 address.
 ///
 /// # Errors
-/// How it is to be written.
+/// A description of the expected format.
 pub fn check_host_port(text: &str) -> Result<HostPort, String> {
     words::host_port(text).ok_or_else(|| "write HOST:PORT, such as 127.0.0.1:9092 or [::1]:9092".to_owned())
 }

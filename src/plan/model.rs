@@ -1,4 +1,4 @@
-//! A checked plan: no optional values left to guess, no spans, every name resolved.
+//! The types of a checked plan: defaults are applied, names are resolved and spans are gone.
 
 pub use crate::compat::action::{Action, Step};
 pub use crate::compat::action::{Condition, Target};

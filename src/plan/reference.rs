@@ -1,8 +1,5 @@
-//! The reference of plans as a page in Markdown: every table, key and metric. Made from the grammar, like the schema, so that it cannot
-//! fall behind.
-//!
-//! Not here: why one would want a key, and what follows from it; that is for `docs/plans.md`. Called by `chaos plan reference`;
-//! `docs/reference/plan.md` is its output.
+//! Generates the plan reference, `docs/reference/plan.md`, for `chaos plan reference`. It is derived from the grammar, so it cannot become
+//! outdated.
 
 use std::fmt::Write as _;
 
@@ -59,7 +56,7 @@ codecs are always available.
 |---|---|---|
 ";
 
-/// The page, with a line end.
+/// The Markdown page, with a trailing newline.
 #[must_use]
 pub fn text() -> String {
     let mut page = HEAD.to_owned();
@@ -131,7 +128,7 @@ fn property_values(value: Value) -> String {
     }
 }
 
-/// All tables, each before those that it holds, as a reader meets them.
+/// All tables, in breadth-first order.
 fn tables() -> Vec<&'static Table> {
     let mut found: Vec<&'static Table> = vec![&PLAN];
     let mut next = 0;
@@ -146,7 +143,7 @@ fn tables() -> Vec<&'static Table> {
     found
 }
 
-/// The table that a value is, or is a list of.
+/// The table type of a value, or of its elements.
 fn below(kind: &Kind) -> Option<&'static Table> {
     match kind {
         Kind::Table(table) | Kind::Tables(table) => Some(table),
@@ -174,7 +171,7 @@ fn section(page: &mut String, table: &Table) {
     page.push('\n');
 }
 
-/// A row of a table; a bar inside a cell would end it.
+/// Appends a table row, escaping `|` inside cells.
 fn row(page: &mut String, cells: &[&str]) {
     page.push('|');
     for cell in cells {
@@ -185,7 +182,7 @@ fn row(page: &mut String, cells: &[&str]) {
     page.push('\n');
 }
 
-/// A table's heading: as plans write it where they write it as a section.
+/// A table's heading. Sections use their TOML header.
 fn title(table: &Table) -> String {
     match table.id {
         "plan" => "Top-level keys".to_owned(),
@@ -195,13 +192,13 @@ fn title(table: &Table) -> String {
     }
 }
 
-/// The place that a link to a table names: its heading's letters.
+/// The Markdown anchor of a table's heading.
 fn anchor(table: &Table) -> String {
     let letters = title(table).to_lowercase().replace(' ', "-");
     letters.chars().filter(|letter| letter.is_ascii_alphanumeric() || *letter == '-').collect()
 }
 
-/// Keys of which one is chosen.
+/// Describes a set of mutually exclusive keys.
 fn choice(choice: &OneOf) -> String {
     let keys = list(choice.keys);
     format!("Set {} one of {keys}.", if choice.required { "exactly" } else { "at most" })
@@ -216,7 +213,7 @@ fn absent(key: &Key) -> String {
     }
 }
 
-/// What a key takes, for the reader of the table.
+/// Describes the values that a key accepts.
 fn takes(kind: &Kind) -> String {
     match kind {
         Kind::Integer { min, max } if *max == i64::MAX as u64 => format!("{min} or more"),

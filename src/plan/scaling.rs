@@ -11,12 +11,12 @@ pub(super) const PRODUCERS_MAX: u64 = 100_000;
 #[derive(Debug)]
 pub(crate) struct Scaling {
     is_of_rate: bool,
-    /// Each with its producers and their rate.
+    /// Name, producer count and rate per producer of each group.
     groups: Vec<(String, u32, f64)>,
 }
 
 impl Scaling {
-    /// Of all producer groups, or of the named ones.
+    /// Selects the named producer groups, or all of them if `names` is empty.
     pub(crate) fn of(plan: &Scenario, is_of_rate: bool, names: &[String]) -> Result<Self, String> {
         let all: Vec<&str> = plan.producers.iter().map(|group| group.name.as_str()).collect();
         if all.is_empty() {

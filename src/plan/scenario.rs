@@ -27,7 +27,7 @@ pub(crate) struct Scenario {
     pub(crate) rules: Vec<RuleSpec>,
     /// A prefix that applications do not see.
     pub(crate) namespace: Option<String>,
-    /// By the name of the producer group. The others send binary values.
+    /// Templates and files, by producer group name. Other groups send binary values.
     pub(crate) contents: BTreeMap<String, ContentSpec>,
     pub(crate) effects: Effects,
     /// The producer and consumer groups with `observe = "wire"`.
@@ -54,7 +54,7 @@ pub(crate) struct Scenario {
 }
 
 impl Scenario {
-    /// Where its relative paths start.
+    /// The base directory of its relative paths.
     pub(crate) fn directory(&self) -> PathBuf {
         self.own_directory.clone().unwrap_or_else(|| Path::new(&self.source.path).parent().unwrap_or(Path::new("")).to_owned())
     }
@@ -71,7 +71,7 @@ impl Scenario {
         self.effects.programs().map(|(name, _)| name).next().or(registering.map(|(group, _)| group.as_str()))
     }
 
-    /// Begins the names of the run's topics, groups and transactional IDs. It is empty if the run has the cluster to itself.
+    /// The prefix of the run's topics, groups and transactional IDs. It is empty if the run has the cluster to itself.
     pub(crate) fn prefix(&self) -> String {
         self.existing.as_ref().map(|existing| existing.prefix.clone()).or_else(|| self.namespace.clone()).unwrap_or_default()
     }

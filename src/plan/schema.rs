@@ -1,7 +1,6 @@
-//! The JSON Schema of plans, for editors: made from the grammar, so that both know the same keys.
+//! Generates the JSON Schema of plans, `plans/plan.schema.json`, from the grammar, for `chaos plan schema`.
 //!
-//! It says what a schema can say: names, types, bounds, which keys exclude each other. Whether a topic exists is for `chaos plan check`.
-//! Called by `chaos plan schema`; `plans/plan.schema.json` is its output.
+//! It covers names, types, bounds and mutually exclusive keys. Cross-references, such as whether a topic exists, need `chaos plan check`.
 
 use std::collections::BTreeSet;
 
@@ -27,7 +26,7 @@ pub fn schema() -> Value {
     root
 }
 
-/// The schema as text, with a line end.
+/// The schema as text, with a trailing newline.
 #[must_use]
 pub fn text() -> String {
     format!("{:#}\n", schema())
@@ -52,7 +51,7 @@ fn table(grammar: &Table, definitions: &mut Map<String, Value>) -> Value {
     schema
 }
 
-/// Exactly one of the keys, or not two of them.
+/// Exactly one of the keys if `required`, otherwise not all of them together.
 fn one_of(keys: &[&str], required: bool) -> Value {
     if required {
         return json!({ "oneOf": keys.iter().map(|key| json!({ "required": [key] })).collect::<Vec<_>>() });
@@ -119,7 +118,7 @@ fn property_value() -> Value {
     json!({ "type": ["string", "number", "boolean", "object"] })
 }
 
-/// A reference to a table, whose definition is added if it is new: `repeat` holds steps, which hold `repeat`.
+/// A `$ref` to a table. The definition is registered before it is built, because `repeat` and steps are mutually recursive.
 fn reference(grammar: &Table, definitions: &mut Map<String, Value>) -> Value {
     if !definitions.contains_key(grammar.id) {
         definitions.insert(grammar.id.to_owned(), Value::Null);

@@ -1,6 +1,4 @@
-//! A checked plan for people and for scripts: cluster, topics, groups, and when each step fires.
-//!
-//! Pure: makes text and JSON, prints nothing. Called by `chaos plan show`.
+//! Renders a checked plan as text or JSON for `chaos plan show`. Pure.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -23,7 +21,7 @@ use crate::model::{ContentSpec, ValueSpec};
 
 pub use crate::compat::plan::{json, text};
 
-/// The plan as text, with a line end.
+/// The plan as text, with a trailing newline.
 pub(crate) fn to_text(plan: &Scenario) -> String {
     let mut lines = vec![format!("{} (seed {})", plan.name, plan.seed)];
     if !plan.about.is_empty() {
@@ -49,10 +47,10 @@ pub(crate) fn to_text(plan: &Scenario) -> String {
     lines.join("\n") + "\n"
 }
 
-/// How many topics of a group are named.
+/// The maximum number of topic names listed for a group.
 const NAMES_SHOWN_MAX: usize = 4;
 
-/// Lines of a section beside its name.
+/// Appends a section's lines, with its name in the left column.
 fn section(lines: &mut Vec<String>, name: &str, body: Vec<String>) {
     for (index, line) in body.into_iter().enumerate() {
         lines.push(format!("{:<10} {line}", if index == 0 { name } else { "" }));
@@ -102,7 +100,7 @@ pub(super) fn properties(config: &BTreeMap<String, String>) -> Option<String> {
     (!each.is_empty()).then(|| each.join(", "))
 }
 
-/// Topics alike that follow each other take one line.
+/// Consecutive topics with the same settings share a line.
 fn topics(topics: &[TopicSpec]) -> Vec<String> {
     let alike = |a: &TopicSpec, b: &TopicSpec| a.partitions == b.partitions && a.replication == b.replication && a.config == b.config;
     let line = |chunk: &[TopicSpec]| {
@@ -164,12 +162,12 @@ fn consumer(group: &ConsumerGroup) -> String {
     format!("{}: reads {topics}", group.name)
 }
 
-/// Only what is not usual.
+/// Empty unless the audit is disabled.
 fn audit(plan: &Scenario) -> Vec<String> {
     if plan.audit.is_on { Vec::new() } else { vec!["disabled: lost and duplicated records are not detected".to_owned()] }
 }
 
-/// When a group is at work; `None`: all the time.
+/// Describes when a group is active. `None` if it always is.
 fn active(active: &Active) -> Option<String> {
     let until = active.until.map_or_else(|| "the end".to_owned(), show_duration);
     (active.until.is_some() || active.from > Duration::ZERO).then(|| format!("from {} until {until}", show_duration(active.from)))
@@ -213,7 +211,7 @@ fn event(at: &str, what: &str) -> String {
     format!("{at:>9}  {what}")
 }
 
-/// A time to the second, with a mark where it is only expected.
+/// Formats a time. An estimate is truncated to seconds and marked with `~`.
 fn about(at: Estimate) -> String {
     if at.least == at.most { show_duration(at.expected) } else { format!("~{}", show_duration(Duration::from_secs(at.expected.as_secs()))) }
 }
@@ -230,7 +228,7 @@ fn rounds(step: &Timed, depth: usize) -> Vec<String> {
     lines
 }
 
-/// The same for scripts. Times are milliseconds from the start of the load, and sizes are bytes.
+/// The plan as JSON. Times are milliseconds from the start of the load, and sizes are bytes.
 pub(crate) fn to_json(plan: &Scenario) -> Value {
     let timeline = plan.timeline();
     let transactions: BTreeMap<_, _> = plan.transactions.iter().map(|(name, spec)| (name, show_groups::transaction_json(spec))).collect();
@@ -321,7 +319,7 @@ fn group_json(group: &ProducerSpec, value_bytes: Option<usize>) -> Value {
     value
 }
 
-/// A step; inside `repeat` its time counts from the start of the round.
+/// Inside `repeat`, a step's time is relative to the start of the round.
 fn step_json(step: &Timed, at: Option<Estimate>) -> Value {
     let mut value = json!({ "action": step.operation.kind.name, "what": step.operation.summary, "line": step.line });
     match at {

@@ -1,4 +1,4 @@
-//! The plans of `chaos suite` and of a hunt's trials: faults against the user's applications. Called by `cli`.
+//! Generates the plans of `chaos suite` and of a hunt's trials, which inject faults against the user's applications.
 
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -20,7 +20,7 @@ const REFERENCE_TOPIC: &str = "chaos-reference";
 const IDENTITY: &str = "name = \"suite\"\nabout = \"Runs applications through the standard faults.\"\n";
 const PHASES: &str = "[phases]\nwarmup = \"15s\"\nsteady = \"10s\"\nrecovery = \"30s\"\n";
 
-/// A hunt forms hundreds of groups.
+/// Extra broker properties for a hunt, which forms hundreds of groups.
 const OF_TRIALS: &str = "\"group.initial.rebalance.delay.ms\" = 0\n";
 
 /// The cluster that the suite starts.
@@ -40,7 +40,7 @@ const AUTO_CREATION: &str = r#""auto.create.topics.enable" = true
 "default.replication.factor" = 3
 "#;
 
-/// What the user chose.
+/// The options that shape the generated plan.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Options<'a> {
     /// Topics to create.
@@ -51,7 +51,7 @@ pub(crate) struct Options<'a> {
     pub(crate) flow_topics: &'a [(String, bool)],
     /// `[[flow]]` and `[[check]]` tables.
     pub(crate) tables: &'a str,
-    /// Brokers create the topics that clients ask for.
+    /// Enables automatic topic creation on the brokers.
     pub(crate) creates_topics: bool,
     /// The `--apps` file.
     pub(crate) apps: Option<AppsFile<'a>>,
@@ -59,7 +59,7 @@ pub(crate) struct Options<'a> {
     pub(crate) command: &'a [String],
     /// More keys for that application, one on each line.
     pub(crate) app_keys: &'a str,
-    /// The words of `--faults`.
+    /// The values of `--faults`.
     pub(crate) faults: &'a [String],
     pub(crate) kafka: Option<&'a str>,
     pub(crate) seed: Option<u64>,

@@ -1,8 +1,7 @@
-//! Text to tree: what is no TOML at all, and how much can still be looked at then.
+//! Parses a plan's TOML, recovering from syntax errors where that is safe.
 //!
-//! A slip inside one value (no quotes, a string without end, a key given twice) leaves the rest of the tree sound, so the rest is
-//! checked too. A slip in the structure (an open bracket) makes the parser guess, and guesses lead to nonsense: then only it is
-//! reported.
+//! An error inside one value (missing quotes, an unterminated string, a duplicate key) leaves the rest of the tree intact, so the rest is
+//! checked too. After a structural error (an unclosed bracket) the tree is unreliable, so nothing further is reported.
 
 use std::ops::Range;
 
@@ -11,21 +10,19 @@ use toml::de::{DeTable, Error};
 
 use crate::grammar::problem::Problem;
 
-/// What the parser says of slips that stay inside one value.
+/// Prefixes of the parser's messages for errors that affect only one value.
 const LOCAL: [&str; 3] = ["duplicate key", "string values must be quoted", "invalid basic string"];
 
-/// A parsed text.
 #[derive(Debug)]
 pub(super) struct Syntax<'p> {
     /// The tree, as far as it could be read.
     pub(super) tree: Spanned<DeTable<'p>>,
-    /// What is wrong with the text.
+    /// The syntax errors.
     pub(super) problems: Vec<Problem>,
-    /// Whether the tree is worth a look.
+    /// Whether the tree is reliable enough to check.
     pub(super) sound: bool,
 }
 
-/// Parses a text.
 pub(super) fn parse(text: &str) -> Syntax<'_> {
     let (tree, mut errors) = DeTable::parse_recoverable(text);
     errors.sort_by_key(|error| place(error, text).start);
@@ -50,7 +47,7 @@ fn problem(error: &Error, text: &str) -> Problem {
     }
 }
 
-/// The place of an error, never empty where there is a character to show.
+/// The span of an error. An empty span is widened to the next character of the line, if there is one.
 fn place(error: &Error, text: &str) -> Range<usize> {
     let span = error.span().unwrap_or(0..0);
     let start = span.start.min(text.len());
@@ -63,7 +60,7 @@ fn place(error: &Error, text: &str) -> Range<usize> {
     }
 }
 
-/// Whether a problem stands on a line that already has a slip of syntax: then it is most likely its consequence.
+/// Whether a problem is probably caused by a syntax error: it reports a missing key, or is on the same line as one.
 pub(super) fn is_consequence(problem: &Problem, slips: &[Problem], text: &str) -> bool {
     let line = |offset: usize| text.get(..offset).unwrap_or(text).matches('\n').count();
     problem.absent || slips.iter().any(|slip| line(slip.span.start) == line(problem.span.start))

@@ -1,22 +1,20 @@
-//! Plans to start from: those built in, and how a plan gets another name.
-//!
-//! Pure: makes text. Not here: files (`cli`). What comes out is as sound as what went in: only the name and the schema's line change.
+//! Built-in starter plans, and renaming a plan. Pure.
 
 use toml::de::DeTable;
 
 use crate::grammar::NAME_BYTES_MAX;
 use crate::grammar::problem::nearest;
 
-/// A plan to start from.
+/// A starter plan.
 #[derive(Clone, Copy, Debug)]
 pub struct Template {
-    /// What it is called, and the name of its plan.
+    /// The name of the template and of its plan.
     pub name: &'static str,
-    /// The plan, every line explained.
+    /// The plan's text, with a comment for every line.
     pub text: &'static str,
 }
 
-/// All that are built in, the simplest first.
+/// All templates, simplest first.
 pub const ALL: [Template; 4] = [
     Template { name: "kill", text: include_str!("templates/kill.toml") },
     Template { name: "pause", text: include_str!("templates/pause.toml") },
@@ -24,25 +22,25 @@ pub const ALL: [Template; 4] = [
     Template { name: "growth", text: include_str!("templates/growth.toml") },
 ];
 
-/// The first line of a plan that lies beside its schema: editors complete and check keys then.
+/// The first line of a plan that is stored next to its schema. It enables completion and validation in editors.
 pub const SCHEMA_LINE: &str = "#:schema ./plan.schema.json\n";
 
-/// The template of that name; `None`: there is none.
+/// The template with this name.
 #[must_use]
 pub fn find(name: &str) -> Option<Template> {
     ALL.into_iter().find(|template| template.name == name)
 }
 
-/// The template's name that a misspelt one is most like; `None`: it is like none.
+/// The template name closest to a misspelt one, if any is close.
 #[must_use]
 pub fn nearest_to(name: &str) -> Option<&'static str> {
     nearest(name, &ALL.map(|template| template.name))
 }
 
-/// Whether a new plan, and its file, may have this name: what plans allow, and no beginning that hides a file or looks like an option.
+/// Checks the name of a new plan and its file. It must not start like a hidden file or an option.
 ///
 /// # Errors
-/// What is wrong with it, and a name that would do where one is near.
+/// The reason that the name is invalid, with a suggestion if possible.
 pub fn check_name(name: &str) -> Result<(), String> {
     let is_odd = |character: char| !(character.is_ascii_alphanumeric() || "._-".contains(character));
     if name.is_empty() {
@@ -61,9 +59,9 @@ pub fn check_name(name: &str) -> Result<(), String> {
     Err(format!("`{name}` is not a valid plan name: use letters, digits, `.`, `_` and `-`, and start with a letter or digit{near}{folder}"))
 }
 
-/// The text of a plan under another name, with the schema's line if the schema lies beside it.
+/// The text of a plan with a new name, and with the schema line if `beside_schema`.
 ///
-/// The text must be that of a sound plan; where it has no name, it is returned as it is.
+/// If the text is invalid TOML or has no name, only the schema line changes.
 #[must_use]
 pub fn renamed(text: &str, name: &str, beside_schema: bool) -> String {
     let body = text.strip_prefix(SCHEMA_LINE).unwrap_or(text);
@@ -90,7 +88,7 @@ mod tests {
         }
     }
 
-    /// A line is explained beside it or by the line before it; a key that has been explained further up needs no more words.
+    /// Each line needs a comment beside or above it, unless its key has appeared before.
     #[test]
     fn every_line_of_a_template_is_explained() {
         for template in ALL {

@@ -1,7 +1,4 @@
-//! When things will happen: a plan's steps laid out in time before anything runs.
-//!
-//! Pure estimates, from what nodes in containers were seen to take. Not here: when things did happen. Called by `show`, and by whoever
-//! tells how long is left.
+//! Estimates when a plan's phases and steps will happen, from durations measured on nodes in containers. Pure.
 
 use std::time::Duration;
 
@@ -13,7 +10,7 @@ use crate::step::sequence::{Course, lay_out};
 pub use crate::compat::plan::Timeline;
 pub use crate::model::Estimate;
 
-/// A plan in time, counted from the start of the load.
+/// The estimated times of a plan, relative to the start of the load.
 pub(crate) struct Times<'p> {
     /// The end of the warm-up.
     pub(crate) steady_at: Duration,

@@ -81,7 +81,7 @@ pub(super) fn check_ports(apps: &[AppSpec], sections: &[Fields<'_>]) {
     }
 }
 
-/// The names of the groups that opt in to the proxy. It tells their clients apart by client ID.
+/// The names of the groups that opt in to the proxy, which identifies their clients by client ID.
 pub(super) fn observed(producers: &[Fields<'_>], groups: &[Fields<'_>]) -> Vec<String> {
     let opts_in = |fields: &&Fields<'_>| fields.choice("observe") == Some("wire");
     let observed: Vec<_> = producers.iter().chain(groups).filter(opts_in).collect();

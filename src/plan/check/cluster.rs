@@ -14,11 +14,11 @@ use crate::step::scene::release::{image, kafka};
 use super::security;
 use crate::grammar::words;
 
-/// The section, with what other sections ask of it.
+/// The parsed `[cluster]` section.
 #[derive(Debug)]
 pub(super) struct Cluster {
     pub(super) spec: ClusterConfig,
-    /// `None`: broken.
+    /// `None` if the layout is invalid.
     pub(super) layout: Option<Layout>,
 }
 
@@ -46,7 +46,7 @@ pub(super) fn read(fields: &Fields<'_>, files: &Files) -> Cluster {
     Cluster { spec, layout }
 }
 
-/// Prepares the cluster for what a step needs.
+/// Enables a capability that a step requires.
 pub(super) fn provide(need: Capability, spec: &mut ClusterConfig) {
     spec.links.nodes |= need == Capability::NodeLinks;
     spec.links.clients |= matches!(need, Capability::ClientLinks | Capability::NewAddress);

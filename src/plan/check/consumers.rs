@@ -8,7 +8,7 @@ use crate::model::ConsumerGroup;
 use super::group_names::GroupNames;
 use crate::step::scene::Scene;
 
-/// Reads all of them. `names` are those of the groups so far, and gets these too.
+/// Reads all consumers and adds their names to `names`.
 pub(super) fn read(sections: &[Fields<'_>], names: &mut GroupNames, scene: &Scene<'_>) -> Vec<ConsumerGroup> {
     let group = |fields: &Fields<'_>| ConsumerGroup { name: names.read(fields, scene), topics: topics(fields, scene) };
     sections.iter().map(group).collect()

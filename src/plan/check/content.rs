@@ -12,7 +12,7 @@ pub(super) fn read(group: &ProducerGroup, producers: &Fields<'_>, prefix: &str, 
     let fields = producers.table("record")?;
     let reject = |key: &str, message: String, hint: &str| fields.problems.push(Problem::error(fields.key_span(key), message).hint(hint));
     let template = |source: &str, span: Range<usize>| {
-        // Without escapes, the value stands in the plan as it is.
+        // A value without escapes appears verbatim in the plan.
         let start = text.get(span.clone()).and_then(|written| written.find(source)).map(|at| span.start + at);
         Template::parse(source).unwrap_or_else(|error| {
             let span = start.map_or(span, |start| start + error.place.start..start + error.place.end);

@@ -21,7 +21,7 @@ pub(super) fn read(root: &Fields<'_>, phases: &Fields<'_>, producers: &[Producer
     Effects { flows, checks, helpers, settle }
 }
 
-/// Each has a log file of its name.
+/// The names of flows, checks and helpers. They must be unique, because each names a log file.
 struct Names(BTreeSet<String>);
 
 impl Names {

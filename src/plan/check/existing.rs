@@ -11,7 +11,7 @@ use crate::model::{
 };
 use crate::properties;
 
-/// Reads `[existing]`, and replaces what `[cluster]` says by what the cluster reported.
+/// Reads `[existing]`, and replaces the `[cluster]` settings with those that the cluster reported.
 pub(super) fn read(root: &Fields<'_>, cluster: &mut Cluster) -> Option<ExistingSpec> {
     let fields = root.table("existing")?;
     let text = |key| fields.text(key).map(|text| text.value.to_owned()).unwrap_or_default();

@@ -11,7 +11,7 @@ use super::expect_windows::PlanWindows;
 use crate::grammar::words;
 use crate::step::scene::Scene;
 
-/// Names of the plan's groups. `None` where one could not be read: then no name can be called unknown.
+/// The names of the plan's groups. A list is `None` if one of its names is invalid, which suppresses "unknown group" errors.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct GroupLists<'a> {
     pub(super) producers: Option<&'a [String]>,
@@ -19,7 +19,7 @@ pub(super) struct GroupLists<'a> {
     pub(super) groups: &'a [GroupSpec],
     pub(super) apps: &'a [AppSpec],
     pub(super) transactions: &'a BTreeMap<String, TransactionSpec>,
-    /// Those of producers, of requesters and of consumers.
+    /// Producers, requesters and consumers together.
     pub(super) all: Option<&'a [String]>,
 }
 
@@ -109,7 +109,7 @@ fn check_group(group: &At<&str>, metric: Option<MetricId>, groups: GroupLists<'_
     }
 }
 
-/// The bound of a time may have a unit, else it is in milliseconds; so may one of bytes.
+/// Parses `is`. A time or size bound may have a unit; without one it is in milliseconds or bytes.
 fn comparison(text: &At<&str>, metric: Option<MetricId>, scene: &Scene<'_>) -> Option<(crate::model::Comparison, f64)> {
     let Some((comparison, bound)) = words::comparison(text.value) else {
         let problem = Problem::error(text.span.clone(), format!("`is` = \"{}\" is not a valid comparison", text.value));

@@ -1,4 +1,4 @@
-//! `window` and `except` of `[[expect]]`: whether the plan has the window, and the metric knows it.
+//! `window` and `except` of `[[expect]]`: checks that the plan has the window and that the metric supports it.
 
 use crate::fault::operation::Timed;
 use crate::grammar::problem::{Problem, list};
@@ -9,9 +9,8 @@ use crate::record::course::Effect;
 use super::extent::{Extent, Places};
 use crate::step::scene::Scene;
 
-/// The windows of a plan.
 pub(super) struct PlanWindows<'a> {
-    /// `None`: a step could not be read, so nothing can be said of any.
+    /// `None` if a step is invalid, in which case windows are not checked against the steps.
     steps: Option<&'a [Timed]>,
     places: Places,
 }
@@ -21,7 +20,7 @@ impl<'a> PlanWindows<'a> {
         Self { steps, places: Places::of(steps.unwrap_or_default()) }
     }
 
-    /// The window of an expectation; absent, the metric's usual one.
+    /// The window of an expectation, or the metric's default window if none is given.
     pub(super) fn read(&self, fields: &Fields<'_>, metric: Option<MetricId>, scene: &Scene<'_>) -> Option<Window> {
         let Some(text) = fields.text("window") else {
             return metric.filter(|_| !fields.has("window")).and_then(|metric| self.usual(fields, metric, scene));
@@ -33,7 +32,7 @@ impl<'a> PlanWindows<'a> {
         None
     }
 
-    /// A metric's usual window, if the plan has it.
+    /// The metric's default window, if the plan has it.
     fn usual(&self, fields: &Fields<'_>, metric: MetricId, scene: &Scene<'_>) -> Option<Window> {
         let info = metric.info();
         if info.window != Window::Steps || self.steps.is_none() || !self.places.is_empty() {
@@ -45,7 +44,7 @@ impl<'a> PlanWindows<'a> {
         None
     }
 
-    /// The windows that do not count.
+    /// Reads the windows that `except` excludes.
     pub(super) fn read_exceptions(
         &self,
         fields: &Fields<'_>,
@@ -71,13 +70,13 @@ impl<'a> PlanWindows<'a> {
         windows
     }
 
-    /// Each must leave something out, and all together something in.
+    /// Each exception must exclude something, and together they must not exclude the whole window.
     fn check_exceptions(&self, texts: &[At<&str>], windows: &[Window], (metric, from): (MetricId, &Window), scene: &Scene<'_>) {
         let whole = self.places.extent(from);
         let mut left_out = Extent::default();
         for (text, window) in texts.iter().zip(windows) {
             let extent = self.places.extent(window);
-            // An outage is left out by the step with which it began, and may last into the windows of others.
+            // An outage is excluded by the step in which it began, and may extend into the windows of other steps.
             let may_reach = is_of_outages(metric) && from.is_of_steps() && window.is_of_steps();
             if !may_reach && extent.is_apart_from(&whole) {
                 let problem =
@@ -127,7 +126,7 @@ fn is_of_outages(metric: MetricId) -> bool {
     matches!(metric, MetricId::Outage(_) | MetricId::OutageStalled | MetricId::OutageHang)
 }
 
-/// The steps by number.
+/// A hint that lists the steps by number.
 fn describe(steps: &[Timed]) -> String {
     let named: Vec<String> =
         steps.iter().take(STEPS_SHOWN_MAX).zip(1..).map(|(step, number)| format!("{number} {}", step.operation.summary)).collect();
@@ -138,7 +137,7 @@ fn describe(steps: &[Timed]) -> String {
     }
 }
 
-/// So many steps are named in a hint.
+/// The maximum number of steps listed in a hint.
 const STEPS_SHOWN_MAX: usize = 5;
 
 fn measured_over(windows: Windows) -> String {

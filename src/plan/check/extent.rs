@@ -1,7 +1,6 @@
-//! What of a run a window takes in, before there is a run: phases, steps, and parts of steps.
+//! The phases, steps and step parts that a window covers, derived from the plan alone.
 //!
-//! Only so much of it as tells whether one window lies in another. What a run's figures are selected by is `analyze::figures`'s, once the run
-//! has told its steps. Called by `expect_windows`.
+//! This is only enough to decide whether one window contains another. `analyze::figures` selects a run's metrics from its recorded steps.
 
 use std::collections::BTreeSet;
 
@@ -9,20 +8,20 @@ use crate::fault::operation::{Operation, Timed, Work};
 use crate::model::Window;
 use crate::record::course::Effect;
 
-/// A step that changes something and has no parts, or such a part of one: a step with parts has no time beside theirs.
+/// A step that changes the cluster, or one part of it if it has parts. The parts cover the step's whole duration.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Place {
-    /// The plan's step, from 1.
+    /// The step's number in the plan, from 1.
     step: usize,
-    /// From that step's action down to its own.
+    /// The actions from the top-level step down to this part.
     actions: Vec<&'static str>,
 }
 
-/// Steps that change something, or their parts, in the order in which they fire.
+/// All step parts, in execution order.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Places(Vec<Place>);
 
-/// Phases and places.
+/// The phases and step parts that a window covers.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Extent {
     phases: BTreeSet<&'static str>,
@@ -52,12 +51,11 @@ impl Places {
         self.0.is_empty()
     }
 
-    /// All actions in them.
+    /// Every action that occurs in the steps.
     pub(super) fn actions(&self) -> BTreeSet<&'static str> {
         self.0.iter().flat_map(|place| &place.actions).copied().collect()
     }
 
-    /// What a window takes in.
     pub(super) fn extent(&self, window: &Window) -> Extent {
         let phases: &[&str] = match window {
             Window::WarmUp => &["warm-up"],
@@ -82,12 +80,10 @@ impl Extent {
         self.places.extend(other.places);
     }
 
-    /// Whether nothing lies in both.
     pub(super) fn is_apart_from(&self, other: &Self) -> bool {
         self.phases.is_disjoint(&other.phases) && self.places.is_disjoint(&other.places)
     }
 
-    /// Whether all of it lies in the other.
     pub(super) fn is_within(&self, other: &Self) -> bool {
         self.phases.is_subset(&other.phases) && self.places.is_subset(&other.places)
     }

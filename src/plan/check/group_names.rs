@@ -1,4 +1,4 @@
-//! Names of groups, of producers and of requesters alike: each may be there once. Called by the readers of both sections.
+//! Checks that group names are unique across all kinds of group.
 
 use crate::grammar::problem::Problem;
 use crate::grammar::raw::Fields;
@@ -6,7 +6,7 @@ use crate::grammar::raw::Fields;
 use crate::grammar::words;
 use crate::step::scene::Scene;
 
-/// The names so far.
+/// The names read so far.
 #[derive(Clone, Debug)]
 pub(super) struct GroupNames {
     known: Vec<String>,
@@ -18,7 +18,7 @@ impl GroupNames {
         Self { known: Vec::new(), is_complete: true }
     }
 
-    /// Reads a group's name, which must be another one than those before it; empty if there is none.
+    /// Reads a group's name and reports a duplicate. Returns an empty string if the name is missing or invalid.
     pub(super) fn read(&mut self, fields: &Fields<'_>, scene: &Scene<'_>) -> String {
         let name = fields.text("name").and_then(|name| words::name(&name, "name", scene.problems));
         let Some(name) = name else {
@@ -33,7 +33,7 @@ impl GroupNames {
         name.to_owned()
     }
 
-    /// All names; `None`: one could not be read, so no group can be called unknown.
+    /// All names, or `None` if one is invalid, which suppresses "unknown group" errors.
     pub(super) fn all(&self) -> Option<&[String]> {
         self.is_complete.then_some(&self.known)
     }

@@ -1,7 +1,7 @@
-//! From raw values to a checked plan: everything that needs more than one value to be found out.
+//! Builds a checked plan from raw values, with all validation that involves more than one value. Pure.
 //!
-//! Pure. Each part reads its section, adds to the same bag of problems and goes on; what a broken section would have told the others
-//! stays unknown to them, so that one mistake is reported once. Called by `plan::read` alone.
+//! Each submodule reads its section, collects problems and continues. Checks that depend on an invalid section are skipped, so that each
+//! mistake is reported once.
 
 mod apps;
 mod bootstrap;
@@ -42,7 +42,7 @@ use crate::step::{self, sequence};
 /// The shortest gap between acknowledgements that a run records. A test keeps it equal to `record::fact::GAP_MIN_US`.
 const OUTAGE_THRESHOLD_MIN: Duration = Duration::from_millis(100);
 
-/// Checks a whole plan. What could not be read has a stand-in: the result counts only if no error was found.
+/// Checks a whole plan. Invalid values are replaced with placeholders, so the result is usable only if no error was found.
 pub(super) fn check(root: &Fields<'_>, source: PlanSource) -> Scenario {
     let empty = DeTable::new();
     let cluster_fields = root.table("cluster").unwrap_or_else(|| Fields::new(&CLUSTER, &empty, 0..0, root.problems));
@@ -78,7 +78,7 @@ pub(super) fn check(root: &Fields<'_>, source: PlanSource) -> Scenario {
     let steps = sequence::read(&step_fields, &mut scene);
     operation::flatten(&steps).iter().filter_map(|step| step.operation.needs).for_each(|need| cluster::provide(need, &mut cluster.spec));
     cluster.spec.upgrades.extend(scene.releases.installed.clone());
-    // More than fit is a problem by now.
+    // An overflow has already been reported.
     cluster.spec.joining = u16::try_from(operation::joining(&steps)).unwrap_or(u16::MAX);
     let context = properties::Context { files: &files, kafka: &cluster.spec.kafka, security: cluster.spec.security.as_ref() };
     let (producers, mut group_names) = producers::read(&producer_fields, context, &scene);

@@ -74,7 +74,7 @@ fn topics(fields: &Fields<'_>, scene: &Scene<'_>) -> Vec<TopicName> {
     topics
 }
 
-/// Those of `topics` that nobody makes, on purpose.
+/// The entries of `topics` that are intentionally never created.
 fn missing<'p>(fields: &Fields<'p>, topics: &[At<&str>], scene: &Scene<'_>) -> Vec<&'p str> {
     let listed = if fields.has("missing") { fields.texts("missing").unwrap_or_default() } else { Vec::new() };
     for name in &listed {
@@ -120,7 +120,7 @@ fn record(fields: &Fields<'_>) -> RecordSpec {
     }
 }
 
-/// When a group is at work.
+/// The period in which a group is active.
 pub(super) fn active(fields: &Fields<'_>, scene: &Scene<'_>) -> Active {
     let always = Active { from: Duration::ZERO, until: None };
     let Some(active) = fields.table("active") else { return always };

@@ -1,4 +1,4 @@
-//! Whether a group's `ramp` is over when the baseline begins, and before the run ends.
+//! Checks that a group's `ramp` finishes before the baseline begins and before the run ends.
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use crate::model::ProducerGroup;
 use crate::model::units::show_duration;
 use crate::plan::Scenario;
 
-/// Warns of ramps that last too long. `sections` are those of the plan's producers.
+/// Warns about ramps that last too long. `sections` are the plan's `[[producers]]` tables.
 pub(super) fn check(plan: &Scenario, sections: &[Fields<'_>], problems: &Collector) {
     let steady_at = plan.phases.warmup;
     let end_at = plan.timeline().end_at.expected;
@@ -16,7 +16,7 @@ pub(super) fn check(plan: &Scenario, sections: &[Fields<'_>], problems: &Collect
         let last_at = start_of_last(group);
         let warning = |message: String| Problem::warning(fields.span_of("ramp"), message);
         if group.ramp.is_zero() || group.active.until.is_some_and(|until| last_at >= until) {
-            // Said already where it is an error.
+            // The invalid case has already been reported as an error.
         } else if last_at >= end_at {
             let message =
                 format!("the run ends after about {}, before the last producer of `{}` starts", show_duration(end_at), group.name);
@@ -28,7 +28,7 @@ pub(super) fn check(plan: &Scenario, sections: &[Fields<'_>], problems: &Collect
     }
 }
 
-/// From the start of the load.
+/// When the last producer starts, measured from the start of the load.
 fn start_of_last(group: &ProducerGroup) -> Duration {
     group.active.from + group.ramp.mul_f64(f64::from(group.count.saturating_sub(1)) / f64::from(group.count.max(1)))
 }

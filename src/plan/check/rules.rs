@@ -11,7 +11,7 @@ use crate::model::{AppSpec, RequestFault, RuleAction, RuleSpec};
 use crate::step::protocol;
 use crate::step::scene::Scene;
 
-/// Each request is compared with all of them.
+/// The proxy compares each request with every rule.
 const RULES_MAX: usize = 200;
 
 const NAMESPACE_BYTES_MAX: usize = 32;
@@ -22,7 +22,7 @@ pub(super) fn read(sections: &[Fields<'_>], apps: &[AppSpec], scene: &Scene<'_>)
         scene.report(problem.hint("use `times`, or split the plan"));
         return Vec::new();
     }
-    // With those of invalid rules, so that one mistake is reported once.
+    // Includes the names of invalid rules, so that each mistake is reported once.
     let mut names: Vec<(String, Option<&str>)> = Vec::new();
     let mut rules = Vec::new();
     for (fields, number) in sections.iter().zip(1..) {

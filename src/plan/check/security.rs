@@ -1,4 +1,4 @@
-//! `[cluster.security]`, and what cannot be had together with it.
+//! `[cluster.security]`, and the settings that conflict with it.
 
 use std::path::PathBuf;
 
@@ -6,7 +6,7 @@ use crate::grammar::problem::Problem;
 use crate::grammar::raw::Fields;
 use crate::model::{ClusterConfig, Login, NODE_USER, PasswordSource, SecuritySpec};
 
-/// End of the name of the property that bounds sessions (KIP-368).
+/// Suffix of the property that limits the length of SASL sessions (KIP-368).
 const SESSION_LENGTH: &str = "connections.max.reauth.ms";
 
 pub(super) fn read(cluster: &Fields<'_>) -> Option<SecuritySpec> {
@@ -65,7 +65,7 @@ pub(super) fn enable_authorizer(spec: &mut ClusterConfig) {
     }
 }
 
-/// What a secured cluster cannot be used with.
+/// Reports settings that conflict with a secured cluster.
 pub(super) fn check(spec: &ClusterConfig, cluster: &Fields<'_>) {
     let Some(security) = &spec.security else { return };
     if security.login.is_some() && spec.config.keys().any(|name| name.ends_with(SESSION_LENGTH)) {

@@ -1,4 +1,4 @@
-//! `metadata = "zookeeper"` in `[cluster]`, and what cannot be combined with it.
+//! `metadata = "zookeeper"` in `[cluster]`, and the settings that conflict with it.
 
 use super::cluster::Cluster;
 use crate::grammar::problem::Problem;

@@ -3,7 +3,6 @@
 use crate::grammar::Need::Required;
 use crate::grammar::{Kind, NAME, TOPIC_NAME, Table, key};
 
-/// `[[consumers]]`.
 pub(super) static CONSUMERS: Table = Table {
     name: "[[consumers]]",
     id: "consumers",

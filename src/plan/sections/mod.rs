@@ -1,4 +1,4 @@
-//! The tables at the top of a plan.
+//! The grammar of a plan's top-level tables.
 
 mod apps;
 mod consumers;
@@ -105,7 +105,6 @@ pub(in super::super) static PLAN: Table = Table {
     choices: &[],
 };
 
-/// `[[config-files]]`.
 static CONFIG_FILES: Table = arguments(
     "[[config-files]]",
     "config-files",
@@ -123,7 +122,6 @@ static CONFIG_FILES: Table = arguments(
     &[],
 );
 
-/// `[cluster]`.
 pub(in super::super) static CLUSTER: Table = Table {
     name: "[cluster]",
     id: "cluster",
@@ -215,7 +213,6 @@ pub(in super::super) static CLUSTER: Table = Table {
     choices: &[OneOf { keys: &["nodes", "brokers"], required: false }, OneOf { keys: &["nodes", "controllers"], required: false }],
 };
 
-/// `disk`.
 pub(super) static DISK: Table = Table {
     name: "`disk`",
     id: "disk",
@@ -227,7 +224,6 @@ pub(super) static DISK: Table = Table {
     choices: &[],
 };
 
-/// `[[topic]]`.
 static TOPIC: Table = Table {
     name: "[[topic]]",
     id: "topic",
@@ -249,7 +245,6 @@ static TOPIC: Table = Table {
     choices: &[OneOf { keys: &["replication", "assignment"], required: true }],
 };
 
-/// `[[producers]]`.
 static PRODUCERS: Table = Table {
     name: "[[producers]]",
     id: "producers",
@@ -258,7 +253,6 @@ static PRODUCERS: Table = Table {
     choices: &[OneOf { keys: &["rate", "closed"], required: true }],
 };
 
-/// Keys of `[[producers]]`.
 const PRODUCER_KEYS: &[Key] = &[
     key("name", NAME, Required, "name = \"steady\"", "Group name. Client IDs are NAME-0, NAME-1 and so on."),
     key("count", Kind::Integer { min: 1, max: PRODUCERS_MAX }, Default("1"), "count = 50", "Number of producers."),
@@ -328,7 +322,6 @@ const PRODUCER_KEYS: &[Key] = &[
     OBSERVE,
 ];
 
-/// `closed`.
 static CLOSED: Table = Table {
     name: "`closed`",
     id: "closed",
@@ -340,7 +333,6 @@ static CLOSED: Table = Table {
     choices: &[],
 };
 
-/// `active`.
 pub(super) static ACTIVE: Table = Table {
     name: "`active`",
     id: "active",
@@ -358,7 +350,6 @@ pub(super) static ACTIVE: Table = Table {
     choices: &[],
 };
 
-/// `[phases]`.
 pub(in super::super) static PHASES: Table = Table {
     name: "[phases]",
     id: "phases",
@@ -378,7 +369,6 @@ pub(in super::super) static PHASES: Table = Table {
     choices: &[],
 };
 
-/// `[audit]`.
 pub(in super::super) static AUDIT: Table = Table {
     name: "[audit]",
     id: "audit",
@@ -402,7 +392,6 @@ pub(in super::super) static AUDIT: Table = Table {
     choices: &[],
 };
 
-/// `[[expect]]`.
 static EXPECT: Table = Table {
     name: "[[expect]]",
     id: "expect",

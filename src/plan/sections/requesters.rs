@@ -4,7 +4,6 @@ use super::ACTIVE;
 use crate::grammar::Need::{Default, Optional, Required};
 use crate::grammar::{Kind, NAME, Table, key};
 
-/// `[[requesters]]`.
 pub(super) static REQUESTERS: Table = Table {
     name: "[[requesters]]",
     id: "requesters",

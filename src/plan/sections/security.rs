@@ -3,7 +3,6 @@
 use crate::grammar::Need::{Default, Optional, Required};
 use crate::grammar::{Kind, NAME, OneOf, Table, key};
 
-/// `[cluster.security]`.
 pub(super) static SECURITY: Table = Table {
     name: "[cluster.security]",
     id: "security",
@@ -42,7 +41,6 @@ pub(super) static SECURITY: Table = Table {
     choices: &[],
 };
 
-/// `password`.
 static PASSWORD: Table = Table {
     name: "`password`",
     id: "password",

@@ -1,11 +1,11 @@
-//! One plan as many: keys with the values that they take, and the plan's text with each combination of them.
+//! Expands a plan into variants, one for each combination of the varied values.
 //!
 //! ```text
 //! --vary PATH=V1,V2   -> path, value \
 //! --along PATH=V1,V2  -> path, value  > axes -> cells: patch the text, parse and check it like any other plan
 //! ```
 //!
-//! Pure. A cell is a plan of its own: its text is what its runs keep. Not here: running cells. Called by `cli` and `run::compare`.
+//! Pure. Each variant (a "cell" in the released API) is a complete plan, whose text is stored with its runs.
 
 mod patch;
 mod path;
@@ -26,16 +26,16 @@ use crate::model::secret;
 
 pub use crate::compat::plan::{Cell, cells};
 
-/// How many cells a comparison may have.
+/// The maximum number of variants in a comparison.
 pub const CELLS_MAX: usize = 100;
 
-/// How a key varies, as the command line says it.
+/// A `--vary` or `--along` argument.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Change {
-    /// By itself: `PATH=V1,V2`.
+    /// Varies a key independently: `PATH=V1,V2`.
     Vary(String),
-    /// With the one before it, value for value.
+    /// Varies a key together with the preceding one, pairing their values by position.
     Along(String),
 }
 
@@ -49,61 +49,61 @@ impl fmt::Display for Change {
     }
 }
 
-/// A key of the plan and its value in a cell.
+/// A plan key and its value in one variant.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct Setting {
-    /// Where the key is.
+    /// The key's path.
     pub path: String,
-    /// Its value, as the command line says it.
+    /// Its value, as written on the command line.
     pub value: String,
 }
 
 /// A plan with one value for each key that varies.
 #[derive(Clone, Debug)]
 pub(crate) struct Variant {
-    /// The values of the keys that vary by themselves, joined with `, `. Empty if it is the only variant.
+    /// The values of the `--vary` keys, joined with `, `. Empty if it is the only variant.
     pub(crate) name: String,
     /// Every key that varies, in the order of the command line.
     pub(crate) settings: Vec<Setting>,
     pub(crate) checked: Parsed,
 }
 
-/// Why a plan cannot be varied so. The arguments' fault, all of it.
+/// Why the arguments cannot be applied to a plan.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum VaryError {
-    /// An argument cannot be read.
+    /// An argument is malformed.
     #[error("{change}: {why}\n  write PATH=VALUE,VALUE, for example --vary 'producers.*.config.\"metadata.max.age.ms\"=5s,60s'")]
     Unreadable {
         /// The argument.
         change: String,
-        /// What is wrong with it.
+        /// The syntax error.
         why: String,
     },
-    /// An argument does not go with the others.
+    /// An argument is not allowed, or conflicts with another.
     #[error("{change}: {why}")]
     Unfit {
         /// The argument.
         change: String,
-        /// Why not.
+        /// The reason that it is rejected.
         why: String,
     },
-    /// Paths that lead nowhere in this plan; all of them.
+    /// Some paths do not exist in this plan.
     #[error("{}", misses.join("\n"))]
     Nowhere {
-        /// Each with what there is instead.
+        /// One message per path, with the valid alternatives.
         misses: Vec<String>,
     },
     /// There are too many combinations.
     #[error("{cells} variants exceed the limit of {CELLS_MAX}; vary fewer keys, or pair keys with --along")]
     TooMany {
-        /// How many.
+        /// The number of combinations.
         cells: usize,
     },
-    /// Cells whose plans have problems; all of them.
+    /// Some variants are invalid plans.
     #[error("{}", rendered(problems, false))]
     Invalid {
-        /// The problems of each cell that has some.
+        /// The problems of each invalid variant.
         problems: Vec<Problems>,
     },
 }
@@ -115,7 +115,7 @@ impl From<Problems> for VaryError {
 }
 
 impl VaryError {
-    /// The error for a terminal. No line end after the last.
+    /// Formats the error for a terminal, without a trailing newline.
     #[must_use]
     pub fn render(&self, colour: bool) -> String {
         match self {
@@ -136,7 +136,7 @@ struct Varied {
     values: Vec<KeyValue>,
 }
 
-/// Keys that change together: the first by itself, the others along with it.
+/// Keys that change together: one `--vary` key and its `--along` keys.
 #[derive(Debug)]
 struct Axis(Vec<Varied>);
 
@@ -149,12 +149,12 @@ pub(crate) fn variants(plan_path: &str, text: &str, changes: &[Change]) -> Resul
     stored_cells(plan_path, text, changes)
 }
 
-/// The cells of a stored comparison. Format 1 allowed secrets to vary, and such a comparison must still resume.
+/// The variants of a stored comparison. Format 1 allowed secrets to vary, and such a comparison must still resume.
 pub(crate) fn stored_cells(plan_path: &str, text: &str, changes: &[Change]) -> Result<Vec<Variant>, VaryError> {
     cells_with(plan_path, text, changes, Aliases::Remove)
 }
 
-/// The cells with the texts that the first release gave them: it left other spellings of a varied property in place.
+/// The variants with the texts that the first release gave them: it left other spellings of a varied property in place.
 pub(crate) fn released_cells(plan_path: &str, text: &str, changes: &[Change]) -> Result<Vec<Variant>, VaryError> {
     cells_with(plan_path, text, changes, Aliases::Keep)
 }
@@ -259,7 +259,7 @@ fn split(text: &str) -> Option<(&str, &str)> {
     Some((&text[..at], &text[at + 1..]))
 }
 
-/// Which value of each axis a combination has.
+/// The index of each axis's value in a combination.
 fn chosen(axes: &[Axis], combination: usize) -> Vec<usize> {
     let mut left = combination;
     let mut chosen: Vec<usize> = axes
@@ -281,7 +281,7 @@ fn settings<'a>(axes: &'a [Axis], chosen: &'a [usize]) -> impl Iterator<Item = (
     axes.iter().zip(chosen).flat_map(|(axis, index)| axis.0.iter().map(move |varied| (&varied.path, &varied.values[*index])))
 }
 
-/// The text of a combination; paths that lead nowhere, if there are any.
+/// The plan text of a combination, or a message for each path that does not exist.
 fn patched(text: &str, axes: &[Axis], chosen: &[usize], aliases: Aliases) -> Result<String, Vec<String>> {
     let mut document = text.parse::<DocumentMut>().map_err(|error| vec![format!("cannot edit the plan: {}", error.message())])?;
     let set = |(path, value): (&KeyPath, &KeyValue)| {
@@ -292,7 +292,7 @@ fn patched(text: &str, axes: &[Axis], chosen: &[usize], aliases: Aliases) -> Res
 }
 
 fn cell(plan_path: &str, text: &str, axes: &[Axis], chosen: &[usize]) -> Result<Variant, Problems> {
-    // A key with a single value tells no cells apart.
+    // A key with a single value does not distinguish variants.
     let telling = axes.iter().zip(chosen).filter(|(axis, _)| axis.0[0].values.len() > 1);
     let name = telling.map(|(axis, index)| axis.0[0].values[*index].text.clone()).collect::<Vec<_>>().join(", ");
     let shown = if name.is_empty() { plan_path.to_owned() } else { format!("{plan_path} with {name}") };

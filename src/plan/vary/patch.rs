@@ -1,6 +1,4 @@
-//! Sets one key in the text of a plan, with all else left as it stands. The grammar says which keys there can be.
-//!
-//! Not here: whether the plan is still right afterwards (`check`).
+//! Sets one key in a plan's text and preserves everything else. The grammar defines the valid keys; `check` validates the result.
 
 use toml_edit::{Array, ArrayOfTables, DocumentMut, InlineTable, Item, RawString, TableLike, Value};
 
@@ -12,20 +10,19 @@ use crate::model::EngineKind;
 use crate::plan::sections::PLAN;
 use crate::properties::Scope;
 
-/// How many names a message lists.
+/// The maximum number of names listed in a message.
 const NAMES_SHOWN_MAX: usize = 12;
 
-/// Why a path leads nowhere.
+/// Why a path does not lead to a key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Miss {
-    /// The plan has no such place; in words, with what there is instead.
+    /// The path does not exist. The message lists the alternatives.
     Nowhere(String),
-    /// The path ends at a table or a list, where keys are.
+    /// The path ends at a table or a list instead of a key.
     NoKey(String),
 }
 
 impl Miss {
-    /// In words.
     pub(super) fn words(&self) -> &str {
         match self {
             Self::Nowhere(words) | Self::NoKey(words) => words,
@@ -41,7 +38,7 @@ pub(super) enum Aliases {
     Keep,
 }
 
-/// Sets a key wherever the path leads.
+/// Sets every key that the path matches.
 pub(super) fn set(document: &mut DocumentMut, path: &KeyPath, value: &KeyValue, aliases: Aliases) -> Result<(), Miss> {
     set_in(&PLAN, document.as_table_mut(), &path.0, value, aliases)
 }
@@ -58,7 +55,7 @@ fn set_in(rules: &'static Table, table: &mut dyn TableLike, path: &[Segment], va
             Err(Miss::NoKey(format!("the path ends at a table of properties; append `.\"PROPERTY\"` after `{}`", key.name)))
         }
         Kind::Config { .. } if !rest.is_empty() => {
-            // Properties have dots in their names, with quotes around them or without.
+            // Property names contain dots, and may be quoted or not.
             let property = rest.iter().map(Segment::text).collect::<Vec<_>>().join(".");
             let scope = scope_of(rules, table).filter(|_| aliases == Aliases::Remove);
             let properties = below(table, key.name)?;
@@ -108,13 +105,13 @@ fn remove(table: &mut dyn TableLike, prefix: &str, is_replaced: &dyn Fn(&str, bo
     }
 }
 
-/// The table under a key, made if it is absent.
+/// The table under a key, which is created if it is absent.
 fn below<'t>(table: &'t mut dyn TableLike, key: &str) -> Result<&'t mut dyn TableLike, Miss> {
     let item = table.entry(key).or_insert_with(|| Item::Value(Value::InlineTable(InlineTable::new())));
     item.as_table_like_mut().ok_or_else(|| Miss::Nowhere(format!("`{key}` is not a table in this plan")))
 }
 
-/// Sets a key with the space and the comment that the value before it had.
+/// Sets a key, keeping the whitespace and comment of the previous value.
 fn put(table: &mut dyn TableLike, key: &str, mut value: Value) {
     match table.get_mut(key).and_then(Item::as_value_mut) {
         Some(before) => {
@@ -122,7 +119,7 @@ fn put(table: &mut dyn TableLike, key: &str, mut value: Value) {
             *before = value;
         }
         None => {
-            // In braces the last value holds the space before the closing one.
+            // In an inline table, the last value holds the space before the closing brace.
             if let Some(last) = table.iter_mut().last().and_then(|(_, item)| item.as_value_mut()) {
                 let space = last.decor().suffix().and_then(RawString::as_str).unwrap_or_default().to_owned();
                 if !space.is_empty() && space.trim().is_empty() {
@@ -178,7 +175,7 @@ fn entries(list: &mut Item) -> Vec<&mut dyn TableLike> {
     }
 }
 
-/// What an entry of a list is called: its name, or its place.
+/// The name of a list entry, or its index if it has none.
 fn name_of(entry: &dyn TableLike, index: usize) -> String {
     entry.get("name").and_then(Item::as_str).map_or_else(|| index.to_string(), str::to_owned)
 }
@@ -191,7 +188,7 @@ fn unknown(what: &str, word: &str, known: &[&str]) -> Miss {
     Miss::Nowhere(format!("{what} `{word}`: {hint}"))
 }
 
-/// Names in backquotes, the first few of many.
+/// Lists the first few names in backticks.
 fn names(names: &[&str]) -> String {
     let shown = names.iter().take(NAMES_SHOWN_MAX).map(|name| format!("`{name}`")).collect::<Vec<_>>().join(", ");
     if names.len() > NAMES_SHOWN_MAX { format!("{shown} and {} more", names.len() - NAMES_SHOWN_MAX) } else { shown }
@@ -239,7 +236,7 @@ repeat = { times = 2, steps = [{ at = "0s", start = { broker = 2 } }] }
         Ok(document.to_string())
     }
 
-    /// Lines that a change adds to the plan; those that it takes away with a minus.
+    /// The lines that a change adds, followed by those that it removes, prefixed with `-`.
     fn changed(path: &str, value: &str) -> Vec<String> {
         let text = set_to(path, value).unwrap();
         let added = text.lines().filter(|line| !PLAN.lines().any(|before| before == *line)).map(str::to_owned);

@@ -1,6 +1,4 @@
-//! Where in a plan something is: `producers.*.config."metadata.max.age.ms"`, and how that is read.
-//!
-//! Not here: whether a plan has such a place (`patch`).
+//! Parses paths to plan keys, such as `producers.*.config."metadata.max.age.ms"`.
 
 use std::fmt;
 
@@ -13,7 +11,7 @@ pub(super) struct KeyPath(pub(super) Vec<Segment>);
 pub(super) enum Segment {
     /// `*`: every entry of a list.
     Every,
-    /// A key, the name of an entry of a list, or its place in the list, counted from 0.
+    /// A key, or the name or zero-based index of a list entry.
     Word(String),
 }
 
@@ -41,7 +39,7 @@ impl fmt::Display for KeyPath {
     }
 }
 
-/// Reads a path; what is wrong with it, in words.
+/// Parses a path. The error is a message for the user.
 pub(super) fn read(text: &str) -> Result<KeyPath, &'static str> {
     let mut segments = Vec::new();
     let mut rest = text.trim();

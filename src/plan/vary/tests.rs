@@ -1,4 +1,4 @@
-//! Cells of a plan: every combination once, each checked.
+//! Tests that each combination of values yields one checked variant.
 
 use super::*;
 

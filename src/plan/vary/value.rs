@@ -1,6 +1,6 @@
-//! Values as a command line gives them: `2s,10s`, `"4.0.2"`, `[1, 2],[2, 1]`.
+//! Parses command-line values: `2s,10s`, `"4.0.2"`, `[1, 2],[2, 1]`.
 //!
-//! A value is TOML; what is not, such as `10s`, is the text itself. Not here: whether the key takes it, which the plan's own check says.
+//! A value is parsed as TOML. Anything else, such as `10s`, is taken as a string.
 
 use toml_edit::Value;
 
@@ -9,10 +9,10 @@ use crate::model::units;
 /// A value of a key.
 #[derive(Clone, Debug)]
 pub(super) struct KeyValue {
-    /// As it was written, without quotes around it unless they are all there is.
+    /// The value as written, without enclosing quotes unless it is the empty string.
     pub(super) text: String,
     value: Value,
-    /// Whether it was no TOML.
+    /// Whether the text was not valid TOML.
     is_bare: bool,
 }
 
@@ -42,7 +42,7 @@ impl KeyValue {
         if self.value.is_integer() || self.value.is_float() { Value::from(self.text.as_str()) } else { self.plain() }
     }
 
-    /// For a property: Kafka counts in milliseconds what ends in `.ms`, and a bare duration becomes that.
+    /// For a Kafka property: if its name ends in `.ms`, a bare duration is converted to milliseconds.
     pub(super) fn property(&self, name: &str) -> Value {
         let duration = units::duration(&self.text).ok().filter(|_| self.is_bare && name.ends_with(".ms"));
         let milliseconds = duration.and_then(|duration| i64::try_from(duration.as_millis()).ok());
@@ -50,7 +50,7 @@ impl KeyValue {
     }
 }
 
-/// The values of a list, split at its commas outside quotes and brackets. An empty one is `None`.
+/// Splits a list at the commas outside quotes and brackets. Returns `None` if any value is empty.
 pub(super) fn list(text: &str) -> Option<Vec<KeyValue>> {
     let mut values = Vec::new();
     let (mut depth, mut quote, mut start) = (0_u32, None, 0);
