@@ -1,7 +1,7 @@
-//! The labels that everything of ours carries, and what they say.
+//! The labels on every container, network and volume that `chaos` creates.
 //!
-//! Labels are all that outlives a killed `chaos`: from them alone a later process finds, attaches to or removes a cluster. An object
-//! without [`RUN`] is never touched.
+//! Only labels outlive a killed `chaos`, so a later process needs nothing else to find, attach to or remove a cluster. An object without
+//! [`RUN`] is never touched.
 
 use std::collections::HashMap;
 use std::fmt;
@@ -17,7 +17,7 @@ use crate::model::{ClusterConfig, Layout, NetworkMode};
 
 pub use crate::compat::cluster::spec_digest;
 
-/// The run's id: on every container and network of ours.
+/// The run ID, on every container and network.
 pub const RUN: &str = "io.kafka-chaos.run";
 /// `node.id`, on the containers that Kafka runs in.
 pub const NODE: &str = "io.kafka-chaos.node";
@@ -25,11 +25,11 @@ pub const NODE: &str = "io.kafka-chaos.node";
 pub const ANCHOR_OF: &str = "io.kafka-chaos.anchor-of";
 /// `broker`, `controller` or `broker,controller`, on containers.
 pub const ROLES: &str = "io.kafka-chaos.roles";
-/// Port of 127.0.0.1 for clients, on containers of brokers.
+/// The client port on 127.0.0.1, on broker containers.
 pub const CLIENT_PORT: &str = "io.kafka-chaos.client-port";
-/// Port of 127.0.0.1 for the controller's listener, on containers of controllers.
+/// The controller listener's port on 127.0.0.1, on controller containers.
 pub const CONTROLLER_PORT: &str = "io.kafka-chaos.controller-port";
-/// Port of 127.0.0.1 at which the relay of whoever uses the cluster stands before a broker, on containers of brokers that advertise it.
+/// The proxy's port on 127.0.0.1, on containers of brokers that advertise it.
 pub const RELAY_PORT: &str = "io.kafka-chaos.relay-port";
 /// The producer group whose clients run in the container.
 pub const CLIENTS_OF: &str = "io.kafka-chaos.clients-of";
@@ -37,29 +37,29 @@ pub const CLIENTS_OF: &str = "io.kafka-chaos.clients-of";
 pub const PORTS: &str = "io.kafka-chaos.ports";
 /// Kafka's version.
 pub const KAFKA: &str = "io.kafka-chaos.kafka";
-/// The image's name at the time; the engine itself forgets it when the name moves on to a newer build.
+/// The image's name at creation. Docker loses it when the tag moves to a newer build.
 pub const IMAGE: &str = "io.kafka-chaos.image-name";
-/// Digest of what the cluster was started from; equal digests mean equal clusters.
+/// Digest of the cluster's configuration. Equal digests mean equal clusters.
 pub const SPEC: &str = "io.kafka-chaos.spec";
-/// `true` on the volume that marks a cluster which outlives its owner on purpose. A label of a container could not be given to it once the
-/// cluster is ready, and one that was given before would make a broken start look like a kept cluster.
+/// `true` on the volume that marks a kept cluster, which is meant to outlive its owner. A container cannot be labelled once the cluster is
+/// ready, and labelling it earlier would make a failed start look like a kept cluster.
 pub const KEEP: &str = "io.kafka-chaos.keep";
-/// Pid of the process that made it.
+/// PID of the process that created the object.
 pub const OWNER_PID: &str = "io.kafka-chaos.owner-pid";
 /// When that process started.
 pub const OWNER_START: &str = "io.kafka-chaos.owner-start";
-/// On which machine, boot and pid namespace.
+/// That process's host, boot and PID namespace.
 pub const OWNER_PLACE: &str = "io.kafka-chaos.owner-place";
 
-/// Longest id of a run: with `chaos-` before and the node after it must stay a host name.
+/// Maximum length of a run ID: `chaos-<run>-<node>` must be a valid host name.
 const RUN_ID_LENGTH_MAX: usize = 40;
 
-/// Names a run and all that belongs to it; fit to be part of a host name.
+/// Identifies a run and its resources. Valid as part of a host name.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct RunId(String);
 
 impl RunId {
-    /// An id from its text.
+    /// Validates a run ID.
     ///
     /// # Errors
     /// [`ClusterError::BadRunId`] if the text cannot be part of a host name.
@@ -72,7 +72,7 @@ impl RunId {
         if fits { Ok(Self(text.to_owned())) } else { Err(ClusterError::BadRunId(text.to_owned())) }
     }
 
-    /// A new id that no other run on this machine has: from the time and the process.
+    /// A new ID, unique on this machine, derived from the time and the process.
     #[must_use]
     pub fn fresh(clock: &Clock) -> Self {
         let owner = Owner::current();
@@ -123,18 +123,18 @@ impl fmt::Display for RunId {
     }
 }
 
-/// Digest of all that makes a cluster what it is. A new setting joins it only where it is set, so that kept clusters still match.
+/// Digest of the settings that define a cluster. Include a new setting only when it is set, so that kept clusters still match.
 pub(crate) fn digest(spec: &ClusterConfig, request_log: bool) -> String {
     let ClusterConfig { kafka, layout, memory_bytes, heap_bytes, network, joining, links, disk, security, .. } = spec;
     let config = crate::compat::cluster::encode(spec);
-    // The number tells clusters apart that are made in another way from the same words: since 2, nodes have addresses of their own.
+    // The leading version distinguishes clusters that were built differently from the same configuration.
     let text = format!(
         "3 {kafka} {layout:?} {config:?} {memory_bytes} {heap_bytes} {network:?} {joining} {links:?} {disk:?} {security:?} {request_log}"
     );
     hex(&Sha256::digest(text.as_bytes())[..8])
 }
 
-/// A layout in words, as `chaos cluster status` shows it.
+/// Describes a layout for `chaos cluster status`.
 #[must_use]
 pub fn layout_words(layout: Layout, network: NetworkMode) -> String {
     let nodes = match layout {
@@ -147,7 +147,7 @@ pub fn layout_words(layout: Layout, network: NetworkMode) -> String {
     }
 }
 
-/// Labels of everything that a run makes.
+/// The labels of every object that a run creates.
 pub(crate) fn of_run(run: &RunId, owner: &Owner) -> HashMap<String, String> {
     [
         (RUN, run.to_string()),

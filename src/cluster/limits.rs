@@ -1,20 +1,20 @@
-//! What a node may use, and how a change of it reads. Pure.
+//! A node's CPU and memory limits.
 
 use std::fmt;
 
 use crate::model::{Ceiling, LimitChange};
 
-/// What a node may use.
+/// A node's resource limits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limits {
-    /// CPU time in thousandths of a core; `None`: all that there is.
+    /// CPU time in thousandths of a core; `None`: unlimited.
     pub cpu_thousandths: Option<u64>,
-    /// Memory; `None`: all that there is.
+    /// Memory; `None`: unlimited.
     pub memory_bytes: Option<u64>,
 }
 
 impl Limits {
-    /// These limits after a change; `usual` are those that nodes are started with.
+    /// Applies a change. `usual` are the limits that nodes start with.
     #[must_use]
     pub fn after(self, change: LimitChange, usual: Self) -> Self {
         let after = |change, now, usual| match change {

@@ -1,6 +1,6 @@
-//! Kafka nodes in containers: up, ready, down, and what can be done to one node.
+//! Kafka nodes in containers: starting and removing a cluster, and actions on single nodes.
 //!
-//! [`Cluster`] is what `fault` sees, `runtime` what `run` sees. Not here: when a fault happens (`fault`), what it costs (`analyze`).
+//! `fault` uses [`Cluster`], and `run` uses `runtime`.
 //!
 //! ```text
 //! docker (up, attach, one node, logs) -> ready
@@ -78,11 +78,11 @@ pub struct Node {
     pub is_controller: bool,
     /// The listener that clients on this machine use; `None` for a dedicated controller.
     pub client_listener: Option<HostPort>,
-    /// Where the load's clients reach it, if the relay stands between: what the broker advertises at the start.
+    /// The proxy listener for load clients, if there is a proxy. The broker advertises it at the start.
     pub relay_listener: Option<HostPort>,
     /// The controller's listener as published to this machine; `None` for a node that is broker only.
     pub controller_listener: Option<SocketAddr>,
-    /// It is no part of the cluster before a step adds it ([`NodeState::NotStarted`]): until then nobody may expect anything of it.
+    /// The node is not part of the cluster until a step adds it ([`NodeState::NotStarted`]).
     pub joins_later: bool,
 }
 
@@ -93,7 +93,7 @@ impl Node {
         Self { id, is_broker: true, is_controller: false, client_listener, relay_listener, controller_listener, joins_later: false }
     }
 
-    /// The listener for the load's clients: the relay's if there is one, else the broker's own.
+    /// The listener for load clients: the proxy's if there is one, else the broker's own.
     pub(crate) fn load_listener(&self) -> Option<HostPort> {
         self.relay_listener.clone().or_else(|| self.client_listener.clone())
     }
@@ -115,16 +115,16 @@ pub(crate) fn bootstrap(nodes: &[Node]) -> Vec<HostPort> {
     nodes.iter().filter(|node| !node.joins_later).filter_map(|node| node.client_listener.clone()).collect()
 }
 
-/// What the container engine says of a node.
+/// A node's state according to the container engine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum NodeState {
     /// Its process runs.
     Running,
-    /// Its process is frozen, on its network or off it.
+    /// Its process is frozen, whether or not it is connected to its network.
     Paused,
     /// Its process has ended.
     Exited {
-        /// With this code (137 after SIGKILL, 143 after SIGTERM).
+        /// The exit code: 137 after SIGKILL, 143 after SIGTERM.
         code: i64,
     },
     /// Its process runs, but is on no network.
@@ -135,17 +135,16 @@ pub enum NodeState {
     Absent,
 }
 
-/// What a node has used so far; `None` where nobody can tell.
+/// A node's resource usage. Unavailable values are `None`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct NodeUsage {
     /// CPU time since the node was started.
     pub cpu_us_total: Option<u64>,
-    /// Resident memory of its process; where only the container engine can tell, that of its control group without file pages that
-    /// could be dropped at once.
+    /// Resident memory of its process. If only the container engine has data, the cgroup's memory without inactive file pages.
     pub memory_bytes: Option<u64>,
-    /// Bytes received since the cluster was made.
+    /// Bytes received since the cluster was created.
     pub rx_bytes_total: Option<u64>,
-    /// Bytes sent since the cluster was made.
+    /// Bytes sent since the cluster was created.
     pub tx_bytes_total: Option<u64>,
 }
 
@@ -159,10 +158,10 @@ pub struct Replacement {
     pub(crate) has_new_address: bool,
 }
 
-/// A cluster whose nodes can be hurt and healed one by one. Every action returns when the engine has acknowledged it; whether it took
-/// effect is asked with [`Cluster::state`].
+/// A cluster whose nodes can be faulted and restored individually. Each action returns once the engine has acknowledged it; use
+/// [`Cluster::state`] to check that it took effect.
 pub trait Cluster: Debug + Send + Sync {
-    /// Its nodes, by id; those that steps add are among them from the start.
+    /// Its nodes by ID, including those that steps add later.
     fn nodes(&self) -> &[Node];
     /// SIGKILL to a node's process.
     fn kill(&self, node: BrokerId) -> BoxFuture<'_, Result<(), ClusterError>>;
@@ -180,31 +179,31 @@ pub trait Cluster: Debug + Send + Sync {
     }
     /// Freezes a node's processes.
     fn pause(&self, node: BrokerId) -> BoxFuture<'_, Result<(), ClusterError>>;
-    /// Thaws them.
+    /// Resumes a node's frozen processes.
     fn unpause(&self, node: BrokerId) -> BoxFuture<'_, Result<(), ClusterError>>;
-    /// Takes a node off its network: its processes go on, and nobody reaches them.
+    /// Disconnects a node from its network. Its processes keep running but are unreachable.
     fn disconnect(&self, node: BrokerId) -> BoxFuture<'_, Result<(), ClusterError>>;
-    /// Brings it back onto its network, under the same address and name.
+    /// Reconnects a node with the same address and name.
     fn connect(&self, node: BrokerId) -> BoxFuture<'_, Result<(), ClusterError>>;
-    /// Whether a node is on its network, whatever its process does.
+    /// Whether a node is connected to its network, regardless of its process's state.
     fn is_connected(&self, node: BrokerId) -> BoxFuture<'_, Result<bool, ClusterError>>;
-    /// What nodes may use from their start.
+    /// The limits that nodes start with.
     fn usual_limits(&self) -> Limits;
-    /// What the engine lets a node use now.
+    /// A node's current limits according to the engine.
     fn limits(&self, node: BrokerId) -> BoxFuture<'_, Result<Limits, ClusterError>>;
-    /// Lets a node use so much from now on, whatever its process does.
+    /// Sets a node's limits, regardless of its process's state.
     fn limit(&self, node: BrokerId, limits: Limits) -> BoxFuture<'_, Result<(), ClusterError>>;
-    /// What the engine says of a node now.
+    /// A node's current state according to the engine.
     fn state(&self, node: BrokerId) -> BoxFuture<'_, Result<NodeState, ClusterError>>;
-    /// Lets a node's machine drop all that it sends to these others, on open connections too.
+    /// Drops all packets from `from` to the nodes in `to`, also on open connections.
     fn cut_links<'a>(&'a self, from: BrokerId, to: &'a [BrokerId]) -> BoxFuture<'a, Result<(), ClusterError>>;
-    /// Lets it send to them again; those that it was not cut off from are left alone.
+    /// Restores the links from `from` to the nodes in `to`. Links that are not cut are ignored.
     fn mend_links<'a>(&'a self, from: BrokerId, to: &'a [BrokerId]) -> BoxFuture<'a, Result<(), ClusterError>>;
-    /// The nodes that a node's machine drops all for, by its kernel's word.
+    /// The nodes to which `from` drops all packets, according to its kernel.
     fn links_cut(&self, from: BrokerId) -> BoxFuture<'_, Result<Vec<BrokerId>, ClusterError>>;
-    /// What stands between clients and brokers, if anything does.
+    /// The proxy between clients and brokers, if any.
     fn relay(&self) -> Option<&Relay>;
-    /// How clients of this machine get in.
+    /// The security settings for clients on this machine.
     fn access(&self) -> Access {
         Access::default()
     }
@@ -223,8 +222,8 @@ pub trait Cluster: Debug + Send + Sync {
     fn zookeeper(&self) -> Vec<HostPort> {
         Vec::new()
     }
-    /// What a node has used so far.
+    /// A node's resource usage.
     fn usage(&self, node: BrokerId) -> BoxFuture<'_, Result<NodeUsage, ClusterError>>;
-    /// A node's log (standard output and error) since its container was made.
+    /// A node's log (standard output and error) since its container was created.
     fn logs(&self, node: BrokerId) -> BoxFuture<'_, Result<Vec<u8>, ClusterError>>;
 }

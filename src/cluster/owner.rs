@@ -1,24 +1,24 @@
-//! Who owns a cluster: the `chaos` process that started it, told apart from a later process with the same pid.
+//! Identifies the `chaos` process that started a cluster, even if its PID is reused.
 //!
-//! Written into labels at creation, read back by the janitor. Not a lock: it only answers whether the owner still lives.
+//! The owner is stored in labels and read by the janitor. It is not a lock: it only shows whether the owner is still alive.
 
 use std::fs;
 use std::path::Path;
 
 use procfs_core::FromRead;
 
-/// A process of one machine, by pid and by the time it started.
+/// A process, identified by PID and start time.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Owner {
     /// Its pid.
     pub pid: u32,
-    /// Field 22 of `/proc/PID/stat`: its start, in ticks since the machine's. 0 where there is no /proc.
+    /// Start time in ticks since boot (field 22 of `/proc/PID/stat`). 0 without /proc.
     pub start_ticks: u64,
-    /// Where the pid means something.
+    /// The scope in which the PID is valid.
     pub place: Place,
 }
 
-/// Where a pid means something: a boot of a machine and a pid namespace.
+/// The scope of a PID: one boot of a machine, and a PID namespace.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Place {
     /// Host name.
@@ -29,14 +29,14 @@ pub struct Place {
     pub namespace: String,
 }
 
-/// Whether an owner still lives.
+/// Whether an owner is still alive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Liveness {
     /// It runs.
     Alive,
     /// It has ended.
     Dead,
-    /// It cannot be seen from here: another machine, another pid namespace, or a system without /proc.
+    /// It is not visible to this process: another machine, another PID namespace, or no /proc.
     Unknown,
 }
 
@@ -48,7 +48,7 @@ impl Owner {
         Self { pid, start_ticks: start_ticks(Path::new("/proc"), pid).unwrap_or(0), place: Place::current() }
     }
 
-    /// Whether this owner still lives, seen from this process.
+    /// Whether this owner is still alive, as far as this process can see.
     #[must_use]
     pub fn liveness(&self) -> Liveness {
         self.liveness_from(&Place::current(), Path::new("/proc"))
@@ -59,7 +59,7 @@ impl Owner {
             return Liveness::Unknown;
         }
         if self.place.boot != here.boot {
-            // The same machine after a reboot: every process of before is gone.
+            // If this is the same machine, it has rebooted and the owner is gone.
             return if self.place.host == here.host { Liveness::Dead } else { Liveness::Unknown };
         }
         if self.place.namespace != here.namespace {
@@ -81,13 +81,13 @@ impl Place {
         Self { host: line("/proc/sys/kernel/hostname"), boot: line("/proc/sys/kernel/random/boot_id"), namespace }
     }
 
-    /// As a label's value.
+    /// Encodes it as a label value.
     #[must_use]
     pub fn to_label(&self) -> String {
         format!("{} {} {}", self.host, self.boot, self.namespace)
     }
 
-    /// From a label's value; `None` if it is not one.
+    /// Parses a label value; `None` if it is malformed.
     #[must_use]
     pub fn from_label(value: &str) -> Option<Self> {
         let mut words = value.split(' ').map(str::to_owned);
@@ -96,7 +96,7 @@ impl Place {
     }
 }
 
-/// When a process started; `None` if there is none, or if it is dead and only waits to be reaped.
+/// A process's start time; `None` if it does not exist or is a zombie.
 fn start_ticks(proc: &Path, pid: u32) -> Option<u64> {
     let stat = procfs_core::process::Stat::from_file(proc.join(pid.to_string()).join("stat")).ok()?;
     (!matches!(stat.state, 'Z' | 'X' | 'x')).then_some(stat.starttime)

@@ -1,8 +1,7 @@
-//! Which ports of this machine a cluster publishes: free ones, outside the range that the kernel hands out by itself.
+//! Chooses free host ports for a cluster, outside the kernel's ephemeral range.
 //!
-//! A port of the ephemeral range could be taken by any outgoing connection while its broker is down, and a client that retries
-//! such a port can even connect to itself. Choosing is a reservation of nothing: another program may take a port before the engine
-//! does, so the caller must be ready to choose again.
+//! Any outgoing connection could take an ephemeral port while its broker is down, and a client that retries such a port can even connect to
+//! itself. Ports are not reserved: another program may bind one first, so the caller must be ready to choose again.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -13,9 +12,9 @@ use sha2::{Digest, Sha256};
 
 use super::ClusterError;
 
-/// Below it live services that people know by number.
+/// Lower ports are left to well-known services.
 const FIRST_PORT: u16 = 10_000;
-/// What Linux ships with, for systems that do not say.
+/// Linux's default, used if the system does not report a range.
 const DEFAULT_EPHEMERAL: RangeInclusive<u16> = 32_768..=60_999;
 /// A range smaller than this is not worth searching.
 const RANGE_MIN: usize = 500;
@@ -35,15 +34,15 @@ fn parse_range(text: &str) -> Option<RangeInclusive<u16>> {
     }
 }
 
-/// The ports below an ephemeral range; above it if there are too few; below the usual one if the kernel keeps nearly all for itself.
+/// The ports below the ephemeral range, or above it if there are too few. If both are too small, the ports below the default range.
 fn beside(ephemeral: RangeInclusive<u16>) -> RangeInclusive<u16> {
     let below = FIRST_PORT..=ephemeral.start().saturating_sub(1);
     let above = ephemeral.end().saturating_add(1).max(FIRST_PORT)..=u16::MAX;
     [below, above].into_iter().find(|range| range.len() >= RANGE_MIN).unwrap_or(FIRST_PORT..=DEFAULT_EPHEMERAL.start() - 1)
 }
 
-/// Chooses `wanted` ports of `range` that are not `taken` and that `is_free` finds free. `seed` says where the search begins, so that
-/// two runs that start at once rarely meet.
+/// Chooses `wanted` ports of `range` that are not `taken` and pass `is_free`. `seed` sets where the search begins, so that concurrent runs
+/// rarely collide.
 ///
 /// # Errors
 /// [`ClusterError::NoFreePorts`] if the range has too few.
@@ -65,7 +64,7 @@ pub fn choose(
     Ok(found)
 }
 
-/// Whether nobody listens on a port of 127.0.0.1 now.
+/// Whether a port of 127.0.0.1 can be bound now.
 #[must_use]
 pub fn is_free(port: u16) -> bool {
     TcpListener::bind((Ipv4Addr::LOCALHOST, port)).is_ok()

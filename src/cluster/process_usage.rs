@@ -3,19 +3,17 @@
 use procfs_core::FromRead;
 use procfs_core::process::{Stat, StatM};
 
-/// What a process uses.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct ProcessUsage {
-    /// CPU time of all threads so far, ended ones included; in steps of 10 ms.
+    /// CPU time of all threads, including finished ones, at a resolution of 10 ms.
     pub(crate) cpu_us: u64,
     /// Resident memory.
     pub(crate) rss_bytes: u64,
-    /// Threads.
     pub(crate) threads: u64,
 }
 
 impl ProcessUsage {
-    /// Reads a process's folder, such as `/proc/self`; `None` if there is none.
+    /// Reads a process directory such as `/proc/self`; `None` if it does not exist.
     pub(crate) fn read(folder: &str) -> Option<Self> {
         let stat = Stat::from_file(format!("{folder}/stat")).ok()?;
         Some(Self {

@@ -1,11 +1,11 @@
-//! What a cluster's start says while it goes on. Shown by `ui` and `cli`; carries no decisions.
+//! Progress of a cluster's start, for display by `ui` and `cli` only.
 
 use std::fmt;
 use std::time::Duration;
 
 use crate::ids::BrokerId;
 
-/// Told each step of a start.
+/// Called for each step of a start.
 pub type ProgressFn = dyn Fn(Progress) + Send + Sync;
 
 /// A step of a cluster's start.
@@ -17,26 +17,26 @@ pub enum Progress {
         /// Their runs.
         runs: Vec<String>,
     },
-    /// Of a cluster whose owner is dead something could not be removed.
+    /// Part of an orphaned cluster could not be removed.
     NotSwept {
         /// Its run.
         run: String,
-        /// Why.
+        /// The error.
         message: String,
     },
-    /// The image is not here and is being pulled.
+    /// The image is missing locally and is being pulled.
     Pulling {
         /// Its name.
         image: String,
     },
-    /// The ports of 127.0.0.1 that the cluster will use are chosen; nothing has them yet.
+    /// The cluster's ports on 127.0.0.1 are chosen but not yet bound.
     PortsChosen {
-        /// All of them.
+        /// The chosen ports.
         ports: Vec<u16>,
     },
-    /// Another program was faster; other ports are tried.
+    /// Another program bound a port first, so other ports are tried.
     PortsTaken {
-        /// What the engine or the node said.
+        /// The error from the engine or the node.
         message: String,
     },
     /// A node's container was started.
@@ -44,19 +44,19 @@ pub enum Progress {
         /// The node.
         node: BrokerId,
     },
-    /// Nodes run; this is still missing before the cluster is ready.
+    /// The nodes are running, but the cluster is not ready.
     Waiting {
-        /// In words.
+        /// The unmet readiness condition.
         missing: String,
     },
-    /// A kept cluster was found that fits.
+    /// A matching kept cluster was found.
     Attached {
         /// Its run.
         run: String,
     },
     /// The cluster is ready.
     Ready {
-        /// Time since the first container was made (for an attached cluster: since it was found).
+        /// Time since the first container was created, or since a kept cluster was found.
         after: Duration,
     },
     /// The engine created the containers, but not as requested: it ignores limits that the kernel cannot enforce.

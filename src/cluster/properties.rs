@@ -24,23 +24,22 @@ pub(crate) const CLIENT_PORT: u16 = 9094;
 pub(crate) const LOG_DIR: &str = "/var/lib/kafka/data";
 /// Where the image reads configuration files.
 pub(super) const CONFIG_DIR: &str = "/mnt/shared/config";
-/// Where a small disk is mounted. The controller's log, which lies in the first directory, is not on it.
+/// Mount point of the small disk. The metadata log stays in the first log directory.
 pub(crate) const SMALL_DISK: &str = "/tmp/kafka-small-disk";
 
 /// A node and the ports of 127.0.0.1 that it uses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Wiring {
-    /// The node.
     pub(crate) id: BrokerId,
-    /// The clients' listener, published or (host network) bound; `None` for a dedicated controller.
+    /// The client listener, published or (on the host network) bound; `None` for a dedicated controller.
     pub(crate) client: Option<u16>,
     /// The controller's listener, published or bound; `None` for a node that is broker only.
     pub(crate) controller: Option<u16>,
-    /// The listener between brokers, on the host's network only.
+    /// The inter-broker listener, on the host network only.
     pub(crate) internal: Option<u16>,
     /// Whether it is started by a step.
     pub(crate) joins_later: bool,
-    /// Where the relay listens for the broker's clients, if there is one: then the broker advertises this.
+    /// The proxy's listener for this broker, if any. The broker then advertises it.
     pub(crate) relay: Option<u16>,
 }
 
@@ -59,7 +58,6 @@ impl Wiring {
         }
     }
 
-    /// The node as the rest of the program sees it.
     pub(crate) fn node(&self) -> Node {
         Node {
             id: self.id,
@@ -81,7 +79,7 @@ pub(crate) fn ports_wanted(spec: &ClusterConfig) -> usize {
     brokers + spec.layout.controllers().len() + internal + relay
 }
 
-/// Deals ports out to the nodes. `ports` holds [`ports_wanted`] of them.
+/// Assigns ports to the nodes. `ports` must have [`ports_wanted`] entries.
 pub(crate) fn wire(spec: &ClusterConfig, ports: &[u16]) -> Vec<Wiring> {
     let (brokers, controllers, joiners) = (spec.layout.brokers(), spec.layout.controllers(), spec.joiners());
     let mut ports = ports.iter().copied();
@@ -151,7 +149,7 @@ pub(super) fn script_environment(spec: &ClusterConfig, request_log: bool) -> BTr
     let mut environment: BTreeMap<String, String> = settings.map(|(name, value)| (variable_of(name), value.clone())).collect();
     environment.remove(ROOT_LEVEL);
     let heap_mib = spec.heap_bytes >> 20;
-    // The serial collector: with several nodes on few cores, parallel collectors fight over them and take memory of their own.
+    // Use the serial collector: with several nodes on few cores, parallel collectors compete for CPU and need extra memory.
     let jvm = "-server -XX:+UseSerialGC -Djava.awt.headless=true";
     environment.insert("KAFKA_HEAP_OPTS".into(), format!("-Xms{heap_mib}m -Xmx{heap_mib}m"));
     environment.insert("KAFKA_JVM_PERFORMANCE_OPTS".into(), jvm.into());
@@ -201,7 +199,7 @@ fn own_properties(spec: &ClusterConfig, run: &RunId, all: &[Wiring], node: &Wiri
         ("share.coordinator.state.topic.replication.factor", replication),
         ("share.coordinator.state.topic.min.isr", in_sync_min),
         ("group.initial.rebalance.delay.ms", "0".into()),
-        // A producer that names a topic by mistake must fail, not make it.
+        // Producing to a misspelled topic must fail instead of creating it.
         ("auto.create.topics.enable", "false".into()),
     ]
     .map(|(name, value)| (name.to_owned(), value))
@@ -220,7 +218,6 @@ pub(crate) fn has_small_disk(spec: &ClusterConfig, node: &Wiring) -> bool {
     spec.disk.is_some_and(|disk| disk.broker == node.id)
 }
 
-/// Which of a listener's two addresses.
 #[derive(Clone, Copy, PartialEq)]
 enum Side {
     Bound,
@@ -233,7 +230,7 @@ fn listeners(network: NetworkMode, run: &RunId, node: &Wiring, side: Side) -> St
     let on_host = |port: u16| format!("127.0.0.1:{port}");
     let mut entries = Vec::new();
     if let Some(client) = node.client {
-        // Clients that a broker sends to itself must come the same way as before.
+        // Advertise the proxy, so that clients still go through it after a metadata refresh.
         let client = node.relay.filter(|_| side == Side::Advertised).unwrap_or(client);
         let (internal, client) = match (network, side) {
             (NetworkMode::Host, _) => (on_host(node.internal.unwrap_or_default()), on_host(client)),
@@ -270,10 +267,10 @@ fn cluster_id(run: &RunId) -> String {
     let digest = Sha256::digest(format!("cluster {run}").as_bytes());
     let mut id = [0_u8; 16];
     id.copy_from_slice(&digest[..16]);
-    // An id that begins with a dash would read as an option on a command line; Kafka itself avoids it too.
+    // A leading dash would be parsed as a command-line option. Kafka avoids it too.
     id[0] &= 0x7f;
     let bits = u128::from_be_bytes(id);
-    // 128 bits are 21 digits of six bits, and two bits that are filled up to a last digit.
+    // 128 bits are 21 six-bit digits plus two bits, which are padded to a last digit.
     let digit = |value: u128| char::from(ALPHABET[usize::try_from(value & 63).unwrap_or(0)]);
     (0..21_u32).map(|index| digit(bits >> (122 - 6 * index))).chain([digit(bits << 4)]).collect()
 }

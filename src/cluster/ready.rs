@@ -1,7 +1,7 @@
-//! When a cluster is ready: every node has read the controller's log to its end, every broker lists all brokers, every ISR is full.
+//! Waits until a cluster is ready: every node has caught up with the metadata log, every broker lists all brokers, and every ISR is full.
 //!
-//! "A reply came" is not enough: a broker answers before it has caught up, and names brokers that it has not heard of yet to nobody.
-//! The decision is pure ([`missing`]); the loop around it asks each broker apart and looks for nodes that have ended.
+//! A response alone is not enough: a broker responds before it has caught up, and omits brokers that it does not know yet. Each broker is
+//! therefore queried separately. [`missing`] makes the decision.
 
 use std::fmt::Write as _;
 use std::time::Duration;
@@ -17,24 +17,24 @@ use crate::kafka::admin::{Admin, ClusterView, QuorumView};
 use crate::kafka::net::security::Credentials;
 use crate::kafka::zookeeper::{self, Status};
 
-/// Pause between two rounds of questions.
+/// Pause between polls.
 const ROUND: Duration = Duration::from_millis(200);
-/// Bound of one question; a node that starts may accept and never answer.
+/// A starting node may accept a connection and never respond.
 const ANSWER_WITHIN: Duration = Duration::from_secs(2);
 
-/// What the nodes said in one round.
+/// The responses of one poll.
 #[derive(Debug, Default)]
 struct Round {
-    /// The quorum, from whichever broker answered.
+    /// The quorum, from any broker that responded.
     quorum: Option<QuorumView>,
-    /// Each broker's own view; `None`: it did not answer.
+    /// Each broker's own view; `None`: it did not respond.
     views: Vec<(BrokerId, Option<ClusterView>)>,
 }
 
-/// Tells the cluster of a user, as soon as its controllers can be told anything.
+/// Creates a user as soon as the controllers accept requests.
 ///
 /// # Errors
-/// [`ClusterError::NotReady`] after `within`, or as soon as they refuse; it shows the nodes' last lines.
+/// [`ClusterError::NotReady`] after `within`, or as soon as the request is rejected. It includes the nodes' last log lines.
 pub(crate) async fn enrol(cluster: &DockerCluster, user: &Credentials, clock: &Clock, within: Duration) -> Result<(), ClusterError> {
     let controllers = cluster.nodes().iter().filter_map(|node| node.controller_listener);
     let controllers = controllers.map(HostPort::from).collect();
@@ -52,7 +52,7 @@ pub(crate) async fn enrol(cluster: &DockerCluster, user: &Credentials, clock: &C
 /// Waits until the cluster is ready.
 ///
 /// # Errors
-/// [`ClusterError::NodeEnded`] as soon as a node has ended, [`ClusterError::NotReady`] after `within`; both show the nodes' last lines.
+/// [`ClusterError::NodeEnded`] as soon as a node exits, [`ClusterError::NotReady`] after `within`. Both include the last log lines.
 pub(crate) async fn wait(cluster: &DockerCluster, clock: &Clock, within: Duration, progress: &ProgressFn) -> Result<(), ClusterError> {
     let admin = Admin::new(cluster.bootstrap(), cluster.access().clients.named("chaos-admin"), clock.clone())
         .with_call_timeout(ANSWER_WITHIN)
@@ -67,7 +67,7 @@ pub(crate) async fn wait(cluster: &DockerCluster, clock: &Clock, within: Duratio
                 NodeState::Exited { code } => {
                     return Err(ClusterError::NodeEnded { node: node.id, code, log: cluster.telling_lines(node.id).await });
                 }
-                // No part of the cluster yet.
+                // Not part of the cluster yet.
                 NodeState::NotStarted if node.joins_later => {}
                 _ => members.push(node),
             }
@@ -96,8 +96,8 @@ async fn ask(admin: &Admin, nodes: &[&Node]) -> Round {
     Round { quorum: quorum.ok(), views }
 }
 
-/// Where the controller's log ended when all nodes were first listed; every node must reach it. Not read anew in each round: the log
-/// grows by itself twice a second, and a node that fetches is always a little behind.
+/// The metadata log's end offset once all nodes are listed, which every node must reach. The caller keeps the first value, because the log
+/// grows twice a second even when idle and followers always lag slightly.
 fn end_offset(nodes: &[&Node], quorum: Option<&QuorumView>) -> Option<i64> {
     let quorum = quorum?;
     let all_listed = nodes.iter().all(|node| quorum.replicas().any(|replica| replica.id == node.id));
@@ -105,7 +105,7 @@ fn end_offset(nodes: &[&Node], quorum: Option<&QuorumView>) -> Option<i64> {
     if all_listed { leader.log_end_offset } else { None }
 }
 
-/// The first thing that is still missing, in words; `None`: the cluster is ready.
+/// Describes the first unmet readiness condition; `None`: the cluster is ready.
 fn missing(nodes: &[&Node], target: Option<i64>, round: &Round) -> Option<String> {
     if let Some(silent) = silent(round) {
         return Some(silent);
@@ -123,7 +123,7 @@ fn missing(nodes: &[&Node], target: Option<i64>, round: &Round) -> Option<String
     round.views.iter().find_map(|(broker, view)| view.as_ref().and_then(|view| missing_in(nodes, *broker, view)))
 }
 
-/// The same in ZooKeeper mode, which has no metadata log: all servers serve, and all brokers name the same controller.
+/// The same for ZooKeeper mode, which has no metadata log: all servers must serve, and all brokers must report the same controller.
 fn missing_with_zookeeper(nodes: &[&Node], servers: &[Result<Status, String>], round: &Round) -> Option<String> {
     let ids = nodes.iter().filter(|node| !node.is_broker).map(|node| node.id);
     let down: Vec<BrokerId> = ids.zip(servers).filter(|(_, status)| **status != Ok(Status::Serving)).map(|(id, _)| id).collect();
@@ -143,7 +143,7 @@ fn silent(round: &Round) -> Option<String> {
     (!silent.is_empty()).then(|| format!("no response from broker {}", joined(&silent, ", ")))
 }
 
-/// What is missing in one broker's own view.
+/// The first unmet condition in one broker's view.
 fn missing_in(nodes: &[&Node], broker: BrokerId, view: &ClusterView) -> Option<String> {
     let unlisted: Vec<BrokerId> = nodes.iter().filter(|node| node.is_broker && !view.lists(node.id)).map(|node| node.id).collect();
     if !unlisted.is_empty() {

@@ -1,7 +1,6 @@
-//! Removing all that carries one run's label: containers in any state, their anonymous volumes, networks.
+//! Removes everything that has one run's label: containers in any state, their anonymous volumes, and networks.
 //!
-//! Idempotent, and safe beside another process that removes the same run. Called by `docker` (down), `janitor` and [`LastResort`]; by
-//! `guest` for one container.
+//! Idempotent, and safe while another process removes the same run.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -15,27 +14,26 @@ use super::daemon::{Daemon, could_not, status_of};
 use super::inventory::{self, RunObjects};
 use super::{ClusterError, RunId};
 
-/// Bound of all attempts to remove a run.
+/// Time limit for all attempts to remove a run.
 const REMOVE_WITHIN: Duration = Duration::from_secs(60);
-/// Bound of the last resort's attempts to reach the engine.
+/// Time limit for the emergency cleanup to reach the engine.
 const CONNECT_WITHIN: Duration = Duration::from_secs(30);
-/// Empty listings that mean that nothing is left after a start that was cut off: its last request may still be with the engine when its
-/// sender is gone, and a busy engine takes a while.
+/// Consecutive empty listings required after an interrupted start: a busy engine may still be processing its last request.
 const EMPTY_LISTINGS_AFTER_A_CUT: u32 = 3;
-/// Pause between two attempts: an engine that is still busy with a container refuses to remove its network.
+/// Pause between attempts: the engine cannot remove a network while it is still busy with one of its containers.
 const RETRY_AFTER: Duration = Duration::from_millis(200);
 
-/// What was removed.
+/// Counts of removed objects.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Removed {
-    /// Containers.
+    /// The number of containers.
     pub containers: usize,
-    /// Networks.
+    /// The number of networks.
     pub networks: usize,
 }
 
 impl Removed {
-    /// In words: "3 containers, 1 network".
+    /// Formats the counts: "3 containers, 1 network".
     #[must_use]
     pub fn words(&self) -> String {
         let count = |count: usize, noun: &str| format!("{count} {noun}{}", if count == 1 { "" } else { "s" });
@@ -43,21 +41,21 @@ impl Removed {
     }
 }
 
-/// Removes a run until nothing of it is listed any more.
+/// Removes a run's objects until none is listed.
 ///
 /// # Errors
-/// What the engine says, or [`ClusterError::NotRemoved`], if something is still there after a minute; [`ClusterError::EngineTooSlow`] if it
-/// does not even list what there is.
+/// The engine's error or [`ClusterError::NotRemoved`] if objects remain after a minute; [`ClusterError::EngineTooSlow`] if no listing
+/// returns.
 pub async fn run(daemon: &Daemon, run: &str) -> Result<Removed, ClusterError> {
     run_within(daemon, run, REMOVE_WITHIN).await
 }
 
-/// As [`run`], with another bound.
+/// As [`run`], with another time limit.
 pub(super) async fn run_within(daemon: &Daemon, run: &str, within: Duration) -> Result<Removed, ClusterError> {
     until_gone(daemon, run, 1, within).await
 }
 
-/// Removes a run until so many listings, one after the other, hold nothing of it. An engine that fails is asked again: it may be restarting.
+/// Removes a run until `empty_listings` consecutive listings are empty. Errors are retried, because the engine may be restarting.
 async fn until_gone(daemon: &Daemon, run: &str, empty_listings: u32, within: Duration) -> Result<Removed, ClusterError> {
     let mut removal = Removal { daemon, run, removed: Removed::default(), left: None, failed: None, failing: None };
     let attempts = async {
@@ -67,7 +65,7 @@ async fn until_gone(daemon: &Daemon, run: &str, empty_listings: u32, within: Dur
             if empty == empty_listings {
                 return;
             }
-            // The next round looks again: a request of a start that was cut off may have made one more in the meantime.
+            // List again: a request from an interrupted start may have created another object.
             tokio::time::sleep(RETRY_AFTER).await;
         }
     };
@@ -83,16 +81,16 @@ struct Removal<'a> {
     daemon: &'a Daemon,
     run: &'a str,
     removed: Removed,
-    /// Names of what the last listing held.
+    /// Names in the last listing.
     left: Option<String>,
-    /// What went wrong first in the last attempt that came to its end.
+    /// The first error of the last completed attempt.
     failed: Option<ClusterError>,
-    /// What goes wrong first in this one.
+    /// The first error of the current attempt.
     failing: Option<ClusterError>,
 }
 
 impl Removal<'_> {
-    /// Whether a listing held nothing of the run; else removes what it held. What cannot be removed keeps nothing else from being tried.
+    /// Lists the run's objects and tries to remove each, even if others fail. Returns whether the listing was empty.
     async fn attempt(&mut self) -> bool {
         let left = inventory::of_run(self.daemon, self.run).await;
         let is_gone = match left {
@@ -126,14 +124,14 @@ impl Removal<'_> {
         for network in &left.networks {
             match self.daemon.client().remove_network(&network.id).await {
                 Ok(()) => self.removed.networks += 1,
-                // Gone already, or a container still hangs on it: the next round sees.
+                // Already gone, or a container is still attached. The next attempt checks again.
                 Err(error) if matches!(status_of(&error), Some(403 | 404 | 409)) => {}
                 Err(error) => self.fail("network", &network.name, error),
             }
         }
     }
 
-    /// The mark of a kept cluster.
+    /// Removes the volume that marks a kept cluster.
     async fn volumes(&mut self, left: &RunObjects) {
         for volume in &left.volumes {
             match self.daemon.client().remove_volume(&volume.id, None::<RemoveVolumeOptions>).await {
@@ -148,7 +146,7 @@ impl Removal<'_> {
         self.failing.get_or_insert_with(|| could_not(format!("remove the {kind} {name}"))(error));
     }
 
-    /// Why it is not gone when the bound has passed.
+    /// The error to return after the time limit.
     fn error(self, within: Duration) -> ClusterError {
         match (self.failing.or(self.failed), self.left) {
             (Some(error), _) => error,
@@ -158,11 +156,11 @@ impl Removal<'_> {
     }
 }
 
-/// Removes a container with its anonymous volumes. Returns whether this call did it: not if it is gone, somebody else removes it, or, without
-/// force, it runs.
+/// Removes a container with its anonymous volumes. Returns `false` if it is already gone, is being removed by another caller, or is running
+/// and `by_force` is not set.
 ///
 /// # Errors
-/// Any other answer of the engine.
+/// Any other error from the engine.
 pub(super) async fn container(daemon: &Daemon, id_or_name: &str, by_force: bool) -> Result<bool, Error> {
     let options = RemoveContainerOptionsBuilder::new().force(by_force).v(true).build();
     match daemon.client().remove_container(id_or_name, Some(options)).await {
@@ -177,10 +175,10 @@ fn names(left: &RunObjects) -> String {
     left.containers.iter().map(|container| container.name.as_str()).chain(others).collect::<Vec<_>>().join(", ")
 }
 
-/// Removes a run from where nothing can be awaited: a panic hook, a drop, the second Ctrl-C.
+/// Emergency cleanup: removes a run from code that cannot await, such as a panic hook, a drop or the second Ctrl-C.
 ///
-/// Cheap to clone; all clones fire once between them, and not at all after an orderly end. Blocks the calling thread until the run is
-/// gone, at most half a minute longer than [`run`] takes.
+/// Cheap to clone. It fires at most once across all clones, and never after an orderly teardown. It blocks the calling thread for at most
+/// 30 s longer than [`run`].
 #[derive(Clone, Debug)]
 pub struct LastResort(Arc<Target>);
 
@@ -193,26 +191,25 @@ struct Target {
 }
 
 impl LastResort {
-    /// Ready to fire.
     pub(crate) fn armed(address: &str, run: &RunId) -> Self {
         Self(Arc::new(Target { address: address.to_owned(), run: run.clone(), is_armed: AtomicBool::new(true) }))
     }
 
-    /// Never fires from now on: the run is gone, or is to stay.
+    /// Disables the cleanup, because the run was removed or is kept.
     pub(crate) fn disarm(&self) {
         self.0.is_armed.store(false, Ordering::SeqCst);
     }
 
-    /// Removes the run, unless that has been done or the run is to stay.
+    /// Removes the run, unless it was already removed or is kept.
     ///
     /// # Errors
-    /// As [`run`]; the janitor finds at the next start what could not be removed now.
+    /// As [`run`]. The janitor removes any leftovers at the next start.
     pub fn fire(&self) -> Result<(), ClusterError> {
         if !self.0.is_armed.swap(false, Ordering::SeqCst) {
             return Ok(());
         }
         let target = Arc::clone(&self.0);
-        // A thread with a runtime of its own: the caller's runtime may be what is falling apart.
+        // Use a separate thread and runtime, because the caller's runtime may be shutting down.
         let removal = std::thread::spawn(move || {
             let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(no_runtime)?;
             runtime.block_on(async {
@@ -227,7 +224,7 @@ impl LastResort {
     }
 }
 
-/// The engine, asked again while it refuses: it may be restarting.
+/// Connects to the engine with retries, because it may be restarting.
 async fn connected(address: &str) -> Result<Daemon, ClusterError> {
     let mut refused = None;
     let attempts = async {
@@ -248,13 +245,13 @@ fn no_runtime(source: std::io::Error) -> ClusterError {
     ClusterError::File { path: "emergency cleanup thread".into(), source }
 }
 
-/// Fires the last resort when it is dropped: on a panic, an error, or when the future that holds it is cancelled.
+/// Runs the emergency cleanup when dropped: on a panic, an error, or cancellation of the future that holds it.
 #[derive(Debug)]
 pub(crate) struct Leash(pub(crate) LastResort);
 
 impl Drop for Leash {
     fn drop(&mut self) {
-        // Nobody is left to tell; the labels stay, and the janitor finds them.
+        // The error cannot be reported here. The janitor finds the leftovers by their labels.
         let _ = self.0.fire();
     }
 }
@@ -290,7 +287,7 @@ mod tests {
         assert!(error.to_string().contains("broken for good"), "{error}");
     }
 
-    /// A container that the engine fails to remove for good, beside one that it removes, a network and a volume.
+    /// The run has a container that can never be removed, one that can, a network and a volume.
     #[tokio::test(start_paused = true)]
     async fn what_fails_for_good_is_said_and_keeps_nothing_else_from_being_removed() {
         crate::clock::loopback::pace_time();
@@ -326,7 +323,7 @@ mod tests {
         let daemon = Daemon::connect_to(&engine.address()).await.unwrap();
         let address = engine.address();
         drop(engine);
-        // Whoever connects now waits in the queue of one that accepts nobody.
+        // New connections now wait in the backlog of a listener that never accepts.
         let path = std::path::PathBuf::from(address.trim_start_matches("unix://"));
         std::fs::create_dir_all(path.parent().unwrap()).unwrap();
         let _listener = tokio::net::UnixListener::bind(&path).unwrap();

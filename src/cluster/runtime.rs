@@ -81,7 +81,7 @@ pub(crate) trait Deployment: Cluster {
     fn supports(&self, capability: Capability) -> bool;
     /// Its entries for `versions` in `run.json`.
     fn versions(&self) -> Vec<(String, String)>;
-    /// What the reader of the results must know about it.
+    /// Warnings about it to include in the results.
     fn warnings(&self) -> Vec<String> {
         Vec::new()
     }
@@ -89,7 +89,7 @@ pub(crate) trait Deployment: Cluster {
     fn topology(&self) -> Vec<String> {
         Vec::new()
     }
-    /// Shows that the nodes which the plan may act on belong to this cluster. [`Self::teardown`] removes what it leaves behind.
+    /// Verifies that the nodes which the plan may act on belong to this cluster. [`Self::teardown`] removes what it leaves behind.
     fn identify_nodes(&self) -> Operation<'_, ()> {
         Box::pin(async { Ok(()) })
     }
@@ -97,15 +97,15 @@ pub(crate) trait Deployment: Cluster {
     fn connects_within(&self) -> Duration {
         Duration::ZERO
     }
-    /// Precedes every kill, stop and pause. It waits until the cluster can spare the node, or refuses.
+    /// Called before every kill, stop and pause. Waits until the cluster can spare the node, or rejects the fault.
     fn admit_fault(&self, _: BrokerId, _: NodeAction) -> Operation<'_, ()> {
         Box::pin(async { Ok(()) })
     }
-    /// A repaired node does not serve yet. Returns whether the repair is repeated, so that an exit during start-up is not final.
+    /// Called while a repaired node is not serving. Returns whether the repair is repeated, so that an exit during start-up is not final.
     fn repeat_repair(&self, _: BrokerId) -> Operation<'_, bool> {
         Box::pin(async { Ok(false) })
     }
-    /// A repaired node serves. It fails while the cluster does not show that yet.
+    /// Called once a repaired node is serving. Fails until the cluster confirms that.
     fn confirm_repair(&self, _: BrokerId) -> Operation<'_, ()> {
         Box::pin(async { Ok(()) })
     }
@@ -117,7 +117,7 @@ pub(crate) trait Deployment: Cluster {
     fn guests(&self) -> Option<GuestHost>;
     /// The id under which it outlives this process, if it does.
     fn kept_as(&self) -> Option<&RunId>;
-    /// Whether it serves others after the run, so that every fault must be undone.
+    /// Whether it stays in use after the run, so that every fault must be undone.
     fn outlives_run(&self) -> bool {
         self.kept_as().is_some()
     }

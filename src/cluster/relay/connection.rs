@@ -1,7 +1,7 @@
-//! One connection through the relay: moves bytes between two sockets as `flow` says.
+//! One proxied connection: moves bytes between two sockets as directed by `flow`.
 //!
-//! A client must not be able to tell that somebody is between: ends and resets are handed on in both directions, and a broker that cannot be
-//! reached ends the client's connection at once.
+//! The proxy must be transparent to the client: closes and resets are forwarded in both directions, and the client's connection is reset at
+//! once if the broker is unreachable.
 
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
@@ -43,18 +43,18 @@ const COPIED_BYTES_MAX: usize = 4 * 1024;
 /// Time for a broker to handle a request that is delivered late.
 const HANDLED_WITHIN: Duration = Duration::from_secs(2);
 
-/// What all connections of the relay's thread share.
+/// State shared by all connections on the proxy's thread.
 #[derive(Debug)]
 pub(super) struct OfThread {
     pub(super) clock: Clock,
     consumers: watch::Receiver<BTreeSet<String>>,
     buffer: RefCell<BytesMut>,
     lanes: RefCell<BTreeMap<LinkKey, Rc<Lanes>>>,
-    /// Connections that could not be taken or made, for lack of files.
+    /// Connections that could not be accepted or opened for lack of file descriptors.
     pub(super) refused: Arc<AtomicU64>,
 }
 
-/// A link with a rate of its own: to a broker, of all clients or of a group.
+/// A link with its own bandwidth limit: to one broker, from all clients or from one group.
 type LinkKey = (BrokerId, Option<String>);
 
 /// A link's two directions.
@@ -82,7 +82,7 @@ impl OfThread {
         })
     }
 
-    /// Notes an error that says that this process has no more files to open.
+    /// Counts the error if the process has run out of file descriptors.
     pub(super) fn note(&self, error: &io::Error) {
         // EMFILE and ENFILE on every Unix.
         if matches!(error.raw_os_error(), Some(23 | 24)) {
@@ -91,7 +91,7 @@ impl OfThread {
     }
 }
 
-/// A connection of a client that wants this broker.
+/// A client's connection to one broker.
 #[derive(Debug)]
 pub(super) struct Connection {
     pub(super) broker: BrokerId,
@@ -136,7 +136,7 @@ impl Connection {
         let (flow, turn) = Flow::begin(fault, self.thread.clock.now());
         let mut session = Session { from: self, greeting, group, flow, turn, lanes: Rc::new(Lanes::default()) };
         session.choose_lanes();
-        // Kafka's small requests must not wait for company.
+        // Disable Nagle's algorithm, which would delay small requests.
         if client.set_nodelay(true).is_err() {
             return;
         }
@@ -167,7 +167,7 @@ async fn connect(target: HostPort, tls: Security) -> io::Result<Stream<TcpStream
 }
 
 impl Session {
-    /// Connects to the broker, if and as soon as anything may pass. `None`: the client's connection has ended instead.
+    /// Connects to the broker once the link is not a black hole. `None`: the client's connection ended first.
     async fn reach_broker(&mut self, client: &mut TcpStream) -> Option<Stream<TcpStream>> {
         let tls = self.from.decoder.as_ref().map(Decoder::tls).unwrap_or_default();
         let mut connecting = Box::pin(connect(self.from.target.clone(), tls));
@@ -178,7 +178,7 @@ impl Session {
                 return None;
             }
             if self.flow.is_finished(Side::Client) {
-                // It has given up before a broker knew of it.
+                // The client closed before the broker was reached.
                 return None;
             }
             let (may_pass, mut links) = (!self.flow.is_black_hole(), self.from.links.clone());
@@ -195,7 +195,7 @@ impl Session {
         }
     }
 
-    /// Moves bytes until the connection is over (`GoOn`), reset, or half open.
+    /// Moves bytes until the connection has ended (`Continue`), is reset, or is half open.
     async fn pump(&mut self, client: &mut TcpStream, broker: &mut Stream<TcpStream>) -> Turn {
         let clock = self.from.thread.clock.clone();
         loop {
@@ -225,7 +225,7 @@ impl Session {
         }
     }
 
-    /// The broker's side is gone, and the client is to believe that it is there: takes what it sends, and says nothing.
+    /// Simulates a half-open connection after the broker's side is closed: discards the client's bytes and sends nothing.
     async fn pretend(&mut self, client: &mut TcpStream) {
         self.turn = Turn::GoOn;
         while self.turn == Turn::GoOn && !self.flow.is_finished(Side::Client) {
@@ -258,7 +258,7 @@ impl Session {
         match read {
             Ok(Some(bytes)) => self.hear(side, bytes, now),
             Ok(None) => self.finish(side, End::Closed, now),
-            // A TLS peer that closes without saying so.
+            // A TLS peer closed without `close_notify`.
             Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => self.finish(side, End::Closed, now),
             Err(_) => self.finish(side, End::Broken, now),
         }
@@ -274,7 +274,7 @@ impl Session {
         self.flow.finish(side, end, now);
     }
 
-    /// Bytes of a side; the client's first ones tell whose connection it is.
+    /// Handles received bytes. The client's first bytes identify its group.
     fn hear(&mut self, side: Side, bytes: Bytes, now: Moment) {
         if let Some(decoder) = &mut self.from.decoder {
             match decoder.frames(side, bytes, now, &mut self.from.rng) {
@@ -309,9 +309,9 @@ impl Session {
         lane.set(passing);
     }
 
-    /// A fault holds from the moment at which it was set: to be called before anything is read or handed on.
+    /// A fault applies from the moment it is set, so call this before reading or forwarding anything.
     fn look_up_if_changed(&mut self) -> bool {
-        // Without the relay's handle there is nobody left to change it.
+        // An error means that the proxy's handle was dropped, so no more changes can come.
         let has_changed = self.from.links.has_changed().unwrap_or(false);
         if has_changed {
             self.look_up();
@@ -319,7 +319,7 @@ impl Session {
         has_changed
     }
 
-    /// Another fault is in force somewhere: perhaps it is about this connection.
+    /// Reloads this connection's fault after the link faults changed.
     fn look_up(&mut self) {
         let fault = if self.greeting.is_over() {
             self.from.links.borrow_and_update().fault(self.from.broker, self.group.as_deref())
@@ -333,14 +333,14 @@ impl Session {
         self.choose_lanes();
     }
 
-    /// The link whose rate holds for this connection.
+    /// Selects the link whose bandwidth limit applies to this connection.
     fn choose_lanes(&mut self) {
         let group = self.group.as_deref().filter(|group| self.from.links.borrow().has_own(self.from.broker, group));
         let key = (self.from.broker, group.map(str::to_owned));
         self.lanes = Rc::clone(self.from.thread.lanes.borrow_mut().entry(key).or_default());
     }
 
-    /// Hands a side what is due to it. Returns whether anything changed.
+    /// Writes the bytes that are due to a side. Returns whether anything changed.
     fn write(&mut self, context: &mut Context<'_>, stream: &mut (impl AsyncWrite + Unpin), to: Side) -> bool {
         if to == Side::Broker && self.from.decoder.as_ref().and_then(Decoder::gate).is_some() {
             return false;
@@ -355,7 +355,7 @@ impl Session {
             let written = match due {
                 None => break,
                 Some(Due::Bytes(bytes)) => stream.as_mut().poll_write(context, bytes).map_ok(Some),
-                // One that is gone already need not be told.
+                // Ignore the error if the peer is already gone.
                 Some(Due::End(End::Closed)) => stream.as_mut().poll_shutdown(context).map(|_| Ok(None)),
                 Some(Due::End(End::Broken)) => Poll::Ready(Err(io::ErrorKind::ConnectionReset.into())),
             };
@@ -367,12 +367,12 @@ impl Session {
                     decoder.into_iter().for_each(|decoder| decoder.closed(Side::Broker));
                     self.flow.ended(to);
                 }
-                // It is gone: the other side is to hear of it as it would from the kernel.
+                // The peer is gone: reset the other side, as the kernel would.
                 (Poll::Ready(Err(_)), _) => self.turn = Turn::Reset,
             }
             has_changed = true;
         }
-        // TLS keeps what it could not write. A failure shows in the next read.
+        // TLS buffers unwritten bytes. A failure surfaces in the next read.
         let _ = stream.poll_flush(context);
         has_changed
     }
@@ -386,9 +386,9 @@ fn progress(has_changed: bool) -> Poll<()> {
     if has_changed { Poll::Ready(()) } else { Poll::Pending }
 }
 
-/// Makes the end of a socket a reset: RST instead of FIN, when it is dropped.
+/// Makes the socket send RST instead of FIN when it is dropped.
 fn reset(stream: &TcpStream) {
-    // If the socket is gone, so is its peer.
+    // An error means that the connection is already closed.
     let _ = SockRef::from(stream).set_linger(Some(Duration::ZERO));
 }
 

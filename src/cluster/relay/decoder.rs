@@ -94,7 +94,7 @@ impl Decoder {
         })
     }
 
-    /// What is due to the client. Sets `has_changed` if a frame has left the flow.
+    /// The next bytes or end of stream to write to the client. Sets `has_changed` if a frame has left the flow.
     pub(super) fn due(&mut self, flow: &mut Flow, now: Moment, rng: &mut ChaCha12Rng, has_changed: &mut bool) -> Option<Due<'_>> {
         if self.outgoing.is_empty() {
             let arrived = || flow.pop(Side::Client, now).inspect(|_| *has_changed = true);
@@ -114,7 +114,7 @@ impl Decoder {
         self.outgoing.advance(written);
     }
 
-    /// The connection is over for the client. Only the first call counts.
+    /// Records that the client's connection has closed. Only the first call counts.
     pub(super) fn closed(&mut self, by: Side) {
         self.tap.in_flight().for_each(|call| self.observe(Observation::Unanswered(call)));
         self.observe(Observation::Closed { by_client: by == Side::Client });

@@ -1,6 +1,4 @@
-//! What a fault does to a connection: which bytes go on when, and when the connection is reset or loses its broker's side. Pure.
-//!
-//! Not here: sockets (`connection`), or which fault is in force for whom (`book`).
+//! The effect of a link fault on a connection: when bytes are forwarded, and when the connection is reset or becomes half open. No I/O.
 
 use std::time::Duration;
 
@@ -12,10 +10,10 @@ use super::pipe::{Due, End, Pipe};
 use crate::clock::Moment;
 use crate::model::{ClientFault, Pace};
 
-/// Bytes that are thrown away at a time.
+/// Bytes discarded per read on a half-open connection.
 const DISCARD_BYTES: usize = 64 * 1024;
 
-/// One of the two ends.
+/// An end of a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Side {
     Client,
@@ -31,15 +29,14 @@ impl Side {
     }
 }
 
-/// What is to become of the connection.
+/// What the caller must do with the connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[must_use]
 pub(super) enum Turn {
-    /// It goes on.
     GoOn,
-    /// Both sides are reset.
+    /// Reset both sides.
     Reset,
-    /// The broker's side is closed, and the client is not told.
+    /// Close the broker's side without notifying the client.
     LoseBroker,
 }
 
@@ -53,7 +50,7 @@ pub(super) struct Flow {
 }
 
 impl Flow {
-    /// A connection that is made under a fault.
+    /// A new connection, opened while `fault` is active.
     pub(super) fn begin(fault: ClientFault, now: Moment) -> (Self, Turn) {
         let mut flow =
             Self { fault: ClientFault::None, from_client: Pipe::default(), from_broker: Pipe::default(), has_lost_broker: false };
@@ -61,8 +58,8 @@ impl Flow {
         (flow, turn)
     }
 
-    /// The connection meets a fault that was there before it was known whose it is. Half open it does not become: that befalls connections that
-    /// are there when it happens.
+    /// Applies a fault that was active before the client was identified. The connection does not become half open: that fault affects only
+    /// connections that exist when it is injected.
     pub(super) fn meets(&mut self, fault: ClientFault, now: Moment) -> Turn {
         match self.change(fault, now) {
             Turn::LoseBroker => {
@@ -73,14 +70,14 @@ impl Flow {
         }
     }
 
-    /// Another fault is in force, or none.
+    /// Switches to another fault, or to none.
     pub(super) fn change(&mut self, fault: ClientFault, now: Moment) -> Turn {
         if fault == self.fault {
             return Turn::GoOn;
         }
         self.fault = fault;
         if self.has_lost_broker {
-            // Whatever comes now, its other side is gone.
+            // The broker's side is closed, so any change resets the client.
             return Turn::Reset;
         }
         let is_held = fault == ClientFault::BlackHole;
@@ -96,12 +93,12 @@ impl Flow {
         }
     }
 
-    /// Whether nothing may pass, so that no broker need be asked for yet.
+    /// Whether nothing may pass. Connecting to the broker can then wait.
     pub(super) fn is_black_hole(&self) -> bool {
         self.fault == ClientFault::BlackHole
     }
 
-    /// How many bytes of a side may be taken now.
+    /// How many bytes may be read from a side now.
     pub(super) fn takes(&self, side: Side) -> usize {
         if self.has_lost_broker {
             return if side == Side::Client && !self.from_client.is_finished() { DISCARD_BYTES } else { 0 };
@@ -110,7 +107,7 @@ impl Flow {
         self.pace().map_or(room, |pace| pace::piece_bytes(pace, room))
     }
 
-    /// Bytes of a side have come.
+    /// Queues bytes received from a side.
     pub(super) fn take(&mut self, side: Side, bytes: Bytes, now: Moment, lane: &mut Lane, rng: &mut ChaCha12Rng) {
         if self.has_lost_broker || bytes.is_empty() {
             return;
@@ -119,43 +116,43 @@ impl Flow {
         self.pipe_mut(side).push(at, bytes);
     }
 
-    /// A side sends no more, or is gone.
+    /// Records that a side has closed or reset its stream.
     pub(super) fn finish(&mut self, side: Side, end: End, now: Moment) {
         let at = now + self.pace().map_or(Duration::ZERO, |pace| pace.delay);
         self.pipe_mut(side).finish(at, end);
     }
 
-    /// Whether a side is known to send no more.
+    /// Whether a side has stopped sending.
     pub(super) fn is_finished(&self, side: Side) -> bool {
         self.pipe(side).is_finished()
     }
 
-    /// What may be handed to a side now.
+    /// The data that may be written to a side now.
     pub(super) fn due(&self, to: Side, now: Moment) -> Option<Due<'_>> {
         self.pipe(to.other()).due(now)
     }
 
-    /// Removes the next piece that is due to a side, as it was taken.
+    /// Removes the next chunk that is due to a side, with its original boundaries.
     pub(super) fn pop(&mut self, to: Side, now: Moment) -> Option<Bytes> {
         self.pipe_mut(to.other()).pop(now)
     }
 
-    /// So many bytes were handed to a side.
+    /// Records that `written` bytes were written to a side.
     pub(super) fn advance(&mut self, to: Side, written: usize) {
         self.pipe_mut(to.other()).advance(written);
     }
 
-    /// A side has been told that the other sends no more.
+    /// Records that the end of the stream was forwarded to a side.
     pub(super) fn ended(&mut self, to: Side) {
         self.pipe_mut(to.other()).ended();
     }
 
-    /// Whether both sides have been told.
+    /// Whether the end of the stream was forwarded in both directions.
     pub(super) fn is_over(&self) -> bool {
         self.from_client.has_ended() && self.from_broker.has_ended()
     }
 
-    /// When something will be due that is not due now.
+    /// The next time at which data becomes due.
     pub(super) fn next_at(&self, now: Moment) -> Option<Moment> {
         [&self.from_client, &self.from_broker].into_iter().filter_map(|pipe| pipe.next_at(now)).min()
     }
@@ -221,7 +218,7 @@ mod tests {
             self.clock.advance(Duration::from_millis(ms));
         }
 
-        /// All that is due to a side, handed over.
+        /// Drains everything that is due to a side.
         fn out(&mut self, to: Side) -> String {
             let mut out = String::new();
             while let Some(due) = self.flow.due(to, self.clock.now()) {

@@ -1,42 +1,42 @@
-//! Whose connection it is: the client id in the header of its first request. Nothing else of Kafka's protocol is read here.
+//! Identifies a connection's group from the client ID in its first request header. Nothing else of the protocol is parsed.
 //!
-//! The first bytes are kept back until the id is known, which is with the first read of any real client: a request whose header is not
-//! complete does nothing at a broker either.
+//! Bytes are buffered until the ID is complete. That delays nothing: real clients send it in their first write, and a broker cannot act on
+//! an incomplete header.
 
 use std::collections::BTreeSet;
 
 use bytes::{Bytes, BytesMut};
 
-/// Length, api key, api version and correlation id come before the client id's length.
+/// Size of the fields before the client ID: length, API key, API version and correlation ID.
 const BEFORE_ID: usize = 12;
-/// Longest client id that is waited for; what claims to be longer is no client of ours.
+/// A longer client ID cannot belong to one of our clients, so it is not waited for.
 const ID_BYTES_MAX: usize = 512;
-/// Ends the client id of whoever looks at a link in a group's name.
+/// Client ID suffix of a probe that checks a link on behalf of a group.
 pub(super) const LOOKER: &str = "look";
 
-/// The beginning of a connection.
+/// Buffers the first bytes of a connection.
 #[derive(Debug, Default)]
 pub(super) struct Greeting {
     first: BytesMut,
     is_over: bool,
 }
 
-/// What has become of bytes at the beginning of a connection.
+/// The result of parsing a connection's first bytes.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Heard {
-    /// They are kept back: the id is not complete.
+    /// The client ID is incomplete, and the bytes stay buffered.
     NotYet,
-    /// All that was kept back, and the group if the id names one.
+    /// The buffered bytes, and the group if the ID names one.
     Named(Bytes, Option<String>),
 }
 
 impl Greeting {
-    /// Whether bytes go on without being looked at.
+    /// Whether identification is finished, so that bytes pass unparsed.
     pub(super) fn is_over(&self) -> bool {
         self.is_over
     }
 
-    /// Takes bytes of the client. Each of the `consumers` uses its name as its client id and is a group by itself.
+    /// Adds bytes from the client. Each of the `consumers` uses its name as its client ID and is a group by itself.
     pub(super) fn hear(&mut self, bytes: &[u8], consumers: &BTreeSet<String>) -> Heard {
         self.first.extend_from_slice(bytes);
         match client_id(&self.first) {
@@ -48,14 +48,14 @@ impl Greeting {
         }
     }
 
-    /// The client says no more: what was kept back goes on as it is.
+    /// Ends identification and returns the buffered bytes.
     pub(super) fn give_up(&mut self) -> Bytes {
         self.is_over = true;
         std::mem::take(&mut self.first).freeze()
     }
 }
 
-/// The client id of a request's first bytes; `None`: more bytes are needed. `Some(None)`: there is none.
+/// The client ID in a request's first bytes. `None`: more bytes are needed. `Some(None)`: there is no usable ID.
 fn client_id(bytes: &[u8]) -> Option<Option<&str>> {
     let length = bytes.get(BEFORE_ID..BEFORE_ID + 2)?;
     let Ok(length) = usize::try_from(i16::from_be_bytes([length[0], length[1]])) else { return Some(None) };
@@ -77,7 +77,7 @@ fn group_of(client_id: &str) -> Option<&str> {
 mod tests {
     use super::*;
 
-    /// ApiVersions v3 as a client called `id` begins.
+    /// The start of an ApiVersions v3 request with this client ID.
     fn request(id: Option<&str>) -> Vec<u8> {
         let mut bytes = vec![0, 0, 0, 40, 0, 18, 0, 3, 0, 0, 0, 1];
         match id {

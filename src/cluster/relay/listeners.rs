@@ -49,13 +49,13 @@ impl Listeners {
     pub(super) fn open(shared: Rc<Shared>, instance: Option<u32>, sockets: Vec<std::net::TcpListener>) -> Rc<Self> {
         let this = Rc::new(Self { shared, instance, advertised: RefCell::default(), retired: RefCell::default() });
         for ((node, target), socket) in this.shared.config.bootstrap.iter().zip(sockets) {
-            // The handle has read the same address.
+            // The handle has already read this socket's address, so this cannot fail.
             let _ = this.serve(*node, target.clone(), socket, true);
         }
         this
     }
 
-    /// The port that stands for a broker's address.
+    /// The proxy port for a broker's address.
     pub(super) fn port_of(self: &Rc<Self>, node: BrokerId, address: HostPort) -> io::Result<u16> {
         let (mut advertised, key) = (self.advertised.borrow_mut(), (node, address));
         if let Some(port) = advertised.get(&key) {
@@ -130,7 +130,7 @@ impl Listener {
 
     fn serve(self: &Rc<Self>, client: TcpStream, number: u64) {
         let (Listeners { shared, instance, retired, .. }, node) = (&*self.owner, self.node);
-        // Each connection draws its own numbers, whatever the others do.
+        // Each connection has its own random stream, independent of the others.
         let mut rng = ChaCha12Rng::seed_from_u64(shared.config.seed);
         let listener = u64::from(instance.unwrap_or(0)) << 17 | u64::from(node.0 as u16) << 1 | u64::from(self.is_bootstrap);
         rng.set_stream(listener << 32 | number);

@@ -1,4 +1,4 @@
-//! The relay: stands between clients and brokers and hurts the links between them, for all clients or for one group.
+//! A TCP proxy between clients and brokers that injects link faults, for all clients or for one group.
 //!
 //! ```text
 //! client -> listener (one per broker, which advertises it) -> connection -> the broker's own listener
@@ -6,11 +6,11 @@
 //!             greeting (whose is it?)   links (which fault?)   flow = pipe + pace (what happens to bytes; pure)
 //! ```
 //!
-//! On a thread of its own: faults must not slow the load's workers down, nor the load the relay. Without a fault it hands everything on at
-//! once. Only where a plan has such a step ([`LinkNeeds::clients`](crate::model::LinkNeeds::clients)); probes and admin requests go to the brokers
-//! directly. Not here: links between nodes (`docker::links`), or when a fault begins and ends (`fault`). Made by `docker`.
+//! It runs on its own thread, so that it and the load workers do not slow each other down. Without a fault it forwards immediately. It
+//! exists only if the plan needs it ([`LinkNeeds::clients`](crate::model::LinkNeeds::clients)); probes and admin requests bypass it. Links
+//! between nodes are in `docker::links`.
 //!
-//! A `Proxy` is the same for one application, and also speaks the protocol: it has its own `listeners`, and a `decoder` in each connection.
+//! A `Proxy` does the same for one application and also decodes the protocol: it has its own `listeners`, and a `decoder` per connection.
 
 mod connection;
 mod decoder;
@@ -53,17 +53,17 @@ use crate::clock::Clock;
 use crate::ids::{BrokerId, HostPort};
 use crate::model::{ClientFault, ClientLinks};
 
-/// Connections that may wait to be taken: a whole group may come at once.
+/// The accept backlog. A whole group may connect at once.
 const BACKLOG: i32 = 4_096;
-/// Pause when no connection can be taken, for lack of files.
+/// Pause before retrying a failed accept or connect.
 const REST: Duration = Duration::from_millis(50);
-/// Ends the client id of whoever looks at a link as one of a group's clients: `GROUP-look`.
+/// Client ID suffix of a probe that checks a link as a member of a group: `GROUP-look`.
 pub const LOOKER: &str = greeting::LOOKER;
 
 /// One broker's link.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Leg {
-    /// The broker.
+    /// The broker's ID.
     pub broker: BrokerId,
     /// The port of 127.0.0.1 that clients connect to; 0: any.
     pub port: u16,
@@ -71,13 +71,13 @@ pub struct Leg {
     pub target: SocketAddr,
 }
 
-/// A relay that runs; ends, with all its connections, when it is dropped.
+/// A running proxy. Dropping it closes all its connections.
 #[derive(Debug)]
 pub struct Relay {
     links: watch::Sender<Arc<ClientLinks>>,
     consumers: watch::Sender<BTreeSet<String>>,
     listeners: Mutex<BTreeMap<BrokerId, SocketAddr>>,
-    /// Passes a broker's next listening socket to the relay's thread.
+    /// Passes a broker's next listening socket to the proxy's thread.
     moves: BTreeMap<BrokerId, mpsc::Sender<std::net::TcpListener>>,
     refused: Arc<AtomicU64>,
     end: CancellationToken,
@@ -85,10 +85,10 @@ pub struct Relay {
 }
 
 impl Relay {
-    /// Starts one; it listens when this returns. `seed` is that of jitter.
+    /// Starts a proxy, which is listening when this returns. `seed` seeds the jitter.
     ///
     /// # Errors
-    /// A port is taken, or there is no thread to be had.
+    /// If a port is in use or the thread cannot be spawned.
     pub fn start(legs: &[Leg], clock: &Clock, seed: u64) -> io::Result<Self> {
         let (mut relay, work) = Self::split(legs, clock, seed)?;
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
@@ -122,7 +122,7 @@ impl Relay {
         Ok((Self { links, consumers, listeners: Mutex::new(listeners), moves, refused, end, thread: None }, work))
     }
 
-    /// Starts the relay that these nodes advertise; `None`: they advertise none.
+    /// Starts the proxy that these nodes advertise; `None` if they advertise none.
     ///
     /// # Errors
     /// As [`Relay::start`].
@@ -156,8 +156,7 @@ impl Relay {
         self.consumers.send_replace(names.into_iter().collect());
     }
 
-    /// Puts a fault in force, or none, on the links between these brokers and all clients or one group, on connections that are there and on
-    /// those that come.
+    /// Sets or clears the fault on the links between these brokers and all clients or one group, for existing and new connections.
     pub fn set(&self, to: &[BrokerId], group: Option<&str>, fault: ClientFault) {
         self.links.send_modify(|links| to.iter().for_each(|broker| Arc::make_mut(links).set(*broker, group, fault)));
     }
@@ -169,18 +168,18 @@ impl Relay {
         to.iter().all(|broker| links.is_so(*broker, group, fault))
     }
 
-    /// Whether no fault is in force.
+    /// Whether no fault is active.
     #[must_use]
     pub fn is_whole(&self) -> bool {
         self.links.borrow().is_whole()
     }
 
-    /// Takes every fault back.
+    /// Clears all faults.
     pub fn heal(&self) {
         self.links.send_modify(|links| *links = Arc::default());
     }
 
-    /// Connections that it could not take or pass on, because this process may open no more files.
+    /// The number of connections that could not be accepted or forwarded for lack of file descriptors.
     #[must_use]
     pub fn refused(&self) -> u64 {
         self.refused.load(Ordering::Relaxed)
@@ -191,13 +190,12 @@ impl Drop for Relay {
     fn drop(&mut self) {
         self.end.cancel();
         if let Some(thread) = self.thread.take() {
-            // A panic there has been told by the panic hook.
+            // The panic hook has reported any panic.
             let _ = thread.join();
         }
     }
 }
 
-/// A listening socket on the loopback.
 fn listen(host: Ipv4Addr, port: u16) -> io::Result<std::net::TcpListener> {
     let socket = bind(host, port)?;
     socket.listen(BACKLOG)?;
@@ -216,12 +214,12 @@ fn bind(host: Ipv4Addr, port: u16) -> io::Result<Socket> {
 /// A broker's listening socket, and those that replace it.
 type Sockets = (std::net::TcpListener, mpsc::Receiver<std::net::TcpListener>);
 
-/// Takes connections for a broker.
+/// Accepts connections for a broker.
 async fn attend(leg: Leg, (socket, mut next): Sockets, links: watch::Receiver<Arc<ClientLinks>>, thread: Rc<OfThread>, seed: u64) {
     let Ok(mut listener) = TcpListener::from_std(socket) else { return };
     // Clients keep trying an old port, so nothing else may get it.
     let mut retired = Vec::new();
-    // Each connection draws its own numbers, whatever the others do.
+    // Each connection has its own random stream, independent of the others.
     let mut stream = u64::from(leg.broker.0.unsigned_abs()) << 40;
     loop {
         let accepted = tokio::select! {

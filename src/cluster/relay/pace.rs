@@ -1,4 +1,4 @@
-//! Delay, jitter and rate: when bytes that come now may go on. Pure; the random numbers are handed in.
+//! Computes when bytes may be forwarded under a delay, jitter and rate limit.
 
 use std::num::NonZeroU64;
 use std::time::Duration;
@@ -9,21 +9,21 @@ use rand_chacha::ChaCha12Rng;
 use crate::clock::Moment;
 use crate::model::Pace;
 
-/// Bytes under a rate go on in pieces of so much time, so that a slow link trickles instead of coming in bursts.
+/// Under a rate limit, each chunk takes this long to send, so that a slow link is smooth rather than bursty.
 const PIECE: Duration = Duration::from_millis(20);
-/// Smallest piece that is worth a system call.
+/// Smallest chunk that is worth a system call.
 const PIECE_BYTES_MIN: usize = 512;
 
-/// One direction of a link whose rate is shared by all connections on it: when it has sent all that was given to it.
+/// One direction of a link. All its connections share its rate.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Lane {
     free_at: Moment,
-    /// The rate that it owes this time to: another one begins without debts, for a change of pace flushes what was under way.
+    /// The rate at which `free_at` was computed. A new rate starts without a backlog, because a change flushes in-flight bytes.
     rate: Option<NonZeroU64>,
 }
 
 impl Lane {
-    /// When bytes that come now have passed, by the link's rate alone.
+    /// Reserves bandwidth for bytes that arrive now, and returns when they will have been sent.
     pub(super) fn passed(&mut self, now: Moment, bytes: usize, pace: &Pace) -> Moment {
         let Some(rate) = pace.bytes_per_second else {
             self.rate = None;
@@ -38,7 +38,7 @@ impl Lane {
     }
 }
 
-/// How long bytes are under way after that: the delay, more or less by up to the jitter, evenly distributed.
+/// The link's latency: the delay plus or minus uniformly distributed jitter.
 pub(super) fn under_way(pace: &Pace, rng: &mut ChaCha12Rng) -> Duration {
     let jitter_us = u64::try_from(pace.jitter.as_micros()).unwrap_or(u64::MAX);
     if jitter_us == 0 {
@@ -48,7 +48,7 @@ pub(super) fn under_way(pace: &Pace, rng: &mut ChaCha12Rng) -> Duration {
     (pace.delay + Duration::from_micros(shift_us)).saturating_sub(pace.jitter)
 }
 
-/// How many bytes may be taken at once.
+/// How many bytes may be read at once.
 pub(super) fn piece_bytes(pace: &Pace, room: usize) -> usize {
     let Some(rate) = pace.bytes_per_second else { return room };
     let piece = u128::from(rate.get()) * PIECE.as_millis() / 1000;

@@ -1,7 +1,6 @@
-//! One direction of a connection: bytes on their way, each with the moment at which it may go on, and how the stream ends.
+//! One direction of a connection: a bounded queue of chunks with due times, followed by the end of the stream.
 //!
-//! Pure: order is kept whatever the moments, nothing is lost, and no more is taken in than there is room for. Not here: what sets the moments
-//! (`pace`), or what a fault does to both directions (`flow`).
+//! Order is kept regardless of due times, and nothing is lost.
 
 use std::collections::VecDeque;
 
@@ -9,61 +8,60 @@ use bytes::{Buf, Bytes};
 
 use crate::clock::Moment;
 
-/// Most bytes that wait in one direction of a connection; past it the sender has to wait, as for a full window.
+/// Maximum bytes queued per direction. Beyond it the sender blocks, as with a full TCP window.
 pub(super) const CAPACITY: usize = 256 * 1024;
 
 /// How a stream ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum End {
-    /// In order: nothing more is sent this way.
+    /// An orderly close (FIN).
     Closed,
     /// The connection was reset.
     Broken,
 }
 
-/// What may go on now.
+/// Data that may be forwarded now.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Due<'a> {
-    /// These bytes; as many as are written are to be told to [`Pipe::advance`].
+    /// Pass the number of bytes written to [`Pipe::advance`].
     Bytes(&'a [u8]),
     /// The end, after all bytes.
     End(End),
 }
 
-/// Bytes on their way.
+/// Bytes in flight.
 #[derive(Debug, Default)]
 pub(super) struct Pipe {
     pieces: VecDeque<(Moment, Bytes)>,
     waiting: usize,
     end: Option<(Moment, End)>,
-    /// No piece goes before the one before it.
+    /// Due time of the last chunk. No later chunk may be due earlier.
     last_at: Moment,
-    /// Nothing goes on until further notice.
+    /// Forwarding is suspended.
     is_held: bool,
     has_ended: bool,
 }
 
 impl Pipe {
-    /// How many bytes it would take now; 0 once it has its end.
+    /// How many more bytes it accepts; 0 after the end of the stream.
     pub(super) fn room(&self) -> usize {
         if self.end.is_some() { 0 } else { CAPACITY.saturating_sub(self.waiting) }
     }
 
-    /// Takes bytes that may go on at a moment, at most [`Pipe::room`] or one whole frame.
+    /// Queues bytes that are due at `at`: at most [`Pipe::room`], or one whole frame.
     pub(super) fn push(&mut self, at: Moment, bytes: Bytes) {
         self.last_at = self.last_at.max(at);
         self.waiting += bytes.len();
         self.pieces.push_back((self.last_at, bytes));
     }
 
-    /// Takes the end. The first one counts, unless a later one says that the connection was reset.
+    /// Queues the end of the stream. Only a reset replaces an earlier end.
     pub(super) fn finish(&mut self, at: Moment, end: End) {
         if self.end.is_none() || end == End::Broken {
             self.end = Some((self.last_at.max(at), end));
         }
     }
 
-    /// What may go on now.
     pub(super) fn due(&self, now: Moment) -> Option<Due<'_>> {
         if self.is_held || self.has_ended {
             return None;
@@ -75,7 +73,7 @@ impl Pipe {
         }
     }
 
-    /// So many of the bytes that were due have gone on.
+    /// Consumes `written` of the bytes that were due.
     pub(super) fn advance(&mut self, written: usize) {
         let Some((_, bytes)) = self.pieces.front_mut() else { return };
         let written = written.min(bytes.len());
@@ -86,29 +84,29 @@ impl Pipe {
         }
     }
 
-    /// Removes the first piece, if it is due.
+    /// Removes the first chunk, if it is due.
     pub(super) fn pop(&mut self, now: Moment) -> Option<Bytes> {
         let (_, bytes) = matches!(self.due(now), Some(Due::Bytes(_))).then(|| self.pieces.pop_front())??;
         self.waiting -= bytes.len();
         Some(bytes)
     }
 
-    /// The end has gone on.
+    /// Records that the end of the stream was forwarded.
     pub(super) fn ended(&mut self) {
         self.has_ended = true;
     }
 
-    /// Whether everything has gone on, the end too.
+    /// Whether everything was forwarded, including the end.
     pub(super) fn has_ended(&self) -> bool {
         self.has_ended
     }
 
-    /// Whether its sender is known to send no more.
+    /// Whether the sender has stopped sending.
     pub(super) fn is_finished(&self) -> bool {
         self.end.is_some()
     }
 
-    /// When something will be due that is not due now; `None`: not before something happens.
+    /// The next future due time, if any.
     pub(super) fn next_at(&self, now: Moment) -> Option<Moment> {
         if self.is_held || self.has_ended {
             return None;
@@ -117,7 +115,7 @@ impl Pipe {
         (at > now).then_some(at)
     }
 
-    /// Holds all back, or lets it go on; what was held back goes on at once.
+    /// Suspends or resumes forwarding. On resume, all queued data is due immediately.
     pub(super) fn hold(&mut self, is_held: bool, now: Moment) {
         if !is_held {
             self.pieces.iter_mut().for_each(|(at, _)| *at = now.min(*at));
@@ -188,8 +186,7 @@ mod tests {
     }
 
     proptest! {
-        /// Whatever is pushed, held and written in whatever pieces: the same bytes come out in the same order, and none before its moment
-        /// unless it was let go.
+        /// For any sequence of pushes, holds and partial writes, the same bytes come out in the same order.
         #[test]
         fn nothing_is_lost_or_swapped(
             steps in prop::collection::vec((0_u8..5, 1_usize..40, 0_u64..30), 1..120),

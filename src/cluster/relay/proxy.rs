@@ -25,7 +25,7 @@ use crate::kafka::net::security::Security;
 use crate::kafka::proxy::{Fault, Namespace, Observation, Rule, Rules, View};
 use crate::model::ClientLinks;
 
-/// More than an application has instances.
+/// Larger than any application's instance count.
 const COMMANDS_MAX: usize = 1_024;
 
 /// The connection that an observation is about.
@@ -58,7 +58,7 @@ pub(crate) struct Trigger {
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ProxyConfig {
-    /// The name under which link faults find it.
+    /// The group name that link faults refer to.
     pub(crate) group: String,
     pub(crate) bootstrap: Vec<(BrokerId, HostPort)>,
     /// Brokers that are not reached at the address that they advertise.
@@ -71,7 +71,7 @@ pub(crate) struct ProxyConfig {
     /// The port of the first bootstrap server, for a single instance.
     pub(crate) port: Option<u16>,
     pub(crate) namespace: Option<Namespace>,
-    /// In force from the first connection.
+    /// Active from the first connection.
     pub(crate) rules: Vec<Rule>,
     pub(crate) triggers: Option<mpsc::UnboundedSender<Trigger>>,
     /// See `kafka::proxy::Produce::records`.
@@ -88,7 +88,7 @@ impl ProxyConfig {
         Self {
             group: group.to_owned(),
             bootstrap: listeners().filter(|(node, _)| !node.joins_later).map(|(node, listener)| (node.id, listener)).collect(),
-            // These advertise the cluster's relay, whose faults the proxy applies itself.
+            // These advertise the cluster's proxy. This proxy bypasses it and applies its faults itself.
             direct: listeners().filter(|(node, _)| node.relay_listener.is_some()).map(|(node, listener)| (node.id, listener)).collect(),
             tls: cluster.access().clients.split().0,
             links: cluster.relay().map(|relay: &Relay| relay.links.subscribe()),
@@ -106,8 +106,8 @@ impl Observer for Unobserved {
 }
 
 impl Relay {
-    /// Where and how to reach a broker under the link faults of a group. A broker that does not advertise the relay gets a proxy like the
-    /// group's own, which ends when it is dropped.
+    /// The address and security settings that reach a broker under a group's link faults. A broker that does not advertise the cluster's
+    /// proxy gets a temporary `Proxy` like the group's own, which ends when it is dropped.
     pub(crate) fn entrance(
         cluster: &dyn Cluster,
         node: &Node,
@@ -126,13 +126,13 @@ impl Relay {
     }
 }
 
-/// What the handle and the thread share.
+/// Fault state shared by the handle and the thread.
 #[derive(Debug, Default)]
 pub(super) struct Faults {
     rules: Mutex<Rules>,
-    /// Since the last `protocol` step.
+    /// Faults injected since the last `protocol` step.
     pub(super) hits: AtomicU64,
-    /// The listeners that refuse connections.
+    /// The number of listeners that refuse connections.
     pub(super) closed_listeners: AtomicU64,
 }
 
@@ -142,7 +142,7 @@ impl Faults {
     }
 }
 
-/// What all connections of the proxy share.
+/// State shared by all connections of the proxy.
 #[derive(Debug)]
 pub(super) struct Shared {
     pub(super) config: ProxyConfig,
@@ -237,7 +237,7 @@ impl Proxy {
         Ok(fired.map(|fired| fired.min(hits)))
     }
 
-    /// Whether neither a protocol fault nor a link fault is in force.
+    /// Whether no protocol fault or link fault is active.
     pub(crate) fn is_undisturbed(&self) -> bool {
         !self.faults.rules().has_step_rule() && self.links.as_ref().is_none_or(|links| links.borrow().is_whole())
     }

@@ -32,7 +32,7 @@ impl Observer for Violations {
     }
 }
 
-/// A proxy whose bootstrap server says that broker 1 is at `advertised`, a port that refuses until it listens.
+/// A proxy whose bootstrap server advertises broker 1 at `advertised`, a port that refuses connections until it listens.
 struct Bench {
     proxy: Proxy,
     violations: Arc<Violations>,

@@ -14,7 +14,7 @@ use tokio::time::{sleep, timeout};
 use super::REST;
 use crate::ids::HostPort;
 
-/// A refusal takes one round trip, so a slower broker is silent rather than refusing.
+/// A refused connection fails within one round trip, so a slower broker is unresponsive rather than refusing.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Keeps one idle connection to a broker, and reconnects whenever it ends.

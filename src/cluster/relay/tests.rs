@@ -1,4 +1,4 @@
-//! The relay between real sockets.
+//! The TCP proxy between real sockets.
 
 use std::io::ErrorKind;
 use std::time::Duration;
@@ -16,7 +16,7 @@ const HANG: Duration = Duration::from_secs(60);
 /// How long a test watches for something that must not happen. A slow machine cannot fail such a check.
 const A_WHILE: Duration = Duration::from_millis(150);
 
-/// A relay before a listener that stands for a broker.
+/// A proxy in front of a listener that acts as a broker.
 struct Bench {
     relay: Relay,
     broker: TcpListener,
@@ -65,7 +65,7 @@ async fn read(stream: &mut TcpStream, count: usize) -> Vec<u8> {
     bytes
 }
 
-/// How a stream ends; `None`: it does not.
+/// How a stream ends; `None`: it stays open.
 async fn end(stream: &mut TcpStream) -> Option<Result<usize, ErrorKind>> {
     timeout(HANG, stream.read(&mut [0; 16])).await.ok().map(|read| read.map_err(|error| error.kind()))
 }
@@ -96,7 +96,7 @@ async fn without_a_fault_everything_is_handed_on_whole_and_in_order() {
         let (mut from, mut to) = stream.into_split();
         let send = async {
             to.write_all(&sent).await.unwrap();
-            // The end of one direction is no end of the other.
+            // Closing one direction leaves the other open.
             to.shutdown().await.unwrap();
         };
         let receive = async {
@@ -147,7 +147,7 @@ async fn a_black_hole_for_one_group_leaves_the_others_alone_and_loses_nothing() 
     assert!(is_silent(&mut hurt_server).await && is_silent(&mut hurt).await);
     passes(&mut other, &mut other_server).await;
 
-    // A connection that is made meanwhile is known to be of the group only by its first request.
+    // A new connection's group is unknown until its first request.
     let mut new = bench.connect().await;
     let (mut new_server, _) = bench.broker.accept().await.unwrap();
     new.write_all(&greeting("a-7")).await.unwrap();

@@ -1,4 +1,4 @@
-//! An authority of one run, and the certificates that it signs.
+//! A per-run certificate authority and the certificates that it signs.
 
 use std::fmt;
 use std::time::Duration;
@@ -8,7 +8,7 @@ use rcgen::{BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose
 use crate::cluster::ClusterError;
 use crate::kafka::net::security::{ClientCertificate, Secret};
 
-/// Signs certificates; its key is nowhere but here.
+/// A certificate authority whose key exists only in memory.
 pub(super) struct Authority {
     issuer: Issuer<'static, KeyPair>,
     pem: String,
@@ -21,7 +21,6 @@ impl fmt::Debug for Authority {
 }
 
 impl Authority {
-    /// A new one.
     pub(super) fn new() -> Result<Self, ClusterError> {
         let mut params = CertificateParams::default();
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
@@ -32,12 +31,12 @@ impl Authority {
         Ok(Self { issuer: Issuer::new(params, key), pem })
     }
 
-    /// Its own certificate.
+    /// The CA certificate.
     pub(super) fn pem(&self) -> String {
         self.pem.clone()
     }
 
-    /// A node's, for these names and addresses. Nodes are each other's clients, too.
+    /// A node certificate for these names and addresses. It also allows client authentication, because nodes connect to each other.
     pub(super) fn node(&self, names: &[String], valid_until: Option<Duration>) -> Result<ClientCertificate, ClusterError> {
         let mut params = CertificateParams::new(names).map_err(failed)?;
         params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
@@ -47,7 +46,7 @@ impl Authority {
         self.sign(params, "chaos-node")
     }
 
-    /// A client's.
+    /// A client certificate.
     pub(super) fn client(&self, name: &str) -> Result<ClientCertificate, ClusterError> {
         let mut params = CertificateParams::default();
         params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];

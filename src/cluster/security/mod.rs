@@ -1,8 +1,8 @@
-//! Secrets and certificates of one run's cluster: made up or read when it is started, gone when it is.
+//! Secrets and certificates of one run's cluster, generated or read at its start and discarded with it.
 //!
-//! What nodes get of them is in `server`, how it gets there in `tarball`. Listeners of clients and controllers are secured alike; the one between
-//! brokers is on the run's own network and stays as it is. Controllers cannot use SCRAM (its users are in the very log that they keep), so with SASL
-//! they take the same user's password by PLAIN. Called by `docker::up`.
+//! Client and controller listeners are secured alike. The inter-broker listener is on the run's own network and stays plaintext.
+//! Controllers cannot use SCRAM, whose credentials are stored in the metadata log, so with SASL they accept the same user and password by
+//! PLAIN.
 
 mod certificates;
 mod server;
@@ -19,30 +19,30 @@ use crate::kafka::net::security::{self, ClientCertificate, ClientFiles, Credenti
 use crate::kafka::properties::property_line;
 use crate::model::{CLIENT_NAME, Login, PasswordSource, SecuritySpec};
 
-/// How clients of this machine get in.
+/// Security settings for clients on this machine.
 #[derive(Clone, Debug, Default)]
 pub struct Access {
-    /// To the brokers' listeners.
+    /// For the brokers' listeners.
     pub clients: Security,
-    /// To the controllers' listeners.
+    /// For the controllers' listeners.
     pub controllers: Security,
-    /// What it is made of, for programs that are not this one; `None`: nothing is secured.
+    /// The raw certificates and credentials, for external programs; `None`: the cluster is not secured.
     pub parts: Option<AccessParts>,
 }
 
-/// What access to a secured cluster is made of.
+/// The certificates and credentials for a secured cluster.
 #[derive(Clone, Debug)]
 pub struct AccessParts {
-    /// Certificate of the authority that signed the nodes' and the client's, PEM; `None`: there is no TLS.
+    /// The CA certificate in PEM; `None` without TLS.
     pub authority: Option<String>,
-    /// The client's certificate and key; `None`: brokers want none.
+    /// The client's certificate and key; `None` if brokers do not require one.
     pub certificate: Option<ClientCertificate>,
-    /// The user; `None`: there is no SASL.
+    /// The SASL credentials; `None` without SASL.
     pub credentials: Option<Credentials>,
 }
 
 impl Access {
-    /// To a cluster that has these client settings.
+    /// Access to a cluster with these client settings.
     pub(crate) fn of(security: &Security) -> Self {
         let (stores, credentials) = (security.stores(), security.credentials().cloned());
         let authority = stores.map(|stores| stores.authorities.clone());
@@ -118,15 +118,15 @@ pub(super) struct Secrets {
     spec: SecuritySpec,
     authority: Option<Authority>,
     credentials: Option<Credentials>,
-    /// What nodes know of each other.
+    /// The password with which nodes authenticate to each other.
     node_password: Secret,
-    /// When the nodes' certificates end, since 1970.
+    /// Expiry of the nodes' certificates, as Unix time.
     valid_until: Option<Duration>,
     access: Access,
 }
 
 impl Secrets {
-    /// Reads or makes up what a cluster needs. `now`: since 1970.
+    /// Reads or generates a cluster's secrets. `now` is Unix time.
     pub(super) fn prepare(spec: &SecuritySpec, now: Duration) -> Result<Self, ClusterError> {
         let authority = spec.tls.then(Authority::new).transpose()?;
         let certificate = match &authority {
@@ -154,12 +154,12 @@ impl Secrets {
         &self.access
     }
 
-    /// Whom the cluster must be told of once it runs: users of SCRAM are in its log.
+    /// The SCRAM user to create once the cluster runs, because SCRAM credentials are stored in the metadata log.
     pub(super) fn to_enrol(&self) -> Option<&Credentials> {
         self.credentials.as_ref().filter(|credentials| credentials.mechanism != Mechanism::Plain)
     }
 
-    /// The file that a node reads its properties from, beside those in its environment.
+    /// The properties file that supplements a node's environment.
     pub(super) fn server_properties(&self, run: &RunId, node: BrokerId) -> Result<Secret, ClusterError> {
         let names = [run.container_name(node), "127.0.0.1".to_owned(), "localhost".to_owned()];
         let certificate = self.authority.as_ref().map(|authority| authority.node(&names, self.valid_until)).transpose()?;

@@ -1,14 +1,14 @@
-//! A node's properties that hold secrets, as a file of Java's properties. Pure.
+//! Renders a node's secret properties as a Java properties file.
 
 use crate::kafka::net::security::{ClientCertificate, Credentials, Mechanism, Secret};
 use crate::kafka::properties::property_line;
 use crate::model::{NODE_USER, SecuritySpec};
 
-/// What Kafka's modules for logins are called.
+/// Class names of Kafka's login modules.
 const PLAIN_MODULE: &str = "org.apache.kafka.common.security.plain.PlainLoginModule";
 const SCRAM_MODULE: &str = "org.apache.kafka.common.security.scram.ScramLoginModule";
 
-/// The file. `identity`: the node's certificate, and that of the authority. `users`: the clients' user, and the nodes' password among each other.
+/// The file's content. `identity`: the node's certificate and the CA's. `users`: the client user and the inter-node password.
 pub(super) fn properties(
     spec: &SecuritySpec,
     identity: Option<(&ClientCertificate, &str)>,
@@ -42,7 +42,7 @@ pub(super) fn properties(
     Secret::new(lines)
 }
 
-/// The line of JAAS by which a client of Kafka's own logs in.
+/// The JAAS configuration for a Java client.
 pub(super) fn client_login(credentials: &Credentials) -> Secret {
     let module = if credentials.mechanism == Mechanism::Plain { PLAIN_MODULE } else { SCRAM_MODULE };
     let (user, password) = (quoted(&credentials.user), quoted(credentials.password.expose()));
