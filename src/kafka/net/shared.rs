@@ -1,4 +1,5 @@
-//! What a producer's senders and its driver share: the core behind one short lock, the published snapshot, and the ways to wake each other.
+//! State shared between a producer's senders and its driver: the core behind a briefly held lock, the metadata snapshot, and wake-up
+//! signals.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -15,22 +16,21 @@ use crate::kafka::event::{ClientObserver, Failure};
 use crate::kafka::metadata::SnapshotCell;
 use crate::kafka::net::doorbell::Doorbell;
 
-/// One client's shared state.
 #[derive(Debug)]
 pub(crate) struct Shared {
     core: Mutex<ProducerCore>,
     pub(crate) cell: SnapshotCell,
     pub(crate) clock: Clock,
     pub(crate) observer: Arc<dyn ClientObserver>,
-    /// Somebody who waited for memory may have it now.
+    /// Notified when buffer memory is granted to a blocked sender.
     pub(crate) memory_granted: Notify,
-    /// The last connection that one side refused.
+    /// The latest authentication failure.
     pub(crate) refusals: watch::Sender<Option<Failure>>,
-    /// The client begins to close: no `send` waits any longer.
+    /// Cancelled when the client starts to close, which ends every blocked `send`.
     pub(crate) closing: CancellationToken,
-    /// The driver has ended.
+    /// Cancelled when the driver has stopped.
     pub(crate) finished: CancellationToken,
-    /// Last moment of a closing client; 0: not closing.
+    /// The deadline for closing, or 0 if the client is not closing.
     close_deadline: AtomicU64,
     bell: Doorbell,
 }
@@ -51,17 +51,17 @@ impl Shared {
         }
     }
 
-    /// The core. Who panicked while holding it has told of that already; the others go on, and at the worst panic in turn.
+    /// Locks the core. Poisoning is ignored, because the panic has already been reported. At worst, the caller panics too.
     pub(crate) fn core(&self) -> MutexGuard<'_, ProducerCore> {
         self.core.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Lets the driver look.
+    /// Wakes the driver.
     pub(crate) fn wake(&self) {
         self.bell.ring();
     }
 
-    /// Notes the driver's waker at the start of a pass; what is asked for from now on brings another pass.
+    /// Registers the driver's waker at the start of a pass. Any later `wake` causes another pass.
     pub(crate) fn register(&self, waker: &Waker) {
         self.bell.listen(waker);
     }
@@ -70,7 +70,8 @@ impl Shared {
         self.bell.is_rung()
     }
 
-    /// Passes the core's output on, with its lock let go: snapshots first, so that an observer finds what an event speaks of.
+    /// Dispatches the core's output. The core must be unlocked. Snapshots go first, so that observers see the metadata that an event refers
+    /// to.
     pub(crate) fn tell(&self, output: Output, perform: impl FnOnce(Vec<Action>)) {
         for publication in output.publications {
             if publication.wake {
@@ -101,7 +102,7 @@ impl Shared {
         self.wake();
     }
 
-    /// Whether `begin_close` was called. One load, unlike a look at `closing`, which takes that token's lock.
+    /// Whether `begin_close` was called. A single atomic load, whereas checking `closing` takes a lock.
     pub(crate) fn is_closing(&self) -> bool {
         self.close_deadline.load(Ordering::Acquire) > 0
     }

@@ -1,13 +1,13 @@
-//! What asking has cost: requests by kind, and bytes each way. Not the producers' traffic, which their own events tell.
+//! Counts the requests and bytes of the connections that are given a counter. [`Traffic::take`] reads and resets it.
 //!
-//! Handed to every connection that somebody wants to know the cost of; read and set back by [`Traffic::take`].
+//! Producers report their traffic through events instead.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use kafka_protocol::messages::ApiKey;
 
-/// Counts what connections send and receive. Cheap to clone; all clones count together.
+/// Counts what connections send and receive. Clones are cheap and share the counts.
 #[derive(Clone, Debug, Default)]
 pub struct Traffic(Arc<Mutex<Counts>>);
 
@@ -18,19 +18,19 @@ struct Counts {
     response_bytes: u64,
 }
 
-/// What was sent and received since it was last asked.
+/// The traffic since the last reset.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TrafficCounts {
-    /// Requests by Kafka's name of them, such as `Metadata`; those that are sent at the making of a connection too.
+    /// Request counts by API name, such as `Metadata`, including requests sent during connection setup.
     pub requests: BTreeMap<String, u64>,
     /// Bytes sent, with their length prefixes.
     pub request_bytes: u64,
-    /// Bytes received, with their length prefixes, whether they made up an answer or not.
+    /// Bytes received, including length prefixes and incomplete responses.
     pub response_bytes: u64,
 }
 
 impl Traffic {
-    /// The counts so far; counting begins anew.
+    /// Returns the counts and resets them.
     #[must_use]
     pub fn take(&self) -> TrafficCounts {
         let Counts { requests, request_bytes, response_bytes } = std::mem::take(&mut *self.counts());
@@ -38,14 +38,13 @@ impl Traffic {
         TrafficCounts { requests, request_bytes, response_bytes }
     }
 
-    /// A request is about to be written.
+    /// Counts a request that is about to be written.
     pub(super) fn sent(&self, api_key: i16, bytes: usize) {
         let mut counts = self.counts();
         *counts.requests.entry(api_key).or_default() += 1;
         counts.request_bytes += bytes as u64;
     }
 
-    /// Bytes have come.
     pub(super) fn received(&self, bytes: usize) {
         self.counts().response_bytes += bytes as u64;
     }
@@ -55,7 +54,7 @@ impl Traffic {
     }
 }
 
-/// Kafka's name of a request.
+/// Kafka's name for an API key.
 pub(super) fn api_name(key: i16) -> String {
     ApiKey::try_from(key).map_or_else(|()| format!("request {key}"), |api| format!("{api:?}"))
 }

@@ -1,6 +1,6 @@
 //! Observes the requests of group members and transactional producers, and the errors of responses that the proxy never changes.
 //!
-//! What cannot be read here is forwarded as it is: judging it is the broker's job.
+//! Messages that cannot be parsed are forwarded unchanged, for the broker to validate.
 
 use bytes::Bytes;
 use kafka_protocol::messages::ApiKey;
@@ -13,7 +13,7 @@ use super::request::Header;
 use crate::ids::{GroupProtocol, TopicName, TopicPartition};
 use crate::kafka::wire::names::STREAMS_GROUP_HEARTBEAT;
 
-/// `None`: another API, or a request that cannot be read.
+/// Returns `None` for other APIs and for requests that cannot be parsed.
 pub(super) fn request(header: &Header, view: &View) -> Option<Body> {
     let version = header.version;
     let flexible_since = |first: i16| Reader::new(header.rest.clone(), version >= first);

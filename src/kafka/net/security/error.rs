@@ -1,4 +1,4 @@
-//! Why a connection cannot be made as securely as asked for: settings that do not fit, and brokers that refuse or are refused.
+//! Errors in security settings and in the TLS or SASL handshake.
 
 use std::io;
 
@@ -15,15 +15,15 @@ use crate::kafka::wire::frame::WireError;
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum SecurityError {
-    /// A text without a PEM section of the kind that is needed, or with a broken one.
+    /// The text lacks a valid PEM section of the required kind.
     #[error("{what} cannot be read as PEM: {reason}")]
     Pem {
-        /// What it was to be.
+        /// The expected content, such as "the truststore".
         what: &'static str,
-        /// What is wrong.
+        /// Why parsing failed.
         reason: String,
     },
-    /// A certificate without its key, or a key that is not its.
+    /// The client's private key is unusable or does not match its certificate.
     #[error("the client's certificate and key cannot be used: {0}")]
     ClientCertificate(rustls::Error),
     /// There are no usable CA certificates.
@@ -31,55 +31,56 @@ pub enum SecurityError {
     Truststore(String),
 }
 
-/// Why a connection did not come to be ready: TLS or SASL failed.
+/// Why TLS or SASL failed while connecting.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum HandshakeError {
-    /// The connection ended while TLS was agreed on. So does one to a listener without TLS, to which the client's greeting is a request of absurd size.
+    /// The connection closed during the TLS handshake. A plaintext listener does this, because it reads the ClientHello as an oversized
+    /// request.
     #[error("closed the connection during the TLS handshake (the listener may not use TLS): {0}")]
     TlsClosed(io::Error),
-    /// What came is not TLS.
+    /// The response is not TLS.
     #[error("did not respond with TLS; check whether the listener is plaintext")]
     NotTls,
     /// No trusted authority has signed the broker's certificate.
     #[error("presented a certificate that is not signed by a trusted CA")]
     UnknownAuthority,
-    /// The broker's certificate is for other names.
+    /// The broker's certificate does not match the host name.
     #[error("presented a certificate that does not match the host name: {0}")]
     WrongHost(String),
-    /// The broker's certificate is out of its time.
+    /// The broker's certificate is expired or not yet valid.
     #[error("presented a certificate that is expired or not yet valid: {0}")]
     OutOfTime(String),
-    /// The broker ended the handshake, or refused the client's certificate behind it.
+    /// The broker sent a TLS alert during the handshake, or after it to reject the client's certificate.
     #[error("rejected the TLS connection with alert {0}{hint}", hint = alert_hint(.0))]
     Alert(String),
-    /// Anything else that TLS found wrong.
+    /// Any other TLS error.
     #[error("failed TLS negotiation: {0}")]
     Tls(String),
-    /// The connection ended while SASL went on.
+    /// The connection closed during SASL authentication.
     #[error("closed the connection during SASL: {0}")]
     SaslClosed(io::Error),
-    /// The broker does not have the mechanism.
+    /// The broker does not support the mechanism.
     #[error("does not support the SASL mechanism {mechanism}; it offers {offered}", offered = list(.offered))]
     MechanismRefused {
-        /// Which was asked for.
+        /// The requested mechanism.
         mechanism: &'static str,
-        /// Which it has.
+        /// The mechanisms that the broker supports.
         offered: Vec<String>,
     },
-    /// The broker does not speak SASL on this listener, or refused to begin.
+    /// The listener does not use SASL, or rejected the SASL handshake.
     #[error("rejected the SASL handshake: {0}; check whether the listener uses SASL")]
     SaslRefused(ErrorCode),
     /// The broker does not accept the credentials.
     #[error("rejected the credentials: {0}")]
     Denied(String),
-    /// The broker's part of SCRAM is not right.
+    /// The broker's SCRAM messages are invalid.
     #[error("cannot be authenticated: {0}")]
     Scram(#[from] ScramError),
-    /// A message that cannot be read or made.
+    /// A message cannot be encoded or decoded.
     #[error("violated the protocol during SASL authentication: {0}")]
     Wire(#[from] WireError),
-    /// A listener without TLS was expected, and what came looks like TLS.
+    /// A plaintext listener was expected, but the response looks like TLS.
     #[error("responded with TLS; the listener is not plaintext")]
     UnexpectedTls,
     /// The certificate is of a kind that cannot be verified.
@@ -91,13 +92,13 @@ pub enum HandshakeError {
 }
 
 impl HandshakeError {
-    /// Whether trying again as before cannot help: what Java calls an `AuthenticationException`. A connection that merely ended is none.
+    /// Whether this is what Java calls an `AuthenticationException`, which a retry cannot fix. A closed connection is not one.
     #[must_use]
     pub fn is_authentication(&self) -> bool {
         !matches!(self, Self::TlsClosed(_) | Self::SaslClosed(_) | Self::Wire(_))
     }
 
-    /// The failure of those who wait for the connection, in the Java client's words.
+    /// Converts this to the Java client's exception, for requests that wait for the connection.
     #[must_use]
     pub fn to_failure(&self) -> Failure {
         let (kind, code, text) = match self {
@@ -111,7 +112,7 @@ impl HandshakeError {
         Failure { kind: kind.to_owned(), code, text }
     }
 
-    /// What an error of a TLS stream means.
+    /// Classifies an I/O error of a TLS stream.
     #[must_use]
     pub fn of_tls(error: io::Error) -> Self {
         match tls_error(&error) {
@@ -142,7 +143,7 @@ impl HandshakeError {
         }
     }
 
-    /// What an error of a stream that is in use says of authentication: in TLS 1.3 a broker refuses a client's certificate only behind the handshake.
+    /// Finds a TLS alert in an error of an established stream. In TLS 1.3, a broker rejects a client certificate only after the handshake.
     #[must_use]
     pub fn refusal_in(error: &io::Error) -> Option<Self> {
         if let Some(rustls::Error::AlertReceived(alert)) = tls_error(error) {

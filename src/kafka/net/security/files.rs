@@ -12,7 +12,7 @@ use super::{PropertiesError, Security};
 #[derive(Clone, Default, Serialize, Deserialize)]
 pub(crate) struct ClientFiles {
     properties: String,
-    /// By the path in the properties, in Base64.
+    /// Base64 contents, keyed by the path in the properties.
     files: BTreeMap<String, String>,
 }
 

@@ -1,10 +1,10 @@
-//! Who a client says it is, and how it proves it: what every connection of it needs beside an address.
+//! The client ID and security settings that every connection of a client needs.
 
 use std::sync::Arc;
 
 use super::Security;
 
-/// A client's name with its security. A bare name is a client without any.
+/// A client ID with its security settings. Converting from a string gives a plaintext client.
 #[derive(Clone, Debug)]
 pub struct Identity {
     /// Its `client.id`.
@@ -20,7 +20,7 @@ impl From<&str> for Identity {
 }
 
 impl Security {
-    /// A client of this name whose connections are secured so.
+    /// The identity of a client that uses these settings.
     #[must_use]
     pub fn named(&self, client_id: &str) -> Identity {
         Identity { client_id: Arc::from(client_id), security: self.clone() }

@@ -45,14 +45,14 @@ use self::session::Sasl;
 use self::tls::Tls;
 use crate::kafka::wire::frame::WireError;
 
-/// How connections are secured. Cheap to clone; shows no secret.
+/// How connections are secured. Cheap to clone. `Debug` shows no secrets.
 #[derive(Clone, Debug, Default)]
 pub struct Security {
     tls: Option<Arc<ClientConfig>>,
     sasl: Option<Arc<Sasl>>,
     /// The stores of a properties file, as PEM.
     stores: Option<Arc<TlsSettings>>,
-    /// What it was read from.
+    /// The files that the settings were read from.
     source: Option<Arc<ClientFiles>>,
 }
 
@@ -67,12 +67,12 @@ pub fn protocol(tls: bool, sasl: bool) -> &'static str {
     }
 }
 
-/// A stream on which requests may be made.
+/// A stream that is ready for requests.
 #[derive(Debug)]
 pub struct Secured<S> {
-    /// The stream.
+    /// The connection, after the TLS and SASL handshakes.
     pub stream: Stream<S>,
-    /// For how long the broker is satisfied; `None`: for ever.
+    /// The lifetime of the SASL session, or `None` if unlimited.
     pub lifetime: Option<Duration>,
 }
 
@@ -86,13 +86,13 @@ impl Security {
     /// TLS, SASL or both.
     ///
     /// # Errors
-    /// What is wrong with the certificates or the key.
+    /// The certificates or the key are invalid.
     pub fn new(tls: Option<&TlsSettings>, credentials: Option<Credentials>) -> Result<Self, SecurityError> {
         let tls = tls.map(|settings| Tls::of(settings)?.into_config()).transpose()?;
         Ok(Self { tls, sasl: credentials.map(|credentials| Arc::new(Sasl::password(credentials))), ..Self::default() })
     }
 
-    /// The two layers apart: TLS, and SASL. The proxy speaks the first and its clients the second.
+    /// Splits the settings into TLS and SASL. The proxy handles TLS, and its clients handle SASL.
     pub(crate) fn split(&self) -> (Self, Self) {
         (Self { sasl: None, ..self.clone() }, Self { sasl: self.sasl.clone(), ..Self::default() })
     }
@@ -107,7 +107,7 @@ impl Security {
         self.stores().is_none_or(|stores| stores.verifies_host)
     }
 
-    /// The files that it was read from, if it was.
+    /// The files that the settings were read from, if any.
     pub(crate) fn source(&self) -> Option<&ClientFiles> {
         self.source.as_deref()
     }
@@ -127,10 +127,10 @@ impl Security {
         protocol(self.tls.is_some(), self.sasl.is_some())
     }
 
-    /// Makes a connection to `host` ready for requests: TLS, then SASL. Waits for the broker without a bound of its own: whoever calls has one.
+    /// Runs the TLS and then the SASL handshake on a connection to `host`. The caller must apply a timeout.
     ///
     /// # Errors
-    /// Either side refused the other, or the connection ended.
+    /// Either side rejected the other, or the connection closed.
     pub async fn secure<S: AsyncRead + AsyncWrite + Unpin>(
         &self,
         stream: S,
@@ -141,7 +141,7 @@ impl Security {
         Ok(Secured { stream, lifetime: session.map(|session| session.lifetime) })
     }
 
-    /// The same, with the SASL session if the broker limits its lifetime.
+    /// Like `secure`, but returns the SASL session if the broker limits its lifetime.
     pub(crate) async fn open<S: AsyncRead + AsyncWrite + Unpin>(
         &self,
         stream: S,
@@ -176,7 +176,7 @@ async fn connect_tls<S: AsyncRead + AsyncWrite + Unpin>(
     Ok(Stream::Tls(Box::new(connecting.await.map_err(HandshakeError::of_tls)?)))
 }
 
-/// Whether a frame's impossible length is the head of a TLS alert: a listener with TLS was spoken to without.
+/// Whether an invalid frame length is the start of a TLS alert, which means that plaintext was sent to a TLS listener.
 pub(crate) fn looks_like_tls(error: &WireError) -> bool {
     matches!(error, WireError::FrameLength(length) if length >> 16 == 0x1503)
 }

@@ -1,7 +1,7 @@
-//! SASL over Kafka's protocol (KIP-152): ApiVersions, SaslHandshake, SaslAuthenticate until both sides are satisfied. Pure: frames in, frames out.
+//! The SASL exchange (KIP-152) as a state machine: ApiVersions, SaslHandshake, then SaslAuthenticate until both sides are done. `session`
+//! does the I/O.
 //!
-//! Java's counterpart: `SaslClientAuthenticator`. As there, what is asked here is asked before the connection counts as ready, and ApiVersions is asked
-//! once more by whoever uses the connection. Not here: the stream that the frames travel on (`session`).
+//! As in Java's `SaslClientAuthenticator`, the exchange precedes a ready connection, whose user then sends ApiVersions again.
 
 use std::time::Duration;
 
@@ -16,29 +16,29 @@ use crate::kafka::wire::error::ErrorCode;
 use crate::kafka::wire::frame::{WireError, correlation_id_of, decode_response, encode_request};
 use crate::kafka::wire::messages::{API_VERSIONS_VERSION_MAX, ApiVersionsAnswer, decode_api_versions, encode_api_versions};
 
-/// The only version whose tokens travel in Kafka's own requests; every broker since 1.0 has it.
+/// The only version that wraps tokens in Kafka requests. Supported since Kafka 1.0.
 const HANDSHAKE_VERSION: i16 = 1;
 /// As in Java, re-authentication uses the highest correlation IDs, which distinguish its responses from those still in flight.
 const REAUTHENTICATION_IDS_FROM: i32 = i32::MAX - 7;
 /// Kafka's name of the token mechanism. The public [`Mechanism`] lists only those that use a password.
 pub(super) const OAUTHBEARER: &str = "OAUTHBEARER";
 
-/// How a user proves who it is.
+/// A password-based SASL mechanism.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Mechanism {
-    /// The password itself: only behind TLS, or where nobody listens.
+    /// PLAIN. Sends the password itself, so it needs TLS or a trusted network.
     Plain,
-    /// A proof with SHA-256.
+    /// SCRAM with SHA-256.
     ScramSha256,
-    /// A proof with SHA-512.
+    /// SCRAM with SHA-512.
     ScramSha512,
 }
 
 impl Mechanism {
-    /// All of them.
+    /// Every mechanism.
     pub const ALL: [Self; 3] = [Self::Plain, Self::ScramSha256, Self::ScramSha512];
 
-    /// Kafka's name of it.
+    /// The value of `sasl.mechanism`.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
@@ -48,21 +48,21 @@ impl Mechanism {
         }
     }
 
-    /// The one of this name.
+    /// Parses a value of `sasl.mechanism`.
     #[must_use]
     pub fn named(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|mechanism| mechanism.name() == name)
     }
 }
 
-/// A user with its password.
+/// A user name and password.
 #[derive(Clone, Debug)]
 pub struct Credentials {
-    /// How it is proven.
+    /// The SASL mechanism to authenticate with.
     pub mechanism: Mechanism,
     /// The user's name.
     pub user: String,
-    /// Its password.
+    /// The user's password.
     pub password: Secret,
 }
 
@@ -83,21 +83,21 @@ impl Proof<'_> {
     }
 }
 
-/// What is to be done next.
+/// The next step of a login.
 #[derive(Debug)]
 pub(super) enum Step {
-    /// Send this frame, and wait for its answer.
+    /// Send this frame and wait for the response.
     Send(BytesMut),
     /// Both sides are authenticated. The broker may limit the session's lifetime (KIP-368).
     Done { lifetime: Option<Duration> },
 }
 
-/// One login.
+/// The state of one login.
 #[derive(Debug)]
 pub(super) struct Login<'a> {
     proof: Proof<'a>,
     client_id: StrBytes,
-    /// Of the last request.
+    /// The correlation ID of the last request.
     pub(super) correlation_id: i32,
     /// The negotiated version of SaslAuthenticate.
     pub(super) authenticate_version: i16,
@@ -131,7 +131,7 @@ impl<'a> Login<'a> {
         Ok((login, step))
     }
 
-    /// Takes the answer to the frame that was sent last.
+    /// Handles the response to the last request.
     pub(super) fn answered(&mut self, frame: Bytes) -> Result<Step, HandshakeError> {
         if correlation_id_of(&frame) != Some(self.correlation_id) {
             return Err(HandshakeError::SaslRefused(ErrorCode::ILLEGAL_SASL_STATE));
@@ -218,7 +218,7 @@ impl<'a> Login<'a> {
         self.send_token(&first)
     }
 
-    /// The token of an answer to SaslAuthenticate, and for how long the broker is satisfied.
+    /// Decodes a SaslAuthenticate response into its token and the session lifetime.
     fn accepted(&self, frame: Bytes) -> Result<(Bytes, Option<Duration>), HandshakeError> {
         let answer = decode_response::<SaslAuthenticateRequest>(frame, self.authenticate_version)?;
         if let Some(code) = ErrorCode::from_wire(answer.error_code) {
@@ -237,7 +237,7 @@ impl<'a> Login<'a> {
     fn send<R: Request>(&mut self, request: &R, version: i16) -> Result<Step, HandshakeError> {
         self.correlation_id += 1;
         let frame = encode_request(self.correlation_id, &self.client_id, version, request);
-        // A codec's words could hold what was to be encoded.
+        // The codec's error message could contain the secret being encoded.
         let hidden = |error| match error {
             WireError::Encode { api, version, .. } => WireError::Encode { api, version, reason: "a field cannot be encoded".to_owned() },
             other => other,

@@ -1,7 +1,6 @@
-//! The client's half of SCRAM (RFC 5802, RFC 7677), as Kafka speaks it: no channel binding, and passwords as plain UTF-8.
+//! The client side of SCRAM (RFC 5802, RFC 7677) as Kafka implements it: no channel binding, and passwords as plain UTF-8.
 //!
-//! Pure but for the nonce. Kafka does not prepare names and passwords by SASLprep (its `ScramFormatter.normalize` takes the bytes as they are), which is
-//! why no general library is used. Not here: how messages travel (`sasl`).
+//! No general-purpose library is used, because Kafka does not apply SASLprep to names and passwords (see `ScramFormatter.normalize`).
 
 use std::num::NonZeroU32;
 use std::sync::{Mutex, PoisonError};
@@ -14,17 +13,17 @@ use ring::{digest, hmac, pbkdf2};
 use super::sasl::{Credentials, Mechanism};
 use super::secret::Secret;
 
-/// Fewer iterations are refused, as in Java.
+/// As in Java, fewer iterations are rejected.
 const ITERATIONS_MIN: u32 = 4096;
-/// More are refused: who takes a broker's place must not be able to keep this machine busy for long.
+/// Limits the CPU time that a fake broker can make the client spend.
 const ITERATIONS_MAX: u32 = 1_000_000;
 /// Bytes of randomness in a nonce.
 const NONCE_BYTES: usize = 24;
 
-/// Why a conversation cannot go on.
+/// Why a SCRAM exchange failed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ScramError {
-    /// A message without what belongs in it.
+    /// An attribute of the broker's message is missing or malformed.
     #[error("`{0}` is missing or malformed in the broker's SCRAM message")]
     Malformed(char),
     /// The broker's nonce does not begin with the client's.
@@ -33,33 +32,32 @@ pub enum ScramError {
     /// Too few iterations, or too many.
     #[error("the broker requires {0} iterations; the supported range is {ITERATIONS_MIN} to {ITERATIONS_MAX}")]
     Iterations(u32),
-    /// The broker says that it failed.
+    /// The broker returned an error.
     #[error("the broker returned an error: {0}")]
     Told(String),
-    /// The broker does not know the password either.
+    /// The broker failed to prove that it knows the password.
     #[error("the broker's SCRAM server signature is invalid")]
     NotProven,
-    /// A mechanism without SCRAM.
+    /// The mechanism is not a SCRAM mechanism.
     #[error("{0} is not a SCRAM mechanism")]
     OtherMechanism(&'static str),
-    /// The system gives no random numbers.
+    /// The system random number generator failed.
     #[error("the system random number generator failed")]
     NoRandomness,
 }
 
-/// Which hash.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Hash {
     Sha256,
     Sha512,
 }
 
-/// The salted password of the last conversation. It is dear on purpose, and the same on all connections until somebody changes it at the brokers: made
-/// anew for each, it would take the load generator's own time (RFC 5802 allows to keep it; a Java client, alone in its process, does not).
+/// Caches the salted password, as RFC 5802 allows. It is expensive by design and the same for all connections, so computing it for each
+/// would slow down the load generator. The Java client does not cache it.
 #[derive(Default)]
 pub(super) struct Salted(Mutex<Option<Kept>>);
 
-/// What was made of which salt, by how many iterations.
+/// A salted password and the parameters that it was derived with.
 struct Kept {
     salt: Vec<u8>,
     iterations: NonZeroU32,
@@ -73,7 +71,7 @@ impl std::fmt::Debug for Salted {
 }
 
 impl Salted {
-    /// The salted password; who comes meanwhile waits for it instead of making it, too.
+    /// Returns the salted password. Concurrent callers wait for a single computation.
     fn of(&self, hash: Hash, password: &Secret, salt: &[u8], iterations: NonZeroU32) -> Vec<u8> {
         let mut kept = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         match &*kept {
@@ -87,7 +85,7 @@ impl Salted {
     }
 }
 
-/// One conversation.
+/// One SCRAM exchange.
 #[derive(Debug)]
 pub(super) struct Scram<'a> {
     hash: Hash,
@@ -95,7 +93,7 @@ pub(super) struct Scram<'a> {
     salted: &'a Salted,
     client_nonce: String,
     client_first_bare: String,
-    /// What the broker must prove itself by; known once its first message was answered.
+    /// Verifies the server signature. Set once the server's first message is handled.
     expected: Option<Expected>,
 }
 
@@ -110,15 +108,15 @@ impl std::fmt::Debug for Expected {
     }
 }
 
-/// What a broker keeps of a password: who has it can check the password, not know it.
+/// The SCRAM credential that a broker stores. It can verify a password but does not reveal it.
 pub struct ScramVerifier {
-    /// Kafka's number of the mechanism.
+    /// Kafka's numeric ID of the mechanism.
     pub mechanism: i8,
-    /// How often it was hashed.
+    /// The PBKDF2 iteration count.
     pub iterations: i32,
-    /// What it was mixed with.
+    /// The random salt.
     pub salt: Vec<u8>,
-    /// What came of that.
+    /// The PBKDF2 output.
     pub salted_password: Vec<u8>,
 }
 
@@ -129,10 +127,10 @@ impl std::fmt::Debug for ScramVerifier {
 }
 
 impl ScramVerifier {
-    /// Of a user's password, with a new salt.
+    /// Derives the credential from a user's password, with a new salt.
     ///
     /// # Errors
-    /// The mechanism is not one of SCRAM, or there is no randomness.
+    /// The mechanism is not SCRAM, or the random number generator failed.
     pub fn of(credentials: &Credentials) -> Result<Self, ScramError> {
         let (mechanism, hash) = match credentials.mechanism {
             Mechanism::ScramSha256 => (1, Hash::Sha256),
@@ -153,7 +151,7 @@ pub(super) fn nonce() -> Result<String, ScramError> {
 }
 
 impl<'a> Scram<'a> {
-    /// `salted` belongs to the password, and to no other.
+    /// `salted` must be used with this password only.
     pub(super) fn new(hash: Hash, user: &str, password: &'a Secret, salted: &'a Salted, client_nonce: String) -> Self {
         let user = user.replace('=', "=3D").replace(',', "=2C");
         let client_first_bare = format!("n={user},r={client_nonce}");
@@ -165,7 +163,7 @@ impl<'a> Scram<'a> {
         format!("n,,{}", self.client_first_bare)
     }
 
-    /// The client's last message, to the broker's first.
+    /// Builds the client's final message from the server's first.
     pub(super) fn last(&mut self, server_first: &str) -> Result<String, ScramError> {
         if let Some(told) = field(server_first, 'e') {
             return Err(ScramError::Told(told.to_owned()));
@@ -230,7 +228,7 @@ impl Hash {
     }
 }
 
-/// The value of `name=value` among parts that are separated by commas.
+/// The value of a `name=value` attribute in a comma-separated message.
 fn field(message: &str, name: char) -> Option<&str> {
     message.split(',').find_map(|part| part.strip_prefix(name)?.strip_prefix('='))
 }
@@ -243,7 +241,7 @@ mod tests {
     const SERVER_FIRST: &str = "r=rOprNGfwEbeRWgbNEkqO%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0,s=W22ZaJ0SNY7soEsUEjb6gQ==,i=4096";
     const SERVER_LAST: &str = "v=6rriTRBi23WpRR/wtup+mMhUZUn/dB5nLTJRsjl95G4=";
 
-    /// A password with its salted form, which nothing is known of yet.
+    /// The password from RFC 7677, with an empty cache.
     fn pencil() -> (Secret, Salted) {
         (Secret::new("pencil"), Salted::default())
     }

@@ -1,4 +1,4 @@
-//! A value that nobody may see: passwords and private keys.
+//! A wrapper that keeps passwords and private keys out of all output.
 
 use std::fmt;
 use std::sync::Arc;
@@ -7,10 +7,11 @@ use secrecy::{ExposeSecret, SecretString};
 
 use super::scram::{self, ScramError};
 
-/// What stands in place of a secret wherever one would be shown.
+/// Shown in place of a secret.
 const HIDDEN: &str = "[hidden]";
 
-/// A secret. Neither `Debug` nor `Display` shows it, and nothing serialises it; it is read by [`Secret::expose`] alone, on the way to a connection or a broker's container.
+/// A secret that `Debug` and `Display` hide and that cannot be serialised. Only [`Secret::expose`] reads it, for use in a connection or a
+/// broker's container.
 #[derive(Clone)]
 pub struct Secret(Arc<SecretString>);
 
@@ -29,15 +30,15 @@ impl Secret {
         Self(Arc::new(SecretString::from(&*value.into())))
     }
 
-    /// A password that nobody knows yet.
+    /// Generates a random password.
     ///
     /// # Errors
-    /// The system gives no random numbers.
+    /// The system random number generator failed.
     pub fn made_up() -> Result<Self, ScramError> {
         scram::nonce().map(Self::new)
     }
 
-    /// The value itself. What is made of it must not be logged or written down.
+    /// The secret value. Nothing derived from it may be logged or stored.
     #[must_use]
     pub fn expose(&self) -> &str {
         self.0.expose_secret()

@@ -1,4 +1,4 @@
-//! A byte stream with or without TLS around it.
+//! A byte stream with optional TLS.
 
 use std::io::{self, IoSlice};
 use std::pin::Pin;
@@ -10,9 +10,9 @@ use tokio_rustls::client::TlsStream;
 /// A stream to a broker.
 #[derive(Debug)]
 pub enum Stream<S> {
-    /// As it is.
+    /// Unencrypted.
     Plain(S),
-    /// In TLS. What is written may stay in its buffer until it is flushed.
+    /// Encrypted. Written data may stay buffered until it is flushed.
     Tls(Box<TlsStream<S>>),
 }
 

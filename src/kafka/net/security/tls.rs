@@ -12,23 +12,23 @@ use super::secret::Secret;
 use super::store::{KeyEntry, StoreError, pem};
 use super::verifier::Verifier;
 
-/// How to secure connections by TLS.
+/// TLS settings in PEM form.
 #[derive(Clone, Debug)]
 pub struct TlsSettings {
-    /// Certificates of the authorities to trust, PEM.
+    /// The trusted CA certificates, as PEM.
     pub authorities: String,
-    /// The client's certificate, if brokers want one.
+    /// The client's certificate, for mutual TLS.
     pub client: Option<ClientCertificate>,
-    /// Whether the broker's certificate must be for the host that was connected to (Java: `ssl.endpoint.identification.algorithm`).
+    /// Whether the broker's certificate must match the host name (Java's `ssl.endpoint.identification.algorithm`).
     pub verifies_host: bool,
 }
 
-/// A certificate that the client shows.
+/// A client certificate and its key.
 #[derive(Clone, Debug)]
 pub struct ClientCertificate {
-    /// Its chain, PEM.
+    /// The certificate chain, as PEM.
     pub chain: String,
-    /// Its private key, PEM (PKCS #8, not encrypted).
+    /// The private key, as unencrypted PKCS #8 PEM.
     pub key: Secret,
 }
 

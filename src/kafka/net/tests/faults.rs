@@ -1,4 +1,4 @@
-//! Brokers that move, die, fall silent or talk nonsense while a settled client sends.
+//! Tests a connected producer against leader changes and brokers that die, hang or send invalid responses.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use crate::ids::BrokerId;
 use crate::kafka::event::{ClientEvent, DisconnectCause, Outcome, UpdateReason};
 use crate::kafka::wire::error::ErrorCode;
 
-/// Three brokers; 1 and 2 lead the partitions of `orders`, 3 is the client's way in.
+/// Three brokers: 1 and 2 lead the partitions of `orders`, and 3 is the bootstrap server.
 async fn settled(properties: &[(&str, &str)]) -> Client {
     let cluster = FakeCluster::new(3);
     cluster.add_topic("orders", &[1, 2]);
@@ -20,7 +20,7 @@ async fn settled(properties: &[(&str, &str)]) -> Client {
     Client::settled(&cluster, 3, &linger_0).await
 }
 
-/// Waits for the one record's outcome: when it came.
+/// Waits until the only record is acknowledged, and returns that time in milliseconds.
 async fn acknowledged(client: &Client) -> u128 {
     let told = client.wait_for_outcomes(1, Duration::from_secs(20)).await;
     assert!(matches!(told[0].outcome, Outcome::Ok { .. }), "{told:?}");

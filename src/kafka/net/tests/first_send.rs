@@ -1,4 +1,4 @@
-//! From the start of a client to its first acknowledgement.
+//! Tests a producer from its start to its first acknowledgement.
 
 use std::time::Duration;
 

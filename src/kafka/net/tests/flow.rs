@@ -1,4 +1,4 @@
-//! Bytes and bounds: drips, partial writes, the in-flight limit, throttling, memory, closing.
+//! Tests flow control: fragmented responses, partial writes, the in-flight limit, throttling, buffer memory and closing.
 
 use std::time::Duration;
 
@@ -93,7 +93,7 @@ async fn silence_is_kept_from_the_first_answer_on() {
 
 #[tokio::test(start_paused = true)]
 async fn a_full_buffer_holds_senders_back_until_an_answer_frees_it() {
-    // Room for two batches; what waits for the third makes the others go without lingering.
+    // The buffer holds two batches. A send that waits for a third makes them skip the linger time.
     let memory = [("buffer.memory", "40000"), ("linger.ms", "3000"), ("max.block.ms", "60")];
     let client = settled(&[1, 1, 1], &memory).await;
     client.send(0, 1).await.unwrap();

@@ -1,4 +1,4 @@
-//! What a client learns of the cluster, when, and from whom.
+//! Tests when a producer refreshes metadata and how it applies the response.
 
 use std::time::Duration;
 
@@ -140,7 +140,7 @@ async fn an_update_that_does_not_bring_the_topic_makes_the_sender_ask_again() {
     sent.unwrap();
     let asked: Vec<_> = client.cluster.asked(ApiKey::Metadata).iter().map(|asked| client.ms_of(asked.at)).collect();
     assert_eq!(asked[0], 0, "a new topic is asked for at once");
-    // Answered at 10 ms without the topic; asked again one backoff after that, and after two.
+    // The response at 10 ms lacks the topic. The next requests follow after one backoff and then after a doubled one.
     assert!((10 + 80..=10 + 119 + 1).contains(&asked[1]), "{asked:?}");
     assert!((asked[1] + 10 + 160..=asked[1] + 10 + 239 + 1).contains(&asked[2]), "{asked:?}");
     assert_eq!((asked.len(), client.elapsed_ms()), (3, asked[2] + 10));

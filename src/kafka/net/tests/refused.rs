@@ -1,4 +1,4 @@
-//! Brokers that do not accept the client's password.
+//! Tests a producer whose password is rejected.
 
 use std::time::Duration;
 

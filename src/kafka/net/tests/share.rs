@@ -6,7 +6,7 @@ use super::fake::FakeCluster;
 use super::watcher::Client;
 use crate::kafka::event::ClientEvent;
 
-/// How many Metadata requests it takes to wait half a minute for a topic that is not there.
+/// Counts the Metadata requests sent while waiting 30 seconds for a missing topic.
 async fn requests_for(senders: u64) -> usize {
     let cluster = FakeCluster::new(1);
     let client = std::sync::Arc::new(Client::start(&cluster, &[("max.block.ms", "30000")]));

@@ -1,4 +1,4 @@
-//! An observer that keeps everything, and a client on a fake cluster with it.
+//! A test producer on a fake cluster, with an observer that records everything.
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -10,7 +10,7 @@ use crate::kafka::core::config::ProducerConfig;
 use crate::kafka::event::{BatchDelivery, ClientEvent, ClientObserver, Failure, Outcome};
 use crate::kafka::net::producer::{Producer, Record};
 
-/// Keeps what a client tells.
+/// Records a client's events and delivery outcomes.
 #[derive(Debug, Default)]
 pub(crate) struct Watcher {
     events: Mutex<Vec<(Moment, ClientEvent)>>,
@@ -20,11 +20,9 @@ pub(crate) struct Watcher {
 /// The outcome of one record.
 #[derive(Clone, Debug)]
 pub(crate) struct Told {
-    /// When it was told.
+    /// When it was reported.
     pub(crate) at: Moment,
-    /// The record's mark.
     pub(crate) mark: u64,
-    /// What became of it.
     pub(crate) outcome: Outcome,
 }
 
@@ -39,7 +37,7 @@ impl ClientObserver for Watcher {
     }
 }
 
-/// A producer on a fake cluster, and what it tells.
+/// A producer on a fake cluster, with its observer.
 #[derive(Debug)]
 pub(crate) struct Client {
     pub(crate) producer: Producer,
@@ -48,18 +46,18 @@ pub(crate) struct Client {
     started: Moment,
 }
 
-/// Properties of a producer from pairs.
+/// Builds a producer configuration from name-value pairs.
 pub(crate) fn config(pairs: &[(&str, &str)]) -> ProducerConfig {
     ProducerConfig::from_properties(&pairs.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect()).unwrap()
 }
 
 impl Client {
-    /// Starts one whose bootstrap list is broker 1.
+    /// Starts a client that bootstraps from broker 1.
     pub(crate) fn start(cluster: &FakeCluster, properties: &[(&str, &str)]) -> Self {
         Self::start_at(cluster, vec![FakeCluster::address(1)], properties)
     }
 
-    /// Starts one with this bootstrap list.
+    /// Starts a client with this bootstrap list.
     pub(crate) fn start_at(cluster: &FakeCluster, bootstrap: Vec<HostPort>, properties: &[(&str, &str)]) -> Self {
         let watcher = Arc::new(Watcher::default());
         let observer = Arc::clone(&watcher) as Arc<dyn ClientObserver>;
@@ -92,17 +90,17 @@ impl Client {
         at.since(self.started).as_millis()
     }
 
-    /// What was told of records so far.
+    /// The record outcomes reported so far.
     pub(crate) fn outcomes(&self) -> Vec<Told> {
         self.watcher.outcomes.lock().unwrap().clone()
     }
 
-    /// What was told of the client so far.
+    /// The client events reported so far.
     pub(crate) fn events(&self) -> Vec<(Moment, ClientEvent)> {
         self.watcher.events.lock().unwrap().clone()
     }
 
-    /// Lets time pass until `count` outcomes are known; gives up after `most`.
+    /// Advances time until `count` outcomes are known. Panics after `timeout`.
     pub(crate) async fn wait_for_outcomes(&self, count: usize, most: Duration) -> Vec<Told> {
         let give_up_at = self.cluster.clock.now() + most;
         while self.outcomes().len() < count {
@@ -112,7 +110,7 @@ impl Client {
         self.outcomes()
     }
 
-    /// A client that came in through broker `way_in`, has connections to the leaders of all partitions of `orders` and nothing to do.
+    /// An idle client that bootstrapped from broker `bootstrap` and is connected to all partition leaders of `orders`.
     pub(crate) async fn settled(cluster: &FakeCluster, way_in: i32, properties: &[(&str, &str)]) -> Self {
         let mut client = Self::start_at(cluster, vec![FakeCluster::address(way_in)], properties);
         let partitions = cluster.state().topics["orders"].partitions.len();

@@ -1,4 +1,4 @@
-//! A wrong bootstrap list: construction succeeds, the first `send` fails after `max.block.ms`, and nobody is asked too often.
+//! With a wrong bootstrap list, construction succeeds, the first `send` fails after `max.block.ms`, and connection attempts back off.
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use crate::ids::{HostPort, TopicName};
 use crate::kafka::event::{ClientEvent, DisconnectCause};
 use crate::kafka::net::producer::{Producer, Record};
 
-/// Starts with a list of brokers that nobody reaches, and waits for its first `send` to fail.
+/// Starts a client with unreachable bootstrap servers and waits for its first `send` to fail.
 async fn fails(cluster: &FakeCluster, nodes: &[i32], properties: &[(&str, &str)]) -> Client {
     cluster.add_topic("orders", &[1]);
     let client = Client::start_at(cluster, nodes.iter().copied().map(FakeCluster::address).collect(), properties);
@@ -22,7 +22,7 @@ async fn fails(cluster: &FakeCluster, nodes: &[i32], properties: &[(&str, &str)]
     client
 }
 
-/// Pauses between the attempts to reach one broker.
+/// The intervals between connection attempts to one broker.
 fn gaps_ms(cluster: &FakeCluster, node: i32) -> Vec<u128> {
     let state = cluster.state();
     let moments: Vec<Moment> =
@@ -44,7 +44,7 @@ async fn a_dead_address_is_tried_after_50_ms_and_at_most_once_a_second() {
     cluster.set_door(1, Door::Shut);
     fails(&cluster, &[1], &[]).await;
     let gaps = gaps_ms(&cluster, 1);
-    // The backoff of the connection, and on top of it what is left of the refresh's own, which each failure prolongs too.
+    // Each gap is the reconnect backoff plus the remainder of the metadata refresh backoff, which also grows with each failure.
     for (gap, least) in gaps.iter().zip([40, 80, 160, 320, 640]) {
         assert!((least..=1_060).contains(gap), "{gaps:?}");
     }
@@ -100,7 +100,7 @@ async fn an_address_that_says_nothing_is_given_up_after_the_request_timeout_and_
     }
 }
 
-/// The same over real sockets: a port that nobody listens on, and one whose listener never answers.
+/// Uses real sockets: a closed port, and a listener that never responds.
 #[tokio::test]
 async fn over_real_sockets_the_first_send_fails_in_time_too() {
     let mute = TcpListener::bind("127.0.0.1:0").await.unwrap();

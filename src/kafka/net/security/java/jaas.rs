@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-/// The options of a line of JAAS: `module flag name="value" ... ;`.
+/// Parses the options of a JAAS entry: `module flag name="value" ... ;`.
 pub(super) fn options(line: &str) -> Option<BTreeMap<String, String>> {
     let rest = line.trim().strip_suffix(';')?.trim();
     let (_module, rest) = rest.split_once(char::is_whitespace)?;
@@ -25,7 +25,7 @@ pub(super) fn options(line: &str) -> Option<BTreeMap<String, String>> {
     }
 }
 
-/// A word, or what stands between quotes.
+/// Reads a bare word or a quoted string.
 fn token(chars: &mut std::iter::Peekable<std::str::Chars<'_>>) -> Option<String> {
     let mut text = String::new();
     let Some(quote) = chars.next_if(|next| *next == '"' || *next == '\'') else {

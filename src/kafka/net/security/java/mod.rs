@@ -16,40 +16,40 @@ use super::tls::Tls;
 use super::{ClientFiles, Security, SecurityError};
 use crate::kafka::properties::parse;
 
-/// Why such a file cannot be followed. No message shows a value that may be secret.
+/// Why a client properties file cannot be used. No message shows a value that may be secret.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum PropertiesError {
     /// A property's value cannot be used.
     #[error("`{name}` {wrong}")]
     Property {
-        /// Which.
+        /// The property name.
         name: &'static str,
-        /// What is wrong, as it reads behind the name.
+        /// The problem, worded to follow the name.
         wrong: String,
     },
-    /// A property about security without support here.
+    /// An unknown or unsupported security property.
     #[error("unknown or unsupported security settings: `{0}`; correct or remove them")]
     Unsupported(String),
-    /// A property that must be there.
+    /// A required property is missing.
     #[error("`{name}` is missing: {why}")]
     Missing {
-        /// Which.
+        /// The property name.
         name: &'static str,
-        /// What it is needed for.
+        /// Why it is required.
         why: &'static str,
     },
-    /// A file that the properties name.
+    /// A file that a property names cannot be read.
     #[error("`{name}`: {path}: {source}")]
     File {
-        /// The property.
+        /// The property name.
         name: &'static str,
-        /// The file.
+        /// The path as specified.
         path: String,
-        /// What the system said.
+        /// The underlying error.
         source: io::Error,
     },
-    /// What they make up cannot be used.
+    /// The resulting settings cannot be used.
     #[error(transparent)]
     Security(#[from] SecurityError),
 }
@@ -74,7 +74,7 @@ impl Security {
         Self::of_client_properties(text, &|path| read(path).map(String::into_bytes))
     }
 
-    /// The same for stores of any format.
+    /// Like `of_java_properties`, but supports stores of any format.
     pub(crate) fn of_client_properties(text: &str, read: ReadFile<'_>) -> Result<Self, PropertiesError> {
         // Kafka trims every value, including passwords.
         let properties =

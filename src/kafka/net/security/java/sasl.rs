@@ -68,7 +68,7 @@ pub(super) fn read(properties: &Properties, read: ReadFile<'_>) -> Result<Sasl, 
     Ok(Sasl::password(Credentials { mechanism, user: option("username")?.to_owned(), password: Secret::new(option("password")?) }))
 }
 
-/// `None` stands for OAUTHBEARER.
+/// `None` means OAUTHBEARER.
 fn mechanism(properties: &Properties) -> Result<Option<Mechanism>, PropertiesError> {
     let missing = PropertiesError::Missing { name: MECHANISM, why: "Java's default, GSSAPI, is not supported" };
     let name = properties.get(MECHANISM).ok_or(missing)?.to_ascii_uppercase();

@@ -68,7 +68,7 @@ impl<'a> Store<'a> {
     }
 }
 
-/// A field behind a length of `length_bytes`.
+/// Reads a field with a length prefix of `length_bytes` bytes.
 fn field<'a>(rest: &mut &'a [u8], length_bytes: usize) -> Result<&'a [u8], StoreError> {
     let length = usize::try_from(rest.try_get_uint(length_bytes)?).map_err(|_| StoreError::Corrupt)?;
     rest.split_off(..length).ok_or(StoreError::Corrupt)

@@ -1,4 +1,4 @@
-//! A broker that speaks TLS and SASL, and nothing behind them but ApiVersions.
+//! A fake broker that supports only TLS, SASL and ApiVersions.
 
 use std::num::NonZeroU32;
 use std::sync::{Arc, Mutex};
@@ -25,7 +25,7 @@ use crate::kafka::wire::messages::encode_api_versions;
 const ITERATIONS: u32 = 4096;
 const SALT: &[u8] = b"salt of the earth";
 
-/// TLS as a server has it.
+/// The broker's TLS settings.
 pub(super) struct Server {
     certificate: (String, String),
     clients: Option<String>,
@@ -36,7 +36,7 @@ impl Server {
         Self { certificate, clients: None }
     }
 
-    /// Lets nobody in without a certificate of this authority.
+    /// Requires a client certificate signed by this CA.
     pub(super) fn wanting_clients_of(self, authority: &Authority) -> Self {
         self.wanting_clients_of_pem(authority.pem())
     }
@@ -64,15 +64,15 @@ impl Server {
     }
 }
 
-/// What a broker does.
+/// The behaviour of the fake broker.
 #[derive(Default)]
 pub(super) struct Broker {
     pub(super) tls: Option<Server>,
-    /// Its mechanisms; none: it answers ApiVersions alone, and closes on anything else.
+    /// The supported mechanisms. If empty, it closes the connection on a SaslHandshake, unless `bearer` is set.
     pub(super) mechanisms: Vec<Mechanism>,
     pub(super) password: String,
     pub(super) lifetime_ms: i64,
-    /// Says that all is well without a proof of its own.
+    /// Reports success with an invalid server signature.
     pub(super) is_impostor: bool,
     /// The only OAUTHBEARER message that it accepts.
     pub(super) bearer: Option<String>,
@@ -87,7 +87,7 @@ impl Broker {
         Self { mechanisms: mechanisms.to_vec(), password: password.to_owned(), ..Self::default() }
     }
 
-    /// The client's end of a connection to it.
+    /// Starts the broker and returns the client's end of the connection.
     pub(super) fn start(self) -> DuplexStream {
         let (near, far) = tokio::io::duplex(16 * 1024);
         let acceptor = self.tls.as_ref().map(|server| TlsAcceptor::from(Arc::new(server.config())));
@@ -137,12 +137,12 @@ impl Broker {
     }
 }
 
-/// What was said on one connection.
+/// The SASL state of one connection.
 #[derive(Default)]
 struct Conversation {
     mechanism: Option<Mechanism>,
     logins: usize,
-    /// The client's first message without its head, and the broker's.
+    /// The client's first message without the GS2 header, and the broker's first message.
     scram: Option<(String, String)>,
 }
 
@@ -188,7 +188,7 @@ impl Conversation {
     }
 }
 
-/// Whether a request is answered over this stream.
+/// Sends ApiVersions and reads the first byte of the response.
 pub(super) async fn greets(mut stream: Stream<DuplexStream>) -> std::io::Result<u8> {
     let request = encode_api_versions(1, &StrBytes::from_static_str("test"), 4).unwrap();
     stream.write_all(&request).await?;

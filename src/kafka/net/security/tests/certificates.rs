@@ -1,4 +1,4 @@
-//! Certificates of a made-up authority.
+//! A test CA and the certificates that it signs.
 
 use rcgen::{BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair, date_time_ymd};
 

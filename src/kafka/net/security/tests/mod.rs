@@ -1,4 +1,4 @@
-//! TLS and SASL against made-up brokers over in-memory pipes, with certificates that are made here.
+//! Tests TLS and SASL against fake brokers over in-memory pipes, with generated certificates.
 
 mod broker;
 mod certificates;
@@ -45,7 +45,7 @@ fn configured(properties: &str) -> Result<Security, PropertiesError> {
     Security::of_client_properties(properties, &fixture)
 }
 
-/// Connects to a broker as to `host`.
+/// Connects to `broker` under the name `host`.
 async fn secure(security: &Security, broker: Broker, host: &str) -> Result<Secured<tokio::io::DuplexStream>, HandshakeError> {
     let client_id = StrBytes::from_static_str("test");
     security.secure(broker.start(), host, &client_id).await

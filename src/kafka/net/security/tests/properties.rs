@@ -1,4 +1,4 @@
-//! Client properties files as people write them.
+//! Tests of realistic client properties files.
 
 use super::*;
 

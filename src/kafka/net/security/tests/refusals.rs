@@ -1,4 +1,4 @@
-//! What each kind of refusal is called.
+//! Tests how each kind of handshake failure is classified.
 
 use tokio::io::AsyncWriteExt;
 
@@ -37,7 +37,7 @@ async fn a_client_without_a_certificate_is_told_that_one_is_wanted() {
     let authority = Authority::new();
     let security = Security::new(Some(&trusting(&authority)), None).unwrap();
     let server = Server::of(authority.server(&["localhost"], Validity::Now)).wanting_clients_of(&authority);
-    // In TLS 1.3 the client is done before the broker has looked at its certificate.
+    // In TLS 1.3, the client completes the handshake before the broker checks its certificate.
     let secured = secure(&security, Broker { tls: Some(server), ..Broker::default() }, "localhost").await.unwrap();
     let error = HandshakeError::refusal_in(&greets(secured.stream).await.unwrap_err()).unwrap();
     assert_eq!(error.to_string(), "rejected the TLS connection with alert CertificateRequired: a client certificate is required");

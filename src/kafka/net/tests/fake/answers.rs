@@ -1,4 +1,4 @@
-//! What a fake broker says to a request, from the cluster's state.
+//! Builds a fake broker's responses from the cluster state.
 
 use std::collections::BTreeSet;
 

@@ -1,8 +1,7 @@
 //! A scripted cluster of brokers over in-memory pipes, for tests of the driver under tokio's paused clock.
 //!
-//! All brokers share one made-up [`State`] that a test changes while the client runs: leaders, epochs, partitions, who is up. Unless a script
-//! says otherwise, they answer as real brokers do, `latency` after a request has come. Scripts are per broker and API ([`Reaction`]). Every
-//! request is kept with its moment. Not here: TCP, what authentication is made of, fetching.
+//! All brokers share one [`State`], which a test can change while the client runs. They respond like real brokers after `latency`, unless a
+//! [`Reaction`] is scripted for the broker and API. Every request is recorded with its time. TCP, TLS, SASL and Fetch are not simulated.
 
 mod answers;
 
@@ -22,68 +21,60 @@ use crate::kafka::net::security::HandshakeError;
 pub(crate) use crate::kafka::wire::fake_broker::Reaction;
 use crate::kafka::wire::fake_broker::{Call, Hooks, Reply, serve_pipelined};
 
-/// What becomes of attempts to connect.
+/// How a broker treats connection attempts.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum Door {
-    /// They succeed.
     #[default]
     Open,
-    /// They are refused.
+    /// The TCP connection is refused.
     Shut,
-    /// The client's password is refused.
+    /// The client's password is rejected.
     Denies,
-    /// Nobody answers: packets are swallowed.
+    /// Packets are dropped, so the attempt hangs.
     Swallows,
 }
 
-/// A request as it came.
+/// A request that a broker received.
 #[derive(Clone, Debug)]
 pub(crate) struct Asked {
-    /// When it had come in whole.
+    /// When it was fully received.
     pub(crate) at: Moment,
-    /// To which broker.
     pub(crate) node: i32,
-    /// What it is.
     pub(crate) api: ApiKey,
-    /// In which version.
     pub(crate) version: i16,
 }
 
 /// One partition of a [`FakeTopic`].
 #[derive(Clone, Debug)]
 pub(crate) struct FakePartition {
-    /// Its leader; -1: none.
+    /// The leader's ID, or -1 if there is none.
     pub(crate) leader: i32,
-    /// The leader's epoch.
     pub(crate) epoch: i32,
-    /// Values of the records that were acknowledged or at least appended, in order.
+    /// The values of all appended records in order, whether acknowledged or not.
     pub(crate) log: Vec<Vec<u8>>,
 }
 
-/// A topic.
 #[derive(Clone, Debug)]
 pub(crate) struct FakeTopic {
-    /// Its id.
     pub(crate) id: uuid::Uuid,
-    /// Its partitions, by index.
+    /// By partition index.
     pub(crate) partitions: Vec<FakePartition>,
 }
 
 /// One broker of a [`State`].
 #[derive(Debug, Default)]
 pub(crate) struct FakeBroker {
-    /// Attempts to connect.
     pub(crate) door: Door,
-    /// Whether Metadata answers name it.
+    /// Whether Metadata responses list this broker.
     pub(crate) is_listed: bool,
-    /// What its Metadata answers say of topics instead of the truth: a broker that has fallen behind.
+    /// If set, the outdated topics that its Metadata responses contain.
     pub(crate) stale_topics: Option<BTreeMap<String, FakeTopic>>,
     hooks: Hooks,
-    /// Ends all its connections.
+    /// Cancel to close all its connections.
     pub(crate) life: CancellationToken,
 }
 
-/// What the cluster is and what it was asked.
+/// The cluster's state and the requests that it has received.
 #[derive(Debug)]
 pub(crate) struct State {
     /// By node id.
@@ -94,20 +85,20 @@ pub(crate) struct State {
     pub(crate) produce_max: i16,
     /// The highest version of ApiVersions.
     pub(crate) api_versions_max: i16,
-    /// From a request to its answer.
+    /// The delay before each response.
     pub(crate) latency: Duration,
-    /// How many bytes fit into a pipe until the other side reads: fewer than a frame make writes partial.
+    /// The capacity of each pipe. A value smaller than a frame causes partial writes.
     pub(crate) pipe_bytes: usize,
     /// Whether Produce errors 6 and 74 name the leader (KIP-951).
     pub(crate) tells_leaders: bool,
-    /// Requests in the order of their coming.
+    /// In order of arrival.
     pub(crate) asked: Vec<Asked>,
-    /// Attempts to connect: when, and to which address.
+    /// The time and address of each connection attempt.
     pub(crate) attempts: Vec<(Moment, HostPort)>,
     next_producer_id: i64,
 }
 
-/// The cluster; clones share it. Is the client's connector too.
+/// The cluster, shared between clones. It is also the client's connector.
 #[derive(Clone, Debug)]
 pub(crate) struct FakeCluster {
     state: Arc<Mutex<State>>,
@@ -116,7 +107,7 @@ pub(crate) struct FakeCluster {
 }
 
 impl FakeCluster {
-    /// Brokers 1 to `brokers`, all up, without topics. To be made inside the test's runtime.
+    /// Creates running brokers 1 to `brokers`, without topics. Call it inside the test's runtime.
     pub(crate) fn new(brokers: i32) -> Self {
         let broker = |id| (id, FakeBroker { is_listed: true, ..FakeBroker::default() });
         let state = State {
@@ -134,7 +125,7 @@ impl FakeCluster {
         Self { state: Arc::new(Mutex::new(state)), clock: Clock::real() }
     }
 
-    /// Reads or changes the cluster. Not to be held across an await.
+    /// Locks the state. Do not hold the guard across an await.
     pub(crate) fn state(&self) -> MutexGuard<'_, State> {
         self.state.lock().unwrap()
     }
@@ -158,7 +149,7 @@ impl FakeCluster {
         self.state().topics.get_mut(topic).unwrap().partitions.extend(added);
     }
 
-    /// Elects another leader (-1: none) of a partition.
+    /// Elects a new partition leader, or none for -1.
     pub(crate) fn elect(&self, topic: &str, partition: usize, leader: i32) {
         let mut state = self.state();
         let partition = &mut state.topics.get_mut(topic).unwrap().partitions[partition];
@@ -166,7 +157,7 @@ impl FakeCluster {
         partition.epoch += 1;
     }
 
-    /// Ends a broker: its connections close, attempts are refused, it is no longer listed. Leaders stay: see [`FakeCluster::elect`].
+    /// Closes a broker's connections, refuses new ones and removes it from metadata. Leaders do not change: see [`FakeCluster::elect`].
     pub(crate) fn kill(&self, node: i32) {
         let mut state = self.state();
         let broker = state.brokers.get_mut(&node).unwrap();
@@ -175,7 +166,7 @@ impl FakeCluster {
         std::mem::take(&mut broker.life).cancel();
     }
 
-    /// Brings a broker back.
+    /// Restarts a killed broker.
     pub(crate) fn revive(&self, node: i32) {
         let mut state = self.state();
         let broker = state.brokers.get_mut(&node).unwrap();
@@ -183,29 +174,28 @@ impl FakeCluster {
         broker.is_listed = true;
     }
 
-    /// Sets what becomes of attempts to connect to a broker.
     pub(crate) fn set_door(&self, node: i32, door: Door) {
         self.state().brokers.get_mut(&node).unwrap().door = door;
     }
 
-    /// From now on this broker's Metadata answers say of topics what is true now.
+    /// Freezes the topics in this broker's Metadata responses at their current state.
     pub(crate) fn fall_behind(&self, node: i32) {
         let mut state = self.state();
         let seen = state.topics.clone();
         state.brokers.get_mut(&node).unwrap().stale_topics = Some(seen);
     }
 
-    /// Scripts what a broker does with its next request of this API (behind what is scripted already).
+    /// Queues a reaction for a single request of this API.
     pub(crate) fn script(&self, node: i32, api: ApiKey, reaction: Reaction) {
         self.state().brokers.get_mut(&node).unwrap().hooks.once(api, reaction);
     }
 
-    /// Sets what a broker does with every request of this API; `None`: answers well.
+    /// Sets the reaction to every request of this API. `None` restores normal responses.
     pub(crate) fn always(&self, node: i32, api: ApiKey, reaction: Option<Reaction>) {
         self.state().brokers.get_mut(&node).unwrap().hooks.always(api, reaction);
     }
 
-    /// The requests of one API so far.
+    /// The received requests of one API.
     pub(crate) fn asked(&self, api: ApiKey) -> Vec<Asked> {
         self.state().asked.iter().filter(|asked| asked.api == api).cloned().collect()
     }
@@ -227,7 +217,7 @@ impl FakeCluster {
 }
 
 impl State {
-    /// The broker behind an address.
+    /// The broker that listens on `address`.
     fn node_at(&self, address: &HostPort) -> Option<i32> {
         self.brokers.keys().copied().find(|node| FakeCluster::address(*node) == *address)
     }
