@@ -1,4 +1,4 @@
-//! Seconds of a run; what a group did in one, and counts of records by what became of them.
+//! The seconds of a run, a producer group's per-second metrics, and record counts by outcome.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -10,12 +10,12 @@ use crate::clock::{Clock, Moment};
 
 const SECOND_US: i64 = 1_000_000;
 
-/// Which second a moment lies in, counted from the start of `steady`.
+/// The second that contains `at`, counted from the start of `steady`.
 pub fn second_of(at: Moment, steady: Moment) -> i64 {
     at.micros_from(steady).div_euclid(SECOND_US)
 }
 
-/// The end of that second.
+/// The moment at which `second` ends.
 pub fn second_end(second: i64, steady: Moment) -> Moment {
     let from_steady = Duration::from_micros((second + 1).unsigned_abs() * SECOND_US.unsigned_abs());
     if second < -1 { steady - from_steady } else { steady + from_steady }
@@ -38,12 +38,12 @@ pub(crate) async fn each_second(
     }
 }
 
-/// Records by what became of them. `due` counts what should have been sent by now, sent or not.
+/// Record counts by outcome.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Totals {
-    /// Due so far.
+    /// Scheduled to be sent, whether or not they were.
     pub due: u64,
-    /// Handed to the client.
+    /// Passed to the client's `send()`.
     pub sent: u64,
     /// Acknowledged.
     pub ok: u64,
@@ -53,46 +53,46 @@ pub struct Totals {
     pub indeterminate: u64,
 }
 
-/// A group's figures of one second: counts of this second, not sums so far, unless a field says otherwise. `None`: the group's client cannot
-/// tell, or there is no client yet.
+/// A group's metrics for one second. Counts are not cumulative unless a field says so. `None` means that the client does not expose the
+/// value, or that no client exists yet.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct GroupSecond {
-    /// The group.
+    /// The producer group's name.
     pub group: String,
-    /// Which second; 0 begins with `steady`, warm-up is negative.
+    /// Second 0 begins with `steady`; warm-up seconds are negative.
     pub second: i64,
-    /// Records by what became of them in this second.
+    /// Record counts by outcome in this second.
     pub counts: Totals,
     /// Sends that waited for metadata in this second (ended or still waiting).
     pub blocked_metadata: Option<u64>,
     /// Sends that waited for memory.
     pub blocked_memory: Option<u64>,
-    /// Records handed over and not yet known, at the end of the second.
+    /// Records sent whose outcome is still unknown at the end of the second.
     pub in_flight: u64,
-    /// Least free `buffer.memory` of any producer, at the end of the second.
+    /// Minimum free `buffer.memory` across producers, at the end of the second.
     pub buffer_free_bytes: Option<u64>,
-    /// Metadata requests sent, by reason; under [`UNKNOWN_REASON`](super::fact::UNKNOWN_REASON) those of a client that does not say why.
+    /// Metadata requests sent, by reason. Clients that give no reason count under [`UNKNOWN_REASON`](super::fact::UNKNOWN_REASON).
     pub metadata_requests: Option<BTreeMap<String, u64>>,
-    /// Bytes of them.
+    /// Bytes of the Metadata requests sent.
     pub metadata_request_bytes: Option<u64>,
-    /// Bytes of the answers that came in this second.
+    /// Bytes of the Metadata responses received.
     pub metadata_response_bytes: Option<u64>,
-    /// Greatest time since the last full answer of any producer that had one, at the end of the second.
+    /// Maximum time since a producer's last full Metadata response, at the end of the second. Ignores producers that have had none.
     pub metadata_age_max_ms: Option<u64>,
-    /// Least partition count of any producer's topic in its cache, at the end of the second; 0: a topic is not in it.
+    /// Minimum partition count of a topic in any producer's cache, at the end of the second; 0 if a topic is missing from a cache.
     pub cached_partitions_min: Option<u32>,
-    /// Greatest.
+    /// Maximum partition count of a topic in any producer's cache.
     pub cached_partitions_max: Option<u32>,
     /// Highest partition index acknowledged in this second, plus one; 0 without any.
     pub partitions_used_max: u32,
     /// Producer-partition pairs whose oldest unserved record has been due for longer than 500 ms, at the end of the second.
     pub stalled_pairs: Option<u64>,
-    /// How long that record of the worst pair has been due.
+    /// The longest time for which such a record has been due.
     pub stalled_max_ms: Option<u64>,
     /// Histograms by name, each in HDR's V2-deflate form as base64: `response_ok`, `response_bad`, `service_ok`, `service_bad`,
     /// `metadata_round_trip`; unit: microseconds. Absent when empty.
     pub histograms: BTreeMap<String, String>,
-    /// Exact greatest value of each histogram, in microseconds (a histogram itself keeps three digits).
+    /// Exact maximum of each histogram, in microseconds. A histogram keeps only three significant digits.
     #[serde(default)]
     pub histogram_max_us: BTreeMap<String, u64>,
     /// Values above the histograms' bound (they are counted here and recorded as the bound).

@@ -1,7 +1,7 @@
-//! The way of facts from those who see them to the one who writes them: a bounded channel whose writers never wait.
+//! The bounded channel that carries events from engines, steps and phases, on any thread, to the writer in `run/`.
 //!
-//! When it is full, facts are dropped and counted; the receiving end tells the loss as a fact of its own, and the verdict turns UNKNOWN.
-//! Not here: files. Written to by engines, steps and phases from any thread; read by `run/` alone.
+//! Emitting never blocks. When the channel is full, events are dropped and counted. The receiver reports the loss as an event, which makes
+//! the verdict UNKNOWN.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
@@ -12,17 +12,17 @@ use tokio::sync::mpsc;
 use crate::clock::Moment;
 use crate::record::fact::{Fact, Stamped};
 
-/// How many facts may wait to be written: room for a fault that makes thousands of producers speak at once.
+/// Channel capacity, sized for a fault that makes thousands of producers emit events at once.
 pub const CAPACITY: usize = 65_536;
 
 pub(super) const POLL_EVERY: Duration = Duration::from_millis(2);
 
-/// Where facts are given in. Cheap to clone; never waits.
+/// The sending end of the event channel. Cheap to clone; emitting never blocks.
 #[derive(Clone, Debug)]
 pub struct FactSink {
     tx: mpsc::Sender<Stamped>,
     lost: Arc<Lost>,
-    /// Start of `steady`: time 0 of every fact.
+    /// Start of `steady`: time 0 of every event.
     origin: Moment,
     worker: u32,
 }
@@ -33,7 +33,7 @@ struct Lost {
     last_us: AtomicI64,
 }
 
-/// Where facts come out, in the order in which they were given in.
+/// The receiving end of the event channel. Events arrive in the order in which they were emitted.
 #[derive(Debug)]
 pub struct FactSource {
     rx: mpsc::Receiver<Stamped>,
@@ -41,7 +41,7 @@ pub struct FactSource {
     worker: u32,
 }
 
-/// Both ends of a stream of facts. `origin` is the start of `steady`, which is known as soon as the load begins.
+/// Creates an event channel. `origin` is the start of `steady`, which is known as soon as the load begins.
 ///
 /// # Panics
 /// If `capacity` is zero.
@@ -53,12 +53,12 @@ pub fn channel(origin: Moment, worker: u32, capacity: usize) -> (FactSink, FactS
 }
 
 impl FactSink {
-    /// Gives in a fact that was seen at that moment.
+    /// Emits an event that was observed at `at`.
     pub fn emit(&self, at: Moment, fact: Fact) {
         self.emit_us(self.time_us(at), fact);
     }
 
-    /// The same with a time that is already relative to the start of `steady`.
+    /// Emits an event whose time is already relative to the start of `steady`.
     pub fn emit_us(&self, time_us: i64, fact: Fact) {
         if self.tx.try_send(Stamped { time_us, worker: self.worker, fact }).is_err() {
             self.lost.last_us.store(time_us, Ordering::Relaxed);
@@ -85,7 +85,7 @@ impl FactSink {
         }
     }
 
-    /// A moment as facts have it: microseconds since the start of `steady`, negative before it.
+    /// Converts a moment to event time: microseconds since the start of `steady`, negative before it.
     #[must_use]
     pub fn time_us(&self, at: Moment) -> i64 {
         at.micros_from(self.origin)
@@ -99,7 +99,7 @@ impl FactSink {
 }
 
 impl FactSource {
-    /// The next fact; `None` once all sinks are gone and everything has been read. Dropping the future loses nothing.
+    /// The next event; `None` once all sinks are dropped and the channel is empty. Cancel-safe.
     pub async fn next(&mut self) -> Option<Stamped> {
         if let Some(loss) = self.take_loss() {
             return Some(loss);
@@ -110,7 +110,7 @@ impl FactSource {
         }
     }
 
-    /// The next fact if one waits; for draining at the end of a run whose sinks may live on.
+    /// The next event, if one is queued. Drains the channel at the end of a run, when sinks may still exist.
     pub fn try_next(&mut self) -> Option<Stamped> {
         self.take_loss().or_else(|| self.rx.try_recv().ok())
     }

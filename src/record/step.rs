@@ -1,4 +1,4 @@
-//! Steps put together again from their facts: one row per step that really ran.
+//! Reconstructs steps from their events: one row per executed step.
 
 use std::collections::BTreeMap;
 use std::ops::Deref;
@@ -25,32 +25,32 @@ pub enum StepOutcome {
     Cancelled,
 }
 
-/// What is known of a step so far.
+/// The state of a step, accumulated from its events.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StepRecord {
-    /// Its number.
+    /// The step's number.
     pub step: StepNumber,
-    /// The step whose part it is.
+    /// The step that contains this one.
     pub parent: Option<StepNumber>,
     /// Round of a `repeat` or position in a `rolling`, from 1.
     pub round: Option<u32>,
     /// Such as `kill`.
     pub action: String,
-    /// As the plan says it.
+    /// The target as written in the plan.
     pub target: String,
-    /// What the target was resolved to.
+    /// The nodes that the target resolved to.
     pub nodes: Vec<BrokerId>,
-    /// Whether the node was the active controller, where that could be asked.
+    /// Whether the node was the active controller, if that could be queried.
     pub was_controller: Option<bool>,
-    /// Just before the call.
+    /// The time just before the call.
     pub requested_us: i64,
-    /// The call returned.
+    /// When the call returned.
     pub acknowledged_us: Option<i64>,
-    /// Confirmed from outside.
+    /// When the effect was confirmed from outside.
     pub observed_us: Option<i64>,
-    /// How it ended; `None`: it has not.
+    /// `None` until the step ends.
     pub outcome: Option<StepOutcome>,
-    /// What was seen, and how it ended, in words.
+    /// A description of the observation and the outcome.
     pub detail: String,
 }
 
@@ -78,7 +78,7 @@ pub struct StepLedger {
 }
 
 impl StepLedger {
-    /// Takes in a fact; tells whether it was about a step.
+    /// Applies an event and returns whether it concerned a step.
     pub fn fold(&mut self, stamped: &Stamped) -> bool {
         if let Some((effect, subject)) = self.declarations.fold(&stamped.fact) {
             self.requested(stamped, effect, subject);
@@ -99,12 +99,12 @@ impl StepLedger {
         true
     }
 
-    /// All steps in the order of firing.
+    /// All steps in the order in which they started.
     pub fn steps(&self) -> impl Iterator<Item = &StepRecord> + Clone {
         self.declared().map(|step| &step.record)
     }
 
-    /// The same, with their effects and subjects.
+    /// All steps, with their effects and subjects.
     pub(crate) fn declared(&self) -> impl Iterator<Item = &DeclaredStep> + Clone {
         self.steps.values()
     }
@@ -113,7 +113,7 @@ impl StepLedger {
         self.steps.get(&step)
     }
 
-    /// One step.
+    /// The step with this number.
     #[must_use]
     pub fn get(&self, step: StepNumber) -> Option<&StepRecord> {
         self.find(step).map(|step| &step.record)
@@ -145,7 +145,7 @@ impl StepLedger {
         }
     }
 
-    /// A fact about a step that was never requested (its request was lost) has no row to go to.
+    /// Ignores the event if the step's `StepRequested` event was lost.
     fn change(&mut self, step: StepNumber, change: impl FnOnce(&mut StepRecord)) {
         if let Some(row) = self.steps.get_mut(&step) {
             change(&mut row.record);
@@ -166,7 +166,7 @@ impl StepRecord {
 }
 
 impl StepOutcome {
-    /// The outcome as files have it.
+    /// The outcome's name in result files.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {

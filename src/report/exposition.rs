@@ -1,7 +1,7 @@
-//! A run's figures in Prometheus' text format 0.0.4, for `chaos run --metrics`.
+//! A run's metrics in the Prometheus text format 0.0.4, for `chaos run --metrics`.
 //!
-//! Pure: makes text. Not here: what the figures mean (`analyze`) or who is given the text (`run`). What is unknown has no sample, never 0.
-//! Names, labels and units are an interface; `docs/reference/output.md` lists them, and a test holds it to that.
+//! An unknown value has no sample; it is never reported as 0. Names, labels and units are an interface: `docs/reference/output.md` lists
+//! them, and a test checks that list.
 
 mod families;
 pub(crate) mod groups;
@@ -17,7 +17,7 @@ use crate::analyze::meters::{Classes, Meters};
 /// The text's media type.
 pub const MEDIA_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";
 
-/// The whole page, with a line end after each line.
+/// Renders all metrics. Every line ends with a newline.
 #[must_use]
 pub fn text(meters: &Meters, live: &[LiveGroup]) -> String {
     let mut page = Page::default();
@@ -30,7 +30,7 @@ pub fn text(meters: &Meters, live: &[LiveGroup]) -> String {
     page.0
 }
 
-/// One more counter of the page, for what is known only where the page is given away.
+/// Renders one extra counter, for a value that only the metrics server knows.
 #[must_use]
 pub fn counter(name: &str, help: &str, value: u64) -> String {
     let mut page = Page::default();
@@ -38,7 +38,7 @@ pub fn counter(name: &str, help: &str, value: u64) -> String {
     page.0
 }
 
-/// The text as it grows.
+/// The text under construction.
 #[derive(Debug, Default)]
 struct Page(String);
 

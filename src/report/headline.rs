@@ -14,20 +14,20 @@ use crate::record::groups::TransactionCounts;
 use crate::report::text::format::{span_ms, span_us};
 use crate::report::text::{apps, flows, workers};
 
-/// A record is worth a line if it waited twice as long as any outage, and this much more.
+/// The slowest record is reported if it waited longer than twice the longest outage plus this margin.
 const SLOWEST_MARGIN_MS: i64 = 2_000;
 
-/// Of an application's reasons, and of the lines that it printed last.
+/// Maximum number of an application's reasons, rules and last output lines.
 const LINES_MAX: usize = 3;
 
 #[derive(Debug)]
 pub(crate) struct Headline {
-    /// What the verdict rests on, such as `3 of 3 expectations`.
+    /// The basis of the verdict, such as `3 of 3 expectations`.
     pub(crate) qualifier: String,
-    /// For each application. They come before the other rows.
+    /// The rows of each application. They come before the other rows.
     pub(crate) apps: Vec<Vec<Row>>,
     pub(crate) rows: Vec<Row>,
-    /// The verdict's reasons that no application's rows give.
+    /// The verdict's reasons that are not already in an application's rows.
     pub(crate) reasons: Vec<String>,
 }
 
@@ -84,7 +84,7 @@ fn share_passed(verdicts: Vec<Verdict>, noun: &str) -> Option<String> {
     (all > 0).then(|| format!("{} of {}", verdicts.into_iter().filter(|verdict| *verdict == Verdict::Pass).count(), counted(all, noun)))
 }
 
-/// A check or helper that did not pass has its reason instead.
+/// A check or helper that did not pass appears among the reasons instead.
 fn effects(diagnosis: &Diagnosis) -> impl Iterator<Item = Row> {
     let flows =
         diagnosis.flows.iter().map(|flow| Row { label: "Flow", text: flows::sentence(flow), is_alarming: flow.verdict != Verdict::Pass });
@@ -92,7 +92,7 @@ fn effects(diagnosis: &Diagnosis) -> impl Iterator<Item = Row> {
     flows.chain(passed.map(|command| Row { label: "Command", text: command.summary.clone(), is_alarming: false }))
 }
 
-/// A loss that no expectation covers leaves the verdict at PASS, so it stands beside it.
+/// A loss that no expectation covers leaves the verdict at PASS, so it is shown next to the verdict.
 fn unexpected(diagnosis: &Diagnosis, harm: Harm) -> Option<String> {
     let records: u64 =
         diagnosis.damage.iter().filter(|damage| damage.kind == harm && !damage.is_expected).map(|damage| damage.records).sum();
@@ -138,7 +138,7 @@ fn stuck(diagnosis: &Diagnosis) -> Option<Row> {
     Some(Row { label: "Stuck", text, is_alarming: true })
 }
 
-/// Shows a record that was left behind whatever the reason, also of a client that reports no retries.
+/// Reports a record that was delayed for any reason, even if its client reports no retries.
 fn slowest(findings: &Findings, diagnosis: &Diagnosis) -> Option<Row> {
     let longest_us = |group: &GroupFinding| {
         let windows = [&group.latency.baseline, &group.latency.after];

@@ -1,4 +1,4 @@
-//! What an audit found, by hand: topic `orders`, told at a moment of its own.
+//! Builders of audit events for the topic `orders`.
 
 use super::Sample;
 use crate::ids::{ProducerIndex, TopicPartition, orders};
@@ -6,7 +6,7 @@ use crate::record::audit::{AuditCounts, AuditEnded, AuditPair, AuditPartition, L
 use crate::record::fact::Fact;
 
 impl Sample {
-    /// A partition that holds what its only producer, the group's first, has there.
+    /// A partition that holds only the records of the group's first producer.
     pub(crate) fn audited(self, at_ms: i64, partition: i32, group: &str, counts: AuditCounts) -> Self {
         let (records, end_offset) = (counts.found + counts.duplicated, (counts.found + counts.duplicated) as i64);
         let log = AuditPartition { records, end_offset, ..AuditPartition::empty(orders(partition), 0) };
@@ -21,7 +21,7 @@ impl Sample {
         self.at(at_ms, Fact::AuditPartition(Box::new(log)))
     }
 
-    /// Records of a group's producer that are not there; due from and until, in ms.
+    /// Lost records of the group's first producer. `due_ms` is the range of their due times.
     pub(crate) fn lost(self, at_ms: i64, partition: i32, group: &str, records: u64, due_ms: (i64, i64), place: LostPlace) -> Self {
         let TopicPartition { topic, partition } = orders(partition);
         let lost = LostRecords {
@@ -39,7 +39,6 @@ impl Sample {
         self.at(at_ms, Fact::LostRecords(Box::new(lost)))
     }
 
-    /// The audit is over.
     pub(crate) fn audit_ended(self, at_ms: i64, change: impl FnOnce(&mut AuditEnded)) -> Self {
         let mut ended = AuditEnded { took_us: 250_000, ..AuditEnded::default() };
         change(&mut ended);

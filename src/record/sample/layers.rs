@@ -1,5 +1,5 @@
-//! What layers were seen to hold, by hand. Three brokers that vote too, the topic `orders`, times in milliseconds; a sighting's old state was
-//! last seen 10 ms before.
+//! Builders of observations of the metadata layers: three combined broker/controller nodes and the topic `orders`. Times are in
+//! milliseconds.
 
 use super::{Pair, Sample};
 use crate::ids::{BrokerId, LeaderEpoch, PartitionIndex, ProducerIndex, TopicId, TopicName, UpdateVersion};
@@ -7,7 +7,7 @@ use crate::record::broker::LogEnd;
 use crate::record::fact::Fact;
 use crate::record::layer::{BrokerShows, BrokerState, ControllerChange, ControllerImage, ControllerRecord, PartitionState, ProbeSecond};
 
-/// How long before a sighting the old state was last seen.
+/// The time between the last observation of an old state and the first observation of the new one.
 pub(crate) const LOOK_MS: i64 = 10;
 
 /// A partition's state: index, leader (0: none), epoch, ISR.
@@ -56,7 +56,6 @@ fn broker_state(broker: i32, broker_epoch: i64, is_fenced: bool) -> BrokerState 
     BrokerState { broker: BrokerId(broker), broker_epoch, is_fenced, in_controlled_shutdown: false }
 }
 
-/// A broker is fenced.
 pub(crate) fn fenced(broker: i32) -> ControllerChange {
     ControllerChange::BrokerChanged(broker_state(broker, 5, true))
 }
@@ -66,7 +65,7 @@ pub(crate) fn unfenced(broker: i32) -> ControllerChange {
     ControllerChange::BrokerChanged(broker_state(broker, 311, false))
 }
 
-/// A broker has asked to stop.
+/// A broker has requested a controlled shutdown.
 pub(crate) fn stopping(broker: i32) -> ControllerChange {
     ControllerChange::BrokerChanged(BrokerState { in_controlled_shutdown: true, ..broker_state(broker, 5, false) })
 }
@@ -77,7 +76,7 @@ pub(crate) fn registered(broker: i32) -> ControllerChange {
 }
 
 impl Sample {
-    /// The log as it stands when the tail begins: brokers 1 to 3, these partitions, offset 500, controller 1.
+    /// The initial image of the metadata log: brokers 1 to 3, these partitions, offset 500, controller 1.
     pub(crate) fn image(self, parts: &[Part], at_ms: i64) -> Self {
         let image = ControllerImage {
             offset: 500,
@@ -89,7 +88,7 @@ impl Sample {
         (1..=3).fold(stream, |stream, node| stream.fetched(node, 500, at_ms))
     }
 
-    /// A record that arrives 5 ms after the controller made it.
+    /// A metadata record that arrives 5 ms after the controller wrote it.
     pub(crate) fn record(self, offset: i64, change: ControllerChange, at_ms: i64) -> Self {
         self.late_record(offset, change, at_ms - 5, at_ms)
     }
@@ -161,7 +160,7 @@ impl Sample {
         self.at(at_ms, fact)
     }
 
-    /// A producer's cache shows this leader in this epoch, as a node has told it.
+    /// A producer's cache shows this leader and epoch, received from `from_node`.
     pub(crate) fn learned(self, pair: Pair, part: Part, from_node: i32, version: u64, at_ms: i64) -> Self {
         let fact = Fact::LeaderSeen {
             group: pair.0.to_owned(),
@@ -178,7 +177,7 @@ impl Sample {
         self.at(at_ms, fact)
     }
 
-    /// A producer's cache shows so many partitions of `orders`.
+    /// The partition count of `orders` in a producer's cache changes from `counts.0` to `counts.1`.
     pub(crate) fn counted(self, pair: Pair, counts: (u32, u32), reason: &str, version: u64, at_ms: i64) -> Self {
         let fact = Fact::PartitionCount {
             group: pair.0.to_owned(),
@@ -194,7 +193,7 @@ impl Sample {
         self.at(at_ms, fact)
     }
 
-    /// A Metadata request of a producer ended: whom it asked, why, how it ended, and how long that took.
+    /// A producer's Metadata request completes.
     pub(crate) fn asked(self, pair: Pair, asked: Asked, at_ms: i64) -> Self {
         let mut stream = self.request(pair.0, pair.1, asked.reason, at_ms);
         if let Some(Fact::MetadataRequest { node, outcome, round_trip_us, update_version, .. }) =
@@ -220,7 +219,7 @@ impl Sample {
         self.at(at_ms, fact)
     }
 
-    /// A connection that ended, with so many requests under way.
+    /// A connection closes with `in_flight` requests outstanding.
     pub(crate) fn disconnected(self, pair: Pair, node: i32, (cause, in_flight): (&str, u32), at_ms: i64) -> Self {
         let fact = Fact::Disconnected {
             group: pair.0.to_owned(),
@@ -234,7 +233,7 @@ impl Sample {
         self.at(at_ms, fact)
     }
 
-    /// A connection that ended with the client, which had tried for so many ms to use it.
+    /// A connection closes with its client, which had tried to use it for `for_ms`.
     pub(crate) fn never_ready(self, pair: Pair, node: i32, for_ms: u64, at_ms: i64) -> Self {
         let mut stream = self.disconnected(pair, node, ("closing", 1), at_ms);
         if let Some(Fact::Disconnected { not_ready_us, .. }) = stream.facts.last_mut().map(|stamped| &mut stamped.fact) {
@@ -243,7 +242,7 @@ impl Sample {
         stream
     }
 
-    /// A batch that a node answered with an error.
+    /// A node rejects a batch with this error code.
     pub(crate) fn refused(self, pair: Pair, node: i32, code: i16, at_ms: i64) -> Self {
         let fact = Fact::BatchError {
             group: pair.0.to_owned(),
@@ -270,7 +269,7 @@ impl Sample {
         self.at(at_ms, fact)
     }
 
-    /// Seconds of probing: so many Metadata requests and so much CPU in each.
+    /// Seconds `from..until` of probing, each with this number of Metadata requests and this CPU time.
     pub(crate) fn probes(mut self, from: i64, until: i64, requests: u64, cpu_us: u64, fast_ms: u64) -> Self {
         for second in from..until {
             let figures = ProbeSecond {
@@ -288,7 +287,7 @@ impl Sample {
     }
 }
 
-/// A Metadata request that ended.
+/// A completed Metadata request.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Asked {
     pub(crate) node: i32,
@@ -298,7 +297,7 @@ pub(crate) struct Asked {
     pub(crate) version: u64,
 }
 
-/// One that was answered within a millisecond.
+/// A request that succeeded in 1 ms.
 pub(crate) fn answered(node: i32, reason: &'static str, version: u64) -> Asked {
     Asked { node, reason, outcome: "updated", took_ms: 1, version }
 }

@@ -1,4 +1,4 @@
-//! Streams of facts made by hand, for tests of everything that reads facts.
+//! Synthetic event streams for tests of the code that reads events.
 
 mod audit;
 pub(crate) mod layers;
@@ -20,7 +20,7 @@ use crate::record::step::StepLedger;
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Pair(pub(crate) &'static str, pub(crate) u32, pub(crate) i32);
 
-/// A stream that grows by calls. Times are in milliseconds since the start of `steady`.
+/// A builder of an event stream. Times are in milliseconds since the start of `steady`.
 #[derive(Debug)]
 pub(crate) struct Sample {
     pub(crate) facts: Vec<Stamped>,
@@ -72,7 +72,7 @@ impl Sample {
         steps
     }
 
-    /// Another run: its first fact, changed.
+    /// Modifies the `RunStarted` event.
     pub(crate) fn started(mut self, change: impl FnOnce(&mut RunStarted)) -> Self {
         let Fact::RunStarted(run) = &mut self.facts[0].fact else { panic!("the first fact is the run") };
         change(run);
@@ -131,7 +131,7 @@ impl Sample {
         self.at(due_ms + 5, fact)
     }
 
-    /// A stretch without service; `until_ms` is `None` if the run ended first.
+    /// An outage; `until_ms` is `None` if the run ended first.
     pub(crate) fn gap(self, pair: Pair, from_ms: i64, until_ms: Option<i64>) -> Self {
         let fact = Fact::Gap {
             group: pair.0.to_owned(),
@@ -146,7 +146,7 @@ impl Sample {
         self.at(until_ms.unwrap_or(60_000), fact)
     }
 
-    /// Seconds `from..until`, each with 100 records due and ok, answered within 3 ms.
+    /// Seconds `from..until`, each with 100 records due and acknowledged within 3 ms.
     pub(crate) fn load(mut self, group: &str, from: i64, until: i64) -> Self {
         for second in from..until {
             self = self.second(group, second, |_| {});
@@ -155,7 +155,7 @@ impl Sample {
     }
 
     pub(crate) fn second(self, group: &str, second: i64, change: impl FnOnce(&mut GroupSecond)) -> Self {
-        // Made once: histograms are slow without optimization.
+        // Cached, because histograms are slow in debug builds.
         static LATENCY: OnceLock<String> = OnceLock::new();
         let latency = LATENCY.get_or_init(|| {
             let mut latency = LatencyHistogram::new();
@@ -189,7 +189,7 @@ impl Sample {
         self.at((second + 1) * 1000, Fact::Second(Box::new(figures)))
     }
 
-    /// A second of load in which the group sent so many Metadata requests, each of 40 bytes and answered with 400 within 5 ms.
+    /// A second of load with this number of Metadata requests. Each has 40 bytes and gets a 400-byte response in 5 ms.
     pub(crate) fn asking(self, group: &str, second: i64, requests: u32) -> Self {
         let mut round_trip = LatencyHistogram::new();
         round_trip.record_n(5_000, requests);
@@ -204,8 +204,7 @@ impl Sample {
         })
     }
 
-    /// A group of 20 requesters that ask for all topics: seconds `from..until`, each with 100 requests due and answered, and what `change` does to
-    /// them.
+    /// A group of 20 requesters of all topics. Each second in `from..until` has 100 successful requests, before `change` is applied.
     pub(crate) fn requesters(mut self, group: &str, from: i64, until: i64, change: impl Fn(&mut RequesterSecond)) -> Self {
         let info = RequesterInfo { name: group.to_owned(), requesters: 20, list: "all".to_owned() };
         for stamped in &mut self.facts {
@@ -238,7 +237,7 @@ impl Sample {
         self
     }
 
-    /// A consumer: seconds `from..until`, each with 100 records of 200 B, one of them undated, and what `change` does to them.
+    /// A consumer. Each second in `from..until` has 100 records of 200 B, one without a timestamp, before `change` is applied.
     pub(crate) fn consumer(mut self, group: &str, from: i64, until: i64, change: impl Fn(&mut ConsumerSecond)) -> Self {
         let info = ConsumerInfo { name: group.to_owned(), topics: vec!["orders".to_owned()] };
         for stamped in &mut self.facts {
@@ -260,7 +259,7 @@ impl Sample {
         self
     }
 
-    /// Seconds of a generator that is 1 ms late and uses a tenth of a core.
+    /// Seconds of a generator that is `lateness_us` late and uses a tenth of a core.
     pub(crate) fn generator(mut self, from: i64, until: i64, lateness_us: u64) -> Self {
         let mut lateness = LatencyHistogram::new();
         lateness.record_n(lateness_us, 100);
@@ -285,7 +284,7 @@ impl Sample {
         self.at((second + 1) * 1000, Fact::Generator(Box::new(figures)))
     }
 
-    /// A node of which nothing could be learnt, unless `change` says otherwise.
+    /// One second of a node, with every value unknown unless `change` sets it.
     pub(crate) fn broker(self, node: i32, second: i64, change: impl FnOnce(&mut BrokerSecond)) -> Self {
         let mut seen = BrokerSecond { second, node: BrokerId(node), state: None, usage: None, led: None };
         change(&mut seen);
@@ -310,7 +309,7 @@ impl Sample {
         self.at(at_ms, fact)
     }
 
-    /// A producer's whole life: so many records of each kind, so many Metadata requests by reason.
+    /// A producer's final totals: records by outcome and Metadata requests by reason.
     pub(crate) fn totals(self, group: &str, producer: u32, totals: Totals, requests: &[(&str, u64)], partitions: u32) -> Self {
         let fact = Fact::ProducerTotals {
             group: group.to_owned(),

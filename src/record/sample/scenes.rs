@@ -1,18 +1,18 @@
-//! A cluster whose layers agree, and a kill that they follow: what tests of waterfalls begin with.
+//! Fixtures for waterfall tests: a cluster whose layers agree, and a broker kill that propagates through them.
 
 use super::layers::{Part, answered, fenced};
 use super::{Pair, Sample};
 
 /// `orders/0` is led by 2 in epoch 4, `orders/1` by 1, `orders/2` by 3.
 pub(crate) const BEFORE: [Part; 3] = [Part(0, 2, 4, &[1, 2, 3]), Part(1, 1, 4, &[1, 2, 3]), Part(2, 3, 4, &[1, 2, 3])];
-/// Broker 2 is gone.
+/// `orders/0` after broker 2 has failed.
 pub(crate) const MOVED: Part = Part(0, 3, 5, &[1, 3]);
 const SHRUNK: Part = Part(1, 1, 4, &[1, 3]);
 
 /// A producer of `steady` on `orders/0`.
 pub(crate) const STEADY: Pair = Pair("steady", 0, 0);
 
-/// Three brokers, one group of two producers, everything agrees.
+/// Three brokers and one group of two producers, all with the same metadata.
 pub(crate) fn cluster() -> Sample {
     let mut stream = Sample::new(&[("steady", 2)]).image(&BEFORE, -1_500).pairs("steady", 2, 3).load("steady", -2, 40);
     for node in 1..=3 {
@@ -27,14 +27,15 @@ pub(crate) fn cluster() -> Sample {
     stream
 }
 
-/// Broker 2 is killed at 10 s, fenced at 19 s; `orders/0` moves from it to 3, `orders/1` loses it from its ISR. Nobody has followed yet.
+/// Broker 2 is killed at 10 s and fenced at 19 s. Leadership of `orders/0` moves to 3 and the ISR of `orders/1` shrinks. Only the metadata
+/// log shows this so far.
 pub(crate) fn noticed_kill() -> Sample {
     let stream = cluster().step(1, "kill", "2", 10_000).silent(2, 10_050).record(501, SHRUNK.changed(), 19_001);
-    // A controller writes what follows from it first, in one batch.
+    // The controller writes the partition changes before the fencing record, in one batch.
     stream.record(502, MOVED.changed(), 19_001).record(503, fenced(2), 19_001)
 }
 
-/// Committed, fetched by those that live, shown by them, served.
+/// The change is committed, `nodes` fetch and report it, and the new leader starts serving.
 pub(crate) fn followed_by(stream: Sample, nodes: &[i32], at_ms: i64) -> Sample {
     let stream = stream.committed(503, at_ms);
     let stream = nodes.iter().fold(stream, |stream, node| {

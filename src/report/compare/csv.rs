@@ -1,6 +1,6 @@
-//! `compare.csv`, `differences.csv` and `runs.csv`: one row per figure and cell, per figure and difference, per run.
+//! `compare.csv`, `differences.csv` and `runs.csv`: one row per metric and variant, per metric and difference, and per run.
 //!
-//! Columns are an interface: `docs/compare.md` lists them. An empty cell: unknown, or it does not apply.
+//! The columns are an interface, listed in `docs/compare.md`. An empty field means unknown or not applicable.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,10 +11,10 @@ use crate::analyze::compare::findings::{CellFinding, ComparisonFindings, FigureF
 use crate::analyze::compare::model::{CellRuns, FigureName};
 use crate::analyze::compare::words::drift_tags;
 
-/// `compare.csv`: what each cell's runs have.
+/// `compare.csv`: statistics over each variant's runs.
 ///
 /// # Errors
-/// If the writer refuses.
+/// If the CSV writer fails.
 pub fn compare_csv(findings: &ComparisonFindings) -> Result<String> {
     let mut table = Writer::from_writer(Vec::new());
     let mut header = strings(["metric", "group", "window", "unit", "main", "cell"]);
@@ -52,10 +52,10 @@ pub fn compare_csv(findings: &ComparisonFindings) -> Result<String> {
     content(table)
 }
 
-/// `differences.csv`: each cell but the first against the first.
+/// `differences.csv`: each variant compared with the first.
 ///
 /// # Errors
-/// If the writer refuses.
+/// If the CSV writer fails.
 pub fn differences_csv(findings: &ComparisonFindings) -> Result<String> {
     let mut table = Writer::from_writer(Vec::new());
     let mut header = strings(["metric", "group", "window", "unit", "main", "baseline", "cell"]);
@@ -79,10 +79,10 @@ pub fn differences_csv(findings: &ComparisonFindings) -> Result<String> {
     content(table)
 }
 
-/// `runs.csv`: every run with its settings and all its figures, those that are left out too.
+/// `runs.csv`: every run, including excluded ones, with its settings and metrics.
 ///
 /// # Errors
-/// If the writer refuses.
+/// If the CSV writer fails.
 pub fn runs_csv(cells: &[CellRuns]) -> Result<String> {
     let mut names: Vec<&FigureName> = Vec::new();
     let mut seen = BTreeSet::new();
@@ -118,12 +118,12 @@ fn named(figure: &FigureFinding) -> Vec<String> {
     vec![metric.clone(), group, window.clone(), figure.unit.name().to_owned(), figure.is_main.to_string()]
 }
 
-/// What else it is called, with `; ` between.
+/// The metric's aliases, separated by `; `.
 fn also(figure: &FigureFinding) -> String {
     figure.also.iter().map(ToString::to_string).collect::<Vec<_>>().join("; ")
 }
 
-/// The judgement's name, and what it tells besides.
+/// The columns `judgement`, `smallest_detectable`, `runs_needed` and `apart`.
 fn judged(judgement: Judgement) -> [String; 4] {
     let (name, detectable, needed, apart) = match judgement {
         Judgement::Difference => ("difference", None, None, None),
@@ -155,13 +155,13 @@ fn ends(interval: Option<Interval>) -> [String; 2] {
     [interval.map(|interval| interval.low), interval.map(|interval| interval.high)].map(number)
 }
 
-/// Seven digits: more than any figure is worth, and the same on every machine.
+/// Rounds to seven significant digits, which exceeds any metric's precision and is the same on every machine.
 fn number(value: Option<f64>) -> String {
     let rounded = |value: f64| format!("{value:.6e}").parse::<f64>().unwrap_or(value);
     value.map_or_else(String::new, |value| rounded(value).to_string())
 }
 
-/// A value's name in JSON, which is that in tables.
+/// A value's name in JSON, which the tables also use.
 fn word(value: &impl Serialize) -> String {
     serde_json::to_value(value).ok().and_then(|value| value.as_str().map(str::to_owned)).unwrap_or_default()
 }

@@ -1,37 +1,36 @@
-//! `compare.json`: everything that was found, and the curve of what a setting costs against what it brings.
+//! `compare.json`: all findings, and the trade-off curve of cost against benefit.
 //!
-//! Names of fields are an interface: `docs/compare.md` lists them.
+//! The field names are an interface, listed in `docs/compare.md`.
 
 use serde::Serialize;
 
 use crate::analyze::compare::findings::{CellFigure, ComparisonFindings};
 use crate::analyze::compare::refresh::LONG_RUN_RATE;
 
-/// The file's content.
 #[derive(Debug, Serialize)]
 struct CompareFile<'a> {
     #[serde(flatten)]
     findings: &'a ComparisonFindings,
-    /// One point per cell.
+    /// One point per variant.
     curve: Vec<Point<'a>>,
 }
 
-/// One cell on the curve.
+/// One variant on the curve.
 #[derive(Debug, Serialize)]
 pub(super) struct Point<'a> {
     pub(super) cell: &'a str,
     settings: &'a [(String, String)],
-    /// Until the last producer's cache showed a change.
+    /// Time until the last producer's cache showed a change.
     pub(super) seen_ms: Option<Value>,
     /// The longest outage.
     pub(super) outage_ms: Option<Value>,
     /// Measured in the baseline window, or calculated if that is too short.
     pub(super) metadata_requests_per_second_per_1000_clients: Option<Value>,
-    /// Mean over brokers in the baseline, of one core.
+    /// Mean over brokers in the baseline window, in percent of one core.
     pub(super) broker_cpu_percent: Option<Value>,
 }
 
-/// Over the cell's runs.
+/// The median and confidence interval over a variant's runs.
 #[derive(Debug, Serialize)]
 pub(super) struct Value {
     pub(super) median: f64,
@@ -42,12 +41,12 @@ pub(super) struct Value {
 /// The content of `compare.json`, ending with a new line.
 ///
 /// # Errors
-/// If the serializer refuses.
+/// If serialization fails.
 pub fn compare_json(findings: &ComparisonFindings) -> Result<String, serde_json::Error> {
     Ok(serde_json::to_string_pretty(&CompareFile { findings, curve: curve(findings) })? + "\n")
 }
 
-/// What each cell costs, and what it brings.
+/// Each variant's cost and benefit.
 pub(super) fn curve(findings: &ComparisonFindings) -> Vec<Point<'_>> {
     (0..findings.cells.len()).map(|cell| point(findings, cell)).collect()
 }
@@ -66,7 +65,7 @@ fn point(findings: &ComparisonFindings, cell: usize) -> Point<'_> {
     }
 }
 
-/// Which figure says when a change was seen: one for all cells, since two are no curve. Where topics grew, their growth is the change.
+/// The metric for the time to see a change. All variants must use the same one to form a curve. Partition growth takes precedence.
 fn seen_by(findings: &ComparisonFindings) -> &'static str {
     let is_known = |metric: &str| {
         let figures = findings.figures.iter().filter(|figure| figure.is_called(|name| name.metric == metric && name.window == "steps"));

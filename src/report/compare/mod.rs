@@ -1,6 +1,6 @@
-//! What a comparison leaves for people and programs: a page of text and one for browsers, tables, and everything as JSON.
+//! Renders a comparison as text, HTML, CSV and JSON.
 //!
-//! Whole contents, the same bytes for the same findings; nothing is computed or written to disk here. Used by who carries out comparisons.
+//! The output is deterministic. This module neither analyzes runs nor writes files.
 
 pub mod csv;
 pub mod html;

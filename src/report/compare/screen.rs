@@ -16,7 +16,7 @@ const HEIGHT: usize = 29;
 /// If a variant's name is longer, columns are numbered and explained below the table.
 const TITLE_MAX: usize = 18;
 
-/// Columns for variants with names, and with numbers.
+/// Maximum number of columns with named variants, and with numbered ones.
 const COLUMNS_MAX: [usize; 2] = [10, 3];
 
 /// At most 29 lines of 100 columns.

@@ -1,4 +1,4 @@
-//! Pages and tables of small made-up comparisons, to the letter.
+//! Exact output for small synthetic comparisons.
 
 use super::{csv, json, markdown, screen, text};
 use crate::analyze::compare::findings::{ComparisonFindings, Drift};
@@ -11,7 +11,7 @@ fn figure(metric: &str, window: &str, unit: Unit, value: Option<f64>) -> RunFigu
     RunFigure { is_main: name.is_main(), name, unit, value, about: String::new() }
 }
 
-/// A run by its outage and its requests.
+/// A run with this outage and Metadata request rate.
 fn run(order: u32, outage_ms: f64, requests: Option<f64>) -> RunFigures {
     let figures = vec![
         figure("outage.max", "steps", Unit::Ms, Some(outage_ms)),
@@ -21,7 +21,8 @@ fn run(order: u32, outage_ms: f64, requests: Option<f64>) -> RunFigures {
     RunFigures { name: format!("{order:03}"), plan_sha256: "aa".to_owned(), ..RunFigures::sample(order, figures) }
 }
 
-/// Two cells, `runs` each: outages alike, requests a hundredfold apart, and in the second cell unknown once.
+/// Two variants with `runs` runs each. Outages are similar, and request rates differ a hundredfold. One run of the second variant has no
+/// rate.
 fn cells(runs: u32) -> Vec<CellRuns> {
     let outages = [9_000.0, 12_980.0, 9_040.0, 13_020.0, 9_010.0, 12_990.0, 9_020.0, 13_010.0];
     let of_cell = |name: &str, first: u32, requests: f64| {

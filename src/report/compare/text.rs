@@ -1,6 +1,6 @@
 //! `chaos compare --details`: the overview, the metrics of all variants side by side, their differences, and every warning.
 //!
-//! Shows main figures, and of the others those that differ; `compare.csv` and `differences.csv` have all.
+//! Shows the main metrics and any others that differ. `compare.csv` and `differences.csv` have all of them.
 
 use super::overview::Overview;
 use super::screen;
@@ -16,19 +16,19 @@ use crate::report::text::format::wrapped;
 use crate::report::text::style::Style;
 use crate::report::text::table::{Table, Titled};
 
-/// Widest line: names of figures are long, and several cells stand side by side.
+/// Maximum line width. Metric names are long, and several variants appear side by side.
 const WIDTH: usize = 140;
 
-/// Figures that are shown; the files have all.
+/// Maximum number of metrics shown.
 const SHOWN_MAX: usize = 40;
 
-/// Other names of a figure that are shown; the files have all.
+/// Maximum number of aliases shown per metric.
 const NAMES_MAX: usize = 8;
 
-/// Of a figure's name, so much is counted on beside the cells.
+/// Width reserved for the metric's name.
 const NAME_WIDTH: usize = 60;
 
-/// The whole page; at most 140 characters wide as long as cells have names of ordinary length.
+/// Renders the page. It is at most 140 characters wide unless variant names are unusually long.
 #[must_use]
 pub fn render(findings: &ComparisonFindings, colour: bool) -> String {
     with_alerts(findings, &findings.released_alerts(), colour)
@@ -82,7 +82,7 @@ pub(super) fn is_shown(findings: &ComparisonFindings, figure: &FigureFinding) ->
     (differs || is_main && figure.cells.iter().any(|cell| cell.median.is_some())) && !is_superseded(findings, figure)
 }
 
-/// Cells that fit side by side, the first of all in each block.
+/// Splits the variants into blocks that fit side by side. Each block starts with the baseline.
 fn blocks(findings: &ComparisonFindings, shown: &[&FigureFinding]) -> Vec<Vec<usize>> {
     let width = |cell: usize| {
         let widest = shown.iter().map(|figure| of_cell(figure, cell).chars().count()).max().unwrap_or(0);
@@ -107,12 +107,12 @@ fn blocks(findings: &ComparisonFindings, shown: &[&FigureFinding]) -> Vec<Vec<us
     blocks
 }
 
-/// `7 of 8`: runs of a cell whose figures are used.
+/// `7 of 8`: the number of a variant's runs that are used.
 pub(super) fn used(cell: &CellFinding) -> String {
     format!("{} of {}", cell.runs, cell.runs + cell.left_out.len())
 }
 
-/// `12.6 s [9.01 s, 13.1 s]`, and how often it is unknown.
+/// `12.6 s [9.01 s, 13.1 s]`, followed by the number of runs without a value.
 pub(super) fn of_cell(figure: &FigureFinding, cell: usize) -> String {
     let CellFigure { median, interval, unknown, .. } = &figure.cells[cell];
     let Some(median) = median else { return "unknown".to_owned() };
@@ -121,7 +121,7 @@ pub(super) fn of_cell(figure: &FigureFinding, cell: usize) -> String {
     format!("{}{interval}{unknown}", value(figure.unit, *median))
 }
 
-/// `[9.01 s, 13.1 s]`, marked if it is a mean's. The ends of a difference carry their signs: `(-1.05 ms to +120 us)`.
+/// `[9.01 s, 13.1 s]`, marked if it is the interval of a mean. The bounds of a difference are signed: `(-1.05 ms to +120 us)`.
 pub(super) fn range(figure: &FigureFinding, interval: Interval) -> String {
     if interval.of == Middle::Difference {
         return format!("({} to {})", signed(figure, interval.low), signed(figure, interval.high));
@@ -136,13 +136,13 @@ fn notes(shown: &[&FigureFinding]) -> impl Iterator<Item = &'static str> {
     of_mean.then_some("* marks an interval of the mean, by Student's t, truncated at 0; an interval of the median needs 8 runs").into_iter()
 }
 
-/// Figures that are the same in all runs, by all their names.
+/// A note for each metric that has aliases: other metrics with the same value in every run.
 fn same(shown: &[&FigureFinding]) -> Vec<String> {
     let with_others = shown.iter().filter(|figure| !figure.also.is_empty());
     with_others.map(|figure| format!("{} has the same values as {}", figure.name, other_names(figure))).collect()
 }
 
-/// What else a figure is called; of many names, some.
+/// A metric's first `NAMES_MAX` aliases.
 pub(super) fn other_names(figure: &FigureFinding) -> String {
     let mut names: Vec<String> = figure.also.iter().take(NAMES_MAX).map(ToString::to_string).collect();
     let more = figure.also.len() - names.len();
@@ -175,7 +175,7 @@ fn differences(findings: &ComparisonFindings, shown: &[&FigureFinding]) -> Title
     Titled { title, table, notes }
 }
 
-/// How many ways of dealing runs out were looked at, and what that leaves open.
+/// The number of permutations tested, and the smallest p-value that it allows.
 pub(super) fn dealt(deals: &Deals) -> String {
     let (ways, looked_at) = (value(Unit::Count, deals.ways), value(Unit::Count, deals.looked_at));
     let how = if deals.looked_at < deals.ways { format!("{looked_at} of the {ways}") } else { format!("all {ways}") };
@@ -188,13 +188,13 @@ pub(super) fn signed(figure: &FigureFinding, by: f64) -> String {
     format!("{sign}{}", value(figure.unit, by))
 }
 
-/// The greater of both probabilities that decide.
+/// The larger of the adjusted p-value and the permutation p-value. Both must be significant.
 pub(super) fn p(difference: &DifferenceFinding) -> String {
     let decides = difference.p_adjusted.map(|p| p.max(difference.p_permutation.unwrap_or(0.0)));
     decides.map_or_else(String::new, probability)
 }
 
-/// What is shown, and from which size, or with how many runs, something would be.
+/// The test result and, if it is not significant, the detectable difference or the number of runs needed.
 fn said(figure: &FigureFinding, difference: &DifferenceFinding) -> (&'static str, String) {
     match difference.judgement {
         _ if figure.name.metric == LONG_RUN_RATE => ("calculated", String::new()),

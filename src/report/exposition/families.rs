@@ -1,4 +1,4 @@
-//! The families of the page: names, help and where each value comes from.
+//! The metric families: their names, help texts and sources.
 
 use prometheus::proto::Metric;
 use prometheus::proto::MetricType::{self, COUNTER, GAUGE, HISTOGRAM};
@@ -8,10 +8,10 @@ use crate::analyze::live::LiveGroup;
 use crate::analyze::meters::{GROUPS_MAX, Meters, RequesterMeters};
 use crate::record::fact::{Phase, Totals};
 
-/// A family with a sample for each group of one kind: name, kind, help, and where the value is.
+/// A family with one sample per group: name, type, help text and accessor.
 type OfGroups<'f, T> = (&'f str, MetricType, &'f str, fn(&T) -> u64);
 
-/// Phases by their names in facts; before the first of them the load has not begun.
+/// Phases with their names in events. `None` is the time before the load begins.
 const PHASES: [(Option<Phase>, &str); 7] = [
     (None, "before"),
     (Some(Phase::Warmup), "warmup"),
@@ -22,7 +22,7 @@ const PHASES: [(Option<Phase>, &str); 7] = [
     (Some(Phase::End), "end"),
 ];
 
-/// What the run is, where it is, and what it has lost of its own facts.
+/// The run's identity, its current phase, and counts of dropped data.
 pub(super) fn run(page: &mut Page, meters: &Meters) {
     if !meters.run.is_empty() {
         let labels: Vec<(&str, &str)> = meters.run.iter().map(|(label, text)| (*label, text.as_str())).collect();
@@ -59,7 +59,7 @@ pub(super) fn records(page: &mut Page, live: &[LiveGroup]) {
     page.family("chaos_records_in_flight", GAUGE, in_flight, by_group(live, |group| Some(group.in_flight as f64)));
 }
 
-/// What the clients of each group do and wait for.
+/// Stalls, Metadata requests and latency of each group's clients.
 pub(super) fn clients(page: &mut Page, meters: &Meters, live: &[LiveGroup]) {
     let stalled = "Producer-partition pairs that have been stalled for more than 500 ms.";
     page.family("chaos_stalled_pairs", GAUGE, stalled, by_group(live, |group| Some(group.stalled_pairs? as f64)));
@@ -82,7 +82,7 @@ pub(super) fn clients(page: &mut Page, meters: &Meters, live: &[LiveGroup]) {
     );
 }
 
-/// Groups that do nothing but ask; no family without any.
+/// Requester groups, which send only Metadata requests. Emits nothing if there are none.
 pub(super) fn requesters(page: &mut Page, meters: &Meters) {
     if meters.requesters.is_empty() {
         return;
@@ -101,7 +101,7 @@ pub(super) fn requesters(page: &mut Page, meters: &Meters) {
     }
 }
 
-/// Steps, their parts included.
+/// Steps, including nested ones.
 pub(super) fn steps(page: &mut Page, meters: &Meters) {
     let steps = &meters.steps;
     let requested = steps.requested.iter().map(|(action, count)| sample(&[("action", action)], *count as f64));

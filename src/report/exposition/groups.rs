@@ -31,7 +31,7 @@ const FAMILIES: [Family; 15] = [
     ("blocked_max_seconds", "Longest completed wait behind an open transaction.", |group| group.totals.longest_blocked_ms.try_into().ok()),
 ];
 
-/// The text is derived from the whole history. For every so many rows of it, one more second passes between updates.
+/// The text is derived from the whole history. Each multiple of this number of rows adds a second between updates.
 const ROWS_PER_SECOND: usize = 200_000;
 
 #[derive(Debug, Default)]

@@ -1,4 +1,4 @@
-//! The page, read by a strict reader of the format.
+//! Checks the metrics page with a strict parser of the format.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,7 +10,7 @@ use crate::record::sample::Sample;
 /// A sample's value by its name and labels.
 type Samples = BTreeMap<String, f64>;
 
-/// Reads a page by the rules of the format; says where it breaks one.
+/// Parses a page, or returns the first violation of the format.
 fn read(page: &str) -> Result<Samples, String> {
     let mut samples = Samples::new();
     let mut families: BTreeMap<&str, &str> = BTreeMap::new();
@@ -78,7 +78,7 @@ fn check_labels(mut rest: &str) -> Result<(), String> {
     Ok(())
 }
 
-/// Classes never fall, and the last one holds all.
+/// Bucket counts never decrease, and the last bucket equals the total count.
 fn check_histograms(samples: &Samples) -> Result<(), String> {
     let mut rows: BTreeMap<String, Vec<(f64, f64)>> = BTreeMap::new();
     for (series, count) in samples {
@@ -228,7 +228,7 @@ fn the_reader_sees_what_is_wrong() {
     }
 }
 
-/// Every family with its kind, as the page lists it.
+/// Compares the name and type of every family.
 #[test]
 fn the_documentation_lists_every_family() {
     let document = include_str!("../../../docs/reference/output.md");

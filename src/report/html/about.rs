@@ -1,14 +1,13 @@
-//! What was run, and on what.
+//! The run's plan, software versions and machine.
 
 use maud::{Markup, html};
 
 use super::Content;
 use crate::digits::bytes;
 
-/// Characters of the plan that are shown.
+/// Maximum number of characters of the plan shown.
 const PLAN_MAX: usize = 100_000;
 
-/// The section.
 pub(crate) fn section(content: Content<'_>) -> Markup {
     let run = content.run;
     let machine = run.machine.iter().map(|(name, value)| (name.as_str(), machine_value(name, value)));

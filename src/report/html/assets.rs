@@ -1,4 +1,4 @@
-//! Styles and scripts that pages carry within themselves; `assets/` has them as files, and says whose they are.
+//! The styles and scripts embedded in every page. `assets/` holds the files and their attribution.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -8,10 +8,10 @@ use sha2::{Digest, Sha256};
 pub(crate) const STYLES: [&str; 2] =
     [include_str!("assets/uplot.min.css"), concat!(include_str!("assets/report.css"), include_str!("assets/overview.css"))];
 
-/// Scripts of a page in order: the library that draws lines, then ours.
+/// A page's scripts in order: the chart library, then ours.
 pub(crate) type Scripts = [&'static str; 2];
 
-/// Of the page of one run.
+/// The scripts of a run report.
 pub(super) const RUN_SCRIPTS: Scripts = [
     UPLOT,
     concat!(
@@ -30,7 +30,7 @@ pub(super) const RUN_SCRIPTS: Scripts = [
     ),
 ];
 
-/// Of the page of a comparison.
+/// The scripts of a comparison report.
 pub(crate) const COMPARE_SCRIPTS: Scripts = [
     UPLOT,
     concat!(
@@ -46,13 +46,13 @@ pub(crate) const COMPARE_SCRIPTS: Scripts = [
 
 const UPLOT: &str = include_str!("assets/uplot.iife.min.js");
 
-/// What the page may do: run these very scripts with these very styles, and nothing else. It loads nothing and sends nothing.
+/// The Content-Security-Policy. It allows only these scripts and styles, and no network access.
 pub(super) fn policy(scripts: Scripts) -> String {
     let [scripts, styles] = [scripts, STYLES].map(|texts| texts.map(source).join(" "));
     format!("default-src 'none'; script-src {scripts}; style-src {styles}; img-src data:; base-uri 'none'; form-action 'none'")
 }
 
-/// A text's name in a policy.
+/// The hash source that allows `text` in a policy.
 fn source(text: &str) -> String {
     format!("'sha256-{}'", STANDARD.encode(Sha256::digest(text.as_bytes())))
 }
@@ -75,7 +75,7 @@ mod tests {
                 assert!(!text.contains(forbidden), "{forbidden} in an asset");
             }
         }
-        // The name of SVG is no address.
+        // The SVG namespace is never fetched.
         let own = [STYLES[1], RUN_SCRIPTS[1], COMPARE_SCRIPTS[1]].join("\n").replace("http://www.w3.org/2000/svg", "");
         assert!(!own.contains("http://www") && !own.contains("https://"), "the page refers to the outside");
     }

@@ -17,7 +17,7 @@ use crate::report::text::table::fitted;
 const GROUPS_MAX: usize = 10;
 const PARTITIONS_MAX: usize = 48;
 
-/// Of each kind, in one chart.
+/// Maximum number of assignments, of pauses and of rebalances in one chart.
 const MARKS_MAX: usize = 1_500;
 const POINTS_MAX: usize = 1_000;
 const COLOURS: u32 = 8;

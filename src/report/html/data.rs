@@ -1,4 +1,4 @@
-//! The figures that the page's script draws: one JSON object, in a form that cannot end the element that holds it.
+//! The data for the page's charts, as one JSON object.
 
 use serde::Serialize;
 
@@ -18,10 +18,10 @@ use crate::analyze::series::findings::{
 use crate::record::layer::Layer;
 use crate::report::text::steps::what;
 
-/// Bands that are drawn.
+/// Maximum number of bands drawn.
 const BANDS_MAX: usize = 500;
 
-/// Groups whose way to the first acknowledgement is drawn.
+/// Maximum number of groups in the chart of time to first acknowledgement.
 const FIRST_ACK_MAX: usize = 100;
 
 #[derive(Debug, Serialize)]
@@ -121,7 +121,7 @@ struct FirstAckStage {
     ms: Option<Spread>,
 }
 
-/// The data as text that may stand within a `script` element.
+/// The data as JSON that is safe inside a `script` element.
 pub(super) fn json(content: Content<'_>, incidents: Option<&[Incident]>) -> Result<String, serde_json::Error> {
     let Content { findings, series, .. } = content;
     let SeriesFinding { from_ms, to_ms, phases, timeline, brokers, percentiles, partitions, caches, outages } = series;
@@ -161,7 +161,7 @@ fn step_marks(findings: &Findings) -> Vec<Band> {
     steps.iter().map(|step| Band { label: shortened(&what(step)), from_ms: step.requested_ms, to_ms: Some(step.requested_ms) }).collect()
 }
 
-/// What a step is called; `step 7` if nothing is known of it.
+/// A step's label, or `step 7` if the step is unknown.
 fn label(findings: &Findings, number: u32) -> String {
     findings.steps.iter().find(|step| step.step == number).map_or_else(|| format!("step {number}"), |step| shortened(&what(step)))
 }

@@ -1,8 +1,9 @@
-//! Places for pictures. A page's script fills them from its data; without it, the page says where the figures are.
+//! Placeholders for charts, which the page's script fills in.
 
 use maud::{Markup, html};
 
-/// A place for a picture. That it needs the script is said as long as no script says otherwise: a blocked script leaves no `noscript`.
+/// A chart placeholder. The script hides the note that JavaScript is required; `noscript` would not appear if the script were merely
+/// blocked.
 pub(crate) fn figure(name: &str, caption: &str, file: &str) -> Markup {
     html! {
         figure class="chart" id={ "fig-" (name) } data-chart=(name) {

@@ -1,10 +1,10 @@
-//! The document around the sections of any page: head, policy, contents, data and scripts. What stands in them each page says itself.
+//! The HTML document shared by all pages: head, security policy, table of contents, data and scripts.
 
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 
 use super::assets::{STYLES, Scripts, policy};
 
-/// A part of a page with a heading of its own.
+/// A part of a page with its own heading.
 #[derive(Debug)]
 pub(crate) struct Section {
     pub(crate) id: &'static str,
@@ -12,28 +12,27 @@ pub(crate) struct Section {
     pub(crate) body: Markup,
 }
 
-/// A page before it is put together.
+/// The parts of a page.
 #[derive(Debug)]
 pub(crate) struct Page<'a> {
     /// The window's title.
     pub(crate) title: String,
-    /// Version of chaos that is told to programs.
+    /// The version of chaos, for the `generator` meta tag.
     pub(crate) version: &'a str,
-    /// Above everything: heading and what it is about.
+    /// The heading and subtitle.
     pub(crate) masthead: Markup,
-    /// In order; those without anything to say are left out.
+    /// Empty sections are omitted.
     pub(crate) sections: Vec<Section>,
     /// Sections that start collapsed, after the others. Their headings replace the table of contents.
     pub(crate) folded: Vec<Section>,
-    /// Below everything.
+    /// The footer.
     pub(crate) colophon: Markup,
-    /// What the scripts draw: JSON that [`inert`] has made harmless.
+    /// The chart data: JSON escaped by [`inert`].
     pub(crate) data: &'a str,
-    /// The scripts.
     pub(crate) scripts: Scripts,
 }
 
-/// The whole document.
+/// Assembles the document.
 pub(crate) fn document(page: Page<'_>) -> Markup {
     let sections: Vec<Section> = page.sections.into_iter().filter(|section| !section.body.0.is_empty()).collect();
     html! {
@@ -78,8 +77,7 @@ pub(crate) fn document(page: Page<'_>) -> Markup {
     }
 }
 
-/// JSON as text that may stand within a `script` element: in JSON these characters stand within strings only, where their escapes mean the
-/// same.
+/// Escapes JSON for use inside a `script` element. These characters occur only within JSON strings, where their escapes are equivalent.
 pub(crate) fn inert(json: &str) -> String {
     let mut text = String::with_capacity(json.len());
     for character in json.chars() {

@@ -69,7 +69,7 @@ pub(crate) fn others(incidents: &[Incident]) -> Markup {
     }
 }
 
-/// Each distinct piece of advice once, starting with that against damage and then with that of the most severe incident.
+/// Distinct recommendations: those for damaged records first, then by severity of the incident.
 pub(crate) fn advice(damage: &[Damage], incidents: &[Incident]) -> Markup {
     let mut seen = BTreeSet::new();
     let of_outages = by_severity(incidents).into_iter().flat_map(|incident| &incident.advice);

@@ -1,4 +1,4 @@
-//! The cells: how many runs each has and what became of them; and each as a point on the curve of cost and benefit.
+//! The variants: their settings, runs and verdicts, and the trade-off curve.
 
 use maud::{Markup, html};
 
@@ -12,10 +12,10 @@ use crate::report::html::figure::figure;
 use crate::report::html::table::{Look, more, table};
 use crate::report::text::table::{Table, Titled};
 
-/// Runs that are left out and named, of one cell.
+/// Maximum number of excluded runs named per variant.
 const LEFT_OUT_NAMED_MAX: usize = 5;
 
-/// A row per cell.
+/// One row per variant.
 pub(super) fn section(findings: &ComparisonFindings) -> Markup {
     let mut rows = Table::new(&["<variant", "<settings", "runs used", "<verdicts", "<excluded"]);
     for cell in findings.cells.iter().take(CELLS_MAX) {
@@ -27,7 +27,7 @@ pub(super) fn section(findings: &ComparisonFindings) -> Markup {
     }
 }
 
-/// A remark on cells that the page does not show.
+/// A note on the variants that the page omits.
 pub(super) fn more_cells(findings: &ComparisonFindings) -> Markup {
     more(findings.cells.len().saturating_sub(CELLS_MAX), "variants")
 }
@@ -46,7 +46,7 @@ fn left_out(cell: &CellFinding) -> String {
     named.chain((more > 0).then(|| format!("{more} more"))).collect::<Vec<_>>().join(", ")
 }
 
-/// What a cell costs against what it brings; nothing if no cell has both.
+/// Each variant's cost against its benefit; empty if no variant has both values.
 pub(super) fn curve(findings: &ComparisonFindings) -> Markup {
     let points = points(findings);
     let has_place = points.iter().any(|point| {

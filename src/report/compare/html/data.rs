@@ -1,4 +1,4 @@
-//! What the page's script draws, as one JSON object.
+//! The data for the page's charts, as one JSON object.
 
 use serde::Serialize;
 
@@ -7,7 +7,7 @@ use crate::analyze::compare::findings::ComparisonFindings;
 use crate::report::compare::json::{Point, curve};
 use crate::report::html::frame::inert;
 
-/// Curves of percentiles that are drawn; each is one cell's, of one group in one window.
+/// Maximum number of percentile curves. There is one per variant, group and window.
 const CURVES_MAX: usize = 2_000;
 
 /// Windows whose percentiles are drawn, as on the page of a run.
@@ -21,19 +21,19 @@ struct Data<'a> {
     latencies_left_out: usize,
 }
 
-/// Latency of a cell by percentile.
+/// A variant's latency by percentile.
 #[derive(Debug, Serialize)]
 pub(super) struct Latency<'a> {
-    /// The cell's index.
+    /// The variant's index.
     cell: usize,
     /// `None`: all groups.
     group: Option<&'a str>,
     window: &'a str,
-    /// Percentile, then the median, the least and the greatest over runs, in milliseconds.
+    /// The percentile, then the median, minimum and maximum over runs, in milliseconds.
     points: &'a [[f64; 4]],
 }
 
-/// The data as text that may stand within a `script` element.
+/// The data as JSON that is safe inside a `script` element.
 pub(super) fn json(findings: &ComparisonFindings) -> Result<String, serde_json::Error> {
     let mut points = curve(findings);
     points.truncate(CELLS_MAX);
@@ -46,7 +46,7 @@ pub(super) fn json(findings: &ComparisonFindings) -> Result<String, serde_json::
     Ok(inert(&serde_json::to_string(&data)?))
 }
 
-/// All curves of percentiles of the cells that are shown.
+/// The percentile curves of all variants shown.
 pub(super) fn latencies(findings: &ComparisonFindings) -> impl Iterator<Item = Latency<'_>> {
     let of_cells = findings.cells.iter().take(CELLS_MAX).enumerate();
     let all = of_cells.flat_map(|(cell, finding)| finding.latencies.iter().map(move |latency| (cell, latency)));

@@ -1,4 +1,4 @@
-//! Every figure in every cell, and what may be said of each difference, in words. Main figures and those that differ stand open.
+//! Every metric in every variant, with the test result for each difference. Only main metrics and those that differ start expanded.
 
 use maud::{Markup, html};
 
@@ -11,7 +11,6 @@ use crate::analyze::compare::words::drift_tags;
 use crate::report::compare::text::{is_shown, of_cell, other_names, p, range, signed};
 use crate::report::html::table::{ROWS_MAX, more, shortened};
 
-/// The section.
 pub(super) fn section(findings: &ComparisonFindings) -> Markup {
     let (shown, others): (Vec<&FigureFinding>, Vec<&FigureFinding>) =
         findings.figures.iter().partition(|figure| is_shown(findings, figure));
@@ -28,7 +27,7 @@ pub(super) fn section(findings: &ComparisonFindings) -> Markup {
     }
 }
 
-/// A row per figure and cell, whole figures only.
+/// One row per metric and variant. The row limit never splits a metric.
 fn table(findings: &ComparisonFindings, figures: &[&FigureFinding], id: &str, title: &str) -> Markup {
     let rows = findings.cells.len().clamp(1, CELLS_MAX);
     let fit = ROWS_MAX / rows;
@@ -62,7 +61,7 @@ fn table(findings: &ComparisonFindings, figures: &[&FigureFinding], id: &str, ti
     }
 }
 
-/// `has_drift`: the table has a column for it.
+/// The rows of one metric. `has_drift` says whether the table has a drift column.
 fn body(findings: &ComparisonFindings, figure: &FigureFinding, has_drift: bool) -> Markup {
     let rows = findings.cells.len().min(CELLS_MAX);
     html! {
@@ -106,7 +105,7 @@ fn against(figure: &FigureFinding, difference: &DifferenceFinding) -> Markup {
     }
 }
 
-/// A judgement as a reader needs it: what is shown, or what it would have taken.
+/// Describes a judgement: the result, or why the test was inconclusive.
 pub(super) fn in_words(figure: &FigureFinding, difference: &DifferenceFinding) -> String {
     match difference.judgement {
         _ if figure.name.metric == LONG_RUN_RATE => "calculated".to_owned(),

@@ -1,15 +1,13 @@
-//! `compare.html`: a comparison as one page that needs nothing else: what was found in words and tables, and pictures that its own script
-//! draws.
+//! `compare.html`: a comparison as one self-contained page with text, tables and charts.
 //!
 //! ```text
-//! ComparisonFindings -> summary, cells, figures, runs (static HTML) \
+//! ComparisonFindings -> summary, variants, metrics, runs (HTML)     \
 //!                    -> data (JSON)                                  > report::html::frame -> the page
 //!                       report::html::assets ----------------------> /
 //! ```
 //!
-//! The same findings give the same bytes; names are escaped and the page's policy allows no script but its own, as on the page of a run
-//! (`report::html`), whose frame, tables and styles these are. Bounded, whatever was compared. Not here: judgements (`analyze::compare`).
-//! Called by who tells a comparison.
+//! The output is deterministic and bounded in size. The page shares its frame, tables and styles with the run report (`report::html`):
+//! names are escaped, and the content security policy allows only the page's own scripts. The statistics are in `analyze::compare`.
 
 mod cells;
 mod data;
@@ -31,35 +29,35 @@ use crate::report::html::frame::{Page, Section, document};
 /// Name of the page in a comparison's folder.
 pub const COMPARE: &str = "compare.html";
 
-/// Cells that the page shows.
+/// Maximum number of variants shown.
 const CELLS_MAX: usize = 100;
 
-/// What the page is made of.
+/// The input of the page.
 #[derive(Clone, Copy, Debug)]
 pub struct Content<'a> {
-    /// What was found.
+    /// The results of the comparison.
     pub findings: &'a ComparisonFindings,
-    /// What was varied; `None`: the runs were there already, and nobody says what their plan is.
+    /// The plan that was varied; `None` when existing runs are compared.
     pub plan: Option<ComparedPlan<'a>>,
-    /// Where the folders of the runs are, as a path from the page; `None`: not beside it, so that no link leads there.
+    /// The path from the page to the run directories; `None` if they are elsewhere, in which case runs are not linked.
     pub runs: Option<&'a str>,
 }
 
 /// The plan of a comparison.
 #[derive(Clone, Copy, Debug)]
 pub struct ComparedPlan<'a> {
-    /// Its name.
+    /// The plan's name.
     pub name: &'a str,
-    /// The file that it came from.
+    /// The plan's file.
     pub path: &'a str,
     /// Seed of the runs' order.
     pub seed: u64,
 }
 
-/// The whole page.
+/// Renders the page.
 ///
 /// # Errors
-/// If the serializer refuses.
+/// If serialization fails.
 pub fn page(content: Content<'_>) -> Result<String, serde_json::Error> {
     page_with_alerts(content, &content.findings.released_alerts())
 }
@@ -81,7 +79,7 @@ pub(crate) fn page_with_alerts(content: Content<'_>, alerts: &[String]) -> Resul
     Ok(document(page).into_string())
 }
 
-/// All of them; one without anything to say is empty.
+/// All sections; those without content have an empty body.
 fn sections(content: Content<'_>, alerts: &[String]) -> Vec<Section> {
     let findings = content.findings;
     let section = |id, title, body| Section { id, title, body };

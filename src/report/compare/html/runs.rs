@@ -1,4 +1,4 @@
-//! The runs in their order, each with a link to its own page where that lies beside this one.
+//! The runs in order, each linked to its report if that is stored with the comparison.
 
 use maud::{Markup, html};
 
@@ -9,7 +9,6 @@ use crate::report::html::REPORT;
 use crate::report::html::head::to_the_second;
 use crate::report::html::table::{ROWS_MAX, more, shortened};
 
-/// The section.
 pub(super) fn section(content: Content<'_>) -> Markup {
     let runs = &content.findings.runs;
     html! {
@@ -54,7 +53,7 @@ fn row(run: &RunFinding, folder: Option<&str>) -> Markup {
     }
 }
 
-/// A folder's name as a part of an address.
+/// Percent-encodes a directory name as a URL path segment.
 pub(super) fn in_address(name: &str) -> String {
     let escaped = |byte: u8| match byte {
         b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' | b'-' | b'_' | b'.' => char::from(byte).to_string(),

@@ -1,4 +1,4 @@
-//! The top of the page, and its end: what was compared, what was found in sentences, what speaks against it, and how it was judged.
+//! The page's heading, summary, warnings and description of the method.
 
 use std::collections::BTreeMap;
 
@@ -13,13 +13,13 @@ use crate::report::html::summary::list;
 use crate::report::html::table::{Look, more, shortened, table};
 use crate::report::text::table::{Table, Titled};
 
-/// Sentences that are shown.
+/// Maximum number of findings shown.
 const SENTENCES_MAX: usize = 200;
 
-/// Cells that a heading names.
+/// Maximum number of variants that the heading names besides the baseline.
 const NAMED_MAX: usize = 4;
 
-/// The plan's name; without one, the cells against each other.
+/// The plan's name or, without a plan, the names of the variants.
 pub(super) fn heading(content: Content<'_>) -> String {
     let cells = &content.findings.cells;
     match (content.plan, cells.split_first()) {
@@ -112,7 +112,7 @@ fn drift(drift: &[DriftFinding]) -> Table {
     table
 }
 
-/// What the judgements rest on.
+/// The statistical method behind the judgements.
 pub(super) fn about(content: Content<'_>) -> Markup {
     let findings = content.findings;
     let basis = match findings.basis {

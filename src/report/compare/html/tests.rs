@@ -1,4 +1,4 @@
-//! The page as a whole: what it says without its script, what it never does, and how large it may get.
+//! Tests of the whole page: static content, escaping and size limits.
 
 use serde_json::Value;
 
@@ -26,7 +26,7 @@ fn latency(group: Option<&str>, window: &str) -> CellLatency {
     CellLatency { name, points: vec![[50.0, 1.5, 1.25, 2.0], [99.0, 4.0, 3.0, 9.0], [100.0, 40.0, 30.0, 90.0]] }
 }
 
-/// Of eight runs each, with latencies, a run that cannot be used, and drift.
+/// Eight runs per variant, with latencies, an excluded run and drift.
 fn whole() -> ComparisonFindings {
     let mut findings = found(8);
     for cell in &mut findings.cells {
@@ -173,7 +173,7 @@ fn a_comparison_of_nothing_has_a_page_too() {
     assert!(!page.contains("<figure"), "there is nothing to draw");
 }
 
-/// More than any comparison has.
+/// The input is larger than any real comparison.
 #[test]
 fn the_page_of_a_comparison_at_all_bounds_is_below_five_megabytes() {
     let mut findings = whole();

@@ -56,7 +56,7 @@ impl<'a> Overview<'a> {
         format!("{}{of}, {}", counted(variants.len(), "variant"), counted(self.runs(), "run"))
     }
 
-    /// What the audits say beyond the alerts: that they are clean, or incomplete.
+    /// The audit result apart from the alerts: clean or incomplete.
     pub(super) fn audit(&self) -> Option<String> {
         let audited = self.findings.figure("records.lost", "run").map_or(0, |figure| figure.cells.iter().map(|cell| cell.runs).sum());
         match self.runs().saturating_sub(audited) {
@@ -71,7 +71,7 @@ impl<'a> Overview<'a> {
         self.findings.cells.iter().map(|variant| variant.runs).sum()
     }
 
-    /// In how many rows a variant differs from the baseline.
+    /// The number of rows in which a variant differs from the baseline.
     pub(super) fn differences(&self, variant: usize) -> usize {
         self.rows.iter().filter(|row| row.change(variant).is_some()).count()
     }

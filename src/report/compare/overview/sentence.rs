@@ -1,4 +1,4 @@
-//! The overview's one sentence: what a variant gains and what it costs, or why the runs cannot say.
+//! The overview's summary sentence: a variant's gains and costs, or why the runs are inconclusive.
 
 use super::rows::{REQUESTS, Row};
 use crate::analyze::compare::findings::ComparisonFindings;
@@ -6,10 +6,10 @@ use crate::analyze::compare::values::value;
 use crate::analyze::compare::{can_differ, runs_min};
 use crate::digits::{counted, listed};
 
-/// Gains that the sentence names, and as many costs.
+/// Maximum number of gains, and of costs, that the sentence names.
 const CLAUSES_MAX: usize = 2;
 
-/// Says so if a variant has too few runs for any difference to be significant.
+/// A notice if a variant has too few runs for any difference to be significant.
 pub(super) fn too_few_runs(findings: &ComparisonFindings) -> Option<String> {
     let (baseline, others) = findings.cells.split_first()?;
     let short = others.iter().filter(|variant| !can_differ([baseline.runs, variant.runs], others.len()));
