@@ -1,4 +1,4 @@
-//! Polls coordinators and leaders about consumers, independently of them and past any proxy.
+//! Polls coordinators and leaders for the state of consumers, independently of the consumers and bypassing any proxy.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -15,14 +15,14 @@ pub(super) const POLL_EVERY: Duration = Duration::from_millis(250);
 /// An offset that has not been confirmed for this long is unknown.
 pub(super) const STALE_AFTER: Duration = Duration::from_secs(1);
 
-/// What a leader reports.
+/// The end offsets that a leader reports for a partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Ends {
     pub(super) high_watermark: i64,
     pub(super) last_stable: i64,
 }
 
-/// Each task has its own, and with it its own connections.
+/// Each task has its own instance, and therefore its own connections.
 #[derive(Debug)]
 pub(super) struct Witness {
     pub(super) admin: Admin,

@@ -30,10 +30,10 @@ pub(crate) type Workloads<'a> = Vec<Result<Box<dyn Workload + 'a>, EngineError>>
 /// A workload that is starting.
 pub(crate) type Starting<'a> = BoxFuture<'a, Result<Box<dyn GroupHandle>, EngineError>>;
 
-/// Shows what a long task is doing.
+/// Displays the progress of a long task.
 pub(crate) type Progress<'a> = &'a (dyn Fn(&str) + Sync);
 
-/// What a workload may use before the start time of the load is fixed.
+/// The resources that a workload may use before the start time of the load is fixed.
 #[derive(Clone, Copy)]
 pub(crate) struct Setting<'a> {
     pub(crate) cluster: &'a dyn Deployment,
@@ -53,7 +53,7 @@ pub(crate) struct Ending {
     pub(crate) planned: Moment,
 }
 
-/// A client that has not recovered, and until when it may still do so.
+/// A client that has not recovered, and its deadline for doing so.
 #[derive(Clone, Debug)]
 pub(crate) struct Awaited {
     pub(crate) name: String,
@@ -67,17 +67,17 @@ pub(crate) trait Workload: Debug + Send + Sync {
         Ok(Vec::new())
     }
 
-    /// Checks that the local ports which it needs are free. A dry run does not ask.
+    /// Checks that the local ports it needs are free. Skipped in a dry run.
     fn check_ports(&self) -> Result<(), EngineError> {
         Ok(())
     }
 
-    /// What it needs from the runtime.
+    /// The runtime capabilities that it needs.
     fn needs(&self) -> &[Capability] {
         &[]
     }
 
-    /// Starts what other workloads depend on. Called for one workload after the other, before any `prepare`. May be cancelled.
+    /// Starts services that other workloads depend on. Called for one workload at a time, before any `prepare`. May be cancelled.
     fn set_up<'a>(&'a self, _setting: Setting<'a>) -> BoxFuture<'a, Result<(), EngineError>> {
         Box::pin(async { Ok(()) })
     }
@@ -96,7 +96,7 @@ pub(crate) trait Workload: Debug + Send + Sync {
     /// Starts the clients. `brokers` are the listeners that they use.
     fn start<'a>(&'a self, brokers: &'a [(BrokerId, HostPort)], context: &'a EngineContext) -> Starting<'a>;
 
-    /// Whether it can ask for a grace period. The next two methods are called only then.
+    /// Whether it can request a grace period. The next two methods are called only if it can.
     fn can_extend(&self) -> bool {
         false
     }
@@ -106,10 +106,10 @@ pub(crate) trait Workload: Debug + Send + Sync {
         Vec::new()
     }
 
-    /// The load is about to end: a client that has not recovered by now hangs.
+    /// Called just before the load ends. A client that has not recovered by then counts as hung.
     fn conclude(&self, _now: Moment, _ending: Ending) {}
 
-    /// How much longer than usual the drain may take because of it.
+    /// Extra time that the drain may take because of this workload.
     fn longer_drain(&self) -> Duration {
         Duration::ZERO
     }

@@ -1,4 +1,4 @@
-//! What a run of steps tells about itself.
+//! Progress and outcomes of running steps.
 
 use std::fmt;
 
@@ -7,21 +7,21 @@ use crate::fault::operation::Operation;
 use crate::fault::target::ResolvedNode;
 use crate::ids::StepNumber;
 
-/// Where a step belongs.
+/// The position of a step within its parent.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Scope {
-    /// The step that it is a part of; `None`: it stands in the plan by itself.
+    /// The enclosing step; `None` for a top-level step.
     pub parent: Option<StepNumber>,
-    /// Which round of its parent, from 1: of `repeat`, or which node of `rolling`.
+    /// The iteration of a `repeat` parent, or the position of the node in a `rolling` parent. Starts at 1.
     pub round: Option<u32>,
 }
 
-/// A step that has started, and so has its number.
+/// A step that has started and been assigned its number.
 #[derive(Clone, Debug)]
 pub(crate) struct NumberedStep {
     pub(crate) number: StepNumber,
     pub(crate) scope: Scope,
-    /// Whether it only holds other steps together, so that counting both would count twice.
+    /// Whether it only contains other steps, and so must not be counted in addition to them.
     pub(crate) is_group: bool,
     pub(crate) line: usize,
     pub(crate) operation: Operation,
@@ -30,24 +30,24 @@ pub(crate) struct NumberedStep {
 /// How a step ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Outcome {
-    /// Done, and seen from outside.
+    /// The step was applied and its effect was observed.
     Done,
-    /// It would have changed nothing, and was not tried.
+    /// The step was skipped because it would have changed nothing.
     NoOp(String),
-    /// It could not be done, its target does not exist, or what it waited for did not come in time.
+    /// The step could not be applied, its target does not exist, or its wait timed out.
     Failed(String),
-    /// It was done, but nobody outside could see it in time.
+    /// The step was applied, but its effect was not observed in time.
     NotObserved(String),
 }
 
 impl Outcome {
-    /// Whether the step did what it should. Anything else fails the run.
+    /// Whether the step succeeded. Any other outcome fails the run.
     #[must_use]
     pub fn is_done(&self) -> bool {
         *self == Self::Done
     }
 
-    /// A word for tables.
+    /// A short label for tables.
     #[must_use]
     pub fn name(&self) -> &'static str {
         match self {
@@ -58,7 +58,7 @@ impl Outcome {
         }
     }
 
-    /// Why it is not done; empty if it is.
+    /// Why the step did not succeed; empty if it did.
     #[must_use]
     pub fn reason(&self) -> &str {
         match self {
@@ -68,9 +68,9 @@ impl Outcome {
     }
 }
 
-/// Receives the progress of steps, in this order for each. Called from several tasks; must return at once.
+/// Receives the progress of each step, in the order of these methods. Called from several tasks; must not block.
 pub(crate) trait Observer: fmt::Debug + Send + Sync {
-    /// Just before the call. `nodes` are those of its target at that moment.
+    /// Called just before the step acts. `nodes` are the nodes that its target resolved to.
     fn requested(&self, step: &NumberedStep, nodes: Vec<ResolvedNode>, at: Moment);
 
     /// The call returned, or the condition of a wait held.

@@ -1,4 +1,4 @@
-//! For tests: a cluster of brokers on loopback listeners whose nodes can be hurt.
+//! A cluster of fake brokers on loopback listeners, for testing fault injection.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
@@ -23,14 +23,14 @@ pub(crate) struct FakeCluster {
     up: Mutex<BTreeMap<BrokerId, Up>>,
     /// Nodes that are off the network; their brokers are frozen.
     off: Mutex<BTreeSet<BrokerId>>,
-    /// Limits that differ from the usual ones.
+    /// Limits that differ from the defaults.
     limits: Mutex<BTreeMap<BrokerId, Limits>>,
     boot: Duration,
-    /// Stands before every broker, if it was asked for.
+    /// Optional proxy in front of every broker.
     relay: Option<Relay>,
-    /// Links that are cut: from whom, to whom.
+    /// Cut links, as (sender, receiver).
     cut: Mutex<BTreeSet<(BrokerId, BrokerId)>>,
-    /// What was done, in order.
+    /// Log of the calls made.
     pub(crate) calls: Mutex<Vec<String>>,
 }
 
@@ -47,7 +47,7 @@ impl FakeCluster {
         Self::start_slow(nodes, Duration::ZERO).await
     }
 
-    /// Nodes that, started again, serve only after `boot`.
+    /// Starts a cluster whose restarted nodes serve only after `boot`.
     pub(crate) async fn start_slow(nodes: i32, boot: Duration) -> Self {
         let state = shared(1);
         let mut up = BTreeMap::new();
@@ -61,7 +61,7 @@ impl FakeCluster {
         Self { state, nodes: known, up: Mutex::new(up), boot, ..Self::default() }
     }
 
-    /// With a relay before every broker, which runs while the future is polled.
+    /// Puts a proxy in front of every broker. The proxy runs while the future is polled.
     pub(crate) fn with_relay(mut self) -> (Arc<Self>, impl Future<Output = ()>) {
         let target = |node: &Node| (Ipv4Addr::LOCALHOST, node.client_listener.as_ref().unwrap().port).into();
         let legs: Vec<Leg> = self.nodes.iter().map(|node| Leg { broker: node.id, port: 0, target: target(node) }).collect();
@@ -71,7 +71,7 @@ impl FakeCluster {
         (Arc::new(self), work())
     }
 
-    /// One more broker, which has not been started.
+    /// Adds a broker that has not been started.
     pub(crate) async fn with_joiner(mut self) -> Self {
         let id = self.nodes.len() as i32 + 1;
         let broker = FakeBroker::start(id, 0, &self.state).await;
@@ -83,7 +83,7 @@ impl FakeCluster {
         self
     }
 
-    /// Replicas of a topic's partitions; the first leads.
+    /// Creates a topic with these replicas per partition. The first replica is the leader.
     pub(crate) fn topic(&self, name: &str, partitions: &[&[i32]]) {
         let partitions = partitions.iter().map(|replicas| replicas.to_vec()).collect();
         self.state.lock().unwrap().topics.insert(name.to_owned(), partitions);
@@ -149,7 +149,7 @@ impl Cluster for FakeCluster {
         Box::pin(async move {
             let listener = self.nodes.iter().find(|known| known.id == node).and_then(|known| known.client_listener.clone()).unwrap();
             let broker = FakeBroker::start(node.0, listener.port, &self.state).await;
-            // It is there but does not serve before it has booted.
+            // The broker listens but does not respond until it has booted.
             broker.freeze_for(self.boot);
             self.up.lock().unwrap().insert(node, Up::Running(broker));
             Ok(())

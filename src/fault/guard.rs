@@ -1,8 +1,8 @@
-//! What must be undone when a run ends early: faults still in force, healed in reverse order.
+//! Tracks active faults so that they can be undone, in reverse order, when a run ends early.
 //!
-//! Undoing talks to the engine, so it cannot happen in `drop`: whoever holds the [`Guards`] calls [`Guards::heal_all`] on every way out.
-//! Containers that are about to be removed need only their pauses undone: a paused process does not react to `stop`. Those that stay are to be
-//! as they were.
+//! Undoing calls the container engine, so it cannot happen in `drop`: the owner of the [`Guards`] must call [`Guards::heal_all`] on every
+//! exit path. Containers that are kept are fully restored. Those about to be removed are only unpaused, because a paused process does not
+//! react to `stop`.
 
 use std::any::Any;
 use std::fmt;
@@ -15,31 +15,31 @@ use crate::cluster::{Cluster, ClusterError};
 use crate::ids::BrokerId;
 use crate::kafka::admin::{AdminError, ConfigChange};
 
-/// What undoes a fault.
+/// An action that undoes a fault.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Heal {
-    /// Thaw a paused node.
+    /// Resume a paused node.
     Unpause(BrokerId),
     /// Start a node that was killed or stopped.
     Start(BrokerId),
-    /// Bring a node back onto its network.
+    /// Reconnect a node to its network.
     Connect(BrokerId),
-    /// Take back whatever hurts the links between clients and brokers.
+    /// Remove all faults from the links between clients and brokers.
     ClientLinks,
-    /// Let a node use what it used to.
+    /// Restore a node's resource limits.
     Limits(BrokerId),
-    /// Give a broker back the properties that it had.
+    /// Restore a broker's configuration.
     Properties {
-        /// Whom.
+        /// The broker to reconfigure.
         broker: BrokerId,
-        /// Which.
+        /// The change that restores the previous values.
         back: ConfigChange,
     },
-    /// Let a node send to another one again.
+    /// Restore the link from one node to another.
     MendLink {
-        /// Who sends.
+        /// The sending node.
         from: BrokerId,
-        /// To whom.
+        /// The receiving node.
         to: BrokerId,
     },
 }
@@ -48,7 +48,7 @@ pub enum Heal {
 #[derive(Debug, thiserror::Error)]
 #[error("{heal:?} failed: {source}")]
 pub struct HealError {
-    /// What was tried.
+    /// The action that failed.
     pub heal: Heal,
     /// Why it failed.
     pub source: HealFailure,
@@ -58,10 +58,10 @@ pub struct HealError {
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum HealFailure {
-    /// The container engine could not do it.
+    /// The container engine failed.
     #[error(transparent)]
     Cluster(#[from] ClusterError),
-    /// The broker could not be asked for it.
+    /// The admin request to the broker failed.
     #[error(transparent)]
     Admin(#[from] AdminError),
 }
@@ -99,28 +99,28 @@ impl fmt::Debug for Undo {
     }
 }
 
-/// Faults in force. Outlives the [`super::StepRunner`] that fills it, which may be dropped half-way.
+/// The active faults. Outlives the [`super::StepRunner`] that fills it, which may be dropped mid-step.
 #[derive(Debug, Default)]
 pub struct Guards(Mutex<Vec<Undo>>);
 
 impl Guards {
-    /// What would undo the faults in force, latest fault first.
+    /// The actions that would undo the active faults, latest fault first.
     #[must_use]
     pub fn in_force(&self) -> Vec<Heal> {
         self.lock().iter().rev().filter_map(|undo| undo.public.clone()).collect()
     }
 
-    /// Undoes the faults in force, latest first; of a cluster that does not stay only the pauses. Returns what failed; all the others are
-    /// tried all the same, and none is kept.
+    /// Undoes the active faults, latest first. Unless the cluster `stays`, only pauses are undone. Continues after a failure, forgets all
+    /// faults and returns the failures.
     pub async fn heal_all(&self, cluster: &dyn Cluster, clock: &Clock, stays: bool) -> Vec<HealError> {
         let failed = self.undo_all(cluster, clock, stays).await;
         failed.into_iter().filter_map(|(undo, source)| Some(HealError { heal: undo.public?, source })).collect()
     }
 
-    /// [`Self::heal_all`], with the failures of every kind of step.
+    /// Like [`Self::heal_all`], but also returns the failures that have no `Heal`.
     pub(crate) async fn undo_all(&self, cluster: &dyn Cluster, clock: &Clock, stays: bool) -> Vec<(Undo, HealFailure)> {
         let mut failed = Vec::new();
-        // One at a time, and each forgotten only afterwards: a caller that is dropped half-way can come back for it and the rest.
+        // Release each fault only after undoing it, so that a cancelled caller can call again and resume.
         while let Some(undo) = self.latest() {
             let undone = if stays || undo.before_teardown { (undo.call)(cluster, clock).await } else { Ok(()) };
             self.release(&undo);
@@ -135,7 +135,7 @@ impl Guards {
         self.lock().push(undo);
     }
 
-    /// The fault is no longer in force.
+    /// Forgets a fault that is no longer active.
     pub(crate) fn release(&self, undo: &Undo) {
         self.lock().retain(|held| held.name != undo.name);
     }

@@ -1,4 +1,4 @@
-//! What steps use to change a cluster: bounded calls to the runtime, the admin client, and the freshest view of a topic.
+//! The means by which steps change a cluster: runtime calls with a timeout, the admin client, and the freshest view of a topic.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -17,11 +17,11 @@ use crate::ids::{BrokerId, HostPort, TopicId, TopicName};
 use crate::kafka::admin::{Admin, AdminError, ClusterView, TopicView};
 use crate::member::control::Control;
 
-/// Longest wait for the engine, on top of a stop's grace.
+/// Timeout for the container engine, in addition to the grace period of a stop.
 const ENGINE_TIMEOUT: Duration = Duration::from_secs(60);
-/// By so much the view of a broker that is well may lag behind the controller.
+/// How far the metadata of a healthy broker may lag behind the controller.
 const LAG_MAX: Duration = Duration::from_secs(2);
-/// Pause between two looks at such a view.
+/// Pause between polls of a broker's metadata.
 const LOOK_AGAIN: Duration = Duration::from_millis(100);
 
 /// Acts on one cluster.
@@ -34,14 +34,15 @@ pub(crate) struct Hands {
     pub(crate) guards: Arc<Guards>,
     pub(crate) clock: Clock,
     pub(crate) members: Control,
-    /// What the run's producers report.
+    /// The results reported by the run's producers.
     pub(crate) ledger: Arc<Ledger>,
-    /// Ids of topics that recreating has deleted, by their name.
+    /// Ids of the topics that were deleted by recreation, by name.
     pub(crate) gone: Arc<Mutex<BTreeMap<TopicName, Vec<TopicId>>>>,
 }
 
 impl Hands {
-    /// Looks for something to do. A broker's view may lag behind a change that was just acknowledged, so "nothing" counts only if it stays so.
+    /// Polls until `poll` finds something. A broker's metadata may lag behind a change that was just acknowledged, so `None` is returned
+    /// only after `LAG_MAX`.
     pub(crate) async fn to_do<T, F, L>(&self, mut look: F) -> Result<Option<T>, Outcome>
     where
         F: FnMut() -> L,
@@ -59,12 +60,12 @@ impl Hands {
         }
     }
 
-    /// The runtime's response, within a timeout.
+    /// Awaits a runtime call with a timeout.
     pub(crate) async fn answer<T>(&self, call: impl Future<Output = Result<T, ClusterError>>) -> Result<T, Outcome> {
         self.answer_after(Duration::ZERO, call).await
     }
 
-    /// The same for a call that may take `grace` longer.
+    /// Awaits a runtime call with a timeout that is extended by `grace`.
     pub(crate) async fn answer_after<T>(&self, grace: Duration, call: impl Future<Output = Result<T, ClusterError>>) -> Result<T, Outcome> {
         let bound = grace + ENGINE_TIMEOUT;
         let answer = timeout_at(self.clock.instant_of(self.clock.now() + bound), call).await;
@@ -72,13 +73,13 @@ impl Hands {
         answer.map_err(|error| Outcome::Failed(error.to_string()))
     }
 
-    /// Running brokers with the listener to ask them at.
+    /// The running brokers and their listeners.
     pub(crate) async fn running_brokers(&self) -> Result<Vec<(BrokerId, &HostPort)>, Outcome> {
         self.answer(running_brokers(&*self.cluster)).await
     }
 
-    /// A topic as the running broker that knows most of it shows it, and the brokers that it lists. One that lags, or is cut off from the
-    /// controller, shows what was.
+    /// The freshest view of a topic among the running brokers, and the brokers listed in that view. A broker that lags or is cut off from
+    /// the controller has stale metadata.
     pub(crate) async fn topic(&self, name: &TopicName) -> Result<(TopicView, Vec<BrokerId>), Outcome> {
         let found = self.to_do(|| async {
             let brokers = self.running_brokers().await?;
@@ -94,7 +95,7 @@ impl Hands {
         self.gone.lock().unwrap_or_else(PoisonError::into_inner).get(name).cloned().unwrap_or_default()
     }
 
-    /// Remembers the id of a topic that is deleted; all of this name, the latest last.
+    /// Remembers the id of a deleted topic. Returns all deleted ids for this name, the latest last.
     pub(crate) fn is_gone(&self, name: &TopicName, id: Option<TopicId>) -> Vec<TopicId> {
         let mut gone = self.gone.lock().unwrap_or_else(PoisonError::into_inner);
         let ids = gone.entry(name.clone()).or_default();
@@ -103,14 +104,14 @@ impl Hands {
     }
 }
 
-/// A request that failed.
+/// A failed request fails the step.
 impl From<AdminError> for Outcome {
     fn from(error: AdminError) -> Self {
         Self::Failed(error.to_string())
     }
 }
 
-/// Of several views of a topic that is none of those that are gone, the one with the latest elections and most partitions.
+/// The view with the most partitions and then the highest leader epochs, ignoring deleted topics.
 fn freshest(name: &TopicName, views: impl Iterator<Item = ClusterView>, gone: &[TopicId]) -> Option<(TopicView, Vec<BrokerId>)> {
     let shown = views.filter_map(|view| {
         let brokers = view.brokers.iter().map(|broker| broker.id).collect();

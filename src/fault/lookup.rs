@@ -1,7 +1,7 @@
-//! Asks the cluster what it looks like just before a step fires.
+//! Queries the state of the cluster just before a step fires.
 //!
-//! All of it happens before the step's `requested` stamp. A step that does not depend on the answers does not wait long for them: while
-//! there is no active controller, the question who it is stays open for seconds.
+//! This happens before the step's `requested` timestamp. Queries that the step does not depend on get a short timeout, because a controller
+//! lookup blocks for seconds while there is no active controller.
 
 use std::time::Duration;
 
@@ -15,9 +15,9 @@ use crate::kafka::admin::KeyType;
 use crate::member::control::Control;
 use crate::model::{Coordinator, Target};
 
-/// Longest wait for an answer that only tells what a node was.
+/// Timeout for a query that only describes a node's roles.
 const NICE_TO_KNOW_WITHIN: Duration = Duration::from_millis(500);
-/// Longest wait for an answer that decides who the target is.
+/// Timeout for a query that resolves the target.
 const NEEDED_WITHIN: Duration = Duration::from_secs(5);
 
 impl Watch {
@@ -41,7 +41,7 @@ impl Watch {
         found.map(|(_, node)| Target::Node(node)).map_err(|_| TargetError::NoCoordinator(key.clone()))
     }
 
-    /// What is known now: as much as `target` needs, and of a node that is about to be hurt also what it was, if somebody says so soon.
+    /// Takes a snapshot with the data that `target` needs. For a fault it also includes the node's roles, if they arrive quickly.
     pub(super) async fn sight(&self, target: &Target, is_fault: bool) -> Sight {
         let states = self.states().await.unwrap_or_default();
         let (nodes, brokers) = members(self.cluster.nodes(), &states);
@@ -69,7 +69,7 @@ impl Watch {
     }
 }
 
-/// Ids of the nodes that are part of the cluster by now, and of the brokers among them; of one that joins later only the engine can tell.
+/// Ids of the current nodes, and of the brokers among them. Only the container engine knows whether a late-joining node has started.
 fn members(nodes: &[Node], states: &[(&Node, NodeState)]) -> (Vec<BrokerId>, Vec<BrokerId>) {
     let has_joined = |node: &Node| states.iter().any(|(known, state)| known.id == node.id && *state != NodeState::NotStarted);
     let members: Vec<&Node> = nodes.iter().filter(|node| !node.joins_later || has_joined(node)).collect();

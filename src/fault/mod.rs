@@ -1,4 +1,4 @@
-//! Runs steps: what fires when, on whom, whether it took effect, and how to undo it.
+//! Runs steps: schedules them, resolves their targets, confirms their effects and undoes them.
 //!
 //! ```text
 //! plan's steps -> schedule (pure) -> lookup + target (who is that now?) -> inject -> observe (background) -> Observer
@@ -6,8 +6,8 @@
 //!                                                                          guard (heals what is still in force)
 //! ```
 //!
-//! A step that changed nothing, or that nobody could see from outside, fails. Not here: what each kind does (`step`), what it
-//! costs clients (`analyze`), which containers there are (`cluster`). Called by `run` through [`StepRunner`].
+//! A step fails if it changes nothing or its effect cannot be observed. `step` implements the kinds of steps, and `run` calls this module
+//! through [`StepRunner`].
 
 mod event;
 mod guard;

@@ -21,7 +21,7 @@ impl<T: Send + Sync + RefUnwindSafe + 'static> Shared for T {}
 
 type Function<A, R> = Arc<dyn Fn(A) -> R + Send + Sync + RefUnwindSafe>;
 
-/// What is known of a step regardless of its arguments.
+/// The properties of a step that do not depend on its arguments.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct StepKind {
     /// Its key in plans, and its `action` in results.
@@ -44,7 +44,7 @@ pub(crate) struct Operation {
     pub(crate) subject: Subject,
     /// Whether it ends a fault of its own kind.
     pub(crate) is_repair: bool,
-    /// Its description in time lines, with all arguments.
+    /// Its description in timelines, with all arguments.
     pub(crate) summary: String,
     /// Its description in a run's results, after the kind's name. Only for display.
     pub(crate) target: String,
@@ -53,11 +53,11 @@ pub(crate) struct Operation {
     pub(crate) length: Function<usize, Length>,
     /// The kinds of its parts that `[[expect]]` can name as windows.
     pub(crate) parts: Vec<StepKind>,
-    /// What it needs of the runtime beyond the Kafka protocol.
+    /// The runtime capability that it needs beyond the Kafka protocol.
     pub(crate) needs: Option<Capability>,
     /// The partition count that it gives its topic.
     pub(crate) partitions: Option<u32>,
-    /// A broker property that it changes, and that can damage any topic for good.
+    /// A broker property that it changes and that can permanently damage any topic.
     pub(crate) irreversible: Option<String>,
     pub(crate) label: Option<String>,
     /// The schedule skips it unless this holds when it is due.
@@ -91,7 +91,7 @@ pub(crate) enum Work {
 /// A part of a composite step.
 #[derive(Clone)]
 pub(crate) struct Part {
-    /// Starts this long after the previous part was acknowledged, and once that is confirmed. `None`: at once.
+    /// Starts this long after the previous part was acknowledged, but not before that part is confirmed. `None`: immediately.
     pub(crate) after: Option<Duration>,
     pub(crate) round: Option<u32>,
     pub(crate) operation: Operation,
@@ -128,7 +128,7 @@ impl Operation {
         }
     }
 
-    /// One admin request about `target`; `more` ends its summary.
+    /// An operation that sends one admin request for `target`. `more` is appended to its summary.
     pub(crate) fn admin(kind: StepKind, target: impl Display, more: impl Display, call: Call) -> Self {
         Self::new(kind, format!("{target}{more}"), Work::Call(call)).on(target).takes(Length::admin_change())
     }
@@ -205,7 +205,7 @@ pub(crate) fn flatten(steps: &[Timed]) -> Vec<&Timed> {
     steps.iter().flat_map(|step| if let Work::Repeat(_, body) = &step.operation.work { flatten(body) } else { vec![step] }).collect()
 }
 
-/// How many brokers steps add.
+/// The number of brokers that the steps add.
 pub(crate) fn joining(steps: &[Timed]) -> u32 {
     let of = |step: &Timed| match &step.operation.work {
         Work::Join(_) => 1,

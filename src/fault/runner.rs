@@ -1,7 +1,7 @@
-//! Drives a plan's steps against a real cluster, on a real clock, and tells what happens.
+//! Runs a plan's steps against a cluster in real time and reports their progress.
 //!
-//! The decisions are [`Schedule`]'s; this is the shell around it. Each fired step is a task of its own, so that one can still be observed
-//! while the next fires. Dropping the future of [`StepRunner::run`] stops everything at once; what is in force then, the [`Guards`] know.
+//! [`Schedule`] makes the decisions; this module does the I/O. Each step runs in its own task, so the next one can fire while it is still
+//! being confirmed. Dropping the future of [`StepRunner::run`] cancels all tasks; the [`Guards`] keep the faults that are still active.
 
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -26,23 +26,23 @@ use crate::ids::{HostPort, StepNumber};
 use crate::kafka::admin::{Admin, AdminError, ErrorCode};
 use crate::member::control::Control;
 
-/// Client id of changes to topics.
+/// Client id for admin changes.
 pub(crate) const ADMIN_CLIENT_ID: &str = "chaos-admin";
-/// Client id of looking.
+/// Client id for probes.
 pub(crate) const PROBE_CLIENT_ID: &str = "chaos-observer";
-/// Longest wait for one broker's answer when looking.
+/// Timeout for one probe request.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
-/// On a slow network, a probe waits for as long as this many new connections take.
+/// On a slow network, the probe timeout is the time needed to open this many connections.
 const CONNECTIONS_PER_PROBE: u32 = 3;
-/// Longest wait for a topic's change to be accepted by somebody.
+/// How long an admin change is retried until a broker accepts it.
 const CHANGE_PATIENCE: Duration = Duration::from_secs(30);
-/// Longest wait for a step to show from outside, unless [`StepRunner::with_observe_within`] says otherwise.
+/// Timeout for observing a step's effect, unless [`StepRunner::with_observe_within`] overrides it.
 const OBSERVE_WITHIN: Duration = Duration::from_secs(60);
 /// Interval between two attempts to confirm a step.
 const CONFIRM_EVERY: Duration = Duration::from_millis(20);
-/// Reports of running steps that may wait to be read.
+/// Capacity of the channel for the reports of running steps.
 const REPORTS_MAX: usize = 64;
-/// The generator's stream for targets, so that other users of the plan's seed draw other numbers.
+/// A separate random stream for targets, so that they are independent of other uses of the plan's seed.
 const RANDOM_STREAM: u64 = 0x7461_7267;
 
 /// Runs steps on a cluster.
@@ -52,7 +52,7 @@ pub struct StepRunner {
     crew: Crew,
 }
 
-/// What a fired step's task needs.
+/// The state shared with each step's task.
 #[derive(Clone, Debug)]
 struct Crew {
     hands: Hands,
@@ -62,16 +62,16 @@ struct Crew {
     observe_within: Duration,
 }
 
-/// What a step's task says to the schedule.
+/// A message from a step's task to the schedule.
 enum Report {
     Acknowledged(StepNumber, Moment),
     Finished(Box<NumberedStep>, Outcome),
 }
 
-/// What became of a plan's steps.
+/// The overall result of a plan's steps.
 #[derive(Debug, Default)]
 pub(crate) struct Summary {
-    /// Without groups, whose parts are here.
+    /// Lists the failed parts of a group, not the group itself.
     pub(crate) failed: Vec<(NumberedStep, Outcome)>,
     pub(crate) dropped: usize,
     pub(crate) last_acknowledged: Option<Moment>,
@@ -125,7 +125,7 @@ impl StepRunner {
         Self { seed, crew: Crew { hands, watch, clock, observer, observe_within: OBSERVE_WITHIN } }
     }
 
-    /// Sets the longest wait for a step to show from outside (default 60 s).
+    /// Sets the timeout for observing a step's effect (default 60 s).
     #[must_use]
     pub fn with_observe_within(mut self, within: Duration) -> Self {
         self.crew.observe_within = within;
@@ -156,7 +156,7 @@ impl StepRunner {
     }
 }
 
-/// One run of steps.
+/// The event loop for one run of steps.
 struct Shift {
     crew: Crew,
     schedule: Schedule,
@@ -175,7 +175,7 @@ impl Shift {
         Self { crew, schedule, rng, tasks: JoinSet::new(), reports, reporter, summary: Summary::default() }
     }
 
-    /// Does what the schedule says; false when all is done.
+    /// Executes the schedule's next instruction. Returns false when all steps are done.
     async fn turn(&mut self) -> bool {
         match self.schedule.turn_with(self.crew.clock.now(), &|usage| self.crew.hands.members.holds(usage)) {
             Turn::Fire(step, call, nodes) => {
@@ -197,7 +197,7 @@ impl Shift {
             Turn::GroupFinished(step, outcome) => self.crew.finished(step, outcome),
             Turn::Until(moment) => {
                 let due = self.crew.clock.instant_of(moment);
-                // Nothing came: the step is due.
+                // A timeout means that the step is due.
                 let _ = tokio::time::timeout_at(due, self.take_report()).await;
             }
             Turn::Idle => self.take_report().await,
@@ -206,7 +206,7 @@ impl Shift {
         true
     }
 
-    /// Waits for the next report of a step's task. Safe to drop while it waits.
+    /// Waits for the next report from a step's task. Cancel-safe.
     async fn take_report(&mut self) {
         tokio::select! {
             Some(report) = self.reports.recv() => self.heard(report),
@@ -237,7 +237,7 @@ impl Shift {
 }
 
 impl Crew {
-    /// A fired step from its request to its end.
+    /// Runs one step from request to completion.
     async fn perform(self, step: NumberedStep, call: Call, nodes: Vec<ResolvedNode>, reports: mpsc::Sender<Report>) {
         let Self { hands, watch, observe_within: confirm_within, .. } = self.clone();
         let attempt =
@@ -261,7 +261,7 @@ impl Crew {
     }
 }
 
-/// When a step was confirmed from outside and what was seen, or why it is not done.
+/// The time and details of a step's confirmation, or the outcome if it did not succeed.
 pub(crate) type Confirmed = Result<(Moment, String), Outcome>;
 
 /// One execution of a step: its access to the cluster, and the reporting of its progress.

@@ -1,6 +1,6 @@
-//! Who is meant: a plan's target becomes node ids when the step fires.
+//! Resolves a step's target to node ids when the step fires.
 //!
-//! Pure: what brokers said is passed in. Asking them is `lookup`'s.
+//! Pure: `lookup` queries the brokers and passes in the result.
 
 use rand::RngExt;
 use rand_chacha::ChaCha12Rng;
@@ -11,40 +11,40 @@ use crate::model::{Rack, Target};
 
 pub use crate::compat::target::resolve;
 
-/// What is known of the cluster when a step is about to fire.
+/// A snapshot of the cluster just before a step fires.
 #[derive(Clone, Debug, Default)]
 pub struct Sight {
     /// Ids of all nodes.
     pub nodes: Vec<BrokerId>,
     /// Ids of the nodes that are brokers, in order.
     pub brokers: Vec<BrokerId>,
-    /// Brokers that the engine says are running, in order.
+    /// Brokers that the container engine reports as running, in order.
     pub running: Vec<BrokerId>,
     /// The active controller, if one could be found.
     pub controller: Option<BrokerId>,
-    /// A running broker's view of all topics, if one answered.
+    /// A running broker's metadata for all topics, if one responded.
     pub view: Option<ClusterView>,
 }
 
-/// A node that a target stands for, and what it was just before the step fired.
+/// A node that a target resolved to, and its roles just before the step fired.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ResolvedNode {
-    /// Its id.
+    /// The node id.
     pub id: BrokerId,
-    /// Whether it was the active controller; `None`: nobody could tell in time, or nobody was asked (a start).
+    /// Whether it was the active controller. `None` if the query timed out or was not needed, as for a start.
     pub was_controller: Option<bool>,
-    /// How many partitions it led; `None`: the same.
+    /// Number of partitions that it led. `None` if the query timed out or was not needed.
     pub led: Option<usize>,
 }
 
-/// A target that stands for nobody.
+/// Why a target resolves to no node.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum TargetError {
     /// No node has this id.
     #[error("node {0} does not exist")]
     NoSuchNode(BrokerId),
-    /// No running broker could be asked.
+    /// No running broker responded.
     #[error("cannot resolve {0}: no running broker responded")]
     NobodyAnswered(String),
     /// The partition does not exist.
@@ -53,19 +53,19 @@ pub enum TargetError {
     /// The partition has no leader.
     #[error("partition {0} has no leader")]
     NoLeader(TopicPartition),
-    /// The partition's ISR holds its leader at most.
+    /// The partition's ISR contains no follower.
     #[error("partition {0} has no follower in its ISR")]
     NoFollower(TopicPartition),
-    /// There is no active controller, or nobody knows it.
+    /// No running broker reports an active controller.
     #[error("no running broker reports an active controller")]
     NoController,
     /// A link from a node to itself.
     #[error("node {0} has no link to itself")]
     NoLinkToItself(BrokerId),
-    /// Nobody is up.
+    /// No broker is running.
     #[error("no broker is running")]
     NobodyRuns,
-    /// Every broker that was made for it has joined.
+    /// All spare brokers have already joined.
     #[error("no spare broker is left to add to the cluster")]
     NobodyJoins,
     /// FindCoordinator fails for this group ID or transactional ID.
@@ -82,7 +82,7 @@ pub enum TargetError {
     NotUsed(String),
 }
 
-/// The nodes that `target` stands for; at least one. A coordinator must have been replaced by its node.
+/// Resolves `target` to at least one node. A coordinator target must already have been replaced by its node.
 pub(crate) fn nodes_of(target: &Target, sight: &Sight, rng: &mut ChaCha12Rng) -> Result<Vec<ResolvedNode>, TargetError> {
     let ids = match target {
         Target::Node(node) if sight.nodes.contains(node) => vec![*node],
@@ -163,7 +163,7 @@ mod tests {
         let rows = [
             (Target::Node(BrokerId(2)), vec![2]),
             (Target::LeaderOf(orders(0)), vec![3]),
-            // Replicas in their order, not the ISR's: which follower is meant must not depend on who rejoined last.
+            // Use replica order, not ISR order, so that the choice does not depend on which follower rejoined last.
             (Target::FollowerOf(orders(0)), vec![1]),
             (Target::Controller, vec![4]),
             (Target::All, vec![1, 2, 3]),

@@ -1,4 +1,4 @@
-//! Steps end to end, against brokers on the loopback and in real time.
+//! End-to-end tests of steps against fake brokers on loopback.
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -37,7 +37,7 @@ impl Log {
         times
     }
 
-    /// What was seen of a step.
+    /// The detail of a step's `Observed` event.
     fn detail(&self, number: u32) -> String {
         let told = self.0.lock().unwrap();
         let seen = told.iter().find_map(|event| match event {
@@ -47,7 +47,7 @@ impl Log {
         seen.unwrap_or_default()
     }
 
-    /// The node that a step was done to.
+    /// The first node that a step targeted.
     fn node(&self, number: u32) -> Option<ResolvedNode> {
         self.0.lock().unwrap().iter().find_map(|event| match event {
             StepEvent::Requested { step, nodes, .. } if step.number.0 == number => nodes.first().copied(),
@@ -422,7 +422,7 @@ async fn a_topic_comes_back_as_another_one_with_what_it_had() {
     spec.config.insert("retention.ms".to_owned(), "5".to_owned());
     let recreate = |shape| Action::RecreateTopic { topic: "orders".into(), shape };
     let smaller = Reshape { partitions: Some(1), config: Some([].into()), ..Reshape::default() };
-    // What made the first attempt find the old topic still there is over at the second.
+    // The first recreation gets TOPIC_ALREADY_EXISTS (36) once and must retry.
     cluster.state.lock().unwrap().refusals.extend([0, 36, 0]);
     let run = run(&cluster, [Action::CreateTopic { topic: spec }, recreate(Reshape::default()), recreate(smaller)]).await;
     assert_eq!(run.summary.failed, []);

@@ -1,4 +1,4 @@
-//! Eyes: looks at a cluster from outside, again and again until something shows or time is up.
+//! Polls a cluster until a condition holds or a timeout expires.
 
 use std::future::Future;
 use std::sync::Arc;
@@ -12,24 +12,24 @@ use crate::cluster::{Cluster, ClusterError, Node, NodeState};
 use crate::ids::{BrokerId, HostPort, TopicName};
 use crate::kafka::admin::{Admin, AdminError, ClusterView, QuorumView};
 
-/// A look that took long is followed by a pause so many times as long at least: watching must not become the load.
+/// The pause after a poll is this multiple of its duration, so that polling does not load a slow cluster.
 const PAUSE_PER_LOOK: u32 = 1;
-/// Longest pause between two looks.
+/// Longest pause between two polls.
 const PAUSE_MAX: Duration = Duration::from_millis(500);
 
-/// What one look showed.
+/// The result of one poll.
 #[derive(Debug)]
 pub(crate) enum Look<T> {
-    /// It is there.
+    /// The condition holds.
     Seen(T),
-    /// Not yet, and why.
+    /// The condition does not hold yet, for this reason.
     NotYet(String),
-    /// It will not come, and why.
+    /// The condition can never hold, for this reason.
     Never(String),
 }
 
 impl<T> Look<T> {
-    /// Inspects the result of a query. A query that fails shows nothing yet.
+    /// Inspects the result of a query. A failed query yields `NotYet`.
     pub(crate) async fn after<V, L>(query: impl Future<Output = Result<V, impl ToString>>, look: impl FnOnce(V) -> L) -> Self
     where
         L: Future<Output = Self>,
@@ -41,11 +41,11 @@ impl<T> Look<T> {
     }
 }
 
-/// Looks at one cluster.
+/// Polls one cluster.
 #[derive(Clone, Debug)]
 pub(crate) struct Watch {
     pub(crate) cluster: Arc<dyn Cluster>,
-    /// Asks once and gives up fast.
+    /// An admin client with a short timeout and no retries.
     pub(crate) probe: Arc<Admin>,
     /// The same for the listeners of dedicated controllers.
     pub(crate) controller_probe: Arc<Admin>,
@@ -53,7 +53,7 @@ pub(crate) struct Watch {
 }
 
 impl Watch {
-    /// Looks until something is seen: what, and the end of the look that showed it. Else why not.
+    /// Polls until the condition holds, and returns the end time and value of that poll. Otherwise returns the last reason.
     pub(crate) async fn until<T, F, L>(&self, every: Duration, within: Duration, mut look: F) -> Result<(Moment, T), String>
     where
         F: FnMut() -> L,
@@ -78,12 +78,12 @@ impl Watch {
         }
     }
 
-    /// Every running broker is asked for its own view; all must agree.
+    /// Checks every running broker's own metadata for a topic; all must pass.
     pub(crate) async fn look_at_topic(&self, topic: &TopicName, mut check: impl FnMut(&ClusterView) -> Result<(), String>) -> Look<String> {
         self.look_at_views(Some(std::slice::from_ref(topic)), |_, view| check(view)).await
     }
 
-    /// As [`Watch::look_at_topic`], over the topics named (`None`: all); `check` is also told which brokers run.
+    /// Like [`Watch::look_at_topic`], for the given topics (`None`: all). `check` also receives the running brokers.
     pub(crate) async fn look_at_views(
         &self,
         topics: Option<&[TopicName]>,
@@ -105,27 +105,27 @@ impl Watch {
         Look::Seen(format!("seen by broker {}", crate::model::describe::join(&ids)))
     }
 
-    /// Nodes with what the engine says of them.
+    /// All nodes with their states according to the container engine.
     pub(crate) async fn states(&self) -> Result<Vec<(&Node, NodeState)>, ClusterError> {
         states(&*self.cluster).await
     }
 
-    /// Nodes that the engine says are running.
+    /// The nodes that the container engine reports as running.
     pub(crate) async fn running(&self) -> Result<Vec<&Node>, ClusterError> {
         running(&*self.cluster).await
     }
 
-    /// Running brokers with the listener to ask them at.
+    /// The running brokers and their listeners.
     pub(crate) async fn running_brokers(&self) -> Result<Vec<(BrokerId, &HostPort)>, ClusterError> {
         running_brokers(&*self.cluster).await
     }
 
-    /// The view of all topics of whichever broker answers first.
+    /// The metadata of all topics from the first broker that responds.
     pub(crate) async fn any_view(&self, brokers: &[(BrokerId, &HostPort)]) -> Option<ClusterView> {
         first_answer(brokers.iter().map(|(_, listener)| Box::pin(self.probe.metadata_of(listener, None)) as BoxFuture<'_, _>)).await
     }
 
-    /// The quorum, through whichever broker answers first.
+    /// The quorum state from the first broker that responds.
     pub(crate) async fn any_quorum(&self, brokers: &[(BrokerId, &HostPort)]) -> Option<QuorumView> {
         first_answer(brokers.iter().map(|(_, listener)| Box::pin(self.probe.quorum_of(listener)) as BoxFuture<'_, _>)).await
     }
@@ -142,7 +142,7 @@ async fn running(cluster: &dyn Cluster) -> Result<Vec<&Node>, ClusterError> {
     Ok(states.into_iter().filter(|(_, state)| *state == NodeState::Running).map(|(node, _)| node).collect())
 }
 
-/// Running brokers of a cluster with the listener to ask them at.
+/// The running brokers of a cluster and their listeners.
 pub(crate) async fn running_brokers(cluster: &dyn Cluster) -> Result<Vec<(BrokerId, &HostPort)>, ClusterError> {
     let running = running(cluster).await?;
     Ok(running.into_iter().filter_map(|node| Some((node.id, node.client_listener.as_ref()?))).collect())

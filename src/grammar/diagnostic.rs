@@ -1,6 +1,6 @@
-//! Problems as a person reads them: file, line, column, the text with a caret, and a hint.
+//! Renders [`Problems`] with file, line, column, an annotated source excerpt and hints.
 //!
-//! The only file that knows annotate-snippets. Not here: finding problems. Called by whoever prints a [`Problems`].
+//! This is the only module that uses annotate-snippets.
 
 use std::fmt;
 use std::ops::Range;
@@ -11,7 +11,7 @@ use annotate_snippets::{AnnotationKind, Group, Level, Renderer, Snippet};
 use super::problem::{Origin, Problem, Severity};
 use crate::model::secret;
 
-/// Problems of one plan with the text that they point into, in the order of the text.
+/// The problems of one plan, in source order, with the source text.
 #[derive(Clone, Debug)]
 pub struct Problems {
     path: Arc<str>,
@@ -35,24 +35,24 @@ impl Problems {
         Self { path: Arc::from(path), text: Arc::from(masked), list }
     }
 
-    /// The problems, in the order of the text.
+    /// The problems, in source order.
     pub fn iter(&self) -> impl Iterator<Item = &Problem> {
         self.list.iter()
     }
 
-    /// Whether there is none.
+    /// Whether there are no problems.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.list.is_empty()
     }
 
-    /// How many are of this severity, not counting notes.
+    /// The number of problems with this severity, excluding notes.
     #[must_use]
     pub fn count(&self, severity: Severity) -> usize {
         self.list.iter().filter(|problem| problem.severity == severity && !problem.is_note).count()
     }
 
-    /// All of them as text, a blank line between two, and no line end after the last. Notes come first, on one line each.
+    /// Renders all problems, separated by blank lines and without a trailing newline. Notes come first, on one line each.
     #[must_use]
     pub fn render(&self, colour: bool) -> String {
         let renderer = if colour { Renderer::styled() } else { Renderer::plain() };
@@ -61,7 +61,7 @@ impl Problems {
         notes.filter(|notes| !notes.is_empty()).into_iter().chain(others).collect::<Vec<_>>().join("\n\n")
     }
 
-    /// Each error and warning on one line, without the text: for places where only a line fits.
+    /// Each error and warning on one line, without a source excerpt.
     #[must_use]
     pub fn lines(&self) -> Vec<String> {
         self.list.iter().filter(|problem| !problem.is_note).map(|problem| self.line(problem)).collect()
@@ -105,14 +105,14 @@ impl fmt::Display for Problems {
 
 impl std::error::Error for Problems {}
 
-/// Line and column (in characters) of a byte offset, both from 1.
+/// The 1-based line and column (in characters) of a byte offset.
 pub(crate) fn position(text: &str, offset: usize) -> (usize, usize) {
     let before = text.get(..offset).unwrap_or(text);
     let line_start = before.rfind('\n').map_or(0, |newline| newline + 1);
     (before.matches('\n').count() + 1, before[line_start..].chars().count() + 1)
 }
 
-/// The span cut at the end of its first line: a caret under a whole section hides what it is about.
+/// Truncates a span to its first line, because underlining a whole section obscures the problem.
 fn first_line(text: &str, span: &Range<usize>) -> Range<usize> {
     let start = span.start.min(text.len());
     let end = span.end.clamp(start, text.len());

@@ -1,34 +1,34 @@
-//! One thing that is wrong with a plan, and the bag that gathers them.
+//! Errors and warnings about a plan, and their collector.
 //!
-//! Not here: how a problem looks on a terminal (`diagnostic`). Filled by `raw` and `check`, which never stop at the first one.
+//! `raw` and `check` collect all problems instead of stopping at the first; `diagnostic` renders them.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-/// How bad a problem is.
+/// Whether a problem prevents a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Severity {
     /// The plan cannot run.
     Error,
-    /// The plan can run, but may not do what its author thinks.
+    /// The plan can run, but may not do what its author intends.
     Warning,
 }
 
-/// One thing that is wrong, at one place.
+/// An error or warning at one location in a plan.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Problem {
-    /// How bad it is.
+    /// Whether it is an error or a warning.
     pub severity: Severity,
-    /// Bytes of the plan's text that it is about.
+    /// The byte range in the plan's text.
     pub span: Range<usize>,
-    /// What is wrong.
+    /// The description of the problem.
     pub message: String,
     /// A few words under the caret; may be empty.
     pub label: String,
-    /// What to do about it.
+    /// Suggested fixes.
     pub hints: Vec<String>,
-    /// Whether something is absent, rather than there and wrong. After a slip of syntax it may be absent only because it could not be read.
+    /// Whether it reports a missing item. After a syntax error, the item may only have failed to parse.
     pub(crate) absent: bool,
     /// Whether it only informs. A note has the severity of a warning, because the public `Severity` cannot gain a variant.
     pub(crate) is_note: bool,
@@ -47,13 +47,13 @@ pub(crate) struct Origin {
 }
 
 impl Problem {
-    /// Something that forbids a run.
+    /// A problem that prevents a run.
     pub(crate) fn error(span: Range<usize>, message: impl Into<String>) -> Self {
         let (message, label, hints) = (message.into(), String::new(), Vec::new());
         Self { severity: Severity::Error, span, message, label, hints, absent: false, is_note: false, origin: None }
     }
 
-    /// Something worth a second look.
+    /// A likely mistake that does not prevent a run.
     pub(crate) fn warning(span: Range<usize>, message: impl Into<String>) -> Self {
         Self { severity: Severity::Warning, ..Self::error(span, message) }
     }
@@ -63,18 +63,18 @@ impl Problem {
         Self { is_note: true, ..Self::warning(span, message) }
     }
 
-    /// Adds the words under the caret.
+    /// Sets the text under the caret.
     pub(crate) fn label(self, label: impl Into<String>) -> Self {
         Self { label: label.into(), ..self }
     }
 
-    /// Adds what to do.
+    /// Adds a suggested fix.
     pub(crate) fn hint(mut self, hint: impl Into<String>) -> Self {
         self.hints.push(hint.into());
         self
     }
 
-    /// Adds "did you mean", if something like `word` is among `known`; else the list of what is known, if that is short.
+    /// Adds a "did you mean" hint if `known` has a word similar to `word`. Otherwise lists the known words, up to a limit.
     pub(crate) fn did_you_mean<'k>(self, word: &str, known: impl IntoIterator<Item = &'k str>) -> Self {
         let known: Vec<&str> = known.into_iter().collect();
         match nearest(word, &known) {
@@ -85,21 +85,21 @@ impl Problem {
         }
     }
 
-    /// Marks the problem as one of absence.
+    /// Marks the problem as reporting a missing item.
     pub(crate) fn absent(self) -> Self {
         Self { absent: true, ..self }
     }
 }
 
-/// How many known words a hint lists.
+/// Maximum number of known words in a hint.
 const KNOWN_SHOWN_MAX: usize = 24;
 
-/// Words in backquotes, with commas.
+/// Formats words as a comma-separated list in backticks.
 pub(crate) fn list(words: &[&str]) -> String {
     words.iter().map(|word| format!("`{word}`")).collect::<Vec<_>>().join(", ")
 }
 
-/// The known word most like `word`, if one is like it at all.
+/// The known word that is most similar to `word`, if any is close enough.
 pub(crate) fn nearest<'k>(word: &str, known: &[&'k str]) -> Option<&'k str> {
     let folded = word.to_lowercase().replace('_', "-");
     let score = |candidate: &str| strsim::jaro_winkler(&folded, &candidate.to_lowercase());
@@ -107,22 +107,22 @@ pub(crate) fn nearest<'k>(word: &str, known: &[&'k str]) -> Option<&'k str> {
     known
         .iter()
         .copied()
-        // The edit distance is slow, and at least the difference in length.
+        // The length difference is a cheap lower bound on the edit distance.
         .filter(|candidate| candidate.len().abs_diff(folded.chars().count()) <= 1 + candidate.len() / 4)
         .filter(|candidate| edits(candidate) <= 1 + candidate.len() / 4 && score(candidate) > 0.6)
         .max_by(|a, b| edits(b).cmp(&edits(a)).then(score(a).total_cmp(&score(b))))
 }
 
-/// Gathers problems. Shared by reference, so that every reader of a part of the plan can add to it.
+/// Collects problems. Shared by reference among the readers of all parts of a plan.
 #[derive(Debug, Default)]
 pub(crate) struct Collector {
     problems: RefCell<Vec<Problem>>,
-    /// By the start of the span.
+    /// Keyed by the start of the span.
     origins: RefCell<BTreeMap<usize, Origin>>,
 }
 
 impl Collector {
-    /// Adds a problem. The same one twice counts once: steps inside `repeat` are looked at more than once.
+    /// Adds a problem unless it is a duplicate; steps inside `repeat` are checked more than once.
     pub(crate) fn push(&self, problem: Problem) {
         let mut problems = self.problems.borrow_mut();
         if !problems.contains(&problem) {
@@ -135,7 +135,7 @@ impl Collector {
         self.origins.borrow_mut().insert(span.start, origin);
     }
 
-    /// All problems in the order of the text.
+    /// All problems in source order.
     pub(crate) fn into_sorted(self) -> Vec<Problem> {
         let (mut problems, origins) = (self.problems.into_inner(), self.origins.into_inner());
         for problem in &mut problems {

@@ -8,7 +8,7 @@ use crate::clock::Moment;
 use crate::record::apps::{AppEvent, Progress};
 use crate::record::groups::{FinalOffsets, GroupEvent, Sample};
 
-/// Offsets are recorded for this many partitions.
+/// Maximum number of partitions whose offsets are recorded.
 const SAMPLED_MAX: usize = 200;
 
 impl Reads {
@@ -57,7 +57,7 @@ impl Reads {
         })
     }
 
-    /// What only the end of the run can decide.
+    /// Reports the final offsets, and the findings that can be decided only at the end of the run.
     pub(super) fn report_final(&mut self, now: Moment, outbox: &mut Outbox) {
         let mut partitions = Vec::new();
         for (name, read) in self.all.iter_mut().filter(|(_, read)| !read.is_exempt) {

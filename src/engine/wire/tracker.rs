@@ -30,7 +30,7 @@ use crate::record::fact::{Fact, UNKNOWN_REASON};
 /// A Produce or Fetch request is overdue after this time, on top of any wait that it allows.
 const OVERDUE_AFTER: Duration = Duration::from_millis(500);
 
-/// Failed connections to one broker that are recorded singly in one second. All are counted.
+/// Maximum number of failed connections per broker and second that get their own event. All are counted.
 const FAILURES_RECORDED_MAX: u64 = 20;
 
 #[derive(Debug)]
@@ -66,13 +66,13 @@ pub(in crate::engine) struct Tracker {
     pub(super) transactions: Transactions,
     pub(super) recovery: Recovery,
     pub(super) rules: Rules,
-    /// This and the next are followed only with the rules.
+    /// `resends` and `refetches` are tracked only if rules are enabled.
     pub(super) resends: Resends,
     pub(super) refetches: Refetches,
     pub(super) figures: Figures,
     /// The end of the load.
     pub(super) closed_at: Option<Moment>,
-    /// Added to a moment, it gives microseconds since 1970.
+    /// Offset that converts a `Moment` to microseconds since the Unix epoch.
     epoch_us: i64,
 }
 

@@ -1,4 +1,4 @@
-//! The tracker's part for transactions: their outcomes, and the records and offsets that depend on them. Pure.
+//! Tracks the outcomes of transactions, and the records and offsets that depend on them. Pure.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use crate::kafka::proxy::{Body, Call, Commit};
 use crate::record::apps::AppEvent;
 use crate::record::groups::{GroupEvent, TransactionCounts, TransactionOutcome};
 
-/// How often brokers look for transactions that have timed out, by default.
+/// The default interval at which brokers check for timed-out transactions.
 const ABORTED_WITHIN: Duration = Duration::from_secs(10);
 
 #[derive(Debug, Default)]
@@ -69,14 +69,14 @@ impl Tracker {
         }
     }
 
-    /// Of a process that is gone, or at the end of the run.
+    /// Ends the open transactions of a process that has exited, or at the end of the run.
     pub(super) fn abandon_transactions(&mut self, at: Moment, index: u32) {
         let pace = &mut self.instance(index).pace;
         let allowed = pace.allowed();
         std::mem::take(&mut pace.transactions).into_values().for_each(|open| self.end_transaction(at, index, &open, None, allowed));
     }
 
-    /// Without an outcome on the wire, the coordinator aborts a transaction unless it has been asked to commit it.
+    /// Without an outcome on the wire, a transaction counts as aborted, or as indeterminate if a commit was requested.
     fn end_transaction(&mut self, at: Moment, index: u32, open: &Transaction, outcome: Option<TransactionOutcome>, allowed: Duration) {
         let outcome = outcome.unwrap_or(if open.is_committing { TransactionOutcome::Indeterminate } else { TransactionOutcome::Aborted });
         self.transactions.counts.add(outcome, at.since(open.since).as_micros() as u64);

@@ -1,9 +1,9 @@
-//! When the reading of one partition counts as stalled. Pure.
+//! Decides when the consumption of one partition counts as stalled. Pure.
 //!
-//! It stalls in two ways, and one can run into the other:
+//! There are two kinds of stall, and one can turn into the other:
 //!
-//! - from trouble (an error, a lost connection, an overdue response, a rebalance, the end of the process) until a Fetch request succeeds;
-//! - while records wait and the application takes longer to advance than its rhythm allows.
+//! - from trouble (an error, a lost connection, an overdue response, a rebalance or a process exit) until a Fetch request succeeds;
+//! - while records are waiting and the application takes longer to advance than its usual pace allows.
 
 use std::ops::Range;
 use std::time::Duration;
@@ -11,33 +11,34 @@ use std::time::Duration;
 use crate::clock::Moment;
 use crate::engine::recorder::pair::GAP_MIN;
 
-/// Stalls this close together, with no progress between them, are one.
+/// Stalls this close together are merged if there is no progress between them.
 const JOINED_WITHIN: Duration = Duration::from_secs(1);
 
 pub(super) type Stalls = Vec<Range<Moment>>;
 
 #[derive(Debug, Default)]
 pub(super) struct Wait {
-    /// Since when records have waited without progress.
+    /// The time since which records have been waiting without progress.
     pub(super) since: Option<Moment>,
     pub(super) trouble: Option<Moment>,
-    /// The start of a wait that has exceeded the rhythm. Only progress ends it.
+    /// The start of a wait that has exceeded the allowed time. Only progress ends it.
     late: Option<Moment>,
     /// Trouble that has ended. It becomes a stall of its own unless the application then fails to advance.
     ended: Option<Range<Moment>>,
-    /// The rhythm counts from here: the end of trouble, or the last sign of work that is not yet progress.
+    /// The allowed time counts from here: the end of trouble, or the last activity that was not yet progress.
     excused_until: Moment,
     troubled_at: Moment,
     /// The first disturbance of the application during this wait, on any partition or connection.
     disturbed_at: Option<Moment>,
     served_at: Moment,
     advanced_at: Moment,
-    /// Until then it was working on records that it had fetched earlier, so trouble had not stopped it.
+    /// Until this time the application was processing prefetched records, so trouble had not stopped it.
     busy_until: Moment,
 }
 
 impl Wait {
-    /// The start of ended trouble that a stall from `next` on continues. One successful Fetch request while records wait is no recovery.
+    /// The start of the ended trouble that a stall beginning at `next` continues. While records are waiting, a single successful Fetch
+    /// request is not a recovery.
     fn ended_before(&self, next: Moment) -> Option<Moment> {
         let worked_until = if self.since.is_some() { self.served_at.min(next) } else { next };
         self.ended.as_ref().filter(|ended| worked_until.since(ended.end) <= JOINED_WITHIN).map(|ended| ended.start)
@@ -46,7 +47,7 @@ impl Wait {
     fn late_since(&self, now: Moment, allowed: Duration) -> Option<Moment> {
         self.late.or_else(|| {
             let from = self.since?.max(self.excused_until);
-            // Until its next commit was due, the application was only keeping its rhythm.
+            // The application was not late until its next commit was due.
             let disturbed_at = self.disturbed_at.filter(|at| *at > from && at.since(from) <= allowed * 2 / 3);
             (self.trouble.unwrap_or(now).since(from) > allowed).then(|| self.ended_before(from).or(disturbed_at).unwrap_or(from))
         })
@@ -56,7 +57,7 @@ impl Wait {
         self.late_since(now, allowed).or(self.trouble.map(|trouble| self.ended_before(trouble).unwrap_or(trouble)))
     }
 
-    /// Since when there is doubt that it still works: it is stalled, or it has not advanced since its last trouble or since `after`.
+    /// The time since which recovery is unconfirmed: the partition is stalled, or has not advanced since its last trouble or since `after`.
     pub(super) fn unproven_since(&self, now: Moment, allowed: Duration, after: Moment) -> Option<Moment> {
         self.stalled_since(now, allowed).or(self.since.filter(|_| self.advanced_at < after.max(self.troubled_at)))
     }
@@ -77,7 +78,7 @@ impl Wait {
         self.trouble = self.trouble.map(|_| at);
     }
 
-    /// A commit with a higher offset has failed, so the application is working. That proves nothing until one succeeds.
+    /// Notes a failed commit of a higher offset. It shows activity, but only a successful commit confirms recovery.
     pub(super) fn excuse(&mut self, at: Moment, allowed: Duration) {
         self.late = self.late_since(at, allowed);
         self.excused_until = at;
@@ -99,7 +100,7 @@ impl Wait {
         earlier
     }
 
-    /// Ended trouble that a stall from this time on does not include.
+    /// Takes the ended trouble unless a stall that begins at `from` includes it.
     fn take_ended(&mut self, from: Moment) -> Stalls {
         Vec::from_iter(self.ended.take().filter(|ended| ended.start < from))
     }
@@ -119,13 +120,13 @@ impl Wait {
         stalls
     }
 
-    /// Ended trouble that nothing can extend any more.
+    /// Takes the ended trouble once no later stall can extend it.
     pub(super) fn take_settled(&mut self, now: Moment) -> Stalls {
         let next = self.trouble.into_iter().chain(self.since).min().unwrap_or(now);
         Vec::from_iter(self.ended.take_if(|ended| next.since(ended.end) > JOINED_WITHIN))
     }
 
-    /// Forgets everything. Returns the ended trouble before a stall that is open since `from`.
+    /// Resets the state. Returns the ended trouble that precedes a stall open since `from`.
     pub(super) fn finish(&mut self, from: Moment) -> Stalls {
         std::mem::take(self).take_ended(from)
     }

@@ -1,13 +1,13 @@
-//! The service that one instance gets on one partition that it writes to. Pure.
+//! Detects stalls in the writes of one instance to one partition. Pure.
 //!
 //! The wire does not show when a client wanted to send. Silence on one partition counts only after trouble on the route to
 //! it: a lost connection, an overdue response, an error or a new leader. A stall then begins at the earliest of:
 //!
 //! - the first request that was not acknowledged;
-//! - the creation of the next batch, by its timestamp, less the age that batches have when all is well;
+//! - the creation of the next batch, which is its timestamp corrected for the usual age of batches;
 //! - the time by which the client would have sent, if it had been sending regularly up to the trouble.
 //!
-//! Not here: the silence of a whole instance (`pace`).
+//! `pace` handles the silence of a whole instance.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -18,13 +18,13 @@ use crate::engine::recorder::pair::GAP_MIN;
 use crate::ids::BrokerId;
 use crate::kafka::proxy::BatchHeader;
 
-/// Intervals between batches from which a client counts as sending regularly.
+/// Number of intervals between batches after which a client counts as sending regularly.
 const REGULAR_AFTER: u32 = 10;
 
-/// A client that sends nothing for this long after an error that it cannot retry has dropped the records, and is idle.
+/// A client that sends nothing for this long after a non-retriable error has dropped the records and is idle.
 const GIVEN_UP_AFTER: Duration = Duration::from_secs(5);
 
-/// More than clients keep in flight on one partition.
+/// Exceeds the number of batches that clients keep in flight on one partition.
 const BATCHES_KEPT: usize = 16;
 
 #[derive(Clone, Debug, Default)]
@@ -33,7 +33,7 @@ pub(super) struct Writes {
     /// Its leader or route has changed since the last acknowledgement.
     pub(super) is_changed: bool,
     pub(super) last_ok: Option<Moment>,
-    /// The plan says that silence means nothing.
+    /// The plan declares irregular writes, so silence is not a stall.
     pub(super) is_irregular: bool,
     in_flight: u32,
     waiting_since: Option<Moment>,
@@ -44,14 +44,14 @@ pub(super) struct Writes {
     intervals: u32,
     longest_interval: Duration,
     least_age_us: Option<i64>,
-    /// Records that were sent and neither acknowledged nor, by their number, sent again.
+    /// Number of sent records that have been neither acknowledged nor resent. Resends are matched by count only.
     pub(super) owed: u64,
     failed: VecDeque<u64>,
     /// The base offsets, fingerprints and contents of the last acknowledged batches.
     written: VecDeque<(i64, u64, u32)>,
 }
 
-/// What a batch adds.
+/// The effect of a sent batch on the counters.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Sent {
     pub(super) new_records: u64,
@@ -112,7 +112,7 @@ impl Writes {
         self.trouble.get_or_insert(self.last_ok.map_or(at, |last_ok| at.max(last_ok)));
     }
 
-    /// Since when the partition has been without service, as far as is known by `now`.
+    /// The start of the partition's outage, as far as it is known at `now`.
     pub(super) fn stalled_since(&self, now: Moment) -> Option<Moment> {
         if self.has_given_up(now) {
             return None;
@@ -136,7 +136,7 @@ impl Writes {
         self.fatal_error.is_some_and(|at| now.since(at) > GIVEN_UP_AFTER)
     }
 
-    /// After a rebalance, the partition may be another instance's to write.
+    /// After a rebalance, another instance may write to the partition.
     pub(super) fn reassigned(&mut self, at: Moment) -> Option<Gap> {
         if self.in_flight > 0 {
             return None;

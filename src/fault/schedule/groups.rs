@@ -1,4 +1,4 @@
-//! Steps that hold others together: a group is finished when its last part was acknowledged and every part is finished.
+//! Tracks composite steps. A group is finished when its last part is acknowledged and all its parts are finished.
 
 use std::collections::BTreeMap;
 
@@ -11,9 +11,9 @@ pub(super) struct Groups(BTreeMap<StepNumber, Group>);
 
 #[derive(Debug, Default)]
 struct Group {
-    /// Parts that have begun and are not finished.
+    /// Number of parts that have begun and are not finished.
     open: usize,
-    /// No part will come any more, and all are acknowledged.
+    /// All parts have begun and are acknowledged.
     is_acknowledged: bool,
     /// The first part that failed.
     failed: Option<StepNumber>,
@@ -30,7 +30,7 @@ impl Groups {
         }
     }
 
-    /// Tells the group's outcome if that was its last part.
+    /// Returns the group's outcome if this was its last part.
     pub(super) fn child_finished(&mut self, number: StepNumber, child: StepNumber, is_done: bool) -> Option<Outcome> {
         let group = self.0.get_mut(&number)?;
         group.open -= 1;
@@ -40,7 +40,7 @@ impl Groups {
         self.outcome_if_over(number)
     }
 
-    /// No part will come any more; tells the group's outcome if all are finished.
+    /// Notes that no more parts will begin. Returns the group's outcome if all are finished.
     pub(super) fn all_acknowledged(&mut self, number: StepNumber) -> Option<Outcome> {
         self.0.get_mut(&number)?.is_acknowledged = true;
         self.outcome_if_over(number)

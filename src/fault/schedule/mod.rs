@@ -1,9 +1,11 @@
-//! What fires when: a state machine over the plan's steps, without clock, cluster or randomness.
+//! Decides when each step fires: a state machine without a clock, a cluster or randomness.
 //!
-//! The shell asks [`Schedule::next`] what to do now, does it, and tells what came of it ([`Schedule::resolved`],
-//! [`Schedule::acknowledged`], [`Schedule::finished`]). Steps run in order: one starts at its due time or when the action of the one before
-//! is acknowledged, whichever is later; being observed may take longer and holds nobody up. `rolling`, `restart` and `repeat` become
-//! children as they go. After the first failure nothing more fires: later steps would act on a cluster that the plan did not mean.
+//! The caller gets an instruction from [`Schedule::next`], executes it and reports the result ([`Schedule::resolved`],
+//! [`Schedule::acknowledged`], [`Schedule::finished`]). Steps run in order: each starts when it is due and the previous one is
+//! acknowledged. Observing an effect does not delay the next step. `rolling`, `restart` and `repeat` expand into child steps when they
+//! start.
+//!
+//! No step fires after the first failure, because the cluster is then not in the state that the plan assumes.
 
 mod groups;
 #[cfg(test)]
@@ -24,7 +26,7 @@ use crate::record::course::Effect;
 
 pub use crate::compat::fault::{Firing, Next};
 
-/// What the shell is to do now.
+/// The next instruction for the caller.
 pub(crate) enum Turn {
     /// Find the target's nodes, and pass them to [`Schedule::resolved`] before anything else. `is_fault`: their roles matter too.
     Resolve {
@@ -61,15 +63,14 @@ enum Item {
     End(StepNumber),
 }
 
-/// When an item may be taken, once those before it are acknowledged.
+/// When an item may start, once all earlier items are acknowledged.
 #[derive(Clone, Copy, Debug)]
 enum Due {
-    /// At once.
     Now,
     /// Not before this moment.
     At(Moment),
-    /// So long after the acknowledgement before it, and not before every earlier part of the same scope is over: a node that is still going down
-    /// cannot be started.
+    /// This long after the previous acknowledgement, and only once all earlier parts of the same scope are finished, because a node that is
+    /// still shutting down cannot be started.
     AfterDown(Duration),
 }
 
@@ -86,25 +87,25 @@ fn item(due: Due, scope: Scope, line: usize, operation: Operation) -> Item {
     Item::Step(due, Box::new(Pending { scope, line, operation, nodes: Vec::new() }))
 }
 
-/// Steps as items, due from `origin` on.
+/// Converts steps to queue items whose due times count from `origin`.
 fn items(steps: &[Timed], origin: Moment, scope: Scope) -> impl DoubleEndedIterator<Item = Item> {
     steps.iter().map(move |step| item(Due::At(origin + step.at), scope, step.line, step.operation.clone()))
 }
 
-/// The steps of a plan, and how far they are.
+/// The steps of a plan and their progress.
 pub struct Schedule {
     brokers: Vec<BrokerId>,
     /// Brokers that can still join, next first.
     joiners: VecDeque<BrokerId>,
     queue: VecDeque<Item>,
-    /// What is to be told or fired before the queue goes on.
+    /// Instructions to return before the queue advances.
     outbox: VecDeque<Turn>,
-    /// What waits for [`Schedule::resolved`].
+    /// The step that waits for [`Schedule::resolved`].
     resolving: Option<Pending>,
     last_number: u32,
-    /// Fired, not yet acknowledged: they hold the queue up.
+    /// Steps that have fired but are not yet acknowledged. They block the queue.
     acting: BTreeSet<StepNumber>,
-    /// Begun and not finished, groups too.
+    /// Steps and groups that have begun and are not finished.
     unfinished: BTreeMap<StepNumber, Scope>,
     groups: Groups,
     acknowledged_at: Moment,
@@ -134,7 +135,7 @@ impl Schedule {
         }
     }
 
-    /// Without applications, which no `if` holds of.
+    /// The next instruction for a run without applications, in which every `if` condition is false.
     pub(crate) fn turn(&mut self, now: Moment) -> Turn {
         self.turn_with(now, &|_| false)
     }
@@ -173,7 +174,7 @@ impl Schedule {
         }
     }
 
-    /// The answer to [`Next::Resolve`].
+    /// Supplies the result of [`Next::Resolve`].
     pub fn resolved(&mut self, nodes: Result<Vec<ResolvedNode>, TargetError>) {
         let Some(mut pending) = self.resolving.take() else { return };
         match nodes {
@@ -184,14 +185,14 @@ impl Schedule {
         if let [node] = pending.nodes[..] {
             return self.fire(&pending, call(node.id));
         }
-        // Several nodes: all at once, each a step of its own.
+        // Several nodes: fire one child step per node, all at once.
         let scope = Scope { parent: Some(self.begin(&pending)), round: None };
         for node in &pending.nodes {
             self.fire_at(Pending { scope, ..pending.clone() }, *node, call(node.id));
         }
     }
 
-    /// A target stands for nobody.
+    /// Fails a step whose target cannot be resolved.
     fn unresolved(&mut self, pending: &Pending, error: TargetError) {
         let step = self.open(pending, false);
         let number = step.number;
@@ -199,14 +200,14 @@ impl Schedule {
         self.finished(number, false);
     }
 
-    /// A fired step's call returned.
+    /// Records that a fired step's call has returned.
     pub fn acknowledged(&mut self, step: StepNumber, now: Moment) {
         if self.acting.remove(&step) {
             self.acknowledged_at = now;
         }
     }
 
-    /// A fired step is over: it was observed, or it failed.
+    /// Records that a fired step was observed or has failed.
     pub fn finished(&mut self, step: StepNumber, is_done: bool) {
         self.acting.remove(&step);
         if !is_done {
@@ -215,7 +216,7 @@ impl Schedule {
         self.close(step, is_done);
     }
 
-    /// Steps that will not fire because something failed; the inner ones of `rolling` and `repeat` count where they had been unfolded.
+    /// Number of steps skipped after a failure. Children of `rolling` and `repeat` count only if they were already expanded.
     #[must_use]
     pub fn dropped(&self) -> usize {
         self.dropped
@@ -257,7 +258,7 @@ impl Schedule {
         self.resolving = Some(pending);
     }
 
-    /// Gives an item its number and a place among the unfinished.
+    /// Assigns a step its number and marks it as unfinished.
     fn open(&mut self, pending: &Pending, is_group: bool) -> NumberedStep {
         self.last_number += 1;
         let Pending { scope, line, operation, .. } = pending.clone();
@@ -289,14 +290,14 @@ impl Schedule {
         self.outbox.push_back(Turn::Fire(step, call, pending.nodes.clone()));
     }
 
-    /// Lets nothing more fire; groups that have begun still end.
+    /// Drops all queued steps. Groups that have begun still finish.
     fn give_up(&mut self) {
         let before = self.queue.len();
         self.queue.retain(|item| matches!(item, Item::End(_)));
         self.dropped += before - self.queue.len();
     }
 
-    /// Takes a step off the unfinished, and its group with it if it was the last part.
+    /// Marks a step as finished, and also its group if it was the last part.
     fn close(&mut self, step: StepNumber, is_done: bool) {
         let parent = self.unfinished.remove(&step).and_then(|scope| scope.parent);
         if let Some(parent) = parent

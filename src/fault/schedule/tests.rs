@@ -33,7 +33,7 @@ fn rolling(brokers: &[i32], then: Option<Condition>) -> Action {
     Action::Rolling { brokers, how: Down::Kill, down: s(4), then, within: s(60) }
 }
 
-/// Drives a schedule by hand and writes down what it says, with seconds since zero.
+/// Drives a schedule on a manual clock and logs its instructions, with the time in seconds.
 struct Driver {
     schedule: Schedule,
     clock: Clock,
@@ -48,7 +48,7 @@ impl Driver {
         Self { schedule: Schedule::new(steps, BROKERS.to_vec(), vec![BrokerId(5)], zero), clock, zero, log: vec![] }
     }
 
-    /// Takes what comes at this moment; targets are node ids, or everyone.
+    /// Executes all instructions that are due. The controller is node 2, and node 9 does not exist.
     fn drain(&mut self) -> Next {
         loop {
             let next = self.schedule.next(self.clock.now());
@@ -92,7 +92,7 @@ impl Driver {
         self.drain()
     }
 
-    /// Acknowledged and seen at once.
+    /// Acknowledges and finishes a step at the same time.
     fn complete(&mut self, step: u32) -> Next {
         self.schedule.acknowledged(StepNumber(step), self.clock.now());
         self.finish(step, true)

@@ -1,6 +1,6 @@
-//! Limits of a step: a number or a size, or the word that takes the limit away.
+//! Reads a step's resource limits: a number, a size or `"none"`.
 //!
-//! As in `values`: `None` for "absent" and for "wrong", which leaves a problem behind.
+//! As in `values`, `None` means absent or invalid, and an invalid value also records a problem.
 
 use toml::de::DeValue;
 
@@ -9,7 +9,7 @@ use crate::grammar::problem::Problem;
 use crate::grammar::{CPU_THOUSANDTHS, Key, Kind};
 use crate::model::{Ceiling, units};
 
-/// Takes a limit away.
+/// The keyword that removes a limit.
 const NONE: &str = "none";
 
 impl Fields<'_> {
@@ -47,7 +47,7 @@ impl Fields<'_> {
                 return None;
             }
         };
-        // Saturates, and makes a number that is none 0: both are out of bounds.
+        // The cast saturates and turns NaN into 0; both results are out of bounds.
         let thousandths = number.map(|cores| (cores * 1000.0).round() as u64).filter(|cores| CPU_THOUSANDTHS.contains(cores));
         if thousandths.is_none() {
             let message = format!("`{key}` must be between {} and {}", cores(*CPU_THOUSANDTHS.start()), cores(*CPU_THOUSANDTHS.end()));

@@ -1,4 +1,4 @@
-//! Tables of properties, whose names the grammar does not list.
+//! Reads tables of properties, whose names the grammar does not list.
 
 use std::ops::Range;
 
@@ -7,18 +7,18 @@ use toml::de::{DeInteger, DeTable, DeValue};
 use super::{Fields, found};
 use crate::grammar::problem::Problem;
 
-/// One property of a `config` table; numbers and booleans have become text.
+/// One property of a `config` table, with numbers and booleans converted to text.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Property {
     pub(crate) key: String,
-    /// Of an unquoted dotted name, its last part.
+    /// For an unquoted dotted name, the span of its last part.
     pub(crate) key_span: Range<usize>,
     pub(crate) value: String,
     pub(crate) value_span: Range<usize>,
 }
 
 impl Fields<'_> {
-    /// Properties, in the order of the text. Absent: none.
+    /// The properties in source order; empty if the key is absent.
     pub(crate) fn config(&self, key: &str) -> Vec<Property> {
         let Some((rule, Some(value))) = self.lookup(key) else { return Vec::new() };
         let DeValue::Table(entries) = value.get_ref() else {
@@ -55,7 +55,7 @@ impl Fields<'_> {
     }
 }
 
-/// A number of any base as Java writes it; one too large for any property stays as it is, to be refused by what reads it.
+/// Converts an integer of any base to decimal. One that is too large for any property is left unchanged and rejected later.
 fn decimal(number: &DeInteger<'_>) -> String {
     i128::from_str_radix(number.as_str(), number.radix()).map_or_else(|_| number.to_string(), |number| number.to_string())
 }

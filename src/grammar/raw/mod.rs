@@ -1,7 +1,7 @@
-//! Reads a parsed TOML tree by the grammar: unknown keys, wrong types, bad units, absent keys, keys that exclude each other.
+//! Reads a parsed TOML tree according to the grammar. Reports unknown, missing and mutually exclusive keys, wrong types and bad units.
 //!
-//! By hand over spanned values instead of through serde, because serde stops at the first mistake, and a plan's author wants all of
-//! them. Not here: what values mean to each other (`check`), which reads every section through [`Fields`].
+//! Serde is not used because it stops at the first error. `check` reads every section through [`Fields`] and validates the relations
+//! between values.
 
 mod ceilings;
 mod config;
@@ -20,7 +20,7 @@ pub(crate) use config::Property;
 pub(crate) use places::OneOrEach;
 pub(crate) use values::{IdOrText, TextsOrText};
 
-/// A value with its place.
+/// A value with its source span.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct At<T> {
     pub(crate) value: T,
@@ -34,15 +34,15 @@ type Value<'p> = Spanned<DeValue<'p>>;
 pub(crate) struct Fields<'p> {
     grammar: &'static Table,
     entries: &'p DeTable<'p>,
-    /// Of a section: its header. Of an inline table: all of it.
+    /// The header of a section, or the whole of an inline table.
     pub(crate) span: Range<usize>,
     pub(crate) problems: &'p Collector,
-    /// Keys that an unknown one is most likely meant to be: to call them absent would be to say it twice.
+    /// Keys that an unknown key is probably a misspelling of. They are not also reported as missing.
     meant: Vec<&'static str>,
 }
 
 impl<'p> Fields<'p> {
-    /// Takes a table: reports its unknown keys, its absent ones, and those that exclude each other.
+    /// Wraps a table and reports its unknown, missing and mutually exclusive keys.
     pub(crate) fn new(grammar: &'static Table, entries: &'p DeTable<'p>, span: Range<usize>, problems: &'p Collector) -> Self {
         let mut fields = Self { grammar, entries, span, problems, meant: Vec::new() };
         for (key, _) in entries {
@@ -56,7 +56,8 @@ impl<'p> Fields<'p> {
         fields
     }
 
-    /// The known keys that an unknown one may stand for: the one most like it; else, where only one choice is left open, its keys.
+    /// The keys that an unknown key may have meant: the most similar one, or else those of the table's only choice if it covers all
+    /// optional keys.
     fn meaning_of(&self, key: &str) -> Vec<&'static str> {
         if let Some(near) = nearest(key, &self.grammar.names()) {
             return vec![near];
@@ -108,39 +109,39 @@ impl<'p> Fields<'p> {
         }
     }
 
-    /// Whether the key is there, right or wrong.
+    /// Whether the key is present, even with an invalid value.
     pub(crate) fn has(&self, key: &str) -> bool {
         self.entries.contains_key(key)
     }
 
-    /// Whether the key is there and holds a list.
+    /// Whether the key is present and holds a list.
     pub(crate) fn is_list(&self, key: &str) -> bool {
         self.entries.get(key).is_some_and(|value| value.get_ref().is_array())
     }
 
-    /// Place of the key's value; of the table, where the key is absent.
+    /// The span of the key's value, or of the table if the key is absent.
     pub(crate) fn span_of(&self, key: &str) -> Range<usize> {
         self.entries.get(key).map_or_else(|| self.span.clone(), Spanned::span)
     }
 
-    /// Place of the key; of the table, where the key is absent.
+    /// The span of the key, or of the table if the key is absent.
     pub(crate) fn key_span(&self, key: &str) -> Range<usize> {
         self.entries.get_key_value(key).map_or_else(|| self.span.clone(), |(key, _)| key.span())
     }
 
-    /// The key's rule and, if it is there, its value. Asking for a key that the grammar lacks is a mistake in this program.
+    /// The key's rule, and its value if present. Looking up a key that the grammar lacks is a bug.
     fn lookup(&self, key: &str) -> Option<(&'static Key, Option<&'p Value<'p>>)> {
         let rule = self.grammar.key(key);
         debug_assert!(rule.is_some(), "the grammar of {} has no `{key}`", self.grammar.name);
         Some((rule?, self.entries.get(key)))
     }
 
-    /// A value of the key as a hint.
+    /// A hint with the key's example.
     fn instance(&self, key: &str) -> String {
         format!("for example `{}`", self.grammar.key(key).map_or("", |rule| rule.example))
     }
 
-    /// Reports a value of another type than the grammar's.
+    /// Reports a value whose type does not match the grammar.
     fn wrong_type(&self, key: &str, kind: &Kind, value: &Value<'p>) {
         let found = found(value);
         let problem = Problem::error(value.span(), format!("`{key}` must be {}, not {found}", kind.what())).label(format!("found {found}"));

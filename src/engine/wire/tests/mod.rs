@@ -1,4 +1,4 @@
-//! Scripted observations in, events out.
+//! Feeds scripted observations to the tracker and checks the events that it emits.
 
 mod reading;
 mod rules;
@@ -54,10 +54,10 @@ fn service() -> AppSpec {
     AppSpec { grace: Duration::from_secs(120), ..AppSpec::default() }
 }
 
-/// What the tracker has recorded of a whole run. Times are in milliseconds.
+/// The tracker's output for a whole run. Times are in milliseconds.
 #[derive(Debug)]
 struct Outcome {
-    /// Those over a second.
+    /// Gaps longer than a second.
     gaps: Vec<(i64, Option<i64>)>,
     stalls: Vec<Stall>,
     events: Vec<AppEvent>,
@@ -215,7 +215,7 @@ fn trouble_does_not_concern_an_idle_client_even_if_its_timestamps_are_old() {
 
 #[test]
 fn a_stall_begins_with_the_first_record_that_waited() {
-    // The timestamp of the next batch, and the start. A client that stamps late is judged by its pace.
+    // Pairs of the next batch's timestamp and the start of the stall. If the timestamp is too late, the client's pace decides.
     for (timestamp_ms, from_ms) in [(1_030, 1_030), (10_000, 1_050), (0, 1_020)] {
         let mut script = Script::regular(0);
         script.lose(1_020, 1);

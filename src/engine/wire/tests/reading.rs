@@ -1,4 +1,4 @@
-//! Whole runs of consumers, each broken one beside a healthy one. The steps end at 60 s.
+//! Whole runs that compare broken consumers with healthy ones. The steps end at 60 s.
 
 use super::*;
 use crate::engine::witness::Ends;
@@ -9,12 +9,12 @@ use crate::record::apps::Symptom;
 
 const UNKNOWN_MEMBER_ID: ErrorCode = ErrorCode(25);
 
-/// What a consumer of `orders/0` and its input do at each time, in milliseconds.
+/// The behaviour of a consumer of `orders/0` and of its input, as functions of the time in milliseconds.
 #[derive(Clone, Copy)]
 struct Consumer {
     partitions: fn(u64) -> i32,
     end: fn(u64) -> i64,
-    /// The offset after the records that a Fetch request gets. `None`: it sends no request.
+    /// The offset after the last fetched record. `None` if it sends no Fetch request.
     fetches: fn(u64) -> Option<i64>,
     commits: fn(u64) -> Option<i64>,
     commit_fails: fn(u64) -> bool,
@@ -158,7 +158,7 @@ fn a_consumer_that_stops_for_good_hangs_with_its_symptom() {
         let outcome = consumer.run();
         assert_eq!(Vec::from_iter(outcome.stalls.iter().map(|stall| stall.symptom)), [symptom]);
         assert_eq!(outcome.gaps, [(from_ms, None)], "{symptom:?}");
-        // The session timeout of 45 s has had its time.
+        // The run has waited for the session timeout of 45 s.
         assert!(outcome.ended_ms >= 110_000, "{outcome:?}");
     }
 }

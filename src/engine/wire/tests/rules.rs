@@ -1,4 +1,4 @@
-//! Phases, recoveries and the detectors that come with rules. Each broken client stands beside a healthy one.
+//! Tests of client phases, recovery and the detectors that rules enable. Each compares a broken client with a healthy one.
 
 use super::*;
 use crate::ids::ClientPhase;
@@ -22,7 +22,7 @@ impl Script {
         self.see(ms, 1, Observation::Fired { rule: 0, fault: Fault::LoseRequest(Duration::ZERO) });
     }
 
-    /// A batch with records that have these hashes.
+    /// Produces a batch whose records have these hashes.
     fn produce(&mut self, ms: u64, records: &[u64], error: Option<ErrorCode>) {
         let batch =
             BatchHeader { records: records.len() as u32, timestamp_ms: ms.cast_signed(), fingerprint: ms, ..BatchHeader::default() };

@@ -1,4 +1,4 @@
-//! Whole runs of writers, each broken one beside a healthy one.
+//! Whole runs that compare broken producers with healthy ones.
 
 use super::*;
 use crate::record::apps::Symptom;
