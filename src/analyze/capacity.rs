@@ -16,7 +16,7 @@ const GENERATOR_LIMITS: [&str; 6] =
 /// The search goes down to this fraction of its first load.
 const LOWEST_DIVISOR: u64 = 16;
 
-/// What is raised.
+/// The dimension of the load that the search increases.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Axis {
@@ -65,7 +65,7 @@ impl Point {
         let limit = diagnosis.reason_codes.iter().position(|code| GENERATOR_LIMITS.contains(code));
         let reason = |at: usize| findings.reasons.get(at).cloned();
         let (outcome, reason) = match findings.verdict {
-            // The plan may expect nothing about that, but the cluster has not taken this load.
+            // The plan may have no expectation about unsent records, but the cluster did not sustain this load.
             Verdict::Pass if unsent > 0 => (Outcome::Failed, Some(format!("{} records were due but never sent", grouped(unsent)))),
             Verdict::Pass => (Outcome::Passed, None),
             Verdict::Fail | Verdict::Hang => (Outcome::Failed, reason(0)),
@@ -96,7 +96,7 @@ pub(crate) struct Search {
     pub(crate) raised: Axis,
     pub(crate) from: u64,
     pub(crate) to: u64,
-    /// It ends when the first load that does not pass is at most this much above the last that does.
+    /// The search ends when the lowest load that did not pass is at most this much above the highest that did.
     pub(crate) precision_percent: u64,
     /// The value that each expectation is compared with.
     #[serde(skip)]
@@ -112,7 +112,7 @@ impl Search {
         by_load.into_values().collect()
     }
 
-    /// The highest load that passed below the lowest that did not, and the run at that one.
+    /// The highest passing load below the lowest load that did not pass, and the run at the latter.
     pub(crate) fn bounds(&self) -> (Option<u64>, Option<&Point>) {
         let settled = self.settled();
         let passed = settled.iter().take_while(|point| point.outcome == Outcome::Passed).count();
@@ -127,7 +127,7 @@ impl Search {
         }
         match self.bounds() {
             (passed, None) => passed.filter(|passed| *passed < self.to).map(|passed| passed.saturating_mul(2).min(self.to)),
-            // The load is not what keeps this plan from being measured.
+            // The result is unknown for a reason other than the load.
             (None, Some(limit)) if limit.outcome == Outcome::Unknown => None,
             (None, Some(limit)) => Some(limit.load / 2).filter(|load| *load >= (self.from / LOWEST_DIVISOR).max(1)),
             (Some(passed), Some(limit)) => {
@@ -136,7 +136,7 @@ impl Search {
         }
     }
 
-    /// The answer, and what limits it.
+    /// The capacity found, and what limits it.
     pub(crate) fn conclusion(&self) -> [String; 2] {
         let ((passed, limit), words) = (self.bounds(), |load| self.raised.words(load));
         let answer = match (passed, limit.map(|limit| limit.outcome)) {
@@ -165,7 +165,7 @@ pub(crate) mod tests {
     use crate::analyze::Analysis;
     use crate::record::sample::Sample;
 
-    /// A whole search from 100 to 3,000, with these outcomes by load and number of the run.
+    /// A complete search from 100 to 3,000. `outcome` takes the load and the run's index.
     pub(crate) fn searched(outcome: impl Fn(u64, usize) -> Outcome) -> Search {
         let (plan, thresholds) = ("<p>".to_owned(), vec![15_000.0]);
         let mut search = Search { plan, raised: Axis::Rate, from: 100, to: 3_000, precision_percent: 10, thresholds, runs: Vec::new() };

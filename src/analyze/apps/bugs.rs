@@ -19,10 +19,10 @@ const WRONG_LEADER_US: i64 = 3 * SECOND_US;
 const NO_REFRESH_SECONDS: usize = 10;
 const NO_REBOOTSTRAP_SECONDS: usize = 15;
 
-/// Times that a member is expelled or leaves, without a fault or a commit between them.
+/// How often a member must be evicted or leave, with no fault or commit in between.
 const EVICTIONS: usize = 3;
 
-/// An endless refresh is judged by the last seconds of the load, after some more without trouble.
+/// An endless refresh is detected in the last seconds of the load, which must end a longer period without errors.
 const LAST_SECONDS: i64 = 10;
 const QUIET_SECONDS: i64 = 15;
 const ENDLESS_REQUESTS: u64 = 8;
@@ -42,17 +42,17 @@ pub(super) struct Misrouted {
 
 /// A part of an outage.
 pub(super) struct Stall {
-    /// `None`: of reads, which belong to no single instance.
+    /// `None` for a read outage, which belongs to no single instance.
     pub(super) instance: Option<u32>,
     pub(super) partition: String,
-    /// Of the whole outage.
+    /// The start of the whole outage.
     pub(super) began_us: i64,
     pub(super) segment: Segment,
 }
 
 pub(super) struct Evidence<'a> {
     pub(super) app: &'a str,
-    /// How many client IDs it uses. A framework such as Kafka Streams has several clients in one process.
+    /// The number of client IDs it uses. A framework such as Kafka Streams has several clients in one process.
     pub(super) clients: u64,
     pub(super) seconds: &'a [AppSecond],
     pub(super) misrouted: &'a [Misrouted],
@@ -60,13 +60,13 @@ pub(super) struct Evidence<'a> {
     pub(super) loops: &'a [Loop],
     /// When each step was requested.
     pub(super) steps_us: &'a [i64],
-    /// The first step, and the end of the load.
+    /// From the first step to the end of the load.
     pub(super) faults: Option<Range<i64>>,
 }
 
 /// The first finding of each kind.
 pub(super) fn of(evidence: &Evidence<'_>) -> Vec<Bug> {
-    // The first second also holds the whole start-up.
+    // Skip the first second, which also includes the whole start-up.
     let first = evidence.seconds.first().map(|one| one.second);
     let by_instance = by_instance(evidence.seconds.iter().filter(|one| Some(one.second) != first));
     let all = by_instance.iter().map(|(index, seconds)| Instance {
@@ -168,7 +168,7 @@ impl<'a> Instance<'a> {
         self.stalls().filter(|stall| stall.segment.reason.why == Why::NotRefreshed).find_map(|stall| {
             let silent = self.longest(stall, |one| one.counts.metadata_requests == 0 && one.established > 0);
             let second = silent.first().filter(|_| silent.len() >= NO_REFRESH_SECONDS)?.second;
-            // A client that saw no sign of trouble had no reason to ask.
+            // A client that saw no error had no reason to refresh.
             self.within(stall.began_us - 2 * SECOND_US, (second + 1) * SECOND_US).iter().find(|one| is_troubled(one))?;
             let text = format!(
                 "{} had errors or lost its connection and {} had a new leader, but it sent no Metadata request for {} s from {second} s on.",
@@ -180,7 +180,7 @@ impl<'a> Instance<'a> {
         })
     }
 
-    /// The worst second of a flood. One second alone is none: a client sends what it has queued when a connection returns.
+    /// The peak second of a flood. A single second does not count: a client sends its queued requests when it reconnects.
     fn flood(&self, count: fn(&AppSecond) -> u64) -> Option<&'a AppSecond> {
         let limit = FLOOD_PER_SECOND * self.evidence.clients;
         let lasting = self.seconds.split(|one| 2 * count(one) < limit).filter(|run| run.len() > 1);
@@ -245,7 +245,7 @@ impl<'a> Instance<'a> {
         })
     }
 
-    /// A client may poll an idle topic quickly, or retry quickly while a fault lasts. It is a bug if the loop is why it is stalled.
+    /// A client may poll an idle topic quickly, or retry quickly during a fault. The loop is a bug only if it causes the stall.
     fn request_loop(&self) -> Option<Bug> {
         let is_cause = |found: &&Loop| {
             let lasts = |stall: &Stall| {

@@ -1,4 +1,4 @@
-//! Finds, in an application's requests, what it was doing when it did not advance: loops, waits and repeated errors.
+//! Finds the loops, waits and repeated errors in an application's requests that explain why it made no progress.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -17,11 +17,11 @@ use crate::record::apps::{AppSecond, Response, Stall};
 use crate::record::files::millis;
 use crate::record::layer::Layer;
 
-/// Requests of one API in each of so many consecutive seconds. With the usual backoff of 100 ms, a client sends 10.
+/// A loop is this many requests of one API per second, for `LOOP_SECONDS` in a row. With the usual 100 ms backoff, a client sends 10.
 const LOOP_PER_SECOND: u64 = 100;
 const LOOP_SECONDS: usize = 3;
 
-/// A stalled application that sends this many requests of one API per second, for so many seconds, repeats it with a backoff.
+/// A stalled application that sends this many requests of one API per second, for `REPEAT_SECONDS`, is retrying with a backoff.
 const REPEATS_PER_SECOND: u64 = 3;
 const REPEAT_SECONDS: usize = 10;
 
@@ -65,14 +65,14 @@ impl Waits {
     }
 }
 
-/// Consecutive seconds in which one instance sent one request over and over, and moved no record for it.
+/// Consecutive seconds in which one instance repeated a request without producing or consuming a record.
 #[derive(Clone, Debug)]
 pub(super) struct Loop {
     pub(super) instance: u32,
     pub(super) api: String,
     pub(super) during: Range<i64>,
     pub(super) requests: u64,
-    /// It waited between the requests, which is harmless unless nothing else explains a stall.
+    /// The client backed off between requests. Such a loop is harmless unless nothing else explains a stall.
     has_backoff: bool,
 }
 
@@ -112,7 +112,7 @@ pub(super) fn loops(app: &App) -> Vec<Loop> {
     all
 }
 
-/// Seconds with an error that names its cause. Sequence errors follow any other error briefly, so they must last.
+/// Periods with an error that identifies the cause. Sequence errors briefly follow any other error, so they count only if they persist.
 fn repeated_errors(app: &App, wanted: &[&str], cause: Cause, seconds_min: usize) -> Periods {
     let mut periods = Vec::new();
     for key in app.counts.errors.keys() {
@@ -125,7 +125,7 @@ fn repeated_errors(app: &App, wanted: &[&str], cause: Cause, seconds_min: usize)
     periods
 }
 
-/// Having no connection is a loss of contact only if the last ones were lost, and the application may be trying to connect.
+/// Having no connection counts as lost contact only if the last connections were lost and the application may be reconnecting.
 fn out_of_touch(app: &App) -> Vec<Range<i64>> {
     let mut periods = Vec::new();
     for seconds in by_instance(&app.seconds).values() {
@@ -148,7 +148,7 @@ pub(super) fn of(app: &App, waits: &Waits, group: Option<&ConsumerGroup>) -> Con
     let looping = |one: Loop| Some((one.during, reason(Cause::RequestLoop, Layer::Delivery, None, Why::Loop(api_key(&one.api)?))));
     let (slow, fast): (Vec<Loop>, Vec<Loop>) = loops(app).into_iter().partition(|one| one.has_backoff);
     conduct.common.extend(fast.into_iter().filter_map(looping));
-    // What it has repeated since the warm-up is routine, such as a check of its lag.
+    // A request that has been repeated since the warm-up is routine, such as a lag check.
     let routine: BTreeSet<String> = slow.iter().filter(|one| one.during.start < 0).map(|one| one.api.clone()).collect();
     conduct.while_idle.extend(slow.into_iter().filter(|one| !routine.contains(&one.api)).filter_map(looping));
     for (during, api, node) in &waits.unanswered {

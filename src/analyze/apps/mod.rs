@@ -1,6 +1,6 @@
 //! Applications, and groups behind the proxy: their totals, exits, bugs and share in each incident.
 //!
-//! Their outages are analysed with all others, since they write the events of producer groups.
+//! Their outages are analysed with all others, because they emit the same events as producer groups.
 
 mod bugs;
 mod conduct;
@@ -34,9 +34,9 @@ pub(crate) struct Apps {
     all: BTreeMap<String, App>,
     misrouted: BTreeMap<String, Vec<Misrouted>>,
     waits: BTreeMap<String, Waits>,
-    /// The bugs that one event proves.
+    /// Bugs that a single event proves.
     slips: BTreeMap<String, Vec<Bug>>,
-    /// The longest stall that the wire showed of each group.
+    /// Each group's longest stall, as observed on the wire.
     observed_us: BTreeMap<String, i64>,
     drain_us: Option<i64>,
     entries: u64,
@@ -81,7 +81,7 @@ impl Apps {
                 *app = App { name: fact.app.clone(), kind, work, tracks_progress, ..std::mem::take(app) };
             }
             AppEvent::Audit(audit) if !app.tracks_progress || app.is_verifiable() => app.audit = audit,
-            // The log shows nothing of batches that had no acknowledgement, so it cannot clear the application.
+            // The log cannot show the loss of unacknowledged batches, so it cannot prove that nothing was lost.
             AppEvent::Audit(audit) if app.writes_without_acks() => {
                 app.audit = AppAudit {
                     lost: audit.lost.filter(|lost| *lost > 0),
@@ -92,7 +92,7 @@ impl Apps {
                 };
             }
             AppEvent::Audit(audit) if app.writes() => app.audit = audit,
-            // Of an application that writes nothing, the log cannot show a loss.
+            // An application that writes nothing has no records to lose.
             AppEvent::Audit(AppAudit { skipped, reprocessed, not_audited, .. }) => {
                 app.audit = AppAudit { skipped, reprocessed, not_audited, ..AppAudit::default() };
                 app.is_audited = true;
@@ -171,12 +171,12 @@ impl Apps {
         self.entries.saturating_sub(KEPT_MAX)
     }
 
-    /// Without what [`Analysis::apps`] adds.
+    /// The applications, without the results that [`Analysis::apps`] adds.
     pub(super) fn iter(&self) -> impl Iterator<Item = &App> {
         self.all.values()
     }
 
-    /// Whether a request may have been without a response for long during this time. Runs of 0.1.0 did not record that.
+    /// Whether a request may have waited long for a response during this interval. Runs of 0.1.0 did not record such waits.
     pub(super) fn may_have_waited(&self, app: &App, during: &std::ops::Range<i64>) -> bool {
         let mut unanswered = self.waits.get(&app.name).into_iter().flat_map(|waits| &waits.unanswered);
         !app.tracks_progress || unanswered.any(|(waited, ..)| waited.start < during.end && during.start < waited.end)
@@ -269,7 +269,7 @@ impl Analysis {
         (stalls, longest_us)
     }
 
-    /// What limits the conclusions about applications.
+    /// Warnings that limit the conclusions about applications.
     pub(super) fn app_warnings(&self) -> Vec<String> {
         let (mut warnings, first_step) = (Vec::new(), self.steps.steps().next().map(|step| step.requested_us / SECOND_US));
         for app @ App { name, counts, .. } in self.apps.iter() {

@@ -17,10 +17,10 @@ const ASKING_SECONDS: usize = 5;
 
 const PARTITIONS_NAMED: usize = 4;
 
-/// The lag at the end is the least of so many last seconds, since it rises and falls with each commit.
+/// The final lag is the minimum over this many seconds, because lag rises and falls with each commit.
 const LAG_SECONDS: usize = 6;
 
-/// An application, or what the wire showed of a group.
+/// An application, or a group as observed on the wire.
 #[derive(Clone, Debug, Default, Serialize)]
 pub(crate) struct App {
     pub(crate) name: String,
@@ -29,16 +29,16 @@ pub(crate) struct App {
     pub(crate) topics: BTreeSet<TopicName>,
     #[serde(flatten)]
     pub(crate) counts: WireCounts,
-    /// Of a partition that it writes or reads, after the warm-up.
+    /// The longest outage after the warm-up of any partition that it writes or reads.
     pub(crate) longest_outage_ms: i64,
-    /// Records. The wire does not show what a client gives up, so it is known only from the application's own output.
+    /// Failed records. The wire does not show when a client gives up, so this comes only from the application's output.
     pub(crate) failed: Option<u64>,
     #[serde(flatten)]
     pub(crate) audit: AppAudit,
     /// After the warm-up.
     pub(crate) rebalances: u64,
     pub(crate) longest_rebalance_ms: i64,
-    /// All but those at the end of the run.
+    /// All exits except those at the end of the run.
     pub(crate) exits: Vec<Dated<Ended>>,
     pub(crate) resumed: Vec<Dated<Resumed>>,
     pub(crate) bugs: Vec<Bug>,
@@ -53,12 +53,12 @@ pub(crate) struct App {
     /// `None` for a group.
     #[serde(flatten)]
     pub(crate) work: Option<Work>,
-    /// Whether the recording has the events that [`Work`] is made from.
+    /// Whether the recording has the events that [`Work`] is derived from.
     #[serde(skip)]
     pub(crate) tracks_progress: bool,
     #[serde(skip)]
     pub(super) is_audited: bool,
-    /// The values in its Produce requests.
+    /// The `acks` values in its Produce requests.
     #[serde(skip)]
     pub(crate) acks: BTreeSet<i16>,
     #[serde(skip)]
@@ -84,7 +84,7 @@ pub(crate) struct RuleResult {
     pub(crate) name: String,
     pub(crate) description: String,
     pub(crate) fired: u64,
-    /// Why its action on a process or on the cluster did not take place.
+    /// Why its action on a process or on the cluster failed.
     pub(crate) failure: Option<String>,
 }
 
@@ -92,7 +92,7 @@ pub(crate) struct RuleResult {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Trace {
     pub(crate) firings: Vec<Dated<Firing>>,
-    /// When it worked again after a firing.
+    /// When the application recovered after each firing.
     pub(crate) recoveries_ms: Vec<i64>,
     pub(crate) points: Vec<Point>,
     pub(crate) exchanges: Vec<Dated<Exchange>>,
@@ -101,17 +101,17 @@ pub(crate) struct Trace {
 /// Whether an application did its work.
 #[derive(Clone, Debug, Serialize)]
 pub(crate) struct Work {
-    /// From its own checks and expectations, and from those that void the whole run.
+    /// Based on its own checks and expectations, and on the checks that invalidate the whole run.
     pub(crate) verdict: Verdict,
     pub(crate) reasons: Vec<String>,
     pub(crate) reason_codes: Vec<&'static str>,
-    /// This and the next are of the end of the run: see [`Progress`].
+    /// This and `committed_lag` are measured at the end of the run: see [`Progress`].
     pub(crate) unread: Option<u64>,
     pub(crate) committed_lag: Option<u64>,
     /// Acknowledged records of transactions that did not commit, and of those whose commit got no response. `None` without transactions.
     pub(crate) uncommitted: Option<u64>,
     pub(crate) commit_unknown: Option<u64>,
-    /// For how long the run was extended for it.
+    /// How long the run was extended for this application.
     pub(crate) grace_ms: i64,
     pub(crate) group: Option<GroupUse>,
     pub(crate) stalls: Vec<Hang>,
@@ -195,7 +195,7 @@ pub(crate) struct Bug {
     pub(crate) evidence: String,
 }
 
-/// What one incident cost one application.
+/// The impact of one incident on one application.
 #[derive(Clone, Debug, Serialize)]
 pub(crate) struct AppImpact {
     pub(crate) incident: u32,
@@ -205,7 +205,7 @@ pub(crate) struct AppImpact {
     pub(crate) never_recovered: u64,
     /// Reported from this incident's start until the next one's.
     pub(crate) failed: Option<u64>,
-    /// Whether it was being served shortly before. If not, the lack of an outage says nothing.
+    /// Whether it was being served shortly before the incident. If not, the absence of an outage proves nothing.
     pub(crate) is_active: bool,
 }
 
@@ -222,12 +222,12 @@ impl App {
         !self.progress.is_empty() || self.counts.requests.contains_key("Fetch")
     }
 
-    /// It asked for these topics, and they did not exist then or later.
+    /// Topics that it requested and that did not exist then or later.
     pub(crate) fn missing_topics(&self) -> impl Iterator<Item = &TopicName> {
         self.unknown_topics.iter().filter(|topic| !self.topics.contains(*topic) && !self.inputs.contains(*topic))
     }
 
-    /// Whether it needs a missing topic: it uses no other, or it kept asking. One request can be a check for an optional topic.
+    /// Whether it needs a missing topic: it uses no other, or kept requesting it. A single request may be a check for an optional topic.
     pub(crate) fn lacks_topic(&self) -> bool {
         let asking = self.seconds.iter().filter(|one| one.counts.errors.contains_key("Metadata UNKNOWN_TOPIC_OR_PARTITION"));
         let is_unused = self.topics.is_empty() && self.inputs.is_empty();
@@ -238,7 +238,7 @@ impl App {
         self.exits.iter().any(|exit| exit.what.is_crash)
     }
 
-    /// Whether the instance that last worked on what is stalled has crashed.
+    /// Whether the instance that last handled the stalled work has crashed.
     pub(crate) fn crash_explains(&self, stall: &Hang) -> bool {
         self.exits.iter().any(|exit| exit.what.is_crash && stall.instance.is_none_or(|instance| instance == exit.what.exit.instance))
     }

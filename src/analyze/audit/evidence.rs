@@ -1,4 +1,4 @@
-//! What the causes of damage are derived from.
+//! The audit data from which the causes of loss, duplication and reordering are derived.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +7,7 @@ use super::{Audit, Election};
 use crate::ids::{TopicName, TopicPartition};
 use crate::record::audit::{AuditCounts, LostPlace};
 
-/// The records that one group has lost at one place of a log.
+/// The records that one group lost at one position in a log.
 #[derive(Clone, Debug)]
 pub(in crate::analyze) struct LostAt<'a> {
     pub(in crate::analyze) group: &'a str,
@@ -45,7 +45,7 @@ impl Audit {
         self.retries.get(group).into_iter().flatten().map(|(second, records)| (second * 1_000, *records))
     }
 
-    /// In order. They are known only where the metadata log was read.
+    /// In epoch order. Empty unless the metadata log was read.
     pub(in crate::analyze) fn elections_of(&self, partition: &TopicPartition) -> Vec<Election> {
         self.elections.by_partition.get(partition).into_iter().flat_map(BTreeMap::values).copied().collect()
     }

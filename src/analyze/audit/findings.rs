@@ -1,54 +1,54 @@
-//! What the audit came to, as plain values. Field names are an interface: `docs/reference/output.md` lists them.
+//! The audit's results as plain values. Field names are an interface: `docs/reference/output.md` lists them.
 
 use serde::{Deserialize, Serialize};
 
 use crate::record::audit::AuditCounts;
 
-/// What the topics held, against what clients were told.
+/// The contents of the topics, compared with the outcomes that clients reported.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AuditFinding {
     /// How long reading took.
     pub took_ms: u64,
-    /// Partitions that were to be read.
+    /// Partitions that the audit tried to read.
     pub partitions: u64,
     /// Records that were read.
     pub records: u64,
-    /// Control records among what was read, not counted as records.
+    /// Control records that were read. They are not included in `records`.
     pub control_records: u64,
-    /// Offsets at which there is nothing.
+    /// Offsets that have no record.
     pub missing_offsets: u64,
-    /// Records of nobody in this run.
+    /// Records from no producer of this run.
     pub foreign: u64,
     /// Records with a broken checksum.
     pub corrupt: u64,
     /// Records too short for a checksum.
     pub unchecked: u64,
-    /// Records that producers handed to their clients.
+    /// Records that producers passed to `send()`.
     pub sent: u64,
-    /// Outcomes that clients told.
+    /// Record outcomes that clients reported.
     pub outcomes: u64,
-    /// Records whose outcomes did not fit into the audit's bound.
+    /// Records whose outcomes exceeded the audit's tracking limit.
     pub refused: u64,
-    /// Over all producers.
+    /// Counts over all producers.
     pub totals: AuditCounts,
-    /// By group.
+    /// Counts by group.
     pub groups: Vec<AuditedGroup>,
-    /// Groups whose records are too short to say whose they are.
+    /// Groups whose records are too short to identify their producer.
     pub unidentified: Vec<String>,
     /// Partitions that could not be read.
     pub unread: Vec<UnreadFinding>,
-    /// Where acknowledged records vanished, the most first.
+    /// Where acknowledged records were lost, largest loss first.
     pub lost: Vec<LostFinding>,
-    /// Lost records that are in none of these: there were too many stretches of them.
+    /// Lost records that are not listed in `lost` because there were too many ranges.
     pub lost_untold: u64,
 }
 
-/// A group's records.
+/// The audit counts of one group.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AuditedGroup {
-    /// The group.
+    /// The group's name.
     pub name: String,
-    /// Its records.
+    /// Its record counts.
     #[serde(flatten)]
     pub counts: AuditCounts,
 }
@@ -60,43 +60,44 @@ pub struct UnreadFinding {
     pub topic: String,
     /// The partition.
     pub partition: i32,
-    /// Why.
+    /// Why reading failed.
     pub why: String,
 }
 
-/// Acknowledged records of one partition that vanished at one place of its log.
+/// Acknowledged records that were lost at one position in a partition's log.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LostFinding {
     /// The topic.
     pub topic: String,
     /// The partition.
     pub partition: i32,
-    /// How many.
+    /// The number of lost records.
     pub records: u64,
-    /// Of how many producers.
+    /// The number of affected producers.
     pub producers: u64,
-    /// They were due after this, in ms since the start of `steady`; `None`: nothing is known.
+    /// The records were due after this time, in ms since the start of `steady`. `None` if unknown.
     pub due_after_ms: Option<i64>,
-    /// And before this.
+    /// The records were due before this time.
     pub due_before_ms: Option<i64>,
-    /// First offset that the leader of `leader_epoch` wrote, where the others' logs were cut off; `None`: it was not a change of leader.
+    /// The first offset written by the leader of `leader_epoch`, where the other replicas truncated. `None` if no leader change caused the
+    /// loss.
     pub truncated_at: Option<i64>,
     /// That leader's epoch.
     pub leader_epoch: Option<i32>,
-    /// That leader; `None`: nobody saw it elected.
+    /// That leader. `None` if its election was not observed.
     pub leader: Option<i32>,
     /// When the controller recorded the election.
     pub elected_ms: Option<i64>,
-    /// Whether it was elected although it might lack committed records; `None`: not known.
+    /// Whether the election was unclean. `None` if unknown.
     pub is_unclean: Option<bool>,
-    /// The step before it.
+    /// The last step before the election.
     pub step: Option<u32>,
-    /// Where they vanished, in words.
+    /// A description of where the records were lost.
     pub in_words: String,
 }
 
 impl AuditFinding {
-    /// Whether all of this group's records are known of (`None`: of all groups).
+    /// Whether the audit covered all records of `group`, or of all groups if `None`.
     #[must_use]
     pub fn is_complete(&self, group: Option<&str>) -> bool {
         let is_identified = !self.unidentified.iter().any(|name| group.is_none_or(|group| name == group));
@@ -109,7 +110,7 @@ impl AuditFinding {
         is_known.then(|| self.totals.indeterminate.saturating_sub(self.totals.indeterminate_found))
     }
 
-    /// A group's records; of all groups.
+    /// The counts of `group`, or the totals if `None`.
     #[must_use]
     pub fn counts(&self, group: Option<&str>) -> AuditCounts {
         match group {

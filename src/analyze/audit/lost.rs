@@ -1,4 +1,4 @@
-//! Which election lost records vanished in.
+//! Attributes lost records to leader elections.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,27 +12,27 @@ use crate::record::files::millis;
 use crate::record::layer::{ControllerChange, PartitionState};
 use crate::record::step::StepLedger;
 
-/// Elections that are kept of each partition, the first of them; a log that changes hands more often is no place to look for causes.
+/// Only a partition's first elections are kept. With more leader changes than this, no single one explains a loss.
 const ELECTIONS_MAX: usize = 1_000;
-/// Places that are told, those with most records.
+/// Only the positions with the most lost records are reported.
 const PLACES_MAX: usize = 50;
 
-/// A leader's election, as the controller's log had it.
+/// A leader election, as recorded in the metadata log.
 #[derive(Clone, Copy, Debug)]
 pub(in crate::analyze) struct Election {
     pub(in crate::analyze) at_us: i64,
     pub(in crate::analyze) epoch: LeaderEpoch,
     pub(in crate::analyze) leader: BrokerId,
     pub(in crate::analyze) is_unclean: bool,
-    /// Of its record in the controller's log.
+    /// The offset of its record in the metadata log.
     offset: i64,
 }
 
-/// All elections that were seen, and topics that were deleted.
+/// All observed elections and topic deletions.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Elections {
     pub(super) by_partition: BTreeMap<TopicPartition, BTreeMap<LeaderEpoch, Election>>,
-    /// At which offset of the controller's log, and when.
+    /// The metadata log offset and the time of each deletion.
     pub(super) deleted: BTreeMap<TopicName, (i64, i64)>,
 }
 
@@ -54,7 +54,7 @@ impl Elections {
         }
     }
 
-    /// What a new active controller does not have never came to be.
+    /// Discards the records that the new active controller lacks: they were never committed.
     fn truncated(&mut self, end_offset: i64) {
         self.by_partition.values_mut().for_each(|elections| elections.retain(|_, election| election.offset < end_offset));
         self.deleted.retain(|_, (offset, _)| *offset < end_offset);
@@ -75,7 +75,7 @@ impl Elections {
         }
     }
 
-    /// Lost records by where they vanished, the most first.
+    /// Groups lost records by position in the log, largest loss first.
     pub(super) fn explain(&self, lost: &[LostRecords], steps: &StepLedger) -> Vec<LostFinding> {
         let mut places: BTreeMap<(TopicPartition, Key), Vec<&LostRecords>> = BTreeMap::new();
         for records in lost {
@@ -92,7 +92,7 @@ impl Elections {
     fn finding(&self, partition: &TopicPartition, together: &[&LostRecords], steps: &StepLedger) -> LostFinding {
         let place = together[0].place;
         let producers: BTreeSet<(&str, ProducerIndex)> = together.iter().map(|lost| (lost.group.as_str(), lost.producer)).collect();
-        // One that is not known makes the whole unknown.
+        // If one time is unknown, so is the bound.
         let all = |of: fn(&LostRecords) -> Option<i64>| together.iter().map(|lost| of(lost)).collect::<Option<Vec<i64>>>();
         let due_after_us = all(|lost| lost.due_after_us).and_then(|times| times.into_iter().min());
         let due_before_us = all(|lost| lost.due_before_us).and_then(|times| times.into_iter().max());
@@ -120,13 +120,13 @@ impl Elections {
     }
 }
 
-/// The last step that was requested before then.
+/// The last step, other than a wait, requested by `at_us`.
 fn last_step(steps: &StepLedger, at_us: i64) -> Option<u32> {
     let before = steps.declared().filter(|step| step.requested_us <= at_us && step.effect != Effect::Wait);
     before.last().map(|step| step.step).map(|StepNumber(number)| number)
 }
 
-/// What makes two places the same: which kind, and where.
+/// Identifies the position of a loss: its kind, epoch and offset.
 type Key = (u8, i32, i64);
 
 pub(super) fn key(place: LostPlace) -> Key {

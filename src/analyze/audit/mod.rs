@@ -1,7 +1,7 @@
-//! What the audit of the topics came to: sums by group, what could not be read, and where lost records vanished.
+//! Summarises the audit (`crate::audit`): counts by group, unreadable partitions, and where records were lost.
 //!
-//! The audit says between which leaders' epochs records are missing; the controller's log, which was followed all the while, says when that
-//! leader was elected, and whether cleanly. Both are put together here. Not here: the audit itself (`crate::audit`).
+//! The audit finds the leader epochs between which records are missing. The metadata log shows when that leader was elected, and whether
+//! the election was clean. This module joins the two.
 
 mod evidence;
 pub mod findings;
@@ -24,7 +24,7 @@ use crate::record::audit::{AuditCounts, AuditEnded, AuditPartition, LostRecords}
 use crate::record::fact::{Fact, Stamped};
 use crate::record::step::StepLedger;
 
-/// The fold.
+/// Accumulates audit events.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Audit {
     partitions: BTreeMap<TopicPartition, AuditPartition>,
@@ -36,12 +36,11 @@ pub(crate) struct Audit {
     retries: BTreeMap<String, BTreeMap<i64, u64>>,
     elections: Elections,
     ended: Option<AuditEnded>,
-    /// Why there was none.
+    /// Why the audit was skipped.
     skipped: Option<String>,
 }
 
 impl Audit {
-    /// Takes in a fact.
     pub(crate) fn fold(&mut self, stamped: &Stamped) {
         self.elections.fold(stamped);
         match &stamped.fact {
@@ -67,7 +66,7 @@ impl Audit {
         }
     }
 
-    /// What it came to; `None`: there was none.
+    /// The audit's result, or `None` if no audit finished.
     pub(crate) fn finding(&self, steps: &StepLedger) -> Option<AuditFinding> {
         let ended = self.ended.as_ref()?;
         let mut totals = AuditCounts::default();
@@ -99,7 +98,7 @@ impl Audit {
         })
     }
 
-    /// Why there is no finding.
+    /// Why the audit was skipped.
     pub(crate) fn skipped(&self) -> Option<&str> {
         self.skipped.as_deref()
     }

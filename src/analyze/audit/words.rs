@@ -1,4 +1,4 @@
-//! The audit in words.
+//! Describes the audit's results in text.
 
 use super::findings::AuditFinding;
 use super::lost::Election;
@@ -6,7 +6,7 @@ use crate::digits::grouped;
 use crate::ids::LeaderEpoch;
 use crate::record::audit::LostPlace;
 
-/// Where records vanished.
+/// Describes where records were lost.
 pub(super) fn place(place: LostPlace, election: Option<Election>, is_deleted: bool) -> String {
     match place {
         LostPlace::LeaderChange { epoch_before, epoch, start_offset } => {
@@ -40,7 +40,7 @@ pub(super) fn place(place: LostPlace, election: Option<Election>, is_deleted: bo
     }
 }
 
-/// What the audit says of acknowledged records; `None`: they are all there.
+/// Summarises the loss of acknowledged records. `None` if a complete audit found them all.
 pub(crate) fn sentence(audit: &AuditFinding) -> Option<String> {
     let lost = audit.totals.lost;
     let rest = if audit.is_complete(None) { "" } else { " in the audited data" };
@@ -59,7 +59,7 @@ fn are_lost(lost: u64) -> String {
     if lost == 1 { "1 acknowledged record was lost".to_owned() } else { format!("{} acknowledged records were lost", grouped(lost)) }
 }
 
-/// What else is worth a line.
+/// One line for each other notable audit result.
 pub(crate) fn remarks(audit: &AuditFinding) -> Vec<String> {
     let mut remarks = Vec::new();
     let totals = &audit.totals;

@@ -1,34 +1,34 @@
-//! Figures that have the same values in all runs, whatever they are called: they answer one question, and are asked and shown once.
+//! Merges metrics that have identical values in all runs, so that they are tested and shown once.
 //!
-//! With a single step in the plan, the windows `steps`, `step 1` and `kill` are the same time, and so is every figure over them. Asked three
-//! times, a question would make all answers less certain than they are. Not here: what the figures say.
+//! If a plan has a single step, the windows `steps`, `step 1` and `kill` are the same interval and have the same metrics. Testing each
+//! three times would make the multiple-comparison correction stricter than necessary.
 
 use std::collections::BTreeMap;
 
 use crate::analyze::compare::figures::UsedCell;
 use crate::analyze::compare::model::{FigureName, RunFigure};
 
-/// A figure, and what else it is called.
+/// A metric and its aliases.
 #[derive(Debug)]
 pub(super) struct Once<'a> {
-    /// The first of its names in the order of the figures.
+    /// The first of the identical metrics.
     pub(super) figure: &'a RunFigure,
-    /// The others.
+    /// The names of the others.
     pub(super) also: Vec<FigureName>,
 }
 
 impl<'a> Once<'a> {
-    /// A figure without other names.
+    /// A metric without aliases.
     pub(super) fn alone(figure: &'a RunFigure) -> Self {
         Self { figure, also: Vec::new() }
     }
 }
 
-/// Unit and values by run, as bits: only what is the very same is one figure.
+/// The unit and each run's value as bits: only exactly equal metrics are merged.
 type Values = (&'static str, Vec<Option<u64>>);
 
-/// Each figure once, in their order. A figure that never differs stays by itself, whatever else has that value too: nothing is asked of it,
-/// and zero failed records are not the same as zero hangs.
+/// The distinct metrics, in their original order. Constant metrics are never merged: they are not tested, and zero failed records does not
+/// mean the same as zero hangs.
 pub(super) fn once<'a>(cells: &[UsedCell<'_>], figures: Vec<&'a RunFigure>) -> Vec<Once<'a>> {
     let mut seen: BTreeMap<Values, usize> = BTreeMap::new();
     let mut found: Vec<Once<'a>> = Vec::new();

@@ -1,6 +1,6 @@
-//! What speaks against setting these runs against each other: other plans, versions or machines, runs that cannot be used.
+//! Warns when runs may not be comparable: different plans, versions or machines, or unusable runs.
 //!
-//! Also reports lost, duplicated and reordered records. Nothing is left out here.
+//! Also reports lost, duplicated and reordered records.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,16 +10,16 @@ use crate::analyze::compare::words::named;
 use crate::analyze::findings::Verdict;
 use crate::digits::listed;
 
-/// A varied key that begins so may change the version of Kafka.
+/// Varying a key with this prefix may change the Kafka version.
 const KAFKA_KEY: &str = "cluster.kafka";
 
-/// Facts that follow from the version of Kafka.
+/// Properties that depend on the Kafka version.
 const KAFKA_FACTS: [&str; 2] = ["kafka", "image"];
 
-/// Values of one fact that a warning names.
+/// The most values of one property that a warning lists.
 const VALUES_MAX: usize = 4;
 
-/// Why a run's figures may not be used; `None`: they may.
+/// Why a run is excluded from the comparison, if it is.
 pub(super) fn left_out(run: &RunFigures) -> Option<String> {
     match run.verdict {
         Verdict::Unknown | Verdict::Interrupted => Some(run.verdict.word().to_owned()),
@@ -27,7 +27,6 @@ pub(super) fn left_out(run: &RunFigures) -> Option<String> {
     }
 }
 
-/// Whether a run's figures may be used.
 pub(super) fn is_usable(run: &RunFigures) -> bool {
     left_out(run).is_none()
 }
@@ -45,7 +44,7 @@ pub(super) fn warnings(cells: &[CellRuns]) -> Vec<String> {
 
 /// The warnings that reports show before everything else. Empty exactly if no run counted a lost, duplicated or reordered record.
 ///
-/// The findings lack the counts of controls and excluded runs, so reports take this beside them.
+/// The findings lack the counts of controls and excluded runs, so reports receive these alerts separately.
 pub(crate) fn alerts(cells: &[CellRuns]) -> Vec<String> {
     let kinds = [("records.lost", "lost"), ("records.duplicated", "duplicated"), ("records.out-of-order", "reordered")];
     kinds.into_iter().filter_map(|(metric, what)| integrity(cells, metric, what)).collect()
@@ -85,7 +84,7 @@ fn runs(cell: &CellRuns) -> Vec<String> {
     warnings
 }
 
-/// `2 UNKNOWN and 1 INTERRUPTED`, without what there is none of.
+/// `2 UNKNOWN and 1 INTERRUPTED`, omitting zero counts.
 fn told(counts: &[(usize, &str)]) -> String {
     let words: Vec<String> = counts.iter().filter(|(count, _)| *count > 0).map(|(count, word)| format!("{count} {word}")).collect();
     listed(&words.iter().map(String::as_str).collect::<Vec<_>>())
@@ -116,9 +115,9 @@ fn plans(cells: &[CellRuns]) -> Vec<String> {
     warnings
 }
 
-/// Facts that are not the same in all runs, unless they were varied.
+/// Warns of properties that differ between runs, unless they were varied on purpose.
 fn facts(cells: &[CellRuns], what: &str, of: impl Fn(&RunFigures) -> &BTreeMap<String, String>) -> Vec<String> {
-    // With one value in all cells it does not vary.
+    // A key with the same value in all variants is not varied.
     let of_kafka: BTreeSet<&(String, String)> =
         cells.iter().flat_map(|cell| &cell.settings).filter(|(key, _)| key.starts_with(KAFKA_KEY)).collect();
     let is_varied = of_kafka.len() > of_kafka.iter().map(|(key, _)| key).collect::<BTreeSet<_>>().len();
@@ -127,7 +126,7 @@ fn facts(cells: &[CellRuns], what: &str, of: impl Fn(&RunFigures) -> &BTreeMap<S
     for name in names.into_iter().filter(|name| !(is_varied && KAFKA_FACTS.contains(name))) {
         let mut values: Vec<(&str, Vec<&str>)> = Vec::new();
         for (cell, run) in used(cells) {
-            // A run that lacks it says nothing: another engine's version is told only by runs that use it.
+            // A missing value is not a difference: only runs that use an engine report its version.
             let Some(value) = of(run).get(name).map(String::as_str) else { continue };
             match values.iter_mut().find(|(known, _)| *known == value) {
                 Some((_, names)) if names.contains(&cell) => {}
@@ -150,7 +149,7 @@ fn in_words(values: &[(&str, Vec<&str>)]) -> String {
     words.join("; ")
 }
 
-/// Runs that are used, with their cells' names.
+/// The usable runs, each with its variant's name.
 fn used(cells: &[CellRuns]) -> impl Iterator<Item = (&str, &RunFigures)> {
     cells.iter().flat_map(|cell| cell.runs.iter().map(move |run| (cell.name.as_str(), run))).filter(|(_, run)| is_usable(run))
 }

@@ -1,6 +1,6 @@
-//! Whether the machine or the cluster changed while the comparison went on: controls against the runs of the first cell, and trends.
+//! Detects whether the machine or the cluster changed during a comparison, from control runs and from trends.
 //!
-//! Only main figures are looked at, at the comparison's significance over all of them; nothing is corrected for drift.
+//! Only main metrics are tested, and they share the comparison's significance level. Results are not corrected for drift.
 
 use crate::analyze::compare::SIGNIFICANCE;
 use crate::analyze::compare::figures::UsedCell;
@@ -10,13 +10,13 @@ use crate::analyze::compare::sample::{Sample, float, mean, variance_floor};
 use crate::analyze::compare::student::two_sided_p;
 use crate::model::Unit;
 
-/// Fewer degrees of freedom say nothing of scatter.
+/// Fewer degrees of freedom give no useful estimate of the variance.
 const DEGREES_MIN: f64 = 3.0;
 
-/// Fewer values are on a line by themselves.
+/// Any two values lie on a line.
 const TREND_VALUES_MIN: usize = 3;
 
-/// Notes every cell's trend and all drift that is shown at the figures; the latter also as a list, in their order.
+/// Stores each variant's trend and all significant drift in the metrics. Also returns the drift as a list, in metric order.
 pub(super) fn drift(cells: &[UsedCell<'_>], controls: &UsedCell<'_>, figures: &mut [FigureFinding]) -> Vec<DriftFinding> {
     let main = figures.iter().filter(|figure| figure.is_main).count();
     let significance = SIGNIFICANCE / float(main * (controls.runs.len() + 1 + cells.len())).max(1.0);
@@ -34,7 +34,7 @@ pub(super) fn drift(cells: &[UsedCell<'_>], controls: &UsedCell<'_>, figures: &m
     all
 }
 
-/// One figure.
+/// The drift tests of one metric.
 struct Looked<'a> {
     cells: &'a [UsedCell<'a>],
     controls: &'a UsedCell<'a>,
@@ -44,7 +44,7 @@ struct Looked<'a> {
 }
 
 impl Looked<'_> {
-    /// All that is shown. What rises in all cells together is not told of each of them again.
+    /// All significant drift. A trend common to all variants is not repeated for each one.
     fn seen(&self) -> Vec<Drift> {
         let mut seen = self.controls();
         match self.trend() {
@@ -55,7 +55,7 @@ impl Looked<'_> {
         seen
     }
 
-    /// Controls that a further run of the first cell would not be like.
+    /// Controls outside the prediction interval of the first variant's runs.
     fn controls(&self) -> Vec<Drift> {
         let Some(first) = self.cells.first() else { return Vec::new() };
         let Some(sample) = Sample::of(&known(first, self.name), self.unit) else { return Vec::new() };
@@ -63,7 +63,7 @@ impl Looked<'_> {
         if degrees < DEGREES_MIN {
             return Vec::new();
         }
-        // Runs of one cell may agree by chance; those of all cells hardly.
+        // One variant's runs may agree by chance, so the pooled variance is a lower bound.
         let error = (sample.variance.max(self.pooled_variance()) * (1.0 + 1.0 / sample.count)).sqrt();
         let values = self.controls.runs.iter().zip(self.controls.values(self.name));
         let told = values.filter_map(|(run, value)| Some((run, value?)));
@@ -72,7 +72,7 @@ impl Looked<'_> {
             .collect()
     }
 
-    /// Variance within cells, over all of them; 0 if no cell has two runs.
+    /// The pooled within-variant variance, or 0 if no variant has two runs.
     fn pooled_variance(&self) -> f64 {
         let (mut squares, mut degrees) = (0.0, 0.0);
         for cell in self.cells {
@@ -84,7 +84,7 @@ impl Looked<'_> {
         if degrees > 0.0 { squares / degrees } else { 0.0 }
     }
 
-    /// A slope over the places in the sequence that is common to all cells, from the first run to the last.
+    /// The change from the first run to the last, if a slope common to all variants is significant.
     fn trend(&self) -> Option<f64> {
         let cells: Vec<Vec<(f64, f64)>> = self
             .cells
@@ -102,7 +102,7 @@ impl Looked<'_> {
         line.is_shown(self.floor(), self.significance).then(|| line.slope * self.length())
     }
 
-    /// By how much one cell's values rise from its first run to its last.
+    /// The fitted change in one variant's values from its first run to its last.
     fn trend_of(&self, cell: &UsedCell<'_>) -> Option<f64> {
         let told = told(cell, self.name);
         let line = Line::through(std::slice::from_ref(&told)).filter(|_| told.len() >= TREND_VALUES_MIN)?;
@@ -116,31 +116,31 @@ impl Looked<'_> {
         Some(Drift::TrendOfCell { cell: cell.name.to_owned(), change })
     }
 
-    /// Variance that a value has by its resolution alone.
+    /// The variance due to measurement resolution alone.
     fn floor(&self) -> f64 {
         let first = self.cells.first().and_then(|cell| mean(&known(cell, self.name)));
         variance_floor(self.unit, first.unwrap_or(0.0))
     }
 
-    /// From the first place to the last.
+    /// The distance from the first position in the sequence to the last.
     fn length(&self) -> f64 {
         let orders = || self.cells.iter().chain([self.controls]).flat_map(|cell| &cell.runs).map(|run| run.order);
         orders().max().zip(orders().min()).map_or(0.0, |(last, first)| f64::from(last - first))
     }
 }
 
-/// The line of one slope through the values of cells, each cell at its own height.
+/// A least-squares fit with one common slope and an intercept per variant.
 struct Line {
     slope: f64,
-    /// Of the places, about their cell's mean.
+    /// The sum of squares of the positions about their variant's mean.
     squares: f64,
-    /// What the line leaves of the values.
+    /// The residual sum of squares.
     left: f64,
     degrees: f64,
 }
 
 impl Line {
-    /// Of (place, value) by cell; `None` if no cell has two places.
+    /// Fits each variant's (position, value) pairs. `None` if no variant has two positions.
     fn through(cells: &[Vec<(f64, f64)>]) -> Option<Self> {
         let (mut points, mut heights) = (Vec::new(), 0.0);
         for told in cells {
@@ -169,7 +169,7 @@ fn known(cell: &UsedCell<'_>, name: &FigureName) -> Vec<f64> {
     cell.values(name).into_iter().flatten().collect()
 }
 
-/// Place in the sequence, and value.
+/// Each known value with its run's position in the sequence.
 fn told(cell: &UsedCell<'_>, name: &FigureName) -> Vec<(f64, f64)> {
     cell.runs.iter().zip(cell.values(name)).filter_map(|(run, value)| Some((f64::from(run.order), value?))).collect()
 }

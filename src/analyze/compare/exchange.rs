@@ -1,8 +1,8 @@
-//! What chance alone makes of the runs of two cells: every way of dealing the same runs out to them anew, up to a bound.
+//! A permutation test on the runs of two variants.
 //!
-//! Where a setting changes nothing, each run would have had the same figures in the other cell, and any deal is as likely as the one that
-//! happened. Nothing is assumed of distributions: outages that are 9 s or 13 s and nothing between are dealt out as they are. All figures
-//! are dealt out together, so that their dependence counts as it is (Westfall and Young's step-down maximum of t).
+//! If a setting has no effect, every assignment of the runs to the two variants is as likely as the observed one. This assumes no
+//! distribution, so it also suits outages that last either 9 s or 13 s. All metrics are permuted together, which accounts for their
+//! dependence (Westfall and Young's step-down max-t procedure).
 
 use rand::SeedableRng;
 use rand::seq::SliceRandom;
@@ -11,27 +11,27 @@ use rand_chacha::ChaCha12Rng;
 use crate::analyze::compare::sample::mean;
 use crate::analyze::compare::together::ways;
 
-/// Of two t values that differ by rounding only, neither is the greater.
+/// Two t values that differ only by rounding count as equal.
 const SAME: f64 = 1.0 - 1e-9;
 
-/// What t of a figure that is no main one counts for: among hundreds of them, some are far out in any deal, and would hide the main ones.
+/// The weight of a secondary metric's t. Among hundreds of them, some are extreme in every permutation and would mask the main metrics.
 pub(super) const OTHER_SHARE: f64 = 0.7;
 
-/// A figure of the runs of two cells.
+/// One metric's values in the runs of two variants.
 #[derive(Clone, Debug)]
 pub(super) struct Dealt {
-    /// By run; `None`: unknown.
+    /// One per run. `None` if unknown.
     values: Vec<Option<f64>>,
-    /// Number, sum and sum of squares of all values.
+    /// The count, sum and sum of squares of all values.
     all: [f64; 3],
-    /// Least variance of a value, by its resolution.
+    /// The minimum variance of a value, given its resolution.
     floor: f64,
-    /// What its t counts for among others.
+    /// The weight of its t relative to other metrics.
     share: f64,
 }
 
 impl Dealt {
-    /// Values are taken relative to their mean, which changes no difference and keeps digits.
+    /// Centres the values on their mean, which preserves differences and numerical precision.
     pub(super) fn new(values: &[Option<f64>], floor: f64, share: f64) -> Self {
         let known: Vec<f64> = values.iter().flatten().copied().collect();
         let mean = mean(&known).unwrap_or(0.0);
@@ -40,7 +40,7 @@ impl Dealt {
         Self { values, all, floor, share }
     }
 
-    /// |t| times its share, if these runs were the first cell's; `None`: a cell would have fewer than two values.
+    /// The weighted |t| if `first` were the first variant's runs. `None` if a variant would have fewer than two values.
     fn t(&self, first: &[usize]) -> Option<f64> {
         let one = sums(first.iter().filter_map(|run| self.values[*run].as_ref()));
         let other = [self.all[0] - one[0], self.all[1] - one[1], self.all[2] - one[2]];
@@ -57,26 +57,26 @@ fn sums<'a>(values: impl Iterator<Item = &'a f64>) -> [f64; 3] {
     values.fold([0.0; 3], |[count, sum, squares], value| [count + 1.0, sum + value, squares + value * value])
 }
 
-/// Deals that are looked at for each pair of cells that shares the chance of being wrong: with fewer, even what no deal matches could not
-/// stand out among them.
+/// The minimum number of permutations per pair of variants. The pairs share the significance level, so with fewer even the most extreme
+/// result could not be significant.
 const DEALS_OF_PAIR: u32 = 500;
 
-/// How many deals are looked at where all would be too many.
+/// How many permutations are sampled when there are too many to enumerate.
 pub(super) fn deals_max(asked: u32, pairs: usize) -> u32 {
     asked.max(u32::try_from(pairs).unwrap_or(u32::MAX).saturating_mul(DEALS_OF_PAIR))
 }
 
-/// What the deals of two cells said.
+/// The result of a permutation test.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Answer {
-    /// For each figure.
+    /// One p-value per metric.
     pub(super) p: Vec<f64>,
-    /// Deals that were looked at.
+    /// The number of permutations evaluated.
     pub(super) deals: f64,
 }
 
-/// For each figure the share of deals in which any figure that differs no more than it differs at least as much as it does. The first so
-/// many runs are the first cell's. All deals are looked at if they are no more than `deals_max`, otherwise so many random ones.
+/// Each metric's p-value: the share of permutations in which the largest t, among metrics whose observed t is no larger, reaches its
+/// observed t. The first `first` runs belong to the first variant. Beyond `permutations_max`, a random sample of that size is used.
 pub(super) fn p_values(figures: &[Dealt], first: usize, runs: usize, deals_max: u32, seed: u64) -> Answer {
     let mut is_first: Vec<bool> = (0..runs).map(|run| run < first).collect();
     let happened: Vec<f64> = figures.iter().map(|figure| figure.t(&(0..first).collect::<Vec<usize>>()).unwrap_or(0.0)).collect();
@@ -84,14 +84,14 @@ pub(super) fn p_values(figures: &[Dealt], first: usize, runs: usize, deals_max: 
     order.sort_by(|a, b| happened[*b].total_cmp(&happened[*a]));
     let mut counted = Counted { figures, happened: &happened, order: &order, at_least: vec![0.0; figures.len()], deals: 0.0 };
     if ways(first, runs - first) <= f64::from(deals_max) {
-        // Turned round it is the first of all deals in lexical order.
+        // Reversed, it is the first permutation in lexicographic order.
         is_first.reverse();
         counted.deal(&is_first);
         while next_deal(&mut is_first) {
             counted.deal(&is_first);
         }
     } else {
-        // What happened is one of the deals.
+        // The observed assignment counts as one permutation.
         counted.deal(&is_first);
         let mut random = ChaCha12Rng::seed_from_u64(seed);
         for _ in 1..deals_max {
@@ -102,11 +102,11 @@ pub(super) fn p_values(figures: &[Dealt], first: usize, runs: usize, deals_max: 
     Answer { deals: counted.deals, p: counted.shares() }
 }
 
-/// Deals that were looked at.
+/// Counts over the permutations evaluated so far.
 struct Counted<'a> {
     figures: &'a [Dealt],
     happened: &'a [f64],
-    /// Figures, the greatest t first.
+    /// Metric indices by descending observed t.
     order: &'a [usize],
     at_least: Vec<f64>,
     deals: f64,
@@ -120,14 +120,14 @@ impl Counted<'_> {
         for at in self.order.iter().rev() {
             let t = self.figures[*at].t(&first);
             greatest = greatest.max(t.unwrap_or(0.0));
-            // A deal that leaves a cell without values of a figure is no evidence that this one differs.
+            // A permutation that leaves a variant too few values counts against a difference in that metric.
             if t.is_none() || greatest >= self.happened[*at] * SAME {
                 self.at_least[*at] += 1.0;
             }
         }
     }
 
-    /// A figure that differs less is never more certain than one that differs more.
+    /// The p-values, made monotonic: a smaller t never has a smaller p-value.
     fn shares(self) -> Vec<f64> {
         let mut shares = vec![0.0; self.figures.len()];
         let mut greatest: f64 = 0.0;
@@ -139,11 +139,11 @@ impl Counted<'_> {
     }
 }
 
-/// The next deal in lexical order, `false` before `true`; `false` after the last one.
+/// Advances to the next permutation in lexicographic order (`false` before `true`). Returns `false` after the last one.
 fn next_deal(is_first: &mut [bool]) -> bool {
     let Some(at) = is_first.windows(2).rposition(|pair| !pair[0] && pair[1]) else { return false };
     is_first.swap(at, at + 1);
-    // What follows is `true`s, then `false`s: turned round it is the least.
+    // The tail is `true`s followed by `false`s, so reversing it gives the smallest tail.
     is_first[at + 2..].reverse();
     true
 }
@@ -188,13 +188,13 @@ mod tests {
 
     #[test]
     fn deals_that_leave_a_cell_without_values_speak_against_a_difference() {
-        // Of ten runs two of the first and three of the second know it.
+        // Of ten runs, two of the first variant and three of the second have a value.
         let mut values = known(&[1.0, 2.0]);
         values.extend([None; 3]);
         values.extend(known(&[8.0, 9.0, 10.0]));
         values.extend([None; 2]);
         let p = p_values(&[Dealt::new(&values, 0.0, 1.0)], 5, 10, 1000, 1).p[0];
-        // 52 of the 252 deals leave a cell none or one of the five.
+        // 52 of the 252 permutations leave a variant at most one of the five values.
         assert!(p > 52.0 / 252.0, "{p}");
     }
 

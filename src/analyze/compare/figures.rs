@@ -1,4 +1,4 @@
-//! Every figure in every cell, and each cell against the first. The story of the tests, one pair of cells after the other.
+//! Summarises every metric per variant and tests each variant against the first.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +11,7 @@ use crate::analyze::compare::together::{adjusted, can_be_shown, cost, runs_neede
 use crate::analyze::compare::welch::Welch;
 use crate::analyze::compare::{Options, SIGNIFICANCE, seconds};
 
-/// A cell with the runs that can be used, in the order of the sequence.
+/// A variant with its usable runs, in run order.
 #[derive(Clone, Debug)]
 pub(super) struct UsedCell<'a> {
     pub(super) name: &'a str,
@@ -19,7 +19,7 @@ pub(super) struct UsedCell<'a> {
 }
 
 impl UsedCell<'_> {
-    /// A figure by run.
+    /// A metric's value in each run.
     pub(super) fn values(&self, name: &FigureName) -> Vec<Option<f64>> {
         self.runs.iter().map(|run| run.figures.iter().find(|figure| figure.name == *name)?.value).collect()
     }
@@ -28,26 +28,26 @@ impl UsedCell<'_> {
 /// A difference that can be tested.
 struct Test {
     figure: usize,
-    /// Which of the figure's differences.
+    /// The index among the metric's differences.
     pair: usize,
     welch: Welch,
     is_main: bool,
 }
 
-/// What was asked, and what came of it.
+/// The results of all tests.
 pub(super) struct Asked {
-    /// All figures, the main ones first.
+    /// All metrics, main metrics first.
     pub(super) figures: Vec<FigureFinding>,
-    /// How many questions were asked.
+    /// The number of tests.
     pub(super) tests: usize,
-    /// How runs were dealt out anew; `None`: they were not.
+    /// `None` if no permutation test was run.
     pub(super) deals: Option<Deals>,
 }
 
-/// Asks for every figure and pair of cells.
+/// Tests every metric for every pair of variants.
 pub(super) fn figures(cells: &[UsedCell<'_>], basis: Basis, options: Options) -> Asked {
     let names = names(cells);
-    // Of single runs, two values that agree say nothing of their seconds.
+    // With single runs, equal values do not imply equal per-second series, so metrics are not merged.
     let asked = if basis == Basis::Runs { once(cells, names) } else { names.into_iter().map(Once::alone).collect() };
     let mut figures: Vec<FigureFinding> = asked.into_iter().map(|once| of_cells(cells, once)).collect();
     let mut tests = Vec::new();
@@ -79,7 +79,7 @@ pub(super) fn figures(cells: &[UsedCell<'_>], basis: Basis, options: Options) ->
     Asked { figures, tests: tests.len(), deals }
 }
 
-/// What each run calls its figures: in the order of the first run that has one, the main ones first.
+/// The metrics of all runs: main metrics first, then in order of first appearance.
 fn names<'a>(cells: &[UsedCell<'a>]) -> Vec<&'a RunFigure> {
     let mut seen = BTreeMap::new();
     for figure in cells.iter().flat_map(|cell| &cell.runs).flat_map(|run| &run.figures) {
@@ -110,7 +110,7 @@ fn of_cells(cells: &[UsedCell<'_>], Once { figure, also }: Once<'_>) -> FigureFi
     }
 }
 
-/// A test, or why there is none.
+/// A test, or the reason why none is possible.
 type Tested = Result<Welch, Judgement>;
 
 fn of_runs(first: &UsedCell<'_>, second: &UsedCell<'_>, figure: &FigureFinding, pairs: usize) -> Tested {
@@ -135,19 +135,19 @@ fn of_runs(first: &UsedCell<'_>, second: &UsedCell<'_>, figure: &FigureFinding, 
     Ok(Welch::of_runs([one, other], &observations))
 }
 
-/// Why nothing is asked, if one of two cells knows the figure in fewer than half of its runs; of (known, all), the worse one.
+/// Rejects the test if a variant has the metric in fewer than half of its runs. Takes (known, total) counts and reports the worse one.
 fn known_in_few(cells: [(usize, usize); 2]) -> Option<Judgement> {
     let few = cells.into_iter().filter(|(known, of)| 2 * known < *of);
     let worst = few.min_by(|(known, of), (other_known, other_of)| (known * other_of).cmp(&(other_known * of)));
     worst.map(|(known, of)| Judgement::KnownInFewRuns { known, of })
 }
 
-/// Place in the sequence and value of the runs in which the figure is known.
+/// The position and value of each run in which the metric is known.
 fn in_sequence(cell: &UsedCell<'_>, name: &FigureName) -> Vec<(u32, f64)> {
     cell.runs.iter().zip(cell.values(name)).filter_map(|(run, value)| Some((run.order, value?))).collect()
 }
 
-/// Whether all values of the one lie above all of the other.
+/// Whether the two ranges of values do not overlap.
 fn are_apart(one: &[f64], other: &[f64]) -> bool {
     let ends = |values: &[f64]| values.iter().fold((f64::INFINITY, f64::NEG_INFINITY), |(min, max), v| (min.min(*v), max.max(*v)));
     let ((one_min, one_max), (other_min, other_max)) = (ends(one), ends(other));
@@ -163,7 +163,7 @@ fn of_seconds(first: &UsedCell<'_>, second: &UsedCell<'_>, figure: &FigureFindin
     welch.ok_or(Judgement::OneRunEach)
 }
 
-/// A difference before it is judged with all others.
+/// A difference before the multiple-comparison correction.
 fn started(cell: &str, basis: Basis, figure: &FigureFinding, pair: usize, tested: Tested) -> (DifferenceFinding, Option<Welch>) {
     let means = figure.cells[0].mean.zip(figure.cells[pair].mean);
     let welch = tested.ok();
@@ -184,7 +184,7 @@ fn difference_of<'a>(figures: &'a mut [FigureFinding], test: &Test) -> &'a mut D
     &mut figures[test.figure].differences[test.pair]
 }
 
-/// The second opinion, asked for only where the first has found something.
+/// Runs the permutation test, only for pairs in which the t-test found a difference.
 fn exchange(cells: &[UsedCell<'_>], figures: &mut [FigureFinding], tests: &[Test], options: Options) -> Option<Deals> {
     let pairs = cells.len().saturating_sub(1);
     let mut most: Option<Deals> = None;
@@ -200,7 +200,7 @@ fn exchange(cells: &[UsedCell<'_>], figures: &mut [FigureFinding], tests: &[Test
         let deals = Deals { ways: ways(first, second), looked_at: answer.deals, p_min: (float(pairs) / answer.deals).min(1.0) };
         most = most.filter(|most| most.ways >= deals.ways).or(Some(deals));
         for (test, p) in of_pair.into_iter().zip(answer.p) {
-            // Each pair is dealt by itself: the chance of being wrong adds up over pairs.
+            // Pairs are permuted separately, so apply a Bonferroni correction over the pairs.
             difference_of(figures, test).p_permutation = Some((p * float(pairs)).min(1.0));
         }
     }
@@ -215,7 +215,7 @@ fn dealt(first: &UsedCell<'_>, second: &UsedCell<'_>, figure: &FigureFinding) ->
     Dealt::new(&values, floor, if figure.is_main { 1.0 } else { OTHER_SHARE })
 }
 
-/// Both opinions must agree that there is a difference; of seconds there is only one.
+/// Both the t-test and the permutation test must be significant. A comparison of seconds has only the t-test.
 fn judged(difference: &DifferenceFinding, smallest_detectable: f64) -> Judgement {
     let is_shown = |p: Option<f64>| p.is_some_and(|p| p <= SIGNIFICANCE);
     let by_exchange = difference.basis == Basis::Seconds || is_shown(difference.p_permutation);

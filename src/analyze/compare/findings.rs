@@ -1,4 +1,4 @@
-//! What a comparison says, as plain values: the tables show them, `compare.json` holds them.
+//! The results of a comparison as plain values, for the tables and `compare.json`.
 //!
 //! Field names are an interface: `docs/compare.md` lists them.
 
@@ -13,30 +13,30 @@ use crate::model::Unit;
 /// All findings of a comparison.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct ComparisonFindings {
-    /// What was found, in sentences, the most important first.
+    /// The findings in sentences, most important first.
     pub summary: Vec<String>,
-    /// Why figures may not be comparable, and whether the machine drifted.
+    /// Why metrics may not be comparable, and whether the machine drifted.
     pub warnings: Vec<String>,
-    /// What the differences rest on.
+    /// What counts as one observation.
     pub basis: Basis,
-    /// Chance that any difference at all is claimed where there is none.
+    /// The family-wise error rate: the probability of reporting any difference when there is none.
     pub significance: f64,
-    /// How many questions (figure and pair of cells) were asked together.
+    /// The number of tests (one per metric and pair of variants) in the multiple-comparison correction.
     pub tests: usize,
-    /// How many ways of dealing the runs out anew were looked at; `None`: nobody had to.
+    /// The size of the permutation test. `None` if none was needed.
     pub deals: Option<Deals>,
-    /// Runs of each cell that find a difference of two standard deviations of a main figure in 95 of 100 comparisons; `None`: no main
-    /// figure of runs was compared.
+    /// The runs per variant needed to detect a difference of two standard deviations in a main metric with 95 % power. `None` if no main
+    /// metric was compared across runs.
     pub runs_suggested: Option<usize>,
-    /// Cells in their order, the baseline first; no controls.
+    /// The variants in order, baseline first, without controls.
     pub cells: Vec<CellFinding>,
-    /// All runs, in the order of the sequence.
+    /// All runs, in the order in which they ran.
     pub runs: Vec<RunFinding>,
-    /// Whether runs of the cells alternate, so that drift of the machine meets all of them.
+    /// Whether the variants' runs alternate, so that machine drift affects them all equally.
     pub is_interleaved: bool,
-    /// What drifted; empty also if nobody could tell.
+    /// The metrics that drifted. Also empty if there were too few runs to test.
     pub drift: Vec<DriftFinding>,
-    /// Figures in the order of the runs, the main ones first.
+    /// The metrics in the order in which the runs list them, main metrics first.
     pub figures: Vec<FigureFinding>,
 }
 
@@ -46,161 +46,160 @@ impl ComparisonFindings {
         self.figures.iter().find(|figure| figure.is_called(|name| name.metric == metric && name.window == window && name.group.is_none()))
     }
 
-    /// Whether any cell has a run that can be used.
+    /// Whether any variant has a usable run.
     #[must_use]
     pub fn has_usable_runs(&self) -> bool {
         self.cells.iter().any(|cell| cell.runs > 0)
     }
 }
 
-/// Ways of dealing the runs of two cells out anew, of the pair with the most of them.
+/// The size of the permutation test for the pair of variants with the most permutations.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
 pub struct Deals {
-    /// How many there are.
+    /// The number of possible permutations.
     pub ways: f64,
-    /// How many were looked at: all of them, or so many random ones.
+    /// The number evaluated: all of them, or a random sample.
     pub looked_at: f64,
-    /// No probability by dealing out can be below this, however far cells are apart.
+    /// The smallest p-value that the test can give, however large the difference.
     pub p_min: f64,
 }
 
-/// What is taken as one observation.
+/// What counts as one observation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Basis {
-    /// A run: what differs between cells is set against what differs between runs.
+    /// A run: the difference between variants is compared with the variation between runs.
     Runs,
-    /// A second, since there is one run in each cell: what differs from run to run is not seen.
+    /// A second, because each variant has only one run. Run-to-run variation is not measured.
     Seconds,
 }
 
-/// One run and where it belongs.
+/// One run and its role in the comparison.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct RunFinding {
-    /// Its place in the sequence, from 1.
+    /// Its position in the sequence of runs, from 1.
     pub order: u32,
-    /// Its folder.
+    /// The name of its directory.
     pub name: String,
-    /// Its cell.
+    /// The name of its variant.
     pub cell: String,
-    /// Whether it is a control, which is in no cell's figures.
+    /// Whether it is a control run. Controls do not contribute to any variant's metrics.
     pub is_control: bool,
     /// Start of its baseline, RFC 3339 in UTC.
     pub started_at: String,
     /// Its verdict.
     pub verdict: Verdict,
-    /// Why it is left out of all figures; `None`: it is used.
+    /// Why it is excluded from all metrics. `None` if it is used.
     pub left_out: Option<String>,
 }
 
-/// One cell.
+/// The runs and settings of one variant.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct CellFinding {
-    /// Its name.
+    /// The variant's name.
     pub name: String,
-    /// What was varied, and its values here.
+    /// The varied keys and their values in this variant.
     pub settings: Vec<(String, String)>,
-    /// Runs whose figures are used.
+    /// The number of usable runs.
     pub runs: usize,
-    /// Those that are not, and why.
+    /// The excluded runs, with reasons.
     pub left_out: Vec<LeftOutRun>,
-    /// All its runs by verdict.
+    /// The number of runs with each verdict.
     pub verdicts: BTreeMap<String, usize>,
     /// Latency by percentile: the median over its runs.
     pub latencies: Vec<CellLatency>,
 }
 
-/// A run without figures that could be believed.
+/// A run whose metrics cannot be trusted.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct LeftOutRun {
-    /// Its folder.
+    /// The name of its directory.
     pub name: String,
     /// Its verdict.
     pub verdict: Verdict,
-    /// Why it is left out: its verdict, UNKNOWN or INTERRUPTED; or the step that was not what the plan wanted.
+    /// Why it is excluded: an UNKNOWN or INTERRUPTED verdict, or a step that did not have the planned effect.
     pub why: String,
 }
 
-/// Latency of one cell by percentile.
+/// One variant's latency by percentile.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct CellLatency {
-    /// Of which group and window.
+    /// The group and window that it covers.
     pub name: FigureName,
-    /// Percentile, then the median, the least and the greatest over the runs, in milliseconds.
+    /// The percentile, then the median, minimum and maximum over the runs, in milliseconds.
     pub points: Vec<[f64; 4]>,
 }
 
-/// One figure in all cells.
+/// One metric across all variants.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct FigureFinding {
-    /// Its name.
+    /// The metric, group and window.
     pub name: FigureName,
-    /// Further names: figures with the same values in all runs are one question, and stand here once.
+    /// Aliases: metrics with identical values in all runs are tested and listed once.
     pub also: Vec<FigureName>,
-    /// What its values count.
+    /// The unit of its values.
     pub unit: Unit,
-    /// Whether it is one of those that are asked about first.
+    /// Whether it is a main metric, which has more weight in the tests.
     pub is_main: bool,
-    /// What it is, in a few words.
+    /// A short description.
     pub about: String,
-    /// In the order of the cells.
+    /// Its statistics in each variant, in order.
     pub cells: Vec<CellFigure>,
-    /// Each cell but the first against the first, in the order of the cells.
+    /// Each later variant compared with the first, in order.
     pub differences: Vec<DifferenceFinding>,
-    /// How drift was seen in it; empty also if it is no main figure, or nobody could tell.
+    /// The drift detected. Also empty for a secondary metric, or with too few runs to test.
     pub drift: Vec<Drift>,
 }
 
 impl FigureFinding {
-    /// Whether this is one of its names.
+    /// Whether its name or one of its aliases matches.
     #[must_use]
     pub fn is_called(&self, is_it: impl Fn(&FigureName) -> bool) -> bool {
         is_it(&self.name) || self.also.iter().any(is_it)
     }
 }
 
-/// One figure in one cell.
+/// The statistics of one metric in one variant.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 pub struct CellFigure {
     /// Runs in which it is known.
     pub runs: usize,
     /// Runs in which it is unknown.
     pub unknown: usize,
-    /// Median over runs; `None` without any, as all below.
+    /// Median over runs. This and the following are `None` without values.
     pub median: Option<f64>,
     /// Mean over runs.
     pub mean: Option<f64>,
-    /// Standard deviation over runs; `None` also with a single one.
+    /// Standard deviation over runs. Also `None` with a single value.
     pub standard_deviation: Option<f64>,
-    /// The least.
+    /// Minimum over runs.
     pub min: Option<f64>,
-    /// The greatest.
+    /// Maximum over runs.
     pub max: Option<f64>,
-    /// Where the cell's true middle lies.
+    /// Confidence interval of the median or mean.
     pub interval: Option<Interval>,
-    /// By how much the straight line through its values rises from the cell's first run to its last, whether that is chance or not; `None`
-    /// with fewer than three.
+    /// The fitted linear change from the variant's first run to its last, significant or not. `None` with fewer than three values.
     pub trend: Option<f64>,
     /// Values in the order of the runs.
     pub values: Vec<f64>,
 }
 
-/// Where a true value lies, with 99 % confidence.
+/// A 99 % confidence interval.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
 pub struct Interval {
-    /// Of what.
+    /// The statistic that it estimates.
     pub of: Middle,
-    /// Not below.
+    /// The lower bound.
     pub low: f64,
-    /// Not above.
+    /// The upper bound.
     pub high: f64,
 }
 
-/// Which middle of a cell's values.
+/// The statistic that a confidence interval estimates.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Middle {
-    /// The median, between two of the values; needs eight.
+    /// The median, bounded by two order statistics. Needs at least eight values.
     Median,
     /// The mean, by Student's t.
     Mean,
@@ -208,96 +207,97 @@ pub enum Middle {
     Difference,
 }
 
-/// One figure in one cell, against the baseline cell.
+/// One metric in one variant, compared with the baseline variant.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct DifferenceFinding {
-    /// The cell's name.
+    /// The variant's name.
     pub cell: String,
-    /// What an observation is.
+    /// What counts as one observation.
     pub basis: Basis,
-    /// Mean of the cell minus mean of the baseline cell; `None`: one of them is unknown.
+    /// The variant's mean minus the baseline's. `None` if either is unknown.
     pub difference: Option<f64>,
-    /// Where the true difference lies, for this figure alone; `None`: too few observations.
+    /// The unadjusted confidence interval of the difference. `None` with too few observations.
     pub interval: Option<Interval>,
-    /// Probability of such a difference by chance, for this figure alone.
+    /// The unadjusted p-value.
     pub p: Option<f64>,
-    /// The same, respecting all questions that were asked (Holm).
+    /// The p-value adjusted for all tests (Holm).
     pub p_adjusted: Option<f64>,
-    /// The same by exchanging runs between the cells (Westfall and Young); `None`: the other did not ask for it, or seconds are compared.
+    /// The permutation test's p-value (Westfall and Young). `None` if the t-test found no difference for this pair, or seconds are
+    /// compared.
     pub p_permutation: Option<f64>,
-    /// What may be said.
+    /// The conclusion of the tests.
     pub judgement: Judgement,
 }
 
-/// What may be said of a difference.
+/// The conclusion about a difference.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
 #[serde(rename_all = "kebab-case", tag = "is")]
 pub enum Judgement {
-    /// There is one.
+    /// The difference is significant.
     Difference,
-    /// None is shown, which does not mean that there is none.
+    /// The difference is not significant, which does not prove that there is none.
     NoDifferenceShown {
-        /// A difference of so much would have been seen in 95 of 100 comparisons like this one.
+        /// The smallest difference that this comparison would detect with 95 % power.
         smallest_detectable: f64,
     },
-    /// Whatever the values, so few runs cannot show a difference.
+    /// There are too few runs for any difference to be significant.
     TooFewRuns {
-        /// So many in each of the two cells could.
+        /// The runs needed in each of the two variants.
         needed: usize,
-        /// Whether all values of one cell lie above all of the other.
+        /// Whether all values of one variant lie above all values of the other.
         is_apart: bool,
     },
-    /// One run in each cell, and no seconds to look into.
+    /// Each variant has one run, and there is no per-second series to compare.
     OneRunEach,
-    /// All runs of both cells have the very same value.
+    /// All runs of both variants have exactly the same value.
     SameInEveryRun,
-    /// In one of the cells nothing was measured.
+    /// One of the variants has no value.
     NotMeasured,
-    /// In one of the cells it is unknown in more than half of the runs: whatever the others have, they need not be like those.
+    /// The metric is unknown in more than half of one variant's runs, so the known values may not be representative.
     KnownInFewRuns {
-        /// Runs of that cell in which it is known.
+        /// That variant's runs in which the metric is known.
         known: usize,
-        /// Runs of that cell that are used.
+        /// That variant's usable runs.
         of: usize,
     },
 }
 
-/// A figure that changed while the comparison went on, whatever the setting.
+/// A metric that changed during the comparison, independently of the setting.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct DriftFinding {
-    /// Its name.
+    /// The metric, group and window.
     pub name: FigureName,
-    /// What its values count.
+    /// The unit of its values.
     pub unit: Unit,
-    /// How it was seen.
+    /// How the drift was detected.
     pub seen: Drift,
 }
 
-/// How drift was seen.
+/// How drift was detected.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[serde(rename_all = "kebab-case", tag = "by")]
 pub enum Drift {
-    /// A control does not fit among the runs of the first cell.
+    /// A control run is an outlier among the first variant's runs.
     Control {
-        /// The control's folder.
+        /// The name of the control's directory.
         run: String,
-        /// Its place in the sequence.
+        /// Its position in the sequence of runs.
         order: u32,
-        /// Its value.
+        /// The control's value.
         value: f64,
-        /// Mean of the first cell's runs.
+        /// The mean of the first variant's runs.
         mean: f64,
     },
-    /// Values rise or fall with the place in the sequence.
+    /// Values rise or fall over the sequence of runs.
     Trend {
-        /// From the first run to the last.
+        /// The change from the first run to the last.
         change: f64,
     },
-    /// Values of one cell rise or fall so, and those of all cells together do not.
+    /// One variant has a trend, but there is no trend common to all variants.
     TrendOfCell {
-        /// The cell's name.
+        /// The variant's name.
         cell: String,
-        /// From the cell's first run to its last.
+        /// The change from the variant's first run to its last.
         change: f64,
     },
 }

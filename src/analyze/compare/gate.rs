@@ -38,7 +38,7 @@ pub(crate) struct Tolerance {
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Amount {
-    /// Of the baseline's mean.
+    /// A fraction of the baseline's mean.
     Share(f64),
     /// In the metric's unit.
     Fixed(f64),
@@ -68,15 +68,15 @@ impl Tolerance {
     }
 }
 
-/// What the runs of one variant or application have shown.
+/// The results of one variant's or application's runs.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Subject {
     pub(crate) name: String,
     /// Losses, hangs, crashes and client bugs of any run: a key that is the same in every run, and a description.
     pub(crate) problems: BTreeMap<String, String>,
-    /// Why a lack of problems proves nothing.
+    /// Reasons why the absence of problems proves nothing.
     pub(crate) doubts: Vec<String>,
-    /// By metric and scope, such as a group or a fault: the value of each usable run that knows it.
+    /// Each usable run's value, by metric and scope (such as a group or a fault).
     pub(crate) values: BTreeMap<(&'static str, String), Vec<f64>>,
 }
 
@@ -147,7 +147,7 @@ impl Gate {
         }
     }
 
-    /// Each with its label, the worst first.
+    /// The findings with their labels, most severe first.
     pub(crate) fn lines(&self) -> impl Iterator<Item = (&'static str, &String)> {
         let lists = [("worse", &self.regressions), ("unknown", &self.unknown), ("note", &self.notes)];
         lists.into_iter().flat_map(|(label, list)| list.iter().map(move |line| (label, line)))

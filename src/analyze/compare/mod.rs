@@ -1,27 +1,22 @@
-//! Whether runs with different settings differ, and whether that may be believed.
+//! Tests whether runs with different settings differ significantly.
 //!
-//! Pure: takes runs as values ([`model`]), gives values ([`findings`]). Reads no folders and starts no runs: whoever carries out a
-//! comparison does, and `report` shows what was found.
+//! Pure: takes runs as values ([`model`]) and returns [`findings`]. The caller starts or loads the runs, and `report` renders the results.
 //!
-//! The argument, in short (docs/compare.md has it in plain words):
+//! The method (see also docs/compare.md):
 //!
-//! * **A run is one observation.** Thousands of records within a run share one cluster and one moment; what differs from run to run is the
-//!   noise that a setting's effect must be told from. Cells' means over runs are set against each other by Welch's t (`welch`), since
-//!   nothing says that cells scatter alike.
-//! * **Order counts.** Runs that follow each other are alike. The variance is widened by what the lag-1 correlation of the residuals makes
-//!   of the order (`order`): by nothing if cells alternate, by much if all runs of one cell came first.
-//! * **Agreement is not certainty.** Five runs that agree to the digit are known to that digit and no better: the variance has a floor
-//!   (`sample`).
-//! * **No distribution is believed in.** Outages are 9 s or 13 s and nothing between: by chance all runs of a cell may have the same one of
-//!   both, and t, with no variance to speak of, would be certain. So each difference must also stand out among all ways of dealing the same
-//!   runs out to the cells (`exchange`). This is why few runs can show nothing: with n each, two of the C(2n, n) deals look as
-//!   good as the one that happened.
-//! * **Many questions.** t respects all of them by Holm's procedure (`together`), the deals by the greatest t of any figure in each deal. A
-//!   difference is claimed if both stay within 1 %, so that a whole comparison of equal settings claims any at all in at most one of
-//!   100 cases.
-//! * **One question once.** Figures with the same values in all runs are one, whatever they are called (`alike`).
-//! * **None shown is not none.** With each goes the difference that would have been seen in 95 of 100 comparisons with this noise, these
-//!   runs and these questions (`student`), by a margin for what it takes both to agree (`together`).
+//! * **A run is one observation.** Records within a run share one cluster and one moment, so the noise is the variation between runs.
+//!   Variant means are compared by Welch's t-test (`welch`), which does not assume equal variances.
+//! * **Order matters.** Consecutive runs are correlated. The variance is inflated according to the lag-1 correlation of the residuals
+//!   (`order`): not at all if variants alternate, and strongly if all runs of one variant came first.
+//! * **The variance has a floor** (`sample`). Identical values are known only to the resolution of the measurement.
+//! * **No distribution is assumed.** If outages last either 9 s or 13 s, all runs of a variant may agree by chance, and t would be extreme.
+//!   Each difference must therefore also pass a permutation test (`permutation`). This is why few runs cannot be significant: with n each,
+//!   two of the C(2n, n) permutations are as extreme as the observed one.
+//! * **Multiple comparisons are corrected**: by Holm's procedure for the t-tests (`multiplicity`), and by the maximum t over all metrics
+//!   for the permutation test. Both must be significant at 1 %, so at most 1 in 100 comparisons of equal settings reports any difference.
+//! * **Identical metrics are tested once** (`duplicates`).
+//! * **Not significant does not mean equal.** Each such result states the difference that would be detected with 95 % power (`student`),
+//!   with a margin for needing both tests to agree (`multiplicity`).
 
 mod alike;
 mod checks;
@@ -53,22 +48,22 @@ use crate::analyze::compare::model::{CellRuns, FigureName, LatencyPoints, RunFig
 use crate::analyze::compare::sample::{float, median};
 use crate::analyze::compare::together::{can_be_shown, cost};
 
-/// Chance that a comparison claims any difference where there is none.
+/// The probability that a comparison reports any difference when there is none.
 pub const SIGNIFICANCE: f64 = 0.01;
 
-/// Widening of a difference's variance by drift above which cells count as one after the other; 1 if order made no difference.
+/// If drift would inflate a difference's variance by more than this factor, the variants do not count as interleaved.
 const EXPOSURE_MAX: f64 = 1.2;
 
-/// No comparison is asked to have more runs of a cell.
+/// The most runs per variant that are ever suggested.
 const RUNS_MAX: usize = 1_000;
 
-/// What a comparison takes besides runs.
+/// The settings of the permutation test.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Options {
-    /// Of the random deals; the same seed gives the same findings.
+    /// Seeds the random permutations. The same seed gives the same findings.
     pub seed: u64,
-    /// Ways of dealing runs out to two cells that are looked at: all, if they are no more than that, else so many random ones; more where
-    /// many cells share the chance of being wrong.
+    /// The most permutations evaluated per pair of variants; beyond it, a random sample is used. The limit is raised if there are many
+    /// pairs.
     pub permutations: u32,
 }
 
@@ -78,7 +73,7 @@ impl Default for Options {
     }
 }
 
-/// Sets each cell against the first. Without cells, or without usable runs, nothing is found and nothing fails.
+/// Compares each variant with the first. Without variants or usable runs, it finds nothing and does not fail.
 #[must_use]
 pub fn compare(cells: &[CellRuns], options: Options) -> ComparisonFindings {
     let (mut controls, mut used) = (UsedCell { name: "", runs: Vec::new() }, Vec::new());
@@ -119,8 +114,8 @@ pub fn compare(cells: &[CellRuns], options: Options) -> ComparisonFindings {
     found
 }
 
-/// Runs of each cell that find a difference of two standard deviations in 95 of 100 comparisons, if so many questions of equal weight are
-/// asked, over so many pairs of cells.
+/// The runs per variant needed to detect a difference of two standard deviations with 95 % power, given `tests` equally weighted tests over
+/// `pairs` pairs of variants.
 #[must_use]
 pub fn runs_needed(tests: f64, pairs: usize) -> usize {
     let finds = |runs: &usize| can_be_shown(SIGNIFICANCE, [*runs; 2], pairs) && detectable_by(*runs, tests, pairs) <= 2.0;
@@ -137,13 +132,13 @@ pub(crate) fn runs_min(pairs: usize) -> usize {
     together::runs_needed(SIGNIFICANCE, pairs)
 }
 
-/// The same difference that so many runs of each cell find, in standard deviations.
+/// The difference, in standard deviations, that `runs` runs per variant detect with 95 % power.
 fn detectable_by(runs: usize, tests: f64, pairs: usize) -> f64 {
     let errors = student::detectable(SIGNIFICANCE / tests.max(1.0), 2.0 * (float(runs) - 1.0));
     cost(SIGNIFICANCE, [runs; 2], pairs) * errors * (2.0 / float(runs)).sqrt()
 }
 
-/// For as many questions as were asked of main figures, or would have been with more runs.
+/// The suggested runs per variant, counting the tests that were run or would be with more runs.
 fn suggested(basis: Basis, figures: &[FigureFinding]) -> Option<usize> {
     let is_asked = |difference: &&DifferenceFinding| {
         matches!(difference.judgement, Judgement::Difference | Judgement::NoDifferenceShown { .. } | Judgement::TooFewRuns { .. })
@@ -158,7 +153,7 @@ fn suggested(basis: Basis, figures: &[FigureFinding]) -> Option<usize> {
     (basis == Basis::Runs && main > 0).then(|| runs_needed(share * float(main), pairs))
 }
 
-/// Whether drift would meet every cell as it meets the first.
+/// Whether drift would affect every variant as it affects the first.
 fn is_interleaved(used: &[UsedCell<'_>]) -> bool {
     let Some((first, others)) = used.split_first() else { return true };
     others.iter().filter(|cell| !cell.runs.is_empty() && !first.runs.is_empty()).all(|cell| {

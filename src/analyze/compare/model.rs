@@ -1,6 +1,6 @@
-//! What is compared: runs as values, each with its figures, gathered in cells. A cell is one setting; its runs are repeats of it.
+//! The input of a comparison: runs with their metrics, grouped into variants. A variant (`CellRuns`) is one setting and its repeated runs.
 //!
-//! Nothing is read or judged here. Filled by whoever carries out or finds the runs; read by [`compare`](super::compare) and by the tables.
+//! Filled in by the code that starts or loads the runs, and read by [`compare`](super::compare) and the tables.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -10,57 +10,57 @@ use serde::{Deserialize, Serialize};
 use crate::analyze::findings::Verdict;
 pub use crate::model::Unit;
 
-/// One setting and the runs made with it.
+/// A variant: one setting and its runs.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct CellRuns {
-    /// Short and unlike the others' names; of a control, the first cell's.
+    /// A short, unique name. Controls use the first variant's name.
     pub name: String,
-    /// Keys that were varied and their values in this cell, in the same order in every cell; empty if nobody knows.
+    /// The varied keys and their values, in the same order in every variant. Empty if unknown.
     pub settings: Vec<(String, String)>,
-    /// Whether these runs only repeat the first cell at the beginning and at the end, to show drift: they are in no cell's figures.
+    /// Whether these runs only repeat the first variant at the start and end to detect drift. They contribute to no variant's metrics.
     pub is_control: bool,
-    /// The runs, in any order; those without a usable verdict too, they are counted here.
+    /// The runs in any order, including those without a usable verdict.
     pub runs: Vec<RunFigures>,
 }
 
-/// One run as a comparison sees it.
+/// The metrics and metadata of one run.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct RunFigures {
-    /// The run's folder, by its last name.
+    /// The name of the run's directory.
     pub name: String,
-    /// Its place in the sequence of all runs that are compared, controls included; from 1.
+    /// Its position in the sequence of all compared runs, including controls, from 1.
     pub order: u32,
     /// Start of its baseline, RFC 3339 in UTC.
     pub started_at: String,
     /// SHA-256 of its plan.
     pub plan_sha256: String,
-    /// SHA-256 of its plan without the values that were varied; `None`: nobody knows what was.
+    /// SHA-256 of its plan without the varied values. `None` if it is unknown what was varied.
     pub common_plan_sha256: Option<String>,
     /// As in [`RunStarted`](crate::record::run::RunStarted).
     pub versions: BTreeMap<String, String>,
     /// As in [`RunStarted`](crate::record::run::RunStarted).
     pub machine: BTreeMap<String, String>,
-    /// UNKNOWN and INTERRUPTED runs are left out of all figures.
+    /// UNKNOWN and INTERRUPTED runs are excluded from all metrics.
     pub verdict: Verdict,
-    /// The first step that was not what the plan wanted, with what is wrong: what such a run suffered is not what it is compared by, and it
-    /// is left out of all figures too. `None`: every step was done and seen.
+    /// The first step that did not have the planned effect, and why. Such a run had a different fault, so it is excluded too. `None` if
+    /// every step was confirmed.
     pub unconfirmed: Option<String>,
-    /// Every figure, the most telling first; each name once.
+    /// Every metric, most important first. Names are unique.
     pub figures: Vec<RunFigure>,
-    /// Figures second by second, for runs that stand alone in their cell; may be empty.
+    /// Per-second series, used when a variant has a single run. May be empty.
     pub series: Vec<RunSeries>,
-    /// Latency by percentile, to be drawn; may be empty.
+    /// Latency by percentile, for charts. May be empty.
     pub latencies: Vec<LatencyPoints>,
 }
 
-/// What a figure is called: the same in every run.
+/// Identifies a metric across runs.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct FigureName {
     /// Such as `outage.max`.
     pub metric: String,
-    /// Of which group; `None`: over all.
+    /// The group, or `None` for all groups.
     pub group: Option<String>,
-    /// Over which part of the run, such as `baseline` or `step 2`.
+    /// The part of the run, such as `baseline` or `step 2`.
     pub window: String,
 }
 
@@ -77,8 +77,8 @@ impl fmt::Display for FigureName {
     }
 }
 
-/// Figures that are asked about first, by the windows in which they are: what a change costs in outages and records, what it costs in
-/// latency, and what being told of it costs in requests and CPU.
+/// The main metrics and their windows: the cost of a change in outages, records and latency, and the cost of metadata refreshes in requests
+/// and CPU.
 const MAIN: [(&str, &[&str]); 21] = [
     ("outage.max", &["steps"]),
     ("outage.median", &["steps"]),
@@ -104,13 +104,13 @@ const MAIN: [(&str, &[&str]); 21] = [
 ];
 
 impl FigureName {
-    /// Whether it is one of those that are asked about first; always over all groups.
+    /// Whether it is a main metric. Those always cover all groups.
     #[must_use]
     pub fn is_main(&self) -> bool {
         self.main_place().is_some()
     }
 
-    /// Its place among those that are asked about first; `None`: it is none of them.
+    /// Its position among the main metrics, if it is one.
     #[must_use]
     pub fn main_place(&self) -> Option<usize> {
         let is_it = |(metric, windows): &(&str, &[&str])| *metric == self.metric && windows.contains(&self.window.as_str());
@@ -118,27 +118,27 @@ impl FigureName {
     }
 }
 
-/// A figure of one run.
+/// One metric of one run.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct RunFigure {
-    /// Its name.
+    /// The metric, group and window.
     pub name: FigureName,
-    /// What its value counts.
+    /// The unit of its value.
     pub unit: Unit,
-    /// Its value, finite; `None`: unknown, or there was nothing to measure.
+    /// A finite value. `None` if it is unknown or there was nothing to measure.
     pub value: Option<f64>,
-    /// Whether it is one of those that are asked about first.
+    /// Whether it is a main metric.
     pub is_main: bool,
-    /// What it is, in a few words.
+    /// A short description.
     pub about: String,
 }
 
-/// A figure of each second, the seconds in order without a gap.
+/// A metric's value in each of a series of consecutive seconds.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct RunSeries {
-    /// Its name.
+    /// The metric, group and window.
     pub name: FigureName,
-    /// What its values count.
+    /// The unit of its values.
     pub unit: Unit,
     /// One value per second, finite.
     pub seconds: Vec<f64>,
@@ -149,7 +149,7 @@ pub struct RunSeries {
 pub struct LatencyPoints {
     /// Such as `latency`, with group and window.
     pub name: FigureName,
-    /// Percentiles, such as 99.9, rising, with the latency in milliseconds; the same percentiles in every run.
+    /// Ascending percentiles, such as 99.9, with the latency in milliseconds. Every run has the same percentiles.
     pub points: Vec<(f64, f64)>,
 }
 

@@ -1,49 +1,48 @@
-//! What the order of observations does to a mean or a difference of means, if neighbours resemble each other.
+//! Corrects the variance of a mean, or of a difference of means, for serial correlation.
 //!
-//! A machine that grows warm, a cluster that ages: values drift, and neighbours in the sequence are more alike than others. The model is a
-//! first-order autoregression, correlation `rho^distance`. It changes two things. The residuals scatter less than the process does, since
-//! the cells' own means have taken part of the drift; and the estimate scatters by what its weights make of the correlation: more if all
-//! runs of one cell come first, less if cells alternate. Both follow exactly from `rho`, the weights and the order, by sums over a small
-//! matrix. `rho` itself is chosen so that residuals of this very design would be expected to have the lag-1 correlation that was seen,
-//! which removes the well-known bias of that estimate in short sequences.
+//! Values drift as a machine warms up or a cluster ages. The model is a first-order autoregression with correlation `rho^distance`. It has
+//! two effects. The residuals understate the variance, because the variant means absorb part of the drift. The variance of the estimate
+//! also changes: it grows if all runs of one variant come first, and shrinks if variants alternate. Both follow exactly from `rho`, the
+//! weights and the order. `rho` is chosen so that the expected lag-1 correlation of this design's residuals equals the observed one, which
+//! removes the bias of that estimate in short sequences.
 
 use crate::analyze::compare::sample::float;
 
-/// Strongest correlation that is reckoned with: beyond it, no number of runs says anything.
+/// The strongest correlation considered. Beyond it, no number of runs is informative.
 const RHO_MAX: f64 = 0.95;
 
-/// Correlation by which the order of cells is judged before any value is looked at.
+/// The correlation assumed when an order of runs is assessed without their values.
 const RHO_TRIED: f64 = 0.5;
 
-/// Longest sequence that is looked at; of a longer one the order is not reckoned with (its observations are batches, which are few).
+/// Longer sequences are not corrected. Per-second series stay below this limit because they are batched.
 const LENGTH_MAX: usize = 400;
 
-/// By how much the variance of an estimate grows, and how many degrees of freedom its own estimate has.
+/// The factor by which an estimate's variance grows, and the degrees of freedom of that variance.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) struct Inflation {
-    /// At least 1: an order that helps is not relied upon.
+    /// At least 1: a favourable order is not relied upon.
     pub(super) factor: f64,
     pub(super) degrees: f64,
 }
 
-/// One observation in the order of the sequence.
+/// One observation in a sequence.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Place {
-    /// Which mean it belongs to.
+    /// The index of its variant.
     pub(super) cell: usize,
     /// Its weight in the estimate.
     pub(super) weight: f64,
-    /// Its value minus its cell's mean.
+    /// Its value minus its variant's mean.
     pub(super) residual: f64,
 }
 
-/// What the order of these observations does to the sum of weight times value.
+/// The inflation of the weighted sum of these observations, given their order.
 pub(super) fn inflation(places: &[Place]) -> Inflation {
     let design = Design::of(places);
     let degrees = design.degrees();
     let squares: f64 = places.iter().map(|place| place.residual.powi(2)).sum();
     let nothing = Inflation { factor: 1.0, degrees };
-    // Where cells alternate, correlation narrows the estimate, whatever it is.
+    // If variants alternate, any correlation only reduces the variance.
     if squares <= 0.0 || degrees <= 0.0 || places.len() > LENGTH_MAX || design.estimate(RHO_TRIED) <= 1.0 {
         return nothing;
     }
@@ -56,16 +55,16 @@ pub(super) fn inflation(places: &[Place]) -> Inflation {
     Inflation { factor: factor.max(1.0), degrees: design.degrees_at(rho).min(degrees) }
 }
 
-/// By how much the estimate's variance would widen in this order if neighbours were correlated by one half: below 1 if cells alternate.
+/// The factor on the estimate's variance in this order at a lag-1 correlation of 0.5. Below 1 if variants alternate.
 pub(super) fn exposure(cells: &[(usize, f64)]) -> f64 {
     let places: Vec<Place> = cells.iter().map(|(cell, weight)| Place { cell: *cell, weight: *weight, residual: 0.0 }).collect();
     Design::of(&places).estimate(RHO_TRIED)
 }
 
-/// Cells and weights in the order of the sequence.
+/// The variants and weights in run order.
 struct Design<'a> {
     places: &'a [Place],
-    /// Observations of each cell.
+    /// The number of observations per variant.
     counts: Vec<f64>,
 }
 
@@ -76,7 +75,7 @@ impl<'a> Design<'a> {
         Self { places, counts }
     }
 
-    /// Observations less means.
+    /// The number of observations minus the number of means.
     fn degrees(&self) -> f64 {
         float(self.places.len()) - float(self.counts.iter().filter(|count| **count > 0.0).count())
     }
@@ -93,7 +92,7 @@ impl<'a> Design<'a> {
         if independent > 0.0 { sum / independent } else { 1.0 }
     }
 
-    /// Covariances of the residuals for unit variance: `M R M`, with `M` taking the cells' means out.
+    /// Covariances of the residuals for unit variance: `M R M`, where `M` subtracts the variant means.
     fn covariances(&self, rho: f64) -> Vec<Vec<f64>> {
         let length = self.places.len();
         let mut matrix: Vec<Vec<f64>> = (0..length).map(|i| (0..length).map(|j| power(rho, i.abs_diff(j))).collect()).collect();
@@ -108,7 +107,7 @@ impl<'a> Design<'a> {
         matrix
     }
 
-    /// Takes the mean of each cell out.
+    /// Subtracts each variant's mean.
     fn centre(&self, values: &mut [f64]) {
         let mut sums = vec![0.0; self.counts.len()];
         values.iter().zip(self.places).for_each(|(value, place)| sums[place.cell] += value);

@@ -1,16 +1,14 @@
-//! Values of one figure in one cell, and what they say of themselves: middles, spread, and where the true middle lies.
-//!
-//! Cells are not set against each other here.
+//! Descriptive statistics and confidence intervals for one metric in one variant.
 
 use crate::analyze::compare::SIGNIFICANCE;
 use crate::analyze::compare::findings::{CellFigure, Interval, Middle};
 use crate::analyze::compare::student::two_sided_quantile;
 use crate::model::Unit;
 
-/// Histograms keep three digits, so that no figure is known more exactly than to its thousandth part.
+/// Histograms keep three significant digits, which limits the precision of every metric.
 const RELATIVE_RESOLUTION: f64 = 1e-3;
 
-/// A perfectly regular process still counts one more or less, by the phase at which the window opens: the most that its variance can be.
+/// Even a perfectly regular count varies by one, depending on the window's phase. This is the largest variance that can cause.
 const COUNT_VARIANCE: f64 = 0.25;
 
 /// Mean and variance of at least one value.
@@ -18,7 +16,7 @@ const COUNT_VARIANCE: f64 = 0.25;
 pub(super) struct Sample {
     pub(super) count: f64,
     pub(super) mean: f64,
-    /// Of a value, not of the mean; not below what the figure's resolution leaves open.
+    /// The variance of a value, not of the mean. Never below `variance_floor`.
     pub(super) variance: f64,
 }
 
@@ -39,14 +37,14 @@ impl Sample {
     }
 }
 
-/// Variance that a value of this size has by its resolution alone, even where all runs agree.
+/// The variance due to measurement resolution alone, which applies even if all runs agree.
 pub(super) fn variance_floor(unit: Unit, mean: f64) -> f64 {
     // Rounding to steps of r leaves an error spread evenly over r, whose variance is r squared over 12.
     let rounding = (RELATIVE_RESOLUTION * mean).powi(2) / 12.0;
     if unit == Unit::Count { rounding.max(COUNT_VARIANCE) } else { rounding }
 }
 
-/// What a cell's values say.
+/// Summarises one variant's values.
 pub(super) fn cell_figure(values: Vec<f64>, unknown: usize, unit: Unit) -> CellFigure {
     let Some(sample) = Sample::of(&values, unit) else { return CellFigure { unknown, ..CellFigure::default() } };
     let mut sorted = values.clone();
@@ -78,13 +76,13 @@ fn variance(values: &[f64], mean: f64) -> Option<f64> {
     (values.len() > 1).then(|| squares / (float(values.len()) - 1.0))
 }
 
-/// The middle one, or the mean of the two middle ones; `None` without values.
+/// `None` without values.
 pub(super) fn median(sorted: &[f64]) -> Option<f64> {
     let (low, high) = (sorted.get(sorted.len().checked_sub(1)? / 2)?, sorted.get(sorted.len() / 2)?);
     Some(f64::midpoint(*low, *high))
 }
 
-/// Between which two values the true median lies, whatever the distribution; `None` with so few values that not even the outermost will do.
+/// A distribution-free confidence interval of the median. `None` if even the extreme values do not reach the confidence level.
 fn median_interval(sorted: &[f64]) -> Option<Interval> {
     // Each value lies below the true median with probability 1/2: the number that does is binomial.
     let mut probability = 0.5_f64.powi(i32::try_from(sorted.len()).ok()?);
@@ -99,7 +97,7 @@ fn median_interval(sorted: &[f64]) -> Option<Interval> {
     Some(Interval { of: Middle::Median, low, high: *sorted.get(sorted.len() - ranks)? })
 }
 
-/// A number of runs or of figures.
+/// Converts a count of runs or metrics.
 #[allow(clippy::cast_precision_loss, reason = "numbers of runs and seconds stay far below 2^53")]
 pub(super) fn float(count: usize) -> f64 {
     count as f64
@@ -117,7 +115,8 @@ mod tests {
         let (of, low, high) = interval(&[11.0, 12.0, 13.0]).unwrap();
         // t = 9.925 with two degrees of freedom, standard error 1 / sqrt(3).
         assert!(of == Middle::Mean && (low - 6.270).abs() < 1e-3 && (high - 17.730).abs() < 1e-3, "{low} {high}");
-        // Of eight values the outermost hold the median in 127 of 128 cases; of eleven the second on either side would in 98.8 % only.
+        // With eight values, the extremes contain the median in 127 of 128 cases. With eleven, the next pair inwards would reach only 98.8
+        // %.
         assert_eq!(interval(&[8.0, 1.0, 2.0, 3.0, 7.0, 4.0, 5.0, 6.0]), Some((Middle::Median, 1.0, 8.0)));
         let eleven: Vec<f64> = (1..=11).map(f64::from).collect();
         assert_eq!(interval(&eleven), Some((Middle::Median, 1.0, 11.0)));

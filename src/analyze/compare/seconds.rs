@@ -1,21 +1,20 @@
-//! One run against another by their seconds: all that can be done where neither was repeated.
+//! Compares two single runs by their per-second values, which is the only option without repeats.
 //!
-//! Seconds of a run resemble each other, so that they are worth fewer observations than they are many. They are gathered into batches, and
-//! what correlation is left between batches is reckoned in as it is for runs. It can only be seen how much a run differs within itself;
-//! two runs with the same setting differ by more, which is why nothing that is found here is said of settings.
+//! The seconds of a run are correlated, so they are averaged into batches, and the remaining correlation is corrected as it is for runs.
+//! This measures only the variation within a run. Two runs with the same setting differ by more, so no result is attributed to a setting.
 
 use crate::analyze::compare::model::RunSeries;
 use crate::analyze::compare::order::{Place, inflation};
 use crate::analyze::compare::sample::{Sample, mean};
 use crate::analyze::compare::welch::Welch;
 
-/// With fewer seconds, their correlation cannot be known.
+/// With fewer seconds, the correlation cannot be estimated.
 const SECONDS_MIN: usize = 10;
 
-/// Batches that a series is cut into, if it has as many seconds.
+/// The target number of batches, if the series is long enough.
 const BATCHES: usize = 20;
 
-/// Second mean minus first; `None`: a series is too short.
+/// Tests the second mean minus the first. `None` if a series is too short.
 pub(super) fn welch(first: &RunSeries, second: &RunSeries) -> Option<Welch> {
     let [(from, first_variance, first_degrees), (to, second_variance, second_degrees)] = [known(first)?, known(second)?];
     Some(Welch::new(to - from, [first_variance, second_variance], [first_degrees, second_degrees]))
@@ -34,7 +33,7 @@ fn known(series: &RunSeries) -> Option<(f64, f64, f64)> {
     Some((sample.mean, sample.variance / sample.count * order.factor, order.degrees))
 }
 
-/// Means of stretches of equal length; seconds that are too few for one more stretch are left out at the beginning.
+/// The means of equally long batches. Leftover seconds are dropped from the start.
 fn batches(seconds: &[f64]) -> Vec<f64> {
     let length = (seconds.len() / BATCHES).max(1);
     seconds[seconds.len() % length..].chunks(length).filter_map(mean).collect()
