@@ -1,6 +1,6 @@
-//! Counts, sizes and lists as people read them. Used wherever they are shown; no times here.
+//! Formats counts, sizes and lists for display.
 
-/// A count with its thousands set apart: `1,234,567`.
+/// A count with thousands separators: `1,234,567`.
 #[must_use]
 pub fn grouped(count: u64) -> String {
     let digits = count.to_string();
@@ -56,7 +56,7 @@ pub(crate) fn hex(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
-/// One word for a POSIX shell.
+/// Quotes one word for a POSIX shell.
 pub(crate) fn shell_word(word: &str) -> String {
     let is_plain = word.chars().all(|character| character.is_ascii_alphanumeric() || "_-./=,".contains(character));
     if is_plain { word.to_owned() } else { format!("'{}'", word.replace('\'', r"'\''")) }

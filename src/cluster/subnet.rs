@@ -1,7 +1,6 @@
-//! The addresses of a run's network: each node has its own, by its id, so that it can leave the network and come back as itself. Pure.
+//! The addresses of a run's network. A node's address follows from its ID, so it is the same after a reconnect.
 //!
-//! Nodes have the lower half of the addresses; from the upper one the engine deals out to whatever else joins. Not here: how a network is
-//! made (`docker::network`).
+//! Nodes use the lower half of the subnet. The engine assigns the upper half to other containers.
 
 use std::fmt;
 use std::net::Ipv4Addr;
@@ -12,7 +11,6 @@ use crate::ids::BrokerId;
 /// A longer prefix leaves too few addresses for the nodes of a large cluster.
 const PREFIX_MAX: u32 = 24;
 
-/// Addresses of a network.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Subnet {
     base: u32,
@@ -25,14 +23,14 @@ impl Subnet {
         Ipv4Addr::from_bits(self.base + 1 + node.0.unsigned_abs())
     }
 
-    /// The upper half.
+    /// The upper half, for containers that are not nodes.
     pub(crate) fn of_others(self) -> Self {
         let prefix = self.prefix + 1;
         Self { base: self.base + (1 << (32 - prefix)), prefix }
     }
 }
 
-/// Reads `172.19.0.0/16`; what is no such text, or has too few addresses, is given back.
+/// Parses `172.19.0.0/16`. The error is the input, if that is malformed or has too few addresses.
 impl FromStr for Subnet {
     type Err = String;
 

@@ -10,7 +10,7 @@ use super::{ClusterError, RunId};
 use crate::kafka::properties::property_line;
 use crate::model::{ClusterConfig, NetworkMode};
 
-/// Where the nodes' files are uploaded to.
+/// The shell command that runs a main class with Kafka's class path.
 const RUN_CLASS: &str = "exec /opt/kafka/bin/kafka-run-class.sh";
 const KRAFT_ONLY: [&str; 4] = ["node.id", "process.roles", "controller.quorum.voters", "controller.listener.names"];
 

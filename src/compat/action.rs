@@ -21,24 +21,24 @@ pub struct Step {
 pub enum Action {
     /// SIGKILL.
     Kill {
-        /// Whom.
+        /// The node to kill.
         target: Target,
     },
     /// SIGTERM, then SIGKILL after the grace.
     Stop {
-        /// Whom.
+        /// The node to stop.
         target: Target,
         /// Time for a controlled shutdown.
         grace: Duration,
     },
-    /// Start of a node that is down.
+    /// Starts a node that is down.
     Start {
-        /// Whom.
+        /// The node to start.
         target: Target,
     },
-    /// Down, a while, up again.
+    /// Takes a node down, waits, and starts it again.
     Restart {
-        /// Whom.
+        /// The node to restart.
         target: Target,
         /// How it goes down.
         how: Down,
@@ -47,29 +47,29 @@ pub enum Action {
     },
     /// Freezes the node's processes: a silent failure.
     Pause {
-        /// Whom.
+        /// The node to pause.
         target: Target,
     },
-    /// Thaws them.
+    /// Resumes a paused node.
     Unpause {
-        /// Whom.
+        /// The node to resume.
         target: Target,
     },
     /// Takes the node off its network.
     Disconnect {
-        /// Whom.
+        /// The node to disconnect.
         target: Target,
     },
-    /// Brings it back.
+    /// Reconnects a node to its network.
     Connect {
-        /// Whom.
+        /// The node to reconnect.
         target: Target,
     },
-    /// Limits what the node may use.
+    /// Limits a node's CPU or memory.
     Limit {
-        /// Whom.
+        /// The node to limit.
         target: Target,
-        /// How.
+        /// The new limits.
         change: LimitChange,
     },
     /// Adds a broker to the cluster: the next of [`joiners`](crate::plan::model::ClusterSpec::joiners).
@@ -82,101 +82,101 @@ pub enum Action {
         how: Down,
         /// How long each stays down.
         down: Duration,
-        /// What must hold before the next; `None`: nothing, the next follows at once.
+        /// The condition to wait for before the next node; `None`: no wait.
         then: Option<Condition>,
-        /// Longest wait for it; past it the step fails.
+        /// The step fails if the condition takes longer.
         within: Duration,
     },
-    /// Grows a topic.
+    /// Adds partitions to a topic.
     AddPartitions {
-        /// Which.
+        /// The topic's name.
         topic: TopicName,
         /// New total count.
         to: u32,
     },
     /// Creates a topic.
     CreateTopic {
-        /// Its shape.
+        /// The topic's specification.
         topic: TopicSpec,
     },
     /// Deletes a topic.
     DeleteTopic {
-        /// Which.
+        /// The topic's name.
         topic: TopicName,
     },
-    /// Cuts a node off from others, or mends that.
+    /// Cuts or restores the links from one node to others.
     NodeLink {
-        /// Whose packets are dropped; one node.
+        /// The single node whose outgoing packets are dropped.
         from: Target,
-        /// On their way to whom; [`Target::All`]: to every other node, controllers too.
+        /// The destinations; [`Target::All`]: every other node, including controllers.
         to: Target,
-        /// What is done.
+        /// The change to the links.
         act: LinkAct,
-        /// Mended after so long; `None`: it stays until a later step.
+        /// Time until the links are restored; `None`: until a later step.
         lasts: Option<Duration>,
     },
-    /// Hurts the links between clients and brokers, or mends them.
+    /// Injects or clears a fault on the links between clients and brokers.
     ClientLink {
         /// Which brokers; [`Target::All`]: every one.
         to: Target,
         /// Which group's clients; `None`: all.
         group: Option<String>,
-        /// What is wrong with them from now on.
+        /// The fault to apply.
         fault: ClientFault,
-        /// Mended after so long; `None`: it stays until a later step.
+        /// Time until the fault is cleared; `None`: until a later step.
         lasts: Option<Duration>,
     },
-    /// Deletes a topic and makes one of the same name.
+    /// Deletes a topic and creates one with the same name.
     RecreateTopic {
-        /// Which.
+        /// The topic's name.
         topic: TopicName,
-        /// What is to be another than before.
+        /// How the new topic differs from the old one.
         shape: Reshape,
     },
     /// Elects leaders of a topic's partitions.
     ElectLeaders {
-        /// Which topic.
+        /// The topic's name.
         topic: TopicName,
         /// Which partition; `None`: all of them.
         partition: Option<PartitionIndex>,
-        /// How.
+        /// The election type.
         election: Election,
     },
     /// Moves partitions of a topic to other brokers.
     Reassign {
-        /// Which topic.
+        /// The topic's name.
         topic: TopicName,
-        /// Where they go.
+        /// The new assignment.
         to: Reassignment,
-        /// Longest wait until they are there; past it the step fails.
+        /// The step fails if the reassignment takes longer.
         within: Duration,
     },
     /// Changes properties of a topic.
     ConfigureTopic {
-        /// Which.
+        /// The topic's name.
         topic: TopicName,
-        /// How.
+        /// The property changes.
         change: PropertyChange,
     },
     /// Changes properties of a broker while it runs.
     ConfigureBroker {
-        /// Whom.
+        /// The broker to configure.
         target: Target,
-        /// How.
+        /// The property changes.
         change: PropertyChange,
     },
     /// Waits for a condition or a time.
     Wait {
-        /// For what.
+        /// The condition to wait for.
         until: Condition,
-        /// Longest wait; past it the step fails.
+        /// The step fails if the wait takes longer.
         within: Duration,
     },
-    /// Does its steps several times.
+    /// Repeats its steps.
     Repeat {
-        /// How often.
+        /// The number of rounds.
         times: u32,
-        /// What, `at` counted from the start of each round.
+        /// The steps, with `at` counted from the start of each round.
         steps: Vec<Step>,
     },
 }
@@ -203,14 +203,14 @@ pub enum Target {
 pub enum Condition {
     /// Every replica of every partition is in its ISR.
     IsrFull,
-    /// A partition has a leader, or this very one.
+    /// A partition has a leader, or a specific one.
     LeaderOf {
-        /// Which partition.
+        /// The partition to watch.
         partition: TopicPartition,
-        /// Who must lead; `None`: anyone.
+        /// The required leader; `None`: any broker.
         is: Option<BrokerId>,
     },
-    /// Every live node has read the controller's log to its end.
+    /// Every live node has caught up with the metadata log.
     CaughtUp,
     /// A time has passed.
     Elapsed(Duration),

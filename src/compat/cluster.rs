@@ -12,7 +12,7 @@ use crate::model::{ClusterConfig, Layout, LinkNeeds, NetworkMode, Release, Secur
 
 /// Joined with commas.
 const RACKS: &str = "racks";
-/// Begins the names of the other entries.
+/// Prefix of the other entries' names.
 const INTERNAL_PREFIX: &str = "chaos:";
 const IMAGE: &str = "chaos:image";
 /// `VERSION` or `VERSION=IMAGE`, joined with commas.
@@ -20,7 +20,7 @@ const UPGRADES: &str = "chaos:upgrades";
 const SINGLE_USE: (&str, &str) = ("chaos:single-use", "true");
 const ZOOKEEPER: (&str, &str) = ("chaos:metadata", "zookeeper");
 
-/// Begins `AccessParts::authority` if host names are not verified.
+/// Prefix of `AccessParts::authority` if host names are not verified.
 const ANY_HOST: &str = "# Host names are not verified.\n";
 
 /// The cluster section.
@@ -28,7 +28,7 @@ const ANY_HOST: &str = "# Host names are not verified.\n";
 pub struct ClusterSpec {
     /// Kafka's version, which names the image.
     pub kafka: String,
-    /// Which nodes there are.
+    /// The nodes and their roles.
     pub layout: Layout,
     /// Properties for every node's `server.properties`.
     pub config: BTreeMap<String, String>,
@@ -38,9 +38,9 @@ pub struct ClusterSpec {
     pub heap_bytes: u64,
     /// How nodes reach the host's network.
     pub network: NetworkMode,
-    /// So many brokers join while the run goes: they are made with the others, have the ids after all of them, and are started by steps.
+    /// The number of brokers that steps add. They are created with the other nodes and have the highest IDs.
     pub joining: u16,
-    /// What its links must be able to suffer.
+    /// The kinds of link fault that the cluster must support.
     pub links: LinkNeeds,
     /// A disk that can be filled.
     pub disk: Option<SmallDisk>,
@@ -115,25 +115,25 @@ impl ClusterSpec {
     }
 }
 
-/// Digest of all that makes a cluster what it is.
+/// Digest of the settings that define a cluster.
 #[must_use]
 pub fn spec_digest(spec: &ClusterSpec, request_log: bool) -> String {
     labels::digest(&spec.internal(), request_log)
 }
 
 impl DockerCluster {
-    /// Starts a cluster and waits until it is ready. Removes first what dead runs have left.
+    /// Starts a cluster and waits until it is ready. Removes the resources of dead runs first.
     ///
-    /// May be cancelled at any point: dropping the future removes what was made so far (and blocks meanwhile).
+    /// Cancel-safe: dropping the future blocks until everything created so far is removed.
     ///
     /// # Errors
-    /// No engine, no image, no ports, a node that ended, or not ready in time. Nothing is left then either.
+    /// No engine, image or free ports, a node that exited, or a readiness timeout. Nothing is left behind.
     pub async fn up(spec: &ClusterSpec, run: &RunId, options: &UpOptions) -> Result<Self, ClusterError> {
         Self::create(&spec.internal(), run, options).await
     }
 
-    /// Attaches to the youngest kept cluster that was started from an equal spec and that no other process made and still owns: starts
-    /// nodes that are down, thaws paused ones, brings back those that are off the network, takes limits away, waits until it is ready. `None` if there is no such cluster. It stays kept.
+    /// Attaches to the newest kept cluster that has an equal spec and is not owned by another live process; `None` if there is none.
+    /// Starts, unpauses and reconnects its nodes, resets their limits, and waits until it is ready. The cluster stays kept.
     ///
     /// # Errors
     /// No engine, or a cluster that was found but cannot be made ready; it is left as it is.
@@ -141,7 +141,7 @@ impl DockerCluster {
         Self::find_kept(&spec.internal(), options).await
     }
 
-    /// Makes a cluster that a run has used as it was at its start, as [`Self::attach`] does with a kept one, and takes cut links away.
+    /// Resets a used cluster to its initial state, as [`Self::attach`] does with a kept one, and restores cut links.
     ///
     /// # Errors
     /// As [`Self::attach`]; an added, upgraded or moved broker cannot be undone, and is [`ClusterError::NotAsStarted`].
@@ -151,7 +151,7 @@ impl DockerCluster {
 }
 
 impl AccessParts {
-    /// What a client of Kafka's own is told, beside where to go: properties, some of which are secret.
+    /// The Java client's security properties. Some are secret.
     #[must_use]
     pub fn java_properties(&self) -> Vec<(&'static str, Secret)> {
         match self.authority.as_deref().and_then(|pem| pem.strip_prefix(ANY_HOST)) {

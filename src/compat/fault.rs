@@ -22,41 +22,41 @@ pub enum What {
     Stop,
     /// Start of a node.
     Start,
-    /// Down, a while, up again.
+    /// A node goes down and is started again.
     Restart,
     /// Processes frozen.
     Pause,
-    /// Processes thawed.
+    /// Processes resumed.
     Unpause,
     /// A node leaves its network.
     Disconnect,
-    /// It comes back.
+    /// A node rejoins its network.
     Connect,
-    /// What a node may use.
+    /// A node's CPU or memory limit changes.
     Limit,
     /// A broker joins.
     AddBroker,
     /// Restarts one after the other.
     Rolling,
-    /// A link is cut, hurt or mended.
+    /// A link is cut, degraded or restored.
     Link,
-    /// A topic grows.
+    /// Partitions are added to a topic.
     AddPartitions,
-    /// A topic appears.
+    /// A topic is created.
     CreateTopic,
-    /// A topic goes.
+    /// A topic is deleted.
     DeleteTopic,
-    /// A topic goes and comes back.
+    /// A topic is deleted and created again.
     RecreateTopic,
-    /// Partitions get leaders.
+    /// Leaders are elected.
     ElectLeaders,
-    /// Partitions move.
+    /// Partitions are reassigned.
     Reassign,
     /// Properties of a topic or a broker change.
     Config,
-    /// Nothing is done until a condition holds.
+    /// A wait for a condition.
     Wait,
-    /// Steps, several times.
+    /// Repeated steps.
     Repeat,
 }
 
@@ -98,7 +98,7 @@ impl fmt::Display for What {
     }
 }
 
-/// A step that has its number.
+/// A numbered step.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StepInfo {
     /// Its number.
@@ -107,67 +107,67 @@ pub struct StepInfo {
     pub scope: Scope,
     /// Its kind.
     pub what: What,
-    /// Whether it only holds other steps together (`rolling`, `restart`, `repeat`, a fault on several nodes): its children do the work, and
-    /// counting both would count twice.
+    /// Whether it only contains other steps (`rolling`, `restart`, `repeat`, a fault on several nodes). Its children do the work, so do not
+    /// count both.
     pub is_group: bool,
-    /// What is done, in a plan's words, without the target.
+    /// The action in plan syntax, without the target.
     pub action: String,
-    /// To whom, in a plan's words; empty if there is no target.
+    /// The target in plan syntax; empty if there is none.
     pub target: String,
     /// Line of the plan, from 1.
     pub line: usize,
 }
 
-/// A kind that `What` lacks passes as `Config`; `action` has its name.
+/// A kind that `What` lacks is reported as `Config`; `action` has its name.
 pub(crate) fn info(step: &NumberedStep) -> StepInfo {
     let NumberedStep { number, scope, is_group, line, ref operation } = *step;
     let what = NAMES.iter().find(|(_, name)| *name == operation.kind.name).map_or(What::Config, |(what, _)| *what);
     StepInfo { number, scope, what, is_group, action: operation.action(), target: operation.target.clone(), line }
 }
 
-/// Something happened to a step. For one step they come in this order; `Acknowledged` and `Observed` are missing where it did not get that
-/// far, and `Finished` always comes unless the run is cut off.
+/// An event in a step's lifecycle, in the order of the variants. `Acknowledged` and `Observed` are skipped if the step does not get that
+/// far. `Finished` is always emitted unless the run is aborted.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum StepEvent {
-    /// It is asked for: the moment just before the call to the engine or the broker (of a group: when its first part came up).
+    /// Emitted just before the call to the engine or the broker. For a group: when its first part is due.
     Requested {
         /// The step.
         step: StepInfo,
-        /// The nodes that its target stood for at that moment; empty for a step on topics or a wait.
+        /// The nodes that its target resolved to; empty for a topic step or a wait.
         nodes: Vec<ResolvedNode>,
-        /// When.
+        /// The time of the request.
         at: Moment,
     },
-    /// The call returned (of a group: of its last part; of a wait: the condition held).
+    /// The call returned. For a group: its last part's call. For a wait: the condition was met.
     Acknowledged {
         /// The step's number.
         step: StepNumber,
-        /// When.
+        /// The time of the acknowledgement.
         at: Moment,
     },
-    /// It was seen from outside. Groups have none.
+    /// The step's effect was observed. Not emitted for groups.
     Observed {
         /// The step's number.
         step: StepNumber,
-        /// When: the end of the first look that showed it.
+        /// The end of the first poll that showed the effect.
         at: Moment,
-        /// What was seen.
+        /// A description of the observation.
         detail: String,
     },
-    /// Nothing more will be heard of it.
+    /// The step's last event.
     Finished {
         /// The step's number.
         step: StepNumber,
-        /// When.
+        /// The time at which it finished.
         at: Moment,
         /// How it ended.
         outcome: Outcome,
     },
 }
 
-/// Is told what happens to steps. Called from several tasks; must return at once.
+/// Receives step events. Called from several tasks; must not block.
 pub trait StepSink: Debug + Send + Sync {
-    /// Something happened.
+    /// Handles one event.
     fn on_step(&self, event: StepEvent);
 }
 
@@ -192,10 +192,10 @@ impl Observer for Sink {
     }
 }
 
-/// What became of a plan's steps.
+/// The results of a plan's steps.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct StepsSummary {
-    /// Steps that are not done, each fails the run. Groups are left out: their parts are here.
+    /// Steps that did not succeed; each fails the run. Groups are represented by their parts.
     pub failed: Vec<FailedStep>,
     /// Steps that did not fire because one before them failed; `rolling` and `repeat` that never began count once.
     pub dropped: usize,
@@ -203,12 +203,12 @@ pub struct StepsSummary {
     pub last_acknowledged: Option<Moment>,
 }
 
-/// A step that is not done.
+/// A step that did not succeed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FailedStep {
-    /// Which.
+    /// The step that failed.
     pub step: StepInfo,
-    /// Why.
+    /// How it failed.
     pub outcome: Outcome,
 }
 
@@ -219,7 +219,7 @@ impl StepRunner {
         Self::of(cluster, clock, seed, guards, Arc::new(Sink(sink)))
     }
 
-    /// Runs steps, whose times count from `zero`, until all are finished, observations included. After the first that is not done, no more fire.
+    /// Runs steps, with times relative to `zero`, until all have finished and been observed. No step fires after the first failure.
     pub async fn run(&self, steps: &[Step], zero: Moment) -> StepsSummary {
         let summary = self.run_timed(&from_released(steps, &[]), zero).await;
         let failed = summary.failed.into_iter().map(|(step, outcome)| FailedStep { step: info(&step), outcome }).collect();
@@ -227,41 +227,41 @@ impl StepRunner {
     }
 }
 
-/// What the shell is to do now.
+/// The next action for the code that drives a schedule.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Next {
-    /// Find out who this is, and say it to [`Schedule::resolved`] before anything else.
+    /// Resolve this target and pass the result to [`Schedule::resolved`] before anything else.
     Resolve {
-        /// Whom the plan means.
+        /// The target in the plan.
         target: Target,
-        /// Whether the node is about to be hurt, so that it matters what it was; a node that comes back need not wait for that.
+        /// Whether a fault follows, so that the node's current role matters. A repair need not wait for the role.
         is_fault: bool,
     },
-    /// A group of steps begins: tell.
+    /// Report that a group of steps begins.
     Begin {
         /// The group.
         step: StepInfo,
-        /// Whom its target stands for.
+        /// The nodes that its target resolved to.
         nodes: Vec<ResolvedNode>,
     },
-    /// A target stands for nobody: tell. Nothing is done.
+    /// Report that a target matches no node. The step is not executed.
     Unresolved {
         /// The step that failed.
         step: StepInfo,
-        /// Why.
+        /// Why the target could not be resolved.
         error: TargetError,
     },
-    /// Do this now, then say [`Schedule::acknowledged`] and [`Schedule::finished`].
+    /// Execute this now, then call [`Schedule::acknowledged`] and [`Schedule::finished`].
     Fire(Firing),
-    /// The last part of a group was acknowledged: tell.
+    /// Report that the last part of a group was acknowledged.
     GroupAcknowledged(StepNumber),
-    /// Every part of a group is finished: tell.
+    /// Report that every part of a group has finished.
     GroupFinished(StepNumber, Outcome),
-    /// Nothing before this moment, unless a step's end comes first.
+    /// Wait until this time, or until a step finishes.
     Until(Moment),
-    /// Nothing before a step's acknowledgement or end.
+    /// Wait until a step is acknowledged or finishes.
     Idle,
-    /// All is done.
+    /// All steps have finished.
     Done,
 }
 
@@ -272,13 +272,13 @@ pub struct Firing {
     pub step: StepInfo,
     /// What to do.
     pub primitive: Primitive,
-    /// The nodes that it is done to or between, if any.
+    /// The nodes involved, if any.
     pub nodes: Vec<ResolvedNode>,
 }
 
 impl Schedule {
-    /// A schedule of `steps` (in order of `at`), counted from `zero`; `brokers` are those that an empty `rolling` means, and `joiners` those that
-    /// steps add to them.
+    /// A schedule of `steps` (ordered by `at`), relative to `zero`. An empty `rolling` means `brokers`, plus the `joiners` that steps have
+    /// added.
     #[must_use]
     pub fn new(steps: &[Step], brokers: Vec<BrokerId>, joiners: Vec<BrokerId>, zero: Moment) -> Self {
         Self::of(&from_released(steps, &[]), brokers, joiners, zero)

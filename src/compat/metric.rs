@@ -11,14 +11,14 @@ use crate::analyze::{Analysis, expected};
 use crate::model::{self, Asked, Asker, Audited, Comparison, Fate, Groups, MetricId, Point, Quantile, Since, Stage, Unit, Window, Windows};
 use crate::record::fact::Fact;
 
-/// A figure of a run.
+/// A metric of a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Metric {
-    /// Records by what became of them.
+    /// Records by outcome.
     Records(Fate),
-    /// Records by what the topics held afterwards.
+    /// Records by audit result.
     Audited(Audited),
-    /// Share of failed records in those of which it is known what became of them.
+    /// Failed records as a percentage of those with a known outcome.
     RecordsFailedPercent,
     /// Acknowledged records per second.
     RecordsOkPerSecond,
@@ -30,15 +30,15 @@ pub enum Metric {
     OutageHang,
     /// Latency of acknowledged records.
     Latency(Since, Quantile),
-    /// Metadata requests and their answers.
+    /// Metadata requests and responses.
     Requests(Asker, Asked),
-    /// Metadata requests of producers for one reason, by its name in facts.
+    /// Producers' Metadata requests with one reason, named as in events.
     RequestsByReason(&'static str),
     /// Most Metadata requests of any producer.
     RequestsPerProducerMax,
     /// Median of producers' Metadata requests.
     RequestsPerProducerMedian,
-    /// Most Metadata requests for age alone of any producer.
+    /// Most periodic (age-triggered) Metadata requests of any producer.
     RequestsByAgePerProducerMax,
     /// Most Metadata requests of any one producer in any one second.
     RequestsPerProducerSecondMax,
@@ -46,23 +46,23 @@ pub enum Metric {
     EndToEnd(Quantile),
     /// Records that arrived at consumers.
     ConsumersRecords,
-    /// Requests of requesters that were answered.
+    /// Requester requests that got a response.
     RequestersOk,
-    /// Requests of requesters that were not.
+    /// Requester requests that failed.
     RequestersFailed,
-    /// When a layer showed a change, by the layer's name in facts: since the step's request.
+    /// Time from a step's request until a layer showed the change. The layer is named as in events.
     Layer(&'static str, Point),
-    /// When producers' caches showed new partitions: since the step was observed.
+    /// Time from a step's observation until producers' caches showed the new partitions.
     GrowthCached(Point),
-    /// When producers got a record acknowledged on a new partition: since their caches showed it.
+    /// Time from a producer's cache showing a new partition until its first acknowledged record there.
     GrowthFirstUse(Point),
     /// Producers whose caches never showed the new partitions.
     GrowthNever,
-    /// A producer's way to its first acknowledged record, since its construction.
+    /// Time from a producer's construction to a stage before its first acknowledged record.
     FirstAck(Stage, Point),
-    /// Least partition count of a topic in any producer's cache at the end.
+    /// Smallest partition count of a topic in any producer's cache at the end.
     PartitionsCachedMin,
-    /// Greatest.
+    /// Largest partition count of a topic in any producer's cache at the end.
     PartitionsCachedMax,
     /// Time that sends waited for metadata, over all producers.
     BlockedMetadata,
@@ -102,22 +102,22 @@ mirror! {
     PartitionsCachedMin PartitionsCachedMax BlockedMetadata BlockedMemory BrokerCpuPercent BrokerCpuPercentMax GeneratorLateness(a)
 }
 
-/// What a metric is.
+/// A metric's definition.
 #[derive(Clone, Debug)]
 pub struct MetricInfo {
-    /// Which.
+    /// The metric described.
     pub metric: Metric,
     /// Its name in plans and files.
     pub name: &'static str,
-    /// What it is counted in.
+    /// Its unit.
     pub unit: Unit,
-    /// Which windows it knows.
+    /// The windows that it supports.
     pub windows: Windows,
-    /// The window that is meant where none is given.
+    /// The default window.
     pub window: Window,
-    /// Whose it can be.
+    /// The kinds of group that it applies to.
     pub groups: Groups,
-    /// What it is, in a few words.
+    /// A short description.
     pub about: &'static str,
 }
 
@@ -135,16 +135,16 @@ impl Metric {
         &ALL
     }
 
-    /// The metric of a name.
+    /// Looks a metric up by name.
     #[must_use]
     pub fn find(name: &str) -> Option<Self> {
         Self::all().iter().find(|info| info.name == name).map(|info| info.metric)
     }
 
-    /// What it is.
+    /// Its definition.
     ///
     /// # Panics
-    /// Never: a test finds every metric that can be made from a name in the table, and metrics come from names.
+    /// Never for a metric that was looked up by name: a test checks that all of those are in the table.
     #[must_use]
     #[allow(clippy::expect_used, reason = "metrics are made from the table")]
     pub fn info(self) -> &'static MetricInfo {
@@ -161,30 +161,31 @@ impl Metric {
 /// A condition on a metric of the run.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Expectation {
-    /// Which figure.
+    /// The metric to check.
     pub metric: Metric,
-    /// Of which group; `None`: over all groups.
+    /// The group; `None`: all groups.
     pub group: Option<String>,
-    /// Over which window.
+    /// The window to evaluate.
     pub window: Window,
-    /// What happened in these windows does not count.
+    /// Windows to exclude.
     pub except: Vec<Window>,
-    /// How it is compared.
+    /// The comparison operator.
     pub comparison: Comparison,
-    /// With what: in the metric's unit.
+    /// The bound, in the metric's unit.
     pub value: f64,
     /// Line in the plan, from 1.
     pub line: usize,
 }
 
-/// How an expectation reads, before a run and after it: `outage.max <= 12000 ms (steady) in baseline except the plan's step 1`.
+/// Formats an expectation, before or after a run: `outage.max <= 12000 ms (steady) in baseline except the plan's step 1`.
 ///
-/// A run numbers steps and their parts in one row, the plan its own steps alone: these are named as the plan's.
+/// A run numbers steps and their parts in one sequence, but a plan numbers only its own steps. The text says "the plan's" to distinguish
+/// them.
 #[derive(Clone, Copy, Debug)]
 pub struct ExpectationText<'a> {
-    /// The metric's name, also if this build knows none of that name.
+    /// The metric's name, even if this build does not know it.
     pub name: &'a str,
-    /// The comparison's sign.
+    /// The comparison operator.
     pub comparison: &'a str,
     /// The bound.
     pub value: f64,
@@ -192,9 +193,9 @@ pub struct ExpectationText<'a> {
     pub metric: Option<Metric>,
     /// `None`: over all groups.
     pub group: Option<&'a str>,
-    /// `None`: the metric's usual one, which is not told.
+    /// `None`: the metric's default window, which is not printed.
     pub window: Option<&'a Window>,
-    /// Windows that do not count.
+    /// Windows to exclude.
     pub except: &'a [Window],
 }
 
@@ -225,27 +226,27 @@ impl fmt::Display for ExpectationText<'_> {
     }
 }
 
-/// An expectation as a fact: whoever runs a plan tells these right after [`Fact::RunStarted`], so that the verdict follows from facts.
+/// An expectation as an event. The runner emits these right after [`Fact::RunStarted`], so that the verdict depends only on events.
 #[must_use]
 pub fn expectation_fact(expectation: &Expectation) -> Fact {
     expected(&expectation.internal())
 }
 
-/// Which figure.
+/// Identifies a metric value.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct FigureKey {
     /// What is measured.
     pub metric: Metric,
-    /// Of which group; `None`: of all groups together, or the metric is of no group.
+    /// The group; `None`: all groups, or a metric without groups.
     pub group: Option<String>,
-    /// Over which window.
+    /// The window that the value covers.
     pub window: Window,
 }
 
-/// A figure of a run.
+/// A metric value of a run.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Figure {
-    /// Which.
+    /// The metric, group and window.
     pub key: FigureKey,
     /// The number in the metric's unit, or why there is none.
     pub value: Result<f64, Unknown>,
@@ -258,7 +259,7 @@ impl Figure {
         self.value.as_ref().ok().copied()
     }
 
-    /// What it is counted in.
+    /// The metric's unit.
     #[must_use]
     pub fn unit(&self) -> Unit {
         self.key.metric.info().unit
@@ -266,20 +267,20 @@ impl Figure {
 }
 
 impl FigureKey {
-    /// A metric over all groups and its usual window.
+    /// A metric over all groups and its default window.
     #[must_use]
     pub fn of(metric: Metric) -> Self {
         Self { metric, group: None, window: metric.info().window.clone() }
     }
 
-    /// Whether its window is the one that is meant where none is given.
+    /// Whether its window is the metric's default.
     #[must_use]
     pub fn is_usual(&self) -> bool {
         self.window == self.metric.info().window
     }
 }
 
-/// `outage.max (steady) in step 2`; the usual window is not named.
+/// `outage.max (steady) in step 2`; the default window is omitted.
 impl fmt::Display for FigureKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.metric.name())?;
@@ -289,8 +290,8 @@ impl fmt::Display for FigureKey {
 }
 
 impl Analysis {
-    /// All figures of the run, known or not: each metric over all groups and for each of them, over every window that it knows. Steps have windows
-    /// of their own up to the first 50. `findings` are this analysis's own.
+    /// All metric values of the run, including unknown ones: each metric for all groups and for each group, over every window that it
+    /// supports. Only the first 50 steps have their own windows. `findings` must come from this analysis.
     #[must_use]
     pub fn figures(&self, findings: &Findings) -> Vec<Figure> {
         let figure = |MetricValue { key, value }| Figure {

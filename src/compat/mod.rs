@@ -17,7 +17,7 @@ pub(crate) mod target;
 #[cfg(test)]
 mod tests;
 
-/// The released forms that released kinds of step build of themselves. New kinds build none.
+/// The released types that released step kinds convert themselves to. New kinds have no released form.
 pub(crate) mod mirror {
     pub(crate) use super::action::Action;
     pub(crate) use super::primitive::{NodeAct, Primitive};

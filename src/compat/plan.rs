@@ -32,7 +32,7 @@ pub struct Plan {
     pub seed: u64,
     /// The cluster to start.
     pub cluster: ClusterSpec,
-    /// Topics made before the load begins (`count` already expanded).
+    /// Topics created before the load begins (`count` already expanded).
     pub topics: Vec<TopicSpec>,
     /// Producer groups, in file order.
     pub producers: Vec<ProducerGroup>,
@@ -75,7 +75,8 @@ impl Plan {
         }
     }
 
-    /// The fields take precedence, since a program may have edited them. What they cannot express is read from `source`, if that is valid.
+    /// The fields take precedence, since a program may have edited them. Settings that they cannot express are read from `source`, if it is
+    /// valid.
     #[allow(clippy::expect_used, reason = "a test reads it")]
     pub(super) fn scenario(&self) -> Scenario {
         let parsed = plan::read(&self.source.path, &self.source.text).or_else(|_| plan::read("", EMPTY));
@@ -118,12 +119,12 @@ fn internal_group(mut group: ProducerGroup) -> ProducerSpec {
     ProducerSpec { bootstrap: group.bootstrap.take().map(|list| list.into_iter().map(server).collect()), group }
 }
 
-/// A plan that can run, and what its author may want to know before.
+/// A valid plan and its warnings.
 #[derive(Clone, Debug)]
 pub struct Checked {
     /// The plan.
     pub plan: Plan,
-    /// Problems that forbid nothing; often none.
+    /// Problems that do not prevent a run.
     pub warnings: Problems,
 }
 
@@ -134,26 +135,26 @@ fn checked(Parsed { plan, warnings }: Parsed) -> Checked {
 /// Reads and checks the plan in a file. Before the text is hashed, secrets in comments are masked and each `config-file` is copied in.
 ///
 /// # Errors
-/// If the file cannot be read, or has problems that are more than warnings.
+/// If the file cannot be read or the plan has errors.
 pub fn load(path: &Path) -> Result<Checked, PlanError> {
     plan::read_file(path).map(checked)
 }
 
-/// Checks the text of a plan; `path` is what problems call it.
+/// Checks the text of a plan. `path` names it in diagnostics.
 ///
 /// # Errors
-/// If it has problems that are more than warnings. All of them are in the error, in the order of the text.
+/// If the plan has errors. All problems are returned, in source order.
 pub fn parse(path: &str, text: &str) -> Result<Checked, Problems> {
     plan::read(path, text).map(checked)
 }
 
-/// The plan as text, with a line end.
+/// The plan as text, with a trailing newline.
 #[must_use]
 pub fn text(plan: &Plan) -> String {
     show::to_text(&plan.scenario())
 }
 
-/// The plan as JSON: the same facts, for scripts. Times are milliseconds from the start of the load, sizes are bytes.
+/// The plan as JSON, for scripts. Times are milliseconds from the start of the load, sizes are bytes.
 #[must_use]
 pub fn json(plan: &Plan) -> Value {
     show::to_json(&plan.scenario())
@@ -167,7 +168,7 @@ impl Forecast {
     }
 }
 
-/// A plan in time, counted from the start of the load.
+/// A plan's timeline, relative to the start of the load.
 #[derive(Clone, Debug)]
 pub struct Timeline<'p> {
     /// End of the warm-up.
@@ -176,7 +177,7 @@ pub struct Timeline<'p> {
     pub steps_at: Duration,
     /// Each step with the time at which it fires.
     pub steps: Vec<(Estimate, &'p Step)>,
-    /// When the last step has been seen from outside.
+    /// When the last step's effect has been observed.
     pub recovery_at: Estimate,
     /// End of the load.
     pub end_at: Estimate,
@@ -192,10 +193,10 @@ impl<'p> Timeline<'p> {
     }
 }
 
-/// A plan with one value for each key that varies.
+/// A variant: a plan with one value for each key that varies.
 #[derive(Clone, Debug)]
 pub struct Cell {
-    /// The values of what varies by itself, joined with `, `; empty if it is the only cell.
+    /// The values of the independently varied keys, joined with `, `; empty if it is the only variant.
     pub name: String,
     /// Every key that varies, in the order of the command line.
     pub settings: Vec<Setting>,
@@ -203,11 +204,11 @@ pub struct Cell {
     pub checked: Checked,
 }
 
-/// Every combination of values as a plan of its own; the last key of the command line changes fastest. `path` is what problems call the plan.
-/// A plan of which nothing varies is the only cell.
+/// One variant for each combination of values; the last key of the command line changes fastest. If nothing varies, the plan is the only
+/// variant. `plan_path` names it in diagnostics.
 ///
 /// # Errors
-/// What is wrong with the arguments, or with the plans that they make; of the latter everything.
+/// Invalid arguments, or all problems of the resulting plans.
 pub fn cells(plan_path: &str, text: &str, changes: &[Change]) -> Result<Vec<Cell>, VaryError> {
     vary::variants(plan_path, text, changes).map(to_cells)
 }

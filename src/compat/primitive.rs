@@ -7,7 +7,7 @@ use super::fault::What;
 use crate::ids::{BrokerId, PartitionIndex, TopicName};
 use crate::model::{ClientFault, Down, Election, LimitChange, LinkAct, PropertyChange, Reassignment, Reshape, TopicSpec};
 
-/// Something done to one node.
+/// An action on one node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum NodeAct {
     /// SIGKILL.
@@ -18,13 +18,13 @@ pub enum NodeAct {
     Start,
     /// Freeze.
     Pause,
-    /// Thaw.
+    /// Resume after a pause.
     Unpause,
-    /// Off the network.
+    /// Disconnect from the network.
     Disconnect,
-    /// Back onto it.
+    /// Reconnect to the network.
     Connect,
-    /// Less to use, or more again.
+    /// Change the CPU or memory limit.
     Limit(LimitChange),
     /// First start of a broker that joins.
     Add,
@@ -47,7 +47,7 @@ impl NodeAct {
         }
     }
 
-    /// Whether it hurts; else it heals.
+    /// Whether it is a fault rather than a repair.
     #[must_use]
     pub fn is_fault(self) -> bool {
         matches!(self, Self::Kill | Self::Stop(_) | Self::Pause | Self::Disconnect | Self::Limit(_))
@@ -66,86 +66,86 @@ impl From<Down> for NodeAct {
 /// One call.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Primitive {
-    /// Something done to one node.
+    /// An action on one node.
     Node {
-        /// What.
+        /// The action.
         act: NodeAct,
-        /// To whom.
+        /// The affected node.
         node: BrokerId,
     },
-    /// Something done to what a node sends to others.
+    /// An action on the links from one node to others.
     NodeLink {
-        /// What.
+        /// The action.
         act: LinkAct,
-        /// Who sends.
+        /// The sending node.
         from: BrokerId,
-        /// To whom; empty: to every other node.
+        /// The destinations; empty: every other node.
         to: Vec<BrokerId>,
     },
-    /// Something done to the links between clients and brokers.
+    /// A fault on the links between clients and brokers.
     ClientLink {
-        /// Which brokers.
+        /// The affected brokers.
         to: Vec<BrokerId>,
         /// Which group's clients; `None`: all.
         group: Option<String>,
-        /// What is wrong with them from now on.
+        /// The fault to apply.
         fault: ClientFault,
     },
-    /// A topic grows.
+    /// Partitions are added to a topic.
     AddPartitions {
-        /// Which.
+        /// The topic's name.
         topic: TopicName,
-        /// To this count.
+        /// The new total count.
         to: u32,
     },
-    /// A topic is made.
+    /// A topic is created.
     CreateTopic(TopicSpec),
     /// A topic is deleted.
     DeleteTopic(TopicName),
-    /// A topic is deleted and made again.
+    /// A topic is deleted and created again.
     RecreateTopic {
-        /// Which.
+        /// The topic's name.
         topic: TopicName,
-        /// What is to be another than before.
+        /// How the new topic differs from the old one.
         shape: Reshape,
     },
     /// Leaders are elected.
     ElectLeaders {
-        /// Of which topic.
+        /// The topic's name.
         topic: TopicName,
-        /// Of which partition; `None`: of all.
+        /// The partition; `None`: all of them.
         partition: Option<PartitionIndex>,
-        /// How.
+        /// The election type.
         election: Election,
     },
-    /// Partitions move.
+    /// Partitions are reassigned.
     Reassign {
-        /// Of which topic.
+        /// The topic's name.
         topic: TopicName,
-        /// Where to.
+        /// The new assignment.
         to: Reassignment,
-        /// Longest wait until they are there.
+        /// Time limit for the reassignment.
         within: Duration,
     },
     /// Properties of a topic change.
     ConfigureTopic {
-        /// Which topic.
+        /// The topic's name.
         topic: TopicName,
-        /// How.
+        /// The property changes.
         change: PropertyChange,
     },
     /// Properties of a broker change.
     ConfigureBroker {
-        /// Which broker.
+        /// The broker to configure.
         broker: BrokerId,
-        /// How.
+        /// The property changes.
         change: PropertyChange,
     },
-    /// Nothing is done until a condition holds.
+    /// A wait for a condition.
     Wait {
-        /// Which.
+        /// The condition to wait for.
         until: Condition,
-        /// Longest wait.
+        /// Time limit for the wait.
         within: Duration,
     },
 }

@@ -16,28 +16,29 @@ use crate::ui::Screen;
 /// What to run, and how.
 #[derive(Debug)]
 pub struct Request {
-    /// The plan, with whatever the command line overrides.
+    /// The plan, with command-line overrides applied.
     pub plan: Plan,
-    /// Problems of the plan that forbid nothing.
+    /// The plan's warnings.
     pub warnings: Vec<String>,
-    /// Exactly this folder; `None`: a new one in `results/`.
+    /// The results directory; `None`: a new one in `results/`.
     pub out: Option<PathBuf>,
     /// Leave the cluster up.
     pub keep: bool,
-    /// Use a kept cluster that fits, if there is one.
+    /// Use a matching kept cluster, if there is one.
     pub reuse: bool,
-    /// Use this cluster, which was started from the plan's own `[cluster]`, and leave it: whoever lends it removes it.
+    /// Use this cluster, which was started from the plan's `[cluster]`. The caller removes it.
     pub lent: Option<Arc<cluster::DockerCluster>>,
-    /// Let the brokers log each request, save their logs in any case, and count requests by client.
+    /// Enable the brokers' request logs, always save their logs, and count requests by client.
     pub request_log: bool,
-    /// Serve live figures to Prometheus at this address.
+    /// Serve live metrics to Prometheus at this address.
     pub metrics: Option<SocketAddr>,
 }
 
 /// Runs a plan.
 ///
 /// # Errors
-/// The environment or the plan does not allow it, or results could not be written. What was measured until then is in the folder.
+/// If the environment or the plan prevents the run, or results cannot be written. Measurements up to that point are in the results
+/// directory.
 pub async fn run(request: &Request, screen: &Screen, clock: &Clock, stop: &Stop) -> Result<Ended, RunError> {
     let Request { keep, reuse, request_log, metrics, .. } = *request;
     let options = RunOptions {
@@ -55,51 +56,51 @@ pub async fn run(request: &Request, screen: &Screen, clock: &Clock, stop: &Stop)
     run_at(&options, screen, clock, stop).await
 }
 
-/// What a run of this plan would remark before it starts anything: properties without effect in an engine, and topics beyond what is watched.
+/// The warnings that a run would print before it starts: properties that an engine ignores, and topics beyond the monitoring limit.
 ///
 /// # Errors
-/// A group could not be started with its configuration, or by this build.
+/// If a group's configuration is invalid or this build cannot run it.
 pub fn remarks(plan: &Plan) -> Result<Vec<String>, RunError> {
     warnings(&plan.scenario())
 }
 
-/// How long a plan's load will be.
+/// The expected duration of a plan's load.
 #[must_use]
 pub fn load_of(plan: &Plan) -> Duration {
     plan.scenario().timeline().end_at.expected
 }
 
-/// How a comparison is to be made.
+/// The parameters of a comparison.
 #[derive(Clone, Copy, Debug)]
 pub struct Design<'a> {
-    /// The plan, before anything varied.
+    /// The base plan.
     pub plan: &'a Plan,
-    /// What varies.
+    /// The keys that vary, and their values.
     pub changes: &'a [Change],
-    /// How often each cell is run.
+    /// The number of runs per variant.
     pub repeats: u32,
-    /// Seed of the order; `None`: the plan's.
+    /// Seed of the run order; `None`: the plan's.
     pub seed: Option<u64>,
 }
 
 impl Manifest {
-    /// Of a comparison that has not begun.
+    /// The manifest of a new comparison.
     #[must_use]
     pub fn new(design: Design<'_>, cells: &[Cell]) -> Self {
         Self::of(&design.plan.scenario(), design.changes, design.repeats, design.seed, &to_variants(cells))
     }
 
-    /// The cells, made from its plan.
+    /// The variants of its plan.
     ///
     /// # Errors
-    /// Its plan is not the one that it was made of, or cannot be varied so any more: it was with another version of `chaos`.
+    /// If the stored plan has changed, or if this version of `chaos` cannot vary it in the same way.
     pub fn cells_of(&self, folder: &Path) -> Result<Vec<Cell>, CompareError> {
         self.variants(folder).map(to_cells)
     }
 }
 
 impl Opened {
-    /// The cells, made from the manifest's plan.
+    /// The variants of the manifest's plan.
     ///
     /// # Errors
     /// As [`Manifest::cells_of`].
@@ -108,18 +109,18 @@ impl Opened {
     }
 }
 
-/// What is to be carried out, and with what.
+/// The runs of a comparison, ready to execute.
 #[derive(Debug)]
 pub struct Series<'a> {
     /// The comparison's folder.
     pub folder: &'a Path,
-    /// What the comparison is.
+    /// The comparison's manifest.
     pub manifest: &'a Manifest,
-    /// Its cells, in the manifest's order.
+    /// Its variants, in the manifest's order.
     pub cells: &'a [Cell],
-    /// Whether finished runs that no comparison uses are made anew.
+    /// Whether to repeat finished runs that are unusable for the comparison.
     pub again: bool,
-    /// Where it is told; of the runs themselves only what is no ordinary progress.
+    /// Receives the output. The routine progress of single runs is omitted.
     pub screen: &'a Screen,
     /// The clock.
     pub clock: &'a Clock,
@@ -128,10 +129,10 @@ pub struct Series<'a> {
 }
 
 impl Series<'_> {
-    /// Carries out all runs that are not finished. Ends early, without an error, when it is stopped. The cluster is gone afterwards.
+    /// Executes all unfinished runs and removes the cluster. Returns early, without an error, when stopped.
     ///
     /// # Errors
-    /// A run could not be carried out, or the cluster not be removed.
+    /// If a run cannot be executed or the cluster cannot be removed.
     pub async fn carry_out(&self) -> Result<(), CompareError> {
         let Self { folder, manifest, cells, again, screen, clock, stop } = *self;
         let cells = &to_variants(cells);

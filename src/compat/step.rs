@@ -14,7 +14,7 @@ use crate::grammar::words;
 use crate::model::Down;
 use crate::step::*;
 
-/// Begins the topic name of a placeholder.
+/// Prefix of a placeholder's topic name.
 const PLACEHOLDER: &str = "see Plan::source: ";
 
 pub(crate) fn to_released(steps: &[Timed]) -> Vec<Step> {

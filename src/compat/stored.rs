@@ -1,4 +1,4 @@
-//! Reads the typed course of a run from the descriptions that 0.1.0 recorded instead. The rules are fixed, like those runs.
+//! Derives typed effects, subjects and end causes from the text descriptions that 0.1.0 recorded. These rules must not change.
 
 use crate::record::course::NodeEffect::*;
 use crate::record::course::{Effect, EndCause, Subject, TopicChange};

@@ -55,10 +55,10 @@ impl fmt::Display for Target {
     }
 }
 
-/// The nodes that `target` stands for; at least one.
+/// The nodes that `target` resolves to; at least one.
 ///
 /// # Errors
-/// It stands for nobody.
+/// If it matches no node.
 pub fn resolve(target: &Target, sight: &Sight, rng: &mut ChaCha12Rng) -> Result<Vec<ResolvedNode>, TargetError> {
     nodes_of(&target.internal(), sight, rng)
 }

@@ -1,6 +1,4 @@
-//! Work beside the producers, on a thread with a runtime of its own: what it costs must not make their records late.
-//!
-//! Not here: what the work is (`requesters`, `consumers`, `members` and `apps`, which are the callers).
+//! Runs a workload on its own thread and runtime, so that its CPU use does not delay the producers.
 
 use std::thread::JoinHandle;
 use std::time::Duration;
@@ -15,7 +13,7 @@ use crate::clock::{Clock, Moment};
 use crate::engine::{EngineContext, EngineError, GroupHandle};
 use crate::record::second::each_second;
 
-/// How long the thread may take to end once it is told to.
+/// How long the thread may take to exit after the drain.
 const LAST_TURN: Duration = Duration::from_secs(1);
 
 /// Emits a group's metrics for one second. Called by [`each_second`].
@@ -31,14 +29,14 @@ pub(super) struct Work {
     pub(super) end: watch::Sender<Moment>,
 }
 
-/// A thread at work. Dropping it ends the work at once.
+/// The handle of a workload's thread. Dropping it cancels the work.
 #[derive(Debug)]
 pub(super) struct Apart {
     clock: Clock,
     end: watch::Sender<Moment>,
-    /// Told how long the rest is waited for.
+    /// Starts the drain and passes its time limit.
     drain: Option<oneshot::Sender<Duration>>,
-    /// Ends everything at once.
+    /// Cancels all tasks immediately.
     cut: CancellationToken,
     thread: Option<JoinHandle<()>>,
     over: oneshot::Receiver<()>,
@@ -76,7 +74,7 @@ impl Work {
             let report = |second, at, is_last| self.reporters.iter_mut().for_each(|report| report(second, at, is_last));
             let seconds = each_second(&context.clock, context.clock.now().max(context.load_start), context.steady, &closed, report);
             cut.run_until_cancelled(async { tokio::join!(clients, seconds) }).await;
-            // Nobody listens if the run was cut off.
+            // The receiver is gone if the run was aborted.
             let _ = finished.send(());
         };
         (handle, work)
@@ -104,7 +102,7 @@ impl Drop for Apart {
     fn drop(&mut self) {
         self.cut.cancel();
         if let Some(thread) = self.thread.take() {
-            // A panic there has been told by the panic hook.
+            // The panic hook has reported any panic.
             let _ = thread.join();
         }
     }

@@ -49,12 +49,12 @@ pub(super) fn client_login(credentials: &Credentials) -> Secret {
     Secret::new(format!("{module} required username=\"{user}\" password=\"{password}\";"))
 }
 
-/// A user that a listener knows.
+/// The JAAS option that defines a user for a PLAIN listener.
 fn entry(user: &str, password: &Secret) -> String {
     format!("\"user_{}\"=\"{}\"", quoted(user), quoted(password.expose()))
 }
 
-/// As it stands between quotes in a line of JAAS.
+/// Escapes text for a quoted JAAS value.
 fn quoted(text: &str) -> String {
     text.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n").replace('\r', "\\r").replace('\t', "\\t")
 }

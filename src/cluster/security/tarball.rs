@@ -1,9 +1,9 @@
-//! One file as a tar archive, which is how the container engine takes files. Pure.
+//! Packs one file as a tar archive, the format in which the container engine accepts uploads.
 
-/// User and group that own the file: whom the official image runs Kafka as. Another image's root reads it all the same.
+/// The UID and GID under which the official image runs Kafka. Images that run as root can read the file too.
 const OWNER: u64 = 1000;
 
-/// An archive with a file that its owner alone may read.
+/// An archive with one file that only its owner can read.
 pub(in super::super) fn tarball(path: &str, content: &[u8]) -> std::io::Result<Vec<u8>> {
     let mut header = tar::Header::new_ustar();
     header.set_entry_type(tar::EntryType::Regular);

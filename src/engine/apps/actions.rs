@@ -33,9 +33,9 @@ pub(super) struct Actor {
     pub(super) rules: Vec<RuleSpec>,
     pub(super) witness: Witness,
     pub(super) admin: Admin,
-    /// The plan's. Leaders move one firing at a time.
+    /// The plan's topics. The lock serializes leader moves.
     pub(super) topics: Mutex<Vec<TopicName>>,
-    /// Begins the names of the groups that belong to the run.
+    /// Prefix of the run's group IDs.
     pub(super) prefix: String,
 }
 
@@ -100,7 +100,7 @@ impl Actor {
             return Ok(());
         }
         self.act(instance, Act::Start).await?;
-        // The time that the program needs to load is no part of its recovery.
+        // The program's start-up time does not count as recovery time.
         self.wait_for(instance, self.app.spec.start_within, Tracker::has_connected).await;
         Ok(())
     }

@@ -1,4 +1,4 @@
-//! A running application: follows each instance from its launch to its exit, and applies the acts of steps.
+//! A running application: supervises each instance from launch to exit, and applies the actions of steps.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -23,18 +23,18 @@ use crate::member::control::{Act, ActError, Confirmation, Members};
 use crate::model::{AppSpec, Feature};
 use crate::record::apps::{Exit, ProcessState};
 
-/// Acts that wait for one process.
+/// Maximum number of queued actions per process.
 const ACTS_MAX: usize = 16;
 
 const POLL_EVERY: Duration = Duration::from_millis(50);
 
-/// A process that has left the group can keep the output open.
+/// A process that has left the process group can keep the output open.
 const LAST_OUTPUT_WITHIN: Duration = Duration::from_secs(1);
 
 /// The proxy sees the connections of a process close within this time of its end.
 const CLOSED_WITHIN: Duration = Duration::from_secs(3);
 
-/// Receives the evidence that an act took effect, or why it did not.
+/// Receives the evidence that an action took effect, or why it did not.
 type Reply = oneshot::Sender<Result<String, String>>;
 
 #[derive(Debug)]

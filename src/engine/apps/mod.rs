@@ -57,7 +57,7 @@ struct Apps<'a> {
     handover: Arc<Handover>,
     launched: OnceLock<Vec<Arc<App>>>,
     thread: Mutex<Option<Thread>>,
-    /// By the place of their application in the plan.
+    /// Keyed by the application's index in the plan.
     projects: Mutex<BTreeMap<usize, Arc<Project>>>,
 }
 
@@ -111,7 +111,7 @@ impl Apps<'_> {
         if follows_rules {
             wire.tracker().follow_rules(clock.now(), rules.clone());
         }
-        // An address that cannot be had is an error of the run, not a crash of the application.
+        // Failing to bind an address is an error of the run, not a crash of the application.
         wire.bootstrap(Some(0))?;
         let place = Place { guests, project, ..Place::of(self.plan, setting) };
         let app = Arc::new(App::new(spec.clone(), wire, place, output, clock, &thread.runtime));
@@ -146,7 +146,7 @@ impl Workload for Apps<'_> {
         Ok(Vec::new())
     }
 
-    /// The port of a Compose service is on its network's gateway, where the user's own broker can be in the way too.
+    /// A Compose service's port is on its network's gateway, where it can also conflict with the user's own broker.
     fn check_ports(&self) -> Result<(), EngineError> {
         for (spec, port) in self.plan.apps.iter().filter(|spec| spec.compose.is_none()).filter_map(|spec| Some((spec, spec.listen?))) {
             let hint = "stop the program that has it, such as your own broker, or choose another port";
