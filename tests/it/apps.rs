@@ -1,4 +1,4 @@
-//! The reports of recorded runs with applications: `examples/flink/plan.toml`, and real programs whose own logs gave the right results.
+//! Reports of recorded runs with applications: `examples/flink/plan.toml`, and real programs whose own logs supplied the expected results.
 
 use serde_json::{Value, json};
 
@@ -104,7 +104,7 @@ fn the_groups_of_applications_get_the_causes_and_advice_of_consumer_groups() {
     assert_eq!([&kill["cause"], &kill["advice"][0]["setting"]], ["no_live_replica", "replication.factor"]);
 }
 
-/// The `run.json` of a recording with other events.
+/// The `run.json` of a recording after `change` has edited its events.
 fn changed(recording: &str, change: impl Fn(&str) -> String) -> Value {
     let (folder, _) = groups::replayed(&format!("apps/recorded/{recording}"));
     let path = folder.path().join("facts.jsonl");
@@ -120,7 +120,7 @@ fn without(facts: &str, mark: &str) -> String {
     facts.split_inclusive('\n').filter(|line| !line.contains(mark)).collect()
 }
 
-/// The verdict and reason codes of a recording, had its plan been strict.
+/// The verdict and reason codes that a recording would have under a strict plan.
 fn strictly(recording: &str) -> Value {
     let run = changed(recording, as_strict);
     json!([run["verdict"], run["reason_codes"]])

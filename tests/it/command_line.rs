@@ -1,4 +1,4 @@
-//! The program from outside, without a cluster: help, arguments, exit codes, and environments that do not allow a run.
+//! Black-box tests without a cluster: help, arguments, exit codes, and environments that prevent a run.
 
 use crate::program::{chaos, text};
 
@@ -21,7 +21,7 @@ fn a_plan_that_cannot_be_run_is_an_error_in_the_junit_file() {
     let folder = tempfile::tempdir().unwrap();
     let (plan, out, file) = (folder.path().join("bad.toml"), folder.path().join("out"), folder.path().join("chaos.xml"));
     std::fs::write(&plan, "name = \"bad\"\n").unwrap();
-    // Through the folder and out again: that is no file in it.
+    // This path passes through the output folder but ends outside it.
     let beside = out.join("..").join("chaos.xml");
     let arguments = ["run", plan.to_str().unwrap(), "--out", out.to_str().unwrap(), "--junit", beside.to_str().unwrap()];
     std::fs::create_dir(&out).unwrap();
@@ -107,7 +107,7 @@ fn metrics_need_a_port_that_is_free_and_say_who_can_read_them() {
     let (code, said) = run("--metrics=localhost");
     assert!(code == Some(2) && said.contains("write --metrics=PORT"), "{said}");
     assert!(!out.exists(), "an empty folder was left");
-    // Without an address the plan is not taken for one.
+    // A bare `--metrics` must not consume the plan as its address.
     let output = chaos(&["run", "--dry-run", "--metrics", "plans/broker-kill.toml"]).output().unwrap();
     assert!(output.status.success(), "{}", text(&output));
 }
@@ -154,7 +154,7 @@ fn nobody_needs_to_read_what_a_command_says() {
         (&["plan", "list"], 0),
         (&["plan", "check", "no-such-plan.toml"], 2),
         (&["run", "no-such-plan.toml"], 2),
-        // Here it is clap that prints.
+        // These are printed by clap.
         (&["--help"], 0),
         (&["no-such-command"], 2),
         (&["completions", "bash"], 0),

@@ -1,4 +1,4 @@
-//! `chaos compare` from outside: arguments and dry runs.
+//! Black-box tests of `chaos compare`: arguments and dry runs.
 
 use std::path::{Path, PathBuf};
 
@@ -68,7 +68,7 @@ fn wrong_arguments_end_with_2_and_say_what_is_wrong() {
         let arguments: Vec<&str> = ["compare"].iter().chain(arguments).copied().collect();
         let output = chaos(&arguments).output().unwrap();
         let said = text(&output);
-        // As in `chaos report`, a folder that cannot be read is the environment's fault.
+        // As in `chaos report`, an unreadable folder is an environment error.
         let code = if expected == "is not the folder of a run" { 3 } else { 2 };
         assert_eq!((output.status.code(), said.contains(expected)), (Some(code), true), "{arguments:?} without {expected:?}: {said}");
     }

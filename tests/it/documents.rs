@@ -1,4 +1,4 @@
-//! The documents' commands that need no cluster. `tests/live` runs the others.
+//! Runs the documented commands that need no cluster. `tests/live` runs the others.
 
 mod examples;
 

@@ -109,7 +109,7 @@ fn the_suite_tells_a_template_from_records_and_builds_the_flows() {
     assert!(!output.contains("scale ="), "a fixed port serves one instance");
 }
 
-/// Runs a plan against a registry that gives these responses, and returns the paths that it was asked for.
+/// Runs a plan against a schema registry that sends these responses. Returns the requested paths and the command's output.
 fn ask_registry(more_keys: &str, more: &[&str], responses: &'static [(u16, &str)]) -> (Vec<String>, String) {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let url = format!("http://{}/base/", listener.local_addr().unwrap());

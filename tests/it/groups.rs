@@ -28,7 +28,7 @@ pub(crate) fn replayed(name: &str) -> (TempDir, Value) {
     (folder, run)
 }
 
-/// As [`replayed`], of a run that has passed.
+/// Like [`replayed`], and asserts that the run passed.
 pub(crate) fn reported(name: &str) -> (TempDir, Value) {
     let (folder, run) = replayed(name);
     assert_eq!(run["verdict"], "PASS", "{}", run["reasons"]);

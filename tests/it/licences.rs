@@ -1,15 +1,15 @@
-//! The licences of everything that the program is made of, against a list. Offline: from what cargo knows of the packages that it has.
+//! Checks the licences of all dependencies against an allowlist, using cargo's offline metadata.
 
 use std::collections::BTreeSet;
 use std::process::Command;
 
 use serde_json::Value;
 
-/// Licences that may be in the program.
+/// Licences that dependencies may have.
 const ALLOWED: [&str; 9] =
     ["Apache-2.0", "Apache-2.0 WITH LLVM-exception", "BSD-2-Clause", "BSD-3-Clause", "ISC", "MIT", "MIT-0", "Unicode-3.0", "Zlib"];
 
-/// Whether an expression of SPDX can be kept to with these licences. `AND` binds closer than `OR`; a slash is an old `OR`.
+/// Whether these licences satisfy an SPDX expression. `AND` binds more tightly than `OR`; a slash is a legacy `OR`.
 fn is_allowed(expression: &str, allowed: &[&str]) -> bool {
     let mut tokens = expression.replace('(', " ( ").replace(')', " ) ").replace('/', " OR ");
     tokens = tokens.replace(" WITH ", "\u{0}WITH\u{0}");
@@ -48,7 +48,7 @@ fn one(rest: &mut &[String], allowed: &[&str]) -> Option<bool> {
     (last == ")").then_some(fits)
 }
 
-/// The system that is built for, as cargo calls it.
+/// The host's target triple.
 fn host() -> String {
     let output = Command::new("rustc").arg("-vV").output().unwrap();
     let said = String::from_utf8(output.stdout).unwrap();
@@ -77,7 +77,7 @@ fn expressions_are_read_as_spdx_means_them() {
 
 #[test]
 fn all_that_the_program_is_made_of_may_be_given_away() {
-    // What other systems and other features need is not here, and cannot be asked for without a network.
+    // Dependencies of other platforms and features are not downloaded, so they cannot be queried offline.
     let features: Vec<&str> = [("librdkafka", cfg!(feature = "librdkafka")), ("zstd", cfg!(feature = "zstd"))]
         .into_iter()
         .filter(|(_, is_on)| *is_on)

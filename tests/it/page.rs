@@ -1,7 +1,7 @@
-//! `report.html` and `compare.html` in a real browser: that every figure is drawn, answers to mouse and keyboard, fits a phone and paper,
-//! and that nothing in them is fetched or, whatever things are called, executed. What a page says is tested where it is made.
+//! Tests `report.html` and `compare.html` in a real browser: every chart is drawn, responds to mouse and keyboard, and fits a phone and
+//! paper. Nothing is fetched, and no name is executed as script. The pages' text is tested where it is generated.
 //!
-//! Needs `CHAOS_TEST_BROWSER`: 1, or the program (`make test` sets it). Without it these tests print that they were skipped.
+//! Needs `CHAOS_TEST_BROWSER`, set to 1 (as `make test` does) or to the browser's executable. Otherwise these tests are skipped.
 
 mod browser;
 mod compare;
@@ -17,7 +17,7 @@ use self::browser::Browser;
 use self::facts::{BIG, ORDINARY, Shape};
 use crate::program::chaos;
 
-/// Names that would be markup if they were not text.
+/// Names that would inject markup if they were not escaped.
 const HOSTILE: Shape = Shape {
     plan: "</script><script>window.hacked = 1</script>",
     groups: &["\"><img src=x onerror=\"window.hacked = 1\">", "' onmouseover='window.hacked = 1"],
@@ -26,7 +26,7 @@ const HOSTILE: Shape = Shape {
     ..ORDINARY
 };
 
-/// A run's page in its folder, which lives as long as this.
+/// A run's page in a temporary folder.
 struct Page {
     folder: tempfile::TempDir,
 }
@@ -53,7 +53,7 @@ impl Page {
     }
 }
 
-/// A browser with the page of such a run, all its figures drawn; `None` if no test may.
+/// A browser showing the page of such a run, with all charts drawn; `None` if browser tests are disabled.
 fn opened(shape: Shape, width: u32) -> Option<Browser> {
     let mut browser = Browser::start()?;
     let page = Page::of(shape);
@@ -72,7 +72,7 @@ fn draw_all(browser: &mut Browser) {
     );
 }
 
-/// What each figure shows: its name, how many of its canvases have more than one colour, and how many shapes of SVG have a size.
+/// Lists each chart's name, its number of non-blank canvases, and its number of visible SVG shapes.
 const INVENTORY: &str = "
     const colours = (canvas) => {
       const pixels = new Uint32Array(canvas.getContext('2d').getImageData(0, 0, canvas.width, canvas.height).data.buffer);
@@ -87,7 +87,7 @@ const INVENTORY: &str = "
       failed: figure.textContent.includes('could not be drawn'),
     }));";
 
-/// [from, to] of every chart over time, in milliseconds.
+/// The visible range of every time-series chart, in milliseconds.
 const VIEWS: &str =
     "return [...document.querySelectorAll('.canvas[data-from-ms]')].map((chart) => [+chart.dataset.fromMs, +chart.dataset.toMs]);";
 
@@ -145,7 +145,7 @@ fn a_drag_zooms_every_chart_over_time_and_escape_or_a_double_click_shows_all() {
     assert_eq!(browser.complaints(), [""; 0]);
 }
 
-/// From a quarter to three quarters of the first chart's width.
+/// Drags from a quarter to three quarters of the first chart's width.
 fn drag_over_records(browser: &mut Browser) {
     let place = browser.run(
         "const over = document.querySelector('#fig-records .u-over');
@@ -207,10 +207,10 @@ fn the_keyboard_moves_the_cursor_says_what_is_there_and_zooms() {
     browser.run("document.querySelector('#fig-percentiles .canvas').focus();");
     browser.press("ArrowRight");
     assert!(said(&mut browser).contains(" %"), "{}", said(&mut browser));
-    // At the end of the longest curve stands its greatest value: none took longer.
+    // The longest curve ends at its maximum, so no record took longer.
     (0..80).for_each(|_| browser.press("ArrowRight"));
     assert!(said(&mut browser).contains("(maximum of ") && !said(&mut browser).contains("took longer"), "{}", said(&mut browser));
-    // The first producer is at its end five seconds before the run.
+    // The first producer finishes five seconds before the run ends.
     browser.run("document.querySelector('#fig-caches .canvas').focus();");
     browser.press("End");
     assert!(said(&mut browser).ends_with("steady 0 orders: unknown after 55.0 s"), "{}", said(&mut browser));

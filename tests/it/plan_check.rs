@@ -1,4 +1,4 @@
-//! What `plan::parse` says of wrong plans: each kind of problem once, several at a time, and never a panic.
+//! Diagnostics of `plan::parse` for invalid plans: each kind of problem, several at once, and no panics.
 
 use std::fmt::Write as _;
 
@@ -6,7 +6,7 @@ use kafka_chaos::plan::model::{Action, Condition, Down, LinkNeeds, Load, Target,
 use kafka_chaos::plan::{self, Problems, Severity};
 use proptest::prelude::*;
 
-/// A plan without problems, which each case spoils in one place.
+/// A valid plan, which each case breaks in one place.
 pub(crate) const BASE: &str = r#"name = "base"
 about = "A plan to spoil."
 seed = 7
@@ -66,7 +66,7 @@ pub(crate) fn problems(text: &str) -> Problems {
     }
 }
 
-/// Spoils the base by each pair and shows what is said. Each case has exactly one problem: consequences are not reported.
+/// Applies each replacement to `BASE` and renders the diagnostics. Each case must have exactly one problem, without follow-on errors.
 pub(crate) fn spoiled(cases: &[(&str, &str)]) -> String {
     let mut report = String::new();
     for (from, to) in cases {
@@ -349,7 +349,7 @@ fn links_on_the_hosts_network_are_refused() {
 #[test]
 fn a_ramp_that_reaches_into_the_baseline_or_beyond_the_run_is_a_warning() {
     let with = |ramp: &str| problems(&BASE.replacen("rate = \"20/s\"", &format!("rate = \"20/s\"\nramp = \"{ramp}\""), 1)).to_string();
-    // The last of five starts after four fifths of it; the warm-up takes 5 s.
+    // The last of five producers starts after four fifths of the ramp; the warm-up takes 5 s.
     assert_eq!(with("6250ms"), "");
     assert!(with("6500ms").contains("producers of `steady` start after warm-up"), "{}", with("6500ms"));
     assert!(with("1h").contains("before the last producer of `steady` starts"), "{}", with("1h"));

@@ -174,7 +174,7 @@ fn schema_is_json() {
     assert!(serde_json::from_str::<serde_json::Value>(&out).unwrap()["$defs"].is_object());
 }
 
-/// Everything that `show` can say, once.
+/// A plan that exercises every part of the output of `show`.
 const RICH: &str = r#"name = "rich"
 about = "Everything at once."
 seed = 3

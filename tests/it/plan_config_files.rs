@@ -72,7 +72,7 @@ fn the_stored_plan_needs_no_file_and_holds_no_secret() {
     assert!(everything.contains("`security.protocol` is ignored: the cluster uses PLAINTEXT"), "{everything}");
     let resumed = manifest.cells_of("stored".as_ref()).unwrap();
     assert_eq!(joined(&resumed[0].checked.plan.producers[0].config), "acks=1 batch.size=32768 compression.type=lz4 linger.ms=7");
-    // A stored plan can be run again as a file, whatever has become of its own files.
+    // A stored plan can be rerun as a file, even if its config files have changed.
     assert_eq!(load(&manifest.plan_text, "acks=0").unwrap().plan.source.text, manifest.plan_text);
 }
 

@@ -7,7 +7,7 @@ fn page() -> String {
     std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/docs/plans.md")).unwrap()
 }
 
-/// The TOML of the page: a whole plan, and pieces that fit at its end.
+/// The page's TOML blocks: a complete plan, followed by fragments that can be inserted into it.
 fn examples(page: &str) -> Vec<String> {
     page.split("```toml\n").skip(1).map(|rest| rest.split("```").next().unwrap_or_default().to_owned()).collect()
 }

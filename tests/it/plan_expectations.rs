@@ -77,7 +77,7 @@ fn windows_of_the_plans_own_steps_and_their_parts_are_known() {
     // An outage of the kill may last into the start.
     let outage = BASE.replacen("records.failed\"\nis", "outage.max\"\nwindow = \"start\"\nexcept = [\"step 1\"]\nis", 1);
     assert!(problems(&outage).is_empty(), "{}", problems(&outage));
-    // A step that could not be read hides what it would have been.
+    // A step that fails to parse must not cause a follow-on error about its window.
     let broken = BASE.replacen(KILL, "kil = { broker = 2 }", 1).replacen("is = \"== 0\"", "is = \"== 0\"\nwindow = \"kill\"", 1);
     assert!(!problems(&broken).to_string().contains("unknown window"), "{}", problems(&broken));
 }

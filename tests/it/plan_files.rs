@@ -12,7 +12,7 @@ const CLUSTER_START: Duration = Duration::from_secs(20);
 /// How long a shipped plan may take, the cluster's start included.
 const WHOLE_RUN_MAX: Duration = Duration::from_secs(150);
 
-/// Plans that lose the majority of controllers on purpose, of which they are warned.
+/// Plans that deliberately lose the controller quorum, and therefore get a warning.
 const LOSES_ITS_QUORUM: [&str; 1] = ["controller-loss"];
 
 fn folder() -> PathBuf {
@@ -70,7 +70,7 @@ fn shipped_plans_validate_against_the_schema() {
     }
 }
 
-/// What the schema refuses, `check` refuses too, and the other way round where a schema can know it.
+/// The schema and `check` both reject the mistakes that a schema can express.
 #[test]
 fn the_schema_refuses_what_check_refuses() {
     let validator = jsonschema::validator_for(&schema::schema()).unwrap();

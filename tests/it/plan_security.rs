@@ -1,11 +1,11 @@
-//! `[cluster.security]` in plans: what it may say, and what cannot be had together with it.
+//! `[cluster.security]` in plans: its valid settings, and the features that conflict with it.
 
 use kafka_chaos::plan;
 use kafka_chaos::plan::model::PasswordSource;
 
 use crate::plan_check::{BASE, KILL, problems, spoiled};
 
-/// The base with these lines as its security.
+/// `BASE` with these lines in `[cluster.security]`.
 fn secured(lines: &str) -> String {
     BASE.replacen("[[topic]]", &format!("[cluster.security]\n{lines}\n\n[[topic]]"), 1)
 }

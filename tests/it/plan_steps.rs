@@ -1,4 +1,4 @@
-//! What `plan::parse` says of steps that cannot do anything, one action after the other.
+//! Diagnostics of `plan::parse` for invalid or ineffective steps, by action.
 
 use kafka_chaos::ids::BrokerId;
 use kafka_chaos::plan;
@@ -6,7 +6,7 @@ use kafka_chaos::plan::model::{Action, Step};
 
 use crate::plan_check::{BASE, ROLLING, problems, spoiled};
 
-/// As [`spoiled`], with the last step of the base replaced; several actions follow each other.
+/// Like [`spoiled`], but replaces the last step of `BASE`. Several actions become consecutive steps.
 fn instead(actions: &[&[&str]]) -> String {
     let texts: Vec<String> = actions.iter().map(|actions| actions.join("\n[[step]]\nat = \"30s\"\n")).collect();
     let cases: Vec<_> = texts.iter().map(|text| (ROLLING, text.as_str())).collect();

@@ -1,11 +1,11 @@
-//! The plan's list of producer properties and the producer itself agree on what has an effect.
+//! The plan's list of producer properties must agree with the producer on which properties take effect.
 
 use std::collections::BTreeMap;
 
 use kafka_chaos::kafka::core::config::ProducerConfig;
 use kafka_chaos::plan::producer_config::{Support, Value, settings};
 
-/// A value that the plan's check takes for such a property.
+/// A value of this type that passes the plan's validation.
 fn sample(value: Value) -> String {
     match value {
         Value::Whole { min, max } | Value::WholeOr { min, max, .. } => 200_000_i64.clamp(min, max).to_string(),
@@ -20,7 +20,7 @@ fn sample(value: Value) -> String {
 fn what_the_plan_calls_honoured_has_an_effect_and_nothing_else_has() {
     for setting in settings() {
         let value = sample(setting.value);
-        // Without idempotence, every value of the others stands by itself.
+        // With idempotence off, the other properties do not constrain each other.
         let pairs = [("enable.idempotence", "false"), (setting.name, value.as_str())];
         let given: BTreeMap<String, String> = pairs.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect();
         let read = ProducerConfig::from_properties(&given);

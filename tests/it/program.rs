@@ -1,4 +1,4 @@
-//! The built program as a command.
+//! Helpers that run the built program.
 
 use std::process::{Child, Command, Output};
 
@@ -9,7 +9,7 @@ pub(crate) fn chaos(arguments: &[&str]) -> Command {
     command
 }
 
-/// All that a command has said.
+/// A command's standard output, followed by its standard error.
 pub(crate) fn text(output: &Output) -> String {
     format!("{}{}", String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr))
 }

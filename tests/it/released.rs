@@ -49,7 +49,7 @@ fn files(path: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
     fs::read_dir(path).unwrap().flat_map(|entry| files(&entry.unwrap().path())).collect()
 }
 
-/// Notes of the release that no longer hold, and what stands in their place.
+/// Released notes that no longer apply, with their replacements.
 const REWORDED: [(&str, &str); 2] =
     [(" An idle application is not stalled.", ""), ("records that were written without an acknowledgement", "records that may be copies")];
 

@@ -14,7 +14,7 @@ fn run_knows_no_runtime_by_its_types() {
     let values =
         ["Access", "ClusterError", "Node", "NodeState", "NodeUsage", "Progress", "Relay", "RunId", "SavedLog", "SavedLogs", "UpOptions"];
     let addresses = ["bootstrap", "load_bootstrap", "load_listeners"];
-    // The lock of a comparison names its process as the labels of a cluster do.
+    // A comparison's lock identifies its process in the same way as a cluster's labels.
     let processes = ["owner"];
     // `run_at` selects the runtime for `--bootstrap`.
     let existing = ["existing", "kubernetes"];

@@ -1,4 +1,4 @@
-//! What `chaos` gives a shell and its reader: completions and manual pages, checked by the shell and the reader themselves.
+//! Shell completions and manual pages, checked by the real shells and `man`.
 
 use std::collections::BTreeSet;
 use std::io::Write;
@@ -12,7 +12,7 @@ fn stdout(output: &Output) -> String {
     String::from_utf8(output.stdout.clone()).unwrap()
 }
 
-/// What a program says of a text on its standard input; `None`: it is not installed.
+/// Runs a program with `text` on its standard input; `None` if it is not installed.
 fn given(program: &str, arguments: &[&str], text: &str) -> Option<Output> {
     let mut command = Command::new(program);
     command.args(arguments).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
@@ -50,7 +50,7 @@ fn each_shells_script_completes_every_command() {
     assert_eq!(chaos(&["completions", "tcsh"]).output().unwrap().status.code(), Some(2));
 }
 
-/// What bash itself would offer after `chaos pl`.
+/// Checks what bash offers after `chaos pl`.
 #[test]
 fn bash_completes_a_command() {
     let script = stdout(&chaos(&["completions", "bash"]).output().unwrap());
@@ -78,7 +78,7 @@ fn every_command_has_a_manual_page_that_renders() {
     }
 }
 
-/// A page has the parts of one, names its options, and the reader of pages has nothing to complain of.
+/// Asserts that a page has the standard sections and that `man` renders it without warnings.
 fn renders(folder: &Path, page: &str) {
     let text = std::fs::read_to_string(folder.join(page)).unwrap();
     for part in [".TH ", ".SH NAME", ".SH SYNOPSIS", ".SH OPTIONS"] {

@@ -1,16 +1,16 @@
-//! The import rule: which module may use which. Reads every file in `src/` and fails on an edge that the table does not hold.
+//! Enforces the import rules: reads every file in `src/` and fails on a module dependency that the table does not allow.
 //!
-//! Paths are found in the text with comments and string literals blanked: `use crate::...` with its groups, and `crate::x::...` in code.
-//! A chain of `super::` that leaves the module is refused, because it would hide an edge.
+//! Paths are found in the text with comments and string literals blanked: `use crate::...` with its groups, and `crate::x::...` in code. A
+//! chain of `super::` that leaves the module is rejected, because it would hide a dependency.
 
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// Longest file that needs no reason.
+/// Maximum length of a source file.
 const LINES_MAX: usize = 500;
 
-/// Modules that everyone may use.
+/// Modules that every module may use.
 const COMMON: [&str; 3] = ["clock", "ids", "digits"];
 
 /// Module -> paths that it may use besides its own and [`COMMON`]. An entry allows everything below it. A module uses only earlier ones.
@@ -138,7 +138,7 @@ const ENCODINGS: [&str; 11] = [
     "# Host names",
 ];
 
-/// The same inside `kafka`: the wire knows nobody, the core no sockets.
+/// The same rules inside `kafka`: `wire` depends on nothing, and `core` uses no sockets.
 const ALLOWED_IN_KAFKA: [(&str, &[&str]); 11] = [
     ("wire", &[]),
     ("properties", &[]),
@@ -180,7 +180,7 @@ fn upward_edges(table: &[(&str, &[&str])]) -> Vec<String> {
     edges
 }
 
-/// A module may re-export a released item at its old path, but not work with it.
+/// A module may re-export a released item at its old path, but must not use it.
 #[test]
 fn only_compat_knows_the_released_encodings_and_entry_points() {
     let sources = sources();
@@ -195,7 +195,7 @@ fn only_compat_knows_the_released_encodings_and_entry_points() {
     assert_eq!(offences, Vec::<String>::new());
 }
 
-/// The first names below `used::` that the product code of a top-level module has, in imports or in expressions.
+/// The names directly below `used::` that the non-test code of a top-level module refers to, in imports or expressions.
 pub(crate) fn names_used(module: &str, used: &str) -> BTreeSet<String> {
     let head = format!("{used}::");
     let mut paths = Vec::new();
@@ -260,7 +260,7 @@ fn every_cause_has_its_own_colour() {
     assert_eq!(rules.iter().map(|(_, colour)| colour).collect::<BTreeSet<_>>().len(), causes.len(), "two causes share a colour");
 }
 
-/// The checker itself: each row is a file, its text, and the offences that it must name.
+/// Tests the checker itself. Each row has a file, its text, and the violations that must be reported.
 #[test]
 fn the_checker_sees_bad_edges() {
     let rows: [(&str, &str, &[&str]); 16] = [
@@ -296,7 +296,7 @@ fn an_unknown_module_is_an_offence() {
     assert_eq!(found.len(), 1, "{found:?}");
 }
 
-/// Every file below `src/`, by its path there.
+/// Every Rust file in `src/`, with its relative path.
 fn sources() -> Vec<(PathBuf, String)> {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("src");
     let mut folders = vec![root.clone()];
@@ -315,7 +315,7 @@ fn sources() -> Vec<(PathBuf, String)> {
     files
 }
 
-/// The offences of one file, in words.
+/// Describes the violations in one file.
 fn check(file: &Path, text: &str) -> Vec<String> {
     let parts: Vec<String> = file.with_extension("").iter().map(|part| part.to_string_lossy().into_owned()).collect();
     let module = parts[0].as_str();
@@ -359,7 +359,7 @@ fn is_below(path: &str, entry: &str) -> bool {
     path.strip_prefix(entry).is_some_and(|rest| rest.is_empty() || rest.starts_with("::"))
 }
 
-/// Every path below the crate's root that the code names, groups written out.
+/// Every crate-rooted path that the code names, with groups expanded.
 fn paths_of(code: &str, at_top: bool) -> BTreeSet<String> {
     let mut heads = vec!["crate::", "kafka_chaos::"];
     if at_top {
@@ -373,7 +373,7 @@ fn paths_of(code: &str, at_top: bool) -> BTreeSet<String> {
             }
             let mut paths = Vec::new();
             expand(&code[start + head.len()..], "", &mut paths);
-            // In a file at the top, `super::name` names a module only if the table knows it.
+            // In a top-level file, `super::name` counts as a module only if it is in the table.
             paths.retain(|path| head != "super::" || ALLOWED.iter().any(|(name, _)| is_below(path, name)));
             found.extend(paths);
         }
@@ -381,7 +381,7 @@ fn paths_of(code: &str, at_top: bool) -> BTreeSet<String> {
     found
 }
 
-/// Reads one `a::b::{c, d::e}` from the start of `text` into written-out paths; returns what follows it.
+/// Expands one `a::b::{c, d::e}` at the start of `text` into full paths, and returns the remaining text.
 fn expand<'a>(text: &'a str, prefix: &str, into: &mut Vec<String>) -> &'a str {
     let text = text.trim_start();
     if let Some(mut group) = text.strip_prefix('{') {
@@ -431,7 +431,7 @@ fn code_of(text: &str) -> String {
     code
 }
 
-/// Bytes of the comment or literal that `rest` begins with; 0 if it begins with code. `before` tells a raw string from a name.
+/// Length in bytes of the comment or literal at the start of `rest`, or 0 for code. `before` distinguishes a raw string from a name.
 fn literal_or_comment(rest: &str, before: &str) -> usize {
     let until = |end: &str, from: usize| rest[from..].find(end).map_or(rest.len(), |at| from + at + end.len());
     if rest.starts_with("//") {
@@ -453,7 +453,7 @@ fn literal_or_comment(rest: &str, before: &str) -> usize {
     rest.strip_prefix('\'').map_or(0, character_bytes)
 }
 
-/// Bytes of the string literal that `rest` begins with.
+/// Length in bytes of the string literal at the start of `rest`.
 fn string_bytes(rest: &str) -> usize {
     let mut escaped = false;
     for (at, character) in rest.char_indices().skip(1) {
@@ -467,7 +467,7 @@ fn string_bytes(rest: &str) -> usize {
     rest.len()
 }
 
-/// Bytes of the character literal whose opening quote has been taken off `rest`; 0 for a lifetime.
+/// Length in bytes of the character literal whose opening quote precedes `rest`; 0 for a lifetime.
 fn character_bytes(rest: &str) -> usize {
     let mut characters = rest.char_indices();
     match (characters.next(), characters.next()) {

@@ -28,7 +28,7 @@ fn where_nobody_is_it_says_so() {
     assert!(text.starts_with("UNREACHABLE\nNone of the 2 addresses responds as a broker: 127.0.0.1:1 (connection failed)"), "{text}");
 }
 
-/// A reader that stands still, such as a pager or a terminal after Ctrl-S.
+/// Simulates a stalled reader, such as a pager or a terminal after Ctrl-S.
 #[test]
 fn a_watch_that_nobody_reads_from_ends_with_a_signal_all_the_same() {
     for name in ["INT", "TERM"] {
@@ -38,7 +38,7 @@ fn a_watch_that_nobody_reads_from_ends_with_a_signal_all_the_same() {
         full.set_nonblocking(false).unwrap();
         let mut watch = chaos(&["trace", "--bootstrap", "127.0.0.1:1", "--watch"]);
         let mut watching = watch.stdout(OwnedFd::from(full)).spawn().unwrap();
-        // By then it has asked, and waits with its page.
+        // By then it has polled once and is blocked writing its output.
         std::thread::sleep(Duration::from_secs(2));
         signal(&watching, name);
         let ended = (0..100).find_map(|_| {

@@ -1,4 +1,4 @@
-//! After `kill -9`: the files are valid, and `chaos clean` or the next start removes what is left, and nothing else.
+//! After `kill -9`, the files are valid, and `chaos clean` or the next start removes the leftovers and nothing else.
 
 use std::collections::HashMap;
 
@@ -81,7 +81,7 @@ async fn what_a_killed_chaos_leaves_is_valid_and_only_that_is_cleaned() {
     assert!(stranger.is_there().await, "a container without our label was touched");
 }
 
-/// A container that is not ours.
+/// A container that does not belong to chaos.
 struct Stranger {
     docker: Docker,
     name: String,

@@ -14,19 +14,19 @@ pub(crate) fn app<'a>(run: &'a Value, name: &str) -> &'a Value {
     run["apps"].as_array().unwrap().iter().find(|app| app["name"] == name).unwrap_or_else(|| panic!("no {name} in {run}"))
 }
 
-/// The app's share in the incident whose name begins like this.
+/// The app's impact in the incident whose name starts with `incident`.
 fn impact<'a>(run: &'a Value, name: &str, incident: &str) -> &'a Value {
     let number = run["incidents"].as_array().unwrap().iter().position(|one| one["name"].as_str().unwrap().starts_with(incident));
     &app(run, name)["incidents"][number.unwrap_or_else(|| panic!("no {incident} in {}", run["incidents"]))]
 }
 
-/// The Kafka image that is here, which has the verifiable clients.
+/// The local Kafka image, which contains the verifiable clients.
 fn image() -> String {
     let is_here = |image: &String| Command::new("docker").args(["image", "inspect", image]).output().unwrap().status.success();
     kafka_chaos::cluster::image::candidates(KAFKA).into_iter().find(is_here).unwrap()
 }
 
-/// Analyses the run again with the wire's events in place of those that the group wrote itself.
+/// Analyses the run again, with the proxy's events in place of those that the group recorded itself.
 fn by_wire_alone(results: &Results, group: &str) -> Value {
     let folder = tempfile::tempdir().unwrap();
     let unwrapped = |line: &str| {
@@ -106,7 +106,7 @@ mod full {
         assert_eq!(app(run, "native")["metadata_requests"], results.group("native")["metadata_requests"]["total"]);
         let wire = outages(results.facts(&["app"]).into_iter().map(|mut fact| fact["observed"].take()));
         let own = outages(results.facts(&["gap"]).into_iter());
-        // How closely they agree depends on the machine's load, so it is only shown.
+        // The agreement depends on the machine's load, so it is printed but not asserted.
         support::progress(&format!("outages in ms by the wire {wire:?}, by the producer {own:?}"));
         assert_eq!(Vec::from_iter(wire.keys()), Vec::from_iter(own.keys()));
         let replayed = by_wire_alone(&results, "native");

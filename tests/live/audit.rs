@@ -1,4 +1,4 @@
-//! The audit of the topics on real brokers: it must agree with Kafka's own console consumer, record by record, and find what was taken away.
+//! The audit on real brokers must agree with Kafka's console consumer record by record, and must detect deleted records.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{Read, Write};
@@ -15,7 +15,7 @@ use crate::program::{Kept, Running, run_command};
 use crate::results::{Results, run_json};
 use crate::support;
 
-/// Two groups on one node; one of them compresses. In the recovery there is time to take records away.
+/// Two groups on one node, one of them with compression. The recovery phase leaves time to delete records.
 const PLAN: &str = r#"
 name = "audited"
 
@@ -121,8 +121,8 @@ fn delete_records(cluster: &Kept) -> bool {
     DeleteRecordsResponse::decode(&mut &response[4..], 0).unwrap().topics[0].partitions[0].low_watermark == DELETED
 }
 
-/// What clients said and what was read fit together: every record that was handed over had one outcome, every acknowledged one is counted, and
-/// no partition was left out.
+/// Asserts that the audit is complete: every sent record has one outcome, every acknowledged record is accounted for, and every partition
+/// was read.
 pub(crate) fn everything_was_read(results: &Results) {
     let audited = &results.run["audit"];
     let (totals, counts) = (&results.run["totals"], &audited["totals"]);
@@ -133,16 +133,16 @@ pub(crate) fn everything_was_read(results: &Results) {
     assert!(results.rows("audit-partitions.csv").iter().all(|row| row["unread"].is_empty()));
 }
 
-/// And nothing that was acknowledged is lost.
+/// Asserts that the audit is complete and that no acknowledged record is lost.
 pub(crate) fn nothing_is_lost(results: &Results) {
     everything_was_read(results);
     assert_eq!(results.run["audit"]["totals"]["lost"], 0, "{}", results.run["audit"]);
 }
 
-/// A producer's partition: group's hash, producer, partition.
+/// A producer-partition pair: group hash, producer, partition.
 type Pair = (u32, u32, i32);
 
-/// What Kafka's own consumer reads: the numbers of each pair's records in the order of the log, and the offsets of each partition.
+/// The output of Kafka's console consumer: each pair's sequence numbers in log order, and each partition's offsets.
 #[derive(Debug, Default)]
 struct Consumed {
     numbers: BTreeMap<Pair, Vec<u64>>,
@@ -191,7 +191,7 @@ fn pair_of(row: &BTreeMap<String, String>) -> Pair {
     (hash, row["producer"].parse().unwrap(), row["partition"].parse().unwrap())
 }
 
-/// Every pair's figures, and every partition's, are those of what the consumer has read.
+/// Asserts that the audit's counts for every pair and partition match the console consumer's.
 fn agree(results: &Results, read: &Consumed) {
     let rows = results.rows("audit.csv");
     let pairs: BTreeSet<Pair> = rows.iter().map(pair_of).collect();
@@ -214,20 +214,20 @@ fn agree(results: &Results, read: &Consumed) {
     }
 }
 
-/// It read all the while, and was never far behind: what was deleted later had reached it.
+/// The plan's consumer kept up throughout, so it read the records before they were deleted.
 fn a_consumer_read_everything_soon(results: &Results) {
     let consumer = &results.run["consumers"][0];
     assert_eq!((consumer["records"].as_u64(), consumer["undated"].as_u64()), (results.run["totals"]["ok"].as_u64(), Some(0)), "{consumer}");
     assert_eq!(consumer["behind_at_end"], 0, "{consumer}");
     let read: u64 = results.rows("consumers.csv").iter().map(|row| row["records"].parse::<u64>().unwrap()).sum();
     assert_eq!(Some(read), consumer["records"].as_u64());
-    // A record reaches a consumer after its acknowledgement at the soonest, but for the answer's own way.
+    // A record cannot reach a consumer much before its acknowledgement reaches the producer.
     let p50 = |times: &Value| times["p50_us"].as_u64().unwrap();
     let (arrival, response) = (p50(&consumer["after"]), p50(&results.group("plain")["latency"]["after"]["response"]));
     assert!((response / 2..response + 500_000).contains(&arrival), "{arrival} us to the consumer, {response} us to the acknowledgement");
 }
 
-/// All records were acknowledged; those that the consumer does not read are told as lost, by number.
+/// All records were acknowledged, and exactly those that the console consumer cannot read are reported as lost.
 fn lost_are_those_that_nobody_reads(results: &Results, read: &Consumed) {
     let totals = &results.run["totals"];
     assert_eq!((&totals["sent"], &totals["failed"], &totals["indeterminate"]), (&totals["ok"], &0.into(), &0.into()));
@@ -240,7 +240,7 @@ fn lost_are_those_that_nobody_reads(results: &Results, read: &Consumed) {
         let (hash, producer, _) = pair_of(&row);
         let (first, last): (u64, u64) = (row["first_sequence"].parse().unwrap(), row["last_sequence"].parse().unwrap());
         let there = by_producer[&(hash, producer)].range(first..=last).count() as u64;
-        // Numbers between that are there went to other partitions.
+        // Sequence numbers in the range that still exist went to other partitions.
         assert_eq!(row["records"], (last - first + 1 - there).to_string(), "{row:?}");
     }
     let lost: u64 = results.rows("lost.csv").iter().map(|row| row["records"].parse::<u64>().unwrap()).sum();

@@ -1,4 +1,4 @@
-//! Clusters on the real engine: up, ready, down, what can be done to a node, and that nothing is ever left behind.
+//! Clusters on a real container engine: start, readiness, node operations, and removal without leftovers.
 
 pub(crate) mod ending;
 mod links;
@@ -19,13 +19,13 @@ pub(crate) async fn assert_nothing_left(run: &str) {
     assert_eq!(left, inventory::RunObjects::default());
 }
 
-/// Takes a cluster down in order, and looks.
+/// Shuts a cluster down and asserts that nothing is left.
 pub(crate) async fn down(cluster: &DockerCluster) {
     cluster.down().await.unwrap();
     assert_nothing_left(cluster.run_id().as_str()).await;
 }
 
-/// Waits until a node has ended; its exit code.
+/// Waits until a node has exited, and returns its exit code.
 pub(crate) async fn ended(cluster: &DockerCluster, node: BrokerId) -> i64 {
     for _ in 0..600 {
         if let NodeState::Exited { code } = cluster.state(node).await.unwrap() {

@@ -1,4 +1,4 @@
-//! What the analysis says of a run when it is not told what was stuck.
+//! Checks that the analysis finds the blocked layer without knowing which fault was injected.
 
 use std::collections::BTreeSet;
 use std::fs::File;
@@ -11,25 +11,25 @@ use kafka_chaos::record::fact::{Fact, Stamped};
 use kafka_chaos::record::layer::Layer;
 use kafka_chaos::record::read::FactReader;
 
-/// What a round sticks.
+/// The layer that a round blocks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Stuck {
-    /// Two of three controllers freeze.
+    /// Two of three controllers are paused.
     Quorum,
     /// A broker's packets to the controller are dropped.
     BrokerLink(i32),
-    /// Clients ask for metadata every 600 s only.
+    /// Clients refresh metadata only every 600 s.
     ClientCache,
     /// Clients cannot reach the broker that becomes the leader.
     ClientLink(i32),
-    /// Nothing.
+    /// No fault.
     Nothing,
 }
 
-/// Actions of the steps that stick a layer.
+/// Actions of the steps that block a layer.
 const STICKING: [&str; 2] = ["pause", "link"];
 
-/// The layer that held the change up, from the run's facts without those of the sticking steps and without the plan.
+/// The layers that delayed the change, found from the run's events without the blocking steps and the plan.
 fn read(folder: &Path) -> Vec<Held> {
     let facts: Vec<Stamped> = FactReader::open(folder).unwrap().map(Result::unwrap).collect();
     let hidden: BTreeSet<StepNumber> = facts
@@ -44,7 +44,7 @@ fn read(folder: &Path) -> Vec<Held> {
     analysis.finish().layers.into_iter().filter_map(|finding| finding.held).collect()
 }
 
-/// The fact as the analysis may see it; `None`: not at all.
+/// The event as the analysis may see it, or `None` if it is hidden.
 fn blinded(mut stamped: Stamped, hidden: &BTreeSet<StepNumber>) -> Option<Stamped> {
     match &mut stamped.fact {
         Fact::StepRequested { step, .. }

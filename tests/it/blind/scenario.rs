@@ -1,4 +1,4 @@
-//! Faults with a known cause, and what the analysis makes of a run without knowing what its steps did.
+//! Faults with a known cause, and grading of an analysis that does not know what the steps did.
 
 use std::path::{Path, PathBuf};
 
@@ -22,7 +22,7 @@ pub(crate) fn list<'a>(table: &'a Table, key: &str) -> Vec<&'a str> {
     table.get(key).into_iter().flat_map(|list| list.as_array().unwrap()).map(|item| item.as_str().unwrap()).collect()
 }
 
-/// The file with the facts of one run of the scenario, with broker 1 as the leader.
+/// The event file of one run of the scenario, with broker 1 as the leader.
 pub(crate) fn recording(scenario: &Table) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("tests/data/blind/causes/{}.jsonl.gz", name(scenario)))
 }
@@ -31,14 +31,14 @@ pub(crate) fn recorded(scenario: &Table) -> String {
     std::io::read_to_string(flate2::read::GzDecoder::new(std::fs::File::open(recording(scenario)).unwrap())).unwrap()
 }
 
-/// `run.json` for these facts.
+/// `run.json` for these events.
 fn analysed(facts: &str) -> Value {
     let folder = tempfile::tempdir().unwrap();
     std::fs::write(folder.path().join("facts.jsonl"), facts).unwrap();
     serde_json::from_str(&Replay::read(folder.path()).unwrap().json().unwrap()).unwrap()
 }
 
-/// Writes the recorded run's plan into a folder, and returns the command that its advice on a setting suggests, to be run there.
+/// Writes the recorded run's plan into `folder`, and returns the command that the advice on `setting` suggests, set to run there.
 pub(crate) fn suggested(scenario: &Table, setting: &str, folder: &Path, more: &str) -> std::process::Command {
     let run = analysed(&recorded(scenario));
     std::fs::write(folder.join("plan.toml"), run["plan_text"].as_str().unwrap()).unwrap();

@@ -6,10 +6,10 @@ use std::process::{Command, Output};
 
 use crate::program::text;
 
-/// What is done with a command of a document.
+/// How a documented command is tested.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Rule<'a> {
-    /// Run in any case.
+    /// Always run.
     Cheap,
     /// Run by `make test-full`.
     Brokers,
@@ -19,7 +19,7 @@ pub(crate) enum Rule<'a> {
     MakeTarget(&'a str),
     /// Not run from within a test.
     Skip,
-    /// Nobody has said.
+    /// No rule matches the command.
     None,
 }
 
@@ -70,7 +70,7 @@ pub(crate) fn for_each(check: impl Fn(&mut Example, &Path) -> bool) -> usize {
     let mut checked = 0;
     for document in documents(root) {
         eprintln!("{}", document.display());
-        // A folder for each: two documents may make files of one name.
+        // One folder per document, because two documents may create files with the same name.
         let folder = tempfile::tempdir().unwrap();
         std::os::unix::fs::symlink(root.join("plans"), folder.path().join("plans")).unwrap();
         for mut example in parse(&fs::read_to_string(&document).unwrap()) {

@@ -1,5 +1,5 @@
-//! A headless Chromium that a test drives over pipes: its DevTools protocol as JSON messages that end with a zero byte. No port is opened and
-//! nothing is fetched. Not a general client: what the tests of pages need, and no more.
+//! A minimal DevTools client that drives headless Chromium over pipes, with NUL-terminated JSON messages. It opens no port and fetches
+//! nothing.
 
 use std::collections::VecDeque;
 use std::io::{BufRead, BufReader, Write};
@@ -11,22 +11,22 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-/// Longest wait for an answer or an event; far above what any of them takes.
+/// A generous timeout for a response or an event.
 const PATIENCE: Duration = Duration::from_secs(60);
 
-/// Longest wait for something in the page, shorter, so that the page itself says what did not become true.
+/// Timeout for a condition in the page. It is shorter than `TIMEOUT`, so that the failure names the condition.
 const PATIENCE_IN_PAGE_MS: u32 = 20_000;
 
-/// Names under which distributions install it.
+/// Executable names that distributions use.
 const NAMES: [&str; 4] = ["chromium", "chromium-browser", "google-chrome-stable", "google-chrome"];
 
 /// One browser at a time: each one uses several cores.
 static BROWSER: Mutex<()> = Mutex::new(());
 
-/// The program that `CHAOS_TEST_BROWSER` names, or one that is installed if it is 1; `None` (and a line that says so) if it is not set.
+/// The browser that `CHAOS_TEST_BROWSER` names, or an installed one if it is 1. If it is unset, prints a notice and returns `None`.
 ///
 /// # Panics
-/// If it is 1 and none is installed: whoever asked for the test must not believe that it has passed.
+/// If it is 1 and no browser is installed, so that a requested test cannot pass without running.
 fn program() -> Option<String> {
     match std::env::var("CHAOS_TEST_BROWSER").as_deref() {
         Err(_) | Ok("" | "0") => {
@@ -42,7 +42,7 @@ fn program() -> Option<String> {
     }
 }
 
-/// A browser with one tab. Ends with its pipes, whatever becomes of the test.
+/// A browser with one tab. It exits when its pipes close, even if the test is killed.
 #[derive(Debug)]
 pub(crate) struct Browser {
     child: Child,
@@ -56,12 +56,12 @@ pub(crate) struct Browser {
 }
 
 impl Browser {
-    /// Starts one; `None` if no test may.
+    /// Starts a browser; `None` if browser tests are disabled.
     pub(crate) fn start() -> Option<Self> {
         let program = program()?;
         let alone = BROWSER.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
         let profile = tempfile::tempdir().unwrap();
-        // The protocol's pipes are the files 3 and 4, which only a shell can make of standard input and output without unsafe code.
+        // The protocol uses file descriptors 3 and 4. A shell maps standard input and output to them, which avoids unsafe code.
         let mut child = Command::new("sh")
             .args(["-c", r#"exec "$@" 3<&0 4>&1 >&2"#, "sh", &program])
             .args([
@@ -73,7 +73,7 @@ impl Browser {
                 "--disable-sync",
             ])
             .args(["--disable-background-networking", "--disable-component-update", "--disable-quic", "--disable-extensions"])
-            // Containers and root have no sandbox to offer; the pages are our own.
+            // The sandbox is unavailable in containers and for root. The pages are trusted.
             .args(["--no-sandbox", "--disable-dev-shm-usage", &format!("--user-data-dir={}", profile.path().display())])
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
@@ -111,7 +111,7 @@ impl Browser {
     /// Calls a method of the protocol and waits for its result.
     ///
     /// # Panics
-    /// If the browser refuses, ends, or does not answer in time.
+    /// If the browser returns an error, exits, or does not respond in time.
     pub(crate) fn call(&mut self, method: &str, parameters: &Value) -> Value {
         let id = self.next_id;
         self.next_id += 1;
@@ -135,7 +135,7 @@ impl Browser {
         self.messages.recv_timeout(PATIENCE).unwrap_or_else(|why| panic!("waiting for {what}: {why}"))
     }
 
-    /// Opens a file and waits until it is loaded. Events of the page before are forgotten.
+    /// Opens a file and waits until it is loaded. Discards the previous page's events.
     pub(crate) fn open(&mut self, page: &Path) {
         self.events.clear();
         let result = self.call("Page.navigate", &json!({"url": format!("file://{}", page.display())}));
@@ -151,7 +151,7 @@ impl Browser {
         self.call("Emulation.setDeviceMetricsOverride", &json!({"width": width, "height": 900, "deviceScaleFactor": 1, "mobile": false}));
     }
 
-    /// Runs a function's body in the page, waits for its promise if it gives one, and gives what it returned.
+    /// Runs a function body in the page, awaits any promise, and returns the result.
     ///
     /// # Panics
     /// If it throws.
@@ -200,10 +200,9 @@ impl Browser {
         self.call("Input.dispatchKeyEvent", &json!({"type": "keyUp", "key": key}));
     }
 
-    /// What the page should not have done since it was opened: lines on the console above info, exceptions, dialogs, requests for
-    /// anything but itself.
+    /// Problems since the page was opened: console warnings and errors, exceptions, dialogs, and requests for anything but the page.
     pub(crate) fn complaints(&mut self) -> Vec<String> {
-        // An answer comes after all events before it.
+        // The response arrives after all earlier events.
         self.run("return null;");
         self.events.iter().filter_map(complaint).collect()
     }
@@ -223,7 +222,7 @@ fn complaint(event: &Value) -> Option<String> {
 
 impl Drop for Browser {
     fn drop(&mut self) {
-        // It ends when it is asked to, or its pipe does; if not, it is ended.
+        // Request a shutdown and close the pipe. Kill the browser if it does not exit.
         if let Some(mut pipe) = self.requests.take() {
             let _ = pipe.write_all(b"{\"id\":0,\"method\":\"Browser.close\"}\0");
         }

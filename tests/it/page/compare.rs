@@ -1,5 +1,4 @@
-//! `compare.html`: the curve and the percentiles of cells, drawn, asked by keyboard, on a phone, in the dark and on paper, whatever cells and
-//! groups are called.
+//! `compare.html`: the curve and the variants' percentiles, with the keyboard, on a phone, in dark mode, in print and with hostile names.
 
 use std::path::Path;
 
@@ -10,10 +9,10 @@ use super::facts::{self, ORDINARY, Shape};
 use super::{HOSTILE, draw_all};
 use crate::program::chaos;
 
-/// A cell's name that would be markup if it were not text.
+/// A variant name that would inject markup if it were not escaped.
 const MARKUP: &str = "</script><script>alert(1)</script>";
 
-/// Two cells of two runs each: the second has twice the producers, which ask half as often each.
+/// Two variants with two runs each. The second has twice as many producers, each requesting metadata half as often.
 fn compared(folder: &Path) -> std::path::PathBuf {
     let cell = |name: &str, shape: Shape| {
         let runs = [1, 2].map(|run| {

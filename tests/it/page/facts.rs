@@ -1,5 +1,5 @@
-//! The facts of made-up runs, for pages of any size and with any names: what `facts.jsonl` of a real run holds, in small numbers of kinds.
-//! Figures are arithmetic, so the same shape gives the same facts.
+//! Generates the `facts.jsonl` of synthetic runs of any size and with any names, using a subset of the event kinds. The same shape always
+//! gives the same events.
 
 use std::collections::HashMap;
 use std::fmt::Write as _;
@@ -10,34 +10,33 @@ use serde_json::{Value, json};
 
 const WARMUP_S: i64 = 10;
 const NODES: i64 = 3;
-/// Partitions whose offsets are asked for.
+/// Number of partitions whose offsets are probed.
 const PROBED: i64 = 12;
-/// Producers of a group that tell what their caches show: more would only be left out.
+/// Producers per group that report their metadata caches. The page would omit any more.
 const TELLING: u32 = 4;
 const TOPIC_ID: &str = "beb9731f-943b-46ea-bc87-75b9248c9f58";
 
-/// How large a run is, and what its things are called.
+/// The size and the names of a synthetic run.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Shape {
     /// The plan's name.
     pub(crate) plan: &'static str,
-    /// Groups of producers.
+    /// Names of the producer groups.
     pub(crate) groups: &'static [&'static str],
-    /// Producers in each.
+    /// Producers per group.
     pub(crate) producers: u32,
-    /// The topic.
     pub(crate) topic: &'static str,
-    /// Its partitions.
+    /// The topic's partition count.
     pub(crate) partitions: i64,
-    /// Seconds of load, those of the warm-up apart.
+    /// Seconds of load, excluding the warm-up.
     pub(crate) seconds: i64,
     /// Seconds between two steps: a node is killed, then started again.
     pub(crate) step_every_s: i64,
-    /// What steps and errors say.
+    /// The text of step details and errors.
     pub(crate) text: &'static str,
 }
 
-/// A run as plans have them: two groups, three nodes, two kills.
+/// A typical run: two groups, three nodes, two kills.
 pub(crate) const ORDINARY: Shape = Shape {
     plan: "ordinary",
     groups: &["steady", "sparse"],
@@ -49,7 +48,7 @@ pub(crate) const ORDINARY: Shape = Shape {
     text: "exit code 137",
 };
 
-/// Beyond the page's own bounds in time, producers and partitions.
+/// Exceeds the page's limits on duration, producers and partitions.
 pub(crate) const BIG: Shape = Shape {
     plan: "big",
     groups: &["steady", "sparse", "third"],
@@ -75,7 +74,7 @@ pub(crate) fn write(shape: Shape, folder: &Path) {
 struct Run {
     shape: Shape,
     lines: String,
-    /// Those made so far: making one costs more than all else of a second.
+    /// Cached, because building a histogram is the most expensive part of generating a second.
     histograms: HashMap<(u64, u64), Value>,
 }
 
@@ -112,7 +111,7 @@ impl Run {
         }
     }
 
-    /// What the controller's log, the brokers' caches and the producers say at the beginning.
+    /// The initial state of the metadata log, the brokers' caches and the producers.
     fn cluster(&mut self) {
         let shape = self.shape;
         let partitions: Vec<_> = (0..shape.partitions).map(|partition| self.partition(partition, 0)).collect();
@@ -160,7 +159,7 @@ impl Run {
         if in_steps && since_step == 0 {
             self.step(second);
         }
-        // After each step the load stands for three seconds.
+        // The load stalls for three seconds after each step.
         let stands = in_steps && since_step < 3;
         for group in self.shape.groups {
             let rate = 20 * u64::from(self.shape.producers);
@@ -187,7 +186,7 @@ impl Run {
         self.watch(second, end_ms);
     }
 
-    /// What is seen of requesters, brokers and the generator itself.
+    /// One second of metrics from the generator, the requesters and the brokers.
     fn watch(&mut self, second: i64, end_ms: i64) {
         let (lateness, times) = (self.histogram(80, 900), self.histogram(9, 4000));
         let cpu_us_total = 90_000 * (second + WARMUP_S + 1);
@@ -222,14 +221,14 @@ impl Run {
         }
     }
 
-    /// Whether the last step up to then has killed the node.
+    /// Whether the latest step at `second` was a kill.
     fn is_killed(&self, second: i64) -> bool {
         let every_s = self.shape.step_every_s;
         let at = second.min(self.shape.seconds - 11).div_euclid(every_s) * every_s;
         at >= 10 && ((at - 10) / every_s) % 2 == 0
     }
 
-    /// A node is killed, or started again: leaders move, producers stall and learn.
+    /// Kills or restarts a node: leaders move, and producers stall and then see the new leaders.
     fn step(&mut self, second: i64) {
         let shape = self.shape;
         let number = (second - 10) / shape.step_every_s + 1;
@@ -274,7 +273,7 @@ impl Run {
         }
     }
 
-    /// All producers but the last of each group learn of one partition more.
+    /// All producers except the last of each group see one more partition.
     fn grow(&mut self, at_ms: i64) {
         let shape = self.shape;
         for (group, producer) in shape.groups.iter().flat_map(|group| (1..shape.producers).map(move |after| (group, after - 1))) {
@@ -301,12 +300,12 @@ fn is_used(shape: Shape, producer: u32, partition: i64) -> bool {
     producer > 0 || partition + 1 < shape.partitions
 }
 
-/// Each step moves every other partition on.
+/// Each step moves the leadership of every other partition.
 fn leader(partition: i64, epoch: i64) -> i64 {
     (partition + (epoch + partition % 2) / 2) % NODES + 1
 }
 
-/// So many values around one; null without any.
+/// An encoded histogram of `count` values around `middle_us`; null if `count` is 0.
 fn histogram_of(count: u64, middle_us: u64) -> Value {
     if count == 0 {
         return Value::Null;
@@ -318,7 +317,7 @@ fn histogram_of(count: u64, middle_us: u64) -> Value {
     json!(histogram.encode().unwrap())
 }
 
-/// Both objects' fields.
+/// The union of two objects' fields.
 fn merged(first: &Value, second: Value) -> Value {
     let mut both = first.as_object().unwrap().clone();
     let Value::Object(second) = second else { panic!("{second} is no object") };

@@ -1,5 +1,4 @@
-//! How the page is read elsewhere than in a wide, bright window that runs its script: on a phone, in the dark, on paper, without the script; and
-//! what it says of what nobody told.
+//! The page on a phone, in dark mode, in print and without JavaScript, and its notes on missing data.
 
 use serde_json::json;
 
@@ -48,7 +47,7 @@ fn a_chosen_cell_of_a_wide_heat_map_is_in_view() {
     assert_eq!(browser.run(scrolled), json!(0));
 }
 
-/// As a reader has it whose browser, or whose mail program, runs no script.
+/// Some browsers and mail clients run no scripts.
 #[test]
 fn without_its_script_the_page_says_where_the_figures_of_each_picture_are() {
     let Some(mut browser) = Browser::start() else { return };

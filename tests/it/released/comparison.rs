@@ -1,4 +1,4 @@
-//! The stored comparison of `metadata.max.age.ms`: 2 s against 10 s, five clients in step, a baseline of 3 s.
+//! The stored comparison of `metadata.max.age.ms`: 2 s against 10 s, with five synchronized clients and a 3 s baseline.
 
 use std::fs;
 

@@ -1,4 +1,4 @@
-//! Stored plans give what their release gave: the output of `chaos plan show`, the public `Plan` and the digest of the cluster.
+//! Stored plans give the same `chaos plan show` output, public `Plan` and cluster digest as in their release.
 
 use std::fmt::Write;
 use std::fs;

@@ -1,14 +1,14 @@
-//! Brokers that answer garbage, nothing at all, or hang up at once.
+//! Fake brokers that send garbage, never respond, or close the connection at once.
 
 #[path = "../../support/fake_broker/mod.rs"]
 mod fake_broker;
 
 use self::fake_broker::{Call, Reply, listen_on_thread, prefixed};
 
-/// What such a broker does with a request.
+/// How a fake broker handles a request.
 type Manner = fn(Call) -> Reply;
 
-/// How they behave, and what `chaos trace` says of each.
+/// Each behaviour's name and handler, and the message that `chaos trace` must print for it.
 pub(super) const MANNERS: [(&str, Manner, &str); 5] = [
     ("garbage", |_| Reply::raw(vec![0xa5; 300]).then_close(), "sent a malformed response: invalid frame length -"),
     ("web", |_| Reply::raw("HTTP/1.1 400 Bad Request\r\n\r\n").then_close(), "sent a malformed response: invalid frame length 1213486160"),
@@ -22,7 +22,7 @@ fn well_framed(call: &Call) -> Reply {
     Reply::raw(prefixed(&[&call.correlation_id.to_be_bytes()[..], &[0xff; 20]].concat()))
 }
 
-/// Starts one; its port. It ends with the process.
+/// Starts a broker that runs until the process exits, and returns its port.
 pub(super) fn start(manner: Manner) -> u16 {
     listen_on_thread(move || manner).port()
 }

@@ -1,4 +1,4 @@
-//! Starts that fail or are broken off: nothing is left.
+//! Failed or cancelled starts leave nothing behind.
 
 use std::net::TcpListener;
 use std::process::Stdio;
@@ -15,7 +15,7 @@ use super::{ONE_NODE, THREE_NODES, assert_nothing_left, down};
 use crate::program::{chaos, signal};
 use crate::support::{self, KAFKA, cluster_spec, run_id, up_options};
 
-/// Options that take one of the chosen ports away, the first time, after it was found free.
+/// Options that bind the first chosen port, once, after it was found to be free.
 fn thief(stolen: &Arc<Mutex<Option<TcpListener>>>) -> UpOptions {
     let stolen = Arc::clone(stolen);
     let progress = move |progress: Progress| {
@@ -52,7 +52,7 @@ async fn a_missing_image_is_told_with_the_command_that_builds_it() {
     assert!(error.to_string().contains("chaos setup --kafka 0.0.1"), "{error}");
 }
 
-/// The run that a process has begun to make, once its first container is there.
+/// The ID of the run that a process is starting, once its first container exists.
 pub(crate) async fn run_owned_by(pid: u32) -> String {
     let daemon = Daemon::connect().await.unwrap();
     for _ in 0..1_200 {

@@ -1,4 +1,4 @@
-//! What can be done to links, and what stands between: on one cluster, because starting it takes longest.
+//! Link faults and the client proxy. The checks share one cluster, because starting it is the slowest part.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -55,7 +55,7 @@ async fn a_broker_that_is_cut_off_from_the_controller_believes_its_old_view(clus
     view_until(admin, listener(cluster.nodes(), OTHER), &orders, |view| view.lists(LEADER)).await;
 }
 
-/// Records that were acknowledged.
+/// Counts acknowledged records.
 #[derive(Debug, Default)]
 struct Acks(AtomicU64);
 
@@ -83,7 +83,7 @@ impl Client {
         Self { producer, acks }
     }
 
-    /// Sends a record; how long its acknowledgement took, if it came in time.
+    /// Sends a record and returns its acknowledgement latency, or `None` on timeout.
     async fn send(&self, within: Duration) -> Option<Duration> {
         let (clock, topic, before) = (Clock::real(), TopicName::from("orders"), self.acks.0.load(Ordering::Relaxed));
         let sent_at = clock.now();
@@ -165,14 +165,14 @@ async fn requesters_are_counted_as_the_brokers_count_them(cluster: &DockerCluste
     assert_eq!(support::eventually(logged, |count| *count >= 60).await, 60);
 }
 
-/// A kill ends two idle connections, one of them through the relay.
+/// A kill closes two idle connections, one of them through the proxy.
 async fn a_kill_closes_relayed_connections_like_direct_ones(cluster: &DockerCluster) {
     let node = cluster.nodes().iter().find(|node| node.id == OTHER).unwrap();
     let connect = async |listener: &Option<HostPort>| TcpStream::connect(listener.as_ref().unwrap().to_string()).await.unwrap();
     let (direct, relayed) = (connect(&node.client_listener).await, connect(&node.relay_listener).await);
     cluster.kill(OTHER).await.unwrap();
     ended(cluster, OTHER).await;
-    // A dead broker's port accepts and then closes, through the relay too.
+    // A dead broker's port accepts connections and then closes them, through the proxy too.
     for mut stream in [direct, relayed, connect(&node.relay_listener).await] {
         assert!(tokio::time::timeout(support::TIMEOUT, stream.read_u8()).await.expect("the connection stays open").is_err());
     }
@@ -186,7 +186,7 @@ fn leader(view: &ClusterView) -> Option<BrokerId> {
     view.topics[0].partitions[0].leader
 }
 
-/// One broker's view, once it is as `is_so` wants it.
+/// Polls one broker until its view satisfies `is_expected`.
 async fn view_until(admin: &Admin, broker: HostPort, topics: &[TopicName], is_so: impl Fn(&ClusterView) -> bool) -> ClusterView {
     for _ in 0..1_200 {
         if let Ok(view) = admin.metadata_of(&broker, Some(topics)).await
@@ -223,7 +223,7 @@ mod full {
         a_broker_that_is_cut_off_from_the_controller_believes_its_old_view(&cluster, &admin).await;
         a_kill_closes_relayed_connections_like_direct_ones(&cluster).await;
         down(&cluster).await;
-        // A second time changes nothing.
+        // A second shutdown is a no-op.
         cluster.down().await.unwrap();
         assert_eq!(cluster.state(LEADER).await.unwrap(), NodeState::Absent);
     }

@@ -1,4 +1,4 @@
-//! What can be done to a node.
+//! Operations on a node.
 
 use std::time::Duration;
 
@@ -29,7 +29,7 @@ async fn restart_node_2_off_its_network(cluster: &DockerCluster) {
     assert!(cut.is_ok_and(|read| read.is_err()), "the engine ends connections through the published port");
     let refused = admin.api_versions(&listener).await.unwrap_err();
     assert!(matches!(&refused, AdminError::Rpc(RpcError::Connect { .. })), "{refused}");
-    // Also a process that starts there is off the network.
+    // A restarted process remains disconnected.
     cluster.kill(node).await.unwrap();
     assert_eq!(ended(cluster, node).await, 137);
     cluster.start(node).await.unwrap();
@@ -66,7 +66,7 @@ mod full {
         assert_eq!(cluster.state(node).await.unwrap(), NodeState::Running);
         assert!(cluster.start(node).await.is_err(), "it is already running");
 
-        // Also a paused node dies at once.
+        // A paused node also dies at once.
         cluster.pause(node).await.unwrap();
         cluster.kill(node).await.unwrap();
         assert_eq!(ended(&cluster, node).await, 137);
@@ -75,7 +75,7 @@ mod full {
         cluster.start(node).await.unwrap();
         assert_eq!(cluster.state(node).await.unwrap(), NodeState::Running);
 
-        // A node that is still formatting its storage does not hear SIGTERM.
+        // A node that is still formatting its storage ignores SIGTERM.
         cluster.ready(&up_options()).await.unwrap();
         cluster.stop(node, Duration::from_secs(30)).await.unwrap();
         assert_eq!(ended(&cluster, node).await, 143);
@@ -83,7 +83,7 @@ mod full {
         let log = String::from_utf8(cluster.logs(node).await.unwrap()).unwrap();
         assert!(log.lines().any(|line| line.contains("chaos-admin") && line.contains("METADATA")), "the readiness check's own requests");
 
-        // Paused: the hardest to remove.
+        // A paused node is the hardest to remove.
         cluster.start(node).await.unwrap();
         cluster.pause(node).await.unwrap();
         let panicked = tokio::spawn(async move {
@@ -98,7 +98,7 @@ mod full {
     async fn nodes_of_a_kept_cluster_keep_their_addresses_and_are_repaired_on_attach() {
         let _turn = support::turn(3).await;
         let spec = cluster_spec(KAFKA, THREE_NODES);
-        // Made by another process: one's own cluster counts as in use.
+        // Another process creates it, because a cluster that this process owns counts as in use.
         let settings = spec.config.iter().map(|(name, value)| format!("--set={name}={value}"));
         let output = chaos(&["cluster", "up", "--kafka", KAFKA, "--nodes", "3"]).args(settings).output().unwrap();
         assert!(output.status.success(), "{output:?}");
