@@ -9,7 +9,7 @@ use crate::analyze::findings::Findings;
 use crate::analyze::incident::model::Diagnosis;
 use crate::record::fact::RunStarted;
 
-/// The file's content; names of fields are an interface.
+/// The file's content. The field names are an interface.
 #[derive(Debug, Serialize)]
 struct RunFile<'a> {
     format: u32,
@@ -34,19 +34,19 @@ struct RunFile<'a> {
     plan_text: &'a str,
 }
 
-/// What tables leave out because too much came in one second.
+/// Rows omitted from the CSV files because too many arrived in one second.
 #[derive(Clone, Copy, Debug, Default, Serialize)]
 pub struct LeftOut {
     /// Metadata requests without a row in `metadata.csv`.
     pub metadata_rows_left_out: u64,
-    /// Sightings without a row in `layers.csv`.
+    /// Observations without a row in `layers.csv`.
     pub layer_rows_left_out: u64,
 }
 
 /// The fields of `run.json` that [`Findings`] holds, ending with a new line. [`Replay::json`](super::replay::Replay::json) has all fields.
 ///
 /// # Errors
-/// If the serializer refuses.
+/// If serialization fails.
 pub fn run_file(run: &RunStarted, findings: &Findings, left_out: LeftOut) -> Result<String, serde_json::Error> {
     document(run, findings, None, left_out)
 }
@@ -78,7 +78,7 @@ pub(super) fn document(
     Ok(serde_json::to_string_pretty(&file)? + "\n")
 }
 
-/// Wall-clock time so many microseconds after the start of `steady`; `None` if the run told none.
+/// The wall-clock time `time_us` after the start of `steady`; `None` if the run recorded no valid start.
 pub(super) fn after_steady(run: &RunStarted, time_us: i64) -> Option<Timestamp> {
     run.steady_at.parse::<Timestamp>().ok()?.checked_add(SignedDuration::from_micros(time_us)).ok()
 }

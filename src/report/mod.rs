@@ -1,8 +1,12 @@
-//! What a run leaves for people and programs: the summary at the end ([`text`]), `run.json` ([`json`]), and the writer that keeps a run's
-//! folder complete while it goes ([`results`]), JUnit's form of it ([`junit`]), the reader of a folder that a run has left ([`replay`]),
-//! figures for Prometheus while it goes ([`exposition`]); and the same of several runs that were compared ([`compare`]).
+//! Renders results, both during a run and from stored events. The analysis itself is in `analyze`.
 //!
-//! Nothing is computed here that `analyze` could compute. Used by `run/` (live) and by `chaos report` (from the file).
+//! - [`text`]: the terminal summary
+//! - [`json`]: `run.json`
+//! - [`junit`]: JUnit XML
+//! - [`exposition`]: Prometheus metrics
+//! - [`results`]: writes a run's directory during the run
+//! - [`replay`]: reads it back
+//! - [`compare`]: reports of comparisons
 
 mod app_files;
 pub(crate) mod capacity;

@@ -1,4 +1,4 @@
-//! A finished, interrupted or killed run, read back from its facts.
+//! A finished, interrupted or killed run, read back from its events.
 
 use std::path::{Path, PathBuf};
 
@@ -18,22 +18,22 @@ use crate::report::results::page_of;
 use crate::report::summary::{Summary, View};
 use crate::report::text::Place;
 
-/// Why a run could not be told again.
+/// Why a run could not be replayed.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum ReplayError {
-    /// There are no readable facts.
+    /// The events cannot be read.
     #[error("{} is not the folder of a run: {source}", folder.display())]
     NoFacts {
-        /// The folder.
+        /// The run's directory.
         folder: PathBuf,
-        /// What is wrong with it.
+        /// The read error.
         source: RecordError,
     },
-    /// The fact that tells which run it was is missing.
+    /// The `run_started` event is missing.
     #[error("{} does not begin with a run_started event, which run.json and report.html need", folder.join(FACTS).display())]
     NoRun {
-        /// The folder.
+        /// The run's directory.
         folder: PathBuf,
     },
     /// The findings could not be written as JSON.
@@ -47,7 +47,7 @@ pub enum ReplayError {
     Format(RecordError),
 }
 
-/// A run as its facts tell it.
+/// A run, reconstructed from its events.
 #[derive(Debug)]
 pub struct Replay {
     folder: PathBuf,
@@ -57,7 +57,7 @@ pub struct Replay {
 }
 
 impl Replay {
-    /// Reads all facts of a run's folder. A last line that is cut off is left, with a warning.
+    /// Reads all events in a run's directory. A truncated last line is skipped with a warning.
     ///
     /// # Errors
     /// If there are none, their format is newer, or a line before the last is damaged.
@@ -84,19 +84,19 @@ impl Replay {
         Ok(Self { folder: folder.to_path_buf(), analysis, findings, left_out })
     }
 
-    /// What the run said about itself; `None`: its first fact is missing.
+    /// The run's first event; `None` if it is missing.
     #[must_use]
     pub fn run(&self) -> Option<&RunStarted> {
         self.analysis.run()
     }
 
-    /// Every figure of the run by name, group and window.
+    /// Every metric of the run by name, group and window.
     #[must_use]
     pub fn figures(&self) -> Vec<Figure> {
         self.analysis.figures(&self.findings)
     }
 
-    /// What was found.
+    /// The results of the analysis.
     #[must_use]
     pub fn findings(&self) -> &Findings {
         &self.findings
@@ -106,13 +106,13 @@ impl Replay {
         &self.analysis
     }
 
-    /// The folder that it was read from.
+    /// The run's directory.
     #[must_use]
     pub fn folder(&self) -> &Path {
         &self.folder
     }
 
-    /// The summary for people; names the page if `has_page`.
+    /// The terminal summary. It mentions the HTML report if `has_page` is set.
     #[must_use]
     pub fn text(&self, has_page: bool, colour: bool) -> String {
         self.view(View::Screen, has_page, colour)
@@ -126,7 +126,7 @@ impl Replay {
     /// Writes the run's page and `incidents.csv` into its folder, and returns the page's path.
     ///
     /// # Errors
-    /// If the run's first fact is missing, or the folder cannot be written to.
+    /// If the run's first event is missing, or the directory is not writable.
     pub fn write_page(&self) -> Result<PathBuf, ReplayError> {
         let content = page_of(&self.analysis, &self.findings)?.ok_or_else(|| ReplayError::NoRun { folder: self.folder.clone() })?;
         let path = self.folder.join(REPORT);
@@ -135,23 +135,23 @@ impl Replay {
         Ok(path)
     }
 
-    /// The run as a suite of JUnit's.
+    /// The run as a JUnit suite.
     #[must_use]
     pub fn suite(&self) -> Suite<'_> {
         Suite { run: self.analysis.run(), findings: &self.findings, folder: &self.folder }
     }
 
-    /// What `run.json` holds of a run with these facts.
+    /// The content of `run.json`, derived from the events.
     ///
     /// # Errors
-    /// If the run's first fact is missing.
+    /// If the run's first event is missing.
     pub fn json(&self) -> Result<String, ReplayError> {
         let run = self.analysis.run().ok_or_else(|| ReplayError::NoRun { folder: self.folder.clone() })?;
         Ok(document(run, &self.findings, Some(self.analysis.diagnosis()), self.left_out)?)
     }
 }
 
-/// Fills a folder as a run would, whole or killed before its end.
+/// Writes a sample run's directory. Unless `is_complete`, the run is killed before its end.
 #[cfg(test)]
 pub(crate) fn sample_run(folder: &Path, whole: bool) {
     use crate::record::sample::{Pair, Sample};

@@ -1,7 +1,7 @@
-//! Keeps a run's folder complete while facts come in: every file is written here, and the findings come out at the end.
+//! Writes a run's directory as events arrive, and returns the findings at the end.
 //!
-//! Made from facts alone, so replaying `facts.jsonl` into another folder gives the same bytes. Driven by `run/`: [`Results::write`] per
-//! fact, [`Results::tick`] once a second, [`Results::finish`] after the last fact.
+//! The files depend only on the events, so replaying `facts.jsonl` into another directory gives the same bytes. Call [`Results::write`] per
+//! event, [`Results::tick`] once a second, and [`Results::finish`] after the last event.
 
 use std::collections::BTreeMap;
 
@@ -16,24 +16,24 @@ use crate::report::html::{Content, REPORT, diagnosed_page};
 use crate::report::incidents;
 use crate::report::json::{LeftOut, document};
 
-/// Above so many stretches without service, `recovery.csv` waits for the end of the run.
+/// Above this number of outages, `recovery.csv` is not rewritten until the run ends.
 const LIVE_ROWS_MAX: usize = 20_000;
 
-/// A run's folder, being filled.
+/// The writer of a run's directory.
 #[derive(Debug)]
 pub struct Results {
     folder: RunFolder,
     files: Files,
     analysis: Analysis,
-    /// Stretches that `recovery.csv` has been written with.
+    /// The number of outages when `recovery.csv` was last written.
     stretches: usize,
 }
 
 impl Results {
-    /// Makes all files with their headers; `run.json` follows with the run's first fact.
+    /// Creates the files with their headers. `run.json` is written with the run's first event.
     ///
     /// # Errors
-    /// If a file cannot be made.
+    /// If a file cannot be created.
     pub fn create(folder: RunFolder) -> Result<Self> {
         Self::with_compression(folder, false)
     }
@@ -44,11 +44,11 @@ impl Results {
         Ok(Self { folder, files, analysis: Analysis::new(), stretches: 0 })
     }
 
-    /// Takes in a fact. With the first one, `run.json` is written and says INTERRUPTED, until [`Self::finish`] replaces it: so it is true
-    /// whenever the process dies.
+    /// Records an event. The first one writes `run.json` with the verdict INTERRUPTED, so that the file is correct if the process dies
+    /// before [`Self::finish`] replaces it.
     ///
     /// # Errors
-    /// If a file cannot be written, or a histogram in the fact cannot be read.
+    /// If a file cannot be written, or a histogram in the event cannot be decoded.
     pub fn write(&mut self, stamped: &Stamped) -> Result<()> {
         self.files.write(stamped)?;
         self.analysis.fold(stamped);
@@ -58,7 +58,7 @@ impl Results {
         Ok(())
     }
 
-    /// Brings everything to disk; once a second.
+    /// Flushes the files. Call it once a second.
     ///
     /// # Errors
     /// If a file cannot be written.
@@ -71,7 +71,7 @@ impl Results {
         self.files.tick()
     }
 
-    /// Completes the folder after the last fact, and tells what was found.
+    /// Completes the directory after the last event, and returns the findings.
     ///
     /// # Errors
     /// If a file cannot be written.
@@ -89,7 +89,7 @@ impl Results {
         Ok((self.folder, self.analysis, findings))
     }
 
-    /// The folder that is being filled.
+    /// The directory being written.
     #[must_use]
     pub fn folder(&self) -> &RunFolder {
         &self.folder
@@ -117,10 +117,10 @@ impl Results {
     }
 }
 
-/// The run as a page; `None`: its first fact has not come.
+/// The run's HTML report; `None` if the first event is missing.
 ///
 /// # Errors
-/// If the serializer refuses.
+/// If serialization fails.
 pub(super) fn page_of(analysis: &Analysis, findings: &Findings) -> std::result::Result<Option<String>, serde_json::Error> {
     let Some(run) = analysis.run() else { return Ok(None) };
     diagnosed_page(Content { run, findings, series: &analysis.series(), errors: analysis.errors() }, analysis.diagnosis()).map(Some)

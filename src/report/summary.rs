@@ -21,7 +21,7 @@ const LABEL_WIDTH: usize = 12;
 const NAME_WIDTH: usize = 42;
 const INCIDENT_COLUMNS: [&str; 4] = ["<Incident", "Stalled", "Longest", "<Cause"];
 
-/// What fits one screen. `--details` has no limits.
+/// Limits that keep the summary on one screen. `--details` has none.
 const INCIDENTS_MAX: usize = 6;
 const CAUSES_MAX: usize = 2;
 const ITEMS_MAX: usize = 3;
@@ -116,12 +116,12 @@ impl Summary<'_> {
         incidents.into_iter().filter(|incident| causes.insert(incident.cause)).take(room).collect()
     }
 
-    /// It takes the place of outages on one screen.
+    /// The damage to show. On one screen it takes precedence over outages.
     fn damage(&self) -> &[Damage] {
         &self.diagnosis.damage[..self.diagnosis.damage.len().min(self.limit(CAUSES_MAX))]
     }
 
-    /// A label, an explanation and the advice that fits.
+    /// A label, an explanation and as much advice as fits.
     fn explanation_text(self, label: &str, explanation: &str, advice: &[Advice]) -> Vec<String> {
         let mut lines: Vec<String> = labelled(label, explanation).collect();
         for advice in advice.iter().take(self.limit(CAUSES_MAX / (self.explained().len() + self.damage().len()))) {
@@ -207,7 +207,7 @@ fn explanation_markdown(label: &str, explanation: &str, advice: &[Advice]) -> Pa
     paragraphs
 }
 
-/// Tables are indented by two columns, and those of the summary are not.
+/// Removes the two-column indent that tables have elsewhere.
 fn text_lines(table: Table, style: Style) -> Vec<String> {
     table.within(WIDTH + 2).lines(style).iter().map(|line| line.replacen("  ", "", 1)).collect()
 }

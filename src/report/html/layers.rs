@@ -1,4 +1,4 @@
-//! Which layer held each step up: in words, as a table of stages, and as a picture.
+//! The layer that delayed each step, as text, a table of stages and a chart.
 
 use maud::{Markup, html};
 
@@ -13,19 +13,18 @@ use crate::record::layer::Layer;
 use crate::report::text::layers::{caches, end_of, held, held_longest, rows, title};
 use crate::report::text::table::{Table, Titled};
 
-/// Steps whose layers are shown; those that were held up longest.
+/// Maximum number of steps shown. Those with the longest delays are chosen.
 const SHOWN_MAX: usize = 25;
 
-/// Stages, and stretches of the longest wait, that are drawn of one step: more than a dozen nodes and as many groups have.
+/// Maximum number of stages, and of segments of the longest wait, drawn per step. Enough for more than a dozen nodes and as many groups.
 pub(super) const STAGES_MAX: usize = 60;
 
-/// Rows of stages, and remarks, of one step: nodes that knew at about the same time share a row.
+/// Maximum number of stage rows, and of remarks, per step. Nodes that saw the change at about the same time share a row.
 const ROWS_MAX: usize = 30;
 
-/// The column of bars in the table on the screen: the picture has them.
+/// Index of the terminal table's bar column, which the chart replaces.
 const BARS: usize = 5;
 
-/// The section.
 pub(crate) fn section(content: Content<'_>) -> Markup {
     let findings = content.findings;
     let shown = shown(findings);
@@ -38,7 +37,7 @@ pub(crate) fn section(content: Content<'_>) -> Markup {
     }
 }
 
-/// The findings that are shown, in the order of steps.
+/// The findings to show, in step order.
 pub(super) fn shown(findings: &Findings) -> Vec<&LayerFinding> {
     held_longest(findings, SHOWN_MAX)
 }

@@ -1,4 +1,4 @@
-//! `report.html`: the run as one page that needs nothing else: figures in words and tables, and pictures that its own script draws.
+//! `report.html`: a run as one self-contained page with text, tables and charts.
 //!
 //! ```text
 //! RunStarted, Findings, SeriesFinding, ErrorLedger -> sections (static HTML) \
@@ -6,10 +6,9 @@
 //!                             assets (CSS, JavaScript, embedded) -----------> /
 //! ```
 //!
-//! The same facts give the same bytes: no clock, no order by chance. Everything that a plan or a cluster may have named is escaped, and a
-//! Content-Security-Policy allows no script but those that are embedded here. The page is bounded, whatever the run was. Not here: how
-//! pictures are drawn (`assets/`), and figures that `analyze` could compute. Called by `results` and `replay`; the page of a comparison
-//! (`compare::html`) uses the same frame, tables and assets.
+//! The output is deterministic and bounded in size. Every name from the plan or the cluster is escaped, and a Content-Security-Policy
+//! allows only the embedded scripts. The scripts in `assets/` draw the charts. The comparison report (`compare::html`) uses the same frame,
+//! tables and assets.
 
 pub(super) mod about;
 pub(super) mod apps;
@@ -45,16 +44,16 @@ use crate::report::headline::Headline;
 /// Name of the page in a run's folder.
 pub const REPORT: &str = "report.html";
 
-/// What the page is made of.
+/// The input of the page.
 #[derive(Clone, Copy, Debug)]
 pub struct Content<'a> {
-    /// The run.
+    /// The run's first event.
     pub run: &'a RunStarted,
-    /// What was found.
+    /// The results of the analysis.
     pub findings: &'a Findings,
-    /// Figures over time.
+    /// Metrics over time.
     pub series: &'a SeriesFinding,
-    /// What went wrong with records.
+    /// Record and batch errors.
     pub errors: &'a ErrorLedger,
 }
 

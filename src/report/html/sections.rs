@@ -45,7 +45,7 @@ pub(crate) const CHAPTERS: [(&str, &str); 20] = [
 /// The chapters from this index on start collapsed.
 pub(super) const FIRST_FOLDED: usize = 7;
 
-/// What sections are made from. On a page without a diagnosis, `diagnosis` is empty and the options are `None`.
+/// The input of the sections. On a page without a diagnosis, `diagnosis` is empty and the options are `None`.
 #[derive(Clone, Copy)]
 pub(crate) struct Input<'a> {
     pub(crate) content: Content<'a>,
@@ -106,7 +106,7 @@ pub(crate) fn has_generator(content: Content<'_>) -> bool {
     content.series.timeline.generator.rss_bytes.iter().any(Option::is_some)
 }
 
-/// Kinds of errors that are shown, those with most records.
+/// Maximum number of error kinds shown. Those with the highest counts are chosen.
 const ERRORS_MAX: usize = 300;
 
 pub(crate) fn errors(content: Content<'_>) -> Markup {

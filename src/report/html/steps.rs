@@ -11,14 +11,13 @@ use super::table::{Look, ROWS_MAX, more, table};
 use crate::analyze::findings::{Findings, StepFinding};
 use crate::report::text::steps::{self, is_of_interest};
 
-/// A row of a step can be pointed at.
+/// Gives each step's row an anchor, and highlights steps that did not succeed.
 const STEPS: Look = Look {
     id: Some("table-steps"),
     row_id: |row| (!row[0].is_empty()).then(|| format!("step-{}", row[0])),
     row_class: |row| row.last().filter(|outcome| !outcome.is_empty() && *outcome != "done").map(|_| "bad"),
 };
 
-/// The section.
 pub(crate) fn section(content: Content<'_>) -> Markup {
     let findings = content.findings;
     let shown = shown(findings);
@@ -32,7 +31,7 @@ pub(crate) fn section(content: Content<'_>) -> Markup {
     }
 }
 
-/// Steps that have a row: those that went wrong, then those with the longest outages.
+/// The steps that fit in the table: unsuccessful ones first, then by longest outage.
 fn shown(findings: &Findings) -> BTreeSet<u32> {
     let mut order: Vec<&StepFinding> = findings.steps.iter().filter(|step| is_of_interest(step)).collect();
     order.sort_by_key(|step| Reverse((step.outcome.as_deref() != Some("done"), longest_ms(step))));
@@ -46,14 +45,14 @@ fn shown(findings: &Findings) -> BTreeSet<u32> {
     order.into_iter().take_while(fits).map(|step| step.step).collect()
 }
 
-/// A step's name, which leads to its row if it has one.
+/// A step's name, linked to its row if it has one.
 pub(super) fn link(findings: &Findings, step: u32, name: &Markup) -> Markup {
     html! {
         @if shown(findings).contains(&step) { a href={ "#step-" (step) } { (name) } } @else { (name) }
     }
 }
 
-/// The longest outage of any group; 0 without any.
+/// The longest outage of any group; 0 if there was none.
 pub(super) fn longest_ms(step: &StepFinding) -> i64 {
     step.outages.iter().filter_map(|outage| outage.outage_ms).map(|spread| spread.max).max().unwrap_or(0)
 }

@@ -6,10 +6,10 @@ use super::table::{more, shortened};
 use super::words::words;
 use crate::analyze::findings::{ExpectationFinding, Findings};
 
-/// Sentences, reasons or warnings that are shown.
+/// Maximum number of sentences, reasons or warnings shown.
 const SHOWN_MAX: usize = 200;
 
-/// Items of a list, as many as there is room for.
+/// A list of at most `SHOWN_MAX` items.
 pub(crate) fn list(class: &str, items: &[String], what: &str) -> Markup {
     html! {
         @if !items.is_empty() {

@@ -1,4 +1,4 @@
-//! Tables: those of the summary on the screen, with a caption and named headers, and with a bound on their rows.
+//! Renders the terminal's tables as HTML, with a caption, scoped headers and a row limit.
 
 use maud::{Markup, html};
 
@@ -6,37 +6,34 @@ use super::words::words;
 use crate::digits::grouped;
 use crate::report::text::table::{Align, Titled};
 
-/// Rows that a table has at most.
+/// Maximum number of rows per table.
 pub(crate) const ROWS_MAX: usize = 1_000;
 
-/// Characters that a cell has at most.
+/// Maximum number of characters per cell.
 const CELL_MAX: usize = 500;
 
-/// Depths of indented text that can be told apart.
+/// Number of distinct indentation levels.
 const INDENTS_MAX: usize = 3;
 
-/// How a table differs from a plain one.
+/// The HTML attributes of a table and its rows.
 #[derive(Clone, Copy)]
 pub(crate) struct Look {
-    /// Its `id`.
     pub(crate) id: Option<&'static str>,
-    /// A row's own `id`.
     pub(crate) row_id: fn(&[String]) -> Option<String>,
-    /// A row's class.
     pub(crate) row_class: fn(&[String]) -> Option<&'static str>,
 }
 
 impl Look {
-    /// Nothing special; one of several of its kind.
+    /// No attributes, for a table that occurs more than once on a page.
     pub(crate) const NAMELESS: Self = Self { id: None, row_id: |_| None, row_class: |_| None };
 
-    /// A table with this `id`, and nothing special about its rows.
+    /// Only a table `id`.
     pub(crate) const fn plain(id: &'static str) -> Self {
         Self { id: Some(id), ..Self::NAMELESS }
     }
 }
 
-/// A table; nothing without rows.
+/// Renders a table, or nothing if it has no rows.
 pub(crate) fn table(titled: &Titled, look: Look) -> Markup {
     let Titled { title, table, notes } = titled;
     let columns = table.used_columns();
@@ -63,7 +60,7 @@ pub(crate) fn table(titled: &Titled, look: Look) -> Markup {
     }
 }
 
-/// A remark that something is left out, if it is.
+/// A note that `left_out` items are not shown; empty if that is 0.
 pub(crate) fn more(left_out: usize, what: &str) -> Markup {
     html! {
         @if left_out > 0 { p class="note" { (grouped(left_out as u64)) " more " (what) " are not shown; see the result files in this directory." } }
@@ -84,13 +81,13 @@ fn cell(text: &str, class: &str, is_first: bool) -> Markup {
     }
 }
 
-/// How deep a cell's text stands for a part of what is above it: in tables of text, two spaces each. `None`: it does not.
+/// A cell's indentation level, at two spaces per level; `None` if it is not indented.
 fn depth(text: &str) -> Option<usize> {
     let spaces = text.len() - text.trim_start_matches(' ').len();
     (spaces > 1).then(|| (spaces / 2).min(INDENTS_MAX))
 }
 
-/// Text that fits, with dots if it was cut.
+/// Truncates text to `CELL_MAX` characters and marks the cut with dots.
 pub(crate) fn shortened(text: &str) -> String {
     match text.char_indices().nth(CELL_MAX) {
         Some((end, _)) => format!("{} ...", &text[..end]),

@@ -1,4 +1,4 @@
-//! The page as a whole: what it holds, what it never does, and how large it may get.
+//! Tests of the whole page: content, escaping and size limits.
 
 mod bounds;
 mod incidents;
@@ -69,7 +69,7 @@ fn the_page_reads_without_its_script() {
         assert!(markup.contains(part), "{part} is not in {markup}");
     }
     assert_eq!(page, page_of(&stream), "the same facts give another page");
-    // A script that was blocked leaves no `noscript` behind: the page itself says what is missing, until the script hides that.
+    // A blocked script does not trigger `noscript`, so the note is ordinary markup that the script hides.
     let pictures = markup.matches("<figure ").count();
     let told = markup.matches("<p class=\"note without-script\">This chart requires JavaScript. Its data is in ").count();
     assert!(pictures > 8 && told == pictures && !markup.contains("<noscript"), "{told} of {pictures}");
@@ -86,7 +86,7 @@ fn each_table_tells_what_it_has_no_room_for() {
         stream.load("steady", second, second + 1).requesters("storm", second, second + 1, |_| {})
     });
     let page = markup(&page_of(&stream.end(40_000)));
-    // Requests and their round trips; nobody looked at the nodes' CPU.
+    // The tables of requests and of round trips. There is no CPU table, because the nodes' CPU was not sampled.
     assert_eq!(page.matches("later windows are in run.json").count(), 2);
 }
 
@@ -206,7 +206,7 @@ fn the_data_have_the_keys_that_the_script_reads() {
 fn each_key_is_read_and_each_that_is_read_is_there(data: &Value) {
     let mut written = BTreeSet::new();
     keys_of(data, &mut written);
-    // By the own script, not the library's; reasons of requests are keys that the script does not name one by one.
+    // Scans only our script, not the library. Request reasons are dynamic keys, which the script does not name.
     let mut before = ' ';
     let (mut words, mut read) = (BTreeSet::new(), BTreeSet::new());
     for word in assets::RUN_SCRIPTS[1].split_inclusive(|character: char| !character.is_ascii_alphanumeric() && character != '_') {

@@ -1,11 +1,11 @@
-//! Sentences on a page: names in them are set as code, so that nobody reads a topic called `all` as a word.
+//! Formats names in sentences as code, so that a topic called `all` is not read as a word.
 
 use maud::{Markup, html};
 
-/// A sentence in which names stand between backticks, or are partitions such as `orders/0`.
+/// Renders a sentence. Names are text between backticks, and partitions such as `orders/0`.
 pub(crate) fn words(text: &str) -> Markup {
     let count = text.matches('`').count();
-    // One without its other: the text was cut within a name.
+    // An unmatched backtick means that the text was truncated within a name.
     let (whole, cut) = if count.is_multiple_of(2) { (text, "") } else { text.split_at(text.rfind('`').unwrap_or(text.len())) };
     let parts = whole.split('`').enumerate();
     let mut named: Vec<(bool, &str)> =
@@ -16,7 +16,7 @@ pub(crate) fn words(text: &str) -> Markup {
     }
 }
 
-/// Partitions' names, and what stands between them.
+/// Splits text into partition names (`true`) and the text between them.
 fn with_partitions(text: &str) -> Vec<(bool, &str)> {
     let mut parts = Vec::new();
     let mut rest = text;
@@ -28,7 +28,7 @@ fn with_partitions(text: &str) -> Vec<(bool, &str)> {
     parts
 }
 
-/// Where the first partition's name begins and ends: a topic that is more than digits (`1/2` is a share), a slash, digits.
+/// The byte range of the first partition name: a topic, a slash and digits. The topic must contain a letter, because `1/2` is a fraction.
 fn partition(text: &str) -> Option<(usize, usize)> {
     let is_of_name = |character: char| character.is_ascii_alphanumeric() || "._-/".contains(character);
     let mut from = 0;

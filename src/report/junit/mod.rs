@@ -1,8 +1,7 @@
-//! JUnit's XML, for programs that gather tests' results: a suite per run, a case for each thing that the verdict depends on.
+//! JUnit XML for CI systems: one suite per run, and one case per check that the verdict depends on.
 //!
-//! FAIL and HANG are failures; UNKNOWN and INTERRUPTED are errors: nothing is known to be wrong. There is no standard of this form; this is what
-//! Jenkins, GitLab and GitHub's reporters read alike. Times are in seconds; a case that takes no time of its own has none. Made for `chaos run` and
-//! `chaos report`, which write it.
+//! FAIL and HANG are failures. UNKNOWN and INTERRUPTED are errors, because they show no defect. The format has no standard; this is the
+//! subset that Jenkins, GitLab and GitHub's reporters all read. Times are in seconds, and a case without a duration has no `time`.
 
 pub(super) mod cases;
 pub(super) mod xml;
@@ -14,34 +13,34 @@ use super::text::{self, Place};
 use crate::analyze::findings::{CheckFinding, Findings, Verdict};
 use crate::record::fact::RunStarted;
 
-/// A run to be told.
+/// A run to report as a test suite.
 #[derive(Clone, Copy, Debug)]
 pub struct Suite<'a> {
-    /// The run; missing if its first fact was.
+    /// The run's first event; `None` if it is missing.
     pub run: Option<&'a RunStarted>,
-    /// What was found.
+    /// The results of the analysis.
     pub findings: &'a Findings,
-    /// Where its files are.
+    /// The run's directory.
     pub folder: &'a Path,
 }
 
 impl Suite<'_> {
-    /// The suite as it will be written: nothing of its run is needed any more.
+    /// Renders the suite into a value that no longer borrows from the run.
     #[must_use]
     pub fn told(&self) -> Told {
         Told { kinds: self.findings.checks.iter().map(|check| kind(check.verdict)).collect(), element: suite(self) }
     }
 }
 
-/// A suite that has been told.
+/// A rendered suite.
 #[derive(Clone, Debug)]
 pub struct Told {
     element: Element,
-    /// Of each of its cases.
+    /// The outcome element of each case; `None` if it passed.
     kinds: Vec<Option<&'static str>>,
 }
 
-/// The document of some runs, with a line end.
+/// The document for these suites, ending with a newline.
 #[must_use]
 pub fn document(suites: impl IntoIterator<Item = Told>) -> String {
     let suites: Vec<Told> = suites.into_iter().collect();
@@ -50,7 +49,7 @@ pub fn document(suites: impl IntoIterator<Item = Told>) -> String {
     xml::document(&suites.into_iter().fold(root, |root, suite| root.child(suite.element)))
 }
 
-/// The document of a run that has not come to an end, or to nothing at all: one case, with an error that says why.
+/// The document for a run that did not finish or never started: one case, with an error that gives the reason.
 #[must_use]
 pub fn unfinished(plan: &str, why: &str) -> String {
     let counts = |element| counted(element, &[kind(Verdict::Interrupted)]);
@@ -69,7 +68,7 @@ fn suite(suite: &Suite<'_>) -> Element {
         element = element.attribute("time", &seconds(length_ms));
     }
     if let Some(began_at) = run.and_then(|run| super::json::after_steady(run, -run.phases_us[0])) {
-        // Strict readers take neither fractions nor a zone; it is UTC.
+        // Strict parsers accept neither fractional seconds nor a time zone. The time is UTC.
         element = element.attribute("timestamp", &began_at.strftime("%Y-%m-%dT%H:%M:%S").to_string());
     }
     element = element.child(properties(run, findings, folder));
@@ -99,7 +98,7 @@ fn case(plan: &str, check: &CheckFinding) -> Element {
     case.child(told.text(&check.reasons.join("\n")))
 }
 
-/// The element of a verdict; `None`: it is PASS.
+/// The element name for a verdict; `None` for PASS.
 fn kind(verdict: Verdict) -> Option<&'static str> {
     match verdict {
         Verdict::Pass => None,

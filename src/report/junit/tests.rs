@@ -1,4 +1,4 @@
-//! Documents as a parser of XML reads them.
+//! Checks the documents with an XML parser.
 
 use proptest::prelude::*;
 use roxmltree::{Document, Node};
@@ -25,7 +25,7 @@ fn killed() -> Sample {
         .gap(Pair("steady", 0, 0), 12_000, Some(17_000))
 }
 
-/// Class, name, time, and what of the case went wrong: the element's name, type and message.
+/// Each case's class, name and time, and the name, type and message of its failure or error.
 fn cases<'a>(document: &'a Document<'a>) -> Vec<(&'a str, &'a str, Option<&'a str>, String)> {
     let of = |case: Node<'a, 'a>| {
         let wrong = case.first_element_child().map_or_else(String::new, |wrong| {
@@ -106,7 +106,7 @@ fn several_runs_are_several_suites() {
 }
 
 proptest! {
-    /// Whatever names and texts hold, a parser reads the document, and reads what was meant as far as XML can say it.
+    /// The document parses whatever the names contain, and preserves every name that XML can represent.
     #[test]
     fn hostile_names_do_not_break_the_document(plan in any::<String>(), target in any::<String>(), why in any::<String>()) {
         let mut stream = Sample::new(&[("steady", 1)]).child(2, None, None, "kill", &target, 14_000);

@@ -1,10 +1,9 @@
-//! XML, as far as JUnit's form needs it: elements with attributes, and either children or text. What XML 1.0 cannot hold at all, such as most
-//! control characters, is left out of names and texts.
+//! A minimal XML writer for JUnit: elements with attributes and either children or text. Characters that XML 1.0 forbids, such as most
+//! control characters, are dropped.
 
 use quick_xml::Writer;
 use quick_xml::events::BytesText;
 
-/// An element and what is in it.
 #[derive(Clone, Debug)]
 pub(crate) struct Element {
     name: &'static str,
@@ -44,14 +43,14 @@ impl Element {
     }
 }
 
-/// The whole document.
+/// Serializes the document with its XML declaration.
 pub(crate) fn document(root: &Element) -> String {
     let mut writer = Writer::new_with_indent(Vec::new(), ' ', 2);
     root.write(&mut writer).expect("writing to memory cannot fail");
     format!("<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n{}\n", String::from_utf8_lossy(&writer.into_inner()))
 }
 
-/// XML 1.0's characters.
+/// Whether XML 1.0 allows the character.
 fn is_allowed(character: char) -> bool {
     matches!(character, '\t' | '\n' | '\r' | '\u{20}'..='\u{d7ff}' | '\u{e000}'..='\u{fffd}' | '\u{10000}'..='\u{10ffff}')
 }

@@ -6,7 +6,7 @@ use super::{FAULTS, Scorecard};
 use crate::analyze::compare::gate::Subject;
 use crate::digits::grouped;
 
-/// The metrics that a suite knows of each application. The first one is per fault.
+/// The metrics that a suite measures for each application. The first one is per fault.
 pub(crate) const GATED_METRICS: [&str; 5] =
     ["outage.max", "records.lost", "records.duplicated", "records.failed", "metadata-requests.total"];
 

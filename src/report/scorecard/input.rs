@@ -57,7 +57,7 @@ impl Run {
     /// Reads the text of a `run.json`.
     ///
     /// # Errors
-    /// If it is not one.
+    /// If the text is not a valid `run.json`.
     pub(crate) fn parse(number: u32, json: &str) -> Result<Self, serde_json::Error> {
         let file: RunFile = serde_json::from_str(json)?;
         Ok(Self { number, file: (file.verdict != Verdict::Interrupted).then_some(file) })
@@ -117,7 +117,7 @@ pub(super) struct FlowFinding {
 #[derive(Debug, Deserialize)]
 struct Group {
     name: String,
-    /// Of an application: its instances at the start.
+    /// For an application, its number of instances at the start.
     producers: u32,
 }
 
@@ -221,12 +221,12 @@ impl App {
         self.reasons_with(&FAILURES)
     }
 
-    /// The same, each with its code.
+    /// The failures, each with its reason code.
     pub(super) fn coded_failures(&self) -> impl Iterator<Item = (&String, &String)> {
         self.reasons.iter().zip(&self.reason_codes).filter(|(_, code)| FAILURES.contains(&code.as_str()))
     }
 
-    /// What prevents a PASS, and leaves its outages valid.
+    /// Reasons that prevent a PASS but leave the measured outages valid.
     pub(super) fn doubts(&self) -> impl Iterator<Item = &String> {
         self.reasons_with(&["not_audited", "flow_unknown", "check_unknown", "helper_unknown"])
     }
@@ -343,7 +343,7 @@ impl RunFile {
             |at_ms: i64| app.exits.iter().any(|exit| !exit.is_planned && (0..=ACTIVITY_MS).contains(&at_ms.saturating_sub(exit.at_ms)));
         let first = impacts.iter().find(|(incident, _)| !incident.steps.is_empty());
         let is_active = first.is_some_and(|(incident, impact)| impact.is_active && !has_just_exited(incident.start_ms));
-        // The records that wait for a crashed application are no outage of a later fault.
+        // Records that wait for a crashed application do not count as an outage of a later fault.
         let is_down = first.is_some_and(|(incident, _)| crashes.iter().any(|exit| exit.at_ms < incident.start_ms));
         let is_visible = app.sent_without_acks == 0 && (is_active || (longest_ms > 0 && !is_down));
         let is_measured = fault.is_some_and(|fault| self.is_injected(app, fault)) && is_visible && !is_spoiled;

@@ -1,4 +1,4 @@
-//! `scorecard.xml`: a JUnit suite per application. FAIL is a failure, UNKNOWN an error, and what was not measured is skipped.
+//! `scorecard.xml`: a JUnit suite per application. FAIL is a failure, UNKNOWN is an error, and unmeasured cases are skipped.
 
 use super::{Cell, Score, Scorecard};
 use crate::analyze::findings::Verdict;
@@ -8,7 +8,6 @@ use crate::report::junit::cases::{self, ERROR, FAILURE, SKIPPED};
 type Case = cases::Case<'static>;
 
 impl Scorecard {
-    /// The whole document.
     pub(crate) fn junit(&self) -> String {
         let mut suites: Vec<(&str, Vec<Case>)> = self.apps.iter().map(|app| (app.name.as_str(), cases(app))).collect();
         suites.extend(self.incompleteness().map(|why| ("suite", vec![("every run finished", Some((ERROR, why)))])));

@@ -35,9 +35,9 @@ pub(crate) struct Scorecard {
     cpu: Option<String>,
     /// Directories of the finished runs.
     runs: Vec<String>,
-    /// Runs that are left out.
+    /// Runs excluded from the scores.
     unfinished_runs: Vec<String>,
-    /// Those that were selected and applied to some application.
+    /// The faults that were selected and applied to at least one application.
     faults: Vec<&'static Fault>,
     apps: Vec<Score>,
     /// A sentence for each flow of each run.
@@ -71,7 +71,7 @@ struct Score {
     bugs: Vec<BugScore>,
     /// The first crash of each run, trusted or not.
     crashes: Vec<String>,
-    /// The stalls that never ended, exits that left input unread, and skipped records, of each trusted run.
+    /// From each trusted run: stalls that never ended, exits that left input unread, and skipped records.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     failures: Vec<String>,
     /// Runs in which it crashed or hung before the first fault.

@@ -1,6 +1,6 @@
 //! Combines runs into a scorecard and decides its verdicts.
 //!
-//! A run that cannot be trusted contributes no figures. A failure in a trusted run counts whatever the other runs showed.
+//! An untrusted run contributes no measurements. A failure in a trusted run counts regardless of the other runs.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -70,7 +70,7 @@ impl Scorecard {
     }
 }
 
-/// Its counts, and its findings by fault.
+/// A flow's counts, and its findings by fault.
 fn flow_text(file: &RunFile, flow: &Flow) -> String {
     let mut by_fault = BTreeMap::new();
     for finding in &flow.findings {
@@ -101,7 +101,7 @@ fn score(entries: &[Entry<'_>], included: &[usize]) -> Score {
     let median = |of: fn(&App) -> u64| {
         spread(trusted.iter().map(|entry| i64::try_from(of(entry.app)).unwrap_or(i64::MAX)).collect()).map(|spread| spread.median)
     };
-    // Zero is claimed only if every run knows it.
+    // Zero is reported only if every trusted run measured the count.
     let worst = |of: fn(&App) -> Option<u64>| {
         let max = trusted.iter().filter_map(|entry| of(entry.app)).max();
         max.filter(|max| *max > 0 || trusted.iter().all(|entry| of(entry.app).is_some()))

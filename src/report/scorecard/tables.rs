@@ -112,7 +112,7 @@ impl Cell {
         }
     }
 
-    /// What the summary leaves out; may be empty.
+    /// Details that the summary omits; may be empty.
     pub(super) fn detail(&self, runs: usize) -> String {
         let mut parts = Vec::new();
         if self.crashes > 0 && self.hangs > 0 {

@@ -1,4 +1,4 @@
-//! The summary against the files of the same run.
+//! Checks the summary against the result files of the same run.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;

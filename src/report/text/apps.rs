@@ -8,7 +8,7 @@ use crate::analyze::incident::model::Diagnosis;
 use crate::digits::{bytes, counted, grouped};
 use crate::record::apps::Resumed;
 
-/// `run.json` has them all.
+/// Maximum number of resumptions listed per application. `run.json` has them all.
 const RESUMED_MAX: usize = 40;
 
 fn known(count: Option<u64>) -> String {
@@ -64,7 +64,7 @@ pub(crate) fn sentence(app @ App { name, counts, audit, .. }: &App) -> (String, 
     (text, [app.failed, audit.lost, audit.duplicated, audit.written_without_ack, audit.skipped].iter().any(|count| *count > Some(0)))
 }
 
-/// Of an application that works, but more slowly than its input arrives.
+/// A sentence for an application that makes progress, but more slowly than its input arrives.
 pub(crate) fn lag(app: &App) -> Option<String> {
     let last =
         app.progress.iter().rev().find(|one| one.what.input.is_some()).filter(|_| app.is_falling_behind() && !app.running.is_empty())?;
@@ -86,7 +86,7 @@ pub(crate) fn resumed(App { name, resumed, .. }: &App) -> Option<String> {
     ))
 }
 
-/// Each with its HTML ID.
+/// The tables, each with its HTML ID.
 pub(crate) fn tables(diagnosis: &Diagnosis) -> [(&'static str, Titled); 6] {
     let mut records =
         Table::new(&["<application", "acknowledged", "failed", "lost", "duplicated", "written without ack", "fetched", "longest outage"]);

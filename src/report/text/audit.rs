@@ -1,4 +1,4 @@
-//! What the topics held after the load, against what clients were told.
+//! The audit tables: topic contents after the load, compared with the outcomes that producers saw.
 
 use super::format::moment_ms;
 use super::table::{Table, Titled};
@@ -6,13 +6,13 @@ use crate::analyze::audit::{findings::LostFinding, remarks};
 use crate::analyze::findings::Findings;
 use crate::digits::grouped;
 
-/// Each group's records.
+/// The audit counts of each group.
 pub(crate) fn audit(findings: &Findings) -> Titled {
     let mut table = Table::new(&COLUMNS);
     let Some(audit) = &findings.audit else { return Titled::new(TITLE, table) };
     for group in &audit.groups {
         let mut row = vec![group.name.clone()];
-        // The last of them has no column: it is worth a remark if it is not 0.
+        // The last count has no column. It gets a remark if it is not 0.
         row.extend(group.counts.in_order().into_iter().take(SHOWN).map(grouped));
         table.row(row);
     }
@@ -26,7 +26,7 @@ const SHOWN: usize = 9;
 
 const TITLE: &str = "Audit: topic contents compared with producer outcomes";
 
-/// Where acknowledged records vanished.
+/// The ranges of acknowledged records that are missing from the log.
 pub(crate) fn lost(findings: &Findings) -> Titled {
     let mut table =
         Table::new(&["<partition", "lost", "producers", "<due", "step", "elected", "leader", "epoch", "truncated at", "<explanation"]);
@@ -42,7 +42,7 @@ pub(crate) fn lost(findings: &Findings) -> Titled {
             place.leader.map_or_else(String::new, |leader| leader.to_string()),
             place.leader_epoch.map_or_else(String::new, |epoch| epoch.to_string()),
             place.truncated_at.map_or_else(String::new, |offset| offset.to_string()),
-            // Of a change of leader the columns before say it all.
+            // For a truncation after a clean leader change, the other columns are explanation enough.
             if place.truncated_at.is_none() || place.is_unclean == Some(true) { place.in_words.clone() } else { String::new() },
         ]);
     }
@@ -55,7 +55,7 @@ pub(crate) fn lost(findings: &Findings) -> Titled {
     Titled { notes, ..Titled::new("Lost records: acknowledged but not in the log", table) }
 }
 
-/// Between which due times.
+/// The range of the lost records' due times.
 fn due(place: &LostFinding) -> String {
     match (place.due_after_ms, place.due_before_ms) {
         (Some(after), Some(before)) => format!("{} to {}", moment_ms(after), moment_ms(before)),

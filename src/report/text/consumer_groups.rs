@@ -8,7 +8,7 @@ use crate::analyze::incident::model::Diagnosis;
 use crate::digits::grouped;
 use crate::record::files::{cell, millis};
 
-/// `group-rebalances.csv` has them all.
+/// Maximum number of rebalances listed per group. `group-rebalances.csv` has them all.
 const REBALANCES_MAX: usize = 40;
 
 fn known(count: Option<u64>) -> String {
@@ -26,7 +26,7 @@ pub(crate) fn overview(diagnosis: &Diagnosis) -> Table {
     table
 }
 
-/// Each with its HTML ID.
+/// The tables, each with its HTML ID.
 pub(crate) fn tables(diagnosis: &Diagnosis) -> [(&'static str, Titled); 4] {
     let mut lag =
         Table::new(&["<group", "max lag", "final", "max committed lag", "final", "catch-up", "new partition", "blocked", "failed commits"]);

@@ -1,4 +1,4 @@
-//! What consumers have read, and how long records were on their way to them.
+//! The tables of consumers: records read, end-to-end latency and errors.
 
 use super::format::span_us;
 use super::head::or_dash;

@@ -1,4 +1,4 @@
-//! Figures as people read them: short, with a unit, never more digits than they are worth.
+//! Formats values for people: short, with a unit, and with about three significant digits.
 
 use crate::analyze::layers::words::seconds;
 
@@ -31,7 +31,7 @@ pub(crate) fn moment_ms(ms: i64) -> String {
     format!("{} s", seconds(ms.saturating_mul(1_000)))
 }
 
-/// Text broken into lines of at most so many characters.
+/// Wraps text into lines of at most `width` characters.
 pub(crate) fn wrapped(text: &str, width: usize) -> Vec<String> {
     let mut lines: Vec<String> = Vec::new();
     for word in text.split_whitespace() {

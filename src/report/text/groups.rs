@@ -1,4 +1,4 @@
-//! What each group did and saw, and the generator's own health.
+//! The tables of producer groups, and the load generator's health.
 
 use std::collections::BTreeMap;
 
@@ -86,7 +86,7 @@ pub(crate) fn requests(findings: &Findings) -> Titled {
     Titled::new("Metadata requests over the whole run (per producer: min / median / max)", table)
 }
 
-/// What a group's client cannot tell.
+/// Shown for a value that a group's client does not expose.
 pub(super) const UNKNOWN: &str = "unknown";
 
 pub(super) fn or_unknown(text: Option<String>) -> String {
@@ -104,7 +104,7 @@ pub(super) fn three(spread: Option<Spread>) -> String {
     or_dash(spread.map(|s| if s.min == s.max { s.max.to_string() } else { format!("{} / {} / {}", s.min, s.median, s.max) }))
 }
 
-/// What caches made of steps that added partitions.
+/// How producers discovered the partitions that steps added.
 pub(crate) fn growth(findings: &Findings) -> Titled {
     let mut table = Table::new(&["step", "<topic", "<group", "<discovered after", "<refresh reason", "<then used after", "never"]);
     for growth in &findings.growth {
@@ -122,7 +122,7 @@ pub(crate) fn growth(findings: &Findings) -> Titled {
     Titled::new("Partition growth (min / median / max over producers)", table)
 }
 
-/// Each group's way to its first acknowledgements.
+/// Each group's startup stages up to the first acknowledgement.
 pub(crate) fn first_ack(findings: &Findings) -> Titled {
     let mut table = Table::new(&["<group", "producers", "<connected", "<api versions", "<metadata", "<producer id", "<first ack"]);
     for group in &findings.groups {
@@ -136,7 +136,7 @@ pub(crate) fn first_ack(findings: &Findings) -> Titled {
     Titled::new("From producer creation to the first ack (median / max over producers)", table)
 }
 
-/// How late the generator was, and what it used.
+/// The generator's send delay and resource usage.
 pub(crate) fn generator(findings: &Findings) -> Vec<String> {
     let generator = &findings.generator;
     let mut parts = Vec::new();
@@ -156,7 +156,7 @@ pub(crate) fn generator(findings: &Findings) -> Vec<String> {
     parts
 }
 
-/// What foreign clients used.
+/// The resource usage of external client processes.
 pub(crate) fn processes(findings: &Findings) -> Vec<String> {
     let process = |process: &ProcessFinding| {
         let (cpu, memory) = (process.cpu_seconds, bytes(process.rss_bytes_max));

@@ -1,4 +1,4 @@
-//! The top and the bottom of the page: verdict, sentences, expectations; warnings, files.
+//! The top of the page (verdict, summary, expectations) and its bottom (warnings, files).
 
 use super::format::wrapped;
 use super::table::{Table, Titled, WIDTH};
@@ -69,7 +69,6 @@ pub(super) fn files(page: &mut Page, place: Option<Place<'_>>) {
     }
 }
 
-/// Nothing, a dash.
 pub(super) fn or_dash(text: Option<String>) -> String {
     text.unwrap_or_else(|| "-".to_owned())
 }

@@ -1,4 +1,4 @@
-//! Each step's way through the layers: what held it up, and when each layer knew, as bars on one scale.
+//! How each step's change propagated through the metadata layers: the layer that delayed it, and a waterfall of when each layer showed it.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -11,13 +11,13 @@ use crate::analyze::layers::findings::{LayerFinding, NOT_ASKED, ProbeFinding, St
 use crate::digits::{bytes, grouped};
 use crate::record::layer::Layer;
 
-/// Waterfalls that are drawn; those that were held up longest. `run.json` has all.
+/// Maximum number of waterfalls drawn. Those with the longest delays are chosen; `run.json` has all.
 const SHOWN_MAX: usize = 8;
 
-/// Characters of a bar.
+/// The width of a bar in characters.
 const BAR: i64 = 34;
 
-/// Nodes that follow the first within this share a line.
+/// Nodes that show the change within this time of the first share a row.
 const TOGETHER_MS: i64 = 100;
 
 pub(crate) fn layers(page: &mut Page, findings: &Findings) {
@@ -32,7 +32,7 @@ pub(crate) fn layers(page: &mut Page, findings: &Findings) {
     page.part("Layers, from the fault to the first ack", lines);
 }
 
-/// Of all steps so many that are stuck or were held up longest, in their own order.
+/// At most `limit` steps, in step order: those that are stuck, then those with the longest delays.
 pub(crate) fn held_longest(findings: &Findings, most: usize) -> Vec<&LayerFinding> {
     let mut order: Vec<&LayerFinding> = findings.layers.iter().collect();
     order.sort_by_key(|layers| Reverse(layers.held.as_ref().map_or((false, -1), |held| (held.is_stuck, held.for_ms))));
@@ -62,7 +62,7 @@ fn step(page: &Page, findings: &Findings, layers: &LayerFinding) -> Vec<String> 
     lines
 }
 
-/// What held it up, in words.
+/// Describes the layer that delayed the step.
 pub(crate) fn held(layers: &LayerFinding) -> String {
     layers.held.as_ref().map_or_else(
         || match layers.unexplained {
@@ -78,7 +78,7 @@ pub(crate) fn held(layers: &LayerFinding) -> String {
     )
 }
 
-/// A remark with a dash before it, in as many lines as it needs.
+/// A wrapped list item.
 fn item(indent: &str, text: &str) -> Vec<String> {
     let parts = wrapped(text, WIDTH - 6);
     parts.iter().enumerate().map(|(at, line)| format!("{indent}{} {line}", if at == 0 { "-" } else { " " })).collect()
@@ -96,7 +96,7 @@ pub(crate) fn title(layers: &LayerFinding, of_step: Option<&StepFinding>) -> Str
     format!("step {}{what} at {at}: {subject}{}{others}", layers.step, waterfall.change)
 }
 
-/// What the bars span: up to the last stage that was seen, or to the end of a wait.
+/// The end of the bars' scale: the last observed stage or the end of the last wait, whichever is later.
 pub(crate) fn end_of(layers: &LayerFinding, waterfall: &Waterfall) -> i64 {
     let seen = waterfall.stages.iter().filter(|stage| !stage.is_down).filter_map(|stage| stage.time_ms);
     let charged = waterfall.segments.iter().map(|segment| segment.since_ms + segment.for_ms);
@@ -129,11 +129,11 @@ struct Row {
     what: String,
     not_before_ms: Option<i64>,
     time_ms: Option<i64>,
-    /// When the first of them knew: what comes next may begin then.
+    /// When the row's first node or client showed the change. The next layer's bar may start then.
     first_ms: Option<i64>,
 }
 
-/// Nodes of a layer that knew at about the same time share a line; those that are down are named there.
+/// Merges the nodes of a layer that showed the change at about the same time into one row. The layer's first row names nodes that are down.
 fn merged(waterfall: &Waterfall) -> Vec<Row> {
     let mut rows: Vec<Row> = Vec::new();
     let mut first: BTreeMap<Layer, usize> = BTreeMap::new();
@@ -187,7 +187,7 @@ fn row_of(stage: &StageFinding) -> Row {
     Row { layer, who, what, not_before_ms, time_ms, first_ms }
 }
 
-/// `    =====~~`: from what came before to when it was seen.
+/// `    =====~~`: from the previous layer to the observation of the change.
 fn bar(began_ms: i64, end_ms: i64, reached_ms: i64, row: &Row) -> String {
     let length = end_ms - began_ms;
     let column = |ms: i64| ((ms.clamp(began_ms, end_ms) - began_ms) * BAR + length / 2) / length;
@@ -237,12 +237,12 @@ pub(crate) fn probes(page: &mut Page, findings: &Findings) {
     page.part("Probes", lines);
 }
 
-/// What looking at the layers has cost, in words.
+/// Describes the CPU and the requests that the probes used.
 pub(crate) fn probe_costs(probes: &ProbeFinding) -> [String; 2] {
     [cpu(probes), requests(probes)]
 }
 
-/// What they did not wait for any more.
+/// The cases in which fast polling stopped before the layers agreed.
 pub(crate) fn gave_up(probes: &ProbeFinding) -> impl Iterator<Item = String> + '_ {
     probes.gave_up.iter().map(|what| format!("stopped fast polling before the layers agreed {what}"))
 }

@@ -1,8 +1,7 @@
 //! The full tables of a run, which `--details` prints after the one-screen `summary`.
 //!
-//! Plain text at most 120 characters wide; emphasis by colour only where the caller allows it. One file per part of the page.
-//! Tables, spans and emphasis look alike in other commands' output (`cli`), which uses `table`, `format` and `style` too; the tables themselves
-//! are those of `report::html`.
+//! Plain text, at most 120 characters wide, with colour only if the caller enables it. Other commands also use `table`, `format` and
+//! `style`, and `report::html` renders the same tables.
 
 pub(crate) mod apps;
 pub(crate) mod audit;
@@ -32,13 +31,13 @@ use table::Titled;
 /// Where a run's files are.
 #[derive(Clone, Copy, Debug)]
 pub struct Place<'a> {
-    /// The folder.
+    /// The run's directory.
     pub folder: &'a Path,
-    /// Whether the page is among them.
+    /// Whether the directory contains the HTML report.
     pub has_page: bool,
 }
 
-/// The whole summary. `run` is missing if the run's first fact was; of `None` no files are named.
+/// Renders the full report. `run` is `None` if the run's first event is missing. Without `place`, no files are listed.
 #[must_use]
 pub fn render(run: Option<&RunStarted>, findings: &Findings, place: Option<Place<'_>>, colour: bool) -> String {
     let mut page = Page { style: Style { colour }, lines: Vec::new() };
@@ -49,7 +48,7 @@ pub fn render(run: Option<&RunStarted>, findings: &Findings, place: Option<Place
     page.lines.join("\n") + "\n"
 }
 
-/// The tables alone.
+/// Only the tables.
 pub(crate) fn details(run: Option<&RunStarted>, findings: &Findings, diagnosis: &Diagnosis, style: Style) -> Vec<String> {
     let mut page = Page { style, lines: Vec::new() };
     tables(&mut page, run, findings, diagnosis);
@@ -68,7 +67,7 @@ fn tables(page: &mut Page, run: Option<&RunStarted>, findings: &Findings, diagno
     }
 }
 
-/// The page so far.
+/// The text under construction.
 #[derive(Debug)]
 pub(crate) struct Page {
     style: Style,

@@ -1,4 +1,4 @@
-//! What each group of requesters did: apart from producers, whose own Metadata requests are counted with them.
+//! The table of requester groups. The producers' own Metadata requests are in a separate table.
 
 use super::groups::listed;
 use super::head::or_dash;
@@ -6,7 +6,6 @@ use super::table::{Table, Titled};
 use crate::analyze::findings::Findings;
 use crate::digits::{bytes, grouped};
 
-/// Each group.
 pub(crate) fn requesters(findings: &Findings) -> Titled {
     let mut table = Table::new(&[
         "<group",

@@ -1,11 +1,11 @@
-//! Steps and what they did.
+//! The tables of steps and their outages.
 
 use super::format::{moment_ms, span_ms};
 use super::table::{Table, Titled};
 use crate::analyze::findings::{Findings, OutageFigures, StepFinding};
 use crate::digits::{grouped, joined};
 
-/// Each step for which `shown` holds, with a row for each group.
+/// The steps that `shown` accepts, with a row for each group.
 pub(crate) fn steps(findings: &Findings, shown: impl Fn(&StepFinding) -> bool) -> Titled {
     let mut table = Table::new(&[
         "step",
@@ -37,7 +37,7 @@ pub(crate) fn steps(findings: &Findings, shown: impl Fn(&StepFinding) -> bool) -
     Titled { notes, ..Titled::new("Steps and the outages of producer-partition pairs", table) }
 }
 
-/// Waiting is only worth a line if it went wrong.
+/// A `wait` step is listed only if it did not succeed.
 pub(crate) fn is_of_interest(step: &StepFinding) -> bool {
     !step.is_kind("wait") || step.outcome.as_deref() != Some("done")
 }
@@ -53,7 +53,7 @@ fn about(findings: &Findings, step: &StepFinding) -> [String; 4] {
     [step.step.to_string(), moment_ms(step.requested_ms), what, controller.to_owned()]
 }
 
-/// In how many other steps it is a part.
+/// The step's nesting depth.
 pub(crate) fn depth(findings: &Findings, step: &StepFinding) -> usize {
     let mut depth = 0;
     let mut parent = step.parent;
@@ -73,7 +73,7 @@ pub(crate) fn what(step: &StepFinding) -> String {
     format!("{} {node}{}{resolved}", step.action, step.target)
 }
 
-/// Group, stalled pairs, outages, from request to ok, never recovered.
+/// The group, stalled pairs, outage durations, time from request to acknowledgement, and unrecovered pairs.
 fn figures(outage: Option<&OutageFigures>, names_group: bool) -> [String; 8] {
     let Some(outage) = outage else { return Default::default() };
     let mark = if outage.began_before > 0 { "*" } else { "" };

@@ -1,4 +1,4 @@
-//! How large the page may get: everything at its bound at once is more than any run has.
+//! The page's size with every limit reached at once, which exceeds any real run.
 
 use super::{links_lead_somewhere, lost, markup};
 use crate::analyze::Analysis;
@@ -18,7 +18,7 @@ use crate::report::html::{Content, diagnosed_page};
 
 const BYTES_MAX: usize = 5_000_000;
 
-/// A name as long as people make them.
+/// A topic name of realistic length.
 const TOPIC: &str = "orders-enriched.v2";
 
 #[test]
@@ -60,7 +60,7 @@ fn layers_at_bounds(findings: &mut Findings) {
     let segment = SegmentFinding { layer, node: Some(1), group, since_ms: 7_200_000, for_ms: 123_456 };
     for number in 1..=1_000 {
         let mut layers = layers.clone();
-        // Most of them beyond those that have a row.
+        // Most of these steps have no row in the table of steps.
         layers.step = number + 500;
         let waterfall = layers.waterfall.as_mut().unwrap();
         (waterfall.stages, waterfall.segments) = (vec![stage.clone(); 100], vec![segment.clone(); 100]);
@@ -81,7 +81,7 @@ fn errors_beyond_bounds() -> ErrorLedger {
     errors
 }
 
-/// As much as the folds let through, with figures of many digits.
+/// The largest series that the analysis produces, with many-digit values.
 fn load_at_bounds(series: &mut SeriesFinding) {
     let rates = vec![Some(Number(12_345.67)); 600];
     let times = vec![Some(1_234_567_u64); 600];
