@@ -1,6 +1,4 @@
-//! Identifiers that every module shares: small, typed, comparable.
-//!
-//! No behaviour lives here; a number that means a broker can never be taken for one that means a partition.
+//! Identifiers shared by all modules. Each has its own type, so that a broker id cannot be mistaken for a partition index.
 
 use std::fmt;
 use std::net::SocketAddr;
@@ -75,7 +73,7 @@ impl fmt::Display for TopicPartition {
 #[serde(transparent)]
 pub struct TopicId(pub uuid::Uuid);
 
-/// Leader epoch of a partition (KIP-320): rises by one at each election.
+/// Leader epoch of a partition (KIP-320), which increases by one at each election.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct LeaderEpoch(pub i32);
@@ -85,7 +83,7 @@ pub struct LeaderEpoch(pub i32);
 #[serde(transparent)]
 pub struct UpdateVersion(pub u64);
 
-/// What a broker knows an idempotent producer by (KIP-98): its id, and the epoch that rises whenever sequences begin anew.
+/// Identifies an idempotent producer to brokers (KIP-98). The epoch increases whenever sequence numbers restart.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct ProducerIdAndEpoch {
     /// The id, from 0.
@@ -95,7 +93,7 @@ pub struct ProducerIdAndEpoch {
 }
 
 impl ProducerIdAndEpoch {
-    /// Whether a broker can have given it: -1 stands for none.
+    /// Whether a broker can have assigned it; -1 means none.
     #[must_use]
     pub fn is_valid(self) -> bool {
         self.id >= 0 && self.epoch >= 0
@@ -113,7 +111,7 @@ impl fmt::Display for ProducerIdAndEpoch {
 #[serde(transparent)]
 pub struct ProducerIndex(pub u32);
 
-/// Number of a step that really ran, from 1, in the order of firing; children of `rolling` and `repeat` have numbers of their own.
+/// Number of a step that ran, from 1 in firing order. Children of `rolling` and `repeat` have their own numbers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct StepNumber(pub u32);
@@ -124,7 +122,7 @@ impl fmt::Display for StepNumber {
     }
 }
 
-/// Host name or address and port of a listener, as a client is told it.
+/// The advertised host and port of a listener.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct HostPort {
     /// Host name or address, without brackets.
@@ -171,8 +169,8 @@ pub(crate) enum ClientPhase {
     Shutdown,
     StartUp,
     Rebalance,
-    /// A Produce request repeats records of the one at which a rule's `after` rule fired. Only the rule can tell, so this is never the
-    /// phase of a process.
+    /// A Produce request repeats records of the request that fired the rule named in `after`. Only that rule can detect this, so it is
+    /// never the phase of a process.
     Retry,
     /// From the firing of a rule until the application works again.
     Recovery,

@@ -1,6 +1,4 @@
-//! The small languages inside strings: names, partitions, roles, conditions, comparisons, addresses.
-//!
-//! Not here: whether what they name exists.
+//! Parses the syntax inside strings: names, partitions, comparisons and addresses. Does not check that the named things exist.
 
 use super::NAME_BYTES_MAX;
 use super::problem::{Collector, Problem};
@@ -8,7 +6,7 @@ use super::raw::At;
 use crate::ids::{HostPort, PartitionIndex, TopicName, TopicPartition};
 use crate::model::Comparison;
 
-/// A name that Kafka takes for a topic or a client, and that a folder can bear.
+/// A name that is valid for a Kafka topic, a client id and a directory.
 pub(crate) fn name<'p>(text: &At<&'p str>, key: &str, problems: &Collector) -> Option<&'p str> {
     let Err(hint) = check_name(text.value) else { return Some(text.value) };
     let message = format!("`{key}` = {:?} is not a valid name", text.value);
@@ -27,7 +25,7 @@ pub(crate) fn check_name(text: &str) -> Result<(), String> {
     }
 }
 
-/// `leader-of(orders/0)` as its function and its partition: `("leader-of", ("orders", 0))`.
+/// Splits `leader-of(orders/0)` into `("leader-of", "orders", 0)`.
 pub(crate) fn call(text: &str) -> Option<(&str, &str, u32)> {
     let (function, rest) = text.split_once('(')?;
     let (topic, partition) = rest.strip_suffix(')')?.rsplit_once('/')?;
@@ -35,12 +33,11 @@ pub(crate) fn call(text: &str) -> Option<(&str, &str, u32)> {
     Some((function, topic, partition))
 }
 
-/// A partition from its parts.
 pub(crate) fn partition(topic: &str, partition: u32) -> TopicPartition {
     TopicPartition { topic: TopicName::from(topic), partition: PartitionIndex(i32::try_from(partition).unwrap_or(i32::MAX)) }
 }
 
-/// `<= 5` as its sign and the text after it.
+/// Splits `<= 5` into its operator and the remaining text.
 pub(crate) fn comparison(text: &str) -> Option<(Comparison, &str)> {
     let text = text.trim();
     Comparison::ALL.iter().find_map(|(comparison, sign)| Some((*comparison, text.strip_prefix(sign)?.trim())))

@@ -149,7 +149,7 @@ impl<'p> Fields<'p> {
     }
 }
 
-/// What a value is, with its article.
+/// The name of a value's type, with an article.
 fn found(value: &Value<'_>) -> &'static str {
     match value.get_ref() {
         DeValue::String(_) => "a string",

@@ -1,6 +1,6 @@
-//! Partitions and replicas as steps name them: one or all, one list or a list for each partition.
+//! Reads the partitions and replica lists of steps.
 //!
-//! As in `values`: `None` for "absent" and for "wrong", which leaves a problem behind.
+//! As in `values`, `None` means absent or invalid, and an invalid value also records a problem.
 
 use toml::de::DeValue;
 
@@ -15,7 +15,7 @@ pub(crate) enum OneOrEach {
 }
 
 impl Fields<'_> {
-    /// A partition's number, or `Some(None)` for all of them.
+    /// A partition index, or `Some(None)` for all partitions.
     pub(crate) fn partition_or_all(&self, key: &str) -> Option<Option<At<u64>>> {
         let (rule, value) = self.lookup(key)?;
         let Some(value) = value else { return Some(None) };
@@ -32,7 +32,6 @@ impl Fields<'_> {
         }
     }
 
-    /// Replicas of one partition, or of each.
     pub(crate) fn one_or_each(&self, key: &str) -> Option<OneOrEach> {
         let (rule, value) = self.lookup(key)?;
         let value = value?;

@@ -1,6 +1,6 @@
-//! Values of a table by the kinds of the grammar: text, numbers, units, lists, tables below.
+//! Reads a table's values by their kind: text, numbers, units, lists and nested tables.
 //!
-//! Every method answers `None` for "absent" and for "wrong"; the second leaves a problem behind.
+//! Every method returns `None` for an absent or invalid value. An invalid value also records a problem.
 
 use std::num::NonZeroU64;
 use std::time::Duration;
@@ -19,7 +19,7 @@ pub(crate) enum IdOrText<'p> {
     Text(&'p str),
 }
 
-/// A word, or a list of strings.
+/// A keyword, or a list of strings.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum TextsOrText<'p> {
     Text(At<&'p str>),
@@ -36,7 +36,7 @@ impl<'p> Fields<'p> {
         }
     }
 
-    /// A string through a parser of units, or its default.
+    /// Parses a string with a unit, or its default.
     fn unit<T>(&self, key: &str, parse: fn(&str) -> Result<T, UnitError>) -> Option<At<T>> {
         let text = self.text(key)?;
         match parse(text.value) {
@@ -54,7 +54,6 @@ impl<'p> Fields<'p> {
         self.unit(key, units::duration).map(|found| found.value)
     }
 
-    /// A rate.
     pub(crate) fn rate(&self, key: &str) -> Option<At<units::Rate>> {
         self.unit(key, units::rate)
     }
@@ -76,7 +75,7 @@ impl<'p> Fields<'p> {
         None
     }
 
-    /// One of the grammar's words, in any letter case, or the default.
+    /// One of the grammar's keywords, ignoring case, or the default.
     pub(crate) fn choice(&self, key: &str) -> Option<&'p str> {
         let At { value, span } = self.text(key)?;
         let Some(Key { kind: Kind::Choice { words }, .. }) = self.grammar.key(key) else { return None };
@@ -107,7 +106,7 @@ impl<'p> Fields<'p> {
         Some(At { value: found, span: value.span() })
     }
 
-    /// `None` for the word that stands for all (or an absent key), else the ids.
+    /// A list of ids; `None` for `"all"` or an absent key.
     pub(crate) fn ids_or_all(&self, key: &str) -> Option<Vec<At<u64>>> {
         let (rule, value) = self.lookup(key)?;
         let value = value?;
@@ -124,7 +123,7 @@ impl<'p> Fields<'p> {
         }
     }
 
-    /// Items of a list, each still to be read.
+    /// The unparsed items of a list.
     pub(crate) fn items(&self, rule: &Key, value: &'p Value<'p>) -> Option<&'p [Value<'p>]> {
         match value.get_ref() {
             DeValue::Array(items) => Some(items),
@@ -143,7 +142,7 @@ impl<'p> Fields<'p> {
         Some(items.iter().filter_map(|item| self.string_of(rule.name, kind, item)).collect())
     }
 
-    /// A word, or a list of strings.
+    /// A keyword, or a list of strings.
     pub(crate) fn texts_or_text(&self, key: &str) -> Option<TextsOrText<'p>> {
         let (rule, value) = self.lookup(key)?;
         let value = value?;
@@ -153,7 +152,7 @@ impl<'p> Fields<'p> {
         }
     }
 
-    /// A list of lists of whole numbers; inner lists keep their place.
+    /// A list of lists of integers, with the span of each inner list.
     pub(crate) fn numbers_of_numbers(&self, key: &str) -> Option<Vec<At<Vec<At<u64>>>>> {
         let (rule, value) = self.lookup(key)?;
         let Kind::List(Kind::List(number)) = &rule.kind else { return None };
@@ -166,14 +165,14 @@ impl<'p> Fields<'p> {
         items.iter().map(row).collect()
     }
 
-    /// A table below this one.
+    /// A nested table.
     pub(crate) fn table(&self, key: &str) -> Option<Self> {
         let (rule, value) = self.lookup(key)?;
         let Kind::Table(grammar) = rule.kind else { return None };
         self.table_of(rule, grammar, value?)
     }
 
-    /// A list of tables below this one; those that are no tables are left out.
+    /// A list of nested tables. Items that are not tables are reported and skipped.
     pub(crate) fn tables(&self, key: &str) -> Vec<Self> {
         let Some((rule, Some(value))) = self.lookup(key) else { return Vec::new() };
         let Kind::Tables(grammar) = rule.kind else { return Vec::new() };

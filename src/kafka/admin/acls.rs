@@ -15,7 +15,7 @@ const MATCH: i8 = 2;
 const LITERAL: i8 = 3;
 const ANY_HOST: &str = "*";
 
-/// The discriminants of these three are Kafka's codes.
+/// The discriminants of this and the next two enums are Kafka's codes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum AclResource {
     Topic = 2,
@@ -94,7 +94,7 @@ impl Admin {
         .await
     }
 
-    /// Asks one broker, once.
+    /// Queries one broker, without retries.
     pub(crate) async fn acl_state(&self, broker: &HostPort, acl: &Acl) -> Result<AclState, AdminError> {
         let request = DescribeAclsRequest::default()
             .with_resource_type_filter(acl.resource as i8)

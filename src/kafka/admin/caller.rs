@@ -1,6 +1,6 @@
-//! One listener, asked one question at a time over one connection that is kept: for those who watch a single node closely.
+//! Sends requests to one listener, one at a time, over a persistent connection. Used to monitor a single node.
 //!
-//! Unlike [`Admin`](super::Admin), it asks nothing again on its own: that a connection ended is what its user wants to know.
+//! Unlike [`Admin`](super::Admin), it never retries, because its users need to see that a connection has ended.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -20,12 +20,12 @@ use crate::kafka::net::traffic::Traffic;
 use crate::kafka::wire::error::ErrorCode;
 use crate::kafka::wire::frame::decode_response;
 
-/// Asks one listener.
+/// A client for a single listener.
 #[derive(Debug)]
 pub struct Caller {
     listener: HostPort,
     identity: Identity,
-    /// Bound of one question, and of connecting.
+    /// Timeout for one request, and for connecting.
     within: Duration,
     clock: Clock,
     traffic: Traffic,
@@ -33,26 +33,26 @@ pub struct Caller {
 }
 
 impl Caller {
-    /// A caller that is not connected yet. What its connections carry is counted in `traffic`.
+    /// Creates an unconnected caller whose connections are counted in `traffic`.
     #[must_use]
     pub fn new(listener: HostPort, client: impl Into<Identity>, within: Duration, clock: Clock, traffic: Traffic) -> Self {
         Self { listener, identity: client.into(), within, clock, traffic, connection: None }
     }
 
-    /// Connects, unless there is a connection that can be used.
+    /// Connects, unless there is a usable connection.
     ///
     /// # Errors
-    /// There is none and none could be made in time.
+    /// No connection could be established in time.
     pub async fn connect(&mut self) -> Result<(), AdminError> {
         let connection = self.connected().await?;
         self.connection = Some(connection);
         Ok(())
     }
 
-    /// The node's own view of these topics, which are never created by asking, as it came.
+    /// The node's own metadata for these topics, not yet decoded. The request does not auto-create topics.
     ///
     /// # Errors
-    /// No answer.
+    /// The node did not respond.
     pub async fn metadata(&mut self, topics: &[TopicName]) -> Result<MetadataAnswer, AdminError> {
         let mut connection = self.connected().await?;
         let answer = connection.call_undecoded(&metadata_request(Some(topics)), self.within).await;
@@ -61,23 +61,23 @@ impl Caller {
         Ok(MetadataAnswer { listener: self.listener.clone(), frame, version })
     }
 
-    /// The metadata quorum; only the active controller's own listener, or a broker's, tells.
+    /// Describes the metadata quorum. Works only on a broker's listener or the active controller's.
     ///
     /// # Errors
-    /// No answer, or the node is not the active controller and does not reach it.
+    /// The node did not respond, or it is not the active controller and cannot reach it.
     pub async fn quorum(&mut self) -> Result<QuorumView, AdminError> {
         read_quorum(self.ask(&quorum_request()).await?).map_err(Failure::into_error)
     }
 
-    /// Where these partitions end by the node's own word, or why it does not tell.
+    /// The end offset or error code that the node reports for each of these partitions.
     ///
     /// # Errors
-    /// No answer.
+    /// The node did not respond.
     pub async fn ends(&mut self, end: End, partitions: &[InEpoch]) -> Result<BTreeMap<TopicPartition, Result<i64, ErrorCode>>, AdminError> {
         Ok(read_ends(self.ask(&ends_request(end, partitions)).await?))
     }
 
-    /// Asks once. A connection that a question failed on, or whose answer nobody waits for any more, is not used again.
+    /// Sends one request. The connection is not reused if the request fails or is cancelled.
     pub(super) async fn ask<R: Request>(&mut self, request: &R) -> Result<R::Response, RpcError> {
         self.ask_up_to(request, i16::MAX).await
     }
@@ -97,7 +97,7 @@ impl Caller {
     }
 }
 
-/// An answer to Metadata that is not read yet: to find that it says what another one said costs a fraction of reading it.
+/// An undecoded Metadata response. Comparing it with the previous one is much cheaper than decoding it.
 #[derive(Clone, Debug)]
 pub struct MetadataAnswer {
     listener: HostPort,
@@ -105,20 +105,20 @@ pub struct MetadataAnswer {
     version: i16,
 }
 
-/// Bytes of the correlation id, which no two answers share.
+/// Size of the correlation id, which differs between all responses.
 const CORRELATION_ID_BYTES: usize = 4;
 
 impl MetadataAnswer {
-    /// Whether it is the same as another one, byte for byte. Answers that say the same need not be: a broker names a controller at random.
+    /// Whether both responses have the same bytes. Equivalent responses may differ, because a broker names a random controller.
     #[must_use]
     pub fn is_same(&self, other: &Self) -> bool {
         self.version == other.version && self.frame.get(CORRELATION_ID_BYTES..) == other.frame.get(CORRELATION_ID_BYTES..)
     }
 
-    /// What it says.
+    /// Decodes the response.
     ///
     /// # Errors
-    /// It is an error as a whole, or cannot be read.
+    /// It has a top-level error code or is malformed.
     pub fn read(&self) -> Result<ClusterView, AdminError> {
         let malformed = |source| RpcError::Malformed { address: self.listener.clone(), source };
         let response = decode_response::<MetadataRequest>(self.frame.clone(), self.version).map_err(malformed)?;
@@ -174,7 +174,7 @@ mod tests {
         caller.quorum().await.unwrap();
         assert_eq!(connections(&state), 2);
         let broker = broker.restart().await;
-        // That the broker has closed it may show only when it is asked.
+        // The closed connection may be noticed only on the next request.
         while caller.quorum().await.is_err() {}
         assert_eq!(connections(&state), 3, "the broker that closed it is asked over a new one");
         broker.stop().await;

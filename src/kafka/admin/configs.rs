@@ -1,6 +1,6 @@
-//! Properties of topics and brokers: what they are by a broker's own word, and changes of them.
+//! Describes and alters the configuration of topics and brokers.
 //!
-//! A broker tells and takes its own properties alone; a topic's are told by every broker and changed through any.
+//! A broker serves only its own broker configuration. Any broker serves a topic's configuration.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -18,17 +18,17 @@ use crate::kafka::wire::error::ErrorCode;
 
 const TOPICS_PER_REQUEST: usize = 1_000;
 
-/// Kinds of resources on the wire.
+/// Resource types in the protocol.
 const TOPIC: i8 = 2;
 const BROKER: i8 = 4;
-/// Operations on the wire.
+/// Operations in the protocol.
 const SET: i8 = 0;
 const DELETE: i8 = 1;
-/// Sources on the wire: the resource's own property, as opposed to a default or a file.
+/// Config sources in the protocol for values set on the resource itself, as opposed to a default or a file.
 const OF_TOPIC: i8 = 1;
 const OF_BROKER: i8 = 2;
 
-/// What has properties.
+/// A resource that has a configuration.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ConfigResource {
     /// A topic.
@@ -49,26 +49,26 @@ impl fmt::Display for ConfigResource {
 /// A change of properties.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ConfigChange {
-    /// Properties that get a value.
+    /// Properties to set, with their values.
     pub set: BTreeMap<String, String>,
-    /// Properties that lose theirs, and fall back to a default.
+    /// Properties to reset to their defaults.
     pub unset: BTreeSet<String>,
 }
 
-/// A property by a broker's word.
+/// A property as reported by a broker.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConfigValue {
-    /// Its value; `None`: it is a secret, or has none.
+    /// The value; `None` if it is sensitive or unset.
     pub value: Option<String>,
-    /// Whether it is set on this very resource at run time; else it comes from a default or a file.
+    /// Whether it is set dynamically on this resource, rather than by a default or a file.
     pub is_own: bool,
 }
 
 impl Admin {
-    /// Properties of a resource by that very broker's word, asked once: those named, or all. Names that the broker does not know are missing.
+    /// Queries one broker, without retries, for the named properties of a resource (`None`: all). Unknown names are omitted.
     ///
     /// # Errors
-    /// No answer within the call's bound, or the broker does not tell: the topic is unknown to it, or the properties are another broker's.
+    /// No response within the call timeout, the broker does not know the topic, or the resource is another broker.
     pub async fn configs_of(
         &self,
         broker: &HostPort,
@@ -78,10 +78,10 @@ impl Admin {
         read_configs(self.ask(broker, &describe_request(resource, names)).await?).map_err(Failure::into_error)
     }
 
-    /// Properties of a topic by the word of any broker: those named, or all.
+    /// Queries any broker for the named properties of a topic (`None`: all).
     ///
     /// # Errors
-    /// [`AdminError::Refused`] if there is no such topic; any other if no broker could be asked in time.
+    /// [`AdminError::Refused`] if the topic does not exist; another error if no broker responded in time.
     pub async fn topic_configs(&self, topic: &TopicName, names: Option<&[&str]>) -> Result<BTreeMap<String, ConfigValue>, AdminError> {
         self.ask_any(&describe_request(&ConfigResource::Topic(topic.clone()), names), read_configs).await
     }
@@ -89,7 +89,7 @@ impl Admin {
     /// Changes properties of a topic, through any broker.
     ///
     /// # Errors
-    /// [`AdminError::Refused`] if Kafka does; any other if no broker could be asked in time.
+    /// [`AdminError::Refused`] if Kafka rejects the change; another error if no broker responded in time.
     pub async fn alter_topic_configs(&self, topic: &TopicName, change: &ConfigChange) -> Result<(), AdminError> {
         self.ask_any(&alter_request(&ConfigResource::Topic(topic.clone()), change), read_altered).await
     }
@@ -97,15 +97,15 @@ impl Admin {
     /// Changes properties of a broker at run time, through its own listener.
     ///
     /// # Errors
-    /// [`AdminError::Refused`] if Kafka does, for instance because it takes the property only at its start; any other if the broker could not
-    /// be asked in time.
+    /// [`AdminError::Refused`] if Kafka rejects the change, for example of a read-only property; another error if the broker did not
+    /// respond in time.
     pub async fn alter_broker_configs(&self, broker: BrokerId, listener: &HostPort, change: &ConfigChange) -> Result<(), AdminError> {
         let request = alter_request(&ConfigResource::Broker(broker), change);
         let give_up_at = self.clock.now() + self.patience;
         loop {
             match self.ask(listener, &request).await.map_err(Failure::from).and_then(read_altered) {
                 Ok(()) => return Ok(()),
-                // The same change twice is the same change.
+                // The change is idempotent, so a retry is safe.
                 Err(failure) => self.pause_before_retry(failure, give_up_at).await?,
             }
         }

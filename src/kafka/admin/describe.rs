@@ -1,4 +1,4 @@
-//! Questions: what does a broker believe, who leads the quorum, does a listener serve?
+//! Read-only requests: Metadata, DescribeCluster, DescribeQuorum and ApiVersions.
 
 use kafka_protocol::messages::describe_cluster_response::DescribeClusterBroker;
 use kafka_protocol::messages::describe_quorum_request::{PartitionData, TopicData};
@@ -18,14 +18,14 @@ use crate::kafka::net::rpc::RpcError;
 use crate::kafka::wire::error::ErrorCode;
 use crate::kafka::wire::versions::BrokerVersions;
 
-/// Where the controller's log lives.
+/// The topic of the KRaft metadata log.
 const METADATA_TOPIC: &str = "__cluster_metadata";
 
 impl Admin {
-    /// That very broker's own view, asked once; of all topics, or of those named (which are never created by asking).
+    /// Queries one broker, without retries, for its metadata of the given topics (`None`: all). Does not auto-create topics.
     ///
     /// # Errors
-    /// No answer within the call's bound, or one that is an error as a whole.
+    /// No response within the call timeout, or a top-level error code.
     pub async fn metadata_of(&self, broker: &HostPort, topics: Option<&[TopicName]>) -> Result<ClusterView, AdminError> {
         read_metadata(self.ask(broker, &metadata_request(topics)).await?).map_err(Failure::into_error)
     }
@@ -40,26 +40,26 @@ impl Admin {
         };
         let read = |response: MetadataResponse| Ok(response.topics.into_iter().filter_map(operations).collect());
         match self.ask_any(&metadata_request(Some(topics)).with_include_topic_authorized_operations(true), read).await {
-            // Before version 8, only a missing Describe shows.
+            // Before version 8, only a missing Describe permission can be detected.
             Err(AdminError::Rpc(RpcError::Unsendable { .. })) => self.ask_any(&metadata_request(Some(topics)), read).await,
             other => other,
         }
     }
 
-    /// The view of any broker that answers.
+    /// The metadata of any broker that responds.
     ///
     /// # Errors
-    /// None answered before patience was over.
+    /// No broker responded before the retry timeout.
     pub async fn metadata(&self, topics: Option<&[TopicName]>) -> Result<ClusterView, AdminError> {
         self.ask_any(&metadata_request(topics), read_metadata).await
     }
 
-    /// The cluster's id and its brokers, fenced ones too where the broker can tell.
+    /// The cluster's id and brokers, including fenced ones if the broker supports that.
     ///
     /// # Errors
-    /// No broker answered before patience was over.
+    /// No broker responded before the retry timeout.
     pub async fn describe_cluster(&self) -> Result<ClusterDescription, AdminError> {
-        // Version 2 is needed for fenced brokers, and below it the field must not be set: ask again without it.
+        // Fenced brokers need version 2. Older versions cannot encode the field, so retry without it.
         match self.ask_any(&cluster_request(true), |response| read_cluster(response, true)).await {
             Err(AdminError::Rpc(RpcError::Unsendable { .. })) => {
                 self.ask_any(&cluster_request(false), |response| read_cluster(response, false)).await
@@ -68,10 +68,10 @@ impl Admin {
         }
     }
 
-    /// The same by that very broker's own word, asked once.
+    /// Like `describe_cluster`, but queries one broker without retries.
     ///
     /// # Errors
-    /// No answer within the call's bound, or one that is an error as a whole.
+    /// No response within the call timeout, or a top-level error code.
     pub async fn cluster_of(&self, broker: &HostPort) -> Result<ClusterDescription, AdminError> {
         let (response, includes_fenced) = match self.ask(broker, &cluster_request(true)).await {
             Err(RpcError::Unsendable { .. }) => (self.ask(broker, &cluster_request(false)).await?, false),
@@ -80,18 +80,18 @@ impl Admin {
         read_cluster(response, includes_fenced).map_err(Failure::into_error)
     }
 
-    /// The metadata quorum, asked through any broker, which forwards to the active controller.
+    /// Describes the metadata quorum through any broker, which forwards the request to the active controller.
     ///
     /// # Errors
-    /// No broker reached an active controller before patience was over.
+    /// No broker reached an active controller before the retry timeout.
     pub async fn describe_quorum(&self) -> Result<QuorumView, AdminError> {
         self.ask_any(&quorum_request(), read_quorum).await
     }
 
-    /// The metadata quorum, asked once at this listener (a broker's, or a controller's).
+    /// Describes the metadata quorum through one broker or controller listener, without retries.
     ///
     /// # Errors
-    /// No answer within the call's bound, or the node did not reach the active controller.
+    /// No response within the call timeout, or the node did not reach the active controller.
     pub async fn quorum_of(&self, listener: &HostPort) -> Result<QuorumView, AdminError> {
         read_quorum(self.ask(listener, &quorum_request()).await?).map_err(Failure::into_error)
     }
@@ -110,10 +110,10 @@ impl Admin {
         }
     }
 
-    /// Whether a listener serves: a new connection that answers `ApiVersions`. Returns what it speaks.
+    /// Checks that a listener responds to `ApiVersions` on a new connection, and returns its supported versions.
     ///
     /// # Errors
-    /// It does not, and why.
+    /// The connection or the request failed.
     pub async fn api_versions(&self, listener: &HostPort) -> Result<BrokerVersions, AdminError> {
         let rpc = self.connect(listener).await?;
         Ok(rpc.versions().clone())
@@ -132,7 +132,7 @@ impl Failure {
         ErrorCode::from_wire(code).map_or(Ok(()), |code| Err(Self::refused(asked, code, message)))
     }
 
-    /// A broker's answer that is an error as a whole.
+    /// The failure for a response with an error code.
     pub(super) fn refused(asked: &'static str, code: ErrorCode, message: Option<&StrBytes>) -> Self {
         let error = AdminError::Refused { asked, code, message: message.map(ToString::to_string) };
         if is_passing(code) { Self::Again(error) } else { Self::Final(error) }
@@ -260,7 +260,7 @@ fn replicas(states: Vec<ReplicaState>) -> Vec<ReplicaView> {
     views
 }
 
-/// The wire says -1 for nobody.
+/// The protocol uses -1 for no broker.
 pub(super) fn known_broker(id: WireBrokerId) -> Option<BrokerId> {
     (id.0 >= 0).then_some(BrokerId(id.0))
 }
@@ -269,7 +269,7 @@ fn listener(host: &str, port: i32) -> HostPort {
     HostPort::new(host, u16::try_from(port).unwrap_or(0))
 }
 
-/// A topic's name for the wire.
+/// Converts a topic name to the protocol's type.
 pub(super) fn wire_name(topic: &TopicName) -> WireTopicName {
     WireTopicName(StrBytes::from_string(topic.as_str().to_owned()))
 }

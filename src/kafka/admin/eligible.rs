@@ -1,4 +1,4 @@
-//! Who may lead a partition when no replica is in sync (KIP-966).
+//! Eligible leader replicas (KIP-966), which may lead a partition when no replica is in sync.
 
 use std::collections::BTreeMap;
 
@@ -11,15 +11,15 @@ use super::{Admin, AdminError};
 use crate::ids::{HostPort, PartitionIndex, TopicName, TopicPartition};
 use crate::kafka::wire::error::ErrorCode;
 
-/// Partitions of one answer: Kafka's own default, and by default the most that it gives (`max.request.partition.size.limit`).
+/// Partitions per response: Kafka's default request limit, and also the broker's default maximum (`max.request.partition.size.limit`).
 const PARTITIONS_MAX: i32 = 2_000;
 
 impl Admin {
-    /// Eligible leader replicas of these topics' partitions by that very broker's own word, asked once. Topics that it does not know, and
-    /// partitions beyond the first 2,000, are missing.
+    /// Queries one broker, without retries, for the eligible leader replicas of these topics. Omits unknown topics and partitions beyond
+    /// the first 2,000.
     ///
     /// # Errors
-    /// No answer within the call's bound; among others since the broker is too old to know the question.
+    /// No response within the call timeout, or the broker is too old to support the request.
     pub async fn eligible_of(
         &self,
         broker: &HostPort,
@@ -40,7 +40,7 @@ fn read_eligible(response: DescribeTopicPartitionsResponse) -> BTreeMap<TopicPar
     for topic in response.topics.into_iter().filter(|topic| ErrorCode::from_wire(topic.error_code).is_none()) {
         let Some(name) = topic.name.map(|name| TopicName::from(name.as_str())) else { continue };
         for view in topic.partitions.into_iter().filter(|view| ErrorCode::from_wire(view.error_code).is_none()) {
-            // Null: the broker does not say.
+            // Null means that the broker does not report them.
             let (Some(elr), Some(last_known)) = (view.eligible_leader_replicas, view.last_known_elr) else { continue };
             let partition = TopicPartition { topic: name.clone(), partition: PartitionIndex(view.partition_index) };
             eligible.insert(partition, EligibleReplicas { elr: ids(elr), last_known: ids(last_known) });

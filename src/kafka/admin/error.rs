@@ -1,4 +1,4 @@
-//! What an admin call can fail with.
+//! Errors of admin calls.
 
 use std::fmt;
 
@@ -15,40 +15,40 @@ pub enum AdminError {
     /// No response.
     #[error(transparent)]
     Rpc(#[from] RpcError),
-    /// A broker answered the whole request with an error.
+    /// A broker rejected the whole request.
     #[error("{asked} was rejected: {code}{}", told(message.as_deref()))]
     Refused {
         /// Kafka's name of the request.
         asked: &'static str,
-        /// The code.
+        /// Kafka's error code.
         code: ErrorCode,
-        /// Kafka's own words, if any.
+        /// The broker's error message, if any.
         message: Option<String>,
     },
-    /// Some topics of the request failed; the others were done.
+    /// The request failed for some topics and succeeded for the others.
     #[error("{}", joined(failed, "; "))]
     Topics {
-        /// Which, and why.
+        /// The topics that failed, with their errors.
         failed: Vec<TopicFailure>,
     },
-    /// Some partitions of the request failed; the others were done.
+    /// The request failed for some partitions and succeeded for the others.
     #[error("{}", joined(failed, "; "))]
     Partitions {
-        /// Which, and why.
+        /// The partitions that failed, with their errors.
         failed: Vec<PartitionFailure>,
     },
-    /// A response lacks what was asked for.
+    /// A response lacks the requested data.
     #[error("the {asked} response contains no {missing}")]
     Incomplete {
         /// Kafka's name of the request.
         asked: &'static str,
-        /// What is not there.
+        /// The missing item.
         missing: &'static str,
     },
-    /// A password cannot be made checkable.
+    /// SCRAM credentials cannot be derived from a password.
     #[error("cannot create SCRAM credentials: {0}")]
     Scram(ScramError),
-    /// There is nobody to ask.
+    /// There is no broker address to connect to.
     #[error("no bootstrap address was given")]
     NoBootstrap,
 }
@@ -59,7 +59,8 @@ impl AdminError {
         matches!(self.code(), Some(ErrorCode(29..=31 | 53)))
     }
 
-    /// Kafka's code for the failure: the request's, or that of all its topics or partitions; `None` where no broker answered or they differ.
+    /// The error code of the request, or the one shared by all failed topics or partitions. `None` if no broker responded or the codes
+    /// differ.
     #[must_use]
     pub fn code(&self) -> Option<ErrorCode> {
         match self {
@@ -71,20 +72,20 @@ impl AdminError {
     }
 }
 
-/// The code that all of these are.
+/// The common code, if all are equal.
 fn only(mut codes: impl Iterator<Item = ErrorCode>) -> Option<ErrorCode> {
     let first = codes.next()?;
     codes.all(|code| code == first).then_some(first)
 }
 
-/// A partition that a request could not be done for.
+/// The error for one partition of a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PartitionFailure {
-    /// Which.
+    /// The partition that failed.
     pub partition: TopicPartition,
-    /// The code.
+    /// Kafka's error code.
     pub code: ErrorCode,
-    /// Kafka's own words, if any.
+    /// The broker's error message, if any.
     pub message: Option<String>,
 }
 
@@ -94,14 +95,14 @@ impl fmt::Display for PartitionFailure {
     }
 }
 
-/// A topic that a request could not be done for.
+/// The error for one topic of a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TopicFailure {
-    /// Which.
+    /// The topic that failed.
     pub topic: TopicName,
-    /// The code.
+    /// Kafka's error code.
     pub code: ErrorCode,
-    /// Kafka's own words, if any.
+    /// The broker's error message, if any.
     pub message: Option<String>,
 }
 

@@ -1,6 +1,6 @@
-//! For tests: brokers on loopback listeners that answer admin requests out of one shared state.
+//! Fake brokers on loopback listeners that serve admin requests from one shared state.
 //!
-//! Enough of Kafka to be asked and changed, and to fail on purpose. Not a model of it: nothing is elected by itself, or replicated.
+//! They support queries, changes and injected failures, but neither replicate nor elect leaders on their own.
 
 mod acls;
 mod changes;
@@ -33,36 +33,36 @@ use crate::ids::HostPort;
 use crate::kafka::wire::fake_broker::messages::{self, text};
 use crate::kafka::wire::fake_broker::{Call, Handler, Listener, Reply};
 
-/// What all brokers of a fake cluster know.
+/// The state shared by all brokers of a fake cluster.
 #[derive(Debug, Default)]
 pub(crate) struct FakeState {
     /// Brokers that are listed, with their ports.
     pub(crate) brokers: BTreeMap<i32, u16>,
     /// Replicas per partition; the first leads unless `leaders` says otherwise. The ISR is all of them but `out_of_sync`.
     pub(crate) topics: BTreeMap<String, Vec<Vec<i32>>>,
-    /// Ids of topics that were made by a request: how many had been made by then.
+    /// Ids of the topics created by requests, numbered in creation order.
     pub(crate) topic_ids: BTreeMap<String, u128>,
-    /// How many topics were made by requests.
+    /// Number of topics created by requests.
     pub(crate) topics_made: u128,
-    /// Leaders of partitions that are not led by their first replica; -1: nobody.
+    /// Leaders of partitions that are not led by their first replica; -1 for none.
     pub(crate) leaders: BTreeMap<(String, i32), i32>,
-    /// Partitions that are on their way, and for how many answers more.
+    /// Partitions being reassigned, with the number of responses that will still list them.
     pub(crate) moving: BTreeMap<(String, i32), u32>,
-    /// For how many answers a move is under way.
+    /// Number of responses for which a reassignment stays in progress.
     pub(crate) moves_take: u32,
-    /// Properties by kind and name of what they belong to.
+    /// Properties by resource type and name.
     pub(crate) configs: BTreeMap<(i8, String), BTreeMap<String, String>>,
-    /// Brokers that have not heard of any property, and for how many answers more.
+    /// Brokers that report only default properties, with the number of responses for which they still will.
     pub(crate) unheard: BTreeMap<i32, u32>,
     /// High watermark and log end of partitions, by topic and index.
     pub(crate) ends: BTreeMap<(String, i32), (i64, i64)>,
-    /// Leader epochs of partitions, by topic and index; -1 without.
+    /// Leader epochs of partitions, by topic and index; -1 if absent.
     pub(crate) epochs: BTreeMap<(String, i32), i32>,
     /// Replicas that are in no ISR.
     pub(crate) out_of_sync: BTreeSet<i32>,
     /// Eligible leader replicas of partitions, by topic and index.
     pub(crate) eligible: BTreeMap<(String, i32), Vec<i32>>,
-    /// Brokers that show no topic.
+    /// Brokers that report no topics.
     pub(crate) blind: BTreeSet<i32>,
     /// The active controller, if any.
     pub(crate) controller: Option<i32>,
@@ -71,17 +71,17 @@ pub(crate) struct FakeState {
     /// The finalized `metadata.version`.
     pub(crate) level: i16,
     pub(crate) acls: Vec<AclCreation>,
-    /// Codes that the next changes are refused with.
+    /// Error codes for the next changes.
     pub(crate) refusals: VecDeque<i16>,
-    /// Whether the next change is made but its response lost.
+    /// Whether the next change is applied but its response is lost.
     pub(crate) loses_response: bool,
-    /// Whether the next CreateTopics is carried out, and its answer leaves the last topic out.
+    /// Whether the next CreateTopics is applied but its response omits the last topic.
     pub(crate) leaves_out: bool,
-    /// Highest version of ApiVersions that is known.
+    /// Highest supported version of ApiVersions.
     pub(crate) api_versions_max: i16,
-    /// Connections that were made, to all brokers.
+    /// Number of connections accepted by all brokers.
     pub(crate) connections: usize,
-    /// Client id, key and version of what was asked.
+    /// Client id, API key and version of each request.
     pub(crate) asked: Vec<(String, ApiKey, i16)>,
 }
 
@@ -92,14 +92,14 @@ pub(crate) fn shared(controller: i32) -> Shared {
     Arc::new(Mutex::new(FakeState { controller: Some(controller), api_versions_max: 4, ..FakeState::default() }))
 }
 
-/// A cluster of broker 1 alone.
+/// A cluster with only broker 1.
 pub(crate) async fn one_broker() -> (Shared, FakeBroker) {
     let state = shared(1);
     let broker = FakeBroker::start(1, 0, &state).await;
     (state, broker)
 }
 
-/// One broker; gone with its connections when it is dropped.
+/// A fake broker. Dropping it closes its listener and connections.
 #[derive(Debug)]
 pub(crate) struct FakeBroker {
     node: Node,
@@ -114,7 +114,7 @@ struct Node {
 }
 
 impl FakeBroker {
-    /// Serves on `port` (0: any), and is listed from now on.
+    /// Listens on `port` (0: any) and adds the broker to the metadata.
     pub(crate) async fn start(id: i32, port: u16, state: &Shared) -> Self {
         crate::clock::loopback::pace_time();
         let node = Node { id, state: Arc::clone(state), is_frozen: Arc::default() };
@@ -132,12 +132,12 @@ impl FakeBroker {
         self.listener.address.into()
     }
 
-    /// A frozen broker takes connections and requests, and does not answer before it is thawed.
+    /// A frozen broker accepts connections and requests, but does not respond until it is unfrozen.
     pub(crate) fn freeze(&self, is_frozen: bool) {
         self.node.is_frozen.store(is_frozen, Ordering::Relaxed);
     }
 
-    /// Freezes it, and thaws it after a while.
+    /// Freezes the broker for `span`.
     pub(crate) fn freeze_for(&self, span: Duration) {
         self.freeze(true);
         let is_frozen = Arc::clone(&self.node.is_frozen);
@@ -147,14 +147,14 @@ impl FakeBroker {
         });
     }
 
-    /// Ends this one and returns another on the same port.
+    /// Stops the broker and starts a new one on the same port.
     pub(crate) async fn restart(self) -> Self {
         let port = self.listener.address.port();
         self.listener.stop().await;
         Self::start(self.node.id, port, &self.node.state).await
     }
 
-    /// Ends it; returns when its listener is closed.
+    /// Stops the broker and waits until its listener is closed.
     pub(crate) async fn stop(self) {
         self.listener.stop().await;
     }
@@ -209,7 +209,7 @@ fn api_versions(state: &FakeState) -> ApiVersionsResponse {
         (ApiKey::CreateTopics, 2, 7),
         (ApiKey::DeleteTopics, 1, 6),
         (ApiKey::CreatePartitions, 0, 3),
-        // As Kafka 3.9, which cannot tell of fenced brokers.
+        // Like Kafka 3.9, which cannot report fenced brokers.
         (ApiKey::DescribeCluster, 0, 1),
         (ApiKey::DescribeQuorum, 0, 2),
         (ApiKey::DescribeTopicPartitions, 0, 0),
@@ -288,7 +288,7 @@ fn describe_quorum(state: &FakeState) -> DescribeQuorumResponse {
     DescribeQuorumResponse::default().with_topics(vec![topic])
 }
 
-/// A consumer (-1) sees up to the high watermark, a debugger (-2) all; partitions without ends have no leader here.
+/// A consumer (-1) gets the high watermark, a debugging client (-2) the log end. Partitions missing from `ends` get NOT_LEADER_OR_FOLLOWER.
 fn list_offsets(request: ListOffsetsRequest, state: &FakeState) -> ListOffsetsResponse {
     let sees_all = request.replica_id.0 == -2;
     let topics = request.topics.into_iter().map(|topic| {
@@ -305,7 +305,7 @@ fn list_offsets(request: ListOffsetsRequest, state: &FakeState) -> ListOffsetsRe
     ListOffsetsResponse::default().with_topics(topics.collect())
 }
 
-/// Only partitions that have eligible replicas; the last known are not told of any but the first.
+/// Lists only partitions with eligible replicas. The last known ELR is null except for partition 0.
 fn describe_topic_partitions(request: DescribeTopicPartitionsRequest, state: &FakeState) -> DescribeTopicPartitionsResponse {
     let topics = request.topics.into_iter().map(|asked| {
         let topic = DescribeTopicPartitionsResponseTopic::default().with_name(Some(asked.name.clone()));

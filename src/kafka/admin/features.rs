@@ -33,7 +33,7 @@ impl Features {
         self.finalized.get(feature).copied().unwrap_or(0)
     }
 
-    /// Whether the node can be of this Kafka version. Either text describes what it supports, as it reads after its name.
+    /// Checks whether the node can be running this Kafka version. Both texts describe what it supports, and are meant to follow its name.
     pub(crate) fn check_release(&self, kafka: &str) -> Result<String, String> {
         let Some(&highest) = self.supported.get(METADATA_VERSION) else { return Ok(format!("reports no {METADATA_VERSION}")) };
         let mut parts = kafka.split('.').map(|part| part.parse::<u32>().unwrap_or(0));

@@ -1,4 +1,4 @@
-//! What logs of topics hold, read as a consumer does that knows its offsets: no group, no session.
+//! Fetches records from given offsets, without a consumer group or a fetch session.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -13,46 +13,46 @@ use super::{AdminError, Caller, End, Failure, RpcError};
 use crate::ids::{LeaderEpoch, PartitionIndex, TopicId, TopicName, TopicPartition};
 use crate::kafka::wire::error::ErrorCode;
 
-/// Stands for the ID of a topic whose brokers report none.
+/// Placeholder ID for a topic whose brokers report none.
 pub(crate) const NO_TOPIC_ID: TopicId = TopicId(Uuid::nil());
 
 /// The last version that names topics, and the first that validates a position.
 const LAST_BY_NAME: i16 = 12;
 
-/// From where on a partition is read.
+/// The position from which to read a partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FetchFrom {
-    /// The topic.
+    /// The topic's ID.
     pub topic: TopicId,
-    /// The partition.
+    /// The partition's index.
     pub partition: PartitionIndex,
-    /// The leader's epoch, if it is known: a broker in another one refuses.
+    /// The current leader epoch, if known. A broker with a different epoch rejects the fetch.
     pub leader_epoch: Option<LeaderEpoch>,
-    /// First offset that is wanted.
+    /// The first offset to read.
     pub offset: i64,
 }
 
-/// How much of all partitions one answer may hold, and how long a broker that has nothing may keep the question.
+/// Size and time limits of a Fetch request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FetchBounds {
-    /// Bytes of a partition.
+    /// Maximum bytes per partition.
     pub partition_bytes: i32,
-    /// Bytes of the answer, but for a single batch that is larger.
+    /// Maximum bytes per response; a single larger batch may exceed it.
     pub bytes: i32,
-    /// How long a broker may wait for something to come.
+    /// How long the broker may wait for records.
     pub wait: Duration,
 }
 
-/// What a partition gave.
+/// The fetch result for one partition.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Fetched {
-    /// Why it gave nothing.
+    /// The partition's error code, if any.
     pub error: Option<ErrorCode>,
-    /// First offset that is there.
+    /// The first offset in the log.
     pub log_start_offset: i64,
     /// First offset that consumers cannot read yet.
     pub high_watermark: i64,
-    /// Batches; the first may begin before the offset that was asked for, the last may be cut short.
+    /// Record batches. The first may begin before the requested offset, and the last may be truncated.
     pub records: Bytes,
 }
 
@@ -84,11 +84,11 @@ pub(crate) struct Piece {
 }
 
 impl Caller {
-    /// Reads on, of all these partitions at once. The answer is in their order; a partition that the node says nothing of has no item of its own
-    /// but an error.
+    /// Fetches from all these partitions in one request and returns the results in the same order. A partition that is missing from the
+    /// response gets an error code.
     ///
     /// # Errors
-    /// No answer, or one that is an error as a whole.
+    /// No response, or a top-level error code.
     pub async fn fetch(&mut self, from: &[FetchFrom], bounds: FetchBounds) -> Result<Vec<Fetched>, AdminError> {
         let positions: Vec<_> = from.iter().map(|from| FetchPosition { name: "".into(), from: *from, last_epoch: None }).collect();
         Ok(self.fetch_validated(&positions, bounds).await?.into_iter().map(|(fetched, _)| fetched).collect())

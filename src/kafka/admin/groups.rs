@@ -1,4 +1,4 @@
-//! Requests to group coordinators: where they are, what they know of a group, and its committed offsets. No request is retried here.
+//! Requests to find group coordinators and to manage groups and their committed offsets. No request is retried here.
 
 use std::collections::BTreeMap;
 

@@ -10,12 +10,12 @@ use crate::ids::{HostPort, TopicName};
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct LogDir {
     pub(crate) path: String,
-    /// Whatever the ACLs of these topics.
+    /// Listed regardless of the topics' ACLs.
     pub(crate) topics: BTreeSet<TopicName>,
 }
 
 impl Admin {
-    /// It needs Describe on the cluster.
+    /// Requires the Describe permission on the cluster.
     pub(crate) async fn log_dirs_of(&self, broker: &HostPort, with_topics: bool) -> Result<Vec<LogDir>, AdminError> {
         let response = self.ask(broker, &DescribeLogDirsRequest::default().with_topics((!with_topics).then(Vec::new))).await?;
         // Before version 3, a denial is an empty response.

@@ -1,11 +1,11 @@
-//! Requests of an admin client: make, grow, move and delete topics, elect leaders, change properties; ask brokers what they believe.
+//! An admin client: manages topics, leaders and configuration, and queries brokers' metadata.
 //!
-//! Changes go to any broker that answers (in KRaft each forwards to the active controller) and are retried while the controller moves
-//! or a broker is down, within [`Admin::with_patience`]. Views of *one* broker ([`Admin::metadata_of`], [`Admin::cluster_of`],
-//! [`Admin::quorum_of`], [`Admin::ends_of`], [`Admin::served_by`], [`Admin::eligible_of`], [`Admin::configs_of`],
-//! [`Admin::reassigning`], [`Admin::api_versions`]) are asked once: whoever watches wants to see the failure. A [`Caller`] holds on to one listener. Answers are plain values of our own.
+//! Changes go to any broker that responds (in KRaft it forwards them to the active controller). They are retried within
+//! [`Admin::with_patience`] while the controller moves or a broker is down.
 //!
-//! Not here: the producer's own metadata (`core`). Called by `cluster`, `fault`, `probe` and `run`.
+//! Queries of *one* broker ([`Admin::metadata_of`], [`Admin::cluster_of`], [`Admin::quorum_of`], [`Admin::ends_of`], [`Admin::served_by`],
+//! [`Admin::eligible_of`], [`Admin::configs_of`], [`Admin::reassigning`], [`Admin::api_versions`]) are not retried, so that probes see the
+//! failure. A [`Caller`] keeps a connection to one listener.
 
 mod acls;
 mod caller;
@@ -59,16 +59,16 @@ pub use super::wire::error::ErrorCode;
 use crate::clock::{Clock, Moment};
 use crate::ids::HostPort;
 
-/// Bound of one call, connecting included, unless [`Admin::with_call_timeout`] says otherwise.
+/// Timeout of one call including connecting, unless [`Admin::with_call_timeout`] overrides it.
 const CALL_TIMEOUT: Duration = Duration::from_secs(5);
-/// Bound of all tries of a call that is retried, unless [`Admin::with_patience`] says otherwise.
+/// Timeout of a call including all retries, unless [`Admin::with_patience`] overrides it.
 const PATIENCE: Duration = Duration::from_secs(30);
-/// Pause between two tries.
+/// Pause between two attempts.
 const RETRY_BACKOFF: Duration = Duration::from_millis(100);
-/// Unused connections that are kept per broker.
+/// Maximum number of idle connections per broker.
 const IDLE_MAX: usize = 2;
 
-/// An admin client. Connects when it is used; calls may run at the same time.
+/// An admin client. Connects lazily and supports concurrent calls.
 #[derive(Debug)]
 pub struct Admin {
     bootstrap: Vec<HostPort>,
@@ -77,22 +77,20 @@ pub struct Admin {
     traffic: Traffic,
     call_timeout: Duration,
     patience: Duration,
-    /// Index of the bootstrap address that answered last.
+    /// Index of the bootstrap address that responded last.
     preferred: AtomicUsize,
     idle: Mutex<HashMap<HostPort, Vec<Rpc>>>,
 }
 
-/// A failed try, and whether another may help.
+/// A failed attempt, and whether a retry may help.
 enum Failure {
-    /// Another try may help.
     Again(AdminError),
-    /// It will not.
     Final(AdminError),
 }
 
 impl Admin {
-    /// A client that knows these brokers. Give it a client id of its own (`chaos-admin`, `chaos-probe`), so that brokers' request logs
-    /// tell its requests from producers'.
+    /// Creates a client with these bootstrap brokers. Give it its own client id (`chaos-admin`, `chaos-probe`), so that its requests can be
+    /// distinguished from producers' in request logs.
     #[must_use]
     pub fn new(bootstrap: Vec<HostPort>, client: impl Into<Identity>, clock: Clock) -> Self {
         Self {
@@ -107,28 +105,28 @@ impl Admin {
         }
     }
 
-    /// Sets the bound of one call (default 5 s).
+    /// Sets the timeout of one call (default 5 s).
     #[must_use]
     pub fn with_call_timeout(mut self, timeout: Duration) -> Self {
         self.call_timeout = timeout;
         self
     }
 
-    /// Sets the bound of all tries of one call (default 30 s); zero: one try.
+    /// Sets the timeout of a call including all retries (default 30 s). Zero disables retries.
     #[must_use]
     pub fn with_patience(mut self, patience: Duration) -> Self {
         self.patience = patience;
         self
     }
 
-    /// Counts what its calls cost there.
+    /// Counts the client's network traffic in `traffic`.
     #[must_use]
     pub fn with_traffic(mut self, traffic: Traffic) -> Self {
         self.traffic = traffic;
         self
     }
 
-    /// Asks one broker once. A kept connection that turns out to be dead is replaced: that it died says nothing about now.
+    /// Sends one request to one broker. A pooled connection that turns out to be closed is replaced, because the broker may be up again.
     pub(crate) async fn ask<R: Request>(&self, broker: &HostPort, request: &R) -> Result<R::Response, RpcError> {
         if let Some(mut kept) = self.take_idle(broker) {
             match kept.call(request, self.call_timeout).await {
@@ -141,7 +139,7 @@ impl Admin {
         self.finish(broker, fresh, outcome)
     }
 
-    /// Asks one broker once over a connection of its own, for requests that must not be sent twice unknowingly.
+    /// Sends one request over a new connection, for requests that must not be resent silently.
     async fn ask_fresh<R: Request>(&self, broker: &HostPort, of_version: impl FnOnce(i16) -> R) -> Result<R::Response, RpcError> {
         let mut rpc = self.connect(broker).await?;
         let request = of_version(rpc.highest::<R>()?);
@@ -152,7 +150,7 @@ impl Admin {
         Rpc::connect(broker, &self.identity, self.call_timeout, &self.clock, &self.traffic).await
     }
 
-    /// Asks bootstrap brokers in turn until `read` takes an answer, patience is over, or another try cannot help.
+    /// Tries the bootstrap brokers in turn until `read` accepts a response, the retry timeout expires or a failure is final.
     async fn ask_any<R: Request, T>(&self, request: &R, read: impl Fn(R::Response) -> Result<T, Failure>) -> Result<T, AdminError> {
         let give_up_at = self.clock.now() + self.patience;
         let mut turn = 0;

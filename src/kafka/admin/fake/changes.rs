@@ -1,4 +1,4 @@
-//! Elections, moves and properties of the fake brokers.
+//! Elections, reassignments and configuration on the fake brokers.
 
 use std::collections::BTreeMap;
 
@@ -15,7 +15,7 @@ use kafka_protocol::messages::{
 
 use super::{FakeState, text};
 
-/// What holds without a property of one's own.
+/// Default values of properties.
 const DEFAULTS: [(&str, &str); 2] = [("num.io.threads", "8"), ("retention.ms", "604800000")];
 
 const BROKER: i8 = 4;
@@ -35,7 +35,7 @@ pub(super) fn elect_leaders(request: ElectLeadersRequest, state: &mut FakeState)
     ElectLeadersResponse::default().with_replica_election_results(topics)
 }
 
-/// The code of one partition's election.
+/// Runs the election for one partition and returns its error code.
 fn elect(topic: &str, index: i32, is_unclean: bool, state: &mut FakeState) -> i16 {
     let Some(replicas) = state.topics.get(topic).and_then(|partitions| partitions.get(index as usize)) else { return 3 };
     let first = replicas[0];
@@ -71,7 +71,7 @@ pub(super) fn reassign(request: AlterPartitionReassignmentsRequest, state: &mut 
     AlterPartitionReassignmentsResponse::default().with_responses(topics)
 }
 
-/// A move is under way for as many answers as moves take.
+/// Lists each reassignment until its count in `moving` reaches zero.
 pub(super) fn ongoing(request: ListPartitionReassignmentsRequest, state: &mut FakeState) -> ListPartitionReassignmentsResponse {
     let topics = request.topics.unwrap().into_iter().map(|topic| {
         let mut ongoing = Vec::new();
@@ -128,7 +128,7 @@ pub(super) fn alter_configs(id: i32, request: IncrementalAlterConfigsRequest, st
     IncrementalAlterConfigsResponse::default().with_responses(results)
 }
 
-/// A broker speaks of itself alone, and of topics that there are.
+/// The error code for a request about another broker or an unknown topic.
 fn refusal(id: i32, kind: i8, name: &str, state: &FakeState) -> Option<i16> {
     if kind == BROKER {
         return (name != id.to_string()).then_some(42);
