@@ -7,7 +7,7 @@ use self::Effect::{NotApplied, Unknown};
 use self::Origin::{Eviction, Injected, LeaderMove};
 use self::Reaction::{FindCoordinator, MayStop, Refresh, Rejoin, Retry};
 
-/// What has become of the request.
+/// Whether the request took effect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Effect {
     NotApplied,
@@ -28,7 +28,7 @@ pub(crate) enum Reaction {
     MayStop,
 }
 
-/// How a hunt brings the error about. Where a made-up error would contradict the brokers' state, the state is changed for real.
+/// How a hunt causes the error. If an injected error would contradict the brokers' state, the hunt changes the real state instead.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Origin {
     Injected,

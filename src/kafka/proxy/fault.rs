@@ -1,4 +1,4 @@
-//! Protocol faults, and the responses that the proxy gives in a broker's place.
+//! Protocol faults, and the responses that the proxy sends instead of the broker.
 //!
 //! A request that would change state is not forwarded when it gets [`Fault::Error`], so an injected error means what a real one means.
 
@@ -36,7 +36,7 @@ pub(crate) enum Fault {
     },
     /// Neither this request nor a later one reaches the broker. The connection is silent for this long, and is then reset.
     LoseRequest(Duration),
-    /// The same from the response on.
+    /// Like `LoseRequest`, but the request reaches the broker and its response is lost.
     LoseResponse(Duration),
     /// The connection is reset, and the broker gets the request after this time.
     Hold(Duration),
@@ -94,7 +94,7 @@ impl Fault {
         }
     }
 
-    /// The response that the proxy gives in the broker's place. `None`: the broker's response is passed on, perhaps with changes.
+    /// The response that the proxy sends instead of the broker's. With `None`, the broker's response is forwarded, possibly modified.
     pub(super) fn respond(self, call: &Call, request: Decoded, view: &View) -> Option<Result<Bytes, String>> {
         let (id, version) = (call.correlation_id, call.version);
         macro_rules! failed {

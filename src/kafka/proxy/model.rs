@@ -24,7 +24,7 @@ pub(crate) enum Observation<'a> {
         reply: &'a Reply,
         bytes: usize,
     },
-    /// A protocol fault was applied. The client feels it for at least this long.
+    /// A protocol fault was applied. It affects the client for at least this long.
     Injected(Duration),
     /// The plan's rule at this position has fired on a request.
     Fired {
@@ -59,12 +59,12 @@ pub(crate) struct Call {
 pub(crate) enum Body {
     /// An API or version that the proxy does not decode.
     Other,
-    /// With the client's software name and version.
+    /// Holds the client's software name and version.
     ApiVersions(Option<(String, String)>),
-    /// How many topics it names; `None`: all.
+    /// The number of requested topics, or `None` for all.
     Metadata(Option<usize>),
     Produce(Produce),
-    /// Or ShareFetch.
+    /// Fetch or ShareFetch.
     Fetch(Fetch),
     Commit(Commit),
     Member(Membership),
@@ -86,7 +86,7 @@ pub(crate) struct Produce {
     /// The transactional ID.
     pub(crate) transaction: Option<String>,
     pub(crate) batches: Vec<(TopicPartition, BatchHeader)>,
-    /// For each batch, a hash of each record's key and value. Empty unless the [`View`] asks for them.
+    /// For each batch, a hash of each record's key and value. Empty unless the [`View`] enables hashing.
     pub(crate) records: Vec<Vec<u64>>,
 }
 
@@ -98,7 +98,7 @@ pub(crate) struct Commit {
     pub(crate) transaction: Option<String>,
 }
 
-/// What a request says of a group member. Each API fills in the fields that it has.
+/// The group member fields of a request. Each API fills in those that it has.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Membership {
     pub(crate) protocol: GroupProtocol,
@@ -146,7 +146,7 @@ pub(crate) struct Fetch {
 /// A response, as the client receives it.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Reply {
-    /// Of the whole request.
+    /// The top-level error.
     pub(crate) error: Option<ErrorCode>,
     pub(crate) content: Content,
 }
@@ -158,9 +158,9 @@ pub(crate) enum Content {
     /// The APIs whose versions were capped: key, the broker's highest version, the proxy's.
     Capped(Vec<(i16, i16, i16)>),
     Metadata(Vec<Topic>),
-    /// Of Produce, Fetch, OffsetCommit or OffsetFetch.
+    /// From Produce, Fetch, OffsetCommit or OffsetFetch.
     Partitions(Vec<PartitionReply>),
-    /// Of JoinGroup.
+    /// From JoinGroup.
     Joined {
         member: String,
         generation: i32,
@@ -206,14 +206,14 @@ pub(crate) struct PartitionReply {
     pub(crate) hint: Option<Leader>,
 }
 
-/// What the proxy has passed on to the clients of one application.
+/// The metadata that the proxy has forwarded to the clients of one application.
 #[derive(Debug, Default)]
 pub(crate) struct View {
     pub(super) names: HashMap<Uuid, TopicName>,
     pub(super) leaders: HashMap<TopicName, BTreeMap<PartitionIndex, Leader>>,
     /// As the brokers advertise themselves.
     pub(super) brokers: BTreeMap<i32, MetadataResponseBroker>,
-    /// The address of the proxy's listeners. `None`: loopback.
+    /// The address of the proxy's listeners, or `None` for loopback.
     pub(super) host: Option<Ipv4Addr>,
     pub(super) namespace: Option<Namespace>,
     pub(super) hashes_records: bool,

@@ -1,4 +1,4 @@
-//! Gives an application topics, groups and transactional IDs of its own, without its knowledge.
+//! Transparently gives an application its own topics, groups and transactional IDs.
 //!
 //! Requests get a prefix before anything else reads them, and responses lose it last, so the rest of the crate sees the brokers' names.
 //! The subscriptions and assignments inside JoinGroup and SyncGroup stay as they are, because only the members read them.
@@ -8,7 +8,7 @@ use kafka_protocol::messages::ApiKey;
 
 use crate::kafka::wire::shape::{NameAt, request_names, response_names};
 
-/// Begins the names of Kafka's own topics.
+/// The prefix of Kafka's internal topics.
 const INTERNAL: &str = "__";
 
 /// The APIs that an application in a namespace is offered, and their highest versions. Any other could reach beyond the namespace.
@@ -58,7 +58,7 @@ const OFFERED: [(ApiKey, i16); 38] = [
 pub(crate) struct Namespace(pub(crate) String);
 
 impl Namespace {
-    /// `None`: the API is not offered.
+    /// Returns `None` if the API is not offered.
     pub(super) fn highest_version(api: i16) -> Option<i16> {
         OFFERED.iter().find(|(key, _)| *key as i16 == api).map(|(_, version)| *version)
     }
@@ -67,7 +67,7 @@ impl Namespace {
         topic.starts_with(&self.0) || topic.starts_with(INTERNAL)
     }
 
-    /// The brokers' name of a topic.
+    /// A topic's name on the brokers.
     pub(super) fn qualified(&self, topic: &str) -> String {
         if topic.starts_with(INTERNAL) { topic.to_owned() } else { format!("{}{topic}", self.0) }
     }

@@ -85,7 +85,7 @@ pub(super) fn body(frame: &Bytes, header: &Header, view: &View) -> Result<(Body,
             let commit = Commit { group, offsets: coordination::offsets(&topics, view), transaction: None };
             (Body::Commit(commit), Decoded::Commit(topics))
         }
-        // The broker judges a request that cannot be decoded.
+        // A request that cannot be decoded is left for the broker to reject.
         ApiKey::AddPartitionsToTxn => (Body::Other, decode(frame, api, version).map_or(Decoded::Other, Decoded::AddPartitions)),
         ApiKey::TxnOffsetCommit => (other().0, decode(frame, api, version).map_or(Decoded::Other, Decoded::TransactionalCommit)),
         _ => other(),
@@ -107,7 +107,7 @@ fn produce(request: ProduceRequest, view: &View) -> (Body, Decoded) {
     (Body::Produce(produce), Decoded::Produce(request))
 }
 
-/// A batch that cannot be read has none, and the broker rejects it.
+/// Empty for a batch that cannot be decoded, which the broker will reject.
 fn record_hashes(mut log: Bytes) -> Vec<u64> {
     let Ok(Some(batch)) = next_unpacked(&mut log) else { return Vec::new() };
     batch.records().map_while(Result::ok).map(|record| FxBuildHasher.hash_one((record.key, record.value))).collect()

@@ -44,10 +44,10 @@ pub(super) const REBOOTSTRAP_SINCE: i16 = 13;
 /// The highest version of ListOffsets whose response has the layout of the codec's last one.
 pub(super) const LIST_OFFSETS_MAX: i16 = 11;
 
-/// From this version on, OffsetFetch has an error of the whole group.
+/// From this version on, OffsetFetch has a group-level error.
 const GROUP_ERROR_SINCE: i16 = 2;
 
-/// The work on one response.
+/// The state of rewriting one response.
 pub(super) struct Rewrite<'a, 'b> {
     pub(super) call: &'a Call,
     pub(super) context: &'a mut Context<'b>,
@@ -96,7 +96,7 @@ macro_rules! addresses {
 }
 
 impl Rewrite<'_, '_> {
-    /// Returns the frame for the client, and what it says.
+    /// Returns the frame for the client and a summary of its content.
     pub(super) fn response(&mut self, frame: Bytes) -> Result<(Bytes, Reply), String> {
         let is_error = matches!(self.fault, Some(Fault::Error { .. }));
         match ApiKey::try_from(self.call.api) {
@@ -183,7 +183,7 @@ impl Rewrite<'_, '_> {
         true
     }
 
-    /// The fault's code, if it is one of these errors of a whole request and the version has a field for it.
+    /// The fault's error code, if it is one of these top-level errors and the version has a field for it.
     fn whole_error(&mut self, codes: &[i16], since: i16) -> Option<i16> {
         let fault = self.fault.take_if(|fault| matches!(fault, Fault::Error { code, .. } if codes.contains(&code.0)));
         let Some(Fault::Error { code, .. }) = fault.filter(|_| self.call.version >= since) else { return None };

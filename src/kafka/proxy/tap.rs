@@ -24,15 +24,15 @@ use crate::kafka::wire::names::api_name;
 /// With this many requests in flight, the client has to wait.
 const IN_FLIGHT_MAX: usize = 4_096;
 
-/// What a connection needs from its surroundings.
+/// The environment of a proxied connection.
 pub(crate) struct Context<'a> {
     pub(crate) now: Moment,
     pub(crate) view: &'a mut View,
     pub(crate) rules: &'a mut Rules,
-    /// Of the connection's process, after the request has been observed.
+    /// The phase of the client process, after the request has been observed.
     pub(crate) phase: &'a dyn Fn() -> ClientPhase,
     pub(crate) rng: &'a mut ChaCha12Rng,
-    /// The local port that stands for a broker's advertised address.
+    /// Returns the local port that proxies a broker's advertised address.
     pub(crate) listener: &'a mut dyn FnMut(BrokerId, HostPort) -> io::Result<u16>,
     pub(crate) observe: &'a mut dyn FnMut(Observation<'_>),
 }
@@ -49,9 +49,9 @@ struct Pending {
     /// `None`: a SASL token outside the Kafka protocol.
     call: Option<Call>,
     fault: Option<Fault>,
-    /// The response, if it has arrived or the proxy gives it.
+    /// The response, if it has arrived or the proxy generated it.
     response: Option<Bytes>,
-    /// It takes the place of the broker's response.
+    /// Sent instead of the broker's response.
     replacement: Option<Bytes>,
 }
 
@@ -61,7 +61,7 @@ pub(crate) struct Tap {
     has_begun: bool,
     /// Bare tokens that follow a SaslHandshake of version 0.
     tokens: u8,
-    /// A delay or throttle holds responses back until then.
+    /// A delay or throttle blocks responses until this time.
     not_before: Moment,
     /// The connection is silent until `not_before`, and is then reset.
     is_lost: bool,
@@ -76,17 +76,17 @@ impl Tap {
         self.pending.len() >= IN_FLIGHT_MAX
     }
 
-    /// When a response that is held back becomes due.
+    /// When a delayed response becomes due.
     pub(crate) fn next_at(&self, now: Moment) -> Option<Moment> {
         Some(self.not_before).filter(|at| *at > now)
     }
 
-    /// A request that the broker is to get after this time, although the client's connection has ended.
+    /// A request to forward after the given delay, although the client's connection has closed.
     pub(crate) fn take_held(&mut self) -> Option<(Bytes, Duration)> {
         self.held.take()
     }
 
-    /// Takes a request frame, and returns what the broker is to get now.
+    /// Handles a request frame and returns the frame to forward now, if any.
     pub(crate) fn request(&mut self, mut frame: Bytes, context: &mut Context<'_>) -> Result<Option<Bytes>, Close> {
         if self.tokens > 0 {
             self.tokens -= 1;
@@ -226,7 +226,7 @@ impl Tap {
     }
 }
 
-/// Produce with `acks=0` has none. Before version 3 `acks` is the first field.
+/// Produce with `acks=0` gets no response. Before version 3, `acks` is the first field.
 fn expects_response(body: &Body, header: &Header) -> bool {
     match *body {
         Body::Produce(Produce { acks, .. }) => acks != 0,
@@ -246,7 +246,7 @@ fn sasl_tokens(header: &Header) -> Result<u8, String> {
     }
 }
 
-/// The proxy could not cap the versions in a response that it cannot decode, so it makes the client ask again (KIP-511).
+/// The proxy cannot cap the versions in a response that it cannot decode, so it makes the client retry with an older version (KIP-511).
 fn unsupported_version(call: &Call) -> Option<Result<Bytes, String>> {
     let max = ApiVersionsResponse::VERSIONS.max;
     (call.api == ApiKey::ApiVersions as i16 && call.version > max).then(|| {

@@ -1,6 +1,4 @@
-//! What the tail tells: records as they come, what is committed, whom it follows.
-//!
-//! The tail does not know who listens. Events are values with moments of the clock that was handed in. Called by the tail's task.
+//! Events from tailing the metadata log: records, commits and controller changes. Their times come from the clock that the tail was given.
 
 use std::fmt::Debug;
 
@@ -9,93 +7,93 @@ use super::record::{ControlRecord, MetadataRecord};
 use crate::clock::Moment;
 use crate::ids::{BrokerId, LeaderEpoch};
 
-/// Listens to one tail. Called from the tail's task; must be quick.
+/// Receives the events of one tail. It runs on the tail's task, so it must be quick.
 pub trait TailObserver: Debug + Send + Sync {
-    /// Something was seen; `at` is the arrival of the answer that showed it.
+    /// Handles an event. `at` is when the response that caused it arrived.
     fn event(&self, at: Moment, event: &TailEvent<'_>);
 }
 
-/// What was seen.
+/// An event from the metadata log tail.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub enum TailEvent<'a> {
-    /// The log as a whole at one offset. Later records are told one by one.
+    /// The complete metadata at one offset. Later records are reported individually.
     Image {
-        /// The image.
+        /// The cluster metadata.
         image: &'a Image,
-        /// Offset of the last record that is in it; -1: none is.
+        /// The offset of the last record in the image, or -1 if there is none.
         offset: i64,
         /// The active controller that it was read from.
         controller: BrokerId,
-        /// Why it is told.
+        /// Why it is reported.
         why: ImageReason,
     },
-    /// A record has arrived. It need not be committed. Before the first image only those are told that cannot be taken in.
+    /// A record arrived, possibly uncommitted. Before the first image, only records that cannot be applied are reported.
     Record(&'a TailRecord),
-    /// The log is committed further.
+    /// The high watermark advanced.
     Committed {
         /// First offset that is not committed.
         high_watermark: i64,
-        /// Arrival of the last answer before, in which less was committed.
+        /// When the previous response, with a lower high watermark, arrived.
         not_before: Option<Moment>,
     },
-    /// Records that were told uncommitted are no part of the log any more: a new active controller does not have them, or its snapshot does not
-    /// say whether it has. The image follows, as it is without them.
+    /// Records reported as uncommitted were withdrawn: the new active controller lacks them, or its snapshot does not show whether it has
+    /// them. An image without them follows.
     Truncated {
-        /// First offset that is gone.
+        /// The first removed offset.
         to_offset: i64,
-        /// How many records are gone.
+        /// The number of removed records.
         records: u64,
     },
-    /// The tail reads from another active controller, or from none.
+    /// The tail switched to another active controller, or lost the current one.
     Followed {
-        /// Which; `None`: no controller says that it is the active one.
+        /// The active controller, or `None` if no controller claims leadership.
         controller: Option<BrokerId>,
         /// Its epoch.
         epoch: Option<LeaderEpoch>,
-        /// What was heard, in words.
+        /// A human-readable explanation.
         detail: &'a str,
     },
 }
 
-/// Why an image is told.
+/// Why an image is reported.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ImageReason {
     /// The log has been read for the first time.
     First,
-    /// The log's beginning was gone before it was read: the image begins with a snapshot.
+    /// The start of the log was deleted before it was read, so the image is based on a snapshot.
     Snapshot,
-    /// What was told was taken back: records were truncated, or a transaction was aborted. Here the image holds what is not committed too.
+    /// Records were truncated or a transaction was aborted. This image includes uncommitted records.
     Truncated,
-    /// The log was cut where it was committed already, so all of it was read anew.
+    /// Committed records were truncated, so the whole log was read again.
     Anew,
 }
 
-/// A record of the controller's log.
+/// A record of the metadata log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TailRecord {
     /// Its offset.
     pub offset: i64,
     /// Epoch of the active controller that wrote it.
     pub controller_epoch: LeaderEpoch,
-    /// Timestamp of its batch, in ms since 1970 by the controller's clock: when the batch was made, before it waited to be written.
+    /// The batch timestamp in Unix milliseconds, by the controller's clock. It is taken when the batch is created, before it is written.
     pub timestamp_ms: i64,
-    /// What it says.
+    /// The decoded content.
     pub entry: LogEntry,
-    /// What that changes.
+    /// Its effect on the image.
     pub change: Change,
 }
 
-/// What a record says.
+/// The decoded content of a record.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum LogEntry {
-    /// The controller's record.
+    /// A metadata record.
     Metadata(MetadataRecord),
-    /// The quorum's own.
+    /// A Raft control record.
     Control(ControlRecord),
-    /// It cannot be read.
+    /// A record that cannot be decoded.
     Unreadable {
-        /// Why, in words.
+        /// The decoding error.
         reason: String,
     },
 }

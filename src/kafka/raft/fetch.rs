@@ -1,6 +1,5 @@
-//! The tail's two requests, Fetch and FetchSnapshot of `__cluster_metadata`, and their answers as plain values.
-//!
-//! Not here: when they are sent (`machine`) and over what (`tail`).
+//! Builds Fetch and FetchSnapshot requests for `__cluster_metadata` and converts their responses. `machine` schedules them, and `tail`
+//! sends them.
 
 use std::time::Duration;
 
@@ -14,51 +13,50 @@ use uuid::Uuid;
 use super::ledger::LogPoint;
 use crate::kafka::wire::error::ErrorCode;
 
-/// The topic of the controller's log.
+/// The metadata log's topic.
 const TOPIC: &str = "__cluster_metadata";
-/// Its id, the same everywhere.
+/// Its topic ID, which is the same in every cluster.
 const TOPIC_ID: Uuid = Uuid::from_u128(1);
-/// Most bytes of one answer, unless a single batch is larger.
+/// The size limit of a response, unless a single batch is larger.
 const BYTES_MAX: i32 = 8 * 1024 * 1024;
-/// From this version of Fetch on a request says which high watermark is known, and is answered as soon as it moves.
+/// From this version on, a Fetch carries the known high watermark and returns as soon as that advances.
 const FIRST_FETCH_THAT_WAKES: i16 = 18;
-/// For how long a controller that has nothing new may keep a request. Active controllers write something twice a second.
+/// How long a controller may hold a Fetch when it has nothing new. Active controllers write twice a second.
 pub(super) const WAIT: Duration = Duration::from_millis(500);
-/// The same where a commit is awaited that does not wake: short, so that it is seen soon.
+/// The wait while a commit is pending, in versions where a commit does not end the Fetch. Short, so that the commit is seen promptly.
 const COMMIT_WAIT: Duration = Duration::from_millis(5);
-/// The same where it has been awaited for longer than [`COMMIT_SOON`].
+/// The wait once a commit has been pending for longer than [`COMMIT_SOON`].
 const LATE_COMMIT_WAIT: Duration = Duration::from_millis(50);
-/// How long a commit takes at most while all is well.
+/// The longest time that a commit takes in a healthy quorum.
 const COMMIT_SOON: Duration = Duration::from_millis(200);
 
-/// What to fetch.
+/// The parameters of a Fetch request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct FetchAsk {
     /// Epoch of the active controller.
     pub(super) leader_epoch: i32,
-    /// From where on.
+    /// The position to fetch from.
     pub(super) from: LogPoint,
-    /// What is known to be committed; `None`: nothing yet.
+    /// The known high watermark, if any.
     pub(super) high_watermark: Option<i64>,
-    /// For how long something has been waiting to be committed.
+    /// How long the oldest uncommitted record has been waiting.
     pub(super) uncommitted_for: Option<Duration>,
 }
 
-/// What came back.
+/// The relevant parts of a Fetch response.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct FetchAnswer {
     pub(super) error: Option<ErrorCode>,
-    /// First offset that is not committed; `None`: the controller does not know yet.
+    /// The first uncommitted offset, or `None` if the controller does not know it yet.
     pub(super) high_watermark: Option<i64>,
-    /// The log differs from what was told in the request: this epoch ends at this offset.
+    /// Set if the controller's log diverges from ours: this epoch ends at this offset.
     pub(super) diverging: Option<LogPoint>,
-    /// The log does not reach back so far: there is a snapshot of all before this point.
+    /// Set if the offset precedes the log start: a snapshot covers everything before this point.
     pub(super) snapshot: Option<LogPoint>,
-    /// Batches; the last may be cut short.
+    /// Record batches. The last may be truncated.
     pub(super) records: Bytes,
 }
 
-/// The Fetch request in this version.
 pub(super) fn fetch_request(ask: &FetchAsk, version: i16) -> FetchRequest {
     let wait = match ask.uncommitted_for {
         Some(_) if version >= FIRST_FETCH_THAT_WAKES => WAIT,
@@ -81,7 +79,7 @@ pub(super) fn fetch_request(ask: &FetchAsk, version: i16) -> FetchRequest {
         .with_topics(vec![topic])
 }
 
-/// Reads an answer to Fetch; `None`: it does not hold the partition.
+/// Converts a Fetch response. Returns `None` if it lacks the partition.
 pub(super) fn fetch_answer(response: FetchResponse) -> Option<FetchAnswer> {
     if let Some(code) = ErrorCode::from_wire(response.error_code) {
         return Some(FetchAnswer { error: Some(code), ..FetchAnswer::default() });
@@ -97,29 +95,28 @@ pub(super) fn fetch_answer(response: FetchResponse) -> Option<FetchAnswer> {
     })
 }
 
-/// What to fetch of a snapshot.
+/// The parameters of a FetchSnapshot request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct SnapshotAsk {
     /// Epoch of the active controller.
     pub(super) leader_epoch: i32,
-    /// Which snapshot.
+    /// The snapshot ID.
     pub(super) at: LogPoint,
-    /// From which byte on.
+    /// The byte position to read from.
     pub(super) position: i64,
 }
 
-/// A piece of a snapshot.
+/// A chunk of a snapshot.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct SnapshotAnswer {
     pub(super) error: Option<ErrorCode>,
-    /// Where the piece begins.
+    /// The chunk's byte position.
     pub(super) position: i64,
-    /// Bytes of the whole snapshot.
+    /// The size of the whole snapshot in bytes.
     pub(super) size: i64,
     pub(super) piece: Bytes,
 }
 
-/// The FetchSnapshot request.
 pub(super) fn snapshot_request(ask: &SnapshotAsk) -> FetchSnapshotRequest {
     let id = SnapshotId::default().with_end_offset(ask.at.offset).with_epoch(ask.at.epoch);
     let partition =
@@ -128,7 +125,7 @@ pub(super) fn snapshot_request(ask: &SnapshotAsk) -> FetchSnapshotRequest {
     FetchSnapshotRequest::default().with_max_bytes(BYTES_MAX).with_topics(vec![topic])
 }
 
-/// Reads an answer to FetchSnapshot; `None`: it does not hold the partition.
+/// Converts a FetchSnapshot response. Returns `None` if it lacks the partition.
 pub(super) fn snapshot_answer(response: FetchSnapshotResponse) -> Option<SnapshotAnswer> {
     if let Some(code) = ErrorCode::from_wire(response.error_code) {
         return Some(SnapshotAnswer { error: Some(code), ..SnapshotAnswer::default() });

@@ -1,7 +1,6 @@
-//! The log as far as it is known: an image of what is committed, one of all that has come, and the records between.
+//! The local copy of the metadata log: a committed image, a latest image, and the uncommitted records between them.
 //!
-//! Records arrive before they are committed and may be taken back when another controller takes over: then the second image is made again from the
-//! first. Pure. Not here: whom the records come from (`machine`).
+//! A controller failover can truncate uncommitted records. The latest image is then rebuilt from the committed one.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -11,7 +10,7 @@ use super::record::{ControlRecord, MetadataRecord};
 use crate::ids::LeaderEpoch;
 use crate::kafka::wire::log::{LogBatch, LogError, LogRecord};
 
-/// A place in the log: between records.
+/// A position between two log records.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct LogPoint {
     /// Offset of the next record.
@@ -20,16 +19,16 @@ pub(super) struct LogPoint {
     pub(super) epoch: i32,
 }
 
-/// What was passed over.
+/// Counts of skipped records.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Skipped {
-    /// Records of kinds that no image needs, by Kafka's number of the kind.
+    /// Records that the image does not need, by Kafka's record type ID.
     pub by_kind: BTreeMap<i16, u64>,
-    /// Records that could not be read, or did not fit to those before them.
+    /// Records that could not be decoded or applied.
     pub refused: u64,
 }
 
-/// The log.
+/// The log as received so far.
 #[derive(Debug, Default)]
 pub(super) struct Ledger {
     committed: Image,
@@ -49,13 +48,13 @@ struct Pending {
     entry: LogEntry,
 }
 
-/// Why a batch is not taken.
+/// Why a batch cannot be appended.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum AppendError {
-    /// It does not follow on what is there.
+    /// The batch starts after the end of the log.
     #[error("a batch begins at offset {offset}, expected {end}")]
     Gap { offset: i64, end: i64 },
-    /// Its records cannot be told apart.
+    /// Its records cannot be parsed.
     #[error(transparent)]
     Log(#[from] LogError),
 }
@@ -66,37 +65,35 @@ impl Ledger {
         Self { committed: image.clone(), committed_to: at, latest: image, end: at, pending: VecDeque::new(), skipped }
     }
 
-    /// Where the log ends.
     pub(super) fn end(&self) -> LogPoint {
         self.end
     }
 
-    /// Up to where it is committed.
+    /// The first uncommitted offset.
     pub(super) fn committed_to(&self) -> i64 {
         self.committed_to.offset
     }
 
-    /// How many records are not committed.
+    /// The number of uncommitted records.
     pub(super) fn pending(&self) -> usize {
         self.pending.len()
     }
 
-    /// The image of what is committed.
+    /// The image of the committed records.
     pub(super) fn committed(&self) -> &Image {
         &self.committed
     }
 
-    /// The image of all that has come.
+    /// The image of all received records.
     pub(super) fn latest(&self) -> &Image {
         &self.latest
     }
 
-    /// What was passed over so far.
     pub(super) fn skipped(&self) -> &Skipped {
         &self.skipped
     }
 
-    /// Takes a batch in and tells its records, but for those that are there already.
+    /// Appends a batch and passes each new record to `emit`.
     pub(super) fn append(&mut self, batch: &LogBatch, mut tell: impl FnMut(&TailRecord)) -> Result<(), AppendError> {
         if batch.base_offset > self.end.offset {
             return Err(AppendError::Gap { offset: batch.base_offset, end: self.end.offset });
@@ -119,7 +116,7 @@ impl Ledger {
         Ok(())
     }
 
-    /// All before this offset is committed. Whether that is news.
+    /// Commits all records before this offset. Returns whether the committed offset advanced.
     pub(super) fn commit(&mut self, high_watermark: i64) -> bool {
         let to = high_watermark.min(self.end.offset);
         if to <= self.committed_to.offset {
@@ -134,7 +131,7 @@ impl Ledger {
         true
     }
 
-    /// Tells the records that are not committed, as they came.
+    /// Passes the uncommitted records to `emit`, in order.
     pub(super) fn tell_pending(&self, mut tell: impl FnMut(&TailRecord)) {
         let mut image = self.committed.clone();
         for record in &self.pending {
@@ -144,7 +141,7 @@ impl Ledger {
         }
     }
 
-    /// Where our log leaves that of a controller in which `epoch` ends at `end_offset`, and all that follows differs. Java:
+    /// The offset at which our log diverges from that of a controller whose `epoch` ends at `end_offset`. See Java's
     /// `ReplicatedLog.truncateToEndOffset`.
     pub(super) fn divergence(&self, epoch: i32, end_offset: i64) -> i64 {
         if epoch == 0 {
@@ -154,7 +151,7 @@ impl Ledger {
         if of_epoch.epoch == epoch { of_epoch.offset.min(end_offset) } else { of_epoch.offset }
     }
 
-    /// Where the greatest epoch that is not above `epoch` ends.
+    /// The end of the largest epoch that is at most `epoch`.
     fn end_of(&self, epoch: i32) -> LogPoint {
         let mut before = self.committed_to.epoch;
         for record in &self.pending {
@@ -166,7 +163,7 @@ impl Ledger {
         self.end
     }
 
-    /// Takes back all from this offset on, which must not be committed. How many records that were.
+    /// Removes all records from this offset on, which must be uncommitted, and returns their number.
     pub(super) fn truncate(&mut self, to_offset: i64) -> u64 {
         let kept = self.pending.partition_point(|record| record.offset < to_offset);
         let gone = self.pending.split_off(kept).len();
@@ -187,7 +184,7 @@ impl Ledger {
     }
 }
 
-/// What a record says.
+/// Decodes a record.
 pub(super) fn read(is_control: bool, record: &LogRecord<'_>) -> LogEntry {
     let value = record.value.unwrap_or_default();
     let entry = if is_control {
@@ -198,7 +195,7 @@ pub(super) fn read(is_control: bool, record: &LogRecord<'_>) -> LogEntry {
     entry.unwrap_or_else(|error| LogEntry::Unreadable { reason: error.to_string() })
 }
 
-/// Replays what a record says.
+/// Applies an entry to an image.
 pub(super) fn take_in(image: &mut Image, entry: &LogEntry) -> Change {
     match entry {
         LogEntry::Metadata(record) => image.replay(record).unwrap_or_else(|error| Change::Refused { reason: error.to_string() }),

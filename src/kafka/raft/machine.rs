@@ -1,4 +1,4 @@
-//! The tail as a state machine: what has been heard, and what to ask next.
+//! The tail's state machine, which decides on the next request from the responses so far.
 //!
 //! ```text
 //!   looking --- a controller leads ---> fetching --- the log's beginning is gone ---> loading
@@ -8,8 +8,8 @@
 //!      +<-------------------------------------------------------------------------------+
 //! ```
 //!
-//! Any controller may say at any time that it leads: only a higher epoch than all that were heard of counts. Pure: (state, answer, now) -> what
-//! to ask. Not here: sockets (`tail`), the log itself (`ledger`).
+//! Any controller may claim leadership at any time, but only an epoch above all known ones replaces the current leader. The machine does no
+//! I/O: `tail` has the sockets, and `ledger` the log.
 
 mod answers;
 #[cfg(test)]
@@ -28,30 +28,30 @@ use super::snapshot::SnapshotReader;
 use crate::clock::Moment;
 use crate::ids::{BrokerId, LeaderEpoch};
 
-/// Pause before a controller that leads by its own word is tried again, where nothing good has come since it was last tried.
+/// The pause before retrying a controller that claims leadership but has sent no valid response since the last attempt.
 const PAUSE: Duration = Duration::from_millis(50);
-/// How often that pause doubles at most.
+/// The maximum number of times that the pause doubles.
 const DOUBLINGS_MAX: u32 = 7;
-/// A record that is not committed for so long makes one ask whether another controller leads by now; as often as that.
+/// While a record stays uncommitted for this long, the tail checks at this interval whether another controller has become the leader.
 const SUSPICIOUS: Duration = Duration::from_secs(1);
 
 /// What to do next.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Ask {
-    /// Find out who leads.
+    /// Find the active controller.
     Look,
     /// Fetch from the controller at this address.
     Fetch(usize, FetchAsk),
-    /// Fetch a piece of a snapshot from there.
+    /// Fetch a snapshot chunk from the controller at this address.
     Snapshot(usize, SnapshotAsk),
-    /// Wait until then.
+    /// Wait until this time.
     Pause(Moment),
 }
 
-/// The active controller that is followed.
+/// The active controller being followed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Leader {
-    /// Its address, by its place in the list.
+    /// An index into the list of controller addresses.
     address: usize,
     node: BrokerId,
     epoch: i32,
@@ -64,33 +64,31 @@ enum Stage {
     Loading(Leader, Box<SnapshotReader>),
 }
 
-/// The machine.
 #[derive(Debug)]
 pub(super) struct Machine {
     stage: Stage,
     ledger: Ledger,
-    /// The highest epoch that was heard of.
+    /// The highest epoch seen.
     epoch: i32,
-    /// Whether each record is told from the beginning on, instead of one image of what is there.
+    /// Whether to report every record from the start of the log, instead of one initial image.
     tells_history: bool,
-    /// Why an image is yet to be told; `None`: records are told.
+    /// The reason for an image that is yet to be reported. While `None`, records are reported individually.
     image_due: Option<ImageReason>,
-    /// Arrival of the last good answer to Fetch.
+    /// When the last valid Fetch response arrived.
     answered_at: Option<Moment>,
-    /// Since when something waits to be committed.
+    /// Since when records have been waiting for a commit.
     uncommitted_since: Option<Moment>,
-    /// When it was last asked whether another controller leads.
+    /// When the tail last checked for a newer leader.
     looked_around_at: Moment,
-    /// It was told that nobody is followed.
+    /// The loss of the leader has been reported.
     has_told_loss: bool,
-    /// What each controller has said since nobody is followed, by the place of its address.
+    /// Each controller's status since the leader was lost, by address index.
     heard: Vec<Option<String>>,
-    /// How often a controller was lost since something good has come from one.
+    /// How often a leader was lost since the last valid response.
     failures: u32,
 }
 
 impl Machine {
-    /// One that has heard nothing yet.
     pub(super) fn new(controllers: usize, tells_history: bool, now: Moment) -> Self {
         Self {
             stage: Stage::Looking { not_before: now },
@@ -107,12 +105,11 @@ impl Machine {
         }
     }
 
-    /// What was passed over so far.
     pub(super) fn skipped(&self) -> &Skipped {
         self.ledger.skipped()
     }
 
-    /// What to do now.
+    /// The next action.
     pub(super) fn next(&self, now: Moment) -> Ask {
         match &self.stage {
             Stage::Looking { not_before } if now < *not_before => Ask::Pause(*not_before),
@@ -134,12 +131,12 @@ impl Machine {
         }
     }
 
-    /// Whether this address and epoch are those of the controller that is fetched from.
+    /// Whether the tail still fetches from this address in this epoch.
     pub(super) fn still_fetches(&self, address: usize, epoch: i32) -> bool {
         matches!(self.stage, Stage::Fetching(leader) if (leader.address, leader.epoch) == (address, epoch))
     }
 
-    /// Whether to ask beside all else whether another controller leads by now. Not again soon.
+    /// Whether to check for a newer leader alongside the current request. Returning `true` restarts the interval.
     pub(super) fn looks_around(&mut self, now: Moment) -> bool {
         let is_late = |since: Moment| now.since(since) >= SUSPICIOUS;
         let looks = self.uncommitted_since.is_some_and(is_late) && is_late(self.looked_around_at);
@@ -149,7 +146,7 @@ impl Machine {
         looks
     }
 
-    /// The controller at this address says that this node leads in this epoch. Only the active one says so.
+    /// Handles a claim by the controller at this address that `node` leads in `epoch`. Only an active controller makes this claim.
     pub(super) fn told(&mut self, now: Moment, address: usize, node: BrokerId, epoch: LeaderEpoch, observer: &dyn TailObserver) {
         let is_news = match &self.stage {
             Stage::Looking { .. } => epoch.0 >= self.epoch,
@@ -167,7 +164,7 @@ impl Machine {
         observer.event(now, &TailEvent::Followed { controller: Some(node), epoch: Some(epoch), detail: &detail });
     }
 
-    /// The controller at this address does not lead, or does not answer, in these words.
+    /// Records that the controller at this address is not the leader or does not respond, as described by `status`.
     pub(super) fn heard(&mut self, now: Moment, address: usize, words: String, observer: &dyn TailObserver) {
         let Stage::Looking { .. } = self.stage else { return };
         self.heard[address] = Some(words);
@@ -177,9 +174,9 @@ impl Machine {
         }
     }
 
-    /// The controller that was followed is so no longer.
+    /// Handles the loss of the controller being followed.
     pub(super) fn lost(&mut self, now: Moment, why: &str, observer: &dyn TailObserver) {
-        // Whoever fails again and again without any good answer between is not asked without end.
+        // Back off if attempts keep failing without a valid response in between.
         let pause = self.failures.checked_sub(1).map_or(Duration::ZERO, |doublings| PAUSE * (1 << doublings.min(DOUBLINGS_MAX)));
         self.failures = self.failures.saturating_add(1);
         self.stage = Stage::Looking { not_before: now + pause };

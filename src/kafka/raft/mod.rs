@@ -1,4 +1,4 @@
-//! The controller's log: its records, the image that they make, and a tail that follows the active controller.
+//! The KRaft metadata log: its records, the image that they produce, and a tail that follows the active controller.
 //!
 //! ```text
 //! tail (tokio task) -> machine (pure: what to ask next) -> ledger (committed, pending) -> image <- record
@@ -7,8 +7,8 @@
 //!        \-> fetch (requests and answers)
 //! ```
 //!
-//! A tail reads as an observer does: it votes for nobody and holds nothing up. It tells one [`TailObserver`] what it sees. Not here: what
-//! brokers make of the log (`probe` asks them). Called by `probe`.
+//! The tail fetches as a Raft observer, so it neither votes nor delays commits. It reports to one [`TailObserver`]. Called by `probe`,
+//! which also queries the brokers for their view of the metadata.
 
 mod event;
 mod fetch;

@@ -1,4 +1,4 @@
-//! For tests: records and batches of a controller's log, written as a controller writes them.
+//! Encodes metadata log records and batches for tests, as a controller does.
 
 use bytes::{BufMut, Bytes, BytesMut};
 use uuid::Uuid;
@@ -9,7 +9,7 @@ use super::record::{
 };
 use crate::ids::{BrokerId, PartitionIndex, TopicId};
 
-/// The bytes of a record's value in this version of its kind.
+/// Encodes a record's value in this record version.
 pub(crate) fn value_of(record: &MetadataRecord, version: i16) -> Vec<u8> {
     let mut out = Writer::default();
     let (kind, tagged) = out.body_of(record, version);
@@ -22,14 +22,14 @@ pub(crate) fn value_of(record: &MetadataRecord, version: i16) -> Vec<u8> {
     out.0.to_vec()
 }
 
-/// Tagged fields, as long as they are not put together.
+/// Tagged fields that are yet to be written.
 type Tagged = Vec<(u32, Writer)>;
 
 #[derive(Default)]
 struct Writer(BytesMut);
 
 impl Writer {
-    /// Writes the plain fields; returns the kind and the tagged ones.
+    /// Writes the untagged fields. Returns the record type and the tagged fields.
     fn body_of(&mut self, record: &MetadataRecord, version: i16) -> (u32, Tagged) {
         let mut tagged = Tagged::new();
         let kind = match record {
@@ -227,7 +227,7 @@ impl Writer {
             self.varint(value.0.len() as u32);
             self.0.put_slice(&value.0);
         }
-        // One that nobody knows.
+        // An unknown tag, which decoders must skip.
         self.varint(77);
         self.varint(3);
         self.0.put_slice(b"new");
@@ -296,7 +296,7 @@ pub(crate) fn control_batch(base_offset: i64, epoch: i32, record: &ControlRecord
 /// The timestamp of all batches.
 pub(crate) const TIMESTAMP_MS: i64 = 1_700_000_000_000;
 
-/// A batch, written by hand: the codec crate's encoder writes no control batches.
+/// Encodes a batch without the codec crate, which cannot write control batches.
 fn batch_of(base_offset: i64, epoch: i32, is_control: bool, records: &[(Option<Vec<u8>>, Vec<u8>)]) -> Bytes {
     let mut checked = BytesMut::new();
     checked.put_i16(if is_control { 1 << 5 } else { 0 });
@@ -334,7 +334,7 @@ fn batch_of(base_offset: i64, epoch: i32, is_control: bool, records: &[(Option<V
     batch.freeze()
 }
 
-/// The newest version of a record's kind.
+/// The latest version of a record's type.
 pub(crate) fn newest(record: &MetadataRecord) -> i16 {
     match record {
         MetadataRecord::RegisterBroker(_) => 4,
@@ -344,22 +344,19 @@ pub(crate) fn newest(record: &MetadataRecord) -> i16 {
     }
 }
 
-/// A topic's id.
 pub(crate) fn topic_id(number: u128) -> TopicId {
     TopicId(Uuid::from_u128(number))
 }
 
-/// Brokers by their ids.
 pub(crate) fn brokers<const COUNT: usize>(ids: [i32; COUNT]) -> Vec<BrokerId> {
     ids.map(BrokerId).to_vec()
 }
 
-/// A topic's record.
 pub(crate) fn topic(name: &str, number: u128) -> MetadataRecord {
     MetadataRecord::Topic { name: name.into(), id: topic_id(number) }
 }
 
-/// The record of a partition on brokers 1 to 3 that 1 leads.
+/// A partition on brokers 1 to 3, led by broker 1.
 pub(crate) fn partition_record(number: u128, partition: i32) -> PartitionRecord {
     PartitionRecord {
         partition: PartitionIndex(partition),
@@ -378,7 +375,7 @@ pub(crate) fn partition_record(number: u128, partition: i32) -> PartitionRecord 
     }
 }
 
-/// A change of the leader of a partition.
+/// A record that changes a partition's leader.
 pub(crate) fn leads(number: u128, partition: i32, leader: i32) -> MetadataRecord {
     let none = PartitionChangeRecord::of(topic_id(number), PartitionIndex(partition));
     MetadataRecord::PartitionChange(PartitionChangeRecord { leader: Some(BrokerId(leader)), ..none })

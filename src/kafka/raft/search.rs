@@ -1,6 +1,6 @@
-//! The search for the active controller: each controller is asked for itself who leads, so that a silent one holds nobody up.
+//! Finds the active controller. Each controller is queried independently, so that an unresponsive one does not delay the search.
 //!
-//! Only the active controller answers without an error. Not here: which answer counts (`machine`).
+//! Only the active controller responds without an error. `machine` decides which response counts.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,34 +12,33 @@ use crate::clock::Clock;
 use crate::ids::HostPort;
 use crate::kafka::admin::{Admin, AdminError, QuorumView};
 
-/// Pause between two questions to the same controller.
+/// The pause between two requests to the same controller.
 const PAUSE: Duration = Duration::from_millis(50);
-/// The same once the search has taken [`LONG`].
+/// The pause once the search has lasted for [`LONG`].
 const LONG_PAUSE: Duration = Duration::from_millis(500);
-/// When a search is no longer an election that is about to end.
+/// After this long, an election is unlikely to finish soon.
 const LONG: Duration = Duration::from_secs(30);
 
-/// What a controller said, with the place of its address in the list.
+/// A controller's address index and its DescribeQuorum result.
 pub(super) type Heard = (usize, Result<QuorumView, AdminError>);
 
-/// A search that runs; ends when it is dropped.
+/// A running search. Dropping it stops it.
 #[derive(Debug)]
 pub(super) struct Search {
     answers: mpsc::Receiver<Heard>,
     _asking: JoinSet<()>,
 }
 
-/// How often each controller is asked.
+/// How often each controller is queried.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Times {
     /// Until the search is dropped.
     Again,
-    /// Once.
     Once,
 }
 
 impl Search {
-    /// Asks all of these.
+    /// Starts querying all controllers.
     pub(super) fn start(controllers: &[HostPort], times: Times, admin: &Arc<Admin>, clock: &Clock) -> Self {
         let (tx, answers) = mpsc::channel(controllers.len().max(1));
         let mut asking = JoinSet::new();
@@ -55,13 +54,13 @@ impl Search {
         Self { answers, _asking: asking }
     }
 
-    /// The next answer; `None`: there will be no other.
+    /// The next response, or `None` when there are no more.
     pub(super) async fn next(&mut self) -> Option<Heard> {
         self.answers.recv().await
     }
 }
 
-/// The pause before another question in a search that has taken so long.
+/// The pause before the next request, given the duration of the search so far.
 fn pause_after(searched_for: Duration) -> Duration {
     if searched_for < LONG { PAUSE } else { LONG_PAUSE }
 }

@@ -1,7 +1,6 @@
-//! A snapshot of the controller's log, put together from the pieces in which it is fetched: a header, records, a footer.
+//! Reads a metadata snapshot (header, records, footer) from fetched chunks.
 //!
-//! Pieces end anywhere; batches are replayed as soon as they are whole, so no more than one batch waits. Pure. Not here: asking for pieces
-//! (`fetch`), what follows on a snapshot (`ledger`).
+//! A chunk can end anywhere. Each batch is replayed as soon as it is complete, so at most one is buffered.
 
 use bytes::{Bytes, BytesMut};
 
@@ -14,19 +13,18 @@ use crate::kafka::wire::log::{LogError, next_batch};
 /// Why a snapshot cannot be loaded.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum SnapshotError {
-    /// Its bytes are no batches.
+    /// The bytes are not valid record batches.
     #[error(transparent)]
     Log(#[from] LogError),
-    /// A piece of another place.
+    /// A chunk starts at the wrong position.
     #[error("received data at position {told}, expected {asked}")]
     Position { asked: i64, told: i64 },
-    /// A piece without bytes before the end.
+    /// A chunk before the end is empty.
     #[error("received no data at position {position} of {size}")]
     Empty { position: i64, size: i64 },
-    /// It ends before its footer.
     #[error("the snapshot ends at {size} bytes without a footer")]
     NoFooter { size: i64 },
-    /// Records that do not make an image.
+    /// A record cannot be decoded or applied.
     #[error("invalid snapshot record: {reason}")]
     Refused { reason: String },
 }
@@ -43,27 +41,27 @@ pub(super) struct SnapshotReader {
 }
 
 impl SnapshotReader {
-    /// Begins to read the snapshot of all before this point.
+    /// Starts reading the snapshot that ends at this point.
     pub(super) fn new(at: LogPoint) -> Self {
         Self { at, position: 0, rest: BytesMut::new(), image: Image::default(), skipped: Skipped::default(), has_footer: false }
     }
 
-    /// What the snapshot stands for: all before this point.
+    /// The log position at which the snapshot ends.
     pub(super) fn at(&self) -> LogPoint {
         self.at
     }
 
-    /// Where the next piece begins, in bytes.
+    /// The byte position of the next chunk.
     pub(super) fn position(&self) -> i64 {
         self.position
     }
 
-    /// The image and what was passed over.
+    /// Returns the image and the counts of skipped records.
     pub(super) fn finish(self) -> (Image, Skipped) {
         (self.image, self.skipped)
     }
 
-    /// Takes a piece in. Whether it was the last.
+    /// Adds a chunk and returns whether it was the last.
     pub(super) fn push(&mut self, position: i64, size: i64, piece: &Bytes) -> Result<bool, SnapshotError> {
         if position != self.position {
             return Err(SnapshotError::Position { asked: self.position, told: position });
@@ -87,7 +85,7 @@ impl SnapshotReader {
         }
     }
 
-    /// A snapshot is one image: what does not fit in it makes it worthless.
+    /// One record that cannot be applied invalidates the whole snapshot.
     fn replay(&mut self, entry: &LogEntry) -> Result<(), SnapshotError> {
         match entry {
             LogEntry::Control(ControlRecord::SnapshotFooter) => self.has_footer = true,

@@ -1,7 +1,6 @@
-//! The tail's task: moves requests and answers between the machine and the controllers.
+//! The tail's task, which carries requests and responses between `machine` and the controllers. Every request has a timeout.
 //!
-//! Controllers are known by the addresses that are handed in: those that they tell of each other are often out of reach from here. Every
-//! question has a bound. Not here: what to ask, and what an answer means (`machine`).
+//! It uses only the configured controller addresses, because the advertised ones are often unreachable from here.
 
 #[cfg(test)]
 pub(crate) mod fake;
@@ -29,23 +28,23 @@ use crate::kafka::net::rpc::Rpc;
 use crate::kafka::net::security::Identity;
 use crate::kafka::net::traffic::Traffic;
 
-/// Bound of one question, connecting included, beside what the other side may wait by itself.
+/// The timeout of a request, including connecting but excluding the time that the controller may hold it.
 const ANSWER_WITHIN: Duration = Duration::from_secs(1);
-/// Fetch before this version cannot tell where logs part.
+/// Older versions of Fetch cannot report log divergence.
 const FETCH_VERSION_MIN: i16 = 12;
 
-/// Whom a tail follows, and what it tells.
+/// The settings of a metadata log tail.
 #[derive(Clone, Debug)]
 pub struct TailConfig {
-    /// Where the controllers' own listeners can be reached.
+    /// The addresses of the controller listeners.
     pub controllers: Vec<HostPort>,
-    /// Who asks.
+    /// The client ID and security settings.
     pub client: Identity,
-    /// Whether each record of the log is told from its beginning on; else what is there is told as one image.
+    /// Whether to report every record from the start of the log, instead of one image of the existing records.
     pub tells_history: bool,
 }
 
-/// A tail that runs. Ends when it is dropped.
+/// A running tail. Dropping it stops it.
 #[derive(Debug)]
 pub struct Tail {
     task: JoinHandle<()>,
@@ -53,7 +52,7 @@ pub struct Tail {
 }
 
 impl Tail {
-    /// Starts to follow. What it costs is counted in `traffic`.
+    /// Starts following the log. Its requests are counted in `traffic`.
     ///
     /// # Panics
     /// Outside a tokio runtime.
@@ -64,13 +63,13 @@ impl Tail {
         Self { task: tokio::spawn(follower.run()), skipped }
     }
 
-    /// What was passed over of the log, as it was last read from its beginning or a snapshot.
+    /// The records skipped since the log was last read from its start or from a snapshot.
     #[must_use]
     pub fn skipped(&self) -> Skipped {
         self.skipped.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    /// Ends it; when this returns, nothing more is told.
+    /// Stops the tail. No events are reported after this returns.
     pub async fn stop(mut self) {
         self.task.abort();
         let _ = (&mut self.task).await;
@@ -83,7 +82,7 @@ impl Drop for Tail {
     }
 }
 
-/// The task.
+/// The state of the tail's task.
 struct Follower {
     config: Arc<TailConfig>,
     machine: Machine,
@@ -92,13 +91,13 @@ struct Follower {
     observer: Arc<dyn TailObserver>,
     skipped: Arc<Mutex<Skipped>>,
     admin: Arc<Admin>,
-    /// Asks, beside the requests to the controller that is followed, whether another leads.
+    /// A check for a newer leader that runs alongside the fetches.
     around: Option<Search>,
 }
 
 impl Follower {
     fn new(config: TailConfig, clock: Clock, traffic: Traffic, observer: Arc<dyn TailObserver>, skipped: Arc<Mutex<Skipped>>) -> Self {
-        // Only controllers that are named are asked, so there is no bootstrap list.
+        // Requests go only to explicit addresses, so there is no bootstrap list.
         let admin =
             Admin::new(Vec::new(), config.client.clone(), clock.clone()).with_call_timeout(ANSWER_WITHIN).with_traffic(traffic.clone());
         let machine = Machine::new(config.controllers.len(), config.tells_history, clock.now());
@@ -124,7 +123,7 @@ impl Follower {
         }
     }
 
-    /// Asks all controllers who leads, until one is found to.
+    /// Queries all controllers until one claims leadership.
     async fn look(&mut self) {
         self.around = None;
         let mut search = Search::start(&self.config.controllers, Times::Again, &self.admin, &self.clock);
@@ -146,7 +145,7 @@ impl Follower {
         self.skipped.lock().unwrap_or_else(PoisonError::into_inner).clone_from(self.machine.skipped());
     }
 
-    /// The answer; `None`: another controller is followed by now, so the request was cut off.
+    /// Returns the response, or `None` if the request was abandoned for a newer leader.
     async fn fetch_or_switch(&mut self, address: usize, ask: &FetchAsk) -> Option<Result<FetchAnswer, String>> {
         let Self { machine, config, asker, clock, observer, around, .. } = self;
         let fetching = asker.fetch(address, ask);
@@ -170,7 +169,7 @@ impl Follower {
     }
 }
 
-/// The next answer of a search, if there is one under way that has not ended.
+/// The next response of a running search, if there is one.
 async fn next_of(search: &mut Option<Search>) -> Option<Heard> {
     search.as_mut()?.next().await
 }
@@ -182,12 +181,12 @@ fn hear(machine: &mut Machine, (place, answer): Heard, config: &TailConfig, now:
     }
 }
 
-/// Sends requests to the controller that is followed, over one connection.
+/// Sends requests to the active controller over one connection.
 struct Asker {
     config: Arc<TailConfig>,
     clock: Clock,
     traffic: Traffic,
-    /// By the place of its address in the list.
+    /// The address index and its connection.
     connection: Option<(usize, Rpc)>,
 }
 
@@ -207,7 +206,7 @@ impl Asker {
         snapshot_answer(answer).ok_or_else(|| "the FetchSnapshot response does not contain the metadata partition".to_owned())
     }
 
-    /// The connection to a controller, made if there is none.
+    /// Returns the connection to a controller, connecting if necessary.
     async fn connected(&mut self, address: usize) -> Result<&mut Rpc, String> {
         let kept = self.connection.take().and_then(|(to, mut rpc)| (to == address && rpc.is_usable()).then_some((to, rpc)));
         let connection = match kept {
@@ -222,7 +221,7 @@ impl Asker {
     }
 }
 
-/// The version that both sides know, if it is new enough.
+/// The highest common version, if it is at least `minimum`.
 fn version_of<R: Request>(rpc: &Rpc, least: i16) -> Result<i16, String> {
     let version = rpc.versions().highest_common::<R>().filter(|version| *version >= least);
     version.ok_or_else(|| {

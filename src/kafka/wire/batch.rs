@@ -1,8 +1,7 @@
-//! Record batches, format v2 (KIP-98): written as records arrive, compressed when they close.
+//! Builds record batches in format v2 (KIP-98), and restamps or decompresses closed ones.
 //!
-//! A builder appends to one buffer and patches the header when the batch closes: no list of records is kept, and the size that decides
-//! whether a batch is full is at hand at every append (an estimate, if the batch will be compressed). Also what is done to a closed batch: another
-//! stamp in its header, and its records unpacked. Not here: records read back one by one (`records`), the codecs (`compression`).
+//! The builder appends to one buffer, and compresses it and fills in the header on closing. It keeps no list of records, and knows the
+//! batch size (an estimate, if compressed) at every append.
 
 use bytes::{Bytes, BytesMut};
 
@@ -13,10 +12,10 @@ use crate::kafka::wire::headers::Extras;
 /// Bytes before the first record.
 pub const HEADER_BYTES: usize = 61;
 
-/// Upper bound of a record's own framing, as the Java client reckons it: length, timestamp and offset deltas, attributes.
+/// The Java client's upper bound on a record's framing: length, timestamp and offset deltas, attributes.
 const RECORD_OVERHEAD_BYTES_MAX: usize = 21;
 
-/// Where the header's fields lie.
+/// Byte offsets of the header fields.
 pub(super) mod at {
     pub(in crate::kafka::wire) const LENGTH: usize = 8;
     pub(in crate::kafka::wire) const CRC: usize = 17;
@@ -30,13 +29,13 @@ pub(super) mod at {
     pub(in crate::kafka::wire) const RECORD_COUNT: usize = 57;
 }
 
-/// Least buffer that a new batch starts with, so that thousands of idle producers stay small.
+/// The minimum initial buffer. Small, so that thousands of idle producers use little memory.
 const FIRST_BUFFER_BYTES_MIN: usize = 256;
 
-/// Who writes a batch, and where it stands in the sequence of the partition's records (KIP-98).
+/// The idempotence fields of a batch (KIP-98).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Stamp {
-    /// The producer.
+    /// The producer ID and epoch.
     pub producer: ProducerIdAndEpoch,
     /// Sequence number of the first record.
     pub base_sequence: i32,
@@ -50,10 +49,10 @@ impl Stamp {
     }
 }
 
-/// Puts another stamp on a closed batch.
+/// Replaces the stamp of a closed batch.
 #[must_use]
 pub fn restamped(batch: Bytes, stamp: Stamp) -> Bytes {
-    // The network may still hold the bytes of an earlier send: those are left alone.
+    // Copy the bytes if an earlier send still holds them.
     let mut buffer = batch.try_into_mut().unwrap_or_else(|shared| BytesMut::from(&shared[..]));
     stamp.write(&mut buffer);
     write_crc(&mut buffer);
@@ -65,7 +64,7 @@ fn write_crc(batch: &mut [u8]) {
     batch[at::CRC..][..4].copy_from_slice(&crc.to_be_bytes());
 }
 
-/// Upper bound of a batch that holds one such record: what `buffer.memory` and `max.request.size` are compared with.
+/// An upper bound on the size of a batch with only this record. It is compared with `buffer.memory` and `max.request.size`.
 #[must_use]
 #[inline]
 pub fn single_record_bytes_max(key: Option<&[u8]>, value: &[u8]) -> usize {
@@ -78,17 +77,17 @@ pub(crate) fn single_record_bytes_max_with(key: Option<&[u8]>, value: &[u8], ext
     HEADER_BYTES + RECORD_OVERHEAD_BYTES_MAX + key_bytes + varint_bytes(value.len()) + value.len() + extras.headers.encoded().len()
 }
 
-/// How a batch's records are compressed when it closes, and how well that is thought to go.
+/// How a batch is compressed when it closes.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Packing {
-    /// The codec.
+    /// The compression codec.
     pub codec: Codec,
     /// Expected compressed bytes per byte.
     pub expected_ratio: f32,
 }
 
 impl Packing {
-    /// What a batch of `plain_bytes`, header included, will take. A little more than expected, as the Java client reckons it.
+    /// Estimates the compressed size of a batch of `plain_bytes`, header included, with the Java client's margin.
     fn estimate(self, plain_bytes: usize) -> usize {
         const MARGIN: f32 = 1.05;
         HEADER_BYTES + ((plain_bytes - HEADER_BYTES) as f32 * self.expected_ratio * MARGIN) as usize
@@ -107,8 +106,8 @@ pub struct BatchBuilder {
 }
 
 impl BatchBuilder {
-    /// An empty batch that takes records up to `limit_bytes` in all, and always at least one. Its buffer begins with room for `expected_bytes` and
-    /// grows with its records.
+    /// An empty batch that accepts records up to `limit_bytes` in total, and always at least one. The initial buffer holds
+    /// `expected_bytes`.
     #[must_use]
     pub fn new(limit_bytes: usize, expected_bytes: usize) -> Self {
         let room = (expected_bytes + expected_bytes / 8).max(FIRST_BUFFER_BYTES_MIN).min(limit_bytes.max(HEADER_BYTES)) + HEAD_BYTES_MAX;
@@ -117,7 +116,7 @@ impl BatchBuilder {
         Self { buffer, packing: None, limit_bytes, count: 0, base_timestamp_ms: 0, max_timestamp_ms: 0 }
     }
 
-    /// Its records will be compressed: its size is an estimate from now on.
+    /// Enables compression. From now on, the batch size is an estimate.
     pub fn pack_with(&mut self, packing: Packing) {
         self.packing = Some(packing);
     }
@@ -148,12 +147,12 @@ impl BatchBuilder {
         self.count > 0 && self.bytes() >= self.limit_bytes
     }
 
-    /// Takes no more records, though there may be room.
+    /// Rejects further records, even if there is room.
     pub fn close_for_appends(&mut self) {
         self.limit_bytes = 0;
     }
 
-    /// Appends a record, unless it would pass the limit (the first always fits). Returns whether it was taken.
+    /// Appends a record unless it would exceed the limit, and returns whether it did. The first record always fits.
     pub fn try_append(&mut self, timestamp_ms: i64, key: Option<&[u8]>, value: &[u8]) -> bool {
         self.try_append_with(timestamp_ms, key, value, Extras::default())
     }
@@ -231,7 +230,7 @@ impl BatchBuilder {
     }
 }
 
-/// A closed batch with its records decompressed; `None` if that cannot be done.
+/// Decompresses the records of a closed batch. Returns `None` on failure.
 pub(super) fn unpacked(batch: Bytes) -> Option<Bytes> {
     const CODEC_BITS: u8 = 0b111;
     let codec_id = batch.get(at::ATTRIBUTES + 1)? & CODEC_BITS;
@@ -271,10 +270,10 @@ fn varint_u64_bytes(value: u64) -> usize {
     bits.div_ceil(7)
 }
 
-/// More than the varints of a record that stand together can take: lengths, deltas, attributes.
+/// An upper bound on the consecutive varints of a record: lengths, deltas and attributes.
 const HEAD_BYTES_MAX: usize = 48;
 
-/// Varints that are put together on the stack and copied in one piece of constant size, which is a few moves instead of a call for each byte.
+/// Varints assembled on the stack and copied as one fixed-size block, which takes a few moves instead of a call per byte.
 struct Head {
     bytes: [u8; HEAD_BYTES_MAX],
     length: usize,
@@ -343,7 +342,7 @@ mod tests {
             builder.pack_with(Packing { codec: Codec::Snappy, expected_ratio });
             (0..1_000).take_while(|_| builder.try_append(0, None, &[7; 93])).count()
         };
-        // 102 bytes a record and a margin of a twentieth; the record to come counts in full.
+        // Each record takes 102 bytes, plus a 5% margin. The record being appended counts uncompressed.
         assert_eq!((records(1.0), records(0.5), records(0.1)), (9, 17, 84));
     }
 

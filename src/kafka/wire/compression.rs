@@ -1,26 +1,26 @@
-//! Compressed record batches: gzip, snappy, lz4 and zstd in the framings that brokers and the Java client read.
+//! gzip, snappy, lz4 and zstd compression, in the framings that brokers and the Java client read.
 //!
-//! Java's counterparts: `GzipCompression`, `SnappyCompression`, `Lz4Compression`, `ZstdCompression`. Three of the codecs are pure Rust; zstd is C
-//! and comes with the cargo feature `zstd`. Not here: when a batch is full (`batch`), how well a topic compresses (`core`).
+//! Java's counterparts are `GzipCompression`, `SnappyCompression`, `Lz4Compression` and `ZstdCompression`. zstd is a C library and requires
+//! the cargo feature `zstd`. The others are pure Rust.
 
 use std::io::{self, Read, Write};
 
 /// How a client compresses its batches.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Codec {
-    /// zlib's levels, 0 to 9.
+    /// gzip.
     Gzip {
-        /// The level.
+        /// The zlib level, 0 to 9.
         level: u32,
     },
     /// Snappy has no levels.
     Snappy,
     /// The fast compressor, as Java uses it at its default level.
     Lz4,
-    /// zstd's levels.
+    /// Zstandard.
     #[cfg(feature = "zstd")]
     Zstd {
-        /// The level.
+        /// The zstd compression level.
         level: i32,
     },
 }
@@ -32,7 +32,7 @@ const SNAPPY_BLOCK_BYTES: usize = 32 * 1024;
 const SNAPPY_HEADER: &[u8; 16] = b"\x82SNAPPY\x00\x00\x00\x00\x01\x00\x00\x00\x01";
 
 impl Codec {
-    /// Its number in a batch's attributes.
+    /// The codec's ID in the batch attributes.
     #[must_use]
     pub fn id(self) -> u8 {
         match self {
@@ -77,7 +77,7 @@ fn snappy(plain: &[u8], target: &mut Vec<u8>) -> io::Result<()> {
     Ok(())
 }
 
-/// Independent blocks of 64 KiB, no checksums but the header's: what Java writes, and all that brokers take.
+/// Independent 64 KiB blocks with only a header checksum: what Java writes, and the only form that brokers accept.
 fn lz4(plain: &[u8], target: &mut Vec<u8>) -> io::Result<()> {
     use lz4_flex::frame::{BlockMode, BlockSize, FrameEncoder, FrameInfo};
     let info = FrameInfo::new().block_size(BlockSize::Max64KB).block_mode(BlockMode::Independent);
@@ -86,10 +86,10 @@ fn lz4(plain: &[u8], target: &mut Vec<u8>) -> io::Result<()> {
     encoder.finish().map(|_| ()).map_err(io::Error::from)
 }
 
-/// Undoes [`Codec::compress`] for the codec with this number; 0 is none. At most `bytes_max` bytes come out.
+/// Reverses [`Codec::compress`] for the codec with this ID, where 0 means uncompressed.
 ///
 /// # Errors
-/// What is wrong with the bytes, or that they hold more than `bytes_max`.
+/// The input is invalid or decompresses to more than `bytes_max` bytes.
 pub fn decompress(id: u8, compressed: &[u8], bytes_max: usize) -> io::Result<Vec<u8>> {
     match id {
         0 => limited(compressed, bytes_max),

@@ -1,13 +1,12 @@
-//! Error codes and their two classes: retriable, and telling that metadata is out of date.
-//!
-//! Source: Kafka's `Errors` and its exceptions' class tree (4.3.0), enumerated.
+//! Kafka error codes, and which of them are retriable or indicate stale metadata. Follows Kafka's `Errors` and its exception hierarchy
+//! (4.3.0).
 
 use std::fmt;
 
 use kafka_protocol::error::ResponseError;
 use serde::{Deserialize, Serialize};
 
-/// What Kafka's `Errors` (4.3.0) says of each code, a line each: code, name, exception class, default message.
+/// Kafka's `Errors` (4.3.0), one per line: code, name, exception class, default message.
 const ERRORS: &str = include_str!("errors.tsv");
 
 /// A non-zero error code of a response.
@@ -16,7 +15,7 @@ const ERRORS: &str = include_str!("errors.tsv");
 pub struct ErrorCode(pub i16);
 
 impl ErrorCode {
-    /// -1, and what every code that this client does not know counts as.
+    /// -1. Unknown codes are also mapped to it.
     pub const UNKNOWN_SERVER_ERROR: Self = Self(-1);
     /// 2
     pub const CORRUPT_MESSAGE: Self = Self(2);
@@ -27,11 +26,11 @@ impl ErrorCode {
     /// 6
     pub const NOT_LEADER_OR_FOLLOWER: Self = Self(6);
     pub(crate) const NOT_ENOUGH_REPLICAS: Self = Self(19);
-    /// 7; made by the client too, for requests that timed out.
+    /// 7. The client also uses it for requests that time out.
     pub const REQUEST_TIMED_OUT: Self = Self(7);
     /// 10
     pub const MESSAGE_TOO_LARGE: Self = Self(10);
-    /// 13; made by the client for requests that a disconnect cut off.
+    /// 13. The client uses it for requests in flight at a disconnect.
     pub const NETWORK_EXCEPTION: Self = Self(13);
     /// 17
     pub const INVALID_TOPIC_EXCEPTION: Self = Self(17);
@@ -43,7 +42,7 @@ impl ErrorCode {
     pub const CLUSTER_AUTHORIZATION_FAILED: Self = Self(31);
     /// 33
     pub const UNSUPPORTED_SASL_MECHANISM: Self = Self(33);
-    /// 34; made by the client for an answer that has no place in the conversation.
+    /// 34. The client uses it for an unexpected SASL response.
     pub const ILLEGAL_SASL_STATE: Self = Self(34);
     /// 35
     pub const UNSUPPORTED_VERSION: Self = Self(35);
@@ -104,19 +103,19 @@ impl ErrorCode {
             || matches!(self.0, 2 | 7 | 14 | 15 | 16 | 19 | 20 | 41 | 51 | 70 | 71 | 75 | 78 | 88 | 89 | 106 | 122 | 123 | 133)
     }
 
-    /// The Java client's exception class for it, such as `NotLeaderOrFollowerException`; not always made of the code's name.
+    /// The Java client's exception class, such as `NotLeaderOrFollowerException`. It does not always match the code's name.
     #[must_use]
     pub fn exception_class(self) -> &'static str {
         self.row().0
     }
 
-    /// The Java client's message where the broker has sent none.
+    /// The Java client's message for when the broker sends none.
     #[must_use]
     pub fn default_message(self) -> &'static str {
         self.row().1
     }
 
-    /// As in Java, a code that nobody knows is an unknown server error.
+    /// As in Java, an unknown code is treated as UNKNOWN_SERVER_ERROR.
     fn row(self) -> (&'static str, &'static str) {
         let row = |line: &'static str| {
             let mut fields = line.split('\t');

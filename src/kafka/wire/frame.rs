@@ -1,6 +1,4 @@
-//! Requests to bytes and bytes to responses: length prefix, header, body.
-//!
-//! Not here: which version to speak (`versions`) or where the bytes go (`net`).
+//! Encodes and decodes protocol frames: length prefix, header and body.
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use kafka_protocol::messages::{ApiKey, RequestHeader, ResponseHeader};
@@ -8,31 +6,31 @@ use kafka_protocol::protocol::{Decodable, Encodable, HeaderVersion, Request, Str
 
 use crate::kafka::wire::shape::{check, check_request};
 
-/// Longest response that is read; a broker that announces more is not believed.
+/// The largest accepted response. A longer declared length is an error.
 pub const FRAME_BYTES_MAX: usize = 128 * 1024 * 1024;
 
-/// What can be wrong with bytes.
+/// An encoding or decoding error.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum WireError {
-    /// A request that this version cannot carry.
+    /// A request cannot be encoded in this version.
     #[error("cannot encode {api:?} version {version}: {reason}")]
     Encode {
-        /// Which request.
+        /// The request's API.
         api: ApiKey,
-        /// In which version.
+        /// The API version.
         version: i16,
-        /// The codec's words.
+        /// The codec's error message.
         reason: String,
     },
     /// A response that does not parse.
     #[error("cannot decode the response to {api:?} version {version}: {reason}")]
     Decode {
-        /// Which request was answered.
+        /// The request's API.
         api: ApiKey,
-        /// In which version.
+        /// The API version.
         version: i16,
-        /// The codec's words.
+        /// The codec's error message.
         reason: String,
     },
     /// A length prefix outside 4 to [`FRAME_BYTES_MAX`].
@@ -80,7 +78,7 @@ pub fn decode_response<R: Request>(mut frame: Bytes, version: i16) -> Result<R::
     R::Response::decode(&mut frame, version).map_err(failed)
 }
 
-/// The body of a request frame (without its length prefix), once its counts and lengths are known to be true.
+/// Validates the counts and lengths of a request frame (without its length prefix) and returns its body.
 pub(crate) fn request_body(frame: &Bytes, api: ApiKey, version: i16) -> Result<Bytes, String> {
     check_request(frame, api, version).map(|header_bytes| frame.slice(header_bytes..))
 }
@@ -104,7 +102,7 @@ pub struct FrameReader {
 }
 
 impl FrameReader {
-    /// Takes bytes as they came.
+    /// Appends received bytes.
     pub fn push(&mut self, bytes: &[u8]) {
         self.pending.extend_from_slice(bytes);
     }
@@ -112,7 +110,7 @@ impl FrameReader {
     /// The next whole frame, without its length prefix.
     ///
     /// # Errors
-    /// [`WireError::FrameLength`] for an impossible length; the stream cannot be read on.
+    /// [`WireError::FrameLength`] for an invalid length. The stream is unusable afterwards.
     pub fn next_frame(&mut self) -> Result<Option<Bytes>, WireError> {
         let Some(prefix) = self.pending.get(..4) else { return Ok(None) };
         let length = i32::from_be_bytes([prefix[0], prefix[1], prefix[2], prefix[3]]);

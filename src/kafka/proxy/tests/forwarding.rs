@@ -8,7 +8,7 @@ use kafka_protocol::messages::*;
 use super::samples::*;
 use super::{Body, Connection, Content, LISTENER, Leader, Produce, assert_violation, contains, decoded, partition, versions};
 
-/// Both frames come out as the buffers that went in.
+/// Asserts that both frames are forwarded without a copy.
 #[track_caller]
 fn assert_passes(connection: &mut Connection, request: &Bytes, response: &Bytes) {
     let (sent, received) = (connection.send(request).unwrap().unwrap(), connection.receive(Some(response.clone())).unwrap().unwrap());
@@ -174,7 +174,7 @@ fn an_unsupported_api_versions_request_gets_an_error_of_version_zero() {
     let frame = connection.receive(None).unwrap().unwrap();
     let response = decoded::<ApiVersionsRequest>(&frame, 0);
     assert_eq!((response.error_code, response.api_keys[0].max_version), (35, *versions::<ApiVersionsRequest>().end()));
-    // The same from an older broker.
+    // An older broker's identical response is forwarded.
     assert_passes(&mut connection, &request_frame(7, 4, &ApiVersionsRequest::request(4)), &frame);
 }
 

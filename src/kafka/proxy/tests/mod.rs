@@ -81,7 +81,7 @@ impl Connection {
         }
     }
 
-    /// The client has had the sample metadata, and the fault hits every request from now on.
+    /// A connection whose client has received the sample metadata. The fault hits every later request.
     fn with(fault: impl Into<Option<Fault>>) -> Self {
         let mut first = Self::new();
         first.sample::<kafka_protocol::messages::MetadataRequest>(12);
@@ -129,7 +129,7 @@ impl Connection {
         decoded::<R>(&self.exchange(version, &R::request(version), &R::response(version)), version)
     }
 
-    /// Of the last response.
+    /// The partitions of the last response.
     fn partitions(&self) -> &[PartitionReply] {
         let Content::Partitions(partitions) = &self.replies.last().unwrap().content else { panic!("{:?}", self.replies) };
         partitions

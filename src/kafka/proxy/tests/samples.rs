@@ -31,7 +31,7 @@ macro_rules! endpoint {
     };
 }
 
-/// `body` behind its length.
+/// `body` with a length prefix.
 pub(super) fn framed(body: &[u8]) -> Bytes {
     [&u32::try_from(body.len()).unwrap().to_be_bytes(), body].concat().into()
 }

@@ -1,94 +1,94 @@
-//! What a record has changed in an image: the state before and after.
+//! The effect of a metadata record on an image.
 
 use super::{Broker, ConfigResource, Partition};
 use crate::ids::{BrokerId, PartitionIndex, TopicId, TopicName};
 
-/// What a record has changed.
+/// The effect of one record, with the state before and after it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Change {
-    /// A broker has registered, for the first time or again.
+    /// A broker registered or re-registered.
     BrokerRegistered {
-        /// Its registration before, if it had one.
+        /// The previous registration, if any.
         before: Option<Broker>,
-        /// Its registration now.
+        /// The new registration.
         after: Broker,
     },
-    /// A broker is fenced, unfenced, or about to stop.
+    /// A broker was fenced or unfenced, or began a controlled shutdown.
     BrokerChanged {
-        /// Before.
+        /// The previous state.
         before: Broker,
-        /// Now.
+        /// The new state.
         after: Broker,
     },
-    /// A broker is no part of the cluster any more.
+    /// A broker was unregistered.
     BrokerUnregistered {
-        /// As it was.
+        /// Its last state.
         before: Broker,
     },
-    /// A topic was made; its partitions follow.
+    /// A topic was created. Its partitions follow.
     TopicMade {
         /// Its name.
         topic: TopicName,
         /// Its id.
         topic_id: TopicId,
     },
-    /// A topic was removed, with its partitions and its properties.
+    /// A topic was deleted, with its partitions and configuration.
     TopicRemoved {
         /// Its name.
         topic: TopicName,
         /// Its id.
         topic_id: TopicId,
     },
-    /// A partition was made (also: a topic grew).
+    /// A partition was created, in a new or an existing topic.
     PartitionMade {
-        /// Which.
+        /// The partition.
         key: PartitionKey,
-        /// As it is now.
+        /// Its initial state.
         after: Partition,
     },
     /// A partition's leader, replicas or ISR have changed.
     PartitionChanged(PartitionStep),
-    /// Eligible leader replicas were forgotten, of one topic or of all.
+    /// Eligible leader replicas were cleared for one topic or for all.
     ElrCleared {
         /// The partitions that had any.
         partitions: Vec<PartitionStep>,
     },
-    /// A property was set or removed.
+    /// A configuration property was set or removed.
     Config {
-        /// Of what.
+        /// The resource that it belongs to.
         resource: ConfigResource,
-        /// The property.
+        /// The property name.
         key: String,
-        /// Its value before, if it had one.
+        /// The previous value, if any.
         before: Option<String>,
-        /// Its value now; `None`: removed.
+        /// The new value, or `None` if it was removed.
         after: Option<String>,
     },
-    /// A feature has another level.
+    /// A feature level changed.
     FeatureLevel {
-        /// Which.
+        /// The feature name.
         feature: String,
-        /// Its level; 0: none.
+        /// The new level. 0 means disabled.
         level: i16,
     },
-    /// A controller has become the active one: the first record of its epoch.
+    /// A controller became active. This is the first record of its epoch.
     ControllerElected {
-        /// Which.
+        /// The new active controller.
         node: BrokerId,
     },
-    /// What was changed since a transaction began is taken back.
+    /// All changes since the start of the transaction were rolled back.
     TransactionAborted,
-    /// Nothing that an image holds.
+    /// The record does not affect the image.
     Nothing,
-    /// The record cannot be read, or does not fit to those before it. What it says is not in the image.
+    /// The record was not applied, because it cannot be decoded or is inconsistent with earlier records.
     Refused {
-        /// Why, in words.
+        /// The decoding or replay error.
         reason: String,
     },
 }
 
-/// A partition by its topic's name and id.
+/// Identifies a partition by topic name, topic ID and index.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct PartitionKey {
     /// Its topic.
@@ -102,10 +102,10 @@ pub struct PartitionKey {
 /// A partition before and after a change.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PartitionStep {
-    /// Which.
+    /// The partition.
     pub key: PartitionKey,
-    /// Before.
+    /// The previous state.
     pub before: Partition,
-    /// Now.
+    /// The new state.
     pub after: Partition,
 }

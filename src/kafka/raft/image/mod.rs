@@ -1,8 +1,7 @@
-//! The image: what the controller's log says in all, by replaying its records one after the other.
+//! The metadata image: the cluster state that results from replaying the metadata log.
 //!
-//! The rules are those of Kafka's own image (`MetadataDelta` and `PartitionRegistration.merge`, 4.3.0). A record that does not fit, such as a
-//! change of a partition that was never made, is refused and leaves the image as it was. Pure. Not here: which records are committed
-//! (`ledger`), where they come from (`tail`).
+//! The rules are Kafka's (`MetadataDelta` and `PartitionRegistration.merge`, 4.3.0). An inconsistent record, such as a change to an unknown
+//! partition, is rejected and leaves the image unchanged. `ledger` tracks which records are committed.
 
 mod change;
 mod partition;
@@ -19,16 +18,16 @@ pub use replay::ReplayError;
 
 use crate::ids::{BrokerId, PartitionIndex, TopicId, TopicName};
 
-/// The cluster as the controller's log has it.
+/// The cluster state according to the metadata log.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Image {
     topics: BTreeMap<TopicId, Topic>,
-    /// The topic of each name. Invariant: it and `topics` hold the same topics.
+    /// Topic IDs by name. Invariant: it holds the same topics as `topics`.
     ids: BTreeMap<TopicName, TopicId>,
     brokers: BTreeMap<BrokerId, Broker>,
     features: BTreeMap<String, i16>,
     configs: BTreeMap<ConfigResource, BTreeMap<String, String>>,
-    /// The image as it was before the transaction that is under way.
+    /// The image before the open transaction, if there is one.
     before_transaction: Option<Box<Self>>,
 }
 
@@ -44,46 +43,46 @@ pub struct Topic {
 /// A registered broker.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Broker {
-    /// Which.
+    /// The node ID.
     pub id: BrokerId,
-    /// Rises with each registration.
+    /// The broker epoch, which increases with each registration.
     pub epoch: i64,
-    /// Which life of its process.
+    /// Identifies one run of the broker process.
     pub incarnation: uuid::Uuid,
     /// A fenced broker leads nothing and is not shown to clients.
     pub is_fenced: bool,
-    /// It has asked to stop: its leaderships are being moved away.
+    /// It has requested a controlled shutdown, and its leaderships are being moved away.
     pub in_controlled_shutdown: bool,
     /// Its rack.
     pub rack: Option<String>,
 }
 
-/// What has properties.
+/// A resource that has a configuration.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ConfigResource {
-    /// Its kind.
+    /// The resource type.
     pub kind: ConfigKind,
-    /// Its name; of brokers, the empty name stands for all.
+    /// The resource name. An empty broker name means the default for all brokers.
     pub name: String,
 }
 
-/// Kinds of things that have properties.
+/// The type of a configuration resource.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum ConfigKind {
     /// A topic.
     Topic,
     /// A broker.
     Broker,
-    /// A subscription to clients' metrics.
+    /// A client metrics subscription.
     ClientMetrics,
-    /// A group of consumers.
+    /// A consumer group.
     Group,
-    /// Another, by Kafka's number.
+    /// Any other type, by its Kafka ID.
     Other(i8),
 }
 
 impl ConfigKind {
-    /// The kind with Kafka's number of it.
+    /// Converts Kafka's resource type ID.
     #[must_use]
     pub fn from_wire(number: i8) -> Self {
         match number {
@@ -115,7 +114,7 @@ impl Image {
         &self.topics
     }
 
-    /// A topic with its id, by its name.
+    /// Looks up a topic and its ID by name.
     #[must_use]
     pub fn topic(&self, name: &TopicName) -> Option<(TopicId, &Topic)> {
         let id = *self.ids.get(name)?;
@@ -134,7 +133,7 @@ impl Image {
         &self.features
     }
 
-    /// Properties that are set, by what they belong to.
+    /// The properties that are set, by resource.
     #[must_use]
     pub fn configs(&self) -> &BTreeMap<ConfigResource, BTreeMap<String, String>> {
         &self.configs

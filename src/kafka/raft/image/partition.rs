@@ -1,36 +1,35 @@
-//! A partition, and how a change merges into it.
+//! A partition's state, and how change records are merged into it.
 
 use super::replay::ReplayError;
 use crate::ids::{BrokerId, LeaderEpoch};
 use crate::kafka::raft::record::{PartitionChangeRecord, PartitionRecord};
 
-/// A partition as the controller's log has it.
+/// A partition according to the metadata log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Partition {
-    /// Its leader; `None`: it has none.
+    /// Its leader, if it has one.
     pub leader: Option<BrokerId>,
-    /// Rises by one whenever a record names a leader, be it the same or none.
+    /// Increases by one whenever a record sets the leader, even to the same broker or to none.
     pub leader_epoch: LeaderEpoch,
-    /// Rises by one at each change.
+    /// Increases by one with each change.
     pub partition_epoch: i32,
     /// Its replicas, preferred leader first.
     pub replicas: Vec<BrokerId>,
     /// Replicas that a reassignment adds.
     pub adding: Vec<BrokerId>,
-    /// Replicas that a reassignment takes away.
+    /// Replicas that a reassignment removes.
     pub removing: Vec<BrokerId>,
     /// In-sync replicas.
     pub isr: Vec<BrokerId>,
-    /// Eligible leader replicas (KIP-966): not in sync, but with all that is committed.
+    /// Eligible leader replicas (KIP-966): not in the ISR, but known to have all committed records.
     pub elr: Vec<BrokerId>,
-    /// Those that were eligible or in sync last, where there are none now.
+    /// The last replicas that were eligible or in sync, if none are now.
     pub last_known_elr: Vec<BrokerId>,
-    /// Its leader was elected although it may lack committed records, and has not recovered from that yet.
+    /// The leader was elected uncleanly and has not recovered yet.
     pub is_recovering: bool,
 }
 
 impl Partition {
-    /// A partition as it is made.
     pub(super) fn made(record: &PartitionRecord) -> Result<Self, ReplayError> {
         Ok(Self {
             leader: known(record.leader),
@@ -46,7 +45,7 @@ impl Partition {
         })
     }
 
-    /// The partition after a change; Java: `PartitionRegistration.merge`.
+    /// Applies a change, like Java's `PartitionRegistration.merge`.
     pub(super) fn merged(&self, record: &PartitionChangeRecord) -> Result<Self, ReplayError> {
         let or = |new: &Option<Vec<BrokerId>>, old: &Vec<BrokerId>| new.as_ref().unwrap_or(old).clone();
         let (leader, leader_epoch) = match record.leader {
@@ -68,7 +67,7 @@ impl Partition {
     }
 }
 
-/// The wire says -1 for nobody.
+/// The protocol encodes "no leader" as -1.
 fn known(leader: BrokerId) -> Option<BrokerId> {
     (leader.0 >= 0).then_some(leader)
 }

@@ -1,20 +1,20 @@
-//! Replay: one record at a time into the image.
+//! Applies metadata records to an image.
 
 use super::{Broker, Change, ConfigKind, ConfigResource, Image, Partition, PartitionKey, PartitionStep, Topic};
 use crate::ids::{BrokerId, PartitionIndex, TopicId, TopicName};
 use crate::kafka::raft::record::{BrokerChange, BrokerRegistration, MetadataRecord, PartitionChangeRecord, PartitionRecord};
 
-/// Why a record does not fit into an image.
+/// Why a record cannot be applied to an image.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum ReplayError {
-    /// It is about a topic that the image does not hold.
+    /// The record refers to an unknown topic.
     #[error("there is no topic {topic}")]
     NoTopic {
         /// Its id or its name.
         topic: String,
     },
-    /// It is about a partition that the image does not hold.
+    /// The record refers to an unknown partition.
     #[error("the topic {topic} has no partition {partition}")]
     NoPartition {
         /// The topic.
@@ -22,43 +22,43 @@ pub enum ReplayError {
         /// The partition.
         partition: PartitionIndex,
     },
-    /// It is about a broker that the image does not hold.
+    /// The record refers to an unregistered broker.
     #[error("broker {broker} is not registered")]
     NoBroker {
-        /// Which.
+        /// The broker's ID.
         broker: BrokerId,
     },
-    /// It is about another registration of a broker.
+    /// The record refers to a different registration of the broker.
     #[error("broker {broker} is registered with epoch {registered}, but the record has epoch {told}")]
     BrokerEpoch {
-        /// Which.
+        /// The broker's ID.
         broker: BrokerId,
         /// Its epoch in the image.
         registered: i64,
         /// Its epoch in the record.
         told: i64,
     },
-    /// A field holds a value that means nothing.
+    /// A field has an invalid value.
     #[error("invalid value {value} for {field}")]
     Value {
-        /// Which field.
+        /// The field's name.
         field: &'static str,
-        /// What it holds.
+        /// The invalid value.
         value: i8,
     },
-    /// A transaction ends that has not begun, or begins within another.
+    /// A transaction marker is unmatched or nested.
     #[error("unmatched or nested transaction marker")]
     Transaction,
 }
 
-/// A feature that the quorum keeps to itself, whatever the log says of it.
+/// The Raft layer manages this feature, so its records in the log are ignored.
 const KRAFT_VERSION: &str = "kraft.version";
 
 impl Image {
-    /// Takes in a record. What it has changed.
+    /// Applies a record and returns its effect.
     ///
     /// # Errors
-    /// The record does not fit; the image is as it was.
+    /// The record is inconsistent with the image, which stays unchanged.
     pub fn replay(&mut self, record: &MetadataRecord) -> Result<Change, ReplayError> {
         match record {
             MetadataRecord::RegisterBroker(record) => Ok(self.register(record)),
@@ -95,7 +95,7 @@ impl Image {
         Change::BrokerRegistered { before: self.brokers.insert(after.id, after.clone()), after }
     }
 
-    /// Whatever the epoch is, as in Kafka.
+    /// Ignores the broker epoch, as Kafka does.
     fn unregister(&mut self, broker: BrokerId) -> Result<Change, ReplayError> {
         let before = self.brokers.remove(&broker).ok_or(ReplayError::NoBroker { broker })?;
         Ok(Change::BrokerUnregistered { before })
@@ -127,7 +127,7 @@ impl Image {
         Ok(Change::BrokerChanged { before, after })
     }
 
-    /// A topic of the same name is replaced, as in Kafka, where its removal comes first.
+    /// Replaces any topic of the same name. In Kafka's log, that topic's removal comes first.
     fn make_topic(&mut self, name: &TopicName, id: TopicId) -> Change {
         if let Some(replaced) = self.ids.insert(name.clone(), id) {
             self.topics.remove(&replaced);
@@ -217,7 +217,7 @@ impl Image {
     }
 }
 
-/// Changes a partition of a topic.
+/// Applies a change record to a partition of `topic`.
 fn step(topic: &mut Topic, record: &PartitionChangeRecord) -> Result<PartitionStep, ReplayError> {
     let PartitionChangeRecord { partition, topic: topic_id, .. } = *record;
     let no_partition = || ReplayError::NoPartition { topic: topic.name.clone(), partition };

@@ -1,4 +1,4 @@
-//! Replay by Kafka's rules, and that a record that does not fit leaves the image as it was.
+//! Tests that replay follows Kafka's rules and that rejected records leave the image unchanged.
 
 use proptest::prelude::*;
 
@@ -36,8 +36,8 @@ fn first_partition(image: &Image) -> Partition {
     image.topic(&"orders".into()).unwrap().1.partitions[&PartitionIndex(0)].clone()
 }
 
-/// Each row is a change and what it makes of leader, leader epoch, ISR and the rest, on a partition in leader epoch 4 and partition epoch 9 whose
-/// ISR is 1 and 2, and whose ELR is 3.
+/// Each row is a change record and the expected result. The partition starts with leader epoch 4, partition epoch 9, ISR [1, 2] and ELR
+/// [3].
 #[test]
 fn a_change_merges_as_kafka_merges_it() {
     let made = PartitionChangeRecord::of(topic_id(ORDERS), PartitionIndex(0));
@@ -56,7 +56,7 @@ fn a_change_merges_as_kafka_merges_it() {
         (made.clone(), with(Some(1), 4, |_| {})),
         (PartitionChangeRecord { isr: Some(brokers([1])), ..made.clone() }, with(Some(1), 4, |after| after.isr = brokers([1]))),
         (PartitionChangeRecord { leader: Some(BrokerId(2)), ..made.clone() }, with(Some(2), 5, |_| {})),
-        // The same leader anew: an epoch of its own.
+        // Re-electing the same leader starts a new epoch.
         (PartitionChangeRecord { leader: Some(BrokerId(1)), ..made.clone() }, with(Some(1), 5, |_| {})),
         (
             PartitionChangeRecord { leader: Some(BrokerId(-1)), isr: Some(vec![]), ..made.clone() },
@@ -225,7 +225,7 @@ fn what_does_not_fit_is_refused_and_changes_nothing() {
     }
 }
 
-/// Records of few topics, partitions and brokers, so that most of them fit.
+/// Uses few topics, partitions and brokers, so that most records can be applied.
 fn any_record() -> impl Strategy<Value = MetadataRecord> {
     let topic_number = || 0_u128..3;
     prop_oneof![

@@ -1,4 +1,4 @@
-//! What the machine makes of the answers of the controller that it follows: records, commits, divergences, pieces of a snapshot.
+//! Handles the active controller's responses: records, commits, divergence and snapshot chunks.
 
 use bytes::Bytes;
 
@@ -11,11 +11,11 @@ use crate::kafka::raft::ledger::{Ledger, LogPoint};
 use crate::kafka::raft::snapshot::SnapshotReader;
 use crate::kafka::wire::log::next_batch;
 
-/// Most records that may wait to be committed. An active controller that has lost its voters stops long before.
+/// The limit on uncommitted records. An active controller that has lost its quorum resigns long before reaching it.
 const PENDING_MAX: usize = 200_000;
 
 impl Machine {
-    /// An answer to Fetch.
+    /// Handles a Fetch response.
     pub(in crate::kafka::raft) fn fetched(&mut self, now: Moment, answer: FetchAnswer, observer: &dyn TailObserver) {
         let Stage::Fetching(leader) = self.stage else { return };
         if let Some(code) = answer.error {
@@ -50,7 +50,7 @@ impl Machine {
         }
         let (is_told, mut is_aborted) = (self.image_due.is_none(), false);
         let mut tell = |record: &TailRecord| {
-            // What cannot be taken in is missing in the image that follows, so it is told before that too.
+            // A rejected record is missing from the image that follows, so it is reported even before that image.
             if is_told || matches!(record.change, Change::Refused { .. }) {
                 observer.event(now, &TailEvent::Record(record));
                 is_aborted |= record.change == Change::TransactionAborted;
@@ -68,7 +68,7 @@ impl Machine {
         Ok(())
     }
 
-    /// A controller that has just been elected may know of less that is committed than the one before: what is known stays.
+    /// A newly elected controller may report a lower high watermark than its predecessor. The higher one is kept.
     fn commit(&mut self, now: Moment, leader: Leader, high_watermark: i64, observer: &dyn TailObserver) {
         let is_news = self.ledger.commit(high_watermark);
         if self.image_due.is_none() && is_news {
@@ -80,7 +80,7 @@ impl Machine {
         }
     }
 
-    /// Tells what is committed as a whole, and what is not record by record.
+    /// Reports the committed image, and then each uncommitted record.
     fn tell_image(&mut self, now: Moment, leader: Leader, observer: &dyn TailObserver) {
         let Some(why) = self.image_due.take() else { return };
         let (image, offset) = (self.ledger.committed(), self.ledger.committed_to() - 1);
@@ -88,7 +88,7 @@ impl Machine {
         self.ledger.tell_pending(|record| observer.event(now, &TailEvent::Record(record)));
     }
 
-    /// The controller's log differs from ours from some point on.
+    /// Handles a divergence between the controller's log and ours.
     fn diverged(&mut self, now: Moment, leader: Leader, diverging: LogPoint, observer: &dyn TailObserver) {
         let to_offset = self.ledger.divergence(diverging.epoch, diverging.offset);
         let end = self.ledger.end().offset;
@@ -113,7 +113,7 @@ impl Machine {
         }
     }
 
-    /// Tells the image anew, after something that was told has been taken back.
+    /// Reports the latest image after reported records were withdrawn.
     fn tell_latest(&self, now: Moment, leader: Leader, observer: &dyn TailObserver) {
         let (image, offset) = (self.ledger.latest(), self.ledger.end().offset - 1);
         observer.event(now, &TailEvent::Image { image, offset, controller: leader.node, why: ImageReason::Truncated });
@@ -125,7 +125,7 @@ impl Machine {
         self.uncommitted_since = None;
     }
 
-    /// A piece of a snapshot.
+    /// Handles a FetchSnapshot response.
     pub(in crate::kafka::raft) fn snapshot_fetched(&mut self, now: Moment, answer: &SnapshotAnswer, observer: &dyn TailObserver) {
         let Stage::Loading(leader, snapshot) = &mut self.stage else { return };
         let leader = *leader;
@@ -148,7 +148,7 @@ impl Machine {
         }
     }
 
-    /// A snapshot does not say which of the records that were told uncommitted are in it.
+    /// Withdraws the reported uncommitted records, because a snapshot does not show which of them it contains.
     fn take_back_pending(&self, now: Moment, observer: &dyn TailObserver) {
         let records = self.ledger.pending() as u64;
         if self.image_due.is_none() && records > 0 {

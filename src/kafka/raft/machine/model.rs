@@ -1,5 +1,5 @@
-//! The machine beside a model of a quorum: whatever is written, committed, elected and cut, and in whatever order it is fetched, what was told is
-//! the log in the end.
+//! A property test against a model quorum: after any sequence of writes, commits, elections, truncations and fetches, the reported events
+//! reproduce the log.
 
 use bytes::{Bytes, BytesMut};
 use proptest::prelude::*;
@@ -13,13 +13,13 @@ use crate::kafka::raft::ledger::LogPoint;
 use crate::kafka::raft::record::{ControlRecord, MetadataRecord};
 use crate::kafka::raft::sample::{batch, control_batch, topic};
 
-/// The active controller's log; a record that is `None` is the election of its epoch.
+/// The active controller's log. A `None` record is the leader change that starts an epoch.
 #[derive(Debug, Default)]
 struct Quorum {
     log: Vec<(i32, Option<MetadataRecord>)>,
     epoch: i32,
     high_watermark: usize,
-    /// The log before this offset is gone into a snapshot.
+    /// The log start offset. Earlier records are in a snapshot.
     start: usize,
 }
 
@@ -27,11 +27,11 @@ struct Quorum {
 enum Step {
     Write(u8),
     Commit(prop::sample::Index),
-    /// Another controller takes over, with this much of what is not committed.
+    /// Another controller takes over and keeps this much of the uncommitted log.
     Elect(prop::sample::Index),
-    /// The beginning goes into a snapshot.
+    /// A snapshot replaces the start of the log.
     Snapshot(prop::sample::Index),
-    /// The tail does what it wants next.
+    /// The tail performs its next action.
     Fetch,
     /// The connection breaks.
     Lose,
@@ -50,14 +50,14 @@ impl Quorum {
         }
     }
 
-    /// Another controller takes over, whose log has this length.
+    /// Elects another controller, whose log has `kept` records.
     fn elect(&mut self, kept: usize) {
         self.log.truncate(kept);
         self.epoch += 1;
         self.log.push((self.epoch, None));
     }
 
-    /// Where the greatest epoch ends that is not above `epoch`. Java: `endOffsetForEpoch`.
+    /// The end of the largest epoch that is at most `epoch`, like Java's `endOffsetForEpoch`.
     fn end_of(&self, epoch: i32) -> LogPoint {
         let end = self.log.iter().position(|(of, _)| *of > epoch).unwrap_or(self.log.len());
         LogPoint { offset: end as i64, epoch: if end == 0 { 0 } else { self.log[end - 1].0 } }
@@ -67,7 +67,7 @@ impl Quorum {
         if offset == 0 { 0 } else { self.log[offset - 1].0 }
     }
 
-    /// Java: `validateOffsetAndEpoch`, and what `KafkaRaftClient` makes of it.
+    /// Follows Java's `validateOffsetAndEpoch` and its use in `KafkaRaftClient`.
     fn answer(&self, ask: &FetchAsk) -> FetchAnswer {
         let high_watermark = Some(self.high_watermark as i64);
         let from = ask.from;
@@ -114,7 +114,7 @@ fn batch_of(offset: usize, epoch: i32, record: Option<&MetadataRecord>) -> Bytes
     }
 }
 
-/// Does what the machine asks for; the node of an epoch has the epoch's number, and one address.
+/// Performs the machine's next action. The leader's node ID equals its epoch, and there is only one address.
 fn serve(quorum: &Quorum, machine: &mut Machine, clock: &Clock, told: &Told) {
     let now = clock.now();
     match machine.next(now) {

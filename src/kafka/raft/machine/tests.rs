@@ -1,4 +1,4 @@
-//! The machine's way through elections, losses and divergences, and beside a model of a quorum.
+//! Tests the state machine through elections, leader loss and log divergence.
 
 use bytes::Bytes;
 
@@ -11,7 +11,7 @@ use crate::kafka::raft::record::{ControlRecord, MetadataRecord};
 use crate::kafka::raft::sample::{batch, control_batch, leads, topic};
 use crate::kafka::wire::error::ErrorCode;
 
-/// A machine with a clock and what it told.
+/// A machine with its clock and recorded events.
 struct Lab {
     clock: Clock,
     machine: Machine,
@@ -40,7 +40,7 @@ impl Lab {
         self.machine.fetched(self.clock.now(), answer, &self.told);
     }
 
-    /// An answer with these bytes and this high watermark.
+    /// Delivers a Fetch response with these records and this high watermark.
     fn sends(&mut self, records: Bytes, high_watermark: i64) {
         self.answers(FetchAnswer { records, high_watermark: Some(high_watermark).filter(|offset| *offset >= 0), ..FetchAnswer::default() });
     }
@@ -49,7 +49,7 @@ impl Lab {
         self.machine.next(self.clock.now())
     }
 
-    /// What is fetched next: address, offset, epoch of the record before.
+    /// The next Fetch as (address, offset, last fetched epoch).
     fn fetches(&self) -> (usize, i64, i32) {
         match self.next() {
             Ask::Fetch(address, ask) => (address, ask.from.offset, ask.from.epoch),
@@ -107,7 +107,7 @@ fn history_is_told_record_by_record() {
     assert_eq!(lab.lines(), [&expected[..], &["committed 1 (first answer)"]].concat());
 }
 
-/// The image lacks what they say, and says so to nobody.
+/// Otherwise their absence from the image would go unnoticed.
 #[test]
 fn records_that_do_not_fit_are_told_before_the_image_too() {
     let mut lab = Lab::following();
@@ -181,7 +181,7 @@ fn after_a_failover_what_the_new_controller_lacks_is_taken_back() {
     assert_eq!(lab.next(), Ask::Look, "an old epoch does not count");
     lab.says(1, 2, 3);
     assert_eq!(lab.fetches(), (1, 4, 1));
-    // It has node 1's epoch only up to offset 3, and then its own.
+    // Node 2 has epoch 1 only up to offset 3, followed by its own epoch.
     lab.answers(FetchAnswer { diverging: Some(LogPoint { offset: 3, epoch: 1 }), ..FetchAnswer::default() });
     assert_eq!(lab.fetches(), (1, 3, 1));
     lab.sends(elected(3, 3, 2), -1);
@@ -294,7 +294,7 @@ fn records_that_stay_uncommitted_make_it_look_around_once_a_second() {
     lab.says(2, 3, 2);
     assert!(!lab.machine.still_fetches(0, 1));
     assert_eq!((lab.fetches(), lab.lines()), ((2, 2, 1), vec!["follows 3 in epoch 2".to_owned()]));
-    // What is committed lets the rest wait its second anew.
+    // A commit restarts the one-second wait for the remaining records.
     lab.passes(900);
     lab.sends(topics(2, 2, &["b"]), 2);
     lab.passes(900);

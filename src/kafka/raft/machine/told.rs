@@ -1,4 +1,4 @@
-//! For tests: an observer that keeps what it is told as lines, and the log that follows from it.
+//! A test observer that records events as text lines and rebuilds the log from them.
 
 use std::collections::BTreeMap;
 use std::sync::Mutex;
@@ -7,7 +7,6 @@ use crate::clock::Moment;
 use crate::kafka::raft::image::{Change, Image};
 use crate::kafka::raft::{ImageReason, LogEntry, TailEvent, TailObserver, TailRecord};
 
-/// What was told.
 #[derive(Debug, Default)]
 pub(crate) struct Told(Mutex<State>);
 
@@ -16,7 +15,7 @@ struct State {
     lines: Vec<String>,
     records: BTreeMap<i64, TailRecord>,
     image: Image,
-    /// Offset of the record that must follow; `None`: no image was told yet.
+    /// The next expected offset, or `None` before an image.
     next: Option<i64>,
     committed: i64,
 }
@@ -54,7 +53,7 @@ fn words(record: &TailRecord) -> String {
 }
 
 impl State {
-    /// Invariants of any tail: no gaps, images that are made of the records, commits that only rise.
+    /// Applies an event and checks the tail's invariants: no gaps, images that match the records, and a rising high watermark.
     fn take_in(&mut self, event: &TailEvent<'_>) {
         match event {
             TailEvent::Image { image, offset, why, .. } => {
@@ -66,7 +65,7 @@ impl State {
                 }
                 (self.image, self.next) = (Image::clone(image), Some(offset + 1));
             }
-            // Before an image, only these are told.
+            // Only rejected records may precede an image.
             TailEvent::Record(record) if self.next.is_none() && matches!(record.change, Change::Refused { .. }) => {}
             TailEvent::Record(record) => {
                 assert_eq!(Some(record.offset), self.next, "records are told without gaps, after an image");
@@ -91,22 +90,22 @@ impl State {
 }
 
 impl Told {
-    /// The lines since this was last asked.
+    /// Takes the lines recorded since the last call.
     pub(crate) fn lines(&self) -> Vec<String> {
         std::mem::take(&mut self.0.lock().unwrap().lines)
     }
 
-    /// The records that were told and not taken back.
+    /// The reported records that were not truncated.
     pub(crate) fn records(&self) -> Vec<TailRecord> {
         self.0.lock().unwrap().records.values().cloned().collect()
     }
 
-    /// The image that was told, with the records since.
+    /// The last reported image, with later records applied.
     pub(crate) fn image(&self) -> Image {
         self.0.lock().unwrap().image.clone()
     }
 
-    /// Up to where the log was told to be committed.
+    /// The reported high watermark.
     pub(crate) fn committed(&self) -> i64 {
         self.0.lock().unwrap().committed
     }

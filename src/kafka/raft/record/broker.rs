@@ -1,33 +1,33 @@
-//! Records of nodes: brokers as they register and change, controllers as they register.
+//! Broker and controller registration records.
 
 use super::fields::Fields;
 use super::{DirectoryId, RecordError};
 use crate::ids::BrokerId;
 
-/// A broker's registration (kind 0, versions 0 to 4).
+/// A broker registration (type 0, versions 0 to 4).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BrokerRegistration {
-    /// Which broker.
+    /// The broker's ID.
     pub broker: BrokerId,
-    /// It is a ZooKeeper broker on its way (version 2 and later).
+    /// It is a ZooKeeper broker that is migrating to KRaft (version 2 and later).
     pub is_migrating: bool,
-    /// Which life of its process.
+    /// Identifies one run of the broker process.
     pub incarnation: uuid::Uuid,
-    /// Its epoch: the offset that the record was meant for.
+    /// The broker epoch: the offset at which the record was expected to be written.
     pub broker_epoch: i64,
-    /// Where it listens.
+    /// Its listeners.
     pub endpoints: Vec<Endpoint>,
-    /// What it supports.
+    /// The feature levels that it supports.
     pub features: Vec<FeatureRange>,
     /// Its rack.
     pub rack: Option<String>,
     /// Whether it is fenced.
     pub is_fenced: bool,
-    /// Whether it is about to stop (version 1 and later).
+    /// Whether it is in controlled shutdown (version 1 and later).
     pub in_controlled_shutdown: bool,
     /// Its log directories (version 3 and later).
     pub directories: Vec<DirectoryId>,
-    /// Those that get no new partitions (version 4 and later); `None`: it has not said so yet.
+    /// The directories that get no new partitions (version 4 and later), or `None` if not reported yet.
     pub cordoned: Option<Vec<DirectoryId>>,
 }
 
@@ -40,24 +40,24 @@ pub struct Endpoint {
     pub host: String,
     /// Its port.
     pub port: u16,
-    /// Its security protocol, as Kafka numbers them.
+    /// Kafka's numeric ID of the security protocol.
     pub security_protocol: i16,
 }
 
-/// A feature in a registration.
+/// The supported range of a feature.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FeatureRange {
-    /// The feature.
+    /// The feature name.
     pub name: String,
-    /// Lowest level that is supported.
+    /// The lowest supported level.
     pub min: i16,
-    /// Highest.
+    /// The highest supported level.
     pub max: i16,
 }
 
-/// Least bytes of an endpoint: two empty strings, port, protocol, tags.
+/// The minimum size of an endpoint: two empty strings, port, protocol and tags.
 const ENDPOINT_BYTES_MIN: usize = 7;
-/// Least bytes of a feature: an empty string, two levels, tags.
+/// The minimum size of a feature: an empty string, two levels and tags.
 const FEATURE_BYTES_MIN: usize = 6;
 
 impl BrokerRegistration {
@@ -101,25 +101,25 @@ fn feature(fields: &mut Fields<'_>) -> Result<FeatureRange, RecordError> {
     Ok(feature)
 }
 
-/// A change of a broker's registration (kind 17, versions 0 to 3).
+/// A change to a broker registration (type 17, versions 0 to 3).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BrokerChange {
-    /// Which broker.
+    /// The broker's ID.
     pub broker: BrokerId,
     /// Its registration's epoch.
     pub broker_epoch: i64,
-    /// 1: fenced from now on, -1: unfenced, 0: as before.
+    /// 1 fences the broker, -1 unfences it, and 0 means unchanged.
     pub fenced: i8,
-    /// 1: about to stop, 0: as before (version 1 and later).
+    /// 1 starts a controlled shutdown, and 0 means unchanged (version 1 and later).
     pub in_controlled_shutdown: i8,
-    /// Its log directories; empty: as before (version 2 and later).
+    /// Its log directories, or empty if unchanged (version 2 and later).
     pub directories: Vec<DirectoryId>,
-    /// Those that get no new partitions; `None`: as before (version 3 and later).
+    /// The directories that get no new partitions, or `None` if unchanged (version 3 and later).
     pub cordoned: Option<Vec<DirectoryId>>,
 }
 
 impl BrokerChange {
-    /// A change of nothing.
+    /// A record that changes nothing.
     #[must_use]
     pub fn of(broker: BrokerId, broker_epoch: i64) -> Self {
         Self { broker, broker_epoch, fenced: 0, in_controlled_shutdown: 0, directories: Vec::new(), cordoned: None }
@@ -141,18 +141,18 @@ impl BrokerChange {
     }
 }
 
-/// A controller's registration (kind 27, version 0).
+/// A controller registration (type 27, version 0).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ControllerRegistration {
-    /// Which node.
+    /// The controller's node ID.
     pub controller: BrokerId,
-    /// Which life of its process.
+    /// Identifies one run of the controller process.
     pub incarnation: uuid::Uuid,
-    /// It is ready to take over from ZooKeeper.
+    /// It is ready for a migration from ZooKeeper.
     pub zk_migration_ready: bool,
-    /// Where it listens.
+    /// Its listeners.
     pub endpoints: Vec<Endpoint>,
-    /// What it supports.
+    /// The feature levels that it supports.
     pub features: Vec<FeatureRange>,
 }
 

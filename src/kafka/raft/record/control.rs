@@ -1,4 +1,4 @@
-//! Control records: what the quorum writes of itself between the controller's records, in batches that are marked as such.
+//! Control records, which the Raft layer writes in control batches between the metadata records.
 
 use super::RecordError;
 use super::fields::Fields;
@@ -10,35 +10,35 @@ use crate::ids::BrokerId;
 pub enum ControlRecord {
     /// A node has become the active controller: the first record of its epoch (type 2).
     LeaderChange {
-        /// Which.
+        /// The new active controller.
         leader: BrokerId,
     },
     /// Begins a snapshot (type 3).
     SnapshotHeader {
-        /// When the last record that is in the snapshot was appended.
+        /// The append time of the last record in the snapshot.
         last_contained_timestamp_ms: i64,
     },
     /// Ends a snapshot (type 4).
     SnapshotFooter,
-    /// The quorum's own feature level (type 5).
+    /// The `kraft.version` feature level (type 5).
     KRaftVersion {
-        /// The level.
+        /// The new feature level.
         level: i16,
     },
-    /// Who votes (type 6).
+    /// The set of voters (type 6).
     Voters,
-    /// Of another type.
+    /// Any other type.
     Other {
-        /// Which.
+        /// Kafka's control record type ID.
         kind: i16,
     },
 }
 
 impl ControlRecord {
-    /// Decodes a control record from its key (a version and the type) and its value. What is not needed of the value is not read.
+    /// Decodes a control record from its key (version and type) and its value. Unused fields are not read.
     ///
     /// # Errors
-    /// What is wrong with it.
+    /// The key or value is truncated.
     pub fn decode(key: &[u8], value: &[u8]) -> Result<Self, RecordError> {
         let mut key = Fields::new(key);
         let _version = key.i16()?;

@@ -1,6 +1,5 @@
-//! The fields of a record's body, read off its bytes one by one: Kafka's flexible encoding (KIP-482), which all metadata records use.
-//!
-//! A count or length is believed only as far as bytes are there for it. Not here: which fields a record has (its own file), frames.
+//! Reads fields in Kafka's flexible encoding (KIP-482), which all metadata records use. Counts and lengths are checked against the
+//! remaining bytes.
 
 use uuid::Uuid;
 
@@ -8,7 +7,7 @@ use super::RecordError;
 use crate::ids::BrokerId;
 use crate::kafka::wire::shape::varint;
 
-/// What is left of a record's body.
+/// The unread part of a record's body.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Fields<'a> {
     rest: &'a [u8],
@@ -109,8 +108,8 @@ impl<'a> Fields<'a> {
         self.array_or_null(16, Self::uuid)
     }
 
-    /// The tagged fields at the end of a structure. `read` is given each with its bytes, and says whether it knows the tag: others are
-    /// skipped by their length. A known field must use up its bytes.
+    /// Reads the tagged fields at the end of a structure. `read` gets each field and returns whether it knows the tag. Unknown fields are
+    /// skipped, and known ones must be consumed completely.
     pub(super) fn tagged(&mut self, mut read: impl FnMut(u32, &mut Self) -> Result<bool, RecordError>) -> Result<(), RecordError> {
         for _ in 0..self.varint()? {
             let tag = self.varint()?;
@@ -123,12 +122,12 @@ impl<'a> Fields<'a> {
         Ok(())
     }
 
-    /// Tagged fields of a structure that has none that matter.
+    /// Skips all tagged fields.
     pub(super) fn no_tagged(&mut self) -> Result<(), RecordError> {
         self.tagged(|_, _| Ok(false))
     }
 
-    /// A compact length; `None`: null.
+    /// A compact length, or `None` for null.
     fn length(&mut self) -> Result<Option<usize>, RecordError> {
         Ok((self.varint()? as usize).checked_sub(1))
     }

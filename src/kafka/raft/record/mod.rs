@@ -1,8 +1,7 @@
-//! Records of the controller's log (`__cluster_metadata`), decoded by hand from Kafka's definitions of them (4.4.0).
+//! Decodes records of the metadata log (`__cluster_metadata`), following Kafka's definitions (4.4.0).
 //!
-//! A record's value is a frame version, the kind, the kind's version (three varints), and the body. Kinds that an image needs are decoded
-//! in all their versions; another is passed over by its length. A version that is newer than what is known is refused, for its plain fields
-//! cannot be told apart. Not here: batches (`wire::log`), what a record changes (`image`).
+//! A value consists of three varints (frame version, record type, record version) and the body. Types that the image needs are decoded in
+//! all versions, and others are skipped. A version newer than the known ones is rejected, because its untagged fields cannot be parsed.
 
 mod broker;
 mod control;
@@ -20,141 +19,141 @@ pub use topic::{PartitionChangeRecord, PartitionRecord};
 use self::fields::Fields;
 use crate::ids::{BrokerId, TopicId, TopicName};
 
-/// The only frame version there is; 0 was that of a preview.
+/// The only released frame version. Version 0 was used by a preview.
 const FRAME_VERSION: u32 = 1;
 
 /// Why a record cannot be read.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum RecordError {
-    /// More bytes are announced than there are.
+    /// The record is truncated.
     #[error("expected {needed} bytes, but only {left} remain")]
     Short {
-        /// Announced.
+        /// The number of bytes expected.
         needed: usize,
-        /// Left.
+        /// The number of bytes remaining.
         left: usize,
     },
-    /// A varint that does not end, or is too large for what it counts.
+    /// A varint is unterminated or out of range.
     #[error("a number is too large")]
     Number,
     /// A string that is not UTF-8.
     #[error("a string is not UTF-8")]
     Text,
-    /// Null where there must be a value.
+    /// A non-nullable field is null.
     #[error("a field that must not be null is null")]
     Null,
-    /// Bytes behind the last field.
+    /// Bytes follow the last field.
     #[error("{bytes} trailing bytes")]
     Surplus {
-        /// How many.
+        /// The number of trailing bytes.
         bytes: usize,
     },
-    /// Another frame than that of all Kafka releases.
+    /// The frame version is unsupported.
     #[error("unsupported frame version {version}, expected {FRAME_VERSION}")]
     Frame {
         /// The frame's version.
         version: u32,
     },
-    /// A kind that is known, in a version that is not.
+    /// A known record type has an unknown version.
     #[error("unsupported version {version} of record type {api_key}; the latest supported version is {newest}")]
     Version {
-        /// The kind.
+        /// The record type.
         api_key: i16,
         /// Its version.
         version: i16,
-        /// What is known.
+        /// The latest supported version.
         newest: i16,
     },
 }
 
-/// What a record of the controller's log says, as it stands there: without what it changes.
+/// A decoded record of the metadata log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum MetadataRecord {
-    /// A broker has registered (kind 0).
+    /// A broker registered (type 0).
     RegisterBroker(BrokerRegistration),
-    /// A broker is removed from the cluster (1).
+    /// A broker was unregistered (type 1).
     UnregisterBroker {
-        /// Which.
+        /// The broker's ID.
         broker: BrokerId,
         /// Its registration's epoch.
         broker_epoch: i64,
     },
-    /// A topic is made (2).
+    /// A topic was created (type 2).
     Topic {
         /// Its name.
         name: TopicName,
         /// Its id.
         id: TopicId,
     },
-    /// A partition is made (3).
+    /// A partition was created (type 3).
     Partition(PartitionRecord),
-    /// A property is set or removed (4).
+    /// A configuration property was set or removed (type 4).
     Config {
-        /// Of which kind of thing, as Kafka numbers them.
+        /// Kafka's resource type ID.
         resource_type: i8,
-        /// Which thing.
+        /// The name of the topic, broker or other resource.
         resource_name: String,
-        /// The property.
+        /// The property name.
         name: String,
-        /// Its value; `None`: removed.
+        /// The new value, or `None` if it was removed.
         value: Option<String>,
     },
-    /// A partition changes (5).
+    /// A partition changed (type 5).
     PartitionChange(PartitionChangeRecord),
-    /// A broker is fenced (7); no release since 3.3 writes it.
+    /// A broker was fenced (type 7). Not written since Kafka 3.3.
     FenceBroker {
-        /// Which.
+        /// The broker's ID.
         broker: BrokerId,
         /// Its registration's epoch.
         broker_epoch: i64,
     },
-    /// A broker is unfenced (8); no release since 3.3 writes it.
+    /// A broker was unfenced (type 8). Not written since Kafka 3.3.
     UnfenceBroker {
-        /// Which.
+        /// The broker's ID.
         broker: BrokerId,
         /// Its registration's epoch.
         broker_epoch: i64,
     },
-    /// A topic is removed, with its partitions (9).
+    /// A topic was deleted, with its partitions (type 9).
     RemoveTopic {
-        /// Which.
+        /// The topic's ID.
         id: TopicId,
     },
-    /// A feature's level is set (12).
+    /// A feature level was set (type 12).
     FeatureLevel {
-        /// Which.
+        /// The feature name.
         name: String,
-        /// Its level; 0: none.
+        /// The new level. 0 means disabled.
         level: i16,
     },
-    /// A broker's registration changes (17).
+    /// A broker's registration changed (type 17).
     BrokerRegistrationChange(BrokerChange),
-    /// Says that the active controller lives (20).
+    /// Shows that the active controller is alive (type 20).
     NoOp,
-    /// What follows is to be taken as a whole or not at all (23).
+    /// Starts a metadata transaction, whose records apply atomically (type 23).
     BeginTransaction {
-        /// What for, if it says so.
+        /// An optional description.
         name: Option<String>,
     },
-    /// What was begun holds (24).
+    /// Commits the transaction (type 24).
     EndTransaction,
-    /// What was begun does not hold (25).
+    /// Aborts the transaction (type 25).
     AbortTransaction {
-        /// Why, if it says so.
+        /// An optional explanation.
         reason: Option<String>,
     },
-    /// A controller has registered (27).
+    /// A controller registered (type 27).
     RegisterController(ControllerRegistration),
-    /// Eligible leader replicas are forgotten (28).
+    /// Eligible leader replicas were cleared (type 28).
     ClearElr {
-        /// Of which topic; empty: of all.
+        /// The topic name, or empty for all topics.
         topic: String,
     },
-    /// Of another kind.
+    /// Any other record type.
     Other {
-        /// Which kind.
+        /// Kafka's record type ID.
         api_key: i16,
     },
 }
@@ -163,7 +162,7 @@ impl MetadataRecord {
     /// Decodes a record's value.
     ///
     /// # Errors
-    /// What is wrong with it.
+    /// The value is malformed or has an unsupported version.
     pub fn decode(value: &[u8]) -> Result<Self, RecordError> {
         let mut fields = Fields::new(value);
         let frame = fields.varint()?;
@@ -214,7 +213,7 @@ impl MetadataRecord {
     }
 }
 
-/// The newest version of a kind that is decoded; `None`: the kind is passed over.
+/// The latest supported version of a record type, or `None` if the type is skipped.
 fn newest_version(api_key: i16) -> Option<i16> {
     match api_key {
         0 => Some(4),

@@ -1,4 +1,4 @@
-//! Records of every kind and version, whole, cut and spoilt.
+//! Decodes every record type and version: intact, truncated and corrupted.
 
 use proptest::collection::vec;
 use proptest::option::of;
@@ -38,7 +38,7 @@ fn features() -> impl Strategy<Value = Vec<FeatureRange>> {
     vec((text(), any::<i16>(), any::<i16>()).prop_map(|(name, min, max)| FeatureRange { name, min, max }), 0..4)
 }
 
-/// Registrations, with what the version does not have left out.
+/// Registrations, without the fields that their version lacks.
 fn registration() -> impl Strategy<Value = (MetadataRecord, i16)> {
     let head = (broker(), any::<bool>(), id(), any::<i64>(), endpoints(), features());
     let tail = (of(text()), any::<[bool; 2]>(), vec(id(), 0..3), of(vec(id(), 0..3)));
@@ -126,7 +126,7 @@ fn partition_change() -> impl Strategy<Value = (MetadataRecord, i16)> {
     )
 }
 
-/// Kinds with one version.
+/// Record types that have a single version.
 fn plain() -> impl Strategy<Value = (MetadataRecord, i16)> {
     let controller = (broker(), id(), any::<bool>(), endpoints(), features()).prop_map(|parts| {
         let (controller, incarnation, zk_migration_ready, endpoints, features) = parts;

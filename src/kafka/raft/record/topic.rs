@@ -1,10 +1,10 @@
-//! Records of partitions: as they are made, and as they change.
+//! Records that create and change partitions.
 
 use super::fields::Fields;
 use super::{DirectoryId, RecordError, topic_id};
 use crate::ids::{BrokerId, PartitionIndex, TopicId};
 
-/// A partition as it is made (kind 3, versions 0 to 2).
+/// A new partition (type 3, versions 0 to 2).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PartitionRecord {
     /// Its index.
@@ -15,23 +15,23 @@ pub struct PartitionRecord {
     pub replicas: Vec<BrokerId>,
     /// In-sync replicas.
     pub isr: Vec<BrokerId>,
-    /// Replicas that a reassignment takes away.
+    /// Replicas that a reassignment removes.
     pub removing: Vec<BrokerId>,
     /// Replicas that a reassignment adds.
     pub adding: Vec<BrokerId>,
-    /// Its leader; -1: none.
+    /// Its leader, or -1 if there is none.
     pub leader: BrokerId,
     /// 1 while its leader recovers from an unclean election, else 0.
     pub recovery: i8,
     /// Its leader's epoch.
     pub leader_epoch: i32,
-    /// Rises at every change.
+    /// Increases with every change.
     pub partition_epoch: i32,
     /// Log directory of each replica (version 1 and later; empty before).
     pub directories: Vec<DirectoryId>,
-    /// Eligible leader replicas (version 2 and later); `None`: null.
+    /// Eligible leader replicas (version 2 and later), or `None` for null.
     pub elr: Option<Vec<BrokerId>>,
-    /// Those that were eligible or in sync last, where there are none now (version 2 and later); `None`: null.
+    /// The last replicas that were eligible or in sync, if none are now (version 2 and later), or `None` for null.
     pub last_known_elr: Option<Vec<BrokerId>>,
 }
 
@@ -65,7 +65,7 @@ impl PartitionRecord {
     }
 }
 
-/// A change of a partition (kind 5, versions 0 to 2). `None` stands for "as before".
+/// A change to a partition (type 5, versions 0 to 2). `None` means unchanged.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PartitionChangeRecord {
     /// Its index.
@@ -74,11 +74,11 @@ pub struct PartitionChangeRecord {
     pub topic: TopicId,
     /// In-sync replicas.
     pub isr: Option<Vec<BrokerId>>,
-    /// Its leader; -1: none from now on. A leader that is named anew, even the same, raises the leader's epoch.
+    /// The new leader, or -1 for none. Setting it increases the leader epoch, even if the leader is the same.
     pub leader: Option<BrokerId>,
     /// Its replicas.
     pub replicas: Option<Vec<BrokerId>>,
-    /// Replicas that a reassignment takes away.
+    /// Replicas that a reassignment removes.
     pub removing: Option<Vec<BrokerId>>,
     /// Replicas that a reassignment adds.
     pub adding: Option<Vec<BrokerId>>,
@@ -88,17 +88,15 @@ pub struct PartitionChangeRecord {
     pub directories: Option<Vec<DirectoryId>>,
     /// Eligible leader replicas (version 2 and later).
     pub elr: Option<Vec<BrokerId>>,
-    /// Those that were eligible or in sync last (version 2 and later).
+    /// The last replicas that were eligible or in sync (version 2 and later).
     pub last_known_elr: Option<Vec<BrokerId>>,
 }
 
-/// Says that the leader stays.
 const NO_LEADER_CHANGE: i32 = -2;
-/// Says that the leader's recovery goes on as it did.
 const NO_RECOVERY_CHANGE: i8 = -1;
 
 impl PartitionChangeRecord {
-    /// A change of nothing.
+    /// A record that changes nothing.
     #[must_use]
     pub fn of(topic: TopicId, partition: PartitionIndex) -> Self {
         Self {

@@ -1,4 +1,4 @@
-//! For tests: controllers on loopback listeners that share one log.
+//! Fake controllers on loopback listeners that share one log.
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -13,17 +13,17 @@ use crate::kafka::raft::record::ControlRecord;
 use crate::kafka::raft::sample::{batch, control_batch, topic};
 use crate::kafka::wire::fake_broker::{Call, Handler, Listener, Reply, messages};
 
-/// What all controllers know.
+/// The state that all controllers share.
 #[derive(Debug, Default)]
 pub(crate) struct Quorum {
-    /// The active one, by its place, with its epoch; its node id is its place and one.
+    /// The active controller's index and epoch. Its node ID is the index plus one.
     pub(crate) active: Option<(usize, i32)>,
     /// Batches, one record each.
     pub(crate) log: Vec<Bytes>,
     pub(crate) high_watermark: i64,
-    /// The newest version of Fetch that is spoken.
+    /// The highest supported Fetch version.
     pub(crate) fetch_max: i16,
-    /// Requests to Fetch: for how long they may wait in ms, and the high watermark that they name (versions 18 and later).
+    /// For each Fetch request, its maximum wait in milliseconds and its high watermark (version 18 and later).
     pub(crate) fetches: Vec<(i32, Option<i64>)>,
 }
 
@@ -34,7 +34,7 @@ impl Quorum {
         Self { active: Some((0, 1)), log: vec![elected], high_watermark: 1, fetch_max: 18, ..Self::default() }
     }
 
-    /// One topic more, committed at once.
+    /// Appends and commits a topic record.
     pub(crate) fn commit_topic(&mut self, name: &str) {
         let offset = self.log.len() as i64;
         self.log.push(batch(offset, 1, &[topic(name, offset as u128)]));
@@ -44,7 +44,7 @@ impl Quorum {
 
 pub(crate) type Shared = Arc<Mutex<Quorum>>;
 
-/// One controller; gone with its connections when it is dropped.
+/// A controller. Dropping it closes its listener and connections.
 #[derive(Debug)]
 pub(crate) struct FakeController {
     pub(crate) address: HostPort,
@@ -89,7 +89,7 @@ fn describe_quorum(place: usize, quorum: &Quorum) -> DescribeQuorumResponse {
     DescribeQuorumResponse::default().with_topics(vec![TopicData::default().with_partitions(vec![partition])])
 }
 
-/// Waits for records, and for another high watermark where the request names one, as a controller does.
+/// Like a real controller, waits for new records or, if the request has a high watermark, for a higher one.
 async fn fetch(place: usize, version: i16, request: &FetchRequest, quorum: &Shared) -> FetchResponse {
     let asked = &request.topics[0].partitions[0];
     assert_eq!((request.replica_state.replica_id.0, request.topics[0].topic_id.as_u128()), (-1, 1));
@@ -102,7 +102,7 @@ async fn fetch(place: usize, version: i16, request: &FetchRequest, quorum: &Shar
             let leads = quorum.active == Some((place, asked.current_leader_epoch));
             let is_news = quorum.log.len() as i64 != asked.fetch_offset || known.is_some_and(|known| known < quorum.high_watermark);
             if !leads || is_news || left <= 0 {
-                // Batch by batch, an epoch each: the last that is there in the tail's epoch.
+                // Count the batches up to the tail's last fetched epoch.
                 let epoch_of = |batch: &Bytes| i32::from_be_bytes(batch[12..16].try_into().unwrap());
                 let shared = quorum.log.iter().take_while(|batch| epoch_of(batch) <= asked.last_fetched_epoch).count() as i64;
                 let partition = if leads && asked.fetch_offset > shared {

@@ -1,4 +1,4 @@
-//! The task against controllers on loopback listeners, in virtual time.
+//! Tests the tail against fake controllers on loopback listeners, in virtual time.
 
 use super::fake::{FakeController, Quorum, Shared};
 use super::*;
@@ -41,7 +41,7 @@ async fn until(mut is_so: impl FnMut() -> bool) {
     tokio::time::timeout(Duration::from_secs(10), awaited).await.expect("it becomes so within 10 s");
 }
 
-/// Waits for that many lines.
+/// Waits for at least `count` lines.
 async fn lines(told: &Told, count: usize) -> Vec<String> {
     let mut lines = Vec::new();
     until(|| {
@@ -62,7 +62,7 @@ async fn the_active_controller_is_found_among_all_and_followed_to_the_next() {
     quorum.lock().unwrap().high_watermark = 2;
     assert_eq!(lines(&told, 1).await, ["committed 2"]);
 
-    // It ends, and with it its listener; nobody leads for a while.
+    // Stop the leader and its listener, leaving the quorum without a leader.
     quorum.lock().unwrap().active = None;
     drop(controllers.remove(0));
     let lost = lines(&told, 1).await;
@@ -111,7 +111,7 @@ async fn a_commit_is_awaited_by_long_polls_or_by_short_ones() {
         assert_eq!(fetches()[1], if is_short { (5, None) } else { (500, Some(1)) });
         quorum.lock().unwrap().high_watermark = 2;
         assert_eq!(lines(&told, 1).await, ["committed 2"]);
-        // All is committed: there is no hurry.
+        // With everything committed, it returns to long polls.
         until(|| *fetches().last().unwrap() == (500, (!is_short).then_some(2))).await;
     }
 }
@@ -145,7 +145,7 @@ async fn without_any_controller_that_is_told_once() {
 #[tokio::test(start_paused = true)]
 async fn a_silent_controller_holds_up_nobody() {
     let (quorum, mut controllers) = three(18).await;
-    // It takes connections and never says a word.
+    // This listener accepts connections but never responds.
     let silent = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let mut addresses = addresses(&controllers);
     addresses[1] = HostPort::new("127.0.0.1", silent.local_addr().unwrap().port());
@@ -166,7 +166,7 @@ async fn a_silent_controller_holds_up_nobody() {
 #[tokio::test(start_paused = true)]
 async fn one_that_was_cut_off_is_left_though_it_says_that_it_leads() {
     let (quorum, controllers) = three(18).await;
-    // The second quorum is what the others have become since.
+    // The second quorum represents the majority side of a network partition.
     let others = Arc::new(Mutex::new(Quorum { fetch_max: 18, ..Quorum::default() }));
     let other = FakeController::start(2, &others).await;
     let (told, _tail) = start(vec![controllers[0].address.clone(), other.address.clone()], &Traffic::default());
