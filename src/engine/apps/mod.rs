@@ -241,7 +241,7 @@ impl Workload for Apps<'_> {
 struct Running {
     apps: Vec<Arc<App>>,
     handover: Arc<Handover>,
-    /// How long they may work on after the load.
+    /// How long the applications may keep working after the load.
     settle: Duration,
     clock: Clock,
     _thread: Thread,

@@ -18,13 +18,14 @@ const LINE_BYTES_MAX: usize = 64 << 10;
 const LAST_LINES: usize = 10;
 const LAST_LINE_CHARS: usize = 200;
 
-/// How common logging libraries and runtimes mark an error, those closest to the message first. A framework can print a hundred lines of its shutdown after the cause.
+/// How common logging libraries and runtimes mark an error, those closest to the message first. A framework can print a hundred shutdown
+/// lines after the cause.
 const ERROR_MARKS: [&str; 7] = ["Exception: ", "Error: ", "panic: ", "ERROR", "FATAL", "level=error", "\"level\":\"error\""];
 
 /// Errors this close together are one series, whose first usually names the cause.
 const ERRORS_WITHIN: Duration = Duration::from_secs(5);
 
-/// The part of a line that is kept, from the word with this byte on if the line is long. Its prefix can be longer than its message.
+/// An excerpt of a line. In a long line it starts at the word that contains `byte`, because a log prefix can be longer than the message.
 fn around(line: &str, byte: usize) -> String {
     let start = line[..byte].rfind(' ').filter(|_| line.chars().count() > LAST_LINE_CHARS).map_or(0, |space| space + 1);
     line[start..].chars().take(LAST_LINE_CHARS).collect()
@@ -107,7 +108,7 @@ impl Output {
         self.last.into()
     }
 
-    /// The line as it is saved. The last lines reach the terminal, so they lose their control characters.
+    /// Masks secrets and returns the line to save. Control characters are stripped from the last lines, which are shown in the terminal.
     fn keep(&mut self, line: &str) -> String {
         let line =
             self.secrets.iter().fold(line.trim_end_matches(['\r', '\n']).to_owned(), |line, secret| line.replace(secret, "********"));

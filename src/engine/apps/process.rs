@@ -31,7 +31,7 @@ use crate::member::launch::{has_changed_state, pid_of};
 use crate::model::{AppSpec, Program};
 use crate::plan::Scenario;
 
-/// It reports when it ignores the signals that are meant for the application.
+/// Prints a line once it ignores the signals that are meant for the application.
 const WATCHDOG: &str = "trap '' TERM HUP INT; echo; read -r _; kill -KILL 0";
 
 const STATE_WITHIN: Duration = Duration::from_secs(5);
@@ -75,7 +75,7 @@ impl Place {
         }
     }
 
-    /// What must not appear in the program's saved output.
+    /// The secrets to mask in the program's saved output.
     pub(in crate::engine) fn secrets(&self, program: &Program) -> Vec<String> {
         let password = self.login.iter().map(|login| login.password.expose().to_owned());
         program.secrets.iter().cloned().chain(password).chain(self.project.iter().flat_map(|project| project.secrets())).collect()
@@ -93,7 +93,7 @@ pub(in crate::engine) enum Handle {
     Container { end: GuestEnd, _input: Pin<Box<dyn AsyncWrite + Send>> },
 }
 
-/// A mistyped program is best reported before a cluster has started.
+/// Detects a mistyped program before a cluster is started.
 pub(in crate::engine) fn check_program(spec: &Program, plan_directory: &Path) -> Result<(), String> {
     let Some(program) = spec.command.first() else { return Ok(()) };
     let directory = spec.directory.as_ref().map(|directory| plan_directory.join(directory));
@@ -220,7 +220,7 @@ impl Handle {
                     Act::Stop(_) => Signal::TERM,
                 };
                 kill_process_group(*group, signal).map_err(|error| error.to_string())?;
-                // The watchdog must stay awake. After SIGKILL it is gone, and so is the need for it.
+                // Keep the watchdog running. After SIGKILL it is gone, but no longer needed.
                 let _ = kill_process(*group, Signal::CONT);
                 let changed = async move {
                     while matches!(act, Act::Pause | Act::Unpause) && !has_changed_state(child) {
@@ -233,7 +233,7 @@ impl Handle {
         }
     }
 
-    /// Waits for the exit code, which is 128 plus the signal for a process that one has ended. May be cancelled.
+    /// Waits for the exit code, which is 128 plus the signal number if a signal ended the process. Cancel-safe.
     pub(in crate::engine) async fn exit_code(&mut self) -> Option<i64> {
         match self {
             Self::Local { child, .. } => {

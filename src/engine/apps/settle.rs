@@ -14,13 +14,13 @@ use crate::ids::TopicPartition;
 
 const POLL_EVERY: Duration = Duration::from_millis(100);
 
-/// No record has waited for this long, which covers the delay with which the ends of logs are polled.
+/// The applications are idle once no record has waited for this long. It covers the polling delay of log end offsets.
 const QUIET_FOR: Duration = Duration::from_millis(1_500);
 
-/// If an application keeps feeding another, there is no quiet. After this long, it is enough that no old record waits.
+/// An application that feeds another is never idle. After this time, it is enough that no old record is waiting.
 const BUSY_FOR: Duration = Duration::from_secs(12);
 
-/// What the applications and the workload of flows, checks and helpers share.
+/// State shared between the applications and the workload of flows, checks and helpers.
 #[derive(Debug, Default)]
 pub(in crate::engine) struct Handover {
     /// The helpers that drive the applications have ended.
@@ -29,11 +29,11 @@ pub(in crate::engine) struct Handover {
     pub(in crate::engine) readings: Mutex<BTreeMap<String, Reading>>,
 }
 
-/// One application when the wait ended.
+/// One application's state when the wait ended.
 #[derive(Debug)]
 pub(super) struct Settled {
     reading: Reading,
-    /// The ends of its partitions when the load ended, if later records can be on their way.
+    /// Its partitions' end offsets when the load ended, if later records may still be in flight.
     owed_until: BTreeMap<TopicPartition, i64>,
 }
 
@@ -59,7 +59,7 @@ pub(super) async fn settle(apps: &[Arc<App>], clock: &Clock, within: Duration) -
     }
 }
 
-/// After the applications have exited, with their last commits.
+/// Publishes the final positions. Call it after the applications have exited, so that their last commits are included.
 pub(super) fn hand_over(apps: &[Arc<App>], settled: Vec<Settled>, handover: &Handover) {
     for (app, Settled { mut reading, owed_until }) in apps.iter().zip(settled) {
         reading.positions = app.wire.tracker().positions();

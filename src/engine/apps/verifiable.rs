@@ -5,7 +5,7 @@ use serde::Deserialize;
 use crate::engine::wire::Wire;
 use crate::ids::{PartitionIndex, TopicName, TopicPartition};
 
-/// More records than one poll returns. A longer range is not believed, since it would cost memory.
+/// More records than one poll returns. A longer range is ignored, since it would cost memory.
 const RANGE_MAX: u64 = 10_000_000;
 
 #[derive(Debug, PartialEq, Deserialize)]

@@ -1,4 +1,4 @@
-//! What the [`Witness`] does for applications. Their topics and groups are those that the wire has shown so far.
+//! The [`Witness`]'s polls for applications. It polls the topics and groups that the proxy has seen so far.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -1,6 +1,4 @@
-//! How far a consumer has read one partition, and in which leader epochs, so that it can find where a truncated log diverges. Pure.
-//!
-//! Not here: leaders and topic ids (`positions`, which owns the cursors).
+//! A consumer's offset in one partition and the leader epochs that it has read, used to find where a truncated log diverges.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! Consumers: readers of whole topics that measure how long records are on their way, from their due time to their arrival.
+//! Consumers that read whole topics and measure end-to-end latency, from a record's due time to its arrival.
 //!
 //! ```text
 //! start -> a thread, for all consumers: decoding must not make producers' records late
@@ -7,8 +7,8 @@
 //!            \-> second (one per consumer): what was noted, told as facts
 //! ```
 //!
-//! They know their partitions and offsets by themselves: no group, no commits, so nothing but the brokers and the links stands between a record and
-//! them. They read from the beginning, and everything. Not here: whether all records arrive (`audit`).
+//! They assign their own partitions and read from the beginning, without a group or commits, so only the brokers and links contribute to
+//! the latency. `audit` checks that all records arrive.
 
 mod cursor;
 mod positions;
@@ -32,10 +32,10 @@ use crate::model::ConsumerGroup;
 use crate::plan::Scenario;
 use crate::record::fact::{ConsumerInfo, RunStarted};
 
-/// At the end, a consumer to which nothing has come for so long has read what there is.
+/// During the drain, a consumer that receives nothing for this long has caught up.
 const QUIET: Duration = Duration::from_secs(1);
 
-/// What the tasks of a consumer share.
+/// State shared by a consumer's tasks.
 #[derive(Debug)]
 struct Shared {
     spec: ConsumerGroup,
@@ -94,13 +94,13 @@ pub fn start(
     work.start("chaos-consumers", name, context)
 }
 
-/// Nothing has come to any consumer for a while.
+/// Waits until no consumer has received a record for `QUIET`.
 async fn all_quiet(consumers: &[Arc<Shared>]) {
     loop {
         let last = consumers.iter().map(|consumer| consumer.gathered.last_arrival()).max().unwrap_or(Moment(0));
         let Some(consumer) = consumers.first() else { return };
         let clock = &consumer.context.clock;
-        // What came before this was asked for does not count: records may still be sent.
+        // Idle time before this call does not count, because records may still be in flight.
         let quiet_at = last.max(clock.now()) + QUIET;
         tokio::time::sleep_until(clock.instant_of(quiet_at)).await;
         if consumers.iter().all(|consumer| consumer.gathered.last_arrival() <= last) {

@@ -1,4 +1,4 @@
-//! Where a consumer is in each partition, and who leads it. Pure, behind a lock.
+//! A consumer's position and known leader for each partition.
 
 use std::collections::BTreeMap;
 use std::sync::Mutex;
@@ -16,21 +16,20 @@ pub(super) struct Positions {
     by_partition: Mutex<BTreeMap<TopicPartition, Position>>,
     /// Positions in topics that were replaced by one of the same name. Locked after `by_partition`.
     replaced: Mutex<BTreeMap<TopicId, Vec<(TopicPartition, Position)>>>,
-    /// Somebody leads other partitions than before.
+    /// Signalled after each metadata update, since leaders may have changed.
     pub(super) moved: Notify,
-    /// Somebody does not lead what it was thought to lead.
+    /// Signalled when a fetch error invalidates a leader.
     pub(super) doubted: Notify,
 }
 
-/// One partition.
 #[derive(Debug)]
 pub(super) struct Position {
     pub(super) topic: TopicId,
-    /// `None`: nobody, or it is doubted.
+    /// `None`: there is no leader, or it was invalidated.
     pub(super) leader: Option<BrokerId>,
     pub(super) leader_epoch: Option<LeaderEpoch>,
     cursor: Cursor,
-    /// First offset that cannot be read yet, by the last leader that said so.
+    /// The high watermark in the last Fetch response.
     pub(super) end: Option<i64>,
 }
 
@@ -42,8 +41,7 @@ impl Position {
 }
 
 impl Positions {
-    /// Takes in what a broker says of these topics. An older epoch than one that is known is not believed. A topic that was made anew is read from
-    /// its beginning.
+    /// Applies a broker's metadata for these topics, ignoring stale leader epochs. A recreated topic is read from its beginning.
     pub(super) fn follow(&self, view: &ClusterView, topics: &[TopicName]) {
         let mut positions = lock(&self.by_partition);
         for name in topics {
@@ -83,7 +81,7 @@ impl Positions {
         true
     }
 
-    /// What this broker leads, with where to read on.
+    /// The partitions that this broker leads, with their fetch positions.
     pub(super) fn of(&self, node: BrokerId) -> Vec<(TopicPartition, FetchPosition)> {
         let positions = lock(&self.by_partition);
         let led = positions.iter().filter(|(_, position)| position.leader == Some(node));
@@ -104,7 +102,7 @@ impl Positions {
         Some(position.cursor.offset)
     }
 
-    /// This broker does not lead the partition, or cannot be reached.
+    /// Forgets a partition's leader after a failed fetch, unless newer metadata has arrived since the request.
     pub(super) fn doubt(&self, key: &TopicPartition, asked: &FetchPosition) {
         if let Some(position) = lock(&self.by_partition).get_mut(key)
             && (position.topic, position.leader_epoch) == (asked.from.topic, asked.from.leader_epoch)
@@ -114,13 +112,13 @@ impl Positions {
         self.doubted.notify_one();
     }
 
-    /// Whether somebody is to be asked soon: a leader is missing, or nothing is known yet.
+    /// Whether metadata must be refreshed soon: a leader is missing, or nothing is known yet.
     pub(super) fn are_doubted(&self) -> bool {
         let positions = lock(&self.by_partition);
         positions.is_empty() || positions.values().any(|position| position.leader.is_none())
     }
 
-    /// Records that could be read and were not, by the leaders' last word, and partitions without a leader.
+    /// The total lag behind the last known high watermarks, and the number of partitions without a leader.
     pub(super) fn behind(&self) -> (Option<u64>, u64) {
         let positions = lock(&self.by_partition);
         let behind = positions.values().filter_map(|position| Some((position.end? - position.cursor.offset).max(0).unsigned_abs()));

@@ -1,4 +1,4 @@
-//! The tasks of a consumer: who leads what, and what each leader has.
+//! A consumer's tasks: refreshing metadata, and fetching from each leader.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,21 +11,18 @@ use crate::kafka::admin::{Admin, Caller, End, ErrorCode, FetchBounds, FetchPosit
 use crate::kafka::wire::log::{LogError, next_unpacked};
 use crate::load::payload;
 
-/// Longest wait for an answer to a Fetch that a leader may keep for half a second.
+/// Request timeout of a Fetch, which the leader may hold for half a second.
 const WITHIN: Duration = Duration::from_secs(10);
-/// What is asked for at a time.
 const BOUNDS: FetchBounds = FetchBounds { partition_bytes: 1 << 20, bytes: 8 << 20, wait: Duration::from_millis(500) };
-/// How often brokers are asked who leads while nobody is doubted, and while somebody is.
+/// Metadata refresh intervals: normally, and while a leader is missing.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 const LOOK_SOON: Duration = Duration::from_millis(50);
-/// Bound of one such question.
 const LOOK_WITHIN: Duration = Duration::from_secs(1);
-/// Pause after a broker that cannot be reached.
+/// Pause after a failed Fetch request.
 const AGAIN: Duration = Duration::from_millis(100);
-/// Kafka's word for an offset that is not there any more.
 const OFFSET_OUT_OF_RANGE: ErrorCode = ErrorCode(1);
 
-/// Keeps up with who leads, until it is dropped. Brokers are asked in turn, so one that is cut off leads nobody astray for long.
+/// Refreshes metadata until it is dropped. Brokers are queried in turn, so an isolated one cannot mislead the consumer for long.
 pub(super) async fn follow(consumer: Arc<Shared>) {
     let ask = |listener: &HostPort| {
         let admin =
@@ -46,7 +43,7 @@ pub(super) async fn follow(consumer: Arc<Shared>) {
     }
 }
 
-/// Reads what a broker leads, until it is dropped.
+/// Fetches the partitions that a broker leads, until it is dropped.
 pub(super) async fn read(consumer: Arc<Shared>, node: BrokerId, listener: HostPort) {
     let mut caller = Caller::new(
         listener,
@@ -56,7 +53,7 @@ pub(super) async fn read(consumer: Arc<Shared>, node: BrokerId, listener: HostPo
         Traffic::default(),
     );
     loop {
-        // Made before the look, it misses nothing.
+        // Register before reading the positions, so that no update is missed.
         let moved = consumer.positions.moved.notified();
         let asked = consumer.positions.of(node);
         if asked.is_empty() {
@@ -102,7 +99,7 @@ fn seek(consumer: &Shared, key: &TopicPartition, asked: &FetchPosition, end: i64
     }
 }
 
-/// Takes in what a leader gave of one partition.
+/// Processes one partition of a Fetch response.
 fn take(consumer: &Shared, at: Moment, key: &TopicPartition, asked: &FetchPosition, fetched: &Fetched) {
     match fetched.error {
         None => {}
@@ -124,7 +121,7 @@ fn take(consumer: &Shared, at: Moment, key: &TopicPartition, asked: &FetchPositi
     }
 }
 
-/// Records of one answer.
+/// The records of one partition in a response.
 struct Arrived {
     next: i64,
     /// The leader epoch and end offset of each batch.
@@ -139,7 +136,7 @@ impl Arrived {
         while let Some(batch) = next_unpacked(&mut log)? {
             for entry in batch.entries() {
                 let entry = entry?;
-                // The first batch may begin earlier than was asked for.
+                // The first batch may begin before the requested offset.
                 if entry.record.offset < self.next || batch.is_control {
                     continue;
                 }

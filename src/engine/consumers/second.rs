@@ -1,4 +1,4 @@
-//! What a consumer has read since it was last told, and telling it once a second.
+//! Collects a consumer's metrics and reports them once a second.
 
 use std::sync::{Arc, Mutex};
 
@@ -11,7 +11,7 @@ use crate::record::consumers::ConsumerSecond;
 use crate::record::fact::Fact;
 use crate::record::histogram::LatencyHistogram;
 
-/// A consumer's figures, gathered by its tasks.
+/// A consumer's metrics, shared by its tasks.
 #[derive(Debug, Default)]
 pub(super) struct Gathered(Mutex<Figures>);
 
@@ -23,7 +23,7 @@ struct Figures {
 }
 
 impl Gathered {
-    /// Records have come, so long after they were due.
+    /// Records an arrival. `ages_us` are the times since the records were due.
     pub(super) fn arrived(&self, at: Moment, ages_us: &[u64], undated: u64, bytes: u64) {
         let mut figures = lock(&self.0);
         let records = ages_us.len() as u64 + undated;
@@ -36,7 +36,7 @@ impl Gathered {
         ages_us.iter().for_each(|age_us| figures.ages.record(*age_us));
     }
 
-    /// A broker did not answer.
+    /// A Fetch request failed.
     pub(super) fn failed(&self, error: &AdminError) {
         self.error(match error {
             AdminError::Rpc(error) => error.kind(),
@@ -44,7 +44,7 @@ impl Gathered {
         });
     }
 
-    /// A leader refused a partition.
+    /// A leader returned an error for a partition.
     pub(super) fn code(&self, code: ErrorCode) {
         self.error(&code.0.to_string());
     }
@@ -63,16 +63,15 @@ impl Gathered {
         *lock(&self.0).told.errors.entry(kind.to_owned()).or_default() += 1;
     }
 
-    /// When the last record came.
     pub(super) fn last_arrival(&self) -> Moment {
         lock(&self.0).last_arrival
     }
 
-    /// All since the last time.
+    /// Returns and resets the metrics.
     pub(super) fn take(&self) -> ConsumerSecond {
         let mut figures = lock(&self.0);
         let mut told = std::mem::take(&mut figures.told);
-        // Encoding into memory has no way to fail; a histogram that is missing all the same shows as such.
+        // Encoding into memory cannot fail. If it did, the histogram would be reported as missing.
         let _ = told.put_times(&figures.ages);
         figures.ages.reset();
         told

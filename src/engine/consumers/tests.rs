@@ -7,7 +7,7 @@ use crate::kafka::admin::{AdminError, ClusterView, Divergence, ErrorCode, FetchP
 
 const ORDERS: u128 = 7;
 
-/// A view of `orders`: id, and of each partition leader and epoch.
+/// A view of `orders` with this topic ID, and the leader and epoch of each partition.
 fn view(id: u128, partitions: &[(i32, i32)]) -> ClusterView {
     let partition = |(index, (leader, epoch)): (i32, &(i32, i32))| PartitionView::sample(index, Some(*epoch), &[*leader], &[*leader]);
     let topic =
@@ -23,7 +23,7 @@ fn advance(positions: &Positions, key: &TopicPartition, asked: &FetchPosition, n
     positions.update(key, asked, end, |cursor| cursor.advance(LeaderEpoch(0), next)).is_some()
 }
 
-/// Partitions that a broker leads, with where to read on.
+/// The partitions that a broker leads, with their offsets.
 fn of(positions: &Positions, node: i32) -> Vec<(i32, i64)> {
     positions.of(BrokerId(node)).iter().map(|(key, asked)| (key.partition.0, asked.from.offset)).collect()
 }
@@ -52,7 +52,7 @@ fn a_leader_that_is_not_one_is_doubted_until_somebody_names_another() {
     assert!(positions.are_doubted(), "an older epoch is not believed");
     following(&positions, &view(ORDERS, &[(2, 5)]));
     assert_eq!((of(&positions, 2), positions.are_doubted()), (vec![(0, 0)], false));
-    // Of an epoch that is over by now.
+    // An error from an earlier epoch is ignored.
     positions.doubt(&key, &from);
     assert!(!positions.are_doubted());
 }

@@ -20,7 +20,7 @@ use crate::record::effects::{CommandKind, CommandResult};
 
 const OUTPUT_BYTES_MAX: u64 = 64 << 20;
 
-/// What the file says of each input beside its content.
+/// The data needed to describe each input record.
 #[derive(Clone, Copy)]
 pub(super) struct Context<'a> {
     pub(super) seed: u64,
@@ -45,7 +45,7 @@ pub(super) async fn run(spec: &CheckSpec, mut command: Command, reader: &Committ
     command.run(limit(spec.within), &mut read).await.result(CommandKind::Check, &spec.name)
 }
 
-/// It holds payloads, so it is not among the results, and is deleted when it is dropped.
+/// The file contains payloads, so it is kept out of the results and deleted on drop.
 async fn inputs_file(spec: &CheckSpec, reader: &CommittedReader, context: Context<'_>) -> Result<NamedTempFile, String> {
     let unwritable = |error: io::Error| format!("the file of its inputs cannot be written: {error}");
     let file = tempfile::Builder::new().prefix("chaos-inputs-").suffix(".jsonl").tempfile().map_err(unwritable)?;

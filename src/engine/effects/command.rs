@@ -19,7 +19,7 @@ use crate::record::effects::{CommandKind, CommandResult};
 /// From SIGTERM to SIGKILL.
 pub(super) const STOP_WITHIN: Duration = Duration::from_secs(15);
 
-/// A process that has left the group can keep the output open.
+/// A process that has left the process group can keep the output open.
 const LAST_OUTPUT_WITHIN: Duration = Duration::from_secs(2);
 
 const LINE_BYTES_MAX: usize = 1 << 20;
@@ -34,7 +34,7 @@ pub(super) struct Command {
     pub(super) clock: Clock,
 }
 
-/// Takes each piece of output. Returns whether the log gets it, or why the program must be killed.
+/// Receives each chunk of output. Returns whether to log it, or why the program must be killed.
 pub(super) type Reader<'a> = dyn FnMut(&GuestOutput) -> Result<bool, String> + Send + 'a;
 
 /// When chaos ends a program.

@@ -14,10 +14,10 @@ use crate::kafka::wire::log::Entry;
 use crate::model::{FlowSpec, Guarantee};
 use crate::record::effects::{FlowOutcome, FlowResult};
 
-/// Of a command's standard output: 200 million IDs.
+/// Limit of a command's standard output: about 200 million IDs.
 const OUTPUT_BYTES_MAX: u64 = 8 << 30;
 
-/// Progress is shown after so many records.
+/// Records between progress updates.
 const PROGRESS_EVERY: u64 = 500_000;
 
 pub(super) fn result(spec: &FlowSpec, apps: Vec<String>, outcome: FlowOutcome, took_ms: u64) -> FlowResult {
@@ -39,7 +39,7 @@ pub(super) async fn run_before(spec: &FlowSpec, command: &Command) -> Result<(),
     if ended.exit == Ok(0) { Ok(()) } else { Err(format!("`before` {}", ended.describe())) }
 }
 
-/// The rows of an earlier run would hide what this one loses. The command may fail, because the application may not have created its table.
+/// Rows from an earlier run would hide this run's losses. The command may fail, because the application may not have created its table yet.
 pub(super) async fn stale_in(spec: &FlowSpec, sink: &Command, seed: u64) -> Result<FxHashSet<u64>, String> {
     let (mut named, mut generated) = (FxHashSet::default(), 0);
     let mut take = |_, line: &[u8]| generated += usize::from(stale_ids(&spec.output_id, seed, line, &mut named));
@@ -135,7 +135,7 @@ pub(super) async fn check(setup: Setup, reader: &CommittedReader, sink: Option<&
     outcome.unknown.extend(input_gap);
     if !unnamed.is_empty() {
         progress(&format!("checking the flow {}: finding examples", spec.name));
-        // The counts hold without examples.
+        // The counts are valid without examples.
         let _ = reader.read(&spec.from, &mut |partition, entry| unnamed.input(partition, entry, &mut outcome.findings)).await;
     }
     outcome

@@ -30,7 +30,7 @@ async fn until_listening(port: u16) {
     }
 }
 
-/// Notes when the output has had a text, even across pieces.
+/// Cancels `seen` when the output contains `text`, even across chunks.
 fn watch_for(text: Option<String>, seen: CancellationToken) -> impl FnMut(&GuestOutput) -> Result<bool, String> {
     let mut recent = Vec::new();
     move |piece| {

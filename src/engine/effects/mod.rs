@@ -48,17 +48,17 @@ pub(super) struct Effects<'a> {
     surroundings: OnceLock<Surroundings>,
     services: Mutex<Vec<Helper>>,
     drivers: Mutex<Vec<Helper>>,
-    /// By flow.
+    /// The IDs that each flow's sink held before the run.
     stale: Mutex<BTreeMap<String, FxHashSet<u64>>>,
 }
 
-/// What all programs of a run share.
+/// State shared by all programs of a run.
 #[derive(Debug)]
 struct Surroundings {
     place: Arc<Place>,
     output: PathBuf,
     clock: Clock,
-    /// Follows the helpers.
+    /// Supervises the helpers.
     thread: Thread,
 }
 
@@ -92,7 +92,7 @@ impl<'a> Effects<'a> {
         Ok(())
     }
 
-    /// If no application has read the input, all of them answer for it.
+    /// If no application has read the input, the flow is attributed to all of them.
     fn apps_of(&self, spec: &FlowSpec, readers: &[String]) -> Vec<String> {
         let apps = self.plan.apps.iter().map(|app| app.name.clone());
         apps.filter(|app| spec.app.as_ref().map_or(readers.is_empty() || readers.contains(app), |named| named == app)).collect()

@@ -1,7 +1,7 @@
-//! The load generator watches itself: how late it hands records over, and what it costs the machine.
+//! The load generator's self-monitoring: how late it sends records, and its resource usage.
 //!
-//! One [`Generator`] per process, shared by all groups: senders tell it their lateness, and its watch tells a fact once a second. Not here:
-//! what is too late or too much (`analyze`).
+//! All groups of a process share one [`Generator`]. Senders record their lateness in it, and its watch emits an event once a second. The
+//! thresholds are in `analyze`.
 
 use std::sync::{Arc, Mutex};
 
@@ -23,13 +23,13 @@ use crate::record::sink::FactSink;
 /// Collects the process's own health.
 #[derive(Debug)]
 pub struct Generator {
-    /// One per core, as a group's figures are.
+    /// One shard per core, like a group's metrics.
     lateness: Box<[Mutex<LatencyHistogram>]>,
-    /// Connections that could not be made before.
+    /// The count of connections that had failed for lack of resources before this generator was created.
     refused_before: u64,
     /// The clients that this process runs.
     pub(crate) share: Share,
-    /// The records of those that do not send binary values.
+    /// The record sources of groups that do not send binary values.
     pub(crate) contents: Contents,
 }
 
@@ -39,7 +39,7 @@ impl Default for Generator {
     }
 }
 
-/// Tells the generator's health once a second until it is finished or dropped.
+/// Reports the generator's health once a second until it is finished or dropped.
 #[derive(Debug)]
 pub struct GeneratorWatch {
     stop: CancellationToken,
@@ -57,8 +57,8 @@ impl Generator {
         Self { lateness: (0..shard_count()).map(|_| Mutex::default()).collect(), refused_before: exhausted::refused(), share, contents }
     }
 
-    /// Records were handed over so many microseconds after they were due. Only for sends that did not wait behind a blocked one: what a
-    /// blocked client delays is not the generator's fault, and shows in the response times.
+    /// Records how many microseconds after their due times records were sent. Exclude sends that waited behind a blocked one: that delay is
+    /// the client's backpressure and shows in the response times.
     pub fn late(&self, lateness_us: &[u64]) {
         let mut histogram = lock(&self.lateness[thread_number() % self.lateness.len()]);
         for value in lateness_us {
@@ -66,7 +66,7 @@ impl Generator {
         }
     }
 
-    /// Starts telling, on the current tokio runtime; the first second is the present one.
+    /// Starts reporting on the current tokio runtime, beginning with the current second.
     #[must_use]
     pub fn watch(self: &Arc<Self>, clock: Clock, facts: FactSink) -> GeneratorWatch {
         let stop = CancellationToken::new();
@@ -78,7 +78,7 @@ impl Generator {
         sum.reset();
         for shard in &self.lateness {
             let mut shard = lock(shard);
-            // Both have the bound that the type gives them, so nothing can be refused.
+            // Both histograms have the same bounds, so the merge cannot fail.
             let _ = sum.merge(&shard);
             shard.reset();
         }
@@ -91,14 +91,14 @@ impl Generator {
             refused_connections: exhausted::refused() - self.refused_before,
             ..GeneratorSecond::default()
         };
-        // Encoding into memory has no way to fail; a histogram that is missing all the same shows as such.
+        // Encoding into memory cannot fail. If it did, the histogram would be reported as missing.
         let _ = told.put_lateness(sum);
         told
     }
 }
 
 impl GeneratorWatch {
-    /// Tells the last, incomplete second.
+    /// Reports the last, incomplete second.
     pub async fn finish(self) {
         self.stop.cancel();
         let _ = self.task.await;
@@ -111,7 +111,7 @@ async fn tell_seconds(generator: Arc<Generator>, clock: Clock, facts: FactSink, 
         let now = clock.now();
         let mut told = generator.take_second(second, &mut sum);
         told.wall_set_by_us = clock.wall_set_by_us();
-        // No wait lasts as long as the greatest value: 500,000 years.
+        // Cannot saturate: `u64::MAX` microseconds are 500,000 years.
         told.told_late_us = u64::try_from(now.since(at).as_micros()).unwrap_or(u64::MAX);
         facts.emit(at, Fact::Generator(Box::new(told)));
     };

@@ -1,6 +1,4 @@
-//! What a group needs of a client: so much of a producer's interface, as a trait.
-//!
-//! Our own producer, foreign clients that live in this process and the made-up ones of tests implement it. Not here: any of them.
+//! The part of a producer's interface that a group needs. The native producer, other in-process clients and test fakes implement it.
 
 use std::fmt::Debug;
 use std::future::Future;
@@ -15,23 +13,22 @@ use crate::kafka::event::Failure;
 use crate::kafka::net::producer::{Record, TrySendError};
 use crate::kafka::wire::headers::Extras;
 
-/// One client.
+/// A producer client.
 pub(crate) trait Client: Clone + Send + Sync + 'static {
-    /// Takes a record without waiting.
+    /// Accepts a record without blocking.
     fn try_send(&self, now: Moment, record: &Record<'_>, extras: Extras<'_>) -> Result<(), TrySendError>;
-    /// Takes a record when there is metadata and memory for it.
+    /// Accepts a record once metadata and buffer memory are available.
     fn send(&self, record: &Record<'_>, extras: Extras<'_>) -> impl Future<Output = Result<(), Failure>> + Send;
-    /// Completes or fails everything: every record that was taken has its outcome then.
+    /// Completes or fails all records, so that every accepted record has an outcome.
     fn close(&self, timeout: Duration) -> impl Future<Output = ()> + Send;
-    /// What it says of itself now.
+    /// A snapshot of its state.
     fn view(&self) -> View;
 }
 
-/// What a client says of itself at one moment. Taken once a second and client.
+/// A snapshot of a client's state, taken once a second.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct View {
-    /// Time since the last full Metadata answer; of librdkafka, which has an age per topic, the greatest of these. `None`: there was none, or
-    /// unknown.
+    /// Time since the last full Metadata response; for librdkafka, the greatest per-topic age. `None`: no response yet, or unknown.
     pub(crate) metadata_age: Option<Duration>,
     /// Partition count of every topic in its cache; `None`: unknown.
     pub(crate) partition_counts: Option<Vec<(TopicName, u32)>>,
@@ -41,12 +38,11 @@ pub(crate) struct View {
     pub(crate) unserved: Vec<(TopicName, PartitionIndex, u64)>,
 }
 
-/// Makes the clients of a group.
+/// Creates the clients of a group.
 pub(crate) trait MakeClient: Debug + Send + Sync + 'static {
-    /// The client's type.
     type Client: Client;
-    /// What its clients can tell.
+    /// The measurements that its clients support.
     const TELLS: Tells;
-    /// Makes one, which tells `recorder` what it does; no I/O has happened when it returns.
+    /// Creates a client that reports to `recorder`. Does no I/O.
     fn make(&self, client_id: &str, seed: u64, recorder: Arc<ClientRecorder>) -> Self::Client;
 }

@@ -1,4 +1,4 @@
-//! A running group from outside: its tasks, and its orderly end.
+//! The handle of a running group: its tasks and its shutdown.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -23,7 +23,6 @@ use crate::record::second::{second_end, second_of};
 /// How long senders may take to end once their clients are closed.
 const LAST_TURN: Duration = Duration::from_secs(1);
 
-/// A running group.
 #[derive(Debug)]
 pub(crate) struct RunningGroup<M: MakeClient> {
     group: Arc<Group<M>>,
@@ -47,7 +46,6 @@ impl<M: MakeClient> RunningGroup<M> {
         Self { group, senders, teller: AbortOnDropHandle::new(teller), told_enough }
     }
 
-    /// What its tasks share.
     #[cfg(test)]
     pub(crate) fn group(&self) -> &Arc<Group<M>> {
         &self.group
@@ -106,8 +104,8 @@ async fn tell_seconds<M: MakeClient>(
     }
 }
 
-/// Looks at every client and tells the second, on a thread for blocking work: with thousands of clients it takes milliseconds, and on a thread that
-/// senders share it would make their records late.
+/// Samples every client and reports the second. This runs on a blocking thread: with thousands of clients it takes milliseconds, which
+/// would delay the senders.
 async fn tell_second<M: MakeClient>(group: &Arc<Group<M>>, mut teller: SecondTeller, at: Moment, second: i64) -> SecondTeller {
     let group = Arc::clone(group);
     let told = tokio::task::spawn_blocking(move || {
@@ -118,12 +116,12 @@ async fn tell_second<M: MakeClient>(group: &Arc<Group<M>>, mut teller: SecondTel
     match told.await {
         Ok(teller) => teller,
         Err(ended) if ended.is_panic() => std::panic::resume_unwind(ended.into_panic()),
-        // The runtime shuts down, and this task with it.
+        // The runtime is shutting down and will drop this task.
         Err(_) => std::future::pending().await,
     }
 }
 
-/// A sender that was ended while its record waited: that record never got into the client.
+/// Fails the records of senders that were cancelled while blocked. Those records never entered the client.
 fn fail_what_is_blocked<M: MakeClient>(group: &Group<M>) {
     let now = group.clock.now();
     for sender in group.senders.iter() {
@@ -136,7 +134,7 @@ fn fail_what_is_blocked<M: MakeClient>(group: &Group<M>) {
     }
 }
 
-/// Every client's last facts. A client that was never made has nothing to tell.
+/// Emits the final events of every client that was created.
 async fn tell_the_rest<M: MakeClient>(group: &Group<M>, at: Moment, counts: &[(u64, u64)], cached: &BTreeMap<usize, Vec<u32>>) {
     let of_client = |(index, made): (usize, Made<M::Client>)| {
         let first = group.senders.partition_point(|sender| sender.client < index);

@@ -1,7 +1,6 @@
-//! A producer group whose clients live in this process: a task per producer, a client per producer or per `share` of them.
+//! A producer group whose clients run in this process: one task per producer, and one client per producer or per `share` producers.
 //!
-//! The same schedule, keys, payloads and figures whatever client sends: [`client::Client`] is all that differs. Not here: any client, and
-//! groups that another process makes. Called by the engines.
+//! Schedule, keys, payloads and metrics are the same for every engine; only the [`client::Client`] differs.
 
 pub(crate) mod client;
 pub(crate) mod handle;
@@ -21,7 +20,7 @@ use crate::engine::recorder::GroupRecorder;
 use crate::model::ProducerGroup;
 use crate::record::fact::Fact;
 
-/// Starts a group whose clients are made by `make`.
+/// Starts a group whose clients are created by `make`.
 pub(crate) fn start_group<M: MakeClient>(spec: &ProducerGroup, context: &EngineContext, make: M) -> RunningGroup<M> {
     context.facts.emit(context.clock.now(), Fact::GroupStarted { group: spec.name.clone(), warnings: Vec::new() });
     let recorder = Arc::new(GroupRecorder::new(spec, context.facts.clone(), Arc::clone(&context.ledger), M::TELLS));

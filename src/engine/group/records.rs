@@ -17,13 +17,13 @@ use crate::load::seed::{Purpose, producer_seed_u64};
 
 enum Source {
     Binary(Payload, Option<Keys>),
-    /// With whether it holds the current record. A file yields each record once, and a blocked record is asked for twice.
+    /// The flag says whether the writer holds the current record. A file yields each record once, but a blocked record is requested twice.
     Content(Box<Writer>, bool),
 }
 
 pub(super) struct Records {
     slot: u32,
-    /// Of the current record.
+    /// The current record's sequence number.
     pub(super) sequence: u64,
     source: Source,
     steady: Moment,
@@ -43,7 +43,7 @@ impl Records {
         Self { slot, sequence: 0, source, steady, steady_wall_us: group.clock.unix_us_of(steady) }
     }
 
-    /// Topics take turns.
+    /// The current record. Topics are used round-robin.
     #[inline]
     pub(super) fn current<'a>(
         &'a mut self,
@@ -70,7 +70,7 @@ impl Records {
         Ok((Record { topic, partition: None, key, value, timestamp_ms, mark: mark::pack(self.slot, due), number: self.sequence }, extras))
     }
 
-    /// The current record's topic, as its place in the list.
+    /// The index of the current record's topic.
     #[inline]
     pub(super) fn topic_index(&self, topics: &[TopicName]) -> usize {
         (self.sequence % topics.len().max(1) as u64) as usize

@@ -1,10 +1,10 @@
-//! One producer's loop: waits until records are due and hands them to its client.
+//! One producer's loop: waits until records are due and sends them to its client.
 //!
-//! A sender never skips a record: after a stall it hands over all that became due meanwhile. Where its client makes it wait (no metadata, no
-//! memory), only this sender waits.
+//! A sender never skips a record: after a stall it sends everything that became due. If its client blocks on metadata or memory, only this
+//! sender waits.
 //!
-//! A hand-over is *late* by the generator's own fault only while the sender keeps up; from a blocked send until it has caught up again,
-//! the delay is the client's back-pressure and shows in the response times.
+//! A send counts as *late* only while the sender keeps up. From a blocked send until it has caught up, the delay is the client's
+//! backpressure and shows in the response times.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,7 +23,7 @@ use crate::kafka::net::producer::TrySendError;
 use crate::load::arrivals::DueTimes;
 use crate::model::Load;
 
-/// A producer at work.
+/// A running producer.
 pub(crate) struct Sender<M: MakeClient> {
     group: Arc<Group<M>>,
     progress: Arc<SenderProgress>,
@@ -53,7 +53,7 @@ pub(crate) async fn run<M: MakeClient>(group: Arc<Group<M>>, progress: Arc<Sende
     }
 }
 
-/// Sleeps until a record's due time; `false`: it is not due any more, the load ends before.
+/// Sleeps until a record's due time. Returns `false` if the load ends first.
 async fn sleep_until<M: MakeClient>(group: &Group<M>, stop: &mut watch::Receiver<Stop>, due: Moment) -> bool {
     loop {
         if due >= stop.borrow_and_update().end {
@@ -88,7 +88,7 @@ impl<M: MakeClient> Sender<M> {
         }
     }
 
-    /// Hands over what is due now, at most so many that one look at the clock serves them all.
+    /// Sends the records that are due, at most as many as one clock reading may serve.
     async fn burst(&mut self, due_times: &mut DueTimes) {
         let now = self.group.clock.now();
         let end = self.stop.borrow().end;
@@ -129,7 +129,7 @@ impl<M: MakeClient> Sender<M> {
         }
     }
 
-    /// Sends, waits for the outcome, sends the next; `send` itself and the outcome may take `wait` together. A record is due when it is sent.
+    /// Closed loop: sends a record and waits for its outcome before the next. `wait` limits both together. A record is due when it is sent.
     async fn run_closed(&mut self, wait: Duration, every: Duration) {
         let mut due = self.group.clock.now();
         while !self.is_over(due) {
@@ -145,7 +145,7 @@ impl<M: MakeClient> Sender<M> {
                     self.made.recorder.give_up(self.group.clock.now(), tag);
                 }
             }
-            // Marks of one sender differ: the next record is due a microsecond later at least.
+            // A sender's marks must be unique, so the next record is due at least one microsecond later.
             let next = due + every.max(Duration::from_micros(1));
             if next > self.group.clock.now() && !sleep_until(&self.group, &mut self.stop, next).await {
                 return;
@@ -163,7 +163,7 @@ impl<M: MakeClient> Sender<M> {
         stop.give_up || due >= stop.end
     }
 
-    /// Hands the next record to the client; `Some`: it would have to wait.
+    /// Sends the next record without blocking. `Some`: it would block.
     fn hand_over(&mut self, now: Moment, due: Moment) -> Option<BlockedOn> {
         self.progress.hand_over();
         let record = self.records.current(&self.group.spec.topics, now, due).map_err(TrySendError::Failed);
@@ -181,7 +181,7 @@ impl<M: MakeClient> Sender<M> {
         self.made.recorder.not_appended(now, self.records.topic_index(&self.group.spec.topics), tag, failure);
     }
 
-    /// Hands over the record that has to wait, when the client takes it.
+    /// Sends the blocked record once the client accepts it.
     async fn wait_for_room(&mut self, on: BlockedOn, sent_at: Moment, due: Moment) {
         let topics = &self.group.spec.topics;
         self.progress.block(Blocked { due, sent_at, topic: self.records.topic_index(topics), on });
@@ -196,7 +196,7 @@ impl<M: MakeClient> Sender<M> {
         self.records.advance();
     }
 
-    /// The same, but the record is taken back at `give_up_at`: it never got into the client then.
+    /// The same, but withdraws the record at `give_up_at`. It has then never entered the client.
     async fn wait_for_room_until(&mut self, give_up_at: Instant, on: BlockedOn, tag: RecordTag, wait: Duration) {
         let (sent_at, due) = (tag.sent_at, mark::due(tag.mark));
         let topic = self.records.topic_index(&self.group.spec.topics);
@@ -212,7 +212,7 @@ impl<M: MakeClient> Sender<M> {
     }
 }
 
-/// Lateness of the hand-overs of one burst.
+/// Lateness of the sends of one burst.
 #[derive(Debug, Default)]
 struct Lateness {
     values_us: [u64; RECORDS_PER_LOOK],

@@ -1,4 +1,4 @@
-//! What the senders of one group share: the schedule, the clients that have been made, the end.
+//! State shared by a group's senders: the schedule, the clients and the end time.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
@@ -24,7 +24,7 @@ use crate::model::ProducerGroup;
 pub(crate) struct Stop {
     /// No record is due at or after it.
     pub(crate) end: Moment,
-    /// What is due and not handed over by now never will be.
+    /// Records that are due but not yet sent are abandoned.
     pub(crate) give_up: bool,
 }
 
@@ -45,10 +45,10 @@ pub(crate) struct Group<M: MakeClient> {
     is_closed: AtomicBool,
 }
 
-/// Where a client will be once its first record is due.
+/// Holds a client once its first record is due.
 type ClientPlace<C> = Mutex<Option<Made<C>>>;
 
-/// A client that has been made.
+/// A created client and its recorder.
 #[derive(Clone, Debug)]
 pub(crate) struct Made<C> {
     pub(crate) client: C,
@@ -61,7 +61,7 @@ impl<M: MakeClient> std::fmt::Debug for Group<M> {
     }
 }
 
-/// What a group is told of the run.
+/// The run's settings that a group needs.
 #[derive(Clone, Debug)]
 pub(crate) struct RunFrame {
     pub(crate) clock: Clock,
@@ -71,7 +71,6 @@ pub(crate) struct RunFrame {
 }
 
 impl<M: MakeClient> Group<M> {
-    /// A group of which nothing runs yet.
     pub(crate) fn new(spec: &ProducerGroup, frame: RunFrame, recorder: Arc<GroupRecorder>, make: M) -> Self {
         let end = spec.active.until.map_or(Moment(u64::MAX), |until| frame.load_start + until);
         let (stop, _) = watch::channel(Stop { end, give_up: false });
@@ -101,12 +100,12 @@ impl<M: MakeClient> Group<M> {
         self.active_from + Duration::from_micros(schedule::start_us(&self.spec, producer))
     }
 
-    /// How what is due is counted, per sender.
+    /// Each sender's counter of due records.
     pub(crate) fn due_counts(&self) -> Vec<DueCount> {
         schedule::due_counts(&self.spec, self.seed, &self.senders)
     }
 
-    /// The client of a sender; made now if this is the first of its senders whose record is due.
+    /// A sender's client, created on first use.
     pub(crate) fn client_of(&self, sender: &SenderProgress) -> Made<M::Client> {
         let mut slot = lock(&self.clients[sender.client]);
         slot.get_or_insert_with(|| self.make_client(sender.client)).clone()
@@ -123,12 +122,12 @@ impl<M: MakeClient> Group<M> {
         Made { client, recorder }
     }
 
-    /// The clients that have been made, with their places in the group.
+    /// The clients created so far, with their indexes in the group.
     pub(crate) fn made(&self) -> Vec<(usize, Made<M::Client>)> {
         self.clients.iter().enumerate().filter_map(|(index, slot)| Some((index, lock(slot).clone()?))).collect()
     }
 
-    /// What the clients say of themselves.
+    /// A snapshot of each client.
     pub(crate) fn seen(&self) -> Vec<SeenClient> {
         let of = |(index, made): (usize, Made<M::Client>)| SeenClient {
             index,
@@ -151,7 +150,7 @@ impl<M: MakeClient> Group<M> {
         }
     }
 
-    /// Partition counts in the order of the group's topics; 0 for those that are not there.
+    /// Partition counts in the order of the group's topics; 0 for missing topics.
     fn by_place(&self, counts: &[(TopicName, u32)]) -> Vec<u32> {
         let mut cached = vec![0; self.spec.topics.len()];
         for (topic, partitions) in counts {
@@ -162,7 +161,7 @@ impl<M: MakeClient> Group<M> {
         cached
     }
 
-    /// Closes all clients; every record that they took has its outcome then.
+    /// Closes all clients, so that every accepted record has an outcome.
     pub(crate) async fn close(&self, timeout: Duration) {
         join_all(self.made().iter().map(|(_, made)| made.client.close(timeout))).await;
         self.is_closed.store(true, Ordering::Release);
@@ -177,14 +176,14 @@ impl<M: MakeClient> Group<M> {
         });
     }
 
-    /// What is due and not handed over by now never will be.
+    /// Abandons the records that are due but not yet sent.
     pub(crate) fn give_up(&self) {
         self.stop.send_modify(|stop| stop.give_up = true);
     }
 }
 
 impl<M: MakeClient> Drop for Group<M> {
-    /// Clients live in tasks of their own: a group that is dropped before its end must not leave them behind.
+    /// Clients run in their own tasks, so a group that is dropped early must close them.
     fn drop(&mut self) {
         let Ok(runtime) = tokio::runtime::Handle::try_current() else { return };
         if !self.is_closed.load(Ordering::Acquire) {

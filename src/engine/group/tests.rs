@@ -1,4 +1,4 @@
-//! Groups on clients that are made up, with tokio's time paused.
+//! Groups with fake clients and paused tokio time.
 
 use std::collections::BTreeMap;
 use std::num::NonZeroU32;
@@ -27,16 +27,16 @@ use crate::record::sink::{self, FactSource};
 
 const LATENCY: Duration = Duration::from_millis(3);
 
-/// What a made-up client does now.
+/// A fake client's current behaviour.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Mood {
-    /// Takes records, and acknowledges them after `LATENCY`.
+    /// Accepts records and acknowledges them after `LATENCY`.
     Serves,
-    /// Takes none.
+    /// Accepts no records.
     Blocks,
-    /// The same, and a `send` that waits does not even end when it is closed.
+    /// The same, and a blocked `send` does not return even when the client is closed.
     Hangs,
-    /// Takes records and acknowledges none.
+    /// Accepts records but never acknowledges them.
     IsMute,
 }
 
@@ -187,7 +187,7 @@ impl Rig {
         Self { clock, handle, source, moods, made, values, closed, start }
     }
 
-    /// Sleeps until so many milliseconds after the start.
+    /// Sleeps until `ms` milliseconds after the start.
     async fn until(&self, ms: u64) {
         tokio::time::sleep_until(self.clock.instant_of(self.start + Duration::from_millis(ms))).await;
     }
@@ -215,7 +215,7 @@ struct Told {
 }
 
 impl Told {
-    /// What holds of every run.
+    /// Checks the invariants of every run.
     fn check(&self) {
         let mut sum = Totals::default();
         for second in &self.seconds {
@@ -272,7 +272,7 @@ async fn a_steady_group_sends_what_is_due_and_has_no_gaps() {
     assert_eq!(told.gaps(), []);
     let seconds: Vec<(i64, u64)> = told.seconds.iter().map(|second| (second.second, second.stalled_pairs.unwrap())).collect();
     assert_eq!(seconds[..3], [(-1, 0), (0, 0), (1, 0)]);
-    // A record that is due at the very edge may be seen on either side.
+    // A record that is due exactly on a boundary may be counted in either second.
     assert!(told.seconds[..3].iter().all(|second| second.counts.due.abs_diff(40) <= 1));
     let responses = told.seconds[1].histogram("response_ok").unwrap().unwrap();
     assert!(responses.max_us() <= 5_000, "{} us", responses.max_us());
@@ -314,7 +314,7 @@ async fn a_producer_that_is_blocked_at_the_end_hangs_and_owes_the_rest() {
     rig.handle.stop_sending(rig.start + Duration::from_millis(3_000));
     let told = rig.finish(Duration::from_secs(2)).await;
     assert_eq!(told.totals[0], all_ok(30));
-    // Due at 50, 150, ..., 2,950 ms: ten were served, one waited for its turn, and nineteen never came to theirs.
+    // Due at 50, 150, ..., 2,950 ms: ten were acknowledged, one was blocked, and nineteen were never sent.
     assert_eq!(told.totals[1], Totals { due: 30, sent: 11, ok: 10, failed: 1, indeterminate: 0 });
     assert_eq!(told.gaps(), [(1, NO_PARTITION.0, 50, None)]);
     assert_eq!(told.errors(), BTreeMap::from([("failed".to_owned(), 1)]));
@@ -329,7 +329,7 @@ async fn a_record_that_is_stuck_at_the_end_was_in_service_since_it_was_handed_ov
     rig.moods[1].send_replace(Mood::Hangs);
     rig.until(2_000).await;
     let told = rig.finish(Duration::from_secs(2)).await;
-    // Due at 1,050 ms and taken at 1,500; the next one, due at 1,150 ms, was handed over then, and for ever.
+    // Due at 1,050 ms and accepted at 1,500. The next one, due at 1,150 ms, was sent then and blocked forever.
     assert_eq!(told.totals[1], Totals { due: 20, sent: 12, ok: 11, failed: 1, indeterminate: 0 });
     let max_us =
         |series| told.seconds.iter().filter_map(|second| second.histogram(series).unwrap()).map(|latency| latency.max_us()).max().unwrap();
@@ -348,7 +348,7 @@ async fn a_closed_loop_gives_a_record_up_once_per_wait_and_counts_it_once() {
     rig.moods[0].send_replace(Mood::Serves);
     rig.until(17_050).await;
     let told = rig.finish(Duration::from_secs(5)).await;
-    // 2,100 ms and every 4 s from then on: given up at 6,100, 10,100 and 14,100; the fourth is answered at 15,500.
+    // Sent at 2,100 ms and every 4 s after: abandoned at 6,100, 10,100 and 14,100; the fourth is acknowledged at 15,500.
     let totals = told.totals[0];
     assert_eq!((totals.indeterminate, totals.failed), (3, 0));
     assert_eq!(totals.due, totals.sent);
@@ -367,7 +367,7 @@ async fn a_closed_loop_takes_a_record_back_that_its_client_does_not_take() {
     rig.moods[0].send_replace(Mood::Serves);
     rig.until(13_050).await;
     let told = rig.finish(Duration::from_secs(5)).await;
-    // Tried at 2,100, 6,100 and 10,100 ms; the third is taken at 12,000.
+    // Tried at 2,100, 6,100 and 10,100 ms; the third is accepted at 12,000.
     let totals = told.totals[0];
     assert_eq!((totals.failed, totals.indeterminate), (2, 0));
     assert_eq!(told.errors(), BTreeMap::from([("failed".to_owned(), 2)]));

@@ -1,7 +1,6 @@
-//! What the Java program tells, turned into the group's figures and facts.
+//! Turns the Java driver's output into the group's metrics and events, and its timestamps into this process's clock.
 //!
-//! Called by the group's reader alone. Times are turned into moments of this process here; a line that speaks of what is not there ends the
-//! group, because no figure of such a program can be trusted.
+//! A line with an unknown ID fails the group, because the driver's metrics can then not be trusted.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -21,7 +20,7 @@ use crate::kafka::wire::error::ErrorCode;
 use crate::record::fact::{ClientProcess, Fact};
 use crate::record::second::{second_end, second_of};
 
-/// Keeps a group's figures.
+/// Accumulates a group's metrics from the driver's lines.
 #[derive(Debug)]
 pub(super) struct Book {
     recorder: Arc<GroupRecorder>,
@@ -34,17 +33,18 @@ pub(super) struct Book {
     process: Option<(u64, u64, u64)>,
 }
 
-/// Where a group stands in its time.
+/// The group's active period and reporting position.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Schedule {
     pub(super) active_from: Moment,
-    /// No record is due at or after it. A program that hears of its end too late has another one, and says so: all that it has sent was due.
+    /// No record is due at or after it. If the stop command arrives late, the driver reports a later end, so that every sent record was
+    /// due.
     pub(super) end: Moment,
-    /// The second that is told next.
+    /// The next second to report.
     pub(super) next_second: i64,
 }
 
-/// A client that has been made.
+/// The state of a client that the driver has created.
 #[derive(Debug)]
 struct Known {
     recorder: Arc<ClientRecorder>,
@@ -54,13 +54,12 @@ struct Known {
     buffer_free_bytes: Option<u64>,
 }
 
-/// A word of something that there is not.
+/// The error for an unknown ID.
 fn unknown(what: &str, number: impl std::fmt::Display) -> ProgramError {
     ProgramError::Unknown(format!("{what} {number} does not exist"))
 }
 
 impl Book {
-    /// A book of a group that has not begun.
     pub(super) fn new(
         recorder: Arc<GroupRecorder>,
         senders: Arc<[Arc<SenderProgress>]>,
@@ -81,7 +80,7 @@ impl Book {
         }
     }
 
-    /// Takes a line in.
+    /// Processes one line.
     pub(super) fn enter(&mut self, line: Line) -> Result<(), ProgramError> {
         for (producer, sent) in line.sent {
             self.senders.get(producer as usize).ok_or_else(|| unknown("producer", producer))?.set_sent(sent);
@@ -118,7 +117,7 @@ impl Book {
         Ok(())
     }
 
-    /// The program has told its last line: tells the second that is under way, and returns each client's last facts.
+    /// Reports the incomplete second after the driver's last line, and returns each client's final events.
     pub(super) fn close(mut self, at: Moment) -> Vec<Fact> {
         self.tell_second(at, at);
         let counts = self.teller.counts();
@@ -202,22 +201,22 @@ impl Book {
         for (producer, topic, due) in blocked {
             let sender = self.senders.get(*producer as usize).ok_or_else(|| unknown("producer", producer))?;
             let due = self.at(*due);
-            // What it waits for is told from the client's snapshot when the second is told. Nobody asks when it was handed over: the program
-            // itself tells what becomes of it.
+            // `on` and `sent_at` are placeholders: the client's snapshot shows what the send waits for, and the driver reports the record's
+            // outcome.
             sender.block(Blocked { due, sent_at: due, topic: *topic, on: BlockedOn::Metadata });
         }
         Ok(())
     }
 
     fn records(&mut self, records: &[RecordLine]) -> Result<(), ProgramError> {
-        // Records of one batch have one outcome; those that were told in the same microsecond are entered together.
+        // Records of a batch share an outcome, so those that completed in the same microsecond are recorded together.
         let is_same = |left: &RecordLine, right: &RecordLine| {
             (left.0, left.1, left.2, left.5, left.6) == (right.0, right.1, right.2, right.5, right.6)
         };
         records.chunk_by(is_same).try_for_each(|alike| self.alike(alike))
     }
 
-    /// Enters records of one producer and partition that became known at the same time and in the same way.
+    /// Records the outcome of records with the same producer, partition, completion time and error.
     fn alike(&self, records: &[RecordLine]) -> Result<(), ProgramError> {
         let Some(&RecordLine(producer, topic, partition, _, _, known, error, _)) = records.first() else { return Ok(()) };
         let sender = self.senders.get(producer as usize).ok_or_else(|| unknown("producer", producer))?;
@@ -232,7 +231,7 @@ impl Book {
         let tags: Vec<RecordTag> = records.iter().map(tag).collect();
         if error == GIVEN_UP {
             for tag in tags {
-                // Told after the fact: the wait begins and ends here.
+                // The driver reports this afterwards, so the wait begins and ends here.
                 let _ = client.recorder.begin_wait(tag.mark);
                 client.recorder.give_up(at, tag);
             }
@@ -256,7 +255,7 @@ impl Book {
         Ok(())
     }
 
-    /// Tells the seconds that have ended by `until`: all of them is known. Nothing of what is known happened after `present`.
+    /// Reports the seconds that ended by `until`, up to which the data is complete. No data is newer than `present`.
     fn tell_seconds(&mut self, until: Moment, present: Moment) {
         let steady = self.recorder.facts.origin();
         while second_end(self.schedule.next_second, steady) <= until {
@@ -276,7 +275,7 @@ impl Book {
         self.schedule.next_second += 1;
     }
 
-    /// The first second that has not been told, for a group that has not begun to tell any.
+    /// The first second that a new group reports.
     pub(super) fn first_second(now: Moment, load_start: Moment, steady: Moment) -> i64 {
         second_of(now.max(load_start), steady)
     }

@@ -1,4 +1,4 @@
-//! A Java group that runs, from outside: its reader, what it is told, its end.
+//! The handle of a running Java group: reads the driver's output, sends it commands and shuts it down.
 
 use std::fmt;
 use std::sync::{Arc, Mutex};
@@ -19,14 +19,14 @@ use crate::engine::{EngineError, GroupHandle};
 use crate::record::last;
 use crate::record::sink::FactSink;
 
-/// Commands that may wait to be told; a group gets a handful in its life.
+/// Capacity of the command queue. A group gets only a few commands.
 const COMMANDS_MAX: usize = 16;
-/// How much longer than its drain a group may take to close and to tell its last line.
+/// Extra time after the drain for the driver to close and write its last line.
 const CLOSE_WITHIN: Duration = Duration::from_secs(4);
 
 const SUPPLY_EVERY: Duration = Duration::from_millis(20);
 
-/// What a group is started with.
+/// A group's start parameters.
 #[derive(Debug)]
 pub(super) struct Start {
     pub(super) group: String,
@@ -56,7 +56,7 @@ impl fmt::Debug for JavaHandle {
     }
 }
 
-/// Tells the first failure.
+/// Reports the first failure.
 #[derive(Debug)]
 struct Failure {
     group: String,
@@ -66,14 +66,14 @@ struct Failure {
 impl Failure {
     fn tell(&self, source: ProgramError) {
         if let Some(tell) = lock(&self.tell).take() {
-            // Nobody may be left to hear it: the run is over.
+            // The receiver is gone if the run has ended.
             let _ = tell.send(EngineError::Process { group: self.group.clone(), source: Box::new(source) });
         }
     }
 }
 
 impl JavaHandle {
-    /// Has the program start the group, on the current tokio runtime.
+    /// Starts the group in the driver, with tasks on the current tokio runtime.
     pub(super) fn start(program: Program, book: Book, supply: Option<Supply>, start: Start) -> Self {
         let (tell, failed) = oneshot::channel();
         let failure = Arc::new(Failure { group: start.group.clone(), tell: Mutex::new(Some(tell)) });
@@ -100,7 +100,7 @@ impl JavaHandle {
     }
 
     fn tell(&self, command: String) {
-        // If nobody takes it, the program has failed, which is told by another way.
+        // This fails only if the driver has failed, which is reported elsewhere.
         let _ = self.commands.try_send(command);
     }
 
@@ -112,11 +112,11 @@ impl JavaHandle {
                 let at = self.start.clock.now();
                 last::tell(&self.start.facts, at, book.close(at)).await;
             }
-            // The reader has told why.
+            // The reader has reported the failure.
             Ok(_) => {}
             Err(_) => self.failure.tell(ProgramError::NotFinished { within }),
         }
-        // If it has told its last line, it ends by itself, else nobody wants to hear it; whatever is left of it carries the run's label.
+        // If the removal fails, the container is removed with the run, whose label it has.
         let _ = self.remover.remove().await;
     }
 }
@@ -136,7 +136,7 @@ impl GroupHandle for JavaHandle {
             match failed {
                 Some(failed) => match failed.await {
                     Ok(error) => error,
-                    // The group has ended well.
+                    // The group ended without a failure.
                     Err(_) => std::future::pending().await,
                 },
                 None => std::future::pending().await,
@@ -150,7 +150,7 @@ async fn write(mut ear: Ear, first: String, mut commands: mpsc::Receiver<String>
     let mut command = Some(first);
     while let Some(text) = command {
         if let Err(error) = ear.tell(&text).await {
-            // If the program has died, its reader knows more: it gets the time to say so.
+            // If the driver has died, the reader has the better error, so let it report first.
             tokio::time::sleep(CLOSE_WITHIN).await;
             return failure.tell(error);
         }
@@ -162,7 +162,7 @@ async fn write(mut ear: Ear, first: String, mut commands: mpsc::Receiver<String>
     }
 }
 
-/// May be cancelled.
+/// Cancel-safe.
 async fn next_records(supply: Option<&mut Supply>) -> String {
     let Some(supply) = supply else { return std::future::pending().await };
     loop {
@@ -173,7 +173,7 @@ async fn next_records(supply: Option<&mut Supply>) -> String {
     }
 }
 
-/// Takes in the program's lines up to the last one; `None`: it has failed, which is told.
+/// Processes the driver's lines up to the last one. `None`: it failed, and the failure was reported.
 async fn read(mut voice: Voice, mut guest: GuestEnd, mut book: Book, failure: Arc<Failure>) -> Option<Book> {
     loop {
         let entered = match voice.next(&mut guest).await {
@@ -185,7 +185,7 @@ async fn read(mut voice: Voice, mut guest: GuestEnd, mut book: Book, failure: Ar
         };
         match entered {
             Ok(true) => return Some(book),
-            // Of many lines at once, none may keep the other tasks of this thread waiting for long.
+            // Yield, so that a burst of lines does not starve the other tasks on this thread.
             Ok(false) => tokio::task::yield_now().await,
             Err(error) => {
                 failure.tell(error);

@@ -1,56 +1,56 @@
-//! Lines that the Java producer program writes: JSON, one object each. Pure.
+//! The Java driver's output format: one JSON object per line.
 //!
-//! Times are microseconds since the group became active, of the program's own clock.
+//! Times are microseconds since the group became active, on the driver's clock.
 
 use serde::Deserialize;
 
 use crate::audit::consumed::transactions::Transaction;
 
-/// Longest line that is taken: far above what the program writes at once.
+/// Maximum line length, far above what the driver writes.
 pub(super) const LINE_BYTES_MAX: usize = 16 << 20;
 
-/// One line. What it does not say is empty.
+/// One line. Absent fields are empty.
 #[derive(Debug, Default, PartialEq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub(super) struct Line {
-    /// It is ready: version of the client, the JVM, its heap's limit in bytes; whether the client tells (0 or 1) how long sends wait for
-    /// metadata, and for memory.
+    /// The driver is ready: client version, JVM, heap limit in bytes, and whether (0 or 1) the client reports the time that sends wait for
+    /// metadata and for memory.
     pub(super) ready: Option<(String, String, u64, u8, u8)>,
-    /// The client refuses the configuration.
+    /// The client rejected the configuration.
     pub(super) refused: Option<String>,
-    /// The answer to `clock N`: N, and `System.nanoTime`.
+    /// The response to `clock N`: N, and `System.nanoTime`.
     pub(super) clock: Option<(u64, i64)>,
-    /// Hand-overs so far, by producer.
+    /// Total sends by producer.
     pub(super) sent: Vec<(u32, u64)>,
-    /// Errors that records of this line and of later ones name by number.
+    /// Errors that records in this and later lines refer to by number.
     pub(super) errors: Vec<ErrorLine>,
-    /// Clients that were made, and when. One that could not be made is told of too: its records have outcomes.
+    /// Created clients and their creation times. Includes clients whose creation failed, because their records have outcomes.
     pub(super) made: Vec<(usize, i64)>,
-    /// What the clients said of their metadata.
+    /// The clients' metadata events.
     pub(super) metadata: Vec<MetadataLine>,
-    /// So many of those did not fit into the program's bound.
+    /// Metadata events dropped because the driver's buffer was full.
     pub(super) metadata_lost: u64,
-    /// Sends that had to wait and are through.
+    /// Sends that were blocked and have returned.
     pub(super) waits: Vec<WaitLine>,
-    /// Lateness of hand-overs in microseconds, and how often it occurred.
+    /// Send lateness in microseconds, with counts.
     pub(super) late: Vec<(i64, u32)>,
     /// Outcomes of records.
     pub(super) records: Vec<RecordLine>,
-    /// So many outcomes did not fit into the program's bound.
+    /// Outcomes dropped because the driver's buffer was full.
     pub(super) untold: u64,
     /// A producer and one of its transactions.
     pub(super) transaction: Option<(u32, Transaction)>,
-    /// Records that are stuck in `send`: producer, position of the topic, due time. `None`: nothing is said of that.
+    /// Records blocked in `send`: producer, topic index, due time. `None`: not reported in this line.
     pub(super) blocked: Option<Vec<(u32, usize, i64)>>,
     /// Clients: age of the metadata in milliseconds, free bytes of `buffer.memory`.
     pub(super) clients: Vec<(usize, Option<u64>, Option<u64>)>,
     /// The JVM's CPU time in microseconds, resident bytes, threads.
     pub(super) process: Option<(u64, u64, u64)>,
-    /// The group is closed, and this is the program's last line.
+    /// The group is closed, and this is the driver's last line.
     pub(super) last: Option<u8>,
-    /// No record is due at or after it, from now on.
+    /// The new end time: no record is due at or after it.
     pub(super) end: Option<i64>,
-    /// All that happened until the first has been told, and nothing that happened after the second.
+    /// Everything up to the first time has been reported, and nothing after the second.
     pub(super) t: Option<(i64, i64)>,
 }
 
@@ -58,7 +58,7 @@ pub(super) struct Line {
 #[derive(Debug, PartialEq, Eq, Deserialize)]
 pub(super) struct ErrorLine(pub(super) i64, pub(super) Truth, pub(super) String, pub(super) Option<i16>, pub(super) String);
 
-/// What is known of records that did not end well.
+/// Whether an error means that the records were certainly not written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Truth {
@@ -66,12 +66,10 @@ pub(super) enum Truth {
     Indeterminate,
 }
 
-/// What a client said of its metadata: what, who, when, the node or the update version, topics (by position) with another partition count than
-/// before and their counts.
+/// A metadata event: kind, client, time, the node or update version, and the index and new partition count of each changed topic.
 #[derive(Debug, PartialEq, Eq, Deserialize)]
 pub(super) struct MetadataLine(pub(super) Told, pub(super) usize, pub(super) i64, pub(super) i32, pub(super) Vec<(usize, u32)>);
 
-/// What was said.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Told {
@@ -79,16 +77,16 @@ pub(super) enum Told {
     Sent,
     /// There is a new snapshot.
     Updated,
-    /// A Metadata request was cut off by a disconnect.
+    /// A Metadata request failed because of a disconnect.
     CutOff,
 }
 
-/// A wait: client, 0 for metadata and 1 for memory, when it ended, how long it took, whether it got what it waited for (0 or 1).
+/// A wait: client, 0 for metadata or 1 for memory, end time, duration, and whether it succeeded (0 or 1).
 #[derive(Debug, PartialEq, Eq, Deserialize)]
 pub(super) struct WaitLine(pub(super) usize, pub(super) u8, pub(super) i64, pub(super) u64, pub(super) u8);
 
-/// A record: producer, position of the topic, partition (-1: the client did not take it), due, sent and known times, error (0: none, -1: its
-/// sender gave it up), and which of the producer's records it is, from 0.
+/// A record: producer, topic index, partition (-1: not accepted by the client), due, send and completion times, error (0: none, -1:
+/// abandoned by its sender), and its sequence number from 0.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 pub(super) struct RecordLine(
     pub(super) u32,
@@ -101,15 +99,12 @@ pub(super) struct RecordLine(
     pub(super) u64,
 );
 
-/// In place of a record's error: it was acknowledged.
+/// The error number of an acknowledged record.
 pub(super) const OK: i64 = 0;
-/// In place of a record's error: its sender has waited for long enough.
+/// The error number of a record whose sender stopped waiting.
 pub(super) const GIVEN_UP: i64 = -1;
 
-/// Reads a line.
-///
-/// # Errors
-/// It is none of the program's.
+/// Parses a line.
 pub(super) fn parse(text: &[u8]) -> Result<Line, serde_json::Error> {
     serde_json::from_slice(text)
 }

@@ -1,7 +1,7 @@
-//! The engine of Kafka's own client: `kafka-clients` in a JVM in a container.
+//! The Java engine: `kafka-clients` in a JVM in a container.
 //!
-//! A whole group runs in one JVM, of our own small program (`clients/java`). It makes its own load, from the same schedule, and takes its own
-//! times; here it is started, told when, and listened to. Not here: how its container is made (`cluster::guest`).
+//! A whole group runs in one JVM, in a small driver (`clients/java`) that generates the load from the same schedule and takes its own
+//! timestamps. This module starts the driver, sends it commands and reads its output.
 
 mod book;
 mod handle;
@@ -34,10 +34,10 @@ use crate::engine::{Engine, EngineContext, EngineError, GroupHandle, Stage, sche
 use crate::model::ProducerGroup;
 use crate::record::fact::Fact;
 
-/// Most producers of a group: each has a thread of its own in the JVM, because `send` may block, and most have a client with another one.
+/// Maximum producers per group. Each has its own JVM thread, because `send` may block, and each client has another.
 pub const PRODUCERS_MAX: u32 = 2_000;
 
-/// What the JVM's heap may hold besides the clients' buffers: for itself, and for each client.
+/// Heap in addition to the clients' buffers: for the JVM, and per client.
 const HEAP_BASE_BYTES: u64 = 256 << 20;
 const HEAP_PER_CLIENT_BYTES: u64 = 2 << 20;
 /// `buffer.memory` of a client, if the plan does not set it.
@@ -45,7 +45,7 @@ const BUFFER_BYTES_DEFAULT: u64 = 32 << 20;
 /// Largest heap.
 const HEAP_BYTES_MAX: u64 = 8 << 30;
 
-/// The engine of Kafka's own client. One per group.
+/// The Java client engine. One per group.
 #[derive(Debug, Default)]
 pub struct JavaEngine {
     prepared: Mutex<Option<Program>>,
@@ -74,7 +74,7 @@ pub(super) async fn image(group: &str, host: &GuestHost, kafka: &str) -> Result<
 #[error("{0} producers exceed the java engine's limit of {PRODUCERS_MAX} per group (one thread each); split them into several groups")]
 struct TooManyProducers(u32);
 
-/// A group that was started before it was made ready.
+/// A group was started without being prepared.
 #[derive(Debug, thiserror::Error)]
 #[error("the Java driver was started before it was prepared")]
 struct NotPrepared;
@@ -94,7 +94,7 @@ impl Engine for JavaEngine {
     fn prepare<'a>(&'a self, group: &'a ProducerGroup, stage: &'a Stage) -> BoxFuture<'a, Result<(), EngineError>> {
         async move {
             let program = prepare(group, self.transactions.as_ref(), stage).await?;
-            // The same client, whoever set it first.
+            // If it is already set, it is the same version.
             let _ = self.version.set(program.version.clone());
             *lock(&self.prepared) = Some(program);
             Ok(())
@@ -125,7 +125,7 @@ async fn prepare(group: &ProducerGroup, transactions: Option<&Transactions>, sta
     match greeted {
         Ok(program) => Ok(program),
         Err(error) => {
-            // Whatever is left of it also goes with the run; that it was no use is the news.
+            // Report the original error. A leftover container is removed with the run.
             let _ = remover.remove().await;
             let (group, source) = (group.name.clone(), Box::new(error));
             Err(if matches!(*source, ProgramError::Refused(_)) {
@@ -137,7 +137,8 @@ async fn prepare(group: &ProducerGroup, transactions: Option<&Transactions>, sta
     }
 }
 
-/// What Kafka's client tells by its log and its metrics. Its clocks of waits are one for all that share it, so whose wait it was is unknown.
+/// The measurements available from the Java client's log and metrics. Wait times are per client, so with a shared client they cannot be
+/// attributed.
 fn tells(group: &ProducerGroup, (on_metadata, on_memory): (bool, bool)) -> Tells {
     let is_own = schedule::senders_per_client(group) == 1;
     Tells {
@@ -149,7 +150,7 @@ fn tells(group: &ProducerGroup, (on_metadata, on_memory): (bool, bool)) -> Tells
     }
 }
 
-/// The heap's limit: every client may fill its buffer, as it does when its brokers are away.
+/// The heap limit. Every client may fill its buffer while its brokers are unreachable.
 fn heap_bytes(group: &ProducerGroup) -> u64 {
     let buffer = group.config.get("buffer.memory").and_then(|bytes| bytes.parse().ok()).unwrap_or(BUFFER_BYTES_DEFAULT);
     let clients = u64::from(schedule::clients(group));

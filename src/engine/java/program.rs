@@ -1,6 +1,4 @@
-//! The Java producer program, running in its container: what is said to it, what it says.
-//!
-//! Not here: what its lines mean (`book`), the group's life (`handle`).
+//! Input, output and start-up handshake of the Java driver in its container.
 
 use std::collections::VecDeque;
 use std::pin::Pin;
@@ -17,51 +15,46 @@ use crate::cluster::guest::{Guest, GuestEnd, GuestOutput};
 use crate::engine::java::line::{self, LINE_BYTES_MAX, Line};
 use crate::engine::java::timeline::{Offset, Round};
 
-/// Longest wait for the program's first words: on a busy machine a JVM takes its time.
+/// Time limit for the driver's first line. A JVM starts slowly on a busy machine.
 const READY_WITHIN: Duration = Duration::from_secs(60);
-/// Longest silence of a program that runs: it speaks five times a second at least.
+/// Time limit between lines. A running driver writes at least five a second.
 const SILENCE_MAX: Duration = Duration::from_secs(30);
-/// Longest wait until it takes what it is told; that fits into buffers on the way.
+/// Time limit for writing a command, which normally fits into the pipe's buffers.
 const TELL_WITHIN: Duration = Duration::from_secs(10);
-/// Longest wait for the exit code of a program whose output has ended.
+/// Time limit for the exit code after the driver's output has ended.
 const EXIT_WITHIN: Duration = Duration::from_secs(5);
-/// Rounds of questions for the clock.
+/// Round trips used to estimate the clock offset.
 const CLOCK_ROUNDS: u64 = 25;
-/// What is kept of its standard error: so many lines, so much of each.
+/// Limits on the retained standard error: number of lines, and bytes per line.
 const ERROR_LINES: usize = 20;
 const ERROR_LINE_BYTES: usize = 400;
 
-/// Why there is no (more) word from it, or none that can be used.
+/// A failure of the driver, or of the communication with it.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum ProgramError {
-    /// The client refuses the group's configuration.
+    /// The client rejected the group's configuration.
     #[error("{0}")]
     Refused(String),
-    /// The program ended before it was told to.
+    /// The driver exited unexpectedly.
     #[error("the Java driver exited{}{}", code_words(*code), last_words(said))]
     Ended { code: Option<i64>, said: String },
-    /// It says nothing.
     #[error("the Java driver sent no data for {} s{}", within.as_secs(), last_words(said))]
     Silent { within: Duration, said: String },
-    /// It was told to finish, and has not.
     #[error(
         "the Java driver did not close its clients and report their results within {} s; the machine may be overloaded",
         within.as_secs()
     )]
     NotFinished { within: Duration },
-    /// It says what nobody understands.
     #[error("the Java driver wrote a malformed line ({source}): {start}")]
     Malformed { start: String, source: serde_json::Error },
-    /// It writes a line without end.
     #[error("the Java driver wrote a line of more than {LINE_BYTES_MAX} bytes")]
     TooLong,
-    /// It has spoken of something that is not there.
+    /// The driver violated the protocol, for example with an unknown ID.
     #[error("the Java driver sent an unexpected message: {0}")]
     Unknown(String),
-    /// The engine.
+    /// An error of the container engine.
     #[error(transparent)]
     Engine(#[from] ClusterError),
-    /// Nothing can be said to it.
     #[error("cannot write to the Java driver: {0}")]
     Input(#[from] std::io::Error),
 }
@@ -74,19 +67,19 @@ fn last_words(said: &str) -> String {
     if said.is_empty() { "; no error output".to_owned() } else { format!("; error output:\n{said}") }
 }
 
-/// The program's voice.
+/// Reads the driver's output.
 pub(super) struct Voice {
     output: BoxStream<'static, Result<GuestOutput, ClusterError>>,
     partial: BytesMut,
-    /// How much of `partial` is known to hold no end of a line.
+    /// Length of the prefix of `partial` that is known to contain no newline.
     searched: usize,
     errors: Tail,
 }
 
-/// The program's ear.
+/// Writes to the driver's standard input.
 pub(super) struct Ear(Pin<Box<dyn AsyncWrite + Send>>);
 
-/// A program that is ready to start its group.
+/// A driver that is ready to start its group.
 pub(super) struct Program {
     pub(super) voice: Voice,
     pub(super) ear: Ear,
@@ -96,9 +89,9 @@ pub(super) struct Program {
     pub(super) version: String,
     /// The JVM.
     pub(super) java: String,
-    /// Its heap's limit.
+    /// The JVM's heap limit.
     pub(super) heap_bytes: u64,
-    /// Whether the client tells how long sends wait for metadata, and for memory.
+    /// Whether the client reports how long sends wait for metadata, and for memory.
     pub(super) tells_waits: (bool, bool),
 }
 
@@ -109,7 +102,7 @@ impl std::fmt::Debug for Program {
 }
 
 impl Program {
-    /// Gives a program that has just been started its settings, waits until it is ready, and compares clocks.
+    /// Sends a new driver its settings, waits until it is ready, and estimates the clock offset.
     pub(super) async fn greet(guest: Guest, settings: &str, clock: &Clock) -> Result<Self, ProgramError> {
         let Guest { input, output, mut end } = guest;
         let mut voice = Voice { output, partial: BytesMut::new(), searched: 0, errors: Tail::default() };
@@ -143,7 +136,6 @@ async fn compare_clocks(voice: &mut Voice, ear: &mut Ear, end: &mut GuestEnd, cl
 }
 
 impl Ear {
-    /// Says something to the program.
     pub(super) async fn tell(&mut self, text: &str) -> Result<(), ProgramError> {
         let told = async {
             self.0.write_all(text.as_bytes()).await?;
@@ -155,7 +147,7 @@ impl Ear {
 }
 
 impl Voice {
-    /// The program's next line, within the time that a running one needs at most.
+    /// The next line, within `SILENCE_MAX`.
     pub(super) async fn next(&mut self, end: &mut GuestEnd) -> Result<Line, ProgramError> {
         self.line(SILENCE_MAX, end).await
     }
@@ -175,7 +167,7 @@ impl Voice {
         }
     }
 
-    /// The next line without its end; `None`: there is no more, and what was begun is no line.
+    /// The next line without its newline. `None`: the output has ended, and any partial line is discarded.
     async fn text(&mut self) -> Result<Option<BytesMut>, ProgramError> {
         loop {
             if let Some(at) = self.partial[self.searched..].iter().position(|byte| *byte == b'\n') {

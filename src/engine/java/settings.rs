@@ -1,4 +1,4 @@
-//! What the Java producer program is told of its group: lines of a Java properties file, then an empty one. Pure.
+//! Renders a group's settings for the Java driver: Java properties, terminated by an empty line.
 
 use crate::cluster::Access;
 use crate::engine::producers::Transactions;
@@ -9,7 +9,7 @@ use crate::kafka::properties::property_line;
 use crate::member::protocol::java_transaction;
 use crate::model::{Arrivals, Load, ProducerGroup};
 
-/// The settings of a group. They may hold what it takes to get into a secured cluster.
+/// The settings of a group. They may contain credentials.
 pub(super) fn text(
     group: &ProducerGroup,
     transactions: Option<&Transactions>,

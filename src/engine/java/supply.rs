@@ -1,7 +1,7 @@
-//! Makes the records of a Java group from templates or files, and keeps the driver supplied ahead of their send times.
+//! Generates the records of a Java group from templates or files, and passes them to the driver ahead of their send times.
 //!
-//! A record is the line `record PRODUCER ID KEY VALUE NAME VALUE ...`, with its key, value and headers in Base64 and `-` for null. The driver
-//! adds the ID header, because only it knows the send time in a closed loop. A record that cannot be made is `record PRODUCER`.
+//! A record is the line `record PRODUCER ID KEY VALUE NAME VALUE ...`, with its key, value and headers in Base64 and `-` for null. The
+//! driver adds the ID header, because only it knows the send time in a closed loop. A record that cannot be generated is `record PRODUCER`.
 
 use std::fmt::Write as _;
 use std::sync::Arc;
@@ -21,11 +21,11 @@ use crate::model::{Load, ProducerGroup};
 const AHEAD_SECONDS: f64 = 2.0;
 const AHEAD_MIN: u64 = 32;
 
-/// Of the whole group: the records that wait in the driver, and the bytes of their lines.
+/// Per-group limits on the records queued in the driver, and on the bytes of their lines.
 const AHEAD_MAX: u64 = 100_000;
 const AHEAD_BYTES_MAX: u64 = 64 << 20;
 
-/// A command waits behind so much at most.
+/// Approximate size of one write, which bounds how long a command waits behind records.
 const TEXT_BYTES: usize = 256 << 10;
 
 #[derive(Debug)]
@@ -40,7 +40,7 @@ struct Producer {
 #[derive(Debug)]
 pub(super) struct Supply {
     producers: Vec<Producer>,
-    /// For each producer.
+    /// How many records to supply in advance, per producer.
     ahead: u64,
     clock: Clock,
     active_from: Moment,

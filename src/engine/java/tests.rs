@@ -1,4 +1,4 @@
-//! The engine without a JVM: lines as the program writes them, and the figures that they make.
+//! The engine without a JVM: driver lines and the metrics that result.
 
 use std::time::Duration;
 
@@ -164,7 +164,7 @@ fn the_heap_has_room_for_every_clients_buffer() {
 #[test]
 fn what_was_handed_over_while_a_second_was_told_is_not_more_than_what_is_due() {
     let (mut book, source) = book(Load::Open { rate_per_second: 10.0, arrivals: Arrivals::Constant });
-    // All outcomes until 1 s; meanwhile each has handed over those that are due at 1 s and 1.05 s.
+    // Outcomes are complete until 1 s, but the producers have already sent the records due at 1 s and 1.05 s.
     enter(&mut book, &[r#"{"made":[[0,0],[1,0]],"sent":[[0,11],[1,11]],"t":[1000000,1060000]}"#]).unwrap();
     let counts = seconds(&told(source))[0].counts;
     assert_eq!((counts.due, counts.sent), (22, 22));
@@ -173,7 +173,7 @@ fn what_was_handed_over_while_a_second_was_told_is_not_more_than_what_is_due() {
 #[test]
 fn what_was_handed_over_before_the_program_heard_of_its_end_was_due() {
     let (mut book, source) = book(Load::Open { rate_per_second: 10.0, arrivals: Arrivals::Constant });
-    // Told to end at 1 s, which it hears at 1.04 s.
+    // The stop command for 1 s arrives at 1.04 s.
     let lines =
         [r#"{"made":[[0,0],[1,0]],"sent":[[0,11],[1,10]],"t":[1030000,1030000]}"#, r#"{"end":1050000,"t":[1100000,1100000],"last":1}"#];
     enter(&mut book, &lines).unwrap();
@@ -199,7 +199,7 @@ fn records_of_a_client_that_could_not_be_made_have_failed() {
 #[test]
 fn an_outcome_that_is_older_than_its_record_is_counted_as_such() {
     let (mut book, source) = book(Load::Max);
-    // Known before it was handed over, before it was due, and at the very moment.
+    // Completed before its send time, before its due time, and exactly at both.
     let records = r#"{"made":[[0,0]],"sent":[[0,3]],"records":[[0,0,2,0,10,9,0,0],[0,0,2,12,10,11,0,0],[0,0,2,20,20,20,0,0]]}"#;
     enter(&mut book, &[records, r#"{"t":[1000000,1000000]}"#]).unwrap();
     let facts = told(source);

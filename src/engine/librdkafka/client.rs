@@ -1,4 +1,4 @@
-//! One librdkafka client behind the interface of a group's clients.
+//! Implements a group's `Client` trait with librdkafka.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -25,19 +25,19 @@ use crate::kafka::net::producer::{Record, TrySendError};
 use crate::kafka::wire::headers::Extras;
 use crate::model::{ProducerGroup, TransactionSpec};
 
-/// Java's default of `max.block.ms`. librdkafka itself never blocks: it says that its queue is full, and the engine tries again.
+/// Java's default for `max.block.ms`. librdkafka never blocks: it reports a full queue, and the engine retries.
 const BLOCK_MAX_MS: u64 = 60_000;
 
-/// A full queue is tried again when an outcome has made room, and after so long in any case.
+/// A send to a full queue is retried when an outcome frees space, or after this long.
 const TRY_AGAIN: Duration = Duration::from_millis(10);
 
-/// Bound on the answers to what is on its way to a broker when the rest is given up.
+/// How long to wait for in-flight requests after the queue was purged.
 const IN_FLIGHT_MAX: Duration = Duration::from_secs(1);
 
-/// Bound on the outcomes of records that are given up at the end.
+/// How long to wait for the outcomes of purged records.
 const PURGE_MAX: Duration = Duration::from_secs(2);
 
-/// Bound on the last statistics, which come once a second.
+/// How long to wait for the final statistics, which arrive once a second.
 const LOOK_MAX: Duration = Duration::from_millis(1_500);
 
 /// How long a record of the group waits for room in a full queue.
@@ -46,7 +46,7 @@ pub(super) fn block_max(group: &ProducerGroup) -> Duration {
     Duration::from_millis(given.unwrap_or(BLOCK_MAX_MS))
 }
 
-/// Makes a group's clients.
+/// Creates a group's clients.
 pub(super) struct MakeLibrdkafka {
     pub(super) settings: ClientConfig,
     pub(super) clock: Clock,
@@ -62,24 +62,24 @@ impl std::fmt::Debug for MakeLibrdkafka {
     }
 }
 
-/// A client; clones are the same one.
+/// A client. Clones share it.
 #[derive(Clone, Debug)]
 pub(super) struct LibrdkafkaClient {
     shared: Arc<Shared>,
 }
 
-/// What senders and the polling thread share.
+/// State shared by the senders and the polling thread.
 pub(super) struct Shared {
     clock: Clock,
     recorder: Arc<ClientRecorder>,
     block_max: Duration,
     /// Everything but the context.
     settings: ClientConfig,
-    /// The client, once the polling thread has made it; or why there is none: every record then fails with that.
+    /// Set by the polling thread: the client, or the creation error with which every record then fails.
     producer: OnceLock<Result<BaseProducer<Context>, Failure>>,
-    /// Wakes senders that wait for the client to be made.
+    /// Wakes senders that wait for the client's creation.
     made: Notify,
-    /// No record is taken any more: room that giving records up makes is not for new ones.
+    /// New records are rejected, so that they do not fill the space that a purge frees.
     is_closing: AtomicBool,
     transactions: Option<Transactions>,
 }
@@ -149,7 +149,7 @@ impl Client for LibrdkafkaClient {
 }
 
 impl Shared {
-    /// Makes the client, which starts threads and waits for the first of them: only on the polling thread.
+    /// Creates the client. That starts threads and blocks on the first, so call it only on the polling thread.
     pub(super) fn make(self: &Arc<Self>) {
         let made = if self.is_closing.load(Ordering::Acquire) {
             Err(closed())
@@ -157,7 +157,7 @@ impl Shared {
             let context = Context::new(self.clock.clone(), Arc::clone(&self.recorder));
             self.settings.create_with_context(context).map_err(|error: KafkaError| not_made(error.to_string()))
         };
-        // The polling thread alone sets it, once.
+        // Only the polling thread sets it, once.
         let _ = self.producer.set(made);
         self.made.notify_waiters();
         if let Some(transactions) = &self.transactions {
@@ -186,15 +186,15 @@ impl Shared {
         }
     }
 
-    /// Whether it has been made, or has been tried to.
+    /// Whether creation has finished, successfully or not.
     pub(super) fn is_made(&self) -> bool {
         self.producer.get().is_some()
     }
 
-    /// Takes what has come, at most so many events; whether there may be more.
+    /// Handles up to `events_max` events. Returns whether there may be more.
     pub(super) fn poll(&self, events_max: usize) -> bool {
         let Some(Ok(producer)) = self.producer.get() else { return false };
-        // One event at most: the crate looks at its timeout after each.
+        // A zero timeout handles at most one event, because the crate checks it after each.
         producer.context().turn(events_max, || producer.poll(Duration::ZERO))
     }
 
@@ -205,7 +205,7 @@ impl Shared {
 
     async fn wait_until_made(&self, since: Moment) -> Result<(), Failure> {
         let until = self.clock.instant_of(since + self.block_max);
-        // Created before the look, it misses nothing.
+        // Register before the check, so that no notification is missed.
         let made = self.made.notified();
         if !self.is_made() && timeout_at(until, made).await.is_err() && !self.is_made() {
             return Err(not_made(format!("the client was not created within {} s", self.block_max.as_secs_f64())));
@@ -221,14 +221,14 @@ impl Shared {
     }
 
     fn produce(&self, now: Moment, record: &Record<'_>, extras: Extras<'_>) -> Result<(), TrySendError> {
-        // That is no wait for memory, and waits for metadata are told of no client of this kind.
+        // This is not a wait for memory, and this engine does not report waits for metadata.
         let Some(made) = self.producer.get() else { return Err(TrySendError::WouldBlock(BlockedOn::Metadata)) };
         let producer = made.as_ref().map_err(|failure| TrySendError::Failed(failure.clone()))?;
         if self.is_closing.load(Ordering::Acquire) {
             return Err(TrySendError::Failed(closed()));
         }
         let outstanding = &producer.context().outstanding;
-        // Counted first: the outcome may come before `send` has returned.
+        // Count it first: the outcome may arrive before `send` returns.
         outstanding.fetch_add(1, Ordering::AcqRel);
         let tag = Box::new(RecordTag { mark: record.mark, number: record.number, sent_at: now });
         let mut base = BaseRecord::with_opaque_to(record.topic.as_str(), tag).timestamp(record.timestamp_ms);
@@ -247,7 +247,7 @@ impl Shared {
         }
     }
 
-    /// Tries again until there is room, within the group's `max.block.ms`.
+    /// Retries until the queue has space, within the group's `max.block.ms`.
     async fn send(&self, sent_at: Moment, record: &Record<'_>, extras: Extras<'_>) -> Result<(), Failure> {
         let give_up_at = sent_at + self.block_max;
         loop {
@@ -266,8 +266,8 @@ impl Shared {
         }
     }
 
-    /// Waits for the outcomes; then gives up what waits for a request, and after a wait for answers what is in one. Waits for the last
-    /// statistics unless there is no time at all.
+    /// Waits for the outcomes, then purges queued records and, after another wait, in-flight ones. Finally waits for the last statistics,
+    /// unless `timeout` is zero.
     async fn close(&self, timeout: Duration) {
         self.is_closing.store(true, Ordering::Release);
         let Some(Ok(producer)) = self.producer.get() else { return };

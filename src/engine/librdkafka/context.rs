@@ -1,10 +1,10 @@
-//! What one client tells while it is polled: outcomes, statistics, its log.
+//! The callbacks of one librdkafka client: delivery reports, statistics and log lines.
 //!
-//! An event of outcomes is a batch that was answered, but the crate tells it record by record; here it is put together again, so that the
-//! recorder is called about once per batch. All records of one event, or of each part of a large one, have the time at which the first of them
-//! was told.
+//! The crate splits a batch's delivery event into one callback per record. They are reassembled here, so that the recorder is called about
+//! once per batch. All records of an event, or of each part of a large one, get the time of the first callback.
 //!
-//! Partition counts come from the log, at the time of the change; but the log does not tell a topic's first one, which is in the statistics.
+//! Partition count changes come from the log, at the time of the change. A topic's initial count is not logged, so it comes from the
+//! statistics.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -28,37 +28,37 @@ use crate::engine::recorder::lock;
 use crate::ids::{PartitionIndex, TopicName};
 use crate::kafka::event::{BatchDelivery, ClientObserver, Outcome, RecordTag};
 
-/// Records put together at most; more go in a second batch.
+/// Maximum records per reassembled batch.
 const BATCH_MAX: usize = 4_096;
 
-/// What librdkafka calls the lines of its log in which a topic's partition count changes, other than from 0.
+/// The facility of log lines about a change of a topic's partition count, other than from 0.
 const PARTITION_COUNT: &str = "PARTCNT";
 
-/// One client's side of the conversation.
+/// One client's callback state.
 #[derive(Debug)]
 pub(super) struct Context {
     clock: Clock,
     recorder: Arc<ClientRecorder>,
-    /// Records handed over and not yet known.
+    /// Records sent and without an outcome.
     pub(super) outstanding: AtomicU64,
-    /// Outcomes, statistics, lines of the log and errors so far, which all are events of one queue; tells whether a poll brought anything.
+    /// Callbacks of all kinds so far. Shows whether a poll handled anything.
     events: AtomicU64,
-    /// Wakes senders that wait for room, and whoever waits for the last outcome.
+    /// Wakes tasks that wait for queue space or for the last outcome.
     pub(super) outcome_known: Notify,
-    /// Wakes whoever waits until the next statistics have been taken in, and the lines of the log before them.
+    /// Signalled once new statistics, and the log lines before them, have been processed.
     pub(super) looked_at: Notify,
-    /// There are statistics that nobody was woken for.
+    /// New statistics have arrived and have not been signalled yet.
     has_looked: AtomicBool,
     batch: Mutex<Batch>,
     requests: Mutex<Requests>,
     seen: Mutex<Option<(Moment, Statistics)>>,
-    /// The partition counts that were told last.
+    /// The last reported partition counts.
     partition_counts: Mutex<BTreeMap<String, u32>>,
-    /// The last statistics could not be read: what the ones before said is out of date.
+    /// The last statistics could not be parsed, so the previous ones are out of date.
     is_blind: AtomicBool,
 }
 
-/// Acknowledged records of one partition, in a row.
+/// Consecutive acknowledged records of one partition.
 #[derive(Debug)]
 struct Batch {
     topic: TopicName,
@@ -68,7 +68,6 @@ struct Batch {
 }
 
 impl Context {
-    /// For a client that is being made.
     pub(super) fn new(clock: Clock, recorder: Arc<ClientRecorder>) -> Self {
         let batch = Batch { topic: TopicName::from(""), partition: PartitionIndex(-1), since: Moment(0), records: Vec::new() };
         Self {
@@ -87,7 +86,7 @@ impl Context {
         }
     }
 
-    /// A turn: takes events until `poll_one` brings none, at most so many; whether there may be more.
+    /// Calls `poll_one` until it handles nothing, at most `events_max` times. Returns whether there may be more.
     pub(super) fn turn(&self, events_max: usize, poll_one: impl Fn()) -> bool {
         for _ in 0..events_max {
             let before = self.events.load(Ordering::Relaxed);
@@ -96,14 +95,14 @@ impl Context {
                 self.flush(true);
                 return false;
             }
-            // The next event comes later, and its records must not get the time of this one's.
+            // Flush now, so that the next event's records do not get this one's time.
             self.tell(&mut lock(&self.batch));
         }
         self.flush(false);
         true
     }
 
-    /// Tells what the turn has brought; `is_empty`: the queue has nothing more.
+    /// Reports the results of a round of polls. `is_empty`: the queue is drained.
     fn flush(&self, is_empty: bool) {
         if is_empty {
             lock(&self.requests).settle();
