@@ -1,7 +1,7 @@
-//! Which client makes a group's load, and the group's figures.
+//! Engines: the client implementations that generate a group's load, and their metrics.
 //!
-//! An [`Engine`] starts a whole producer group and hands back a [`GroupHandle`]; whatever the group does and meets goes to the run's
-//! [`FactSink`]. Not here: when records are due and what they hold (`load`), what facts mean (`analyze`). `run` calls it through `workload`.
+//! An [`Engine`] starts a producer group and returns a [`GroupHandle`]. The group emits its events to the run's [`FactSink`]. `run` calls
+//! engines through `workload`; schedules and payloads are in `load`.
 
 mod apart;
 mod apps;
@@ -44,80 +44,79 @@ use crate::kafka::net::security::Security;
 use crate::model::ProducerGroup;
 use crate::record::sink::FactSink;
 
-/// Records that a sender hands over between two looks at the clock: at a microsecond or less each, their times stay right to a few
-/// microseconds.
+/// Records sent per clock reading. Each takes at most a microsecond, so their timestamps stay accurate to a few microseconds.
 pub const RECORDS_PER_LOOK: usize = 16;
 
-/// Such bursts between two turns for the other tasks of a sender's thread: some 100 us, so that giving way (two system calls) costs little.
+/// Bursts that a sender sends before it yields: about 100 us, so that yielding (two system calls) costs little.
 pub const BURSTS_PER_TURN: usize = 32;
 
-/// What an engine needs to know of the run; the same for all groups.
+/// The run's settings that an engine needs; the same for all groups.
 #[derive(Clone, Debug)]
 pub struct EngineContext {
     /// The run's clock.
     pub clock: Clock,
     /// Listeners of the cluster for clients; a group may have its own list instead.
     pub bootstrap: Vec<HostPort>,
-    /// How they are secured.
+    /// The security settings for those listeners.
     pub security: Security,
     /// Start of the load (of warm-up): `active` is counted from here. May lie in the future.
     pub load_start: Moment,
-    /// Start of `steady`: where second 0 begins, and what facts' times count from.
+    /// Start of `steady`: the origin of second 0 and of event times.
     pub steady: Moment,
     /// The plan's seed.
     pub seed: u64,
-    /// Where facts go.
+    /// Receives the events.
     pub facts: FactSink,
-    /// Where each record's outcome goes when its producer has ended.
+    /// Receives each record's outcome when its producer has ended.
     pub ledger: Arc<Ledger>,
     /// Which load-generating process this is: 0 for the coordinator, and workers from 1.
     pub worker: u32,
-    /// Where senders tell how late they were; one for all groups.
+    /// Receives the senders' lateness; shared by all groups.
     pub generator: Arc<Generator>,
 }
 
-/// What an engine may use before the load's start is settled.
+/// The settings available to an engine before the load's start time is known.
 #[derive(Clone, Debug)]
 pub struct Stage {
     /// The run's clock.
     pub clock: Clock,
     /// Listeners of the cluster for clients; a group may have its own list instead.
     pub bootstrap: Vec<HostPort>,
-    /// How clients of other programs get in.
+    /// Security settings for clients in other processes.
     pub access: Access,
     /// The plan's seed.
     pub seed: u64,
     /// The cluster's version of Kafka.
     pub kafka: String,
-    /// Where containers of clients are made.
+    /// Creates client containers.
     pub guests: GuestHost,
 }
 
-/// A kind of client that can make a group's load.
+/// A client implementation that can generate a group's load.
 pub trait Engine: Debug + Send + Sync {
-    /// Checks a group's configuration without starting anything. `Ok` holds remarks for the reader: configured keys without effect.
+    /// Checks a group's configuration without starting anything. `Ok` holds warnings about configured keys that have no effect.
     ///
     /// # Errors
     /// When the group could not be started with this configuration.
     fn check(&self, group: &ProducerGroup) -> Result<Vec<String>, EngineError>;
 
-    /// Version of the client, for the run's file; `None`: it is this project's own.
+    /// The client's version, for `run.json`; `None` for the native client.
     fn version(&self) -> Option<String>;
 
     /// Gives it the cluster's credentials, before [`Engine::prepare`].
     fn set_access(&self, _access: &Access) {}
 
-    /// Does for a group what takes its time, before the load's start is settled. Nothing is sent yet. May be dropped half-way.
+    /// Does a group's slow setup before the load's start time is fixed. Sends no records. Cancel-safe.
     ///
     /// # Errors
-    /// The client refuses the group, or the environment lacks something.
+    /// If the client rejects the group, or a prerequisite is missing.
     fn prepare<'a>(&'a self, group: &'a ProducerGroup, stage: &'a Stage) -> BoxFuture<'a, Result<(), EngineError>> {
         let _ = (group, stage);
         Box::pin(std::future::ready(Ok(())))
     }
 
-    /// Starts a group: it sends from `context.load_start + active.from` on, until `active.until` or [`GroupHandle::stop_sending`]. To be
-    /// called inside a tokio runtime, in which the group lives.
+    /// Starts a group on the current tokio runtime. It sends from `context.load_start + active.from` until `active.until` or
+    /// [`GroupHandle::stop_sending`].
     fn start<'a>(
         &'a self,
         group: &'a ProducerGroup,
@@ -125,18 +124,17 @@ pub trait Engine: Debug + Send + Sync {
     ) -> BoxFuture<'a, Result<Box<dyn GroupHandle>, EngineError>>;
 }
 
-/// A group that runs. Dropping it without [`GroupHandle::finish`] ends its tasks at once and tells nothing more.
+/// A running group. Dropping it without [`GroupHandle::finish`] aborts its tasks and reports nothing more.
 pub trait GroupHandle: Debug + Send + Sync {
-    /// No record is due at or after `end`, which may be now or in the future. Records that are due before it are still handed over. Of
-    /// several calls the earliest moment holds.
+    /// No record is due at or after `end`, which may be in the future. Records due earlier are still sent. The earliest `end` of all calls
+    /// applies.
     fn stop_sending(&self, end: Moment);
 
-    /// Waits, at most `drain`, until all due records are handed over and their outcomes are known; then closes every client and tells
-    /// what is left to tell (open gaps, runs of acknowledgements, totals). Implies `stop_sending(now)`; clients in another process stop when they
-    /// hear of it.
+    /// Waits at most `drain` until all due records are sent and have outcomes. Then closes every client and reports the remaining events
+    /// (open gaps, acknowledged ranges, totals). Implies `stop_sending(now)`; clients in another process stop when they receive it.
     fn finish(self: Box<Self>, drain: Duration) -> BoxFuture<'static, ()>;
 
-    /// Resolves if the group can go on no longer and its figures are worth nothing, also while it finishes. To be asked once.
+    /// Resolves if the group fails and its metrics are invalid, also while it finishes. Call it only once.
     fn failed(&self) -> BoxFuture<'static, EngineError> {
         Box::pin(std::future::pending())
     }
@@ -146,7 +144,7 @@ pub trait GroupHandle: Debug + Send + Sync {
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum EngineError {
-    /// The client refused the group's configuration.
+    /// The client rejected the group's configuration.
     #[error("producers `{group}`: {source}")]
     Config {
         /// The group's name.

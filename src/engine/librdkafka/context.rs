@@ -113,7 +113,7 @@ impl Context {
         }
     }
 
-    /// What the last statistics say.
+    /// A snapshot from the last statistics.
     pub(super) fn view(&self) -> View {
         let seen = lock(&self.seen);
         let Some((at, statistics)) = seen.as_ref().filter(|_| !self.is_blind.load(Ordering::Relaxed)) else { return View::default() };
@@ -147,7 +147,7 @@ impl Context {
         if batch.records.is_empty() {
             return;
         }
-        // The recorder takes senders' records in runs, and neither offset nor number of attempts is known here.
+        // The offset and the number of attempts are not known here.
         let outcome = Outcome::Ok { base_offset: -1 };
         let (topic, partition, records) = (&batch.topic, batch.partition, &batch.records[..]);
         self.recorder.delivered(batch.since, &BatchDelivery { topic, partition, records, outcome: &outcome, sends: 1 });
@@ -178,7 +178,7 @@ impl Context {
         lock(&self.requests).counters(&statistics.metadata_requests);
         let now = self.clock.now();
         for (topic, to) in &statistics.partition_counts {
-            // A later one has its line in the log, which these statistics may have overtaken.
+            // Report only the initial count. Later changes are in the log, which these statistics may have overtaken.
             if !self.has_count(topic) {
                 self.partition_count(now, topic, *to);
             }
@@ -187,11 +187,11 @@ impl Context {
         self.has_looked.store(true, Ordering::Release);
     }
 
-    /// The log says that a topic has another number of partitions.
+    /// Handles a log line about a changed partition count.
     fn partitions_changed(&self, line: &str) {
         let Some((topic, from, to)) = partition_change(line) else { return };
         let now = self.clock.now();
-        // Before the first statistics, the count before is news as well.
+        // Before the first statistics, the previous count must be reported too.
         if !self.has_count(topic) {
             self.partition_count(now, topic, from);
         }
@@ -201,12 +201,12 @@ impl Context {
         }
     }
 
-    /// Whether a partition count of the topic was told.
+    /// Whether a nonzero partition count was reported for the topic.
     fn has_count(&self, topic: &str) -> bool {
         lock(&self.partition_counts).get(topic).is_some_and(|count| *count > 0)
     }
 
-    /// Tells a topic's partition count, unless it is the one that was told last.
+    /// Reports a topic's partition count if it has changed.
     fn partition_count(&self, now: Moment, topic: &str, to: u32) {
         let from = lock(&self.partition_counts).insert(topic.to_owned(), to).unwrap_or(0);
         if from != to {
@@ -214,7 +214,7 @@ impl Context {
         }
     }
 
-    /// What the client says of itself cannot be read: its figures are unknown, and its requests, which need its counters, for good.
+    /// Handles unparsable statistics: the metrics become unknown, and the request counts, which need every counter, stay unknown.
     fn cannot_look(&self) {
         self.is_blind.store(true, Ordering::Relaxed);
         self.recorder.metadata_requests_unknown();
@@ -231,7 +231,7 @@ fn partition_change(line: &str) -> Option<(&str, u32, u32)> {
 }
 
 impl ClientContext for Context {
-    /// Called while the client is polled: the crate has lines of the log queued with the outcomes, and they come before these.
+    /// Called during a poll. The crate queues log lines together with outcomes, and ahead of them.
     fn log(&self, level: RDKafkaLogLevel, fac: &str, log_message: &str) {
         self.events.fetch_add(1, Ordering::Relaxed);
         match level {
@@ -252,7 +252,7 @@ impl ClientContext for Context {
         }
     }
 
-    /// Trouble with brokers, which librdkafka mends by itself: what it costs shows in the records.
+    /// Broker errors, from which librdkafka recovers by itself. Their effect shows in the records' outcomes.
     fn error(&self, error: KafkaError, reason: &str) {
         self.events.fetch_add(1, Ordering::Relaxed);
         tracing::debug!(target: "librdkafka", "{error}: {reason}");
@@ -293,7 +293,7 @@ mod tests {
     const TEXT: &[u8] = br#"{ "msg_size": 100, "msg_size_max": 1000, "topics": {},
         "brokers": { "b/1": { "req": { "Metadata": 2 } } } }"#;
 
-    /// A context on a clock that the test moves, with the recorder and the facts behind it.
+    /// A context with a manual clock, its recorder and its events.
     struct Stage {
         clock: Clock,
         recorder: Arc<GroupRecorder>,
@@ -311,14 +311,14 @@ mod tests {
             Self { clock, recorder, facts: source, context }
         }
 
-        /// A record of the present moment is acknowledged so many milliseconds later.
+        /// Sends a record now and acknowledges it `after_ms` later.
         fn acknowledge(&self, partition: i32, after_ms: u64) {
             let now = self.clock.now();
             self.clock.advance(Duration::from_millis(after_ms));
             self.context.acknowledged("orders", partition, RecordTag { mark: mark::pack(0, now), number: 0, sent_at: now });
         }
 
-        /// A turn in which these come one after the other.
+        /// One round of polls that handles these events in order.
         fn turn(&self, events: &[&dyn Fn()]) {
             let next = Cell::new(0);
             let poll_one = || {
@@ -342,7 +342,7 @@ mod tests {
             self.context.stats_raw(text.as_bytes());
         }
 
-        /// Partition counts and first uses that were told, with their times in milliseconds.
+        /// The reported partition counts and first uses, with times in milliseconds.
         fn told(&mut self) -> Vec<(i64, String)> {
             let facts = std::iter::from_fn(|| self.facts.try_next());
             facts
@@ -358,7 +358,7 @@ mod tests {
     #[test]
     fn records_of_one_turn_have_the_times_of_their_own_events() {
         let stage = Stage::new();
-        // Both of one partition: the second one is sent after the first was acknowledged.
+        // Both go to one partition, and the second is sent after the first was acknowledged.
         stage.turn(&[&|| stage.acknowledge(0, 10), &|| stage.acknowledge(0, 30)]);
         let second = stage.recorder.take_second(0);
         let response = second.histogram("response_ok").unwrap().unwrap();
@@ -384,7 +384,7 @@ mod tests {
         let mut stage = Stage::new();
         stage.turn(&[&|| stage.look(3)]);
         stage.turn(&[&|| stage.look(6), &|| stage.partitions_change(3, 6)]);
-        // Deleted and made again, which the log says but for the last part.
+        // The topic is deleted and recreated. The log shows only the deletion.
         stage.turn(&[&|| stage.partitions_change(6, 0), &|| stage.look(0), &|| stage.look(2)]);
         assert_eq!(stage.told().into_iter().map(|(_, what)| what).collect::<Vec<_>>(), ["0 -> 3", "3 -> 6", "6 -> 0", "0 -> 2"]);
         let mut stage = Stage::new();
@@ -398,7 +398,7 @@ mod tests {
         let stage = Stage::new();
         let mut looked = std::pin::pin!(stage.context.looked_at.notified());
         looked.as_mut().enable();
-        // More has come than a turn takes: lines of the log may wait behind the statistics.
+        // More events are queued than one round handles, so log lines may wait behind the statistics.
         assert!(stage.context.turn(1, || stage.context.stats_raw(TEXT)));
         assert!(!looked.as_mut().enable(), "nothing is counted yet");
         stage.turn(&[]);

@@ -1,7 +1,6 @@
-//! The engine of librdkafka, the C client: one `rd_kafka_t` per producer (or per `share` of them), with the schedule, keys, payloads and
-//! figures of every other client in this process.
+//! The librdkafka engine: one `rd_kafka_t` per producer, or per `share` producers. Requires the cargo feature `librdkafka`.
 //!
-//! Only with the cargo feature `librdkafka`. Of itself it tells less than our own producer: `docs/clients.md` says what is unknown.
+//! It reports less than the native producer; `docs/clients.md` lists the unknown metrics.
 
 mod client;
 mod context;
@@ -29,7 +28,7 @@ use crate::ids::HostPort;
 use crate::model::ProducerGroup;
 use crate::properties::producer_config::librdkafka::{ALWAYS, translate};
 
-/// The engine of librdkafka.
+/// The librdkafka engine.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct LibrdkafkaEngine;
 
@@ -79,7 +78,7 @@ impl Engine for Configured {
         self.access.get_or_init(|| access.clone());
     }
 
-    /// Makes a client that connects nowhere: only librdkafka itself knows which of its settings go together.
+    /// Creates a client without bootstrap servers, because only librdkafka knows which settings are compatible.
     fn check(&self, group: &ProducerGroup) -> Result<Vec<String>, EngineError> {
         let made: Result<BaseProducer, _> = self.settings(group, &[]).create();
         made.map(|_| Vec::new()).map_err(|source| EngineError::Config { group: group.name.clone(), source: Box::new(source) })
@@ -107,7 +106,7 @@ impl Engine for Configured {
     }
 }
 
-/// Everything but the client's name.
+/// All settings except the client ID.
 fn settings(group: &ProducerGroup, bootstrap: &[HostPort]) -> ClientConfig {
     let mut config = ClientConfig::new();
     for (key, value) in translate(&group.config) {
@@ -119,7 +118,7 @@ fn settings(group: &ProducerGroup, bootstrap: &[HostPort]) -> ClientConfig {
     if !bootstrap.is_empty() {
         config.set("bootstrap.servers", bootstrap.iter().map(ToString::to_string).collect::<Vec<_>>().join(","));
     }
-    // The level lets `debug` through; what it says goes to the client's context.
+    // Needed for `debug` output to reach the client's context.
     config.set_log_level(RDKafkaLogLevel::Debug);
     config
 }

@@ -1,8 +1,8 @@
-//! What became of a record, from librdkafka's error code.
+//! Derives a record's outcome from librdkafka's error code.
 //!
-//! librdkafka also has a status per message (not persisted, possibly, persisted), but only behind a raw pointer, and this crate forbids
-//! `unsafe`. So the code decides. It tells how the record ended, not what came of earlier attempts, so only a refusal that every attempt would
-//! have met is one; but a record that never had a partition was never sent. Pure.
+//! librdkafka's per-message persistence status is only available through a raw pointer, and this crate forbids `unsafe`. The error code
+//! describes only the last attempt, so a record has certainly failed only if every attempt would have been rejected, or if it never had a
+//! partition.
 
 use rdkafka::types::RDKafkaErrorCode as Code;
 
@@ -15,18 +15,18 @@ pub(super) fn of_error(code: Code, partition: i32) -> Outcome {
     if partition < 0 || certainly_not_written(code) { Outcome::Failed(failure) } else { Outcome::Indeterminate(failure) }
 }
 
-/// An error in librdkafka's own words.
+/// A failure with librdkafka's name and description.
 pub(super) fn failure(code: Code) -> Failure {
     let number = i16::try_from(code as i32).ok().map(ErrorCode);
     Failure { kind: format!("{code:?}"), code: number, text: code.to_string() }
 }
 
-/// The client took no such record, or a broker takes none of its kind, at no attempt: each refusal is older than any append.
+/// Whether the client or broker rejects such a record on every attempt, before any append.
 ///
-/// Not so `PurgeQueue`, `UnknownTopic` and `UnknownPartition`: a record that waits to be sent again is in the queue too. Nor what depends on the
-/// moment (leaders, replicas in sync, storage): an attempt before may have been cut off after its append; with `acks=all` a broker that has
-/// appended and then loses the partition answers `NotLeaderForPartition` or `UnknownTopicOrPartition` as well (`DelayedProduce`,
-/// `ReplicaManager`); and a disk may fail while what is written is flushed (`KafkaStorageError`).
+/// This excludes `PurgeQueue`, `UnknownTopic` and `UnknownPartition`, because records that await a retry are in the queue too. It also
+/// excludes transient errors (leaders, ISR, storage): an earlier attempt may have been disconnected after its append; with `acks=all`, a
+/// broker that appends and then loses the partition returns `NotLeaderForPartition` or `UnknownTopicOrPartition` (`DelayedProduce`,
+/// `ReplicaManager`); and a disk may fail during the flush (`KafkaStorageError`).
 fn certainly_not_written(code: Code) -> bool {
     matches!(
         code,

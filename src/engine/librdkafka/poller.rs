@@ -1,8 +1,8 @@
-//! Few threads that poll many clients, so that outcomes and statistics come out of librdkafka.
+//! A few threads that poll many librdkafka clients for outcomes and statistics.
 //!
-//! A round takes from each client what has come, and a pause of a millisecond follows unless there was more than a turn's worth. Nothing waits
-//! inside the crate's `poll`, which spins through the last millisecond of its timeout. Clients are made and ended here too: both wait for
-//! librdkafka's threads, which a task of the runtime must not.
+//! Each round polls every client, then sleeps for a millisecond unless a client has more events. Polls never wait, because the crate's
+//! `poll` spins through the last millisecond of its timeout. Clients are also created and destroyed here, because both block on
+//! librdkafka's threads.
 
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -14,23 +14,23 @@ use crate::clock::Clock;
 use crate::engine::librdkafka::client::Shared;
 use crate::engine::recorder::lock;
 
-/// Threads at most, per group.
+/// Maximum threads per group.
 const THREADS_MAX: usize = 4;
 
 /// Pause between two rounds.
 const PAUSE: Duration = Duration::from_millis(1);
 
-/// Events taken from one client before the next has its turn. Outcomes come many to an event, lines of the log one by one.
+/// Maximum events per client and round. An event holds many outcomes, but only one log line.
 const EVENTS_PER_TURN: usize = 64;
 
-/// A group's threads. They end when this and all clients are gone.
+/// A group's polling threads. They exit once this and all clients are dropped.
 #[derive(Debug)]
 pub(super) struct Pollers {
     threads: Vec<Arc<Post>>,
     next: Mutex<usize>,
 }
 
-/// Where a thread finds new clients.
+/// A thread's queue of new clients.
 #[derive(Debug, Default)]
 struct Post {
     arrived: Mutex<Vec<Arc<Shared>>>,
@@ -38,10 +38,10 @@ struct Post {
 }
 
 impl Pollers {
-    /// Starts threads for so many clients.
+    /// Starts the threads for this number of clients.
     ///
     /// # Errors
-    /// The system gives no more threads.
+    /// If a thread cannot be spawned.
     pub(super) fn start(group: &str, clients: usize, clock: &Clock) -> io::Result<Self> {
         let cores = thread::available_parallelism().map_or(1, std::num::NonZero::get);
         let mut pollers = Self { threads: Vec::new(), next: Mutex::new(0) };
@@ -54,7 +54,7 @@ impl Pollers {
         Ok(pollers)
     }
 
-    /// Gives a client to the thread whose turn it is.
+    /// Assigns a client to a thread, round-robin.
     pub(super) fn watch(&self, client: Arc<Shared>) {
         let mut next = lock(&self.next);
         if let Some(post) = self.threads.get(*next % self.threads.len().max(1)) {
@@ -76,13 +76,13 @@ fn run(post: &Post, clock: &Clock) {
     loop {
         let is_closed = post.is_closed.load(Ordering::Acquire);
         clients.append(&mut lock(&post.arrived));
-        // The last hold on a client is this one: dropped here, it ends here.
+        // Drop clients that only this thread still holds, so that they are destroyed here.
         clients.retain(|client| Arc::strong_count(client) > 1);
         if clients.is_empty() && is_closed {
             tracing::debug!(target: "librdkafka", longest_us = longest.as_micros(), "longest interval between client polls");
             return;
         }
-        // One per round, so that the others' outcomes do not wait for all of them.
+        // Create one client per round, so that the outcomes of the others are not delayed for long.
         let unmade = clients.iter().find(|client| !client.is_made());
         if let Some(client) = unmade {
             client.make();
@@ -92,7 +92,7 @@ fn run(post: &Post, clock: &Clock) {
             longest = longest.max(now.since(looked_at));
         }
         looked_at = now;
-        // Every client has its turn, so no `any`, which stops at the first.
+        // Not `any`, which would stop at the first client.
         let has_more = clients.iter().filter(|client| client.poll(EVENTS_PER_TURN)).count() > 0;
         if !has_more && unmade.is_none() {
             thread::sleep(PAUSE);

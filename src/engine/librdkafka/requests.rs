@@ -1,23 +1,24 @@
-//! How many Metadata requests a client has sent, and why: from its log and its statistics together.
+//! Counts a client's Metadata requests by reason, from its log and its statistics.
 //!
-//! Each request is a line of the log ("Request metadata for 1 topic(s): leader query"), told when it is handed to a broker's queue; but a
-//! request that librdkafka sends again by itself has no second line. The statistics count what was really sent, per broker, again and all;
-//! but a broker's counters go with it: the addresses of the bootstrap list as soon as the first answer has come, a killed broker once it
-//! has left the cluster's metadata. So per broker the greater of the two holds, and what the log does not explain has an unknown reason.
-//! librdkafka lets statistics overtake lines of the log in its queue: they are compared once the queue is empty. Pure.
+//! The log has a line for each request that is queued for a broker ("Request metadata for 1 topic(s): leader query"), but none for retries.
+//! The statistics count all sends per broker, but a broker's counters disappear with it: bootstrap addresses after the first response, and
+//! a killed broker once it leaves the metadata. The larger count per broker is therefore used, and the excess over the log has an unknown
+//! reason.
+//!
+//! Statistics can overtake log lines in librdkafka's queue, so the two are compared only when the queue is empty.
 
 use std::collections::{BTreeMap, HashMap};
 
 use crate::engine::recorder::figures::reason;
 
-/// What is known of one broker, by the name that librdkafka gives it (`127.0.0.1:9092/1`).
+/// The counts for one broker, keyed by librdkafka's name for it (`127.0.0.1:9092/1`).
 #[derive(Clone, Copy, Debug, Default)]
 struct Broker {
-    /// Requests by the log.
+    /// Requests according to the log.
     asked: u64,
-    /// Counters of its lives that are over.
+    /// Sum of the counters that have disappeared or been reset.
     ended: u64,
-    /// Counter of its present life.
+    /// The current counter.
     current: u64,
 }
 
@@ -25,16 +26,16 @@ struct Broker {
 #[derive(Debug, Default)]
 pub(super) struct Requests {
     brokers: HashMap<String, Broker>,
-    /// By reason, not told yet. Negative: a request was told that was then held back.
+    /// Unreported requests by reason. Negative: a reported request was then skipped.
     pending: BTreeMap<usize, i64>,
-    /// By the log, less those held back, and those that it does not explain.
+    /// Logged requests, minus skipped ones, plus those that only the counters show.
     told: u64,
-    /// There are counters that the log has not been compared with.
+    /// New counters have not been compared with the log yet.
     is_unsettled: bool,
 }
 
 impl Requests {
-    /// Takes in a line of the log. Any but two kinds say nothing here.
+    /// Processes a log line. Only request and skip lines matter.
     pub(super) fn line(&mut self, line: &str) {
         if let Some((broker, reason)) = request(line, ": Request metadata for ", ": ") {
             self.change(broker, reason, 1);
@@ -43,7 +44,7 @@ impl Requests {
         }
     }
 
-    /// Takes in a look at the counters: requests per broker that is there. [`settle`](Self::settle) compares them.
+    /// Records the current request counters per broker. [`settle`](Self::settle) compares them with the log.
     pub(super) fn counters(&mut self, counters: &BTreeMap<String, u64>) {
         self.is_unsettled = true;
         for (name, broker) in &mut self.brokers {
@@ -60,7 +61,7 @@ impl Requests {
         }
     }
 
-    /// Every line that was queued before the last counters has been taken in: what the log does not explain has an unknown reason.
+    /// Attributes the excess of the counters over the log to an unknown reason. Call it after all earlier log lines are processed.
     pub(super) fn settle(&mut self) {
         if !std::mem::take(&mut self.is_unsettled) {
             return;
@@ -73,7 +74,7 @@ impl Requests {
         }
     }
 
-    /// What has come since the last call, by reason.
+    /// The requests since the last call, by reason.
     pub(super) fn take(&mut self) -> Vec<(usize, u64)> {
         let mut taken = Vec::new();
         self.pending.retain(|reason, count| {
@@ -98,8 +99,8 @@ fn entry<'a>(brokers: &'a mut HashMap<String, Broker>, name: &str) -> &'a mut Br
     brokers.entry(name.to_owned()).or_default()
 }
 
-/// Broker and reason of a line such as `[thrd:main]: 127.0.0.1:9092/1: Request metadata for 1 topic(s): leader query`, where `words` stand
-/// between the broker and what is before `colon`.
+/// Broker and reason of a line such as `[thrd:main]: 127.0.0.1:9092/1: Request metadata for 1 topic(s): leader query`. `marker` follows the
+/// broker, and the reason follows `colon`.
 fn request<'a>(line: &'a str, words: &str, colon: &str) -> Option<(&'a str, usize)> {
     let (before, after) = line.split_once(words)?;
     let broker = before.rsplit_once("]: ").map_or(before, |(_, broker)| broker);
@@ -107,7 +108,7 @@ fn request<'a>(line: &'a str, words: &str, colon: &str) -> Option<(&'a str, usiz
     Some((broker, reason_of(why)))
 }
 
-/// librdkafka's words for a reason; those of a consumer or an admin client do not occur.
+/// Maps librdkafka's reason texts. Those of consumers and admin clients do not occur.
 fn reason_of(why: &str) -> usize {
     let why = why.strip_suffix(": full request already in-transit").unwrap_or(why);
     match why {

@@ -1,10 +1,9 @@
-//! What is read of librdkafka's statistics, a JSON text per client and second (its `STATISTICS.md`); all else is skipped. Pure.
+//! Parses the needed parts of librdkafka's statistics, one JSON document per client and second (see its `STATISTICS.md`).
 
 use std::collections::BTreeMap;
 
 use serde::Deserialize;
 
-/// The text, as far as it is of interest.
 #[derive(Debug, Deserialize)]
 struct Text<'a> {
     msg_size: u64,
@@ -17,46 +16,43 @@ struct Text<'a> {
 
 #[derive(Debug, Deserialize)]
 struct Broker<'a> {
-    /// Requests sent, by name of the API; absent for brokers that are no addresses.
+    /// Requests sent, by API name. Absent for logical brokers.
     #[serde(borrow, default)]
     req: BTreeMap<&'a str, u64>,
 }
 
 #[derive(Debug, Deserialize)]
 struct Topic<'a> {
-    /// Since the last answer about it, in ms; 0: there was none.
+    /// Time since the topic's last Metadata response, in ms; 0: none yet.
     metadata_age: i64,
     #[serde(borrow)]
     partitions: BTreeMap<&'a str, Partition>,
 }
 
-/// A partition; -1 stands for records that have none yet.
+/// A partition; -1 holds records that are not yet assigned to one.
 #[derive(Debug, Deserialize)]
 struct Partition {
     partition: i32,
-    /// It was there and is not any more.
+    /// The partition no longer exists.
     #[serde(default)]
     unknown: bool,
 }
 
-/// One look at a client.
+/// One snapshot of a client's statistics.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Statistics {
-    /// Room in its queue, in bytes.
+    /// Free space in its queue, in bytes.
     pub(super) queue_free_bytes: u64,
     /// Metadata requests per broker, by librdkafka's names.
     pub(super) metadata_requests: BTreeMap<String, u64>,
     /// Partition counts of its topics.
     pub(super) partition_counts: BTreeMap<String, u32>,
-    /// Greatest time since a topic's last answer, in ms; `None`: no topic has had one.
+    /// The greatest metadata age of any topic, in ms; `None`: no topic has metadata.
     pub(super) metadata_age_ms: Option<u64>,
 }
 
 impl Statistics {
-    /// Reads a text.
-    ///
-    /// # Errors
-    /// It is not what librdkafka 2.12 writes.
+    /// Parses statistics in the format of librdkafka 2.12.
     pub(super) fn read(text: &[u8]) -> Result<Self, serde_json::Error> {
         let text: Text<'_> = serde_json::from_slice(text)?;
         let sent = |broker: &Broker<'_>| broker.req.get("Metadata").copied();

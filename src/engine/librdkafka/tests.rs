@@ -1,4 +1,4 @@
-//! Groups on librdkafka without any broker: what a client does that reaches nobody.
+//! librdkafka groups that cannot reach any broker.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -34,7 +34,7 @@ fn every_name_of_the_table_is_one_of_librdkafkas() {
         let java = row[0].trim_matches('`');
         let value = match row[2].split([',', ' ']).next().unwrap() {
             "any" | "-1" => "-1".to_owned(),
-            // The least value of a number, or the first of some words.
+            // The minimum of a number, or the first value of an enumeration.
             first => first.to_owned(),
         };
         let config = BTreeMap::from([(java.to_owned(), value)]);
@@ -102,8 +102,8 @@ async fn a_full_queue_blocks_and_skips_nothing() {
     assert_eq!(totals[0].sent, totals[0].failed + totals[0].indeterminate);
 }
 
-/// CPU time of this process's thread of that name, in us, and how often it went to sleep (`proc_pid_stat(5)`, in ticks of 10 ms;
-/// `proc_pid_status(5)`).
+/// The CPU time in us (at a resolution of 10 ms) and the number of sleeps of the thread with this name. See `proc_pid_stat(5)` and
+/// `proc_pid_status(5)`.
 #[cfg(target_os = "linux")]
 fn time_and_sleeps_of(name: &str) -> (u64, u64) {
     let threads = std::fs::read_dir("/proc/self/task").unwrap().map(|thread| thread.unwrap().path());
@@ -117,7 +117,7 @@ fn time_and_sleeps_of(name: &str) -> (u64, u64) {
     (ticks * 10_000, sleeps.trim().parse().unwrap())
 }
 
-/// A thread that spins through a millisecond before it sleeps needs that for each sleep, however busy the machine is.
+/// A thread that spins before sleeping would use a millisecond of CPU per sleep, however busy the machine is.
 #[cfg(target_os = "linux")]
 #[tokio::test]
 async fn waiting_for_a_single_client_is_sleeping() {
@@ -131,6 +131,6 @@ async fn waiting_for_a_single_client_is_sleeping() {
         sleeps >= 200
     };
     run(&group, Duration::from_secs(60), has_slept).await;
-    // A tick may be counted that began before.
+    // Allow for one tick that began earlier.
     assert!(time_us <= sleeps * 300 + 10_000, "{time_us} us of the processor for {sleeps} sleeps");
 }

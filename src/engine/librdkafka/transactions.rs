@@ -36,7 +36,7 @@ enum State {
     Ended(Failure),
 }
 
-/// What the thread needs of its client.
+/// The parts of a client that the transaction thread needs.
 pub(super) struct Client<'a> {
     pub(super) producer: &'a BaseProducer<Context>,
     pub(super) recorder: &'a ClientRecorder,

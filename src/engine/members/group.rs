@@ -1,4 +1,4 @@
-//! A running consumer group: the settings of its members, and the acts that steps apply to them.
+//! A running consumer group: the settings of its members, and the actions that steps apply to them.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -21,14 +21,14 @@ use crate::model::GroupSpec;
 use crate::properties::consumer_config;
 use crate::record::groups::ProcessState;
 
-/// Acts that wait for one process.
+/// Maximum number of queued actions per process.
 const ACTS_MAX: usize = 16;
 
 #[derive(Debug)]
 pub(super) struct Group {
     pub(super) spec: GroupSpec,
     pub(super) id: String,
-    /// Begins its transactional IDs.
+    /// Prefix of its transactional IDs.
     pub(super) prefix: String,
     /// Whether a transactional client writes to its topics.
     pub(super) has_transactions: bool,

@@ -89,7 +89,7 @@ impl GroupHandle for Running {
 
     fn finish(mut self: Box<Self>, drain: Duration) -> BoxFuture<'static, ()> {
         Box::pin(async move {
-            // What is unread after the drain is lag.
+            // Records that are unread after the drain count as lag.
             let _ = timeout(drain / 2, self.drained()).await;
             self.groups.iter().for_each(|group| group.tracker().close(self.context.clock.now()));
             let grace = GRACE.min(drain / 2);

@@ -52,7 +52,7 @@ pub(super) struct Partition {
     backlog_since: Option<Moment>,
     unavailable_until: Moment,
     blocked_until: Moment,
-    /// Since when the last stable offset has stood still below the high watermark.
+    /// Since when the last stable offset has been stuck below the high watermark.
     pub(super) blocked_since: Option<Moment>,
 }
 
@@ -63,7 +63,7 @@ impl Partition {
 
     /// Returns the start of a wait behind an open transaction that has just ended.
     pub(super) fn observe(&mut self, at: Moment, ends: Ends) -> Option<Moment> {
-        // What a poll shows may hold until the next one.
+        // A poll's result may stay true until the next poll.
         if ends.high_watermark <= self.position {
             (self.unavailable_until, self.backlog_since) = (at + POLL_EVERY, None);
         } else {

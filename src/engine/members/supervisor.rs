@@ -1,4 +1,4 @@
-//! Follows one member process from its launch to its exit: reads its output, applies acts, and reports what the plan did not ask for.
+//! Supervises one member process from launch to exit: reads its output, applies actions, and reports unplanned failures.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -29,7 +29,7 @@ const SILENCE_AT_EXIT_MAX: Duration = Duration::from_secs(4);
 
 const EXIT_WITHIN: Duration = Duration::from_secs(5);
 
-/// Receives the evidence that an act took effect, or why it did not.
+/// Receives the evidence that an action took effect, or why it did not.
 pub(super) type Reply = oneshot::Sender<Result<String, String>>;
 
 pub(super) struct Supervisor {

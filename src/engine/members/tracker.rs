@@ -298,7 +298,7 @@ impl Tracker {
         }
     }
 
-    /// A broker that has not yet heard of a partition does not overrule its leader.
+    /// A broker that does not know a partition yet does not overrule its leader.
     pub(super) fn observe_topics(&mut self, at: Moment, view: &ClusterView) {
         self.partitions.iter_mut().for_each(|(name, known)| known.is_gone = known.ends(at).is_none() && view.partition(name).is_none());
     }
@@ -322,7 +322,7 @@ impl Tracker {
         self.committed_at = at;
     }
 
-    /// `asked` and `at` are the times of the request and of its response or failure.
+    /// `requested_at` and `at` are the times of the request and of its response or failure.
     pub(super) fn observe_group(&mut self, (asked, at): (Moment, Moment), described: Option<(BrokerId, GroupView)>) {
         let view = described.map(|(node, GroupView { state, epoch, members })| {
             // A killed process and its successor have the same client ID, and can be listed together.

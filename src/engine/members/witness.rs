@@ -1,4 +1,4 @@
-//! What the [`Witness`] does for `[[consumer-groups]]`.
+//! The [`Witness`]'s polls for `[[consumer-groups]]`.
 
 use std::sync::Arc;
 use std::time::Duration;
