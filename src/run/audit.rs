@@ -1,6 +1,6 @@
-//! After the load: the topics are read back, and what they hold is told as facts.
+//! Reads the topics back after the load and emits the results as events. The checks are in `crate::audit`.
 //!
-//! Not here: how they are read and what is checked (`crate::audit`). Called by the conductor, when faults are healed and clients closed.
+//! The conductor calls this once faults are healed and clients are closed.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -19,10 +19,10 @@ use crate::record::last;
 use crate::record::sink::FactSink;
 use crate::ui::Screen;
 
-/// How often the screen says how far reading is.
+/// How often the progress line is updated.
 const TELL_EVERY: Duration = Duration::from_secs(1);
 
-/// Reads everything and tells what is there. May be dropped half-way: then nothing is told.
+/// Reads all topics and emits the results. If it is cancelled while reading, it emits nothing.
 pub(super) async fn audit(plan: &Scenario, cluster: &dyn Cluster, ledger: &Ledger, clock: &Clock, screen: &Screen, told: &FactSink) {
     ledger.claims().deleted = flatten(&plan.steps).iter().filter_map(|step| step.operation.subject.deleted_topic().cloned()).collect();
     let index = Arc::new(ledger.take());

@@ -1,4 +1,4 @@
-//! Asks a broker whether it knows the plan's broker properties. Kafka ignores the others without an error.
+//! Checks with a broker that it knows the plan's broker properties. Kafka ignores unknown ones without an error.
 //!
 //! The plan's check knows only some releases, and runs before `--kafka` applies. Topics need no such check: Kafka rejects their unknown
 //! properties when they are created.

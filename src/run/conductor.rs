@@ -1,10 +1,10 @@
-//! A run from start to end, and every way out of it.
+//! Drives a run from start to end, including every exit path.
 //!
 //! ```text
 //! folder -> cluster up -> topics -> load (groups, phases, steps) -> files and analysis complete -> cluster down
 //! ```
 //!
-//! Whatever happens on the way, the cluster goes down at the end: in order here, by its own guard if this future is dropped or panics.
+//! The cluster is always torn down: normally here, or by its own guard if this future is dropped or panics.
 
 mod loading;
 #[cfg(test)]
@@ -45,19 +45,19 @@ use crate::ui::Screen;
 use crate::ui::colour::Tone;
 use crate::worker::Fleet;
 
-/// From the decision to start the load until its first record may be due: time to make every client.
+/// The delay before the first record is due, which gives all clients time to be created.
 const LOAD_LEAD: Duration = Duration::from_millis(300);
 
-/// A run that is over.
+/// A run that has ended.
 #[derive(Debug)]
 pub struct Ended {
-    /// Its results.
+    /// The run's results.
     pub taken: Taken,
-    /// Why it ended early, if a signal did that.
+    /// The signal that ended the run early, if any.
     pub interrupted: Option<&'static str>,
-    /// Why the cluster could not be removed, if so.
+    /// The error, if the cluster could not be removed.
     pub left_behind: Option<ClusterError>,
-    /// Whether every fault that was in force at the end could be undone; a lent cluster without that is not as it was.
+    /// Whether every fault still active at the end was undone. If not, a lent cluster is not in its original state.
     pub is_healed: bool,
 }
 
@@ -103,7 +103,7 @@ pub(super) async fn run_on(
     for warning in &warnings {
         screen.note(Tone::Warning, warning);
     }
-    // Before anything is started: a port that is taken is best said now.
+    // Bind the port first, so that a conflict is reported before anything starts.
     let metrics = options.metrics.map(Endpoint::start).transpose()?;
     if let Some(endpoint) = &metrics {
         let address = endpoint.address();
@@ -121,7 +121,7 @@ pub(super) async fn run_on(
     tracing::info!(run = %run.id, folder = %run.folder.path().display(), "run started");
     let outcome = run.carry_out().await;
     if outcome.is_err() {
-        // Only an empty folder can be removed like this: nothing was measured, so there is nothing to keep.
+        // `remove_dir` removes only an empty directory, so results are never lost.
         let _ = std::fs::remove_dir(run.folder.path());
     }
     if let Some(refused) = run.metrics.as_ref().map(Endpoint::refused).filter(|refused| *refused > 0) {
@@ -132,7 +132,7 @@ pub(super) async fn run_on(
     outcome
 }
 
-/// How a cluster is started, with its progress on the screen.
+/// Options for starting a cluster that show its progress on the screen.
 pub(super) fn up_options(screen: &Screen, clock: &Clock) -> UpOptions {
     let screen = screen.clone();
     let progress = move |progress: Progress| match progress {
@@ -155,7 +155,7 @@ struct Run<'a> {
     contents: Contents,
     fleet: Option<Fleet>,
     warnings: Vec<String>,
-    /// Where live figures can be had, if they are wanted.
+    /// The Prometheus endpoint, if requested.
     metrics: Option<Endpoint>,
     folder: RunFolder,
     id: RunId,
@@ -172,7 +172,7 @@ impl Run<'_> {
         };
         let cluster = cluster?;
         let measured = AssertUnwindSafe(self.measure(&cluster)).catch_unwind().await;
-        // The panic hook has kept the words.
+        // The panic hook has recorded the panic message.
         let measured = measured.unwrap_or_else(|_| Err(RunError::Panicked("the run's main task panicked".to_owned())));
         let left_workers = workers::remove(self.fleet.as_ref(), self.screen).await;
         let is_panic = matches!(self.stop.cause(), Some(StopCause::Panic(_)));
@@ -201,7 +201,7 @@ impl Run<'_> {
         matches!(self.source, Source::Lent(_)) && self.options.plan.namespace.is_some()
     }
 
-    /// What the run came to. A signal is asked for here and not before: one that came while the cluster was removed counts too.
+    /// The run's final result. Signals are checked only now, so that one received during teardown also counts.
     fn ended(&self, measured: Result<Taken, RunError>, left_behind: Option<ClusterError>) -> Result<Ended, RunError> {
         let measured = match self.stop.cause() {
             Some(StopCause::Panic(text)) => Err(RunError::Panicked(text.clone())),
@@ -213,7 +213,7 @@ impl Run<'_> {
                 Ok(Ended { taken, interrupted, left_behind, is_healed: self.is_healed.load(Ordering::Relaxed) })
             }
             Err(error) => {
-                // Only one error can be the run's; the other must be told too.
+                // Only one error can be returned, so the other is printed.
                 if let Some(left_behind) = left_behind {
                     self.screen.note(Tone::Bad, &left_behind.to_string());
                 }
@@ -222,7 +222,7 @@ impl Run<'_> {
         }
     }
 
-    /// A cluster that is ready: the one that is lent, a kept one that fits, or a new one.
+    /// A ready cluster: the lent one, a matching kept one, or a new one.
     async fn cluster(&self) -> Result<Arc<dyn Deployment>, RunError> {
         let mut up = up_options(self.screen, self.clock);
         up.keep = self.options.keep;
@@ -322,7 +322,7 @@ impl Run<'_> {
         }
     }
 
-    /// Reads the topics back, unless the run is to end.
+    /// Reads the topics back, unless a stop was requested.
     async fn audit(&self, cluster: &dyn Deployment, ledger: &Ledger, facts: &FactSink) {
         let plan = &self.options.plan;
         // A complete audit repeats these totals with its findings.
@@ -340,7 +340,7 @@ impl Run<'_> {
         facts.emit(self.clock.now(), Fact::AuditSkipped { why: why.to_owned() });
     }
 
-    /// The stream of facts, with its first ones, and its reader.
+    /// Opens the event channel, starts its reader and emits the first events.
     fn open(&self, steady: Moment, cluster: Option<&dyn Deployment>, warnings: &[String]) -> Result<(FactSink, Intake), RunError> {
         let (facts, source) = sink::channel(steady, 0, sink::CAPACITY);
         let page = self.metrics.as_ref().map(Endpoint::page);
@@ -357,7 +357,7 @@ impl Run<'_> {
         Ok((facts, intake))
     }
 
-    /// The last fact.
+    /// Emits the last events.
     fn close(&self, facts: &FactSink, error: Option<&RunError>) {
         let now = self.clock.now();
         let (cause, interrupted) = self.stop.end_cause().or_else(|| error.map(|error| (EndCause::Error, error.to_string()))).unzip();
@@ -375,7 +375,7 @@ impl Run<'_> {
         intake.finish().await
     }
 
-    /// Does something that may be dropped half-way; `None` if the run is to stop first.
+    /// Runs cancel-safe work; `None` if a stop is requested first.
     async fn unless_stopped<T>(&self, work: impl Future<Output = T>) -> Option<T> {
         tokio::select! {
             biased;

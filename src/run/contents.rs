@@ -12,7 +12,7 @@ use crate::plan::Scenario;
 const SAMPLES: u64 = 3;
 const SAMPLE_CHARS_MAX: usize = 300;
 
-/// With the schema IDs from their registries.
+/// Loads the record contents and resolves their schema IDs in the registries.
 pub(super) async fn resolved(plan: &Scenario) -> Result<Contents, RunError> {
     let mut resolved = Contents::new();
     for (group, mut content) in contents::load(plan, &contents::files(plan))? {
@@ -34,7 +34,7 @@ pub(crate) fn is_template_file(path: &str) -> bool {
 #[derive(Debug, serde::Serialize)]
 pub(crate) struct Samples {
     pub(crate) group: String,
-    /// Of a replayed file.
+    /// The number of records in a replayed file.
     pub(crate) records: Option<u64>,
     pub(crate) samples: Vec<Sample>,
 }
@@ -47,7 +47,7 @@ pub(crate) struct Sample {
     pub(crate) value: Option<String>,
 }
 
-/// Checks the files without asking a registry.
+/// Checks the files without contacting a registry.
 pub(crate) fn samples(plan: &Scenario) -> Result<Vec<Samples>, RunError> {
     let of_group = |(group, content): (String, Content)| Samples { group, records: content.records(), samples: first(&content, plan.seed) };
     Ok(contents::load(plan, &contents::files(plan))?.into_iter().map(of_group).collect())

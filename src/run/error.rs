@@ -1,4 +1,4 @@
-//! Why a run could not be carried through.
+//! Errors that prevent a run from completing.
 
 use std::io;
 use std::net::SocketAddr;
@@ -9,7 +9,7 @@ use crate::engine::EngineError;
 use crate::kafka::admin::AdminError;
 use crate::record::error::RecordError;
 
-/// Why a run could not be carried through. What it measured is not among these: failed records, steps and expectations are results.
+/// Why a run could not be completed. Failed records, steps and expectations are results, not errors.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum RunError {
@@ -19,31 +19,31 @@ pub enum RunError {
     /// A group could not be started, or has failed.
     #[error(transparent)]
     Engine(#[from] EngineError),
-    /// The plan's topics could not be made.
+    /// The plan's topics could not be created.
     #[error("cannot create the plan's topics: {0}")]
     Topics(#[source] AdminError),
-    /// Not every broker knew and served the topics in time, or had forgotten those that were deleted.
+    /// Not every broker served the new topics, or dropped the deleted ones, in time.
     #[error("the brokers did not agree on the plan's topics within {} s: {problem}", within.as_secs())]
     TopicsNotAgreed {
-        /// The bound.
+        /// The timeout.
         within: Duration,
-        /// What was missing last.
+        /// The last unmet condition.
         problem: String,
     },
     /// The results could not be written.
     #[error(transparent)]
     Record(#[from] RecordError),
-    /// The address for metrics cannot be had.
+    /// The metrics address could not be bound.
     #[error(
         "cannot serve metrics at {address}: {source}\n  choose another port, such as --metrics=127.0.0.1:9465; port 0 selects a free port"
     )]
     Metrics {
-        /// The address.
+        /// The requested address.
         address: SocketAddr,
-        /// Why.
+        /// The I/O error.
         source: io::Error,
     },
-    /// A thread or its runtime could not be made.
+    /// A thread or its runtime could not be started.
     #[error("cannot start a thread: {0}")]
     Thread(#[source] io::Error),
     /// A task or thread panicked.

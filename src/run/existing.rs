@@ -22,7 +22,7 @@ use crate::ui::Screen;
 pub(crate) struct Existing {
     pub(crate) endpoint: Endpoint,
     pub(crate) survey: Survey,
-    /// What plans for this cluster get.
+    /// The settings added to every plan for this cluster.
     pub(crate) additions: Additions,
     /// Where the plan's `[pods]` are.
     pub(crate) kubernetes: kubernetes::Target,
@@ -68,7 +68,7 @@ pub(crate) fn check(existing: Option<&Existing>, permissions: Permissions, plan:
     }
 }
 
-/// Rejects the steps that no existing cluster gets.
+/// Rejects steps that are never allowed on an existing cluster.
 fn check_steps(plan: &Scenario) -> Result<(), ClusterError> {
     capabilities::check(plan, existing::supports)?;
     let irreversible = flatten(&plan.steps).into_iter().find_map(|step| Some((step.line, step.operation.irreversible.as_ref()?)));
@@ -112,7 +112,7 @@ impl Existing {
         Ok(self.runtime(plan, &id)?.1.preflight(&id).await)
     }
 
-    /// Rejects a plan that cannot run on this cluster, whatever is allowed.
+    /// Rejects a plan that cannot run on this cluster, regardless of permissions.
     pub(crate) fn check(&self, plan: &Scenario) -> Result<(), ClusterError> {
         let planned = plan.existing.as_ref().map(|planned| (&planned.cluster_id, &planned.brokers, planned.reads_log));
         if planned != Some((&self.survey.cluster_id, &self.survey.broker_ids(), !self.endpoint.controllers.is_empty())) {
@@ -133,7 +133,7 @@ impl Existing {
         let changes_broker =
             |operation: &Operation| operation.effect() == Effect::AdminChange && matches!(operation.work, Work::EachNode(..));
         let disturbing = steps.iter().find(|step| changes_broker(&step.operation) || !self.faults_of(&step.operation).is_empty());
-        // What cannot be done at all comes first: no permission would help.
+        // Unsupported steps are reported first, because no permission would help.
         check_steps(plan)?;
         if let Some(step) = disturbing.filter(|_| !permissions.faults) {
             let (line, summary) = (step.line, &step.operation.summary);
@@ -154,7 +154,7 @@ impl Existing {
         flatten(&plan.steps).into_iter().flat_map(|step| self.faults_of(&step.operation)).collect()
     }
 
-    /// The node actions that an operation can perform. A role stands for every node that can have it.
+    /// The node actions that an operation can perform. A role expands to every node that can have it.
     fn faults_of(&self, operation: &Operation) -> Vec<(BrokerId, NodeAction)> {
         let (brokers, voters) = (self.survey.broker_ids(), &self.survey.voters);
         let (kinds, targets) = match &operation.work {

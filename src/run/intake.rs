@@ -1,7 +1,6 @@
-//! The one reader of a run's facts, on a thread of its own: writes the files, folds the analysis, draws the screen.
+//! The only reader of a run's events. It writes the files, updates the analysis and draws the screen.
 //!
-//! A thread, because files block and the runtime's workers send records. Not here: what facts mean (`analyze`) or which files there are
-//! (`record`).
+//! It has its own thread, because file I/O would block the runtime workers that send records.
 
 use std::thread;
 use std::time::Duration;
@@ -46,25 +45,25 @@ pub(super) struct Intake {
     outcome: oneshot::Receiver<Result<Taken, RecordError>>,
 }
 
-/// What the reader made of the facts.
+/// The results of a run.
 #[derive(Debug)]
 pub struct Taken {
-    /// Where the results are.
+    /// The directory of the result files.
     pub folder: RunFolder,
-    /// What they say.
+    /// The results of the analysis.
     pub findings: Findings,
     analysis: Analysis,
 }
 
 impl Taken {
-    /// The summary for people.
+    /// The terminal summary.
     #[must_use]
     pub fn summary(&self, colours: bool) -> String {
         self.view(View::Screen, colours)
     }
 
     pub(crate) fn view(&self, view: View, colours: bool) -> String {
-        // There is a page of every run whose first fact has come.
+        // A run has an HTML report if its first event was recorded.
         let has_page = self.analysis.run().is_some();
         let place = Place { folder: self.folder.path(), has_page };
         Summary { run: self.analysis.run(), findings: &self.findings, diagnosis: self.analysis.diagnosis(), place, view }.render(colours)
@@ -74,13 +73,13 @@ impl Taken {
         self.analysis.diagnosis()
     }
 
-    /// The run as a suite of JUnit's.
+    /// The run as a JUnit suite.
     #[must_use]
     pub fn suite(&self) -> Suite<'_> {
         Suite { run: self.analysis.run(), findings: &self.findings, folder: self.folder.path() }
     }
 
-    /// What `run.json` holds.
+    /// The content of `run.json`.
     ///
     /// # Errors
     /// If it cannot be read.
@@ -109,18 +108,18 @@ impl Intake {
         let metrics = page.map(|page| (page, Meters::default(), GroupPage::default()));
         let (narrator, live) = Default::default();
         let reader = Reader { results, source, screen, stop, narrator, live, supervisor, metrics, failure: None };
-        // Timers and the stream are all that this runtime has to serve.
+        // This runtime only drives timers and the event channel.
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().map_err(RunError::Thread)?;
         let until = ended.clone();
         let read = move || {
-            // A panic drops `tx`, which is how `finish` hears of it; nobody may be listening any more otherwise.
+            // A panic drops `tx`, which `finish` detects. Sending fails only if the receiver is gone.
             let _ = tx.send(runtime.block_on(reader.read(until)));
         };
         thread::Builder::new().name("chaos-facts".to_owned()).spawn(read).map_err(RunError::Thread)?;
         Ok(Self { ended, outcome })
     }
 
-    /// No fact comes any more: reads what is there, completes the files, ends the thread.
+    /// Call after the last event. Drains the channel, completes the files and ends the thread.
     ///
     /// # Errors
     /// A file could not be written, or the thread panicked.
@@ -143,9 +142,9 @@ struct Reader {
     narrator: Narrator,
     live: Live,
     supervisor: Supervisor,
-    /// Where figures for Prometheus go; `None`: nobody wants them.
+    /// The Prometheus page and its state; `None` without `--metrics`.
     metrics: Option<(Page, Meters, GroupPage)>,
-    /// The first file error. Facts are still read then, so that nobody's stream fills up, but nothing is written.
+    /// The first file error. After it nothing is written, but events are still read so that the channel does not fill up.
     failure: Option<RecordError>,
 }
 
@@ -214,7 +213,7 @@ impl Reader {
         }
     }
 
-    /// Does something with the files, unless they failed before. A failure stops the run: its results would have holes.
+    /// Runs a file operation, unless one has failed before. A failure stops the run, because its results would be incomplete.
     fn attempt(&mut self, work: impl FnOnce(&mut Results) -> Result<(), RecordError>) {
         if self.failure.is_some() {
             return;

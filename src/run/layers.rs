@@ -1,4 +1,4 @@
-//! The probes of a run: which nodes they look at.
+//! Configures and starts the metadata probes of a run.
 
 use super::RunError;
 use crate::clock::Clock;
@@ -9,10 +9,10 @@ use crate::plan::Scenario;
 use crate::probe::{Extras, ProbeConfig, ProbedNode, Prober};
 use crate::record::sink::FactSink;
 
-/// Starts to look at all layers of a cluster.
+/// Starts probing all metadata layers of a cluster.
 ///
 /// # Errors
-/// The system gives no thread.
+/// If the probe thread cannot be started.
 pub(super) fn look(cluster: &dyn Deployment, plan: &Scenario, clock: &Clock, facts: FactSink) -> Result<Prober, RunError> {
     let probed = |node: &Node| ProbedNode {
         id: node.id,

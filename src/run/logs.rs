@@ -9,7 +9,7 @@ use crate::record::folder::RunFolder;
 use crate::ui::Screen;
 use crate::ui::colour::Tone;
 
-/// Why there is no count of requests by a cluster that is used again.
+/// Why requests cannot be counted on a reused cluster.
 pub(super) const SERVED_BEFORE: &str = "the broker logs include requests from earlier runs; run without --reuse to count requests";
 
 /// Folder of the brokers' logs, in the run's folder.
@@ -29,7 +29,7 @@ impl Logs<'_> {
         let folder = self.folder.file(LOGS);
         self.screen.stage("saving broker logs");
         let enough = async {
-            // Without a stop before, the first request already means that nobody waits for logs.
+            // If the run was not already stopping, the first stop request cancels the collection.
             if self.stop.cause().is_some() { self.stop.hurried().await } else { self.stop.requested().await }
         };
         let collect = async {
@@ -57,7 +57,7 @@ impl Logs<'_> {
         }
     }
 
-    /// What the brokers' own logs count, if they were to log requests. `None`: not all of them are there.
+    /// Counts the requests in the brokers' request logs, if enabled. `logs` is `None` if a node's log is missing.
     fn count_requests(&self, cluster: &dyn Deployment, logs: Option<&Vec<SavedLog>>) {
         if !self.options.request_log {
             return;

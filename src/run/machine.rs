@@ -1,4 +1,4 @@
-//! What the load generator runs on, read from `/proc`. Where there is none, figures are absent, never guessed.
+//! Describes the load generator's machine from `/proc`. Values that cannot be read are omitted.
 
 use std::collections::BTreeMap;
 use std::fs;

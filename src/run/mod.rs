@@ -1,4 +1,4 @@
-//! The conductor: the only module that knows all others.
+//! Orchestrates runs. This is the only module that depends on all the others.
 //!
 //! ```text
 //! cli -> conductor -> load (phases) -> workloads
@@ -14,7 +14,7 @@
 //! cli -> hunt -> conductor, once per trial              generated plans that share one cluster
 //! ```
 //!
-//! Not here: how a step is done (`fault`), how records are made (`engine`), what facts mean (`analyze`). Called by `cli`.
+//! Steps are executed in `fault`, records are produced in `engine`, and events are interpreted in `analyze`.
 
 mod audit;
 mod broker_config;

@@ -1,6 +1,4 @@
-//! Facts as lines for the screen: steps as they happen, remarks, and when a group has recovered. Pure.
-//!
-//! Not here: when a group has recovered or what outages there were (`analyze`).
+//! Turns events into progress lines for the screen: steps, warnings and recoveries. `analyze` detects the recoveries.
 
 use std::collections::BTreeMap;
 
@@ -12,14 +10,14 @@ use crate::record::groups::GroupEvent;
 use crate::record::workers::WorkerEvent;
 use crate::ui::colour::Tone;
 
-/// A group that has recovered from a step may stall again and again as the cluster settles; only such stalls are told then.
+/// A recovered group may stall repeatedly while the cluster settles. Further recoveries are shown only after stalls at least this long.
 const AGAIN_MIN_US: i64 = 1_000_000;
 
-/// Remembers what a line needs of the facts before it.
+/// Keeps the state from earlier events that later lines refer to.
 #[derive(Debug, Default)]
 pub(super) struct Narrator {
     steps: BTreeMap<StepNumber, KnownStep>,
-    /// The step that each group was last told to have recovered from.
+    /// The step of each group's last reported recovery.
     recovered_from: BTreeMap<String, StepNumber>,
 }
 
@@ -32,7 +30,7 @@ struct KnownStep {
 }
 
 impl Narrator {
-    /// The line that a fact is worth, if it is.
+    /// The line for an event, if it has one.
     pub(super) fn line(&mut self, stamped: &Stamped) -> Option<(Tone, String)> {
         let time_us = stamped.time_us;
         match &stamped.fact {
@@ -56,7 +54,7 @@ impl Narrator {
                 let line = format!("step {step}: {} done in {}", known.what, seconds(time_us - known.requested_us));
                 Some((Tone::Step, at(time_us, &line)))
             }
-            // A wait for a time is over when it is done: there is nothing to be seen.
+            // A timed wait has nothing to observe.
             Fact::StepObserved { detail, .. } if detail.is_empty() => None,
             Fact::StepObserved { step, detail } => {
                 let known = self.steps.get(step)?;
@@ -100,7 +98,7 @@ impl Narrator {
         Some((tone, format!("step {step}: {what} {ended}: {detail}")))
     }
 
-    /// The line that a group's recovery is worth.
+    /// The line for a group's recovery, if it is worth showing.
     pub(super) fn recovered(&mut self, time_us: i64, recovered: &Recovered) -> Option<(Tone, String)> {
         let (step, _) = recovered.step.as_ref()?;
         let what = &self.steps.get(step)?.what;
@@ -115,7 +113,7 @@ impl Narrator {
     }
 }
 
-/// Whom a step concerns: `node 2`, `leader-of(orders/0) (node 2)`, or the target as the plan has it.
+/// A step's subject: `node 2`, `leader-of(orders/0) (node 2)`, or the target as written in the plan.
 fn subject(target: &str, nodes: &[BrokerId]) -> String {
     match nodes {
         [] => target.to_owned(),

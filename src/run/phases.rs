@@ -1,6 +1,4 @@
-//! The phases of a run and what moves it from one to the next. Pure: moments are handed in.
-//!
-//! Not here: what is done in a phase (`conductor`).
+//! The state machine of a run's phases. It has no clock: the caller passes in the time.
 
 use std::time::Duration;
 
@@ -12,16 +10,16 @@ use crate::record::fact::Phase;
 /// Longest wait for outstanding records after the last one was due.
 pub(super) const DRAIN_MAX: Duration = Duration::from_secs(10);
 
-/// Bound on the phase as a whole: the wait, and the closing of all clients.
+/// Timeout for the whole drain phase, including closing the clients.
 const DRAIN_AND_CLOSE_MAX: Duration = Duration::from_secs(15);
 
-/// From the end of the steps to the end of the load, at least: every group must have heard of it before.
+/// Minimum time from the end of the steps to the end of the load, so that every group learns the end in advance.
 const END_LEAD: Duration = Duration::from_millis(100);
 
 /// How often a run in its grace period checks whether it can end.
 const RECHECK_EVERY: Duration = Duration::from_millis(250);
 
-/// What can move a run on.
+/// The inputs of the state machine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Input {
     /// Time has passed.
@@ -30,27 +28,28 @@ pub(super) enum Input {
     StepsOver,
     /// Every record's outcome is known.
     Settled,
-    /// The run is to end now: somebody interrupted it, or something broke.
+    /// End the run now, because of an interrupt or a failure.
     Stop,
 }
 
-/// Where a run is.
+/// A run's current phase and its deadlines.
 #[derive(Clone, Debug)]
 pub(super) struct Phases {
     steady_at: Moment,
     steps_at: Moment,
     recovery: Duration,
-    /// What workloads add to the drain.
+    /// Extra drain time that the workloads need.
     pub(super) longer_drain: Duration,
     has_steps: bool,
     phase: Phase,
     until: Option<Moment>,
-    /// The recovery phase ends only after [`Phases::release`]. That is considered shortly before its planned end, and not before this.
+    /// If set, recovery ends only after [`Phases::release`]. The decision is due shortly before the planned end, but not before this
+    /// moment.
     held_until: Option<Moment>,
 }
 
 impl Phases {
-    /// A run whose load begins at `load_start`. A warm-up of no length is left out.
+    /// A run whose load begins at `load_start`. A zero-length warm-up is skipped.
     #[must_use]
     pub(super) fn start(plan: model::Phases, has_steps: bool, load_start: Moment) -> Self {
         let steady_at = load_start + plan.warmup;

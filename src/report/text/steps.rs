@@ -103,7 +103,7 @@ fn notes(findings: &Findings) -> impl Iterator<Item = &'static str> {
     .filter_map(|(applies, note)| applies.then_some(note))
 }
 
-/// Stalls that are no step's.
+/// Stalls that belong to no step.
 pub(crate) fn outside(findings: &Findings) -> Vec<(&'static str, Titled)> {
     vec![
         ("table-stalls-outside", stalls("Stalls that no step explains", &findings.outside_steps)),

@@ -1,4 +1,4 @@
-//! Metadata requests by time of the run: how many, how large, how slow; and the nodes' CPU meanwhile.
+//! Metadata requests by window of the run: count, size, round-trip time, and the nodes' CPU use.
 
 use super::format::span_us;
 use super::groups::{UNKNOWN, or_unknown, three};
@@ -7,13 +7,13 @@ use crate::analyze::findings::Findings;
 use crate::analyze::storm::findings::{BrokerFinding, ClientFinding, StormFinding};
 use crate::digits::{bytes, grouped};
 
-/// Parts that are shown; `run.json` has all.
+/// Maximum number of windows shown; `run.json` has all.
 const SHOWN_MAX: usize = 14;
 
-/// Nodes that a line names.
+/// Maximum number of nodes per row.
 const NODES_MAX: usize = 8;
 
-/// The tables; of a run without steps and requesters there is nothing to set against each other.
+/// The tables. A run without steps and requesters has no windows worth comparing, and gets none.
 pub(crate) fn storm(findings: &Findings) -> Vec<(&'static str, Titled)> {
     let by_time = ("table-requests-by-time", requests(findings));
     match (findings.steps.is_empty(), findings.requesters.is_empty()) {
@@ -27,7 +27,7 @@ fn requests(findings: &Findings) -> Titled {
     let mut table =
         Table::new(&["<window", "<group", "seconds", "requests", "peak/s", "per client", "client peak/s", "bytes in", "peak/s"]);
     rows(&mut table, findings, |part, client| {
-        // Nothing is worth a line only where others are compared with it.
+        // Zero requests get a row only in the baseline, which the other windows are compared with.
         if client.requests == Some(0) && part.part != "baseline" {
             return None;
         }
@@ -51,7 +51,7 @@ fn requests(findings: &Findings) -> Titled {
     Titled { notes: notes.collect(), ..Titled::new("Metadata requests by window, in whole seconds", table) }
 }
 
-/// How many parts have no rows; each table tells it, for each is read by itself.
+/// A note on the omitted windows. Every table carries it, because each may be read alone.
 fn later(findings: &Findings) -> Option<String> {
     let count = findings.storm.len().saturating_sub(SHOWN_MAX);
     (count > 0).then(|| format!("{count} later windows are in run.json"))
@@ -67,7 +67,7 @@ fn round_trips(findings: &Findings) -> Titled {
     Titled { notes, ..Titled::new("Round-trip time of Metadata requests", table) }
 }
 
-/// A row per part and group for which `cells` has any; the part is named in its first.
+/// One row per window and group for which `cells` returns values. Only a window's first row names it.
 fn rows(table: &mut Table, findings: &Findings, cells: impl Fn(&StormFinding, &ClientFinding) -> Option<Vec<String>>) {
     for part in findings.storm.iter().take(SHOWN_MAX) {
         let of_part = part.clients.iter().filter_map(|client| Some((client, cells(part, client)?)));

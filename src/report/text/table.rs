@@ -1,27 +1,27 @@
-//! Tables in plain text: aligned, at most 120 characters wide if nobody says otherwise, without columns that say nothing.
+//! Aligned plain-text tables, by default at most 120 characters wide. Empty columns are omitted.
 
 use std::borrow::Cow;
 
 use super::style::Style;
 
-/// Widest line.
+/// The default maximum line width.
 pub(crate) const WIDTH: usize = 120;
 
 const INDENT: &str = "  ";
 const GAP: usize = 2;
-/// A column that had to give way keeps at least so much.
+/// Columns are never shrunk below this width.
 const LEAST: usize = 12;
 
-/// Where a column's cells stand.
+/// A column's alignment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Align {
-    /// Words.
+    /// For text.
     Left,
-    /// Figures.
+    /// For numbers.
     Right,
 }
 
-/// A table with its title, and remarks below it.
+/// A table with its title, and notes below it.
 #[derive(Debug)]
 pub(crate) struct Titled {
     pub(crate) title: &'static str,
@@ -30,13 +30,11 @@ pub(crate) struct Titled {
 }
 
 impl Titled {
-    /// Without remarks.
     pub(crate) fn new(title: &'static str, table: Table) -> Self {
         Self { title, table, notes: Vec::new() }
     }
 }
 
-/// A table that grows row by row.
 #[derive(Debug)]
 pub(crate) struct Table {
     columns: Vec<(Cow<'static, str>, Align)>,
@@ -45,7 +43,7 @@ pub(crate) struct Table {
 }
 
 impl Table {
-    /// Columns: a title that begins with `<` stands left, any other right.
+    /// A column whose title begins with `<` is left-aligned; the others are right-aligned.
     pub(crate) fn new(titles: &[&'static str]) -> Self {
         let column = |title: &&'static str| match title.strip_prefix('<') {
             Some(title) => (Cow::Borrowed(title), Align::Left),
@@ -54,12 +52,12 @@ impl Table {
         Self { columns: titles.iter().map(column).collect(), rows: Vec::new(), width: WIDTH }
     }
 
-    /// The same table, but lines may be so wide.
+    /// Sets the maximum line width.
     pub(crate) fn within(self, width: usize) -> Self {
         Self { width, ..self }
     }
 
-    /// Adds a column that stands right, whose title is known only now. Rows come after the last column.
+    /// Adds a right-aligned column with a computed title. Add all columns before the first row.
     pub(crate) fn column(&mut self, title: String) {
         self.columns.push((Cow::Owned(title), Align::Right));
     }
@@ -71,7 +69,6 @@ impl Table {
         self.rows.push(row);
     }
 
-    /// Titles in order.
     pub(crate) fn columns(&self) -> &[(Cow<'static, str>, Align)] {
         &self.columns
     }
@@ -86,7 +83,7 @@ impl Table {
         (0..self.columns.len()).filter(|at| self.rows.iter().any(|row| !row[*at].is_empty())).collect()
     }
 
-    /// The table's lines, header first; nothing without rows.
+    /// The table's lines, header first; empty if there are no rows.
     pub(crate) fn lines(&self, style: Style) -> Vec<String> {
         if self.rows.is_empty() {
             return Vec::new();
@@ -97,7 +94,7 @@ impl Table {
         std::iter::once(header).chain(self.rows.iter().map(|row| self.line(row, &widths))).collect()
     }
 
-    /// Width of each column; `None`: it is left out, since no row has anything in it.
+    /// The width of each column; `None` for an empty column, which is omitted.
     fn widths(&self) -> Vec<Option<usize>> {
         let width = |(at, (title, _)): (usize, &(Cow<'static, str>, Align))| {
             let widest = self.rows.iter().map(|row| length(&row[at])).max().unwrap_or(0);

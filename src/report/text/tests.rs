@@ -1,4 +1,4 @@
-//! The page of a made-up run, to the letter.
+//! The exact text report of synthetic runs.
 
 use std::path::Path;
 
@@ -89,7 +89,7 @@ fn growth_and_a_failure_read_like_this() {
     insta::assert_snapshot!(page(&stream));
 }
 
-/// A kill that is noticed and followed, and then a stop whose clients never learn where to go.
+/// A kill that propagates through all layers, then a stop after which the clients never learn the new leader.
 fn layered() -> Sample {
     use crate::record::sample::layers::{Part, answered, stopping};
     let back = Part(0, 1, 6, &[1, 2, 3]);
@@ -150,7 +150,7 @@ fn narrow_and_bare(analysis: &Analysis, findings: &Findings) {
     assert_eq!(bare, plain);
 }
 
-/// A kill with which producers ask much more than before, and requesters wait longer for their answers.
+/// A kill after which producers send many more Metadata requests and requesters wait longer for responses.
 fn storm() -> Sample {
     let slow = {
         let mut slow = LatencyHistogram::new();
@@ -181,7 +181,7 @@ fn storm() -> Sample {
     })
 }
 
-/// A node that uses so many tenths of a core as its number says, and all of it in the last second.
+/// Node N uses N tenths of a core, and nine tenths more in the last second.
 fn busy(node: i32, second: i64) -> Usage {
     let tenths = i64::from(node) * (second + 2) + if second == 11 { 9 } else { 0 };
     Usage { read_at_us: (second + 1) * 1_000_000, cpu_us_total: u64::try_from(tenths * 100_000).ok(), ..Usage::default() }

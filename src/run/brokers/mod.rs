@@ -1,7 +1,6 @@
-//! Looks at every node once a second: the engine's word on its state and use, and the broker's own on what it leads.
+//! Polls every node once a second: its state and resource usage from the runtime, and the partitions that the broker reports leading.
 //!
-//! Not here: how a broker is asked (`probe`), how use is read (`cluster`), the table (`record`). All nodes are asked at once, and within a
-//! bound: what is not known by then stays unknown, and nobody else waits for it.
+//! Nodes are polled concurrently, with a deadline. Values that miss it stay unknown, so a slow node delays nothing else.
 
 #[cfg(test)]
 mod tests;
@@ -22,12 +21,12 @@ use crate::record::fact::Fact;
 use crate::record::second::{second_end, second_of};
 use crate::record::sink::FactSink;
 
-/// Longest time that looking at all nodes may take.
+/// Timeout for one poll of all nodes.
 pub(super) const WITHIN: Duration = Duration::from_millis(700);
-/// A look that would begin so late is left out: it would show the next second.
+/// A poll that would start this late is skipped, because it would describe the next second.
 const LATE: Duration = Duration::from_secs(1);
 
-/// Starts looking at the end of the present second; ends when the handle is dropped.
+/// Starts polling at the end of the current second. Dropping the handle stops it.
 pub(super) fn watch(cluster: Arc<dyn Cluster>, probe: BrokerProbe, clock: Clock, facts: FactSink) -> AbortOnDropHandle<()> {
     let watch = Watch { cluster, probe, clock };
     AbortOnDropHandle::new(tokio::spawn(async move { watch.tell_seconds(&facts).await }))
@@ -73,7 +72,7 @@ impl Watch {
             }
         };
         let led = async {
-            // Never a paused broker: a connection a second would fill the queue that its clients wait in too.
+            // Skips a paused broker: a new connection every second would fill the accept queue that its clients also wait in.
             let listener = node.client_listener.as_ref().filter(|_| state == Some(NodeState::Running))?;
             timeout_at(deadline, self.probe.led_by(node.id, listener)).await.ok()?
         };
@@ -81,14 +80,14 @@ impl Watch {
         seen
     }
 
-    /// Usage that was read just now.
+    /// Timestamps usage that was just read.
     fn recorded(&self, usage: NodeUsage, origin: Moment) -> Usage {
         let NodeUsage { cpu_us_total, memory_bytes, rx_bytes_total, tx_bytes_total } = usage;
         Usage { read_at_us: self.clock.now().micros_from(origin), cpu_us_total, memory_bytes, rx_bytes_total, tx_bytes_total }
     }
 }
 
-/// A look that saw nothing.
+/// A sample with every value unknown.
 fn nothing_of(node: BrokerId, second: i64) -> BrokerSecond {
     BrokerSecond { second, node, state: None, usage: None, led: None }
 }

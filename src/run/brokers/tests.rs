@@ -9,7 +9,7 @@ fn probe(topics: Vec<WatchedTopic>, clock: &Clock) -> BrokerProbe {
     BrokerProbe::new(topics, WITHIN, &Security::plaintext(), clock.clone(), Traffic::default())
 }
 
-/// Second, node, state, memory, and how many partitions it leads.
+/// Second, node, state, memory, and number of partitions led.
 type Row = (i64, i32, Option<String>, Option<u64>, Option<u64>);
 
 async fn next(source: &mut FactSource) -> Row {

@@ -1,4 +1,4 @@
-//! Why a comparison could not be carried out or told.
+//! Errors in running or reporting a comparison.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -9,130 +9,130 @@ use crate::record::error::RecordError;
 use crate::report::replay::ReplayError;
 use crate::run::RunError;
 
-/// Why a comparison could not be carried out or told. What its runs measured is not among these.
+/// Why a comparison could not be run or reported. A run's verdict is never an error.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum CompareError {
-    /// A run could not be carried out.
+    /// A run could not be completed.
     #[error("{run} could not be completed: {source}{}", kept(*finished, folder))]
     Run {
-        /// Which run of how many.
+        /// The run's number and the total number of runs.
         run: String,
-        /// How many are finished.
+        /// The number of finished runs.
         finished: usize,
         /// The comparison's folder.
         folder: PathBuf,
-        /// What the last attempt said.
+        /// The error of the last attempt.
         source: Box<RunError>,
     },
-    /// The plan cannot be varied so. The arguments' fault: exit code 2.
+    /// The requested variation does not apply to the plan. A usage error: exit code 2.
     #[error(transparent)]
     Vary(#[from] VaryError),
     /// The cluster that the runs share could not be removed.
     #[error(transparent)]
     Cluster(#[from] ClusterError),
-    /// The folder holds another comparison. The arguments' fault: exit code 2.
+    /// The directory holds a different comparison. A usage error: exit code 2.
     #[error("{} contains a comparison that differs in {what}\n  choose another directory with --out, or resume that comparison: chaos compare --resume {}", folder.display(), folder.display())]
     OtherComparison {
-        /// The folder.
+        /// The output directory.
         folder: PathBuf,
-        /// What differs.
+        /// The first difference between the two comparisons.
         what: String,
     },
-    /// The folder holds no comparison. The arguments' fault: exit code 2.
+    /// The directory holds no comparison. A usage error: exit code 2.
     #[error("{} is not a comparison directory: comparison.json is missing", folder.display())]
     NoComparison {
-        /// The folder.
+        /// The directory that was given.
         folder: PathBuf,
     },
-    /// A single run has nothing to be compared with. The arguments' fault: exit code 2.
+    /// Only one run was given. A usage error: exit code 2.
     #[error(
         "{} is not a comparison directory, and one run cannot be compared; pass a second run, or a plan with --vary",
         folder.display()
     )]
     OneRun {
-        /// Its folder.
+        /// The run's directory.
         folder: PathBuf,
     },
-    /// A folder was named twice. The arguments' fault: exit code 2.
+    /// A run was listed twice. A usage error: exit code 2.
     #[error("{} is listed twice: a run cannot be compared with itself", folder.display())]
     FolderTwice {
-        /// The folder.
+        /// The run's directory.
         folder: PathBuf,
     },
-    /// Two cells have one name. The arguments' fault: exit code 2.
+    /// Two variants have the same name. A usage error: exit code 2.
     #[error("two variants are named `{name}`; give each --cell a different name")]
     CellTwice {
-        /// The name.
+        /// The duplicate name.
         name: String,
     },
-    /// A comparison was named where runs are. The arguments' fault: exit code 2.
+    /// A comparison was listed among runs. A usage error: exit code 2.
     #[error("{} is a comparison, not a run; pass it alone, or pass runs from {}", folder.display(), folder.join("runs").display())]
     AmongRuns {
-        /// Its folder.
+        /// The comparison's directory.
         folder: PathBuf,
     },
-    /// Another process works on the comparison. The arguments' fault: exit code 2.
+    /// Another process is running the comparison. A usage error: exit code 2.
     #[error("process {pid} is running the comparison in {}; wait for it to finish", folder.display())]
     InUse {
-        /// The folder.
+        /// The comparison's directory.
         folder: PathBuf,
-        /// The process.
+        /// The process that holds the lock.
         pid: u32,
     },
-    /// A process works on the comparison, or did, that cannot be seen from here. The arguments' fault: exit code 2.
+    /// The comparison is locked by a process whose liveness cannot be checked from here. A usage error: exit code 2.
     #[error("process {pid} on {host} has locked this comparison and cannot be checked from this host\n  if it has exited, remove {}", file.display())]
     PerhapsInUse {
-        /// The file that says so.
+        /// The lock file.
         file: PathBuf,
-        /// The process.
+        /// The process that holds the lock.
         pid: u32,
-        /// Its machine.
+        /// The host of that process.
         host: String,
     },
-    /// The manifest is of another version.
+    /// The manifest has an unsupported format version.
     #[error("{} has format {found}, but this version of chaos supports format {known}\n  upgrade chaos to read it", path.display())]
     Format {
-        /// The file.
+        /// The manifest file.
         path: PathBuf,
-        /// Its format.
+        /// The file's format version.
         found: u32,
-        /// The only one that is known.
+        /// The supported format version.
         known: u32,
     },
-    /// The manifest says what cannot be.
+    /// The manifest parses, but is inconsistent.
     #[error("{} is damaged: {what}\n  the runs are unaffected; compare them with: chaos compare --cell NAME=DIR,DIR", path.display())]
     Flawed {
-        /// The file.
+        /// The manifest file.
         path: PathBuf,
-        /// What cannot be.
+        /// The inconsistency.
         what: String,
     },
-    /// This version of `chaos` makes other runs of the same arguments.
+    /// This version of `chaos` would schedule different runs for the same arguments.
     #[error("chaos {chaos} started the comparison in {}, and this version would schedule different runs\n  resume with that version, or report the finished runs: chaos compare {}", folder.display(), folder.display())]
     MadeOtherwise {
-        /// The folder.
+        /// The comparison's directory.
         folder: PathBuf,
-        /// The version that began it.
+        /// The version that started the comparison.
         chaos: String,
     },
     /// The manifest cannot be read or written as JSON.
     #[error("{} is not a valid comparison manifest: {source}\n  the runs are unaffected; compare them with: chaos compare --cell NAME=DIR,DIR", path.display())]
     Manifest {
-        /// The file.
+        /// The manifest file.
         path: PathBuf,
-        /// What is wrong.
+        /// The JSON error.
         source: serde_json::Error,
     },
-    /// A file or folder of the comparison could not be used.
+    /// An I/O error on a file or directory of the comparison.
     #[error("{}: {source}", path.display())]
     File {
-        /// Which.
+        /// The file or directory.
         path: PathBuf,
-        /// What the system said.
+        /// The I/O error.
         source: io::Error,
     },
-    /// The comparison's folder could not be made.
+    /// The comparison's directory could not be created.
     #[error(transparent)]
     Folder(#[from] RecordError),
     /// A run could not be read back.
@@ -140,7 +140,7 @@ pub enum CompareError {
     Replay(#[from] ReplayError),
 }
 
-/// What to do next, if anything is there to go on with.
+/// A hint on how to resume, if any run has finished.
 fn kept(finished: usize, folder: &Path) -> String {
     let next = format!("resume with: chaos compare --resume {}", folder.display());
     match finished {
@@ -162,7 +162,7 @@ impl CompareError {
             Self::Format { .. } | Self::Manifest { .. } | Self::Flawed { .. } | Self::MadeOtherwise { .. } => true,
             Self::Folder(error) => matches!(error, RecordError::FolderInUse { .. }),
             Self::File { .. } => false,
-            // As `chaos report` has it.
+            // Matches the exit code of `chaos report`.
             Self::Replay(_) => false,
         }
     }

@@ -1,4 +1,4 @@
-//! A run's figures as a comparison takes them: by name, the main ones first, latencies also as points of a curve. Pure.
+//! Converts a run's metrics into the input of a comparison.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -6,7 +6,7 @@ use crate::analyze::compare::model::{CellRuns, FigureName, LatencyPoints, RunFig
 use crate::analyze::figures::{MetricKey, MetricValue};
 use crate::model::{Groups, Window};
 
-/// Latencies that make the points of a curve.
+/// The latency metrics that form a percentile curve.
 const CURVE: [(&str, f64); 6] = [
     ("latency.p50", 50.0),
     ("latency.p90", 90.0),
@@ -16,8 +16,8 @@ const CURVE: [(&str, f64); 6] = [
     ("latency.max", 100.0),
 ];
 
-/// All figures, the main ones first, and of the latencies the points of curves. What a single group says again of itself is left out: every
-/// figure is a question more, and makes the others' answers less certain.
+/// All metrics, main ones first, and the latency curves. The metrics of a sole group duplicate the totals and are dropped, because every
+/// extra test reduces the power of the others.
 pub(super) fn of_run(figures: &[MetricValue]) -> (Vec<RunFigure>, Vec<LatencyPoints>) {
     let names = |kind: Groups| {
         let of_kind = figures.iter().filter(move |figure| figure.key.metric.info().groups == kind);
@@ -47,7 +47,7 @@ fn name_of(key: &MetricKey) -> FigureName {
     FigureName { metric: key.metric.name().to_owned(), group: key.group.clone(), window: key.window.to_string() }
 }
 
-/// Of which group, over which window.
+/// A group and a window.
 type Scope = (Option<String>, Window);
 
 /// One curve for each group and window of which every point is known.
@@ -69,7 +69,7 @@ fn curves(figures: &[&MetricValue]) -> Vec<LatencyPoints> {
         .collect()
 }
 
-/// Takes out the figures that no run of any cell knows: a plan without growth has none of its figures.
+/// Removes the metrics that no run measured, such as the growth metrics of a plan that adds no partitions.
 pub(super) fn drop_unknown(cells: &mut [CellRuns]) {
     let all = cells.iter().flat_map(|cell| &cell.runs).flat_map(|run| &run.figures);
     let known: BTreeSet<FigureName> = all.filter(|figure| figure.value.is_some()).map(|figure| figure.name.clone()).collect();

@@ -1,4 +1,4 @@
-//! The folder of a comparison that is carried out: made, or taken up again; held by one process.
+//! Creates or resumes a comparison's directory, and locks it for this process.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -10,23 +10,23 @@ use super::manifest::{LOGS, MANIFEST, Manifest, RUNS};
 use super::state::{State, states};
 use crate::record::folder::RunFolder;
 
-/// A comparison's folder, which this process holds until it is dropped.
+/// A comparison's directory, locked until this value is dropped.
 #[derive(Debug)]
 pub struct Opened {
-    /// Where it is.
+    /// The directory's path.
     pub path: PathBuf,
-    /// What is in it.
+    /// The comparison's manifest.
     pub manifest: Manifest,
-    /// Whether it was there before.
+    /// Whether the comparison already existed.
     pub is_resumed: bool,
     _lock: Lock,
 }
 
 impl Opened {
-    /// Makes the folder `results/<UTC time>-compare-<plan>`, or exactly `out`; takes `out` up again if the same comparison was begun there.
+    /// Creates `out`, or else `results/<UTC time>-compare-<plan>`. Resumes `out` if it holds the same comparison.
     ///
     /// # Errors
-    /// `out` holds something else, another process holds it, or it cannot be made.
+    /// If `out` holds something else, is locked by another process, or cannot be created.
     pub fn make(out: Option<&Path>, manifest: Manifest, now: SystemTime) -> Result<Self, CompareError> {
         if let Some(out) = out
             && let Some(begun) = Manifest::read(out)?
@@ -44,10 +44,10 @@ impl Opened {
         Self::take(folder.path(), manifest, false)
     }
 
-    /// Takes up the comparison of a folder.
+    /// Resumes the comparison in `folder`.
     ///
     /// # Errors
-    /// There is none, or another process holds it.
+    /// If there is no comparison, or another process has locked it.
     pub fn resume(folder: &Path) -> Result<Self, CompareError> {
         let manifest = Manifest::read(folder)?.ok_or_else(|| CompareError::NoComparison { folder: folder.to_owned() })?;
         Self::take(folder, manifest, true)
@@ -60,15 +60,15 @@ impl Opened {
         Ok(Self { path: path.to_owned(), manifest, is_resumed, _lock: lock })
     }
 
-    /// Removes a folder that was made and that no run has left anything in; `false`: there is something, and it stays.
+    /// Removes a newly created directory in which no run has left anything. Returns whether it did.
     #[must_use]
     pub fn remove_if_empty(self) -> bool {
-        // What was set aside is something, as are logs, and without the manifest nobody could go on from it.
+        // Set-aside runs and logs count as content. Their manifest must stay, or the comparison could not be resumed.
         let has_more = self.is_resumed || super::count_set_aside(&self.path) > 0 || self.path.join(LOGS).exists();
         let is_empty = !has_more && fs::remove_dir(self.path.join(RUNS)).is_ok();
         let Self { path, _lock, .. } = self;
         if is_empty {
-            // Each may be gone, or hold what somebody else has put there.
+            // Errors are ignored: the manifest may be gone, and the directory may hold unrelated files.
             let _ = fs::remove_file(path.join(MANIFEST));
             drop(_lock);
             let _ = fs::remove_dir(&path);
@@ -77,10 +77,10 @@ impl Opened {
     }
 }
 
-/// What has become of the runs of a comparison in the folder that it is to have; empty if it was not begun there.
+/// The state of each run of the comparison in `out`; empty if it was not started there.
 ///
 /// # Errors
-/// The folder holds another comparison, or cannot be read.
+/// If the directory holds a different comparison, or cannot be read.
 pub fn begun(out: &Path, manifest: &Manifest) -> Result<Vec<State>, CompareError> {
     let Some(begun) = Manifest::read(out)? else { return Ok(Vec::new()) };
     match manifest.differs(&begun) {
@@ -89,10 +89,10 @@ pub fn begun(out: &Path, manifest: &Manifest) -> Result<Vec<State>, CompareError
     }
 }
 
-/// Takes a folder for results alone, which must be empty or not exist.
+/// Creates a directory for reports only. It must be empty or not exist.
 ///
 /// # Errors
-/// It holds something, or cannot be made.
+/// If it is not empty, or cannot be created.
 pub fn empty_folder(path: &Path) -> Result<PathBuf, CompareError> {
     Ok(RunFolder::exactly(path)?.path().to_owned())
 }

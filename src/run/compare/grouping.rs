@@ -1,7 +1,7 @@
-//! Runs that are there already, as cells: repeats of one setting together.
+//! Groups existing runs into variants.
 //!
-//! Either the caller says which folders belong together, or they do if plan, seed and version of Kafka are the same. Two runs alike are two
-//! cells all the same: nobody names two folders to learn that they are repeats.
+//! The caller may assign the directories to variants. Otherwise runs with the same plan, seed and Kafka version form one variant. Exactly
+//! two such runs still form two variants, because the user evidently wants them compared.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -14,10 +14,10 @@ use super::load::{complete, run_figures};
 use super::manifest::Manifest;
 use crate::analyze::compare::model::{CellRuns, RunFigures};
 
-/// Folders of runs that are repeats of one setting: `NAME=DIR,DIR`.
+/// The run directories of one variant: `NAME=DIR,DIR`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CellOfFolders {
-    /// The setting's name.
+    /// The variant's name.
     pub name: String,
     /// The runs' folders.
     pub folders: Vec<PathBuf>,
@@ -40,14 +40,14 @@ impl FromStr for CellOfFolders {
 struct Found {
     folder: PathBuf,
     figures: RunFigures,
-    /// What runs of one setting have in common.
+    /// The grouping key: plan hash, seed and Kafka version.
     setting: String,
 }
 
-/// Reads runs and puts those alike into one cell, the first folder's first.
+/// Reads runs and groups equivalent ones into variants. The first directory's variant comes first.
 ///
 /// # Errors
-/// A folder is none of a run, or is a comparison's; or there is only one.
+/// If a directory is not a run, is a comparison, or is the only one.
 pub fn of_folders(folders: &[PathBuf]) -> Result<Vec<CellRuns>, CompareError> {
     let found = read(folders)?;
     let settings: Vec<&str> = found.iter().map(|run| run.setting.as_str()).collect();
@@ -59,10 +59,10 @@ pub fn of_folders(folders: &[PathBuf]) -> Result<Vec<CellRuns>, CompareError> {
     made(cells.collect(), found)
 }
 
-/// Reads runs into the cells that they were given.
+/// Reads runs into the given variants.
 ///
 /// # Errors
-/// As [`of_folders`]; also if two cells have one name, or one folder is in two of them.
+/// As [`of_folders`]; also if two variants have the same name, or a directory is in two of them.
 pub fn of_cells(cells: &[CellOfFolders]) -> Result<Vec<CellRuns>, CompareError> {
     let mut names: Vec<&str> = cells.iter().map(|cell| cell.name.as_str()).collect();
     names.sort_unstable();
@@ -107,8 +107,7 @@ fn number(found: &mut [Found]) {
     }
 }
 
-/// Which of these belong together, by what they have in common; in the order of the first of each. Two that are alike are kept apart if they
-/// are all there is.
+/// Groups indices by equal key, in order of first appearance. If there are only two, they stay apart.
 fn group(settings: &[&str]) -> Vec<Vec<usize>> {
     let mut groups: Vec<Vec<usize>> = Vec::new();
     let mut known: BTreeMap<&str, usize> = BTreeMap::new();
@@ -122,7 +121,7 @@ fn group(settings: &[&str]) -> Vec<Vec<usize>> {
     if groups.len() == 1 && settings.len() == 2 { vec![vec![0], vec![1]] } else { groups }
 }
 
-/// The last name of the first folder, or all of it where that is not the only one of this name.
+/// The name of the first member's directory, or its whole path if that name is ambiguous.
 fn name_of(members: &[usize], found: &[Found]) -> String {
     let Some(first) = members.first().map(|index| &found[*index]) else { return String::new() };
     let is_unique = found.iter().filter(|run| run.figures.name == first.figures.name).count() == 1;

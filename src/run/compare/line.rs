@@ -1,10 +1,9 @@
-//! A run of a comparison in one line: its verdict and the figures that are looked at first. Pure.
+//! A one-line summary of a comparison's run: its verdict and key metrics.
 
 use crate::analyze::findings::{Findings, Verdict};
 use crate::digits::grouped;
 use crate::ui::colour::Tone;
 
-/// The line, and its tone.
 pub(super) fn run_line(findings: &Findings) -> (Tone, String) {
     let tone = match findings.verdict {
         Verdict::Pass => Tone::Good,

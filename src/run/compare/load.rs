@@ -1,6 +1,4 @@
-//! Runs read back from their folders, as a comparison takes them.
-//!
-//! Not here: which figures there are (`analyze`), and what they mean together (`analyze::compare`).
+//! Loads stored runs as the input of `analyze::compare`.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -15,19 +13,19 @@ use crate::analyze::compare::model::{CellRuns, RunFigures};
 use crate::analyze::findings::CheckFinding;
 use crate::report::replay::{Replay, ReplayError};
 
-/// The runs of a comparison, as far as they are there.
+/// The finished runs of a comparison.
 #[derive(Debug)]
 pub struct Loaded {
-    /// The cells in their order, the controls last.
+    /// The variants in order, followed by the controls.
     pub cells: Vec<CellRuns>,
-    /// Runs that are finished.
+    /// The number of finished runs.
     pub finished: usize,
 }
 
 /// Reads the finished runs of a comparison's folder.
 ///
 /// # Errors
-/// One of them cannot be read.
+/// If a run cannot be read.
 pub fn load(folder: &Path, manifest: &Manifest) -> Result<Loaded, CompareError> {
     let mut cells: Vec<CellRuns> = manifest.cells.iter().map(|cell| empty(cell, false)).collect();
     let mut controls = manifest.cells.first().map(|cell| empty(cell, true)).into_iter().collect::<Vec<_>>();
@@ -51,8 +49,7 @@ pub fn load(folder: &Path, manifest: &Manifest) -> Result<Loaded, CompareError> 
     Ok(Loaded { cells, finished })
 }
 
-/// Numbers runs by the time of their baseline: one that was made anew has its place in the plan of the comparison early, and in time late,
-/// and what drifts goes by time.
+/// Renumbers runs by the start of their baseline. Drift depends on time, and a repeated run happens later than its place in the schedule.
 fn in_time(cells: &mut [CellRuns]) {
     let mut runs: Vec<&mut RunFigures> = cells.iter_mut().flat_map(|cell| &mut cell.runs).collect();
     runs.sort_by_key(|run| (run.started_at.parse::<Timestamp>().ok(), run.order));
@@ -67,7 +64,7 @@ fn empty(cell: &CellEntry, is_control: bool) -> CellRuns {
     CellRuns { name, settings, is_control, runs: Vec::new() }
 }
 
-/// A run's folder as figures; and the seed that it ran with.
+/// A stored run's metrics and seed.
 pub(super) fn run_figures(folder: &Path, order: u32, common_plan_sha256: Option<String>) -> Result<(RunFigures, u64), CompareError> {
     let replay = Replay::read(folder)?;
     let run = replay.run().ok_or_else(|| ReplayError::NoRun { folder: PathBuf::from(folder) })?;
@@ -89,13 +86,13 @@ pub(super) fn run_figures(folder: &Path, order: u32, common_plan_sha256: Option<
     Ok((figures, run.seed))
 }
 
-/// The first step that was not what the plan wanted, in words.
+/// Describes the first step that did not take effect as planned.
 fn unconfirmed(checks: &[CheckFinding]) -> Option<String> {
     checks.iter().find(|check| check.is_unconfirmed_step()).map(|check| check.reasons.first().unwrap_or(&check.name).clone())
 }
 
-/// What is known only once all runs are read: figures that no run has go, and runs that stand alone in their cell get theirs by second.
-/// `folders` are those of the runs, by their places in the order.
+/// Finishes loading once all runs are read: drops metrics that no run has, and adds per-second series if no variant has more than one run.
+/// `folders` maps each run's `order` to its directory.
 pub(super) fn complete(cells: &mut [CellRuns], folders: &BTreeMap<u32, PathBuf>) -> Result<(), CompareError> {
     figures::drop_unknown(cells);
     let lonely = cells.iter().filter(|cell| !cell.is_control).all(|cell| cell.runs.len() <= 1);
@@ -126,7 +123,7 @@ mod tests {
             ..run_figures(folder.path(), order, None).unwrap().0
         };
         let cell = |runs: Vec<RunFigures>| CellRuns { name: "c".to_owned(), settings: Vec::new(), is_control: false, runs };
-        // The second of four was made anew in the end.
+        // The second of four runs was repeated at the end.
         let mut cells = [cell(vec![at(1, 1), at(3, 7)]), cell(vec![at(2, 50), at(4, 10)])];
         in_time(&mut cells);
         let orders: Vec<u32> = cells.iter().flat_map(|cell| &cell.runs).map(|run| run.order).collect();

@@ -1,7 +1,7 @@
-//! One process at a time works on a comparison: a file in its folder names it.
+//! A lock file that lets only one process run a comparison. It names its owner.
 //!
-//! A process that was killed leaves the file; that it is dead shows then, and the next one takes over. Where that cannot be seen, because the
-//! process is of another machine or container, nobody takes over but whoever removes the file.
+//! A killed process leaves the file behind, and the next one takes over after finding the owner dead. If the owner is on another machine or
+//! in another container, that cannot be checked, and the user must remove the file.
 
 use std::fs;
 use std::io::{self, Seek, Write};
@@ -12,26 +12,26 @@ use rustix::fs::{FlockOperation, flock};
 use super::CompareError;
 use crate::cluster::owner::{Liveness, Owner, Place};
 
-/// The file, in the comparison's folder.
+/// The lock file's name, in the comparison's directory.
 const IN_USE: &str = "in-use";
 
-/// How often the file is tried for, while others come and go.
+/// Maximum number of attempts while other processes acquire and release the lock.
 const ATTEMPTS: u32 = 5;
 
-/// Holds a comparison's folder until it is dropped.
+/// Locks a comparison's directory until it is dropped.
 #[derive(Debug)]
 pub(super) struct Lock {
     path: PathBuf,
-    /// What the file holds as long as the folder is held.
+    /// The file's content while this lock is held.
     text: String,
 }
 
 impl Lock {
-    /// Takes the folder.
+    /// Acquires the lock.
     ///
     /// # Errors
-    /// [`CompareError::InUse`] if a living process has it, [`CompareError::PerhapsInUse`] if one has that cannot be seen from here; or the
-    /// file cannot be written.
+    /// [`CompareError::InUse`] if a live process holds it, [`CompareError::PerhapsInUse`] if the owner cannot be checked from here, or an
+    /// I/O error.
     pub(super) fn take(folder: &Path) -> Result<Self, CompareError> {
         let path = folder.join(IN_USE);
         let Owner { pid, start_ticks, place } = Owner::current();
@@ -59,7 +59,7 @@ impl Lock {
 
 impl Drop for Lock {
     fn drop(&mut self) {
-        // A file that stays names a process that is dead by then; one that somebody else has put there is theirs.
+        // Removes only our own file. If removal fails, the next process finds the owner dead.
         if fs::read_to_string(&self.path).is_ok_and(|text| text == self.text) {
             let _ = fs::remove_file(&self.path);
         }
@@ -70,7 +70,7 @@ fn at(path: &Path) -> impl Fn(io::Error) -> CompareError {
     move |source| CompareError::File { path: path.to_owned(), source }
 }
 
-/// The owner in the file; `None`: it names none, so nobody has the folder.
+/// The owner named in the file; `None` means that the directory is unlocked.
 fn read(text: &str) -> Option<Owner> {
     let mut words = text.trim_end().splitn(3, ' ');
     Some(Owner { pid: words.next()?.parse().ok()?, start_ticks: words.next()?.parse().ok()?, place: Place::from_label(words.next()?)? })

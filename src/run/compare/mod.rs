@@ -1,4 +1,4 @@
-//! A comparison: the same plan with other values, each of them run several times, in an order that gives drift of the machine no say.
+//! Runs a comparison: several variants of one plan, each repeated, in an order that spreads machine drift evenly over them.
 //!
 //! ```text
 //! plan::vary (cells) -> manifest (order) -> folder (new or resumed) -> series -> run_at, once per run
@@ -6,7 +6,7 @@
 //! folders of runs -> load -> analyze::compare::model
 //! ```
 //!
-//! Not here: what the figures mean together (`analyze::compare`) and how that is shown (`report::compare`). Called by `cli`.
+//! The statistics are in `analyze::compare` and the reports in `report::compare`.
 
 mod error;
 mod figures;

@@ -1,36 +1,33 @@
-//! In which order the runs of a comparison are made. Pure.
+//! The order of a comparison's runs: a randomised complete block design.
 //!
-//! Rounds: each runs every cell once, in an order drawn for it, so that what drifts on the machine meets all cells alike (randomised complete
-//! blocks). Before the first round and after the last one the first cell is run once more, as a control: if these two disagree with its other
-//! runs, something drifted.
+//! Each round runs every variant once, in its own random order, so that drift affects all variants alike. The first variant also runs
+//! before the first round and after the last, as a control. If the controls disagree with its other runs, the machine drifted.
 
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha12Rng;
 use serde::{Deserialize, Serialize};
 
-/// What a run is for.
+/// A run's purpose in the design.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Role {
-    /// The first cell once more, to show drift.
+    /// An extra run of the first variant, to detect drift.
     Control,
-    /// One of its cell's repeats, in this round, from 1.
+    /// A regular run in this round, counted from 1.
     Round(u32),
 }
 
-/// A run that is to be made.
+/// A scheduled run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Slot {
-    /// Its place in the order, from 1.
+    /// The position in the order, from 1.
     pub(super) number: u32,
-    /// Which cell, from 0.
+    /// The variant's index, from 0.
     pub(super) cell: usize,
-    /// What for.
     pub(super) role: Role,
 }
 
-/// The runs of so many cells, in order. A single cell has no controls: it is not compared with anything. The rounds of a seed do not depend
-/// on how many there are.
+/// Schedules the runs of `cells` variants. A single variant gets no controls. For a given seed, adding rounds does not change earlier ones.
 pub(super) fn order(cells: usize, repeats: u32, seed: u64) -> Vec<Slot> {
     let control = (cells > 1).then_some((0, Role::Control));
     let rounds = (1..=repeats).flat_map(|round| shuffled(cells, round, seed).into_iter().map(move |cell| (cell, Role::Round(round))));
@@ -38,7 +35,7 @@ pub(super) fn order(cells: usize, repeats: u32, seed: u64) -> Vec<Slot> {
     (1..).zip(all).map(|(number, (cell, role))| Slot { number, cell, role }).collect()
 }
 
-/// The cells in an order of their own for each round.
+/// The order of the variants in one round.
 fn shuffled(cells: usize, round: u32, seed: u64) -> Vec<usize> {
     let mut rng = ChaCha12Rng::seed_from_u64(seed);
     rng.set_stream(u64::from(round));

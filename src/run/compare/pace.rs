@@ -1,36 +1,36 @@
-//! How long a comparison will take: from the plans before the first run, and from the runs that are over after that. Pure.
+//! Estimates a comparison's duration: from the plans at first, then from the finished runs.
 
 use std::time::Duration;
 
-/// From nothing to a cluster that is ready, and its removal.
+/// Estimated time to start and remove a cluster.
 const CLUSTER: Duration = Duration::from_secs(20);
-/// What a run takes beyond its load: topics, clients, what is in flight at the end, a cluster made whole, files read.
+/// Estimated overhead of a run: creating topics and clients, draining, restoring the cluster and reading files.
 const AROUND: Duration = Duration::from_secs(6);
 
-/// What runs take beyond the load that their plans ask for.
+/// The overhead of runs beyond their planned load time.
 #[derive(Clone, Copy, Debug)]
 pub struct Pace {
     /// Whether all runs use one cluster.
     one_cluster: bool,
-    /// The time that runs took, less that of their plans, and how many they were.
+    /// The total overhead of the `runs` finished runs.
     beyond: Duration,
     runs: u32,
 }
 
 impl Pace {
-    /// Before the first run.
+    /// An estimator without any finished runs.
     #[must_use]
     pub fn new(one_cluster: bool) -> Self {
         Self { one_cluster, beyond: Duration::ZERO, runs: 0 }
     }
 
-    /// Takes in a run: what its plan's load was to take, and what the whole run took, without the start of a shared cluster.
+    /// Records a finished run: its planned load time and its actual duration, excluding the start of a shared cluster.
     pub fn took(&mut self, load: Duration, whole: Duration) {
         self.beyond += whole.saturating_sub(load);
         self.runs += 1;
     }
 
-    /// How long runs with these loads will take; `with_start`: the shared cluster has to be started yet.
+    /// The expected duration of runs with these load times. Set `with_start` if the shared cluster has yet to start.
     #[must_use]
     pub fn expects(&self, loads: impl IntoIterator<Item = Duration>, with_start: bool) -> Duration {
         let guess = if self.one_cluster { AROUND } else { AROUND + CLUSTER };
@@ -40,7 +40,7 @@ impl Pace {
     }
 }
 
-/// A length of time as it is told: `50 s`, `14 min`, `2 h 5 min`.
+/// Formats a duration: `50 s`, `14 min`, `2 h 5 min`.
 #[must_use]
 pub fn words(time: Duration) -> String {
     let minutes = (time.as_secs() + 30) / 60;

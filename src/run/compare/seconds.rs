@@ -1,7 +1,7 @@
-//! A few figures of a run second by second, in its baseline: all that can be compared where each setting has a single run.
+//! Per-second series of a few metrics in the baseline window. They are the only samples available when each variant has a single run.
 //!
-//! The names are those of the figures that they are the seconds of. A figure that one second lacks is left out: the statistics need seconds
-//! without a gap. Not here: how much seconds that follow each other tell (`analyze::compare`).
+//! A series is named after its metric. One that lacks any second is dropped, because the statistics (`analyze::compare`) need consecutive
+//! samples.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -16,10 +16,10 @@ use crate::record::histogram::LatencyHistogram;
 use crate::record::read::FactReader;
 use crate::report::replay::ReplayError;
 
-/// The series of a run's folder.
+/// The series of a stored run.
 ///
 /// # Errors
-/// Its facts cannot be read.
+/// If its events cannot be read.
 pub(super) fn of_folder(folder: &Path) -> Result<Vec<RunSeries>, CompareError> {
     let no_facts = |source| ReplayError::NoFacts { folder: folder.to_owned(), source };
     let mut seconds = Seconds::default();
@@ -32,12 +32,12 @@ pub(super) fn of_folder(folder: &Path) -> Result<Vec<RunSeries>, CompareError> {
 /// The seconds of the baseline.
 #[derive(Debug, Default)]
 struct Seconds {
-    /// How many whole seconds it has.
+    /// The number of whole seconds in the baseline.
     length: i64,
     latencies: BTreeMap<i64, LatencyHistogram>,
-    /// Of all groups; `None`: a client does not tell.
+    /// Summed over groups; `None` if a client does not report its requests.
     requests: BTreeMap<i64, Option<u64>>,
-    /// Per cent of one core, of each node that was read twice.
+    /// In percent of one core, for each node with two consecutive readings.
     cpu: BTreeMap<i64, Vec<f64>>,
     last_usage: BTreeMap<BrokerId, (i64, Usage)>,
 }
@@ -57,7 +57,7 @@ impl Seconds {
     }
 
     fn group(&mut self, seen: &GroupSecond) {
-        // A histogram that cannot be read leaves a gap, as one that is empty does.
+        // An unreadable histogram leaves a gap, like an empty one.
         if let Ok(Some(histogram)) = seen.histogram("response_ok") {
             let sum = self.latencies.entry(seen.second).or_default();
             if sum.merge(&histogram).is_err() {
@@ -93,7 +93,7 @@ impl Seconds {
         all.into_iter().flatten().collect()
     }
 
-    /// A value for each second; `None` if one lacks it.
+    /// A series with a value for each second; `None` if any is missing.
     fn of_each(&self, metric: &str, unit: Unit, value: impl Fn(&i64) -> Option<f64>) -> Option<RunSeries> {
         let seconds: Option<Vec<f64>> = (0..self.length).map(|second| value(&second)).collect();
         let name = FigureName { metric: metric.to_owned(), group: None, window: "baseline".to_owned() };
@@ -101,7 +101,7 @@ impl Seconds {
     }
 }
 
-/// Figures of a second are far below 2^53.
+/// Exact, because per-second values are far below 2^53.
 fn number(count: u64) -> f64 {
     count as f64
 }

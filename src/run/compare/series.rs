@@ -1,11 +1,10 @@
-//! Carries out the runs of a comparison that are still missing, one after the other, in the manifest's order.
+//! Executes a comparison's remaining runs sequentially, in the manifest's order.
 //!
 //! ```text
 //! cluster up (once, if it can be shared) -> for each run: whole again -> run -> one line -> cluster down
 //! ```
 //!
-//! A run that cannot be carried out is tried once more on a new cluster; then the series ends, and can be resumed. Not here: what the runs
-//! found together.
+//! A run that ends with an error is retried once on a new cluster. If that fails too, the comparison stops and can be resumed.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -26,7 +25,7 @@ use crate::run::{Ended, Permissions, RunError, RunOptions, Site, Stop, capabilit
 use crate::ui::Screen;
 use crate::ui::colour::Tone;
 
-/// How often a run is tried.
+/// Maximum number of attempts per run.
 const ATTEMPTS: u32 = 2;
 
 /// The runs of a comparison, and what they need.
@@ -46,11 +45,11 @@ pub(crate) struct Runs<'a> {
     pub(crate) stop: &'a Stop,
 }
 
-/// The cluster that the runs share, while there is one.
+/// The cluster that the runs share, if one is running.
 type Shared = Option<Arc<dyn Deployment>>;
 
 impl Runs<'_> {
-    /// Carries out all runs that are not finished, until it is stopped. The cluster is gone afterwards.
+    /// Executes all unfinished runs, unless stopped, and then removes the shared cluster.
     pub(crate) async fn carry_out(&self) -> Result<(), CompareError> {
         let mut shared = None;
         let outcome = self.runs(&mut shared).await;
@@ -66,7 +65,7 @@ impl Runs<'_> {
             (Ok(()), down) => Ok(down?),
             (Err(error), Ok(())) => Err(error),
             (Err(error), Err(left_behind)) => {
-                // Only one error can be the comparison's; the other must be told too.
+                // Only one error can be returned, so the other is printed.
                 self.screen.note(Tone::Bad, &left_behind.to_string());
                 Err(error)
             }
@@ -104,7 +103,7 @@ impl Runs<'_> {
         Ok(())
     }
 
-    /// The runs that are not finished; what some of them have left is set aside.
+    /// The runs still to execute. Results of earlier attempts are set aside.
     fn missing(&self) -> Result<Vec<&RunEntry>, CompareError> {
         let mut missing = Vec::new();
         for (run, state) in self.manifest.runs.iter().zip(states(self.folder, self.manifest)?) {
@@ -122,8 +121,8 @@ impl Runs<'_> {
         Ok(missing)
     }
 
-    /// Makes a run, and makes it once more if the environment did not allow it; with the time that it took, the start of a shared cluster
-    /// and an attempt in vain left out. `None`: it was stopped before it began.
+    /// Executes a run, retrying once after an environment error. The returned duration excludes a failed attempt and the start of a shared
+    /// cluster. `None` if it was stopped before it began.
     async fn make(&self, run: &RunEntry, shared: &mut Shared) -> Result<Option<(Ended, Duration)>, CompareError> {
         let folder = self.folder.join(RUNS).join(&run.folder);
         let mut attempt = 1;
@@ -157,13 +156,13 @@ impl Runs<'_> {
         Ok(Some((ended, self.clock.now().since(began))))
     }
 
-    /// The cluster that all runs share, started if need be. `None`: stopped meanwhile.
+    /// The shared cluster, started if necessary; `None` if a stop was requested meanwhile.
     async fn cluster(&self, shared: &mut Shared) -> Result<Option<Arc<dyn Deployment>>, RunError> {
         if shared.is_none() {
             let (plan, id) = (&self.cells[0].checked.plan, RunId::fresh(self.clock));
             let mut options = up_options(self.screen, self.clock);
             options.seed = plan.seed;
-            // No run has begun whose folder could hold them; those of an earlier start tell nothing of this one.
+            // No run directory exists yet to hold the logs. Logs of an earlier start are stale, and are removed.
             let logs = self.folder.join(LOGS);
             let are_new = !logs.exists() || std::fs::remove_dir_all(&logs).is_ok();
             options.logs_on_failure = Some(logs);
@@ -178,7 +177,7 @@ impl Runs<'_> {
         Ok(shared.clone())
     }
 
-    /// Where the logs of a cluster are that did not start, if it left any: those of an earlier one that could not be removed are no word of it.
+    /// Prints the location of the logs of a cluster that failed to start, unless they may be stale.
     fn tell_logs(&self, are_new: bool) {
         let logs = self.folder.join(LOGS);
         if are_new && logs.exists() {

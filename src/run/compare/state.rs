@@ -1,6 +1,6 @@
-//! What has become of the runs of a comparison, by their folders; and runs that are made anew, set aside.
+//! Derives the state of a comparison's runs from their directories, and sets aside runs that are repeated.
 //!
-//! A folder is finished when its `run.json` gives a verdict that is not INTERRUPTED: that is written last. Not here: what a run found.
+//! A run is finished when its `run.json` has a verdict other than INTERRUPTED. The final verdict is written at the end of the run.
 
 use std::fs;
 use std::io;
@@ -14,37 +14,37 @@ use crate::analyze::findings::Verdict;
 use crate::record::fact::StepOutcome;
 use crate::record::files::RUN;
 
-/// Where runs go that are made anew, in the comparison's folder.
+/// The subdirectory of a comparison that keeps the results of runs that were repeated.
 pub(super) const SET_ASIDE: &str = "set-aside";
 
-/// What has become of a run.
+/// The state of a scheduled run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum State {
-    /// It has not begun, or left nothing.
+    /// It has not started, or left no files.
     Missing,
-    /// It has begun and did not end in order.
+    /// It started, but was interrupted or left no valid `run.json`.
     Broken,
-    /// It is over, with this verdict.
+    /// It finished with this verdict.
     Finished(Verdict),
-    /// It is over, and no comparison uses it: its verdict is UNKNOWN, or a step was not what the plan wanted.
+    /// It finished, but is excluded from the comparison: its verdict is UNKNOWN, or a step did not take effect.
     Unusable(Verdict),
 }
 
 impl State {
-    /// Whether the run is over.
+    /// Whether the run finished, usable or not.
     #[must_use]
     pub fn is_finished(self) -> bool {
         matches!(self, Self::Finished(_) | Self::Unusable(_))
     }
 
-    /// Whether the run has to be made; `again`: those that no comparison uses, too.
+    /// Whether the run still has to be executed. With `again`, unusable runs do too.
     #[must_use]
     pub fn is_missing(self, again: bool) -> bool {
         !self.is_finished() || again && matches!(self, Self::Unusable(_))
     }
 }
 
-/// The part of `run.json` that is asked for.
+/// The fields of `run.json` that determine the state.
 #[derive(Deserialize)]
 struct Ended {
     verdict: Verdict,
@@ -52,7 +52,6 @@ struct Ended {
     steps: Vec<EndedStep>,
 }
 
-/// The same of a step.
 #[derive(Deserialize)]
 struct EndedStep {
     outcome: Option<String>,
@@ -65,10 +64,10 @@ impl Ended {
     }
 }
 
-/// What has become of the run in this folder.
+/// The state of the run in `folder`.
 ///
 /// # Errors
-/// The folder is there and cannot be read, or has a newer format: such a run must not be set aside as broken.
+/// If the directory cannot be read or has a newer format. Such a run must not be set aside as broken.
 pub(super) fn state_of(folder: &Path) -> Result<State, CompareError> {
     let file = |path: PathBuf| move |source| CompareError::File { path, source };
     let is_empty = match fs::read_dir(folder) {
@@ -93,7 +92,7 @@ pub(super) fn state_of(folder: &Path) -> Result<State, CompareError> {
     })
 }
 
-/// What has become of each run, in the order of the manifest.
+/// The state of each run, in the manifest's order.
 ///
 /// # Errors
 /// As `state_of`.
@@ -101,10 +100,10 @@ pub fn states(folder: &Path, manifest: &Manifest) -> Result<Vec<State>, CompareE
     manifest.runs.iter().map(|run| state_of(&folder.join(RUNS).join(&run.folder))).collect()
 }
 
-/// Moves what a run has left out of the way, under the first free number.
+/// Moves a run's directory to `set-aside/`, with the first free number as a suffix.
 ///
 /// # Errors
-/// It cannot be moved.
+/// If it cannot be moved.
 pub(super) fn set_aside(folder: &Path, run: &str) -> Result<PathBuf, CompareError> {
     let aside = folder.join(SET_ASIDE);
     let file = |path: &Path| {
@@ -119,7 +118,7 @@ pub(super) fn set_aside(folder: &Path, run: &str) -> Result<PathBuf, CompareErro
     Ok(free)
 }
 
-/// How many runs were set aside; 0 where there is no such folder.
+/// The number of runs that were set aside.
 #[must_use]
 pub fn count_set_aside(folder: &Path) -> usize {
     fs::read_dir(folder.join(SET_ASIDE)).map_or(0, Iterator::count)

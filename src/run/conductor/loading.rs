@@ -1,4 +1,4 @@
-//! Connects the clients, probes and steps of a run for the time of its load.
+//! Wires up a run's clients, probes and steps for the duration of the load.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -51,7 +51,7 @@ impl Run<'_> {
         let prober = layers::look(&**cluster, plan, self.clock, facts.clone())?;
         let step_facts = Arc::new(StepFacts::new(facts.clone(), Some(prober.nudge())));
         let steps_at = phases.steps_at();
-        // The relay of a lent cluster has served others.
+        // A lent cluster's proxy has counts from earlier runs.
         let refused_before = cluster.relay().map_or(0, Relay::refused);
         let runner = StepRunner::on(cluster, self.clock.clone(), plan.seed, Arc::clone(&guards), Arc::clone(&step_facts) as _);
         let mut members = Control { prefix: plan.prefix(), ..Control::default() };
@@ -60,7 +60,7 @@ impl Run<'_> {
         let steps = async {
             match plan.watch {
                 Some(watch) => self.watch(watch).await,
-                // What failed is in the facts, and with them in the verdict.
+                // Step failures are recorded as events, and reach the verdict that way.
                 None => _ = runner.with_ledger(Arc::clone(ledger)).run_timed(&plan.steps, steps_at).await,
             }
         };
@@ -74,7 +74,7 @@ impl Run<'_> {
         let outcome = load.run(steps).await;
         watch.finish().await;
         looking.abort();
-        // Waited for, so that no fact of it comes after the last one.
+        // Wait for the task, so that it emits nothing after the run's last event.
         let _ = looking.await;
         prober.finish().await;
         step_facts.cancel_open(self.clock.now());
@@ -82,7 +82,7 @@ impl Run<'_> {
         if connections > 0 {
             facts.emit(self.clock.now(), Fact::RelayRefused { connections });
         }
-        // After a stop a lent cluster serves no other run.
+        // After a stop, a lent cluster is not used for another run.
         let stays = cluster.outlives_run() || (matches!(self.source, Source::Lent(_)) && self.stop.cause().is_none());
         for (undo, failure) in guards.undo_all(cluster.as_ref(), self.clock, stays).await {
             self.is_healed.store(false, Ordering::Relaxed);

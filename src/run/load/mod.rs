@@ -1,6 +1,6 @@
-//! The part of a run in which records are due: groups start, phases pass, steps are done, outcomes are waited for.
+//! The part of a run in which records are due: starts the groups, advances the phases, runs the steps and drains.
 //!
-//! Ends in order in any case: what the groups still have to tell is told before this returns, unless somebody is in a hurry.
+//! The groups are always closed, and emit their last events before this returns, unless the stop is hurried.
 
 #[cfg(test)]
 mod tests;
@@ -22,13 +22,12 @@ use crate::record::fact::{Fact, Phase};
 use crate::ui::Screen;
 use crate::ui::colour::Tone;
 
-/// Bound on closing the groups when the run is to end at once.
+/// Timeout for closing the groups after a stop request.
 const CLOSE_MAX: Duration = Duration::from_secs(5);
 
-/// What is left of the drain when the run is to end at once.
+/// How long a drain continues after a stop request.
 const DRAIN_CUT_MAX: Duration = Duration::from_secs(1);
 
-/// What the load needs.
 #[derive(Debug)]
 pub(super) struct Load<'a> {
     pub(super) screen: &'a Screen,
@@ -63,7 +62,7 @@ impl Load<'_> {
         let mut told_end = None;
         loop {
             self.decide_end(&mut announced_until);
-            // Told as soon as it is known, which is ahead, so that no record too many is handed over.
+            // Announce the end as soon as it is known, ahead of time, so that no extra record is sent.
             if let Some(end) = self.phases.load_end().filter(|end| told_end != Some(*end)) {
                 handles.iter().for_each(|handle| handle.stop_sending(end));
                 told_end = Some(end);
@@ -95,7 +94,7 @@ impl Load<'_> {
         } else if self.stop.cause().is_some() || failure.is_some() {
             DRAIN_CUT_MAX
         } else {
-            // A group may fail in its last moments; its figures are worth nothing then either.
+            // A failure at the very end also invalidates the group's results.
             return failed.now_or_never().map_or(Ok(()), |error| Err(error.into()));
         };
         tokio::select! {
@@ -123,7 +122,7 @@ impl Load<'_> {
         }
     }
 
-    /// Tells that a phase has begun.
+    /// Emits the start of a phase and shows it on the screen.
     fn tell(&self, phase: Phase) {
         let now = self.context.clock.now();
         self.context.facts.emit(now, Fact::PhaseStarted { phase });
@@ -138,7 +137,7 @@ impl Load<'_> {
     }
 }
 
-/// The first group's failure; never, if all go on and end well.
+/// Resolves with the first failure of any group; stays pending if none fails.
 fn first_failure(handles: &[Box<dyn GroupHandle>]) -> BoxFuture<'static, EngineError> {
     if handles.is_empty() {
         return std::future::pending().boxed();
@@ -146,7 +145,7 @@ fn first_failure(handles: &[Box<dyn GroupHandle>]) -> BoxFuture<'static, EngineE
     select_all(handles.iter().map(|handle| handle.failed())).map(|(error, _, _)| error).boxed()
 }
 
-/// Sleeps until a moment; for ever if there is none.
+/// Sleeps until `moment`, or forever if it is `None`.
 async fn at(clock: &Clock, moment: Option<Moment>) {
     match moment {
         Some(moment) => sleep_until(clock.instant_of(moment)).await,

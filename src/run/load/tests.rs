@@ -11,7 +11,7 @@ use crate::record::sink::{self, FactSource};
 use crate::run::stop::StopCause;
 use crate::ui::Style;
 
-/// What was asked of the made-up group, with the second since the load's start.
+/// The calls that the fake group received, each with its second since the start of the load.
 type Asked = Arc<Mutex<Vec<(u64, String)>>>;
 
 #[derive(Clone, Debug)]
@@ -70,8 +70,8 @@ fn seconds(at: Moment, start: Moment) -> u64 {
     at.since(start).as_secs_f64().round() as u64
 }
 
-/// A load of 2 s warm-up, 3 s steady, perhaps some seconds of steps, and 4 s recovery, stopped after `stop_after_s` if given: what was asked
-/// of the group, and the phases that began, each with its second.
+/// Runs a load of 2 s warm-up, 3 s steady, optional steps and 4 s recovery, and stops it after `stop_after_s` if given. Returns the group's
+/// calls and the phases that began, each with its second.
 async fn run(steps_s: Option<u64>, outstanding_s: u64, stop_after_s: Option<f64>) -> (Vec<(u64, String)>, Vec<(u64, Phase)>) {
     let (outcome, asked, phases) = outcome(steps_s, outstanding_s, stop_after_s, None).await;
     outcome.unwrap();
@@ -80,7 +80,7 @@ async fn run(steps_s: Option<u64>, outstanding_s: u64, stop_after_s: Option<f64>
 
 type Outcome = (Result<(), RunError>, Vec<(u64, String)>, Vec<(u64, Phase)>);
 
-/// The same, with a group that fails so many seconds after its start.
+/// Like `run`, with a group that fails after `fails_after_s`.
 async fn outcome(steps_s: Option<u64>, outstanding_s: u64, stop_after_s: Option<f64>, fails_after_s: Option<u64>) -> Outcome {
     let (clock, stop) = (Clock::real(), Stop::default());
     let load_start = clock.now();

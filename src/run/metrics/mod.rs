@@ -1,8 +1,7 @@
-//! The endpoint of `chaos run --metrics`: hands the latest page of figures to whoever asks, over HTTP/1 on a thread of its own.
+//! The endpoint of `chaos run --metrics`: serves the latest metrics page over HTTP/1. `intake` sets the page.
 //!
-//! A thread, because neither those who make the load nor the one who reads the facts may wait for a stranger. Everything is bounded: how
-//! many are served at once, how long each may take, how much it may say; who goes beyond is refused and counted. Not here: what the page
-//! says (`report::exposition`). Started by the conductor; the page is set by `intake`.
+//! It has its own thread, so that a slow client cannot delay the load or the event reader. Connections, request size and request time are
+//! limited; a client that exceeds a limit is rejected and counted.
 
 #[cfg(test)]
 mod tests;
@@ -24,23 +23,23 @@ use tokio_util::sync::CancellationToken;
 use super::RunError;
 use crate::report::exposition;
 
-/// What a stranger may take.
+/// Limits on clients.
 #[derive(Clone, Copy, Debug)]
 struct Bounds {
-    /// Served at once.
+    /// Concurrent connections.
     connections: usize,
-    /// Bytes of a request's head.
+    /// Bytes of the request line and headers.
     head_bytes: usize,
-    /// For a request to come, and again for its answer to go.
+    /// Timeout for receiving a request, and again for sending the response.
     within: Duration,
 }
 
 const BOUNDS: Bounds = Bounds { connections: 8, head_bytes: 8 << 10, within: Duration::from_secs(5) };
 
-/// How long nobody is accepted after a failure to, such as too many open files.
+/// Back-off after `accept` fails, for example with too many open files.
 const PAUSE: Duration = Duration::from_millis(100);
 
-/// The running endpoint; gone when dropped.
+/// The running endpoint. Dropping it stops the server.
 #[derive(Debug)]
 pub(super) struct Endpoint {
     address: SocketAddr,
@@ -49,22 +48,21 @@ pub(super) struct Endpoint {
     ended: CancellationToken,
 }
 
-/// Where the page is set.
+/// A handle for publishing the page.
 #[derive(Clone, Debug)]
 pub(super) struct Page(watch::Sender<Arc<str>>);
 
 impl Page {
-    /// Replaces the page.
     pub(super) fn set(&self, text: String) {
         self.0.send_replace(text.into());
     }
 }
 
 impl Endpoint {
-    /// Listens, and serves the page of a run that has not begun.
+    /// Starts listening. The initial page is that of a run that has not begun.
     ///
     /// # Errors
-    /// The address cannot be had, or the thread cannot be made.
+    /// If the address cannot be bound, or the thread cannot be started.
     pub(super) fn start(address: SocketAddr) -> Result<Self, RunError> {
         Self::start_within(address, BOUNDS)
     }
@@ -80,24 +78,23 @@ impl Endpoint {
         let shared = Arc::new(Shared { latest, refused: Arc::clone(&refused), bounds });
         let until = ended.clone();
         let serve = move || {
-            // Whoever is being served then is cut off with the runtime.
+            // Dropping the runtime closes any open connections.
             runtime.block_on(until.run_until_cancelled(accept(listener, shared)));
         };
         thread::Builder::new().name("chaos-metrics".to_owned()).spawn(serve).map_err(RunError::Thread)?;
         Ok(Self { address, page: Page(page), refused, ended })
     }
 
-    /// Where it listens; with the port that was found, if any would do.
+    /// The bound address, with the actual port if port 0 was requested.
     pub(super) fn address(&self) -> SocketAddr {
         self.address
     }
 
-    /// Where its page is set.
     pub(super) fn page(&self) -> Page {
         self.page.clone()
     }
 
-    /// How many requests and connections were refused so far.
+    /// The number of requests and connections rejected so far.
     pub(super) fn refused(&self) -> u64 {
         self.refused.load(Ordering::Relaxed)
     }
@@ -109,7 +106,7 @@ impl Drop for Endpoint {
     }
 }
 
-/// What all that are served have in common.
+/// State shared by all connections.
 #[derive(Debug)]
 struct Shared {
     latest: watch::Receiver<Arc<str>>,
@@ -180,6 +177,6 @@ fn respond<B>(request: &Request<B>, shared: &Shared) -> hyper::http::Result<Resp
     response.header(header::CACHE_CONTROL, "no-store").body(body)
 }
 
-/// The endpoint's own counter, with its help.
+/// The name and help text of the endpoint's own counter.
 const REFUSED: (&str, &str) =
     ("chaos_metrics_refused_total", "Requests to this endpoint rejected as malformed, too slow or over the connection limit.");

@@ -1,4 +1,4 @@
-//! The endpoint over real sockets: what it serves, and that no client can hold it up.
+//! Tests the endpoint over real sockets: its responses, and that no client can block it.
 
 use std::io::{self, Read, Write};
 use std::net::TcpStream;
@@ -24,7 +24,7 @@ fn connect(endpoint: &Endpoint) -> TcpStream {
     stream
 }
 
-/// Everything until the other end closes; a reset is an end, too.
+/// Reads until the server closes or resets the connection.
 fn rest(stream: &mut TcpStream) -> String {
     let mut bytes = Vec::new();
     match stream.read_to_end(&mut bytes) {
@@ -35,7 +35,7 @@ fn rest(stream: &mut TcpStream) -> String {
 
 fn ask(endpoint: &Endpoint, request: &str) -> String {
     let mut stream = connect(endpoint);
-    // Who is refused may be cut off before all is written.
+    // A rejected client may be disconnected before it has written everything.
     let _ = stream.write_all(request.as_bytes());
     rest(&mut stream)
 }
@@ -44,7 +44,7 @@ fn get(endpoint: &Endpoint) -> String {
     ask(endpoint, "GET /metrics HTTP/1.1\r\nHost: x\r\n\r\n")
 }
 
-/// Asks until a place is free: one is given back a little after its client has seen the end.
+/// Retries until a connection slot is free. A slot is released slightly after its client sees the connection close.
 fn get_when_there_is_room(endpoint: &Endpoint) -> String {
     (0..2_000)
         .inspect(|again| {
@@ -142,16 +142,16 @@ async fn who_says_nothing_is_given_up_and_others_are_served_meanwhile() {
 #[tokio::test(start_paused = true)]
 async fn who_does_not_read_is_given_up() {
     let before = |endpoint: &Endpoint| {
-        // More than the sockets of both ends hold.
+        // Larger than both socket buffers.
         endpoint.page().set("x".repeat(64 << 20));
         let mut deaf = connect(endpoint);
         deaf.write_all(b"GET /metrics HTTP/1.1\r\n\r\n").unwrap();
-        // It is being served.
+        // The response has started.
         deaf.read_exact(&mut [0]).unwrap();
         endpoint.page().set("# HELP small x\n".to_owned());
         deaf
     };
-    // There is one place, and the deaf one has it until it is given up.
+    // The stalled client holds the only slot until it times out.
     let after = |endpoint: &Endpoint, _deaf| assert!(get_when_there_is_room(endpoint).contains("small") && endpoint.refused() >= 1);
     across_deadline(Bounds { connections: 1, ..BOUNDS }, before, after).await;
 }
@@ -160,7 +160,7 @@ async fn who_does_not_read_is_given_up() {
 fn connections_beyond_the_bound_are_closed_and_counted() {
     let endpoint = endpoint(Bounds { connections: 2, ..BOUNDS });
     let mut held = [connect(&endpoint), connect(&endpoint)];
-    // Accepted in order, so those two have the places.
+    // Connections are accepted in order, so these two hold the slots.
     assert_eq!(rest(&mut connect(&endpoint)), "");
     for stream in &mut held {
         stream.write_all(b"GET /metrics HTTP/1.1\r\n\r\n").unwrap();
@@ -192,7 +192,7 @@ fn nobody_listens_once_it_is_dropped() {
     assert!((0..2_000).any(is_gone));
 }
 
-/// From the facts to the page, by the thread that reads them.
+/// The event reader's thread publishes the page.
 #[tokio::test]
 async fn the_reader_of_the_facts_sets_the_page() {
     let endpoint = endpoint(BOUNDS);

@@ -1,13 +1,13 @@
-//! What makes a manifest none, though it reads as one: it was cut, edited, or put together by hand. Pure.
+//! Validates a manifest that parses but may have been edited.
 //!
-//! Folders are made, read and set aside by what it says, so nothing of it may lead out of the comparison's folder.
+//! Directories are created, read and moved by the names in it, so no name may lead outside the comparison's directory.
 
 use std::collections::BTreeSet;
 use std::path::{Component, Path};
 
 use super::{Manifest, RunEntry};
 
-/// The first flaw, in words; `None`: there is none.
+/// Describes the first flaw, if there is one.
 pub(super) fn flaw(manifest: &Manifest) -> Option<String> {
     if manifest.cells.is_empty() {
         return Some("it has no variants".to_owned());
@@ -31,14 +31,14 @@ pub(super) fn flaw(manifest: &Manifest) -> Option<String> {
     (1..).zip(&manifest.runs).find_map(of_run).or_else(|| twice(manifest))
 }
 
-/// A folder that two runs have.
+/// Reports a directory that two runs share.
 fn twice(manifest: &Manifest) -> Option<String> {
     let mut folders = BTreeSet::new();
     let run = manifest.runs.iter().find(|run| !folders.insert(run.folder.as_str()))?;
     Some(format!("two runs share the directory `{}`", run.folder))
 }
 
-/// Whether a name is that of an entry of the folder that it is looked for in.
+/// Whether `name` is a single normal path component.
 fn is_plain(name: &str) -> bool {
     let mut parts = Path::new(name).components();
     matches!((parts.next(), parts.next()), (Some(Component::Normal(only)), None) if only == name)

@@ -1,6 +1,6 @@
-//! `comparison.json`: what a comparison is and in which order its runs are made, so that it can be resumed and told again.
+//! `comparison.json`: a comparison's definition and run order, from which it can be resumed and reported again.
 //!
-//! Which runs are there is not in it: their folders say so (`state`). Not here: carrying runs out.
+//! It does not record progress, which `state` derives from the runs' directories.
 
 mod flaw;
 
@@ -23,64 +23,64 @@ pub const MANIFEST: &str = "comparison.json";
 pub const RUNS: &str = "runs";
 /// The folder of the logs of a shared cluster that did not start, in the comparison's folder.
 pub(super) const LOGS: &str = "logs";
-/// Longest part of a folder's name that tells the cell.
+/// Maximum length of the variant's name within a directory name.
 const SLUG_CHARACTERS_MAX: usize = 40;
 
-/// The file's content; names of fields are an interface.
+/// The content of `comparison.json`. The field names are an interface.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Manifest {
     #[serde(default = "unversioned")]
     format: u32,
-    /// Version of `chaos` that began it.
+    /// The version of `chaos` that started the comparison.
     pub chaos: String,
     /// The plan's name.
     pub plan: String,
-    /// The file that it came from.
+    /// The plan's file.
     pub plan_path: String,
-    /// SHA-256 of its text.
+    /// SHA-256 of the plan's text.
     pub plan_sha256: String,
-    /// What varies, as the command line said it.
+    /// The variations, as given on the command line.
     pub changes: Vec<Change>,
-    /// How often each cell is run, controls not counted.
+    /// The number of runs per variant, excluding controls.
     pub repeats: u32,
-    /// Seed of the order.
+    /// The seed of the run order.
     pub seed: u64,
-    /// Whether all runs use one cluster, which is made whole between them.
+    /// Whether all runs share one cluster, which is restored between them.
     pub one_cluster: bool,
-    /// The cells, the baseline first.
+    /// The variants, baseline first.
     pub cells: Vec<CellEntry>,
     /// The runs in their order.
     pub runs: Vec<RunEntry>,
-    /// The plan's text, before anything varied.
+    /// The plan's text before any variation.
     pub plan_text: String,
 }
 
-/// A cell.
+/// A variant of the plan.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CellEntry {
-    /// Its name.
+    /// The variant's name.
     pub name: String,
-    /// What varies, and its values here.
+    /// The varied settings, with this variant's values.
     pub settings: Vec<Setting>,
     /// SHA-256 of its plan's text.
     pub plan_sha256: String,
 }
 
-/// A run.
+/// A scheduled run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RunEntry {
-    /// Its place in the order, from 1.
+    /// The run's position in the order, from 1.
     pub number: u32,
-    /// Index of its cell.
+    /// The index of its variant.
     pub cell: usize,
-    /// What it is for.
+    /// Whether it is a control or belongs to a round.
     pub role: Role,
     /// Its folder, below `runs/`.
     pub folder: String,
 }
 
 impl Manifest {
-    /// Of a comparison that has not begun. `seed` is that of the order; `None`: the plan's.
+    /// The manifest of a new comparison. `seed` determines the run order and defaults to the plan's seed.
     pub(crate) fn of(plan: &Scenario, changes: &[Change], repeats: u32, seed: Option<u64>, cells: &[Variant]) -> Self {
         let seed = seed.unwrap_or(plan.seed);
         let run = |slot: Slot| {
@@ -110,10 +110,10 @@ impl Manifest {
         }
     }
 
-    /// Reads that of a comparison's folder; `None`: it is no such folder.
+    /// Reads the manifest in `folder`; `None` if there is none.
     ///
     /// # Errors
-    /// The file cannot be read, or is none that this version writes.
+    /// If the file cannot be read, is invalid, or has another format version.
     pub fn read(folder: &Path) -> Result<Option<Self>, CompareError> {
         let path = folder.join(MANIFEST);
         let text = match fs::read_to_string(&path) {
@@ -122,7 +122,7 @@ impl Manifest {
             Err(source) => return Err(CompareError::File { path, source }),
         };
         let unread = |source| CompareError::Manifest { path: path.clone(), source };
-        // Of another format only this is known.
+        // Checks the version first, because other formats may have other fields.
         let Versioned { format } = serde_json::from_str(&text).map_err(unread)?;
         if format != FORMAT {
             return Err(CompareError::Format { path, found: format, known: FORMAT });
@@ -134,17 +134,17 @@ impl Manifest {
         }
     }
 
-    /// Writes it whole: nobody finds half of it.
+    /// Writes the manifest atomically.
     ///
     /// # Errors
-    /// The file cannot be written.
+    /// If the file cannot be written.
     pub fn write(&self, folder: &Path) -> Result<(), CompareError> {
         let path = folder.join(MANIFEST);
         let text = serde_json::to_string_pretty(self).map_err(|source| CompareError::Manifest { path: path.clone(), source })? + "\n";
         Ok(replace(&path, text.as_bytes())?)
     }
 
-    /// The variants, made from its plan. Fails if the plan was changed, or if this version would vary it differently.
+    /// Rebuilds the variants from the stored plan. Fails if the plan was changed, or if this version would vary it differently.
     pub(crate) fn variants(&self, folder: &Path) -> Result<Vec<Variant>, CompareError> {
         let cells = vary::stored_cells(&self.plan_path, &self.plan_text, &self.changes)?;
         let base = plan::read(&self.plan_path, &self.plan_text).map_err(VaryError::from)?.plan;
@@ -162,7 +162,7 @@ impl Manifest {
         }
     }
 
-    /// The cells to resume with: those of the first release if this comparison has their texts, otherwise `cells`.
+    /// The variants to resume with: as the first release built them if their hashes match the stored ones, otherwise `cells`.
     pub(crate) fn as_begun(&self, plan: &Scenario, changes: &[Change], cells: Vec<Variant>) -> Vec<Variant> {
         let hashes = || self.cells.iter().map(|cell| &cell.plan_sha256);
         let are_stored = |cells: &Vec<Variant>| hashes().eq(cells.iter().map(|cell| &cell.checked.plan.source.sha256));
@@ -172,7 +172,7 @@ impl Manifest {
         vary::released_cells(&plan.source.path, &plan.source.text, changes).ok().filter(are_stored).unwrap_or(cells)
     }
 
-    /// What is another in a comparison that was begun, in words; `None`: it is the same one, and can be resumed.
+    /// Describes how the started comparison `begun` differs from this one; `None` if it is the same and can be resumed.
     #[must_use]
     pub fn differs(&self, begun: &Self) -> Option<String> {
         let changes = |changes: &[Change]| changes.iter().map(ToString::to_string).collect::<Vec<_>>().join(" ");
@@ -193,13 +193,13 @@ impl Manifest {
     }
 }
 
-/// Whether one cluster can serve all cells, one after the other: it is the same for all, and no plan leaves it another.
+/// Whether the variants can share a cluster: they all specify the same one, and no plan changes it permanently.
 fn can_share(cells: &[Variant]) -> bool {
     let specs = cells.iter().map(|cell| &cell.checked.plan.cluster);
     cells.first().is_some_and(|first| specs.into_iter().all(|spec| *spec == first.checked.plan.cluster && spec.is_reusable()))
 }
 
-/// Sorts in the order of the runs, tells the cell, and is a plain name on every file system.
+/// A directory name that sorts in run order, identifies the variant, and is valid on every file system.
 fn folder_name(number: u32, cell: &str, is_control: bool) -> String {
     let plain = |c: char| if c.is_ascii_alphanumeric() || matches!(c, '_' | '.') { c } else { '-' };
     let words: String = cell.chars().map(plain).collect();

@@ -1,4 +1,4 @@
-//! The manifest is read back, is the same comparison or another, and is refused when it is damaged.
+//! Reading, matching and validating manifests.
 
 use super::*;
 
@@ -32,7 +32,7 @@ fn the_file_reads_back() {
     let path = folder.path().join(MANIFEST);
     fs::write(&path, fs::read_to_string(&path).unwrap().replace("\"format\": 1", "\"format\": 2")).unwrap();
     assert!(matches!(Manifest::read(folder.path()), Err(CompareError::Format { found: 2, .. })));
-    // Of a format that is to come, not even the fields are known.
+    // A future format may have different fields.
     fs::write(&path, "{\"format\": 3, \"cell\": []}").unwrap();
     assert!(matches!(Manifest::read(folder.path()), Err(CompareError::Format { found: 3, .. })));
     fs::write(&path, "{}").unwrap();
