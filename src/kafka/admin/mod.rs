@@ -184,7 +184,7 @@ impl Admin {
         std::iter::from_fn(|| kept.pop()).find_map(|mut rpc| rpc.is_usable().then_some(rpc))
     }
 
-    /// The bootstrap address that comes `turns` after the one that answered last.
+    /// The bootstrap address `turns` positions after the one that responded last.
     fn bootstrap_at(&self, turns: usize) -> Option<(usize, &HostPort)> {
         let index = (self.preferred.load(Ordering::Relaxed) + turns).checked_rem(self.bootstrap.len())?;
         Some((index, &self.bootstrap[index]))
@@ -194,7 +194,7 @@ impl Admin {
         self.preferred.store(index, Ordering::Relaxed);
     }
 
-    /// Waits before another try; gives the failure back if there will be none.
+    /// Waits before a retry, or returns the error if there will be none.
     async fn pause_before_retry(&self, failure: Failure, give_up_at: Moment) -> Result<(), AdminError> {
         match failure {
             Failure::Again(_) if self.clock.now() + RETRY_BACKOFF < give_up_at => {
@@ -210,15 +210,15 @@ impl From<RpcError> for Failure {
     fn from(error: RpcError) -> Self {
         match error {
             RpcError::Unsendable { .. } => Self::Final(error.into()),
-            // Asked again with the same password, a broker gives the same answer.
+            // A retry with the same password would fail again.
             RpcError::Handshake { ref source, .. } if source.is_authentication() => Self::Final(error.into()),
-            // `Unsupported` too: another broker of a mixed cluster may know the request.
+            // Includes `Unsupported`: another broker of a mixed-version cluster may support the request.
             other => Self::Again(other.into()),
         }
     }
 }
 
-/// Whether the controller is moving, overloaded or out of reach, so that the same request may succeed a little later.
+/// Whether the error is transient: the controller is moving, overloaded or unreachable.
 fn is_passing(code: ErrorCode) -> bool {
     matches!(code, ErrorCode::NOT_LEADER_OR_FOLLOWER | ErrorCode::REQUEST_TIMED_OUT | ErrorCode::NETWORK_EXCEPTION)
         // BROKER_NOT_AVAILABLE, COORDINATOR_LOAD_IN_PROGRESS, COORDINATOR_NOT_AVAILABLE, NOT_CONTROLLER, THROTTLING_QUOTA_EXCEEDED

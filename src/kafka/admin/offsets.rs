@@ -1,4 +1,4 @@
-//! Where partitions end, by the word of a broker that has them, and whether it serves them at all.
+//! ListOffsets: the start and end offsets that a broker reports, and whether it serves a partition.
 
 use std::collections::BTreeMap;
 
@@ -10,30 +10,30 @@ use super::{Admin, AdminError};
 use crate::ids::{HostPort, LeaderEpoch, PartitionIndex, TopicName, TopicPartition};
 use crate::kafka::wire::error::ErrorCode;
 
-/// The "time" that asks for the end.
+/// The special timestamp for the latest offset.
 const LATEST: i64 = -1;
-/// The one that asks for the beginning.
+/// The special timestamp for the earliest offset.
 const EARLIEST: i64 = -2;
-/// Replica id of a consumer, which is shown only what is committed.
+/// Replica id of a consumer, which sees offsets only up to the high watermark.
 const CONSUMER: WireBrokerId = WireBrokerId(-1);
-/// Replica id that Kafka keeps for debugging: shown all that is there, without counting as a follower.
+/// Replica id that Kafka reserves for debugging. It sees the whole log without counting as a follower.
 const DEBUGGING: WireBrokerId = WireBrokerId(-2);
-/// "Whatever your epoch is".
+/// Skips the leader epoch check.
 const ANY_EPOCH: i32 = -1;
 
 /// Which end of a log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum End {
-    /// First offset that is there.
+    /// The log start offset.
     Start,
-    /// First offset that consumers cannot read yet. Only the leader tells.
+    /// The first offset that consumers cannot read yet. Only the leader reports it.
     HighWatermark,
-    /// First offset that does not exist yet, in that broker's own log: followers tell theirs too, if they are in the epoch that is asked for, or none is
-    /// (Kafka: `Partition.getLocalLog`).
+    /// The log end offset of the broker's own replica. Followers report it too if the requested epoch matches or is absent (Kafka:
+    /// `Partition.getLocalLog`).
     LogEnd,
 }
 
-/// A partition to ask about, and the epoch that the broker is to be in; one in another gives no offset.
+/// A partition and its expected leader epoch. A broker with a different epoch returns no offset.
 pub type InEpoch = (TopicPartition, Option<LeaderEpoch>);
 
 impl Admin {
@@ -47,20 +47,20 @@ impl Admin {
         Ok(ends.into_iter().filter_map(|(partition, end)| Some((partition, end.ok()?))).collect())
     }
 
-    /// Where these partitions end by that very broker's own word, asked once. Those that it gives no offset of are missing.
+    /// Queries one broker, without retries, for the given end of these partitions. Partitions without an offset are omitted.
     ///
     /// # Errors
-    /// No answer within the call's bound.
+    /// No response within the call timeout.
     pub async fn ends_of(&self, broker: &HostPort, end: End, partitions: &[InEpoch]) -> Result<BTreeMap<TopicPartition, i64>, AdminError> {
         let told = self.ends_or_codes(broker, end, partitions).await?;
         Ok(told.into_iter().filter_map(|(partition, end)| Some((partition, end.ok()?))).collect())
     }
 
-    /// Whether that very broker serves these partitions to clients, in these epochs, asked once: where each ends for consumers, or why it is
-    /// refused. Those that it says nothing of are missing.
+    /// Checks, without retries, whether one broker serves these partitions in these epochs. Returns the high watermark or error code of
+    /// each partition in the response.
     ///
     /// # Errors
-    /// No answer within the call's bound.
+    /// No response within the call timeout.
     pub async fn served_by(
         &self,
         broker: &HostPort,

@@ -1,6 +1,4 @@
-//! Changes of single partitions of a topic: who leads them, and which brokers hold them.
-//!
-//! Both are carried out by the active controller, through any broker. Not here: making and growing topics (`topics`).
+//! Leader elections and partition reassignments. Any broker forwards them to the active controller.
 
 use kafka_protocol::messages::alter_partition_reassignments_request::{ReassignablePartition, ReassignableTopic};
 use kafka_protocol::messages::elect_leaders_request::TopicPartitions;
@@ -32,29 +30,28 @@ pub enum Election {
 /// Replicas of one partition, preferred leader first.
 pub type Replicas = (PartitionIndex, Vec<BrokerId>);
 
-/// One partition's result on the wire.
+/// One partition's index, error code and error message.
 type Outcome = (i32, i16, Option<StrBytes>);
 
-/// A change of a topic's partitions, and how its response is read.
+/// A request that changes partitions of a topic, and the decoding of its response.
 trait Change: Sync {
-    /// The request.
     type Asked: Request + Sync;
     /// Kafka's name of the request.
     const ASKED: &'static str;
-    /// "It is so already."
+    /// The error code that means that the change is already in effect.
     const ALREADY: Option<ErrorCode>;
 
-    /// One request for some of the partitions.
+    /// Builds a request for some of the partitions.
     fn request(&self, topic: &TopicName, partitions: &[PartitionIndex], timeout_ms: i32) -> Self::Asked;
     /// The results, or the code and message of the whole request.
     fn results(response: <Self::Asked as Request>::Response) -> Result<Vec<Outcome>, (ErrorCode, Option<StrBytes>)>;
 }
 
 impl Admin {
-    /// Elects leaders of these partitions. Returns those that have another one for it; the others needed none.
+    /// Elects leaders for these partitions. Returns those whose leader changed; the others needed no election.
     ///
     /// # Errors
-    /// [`AdminError::Partitions`] for those that have no such leader to elect; any other if no broker could be asked in time.
+    /// [`AdminError::Partitions`] for partitions without a suitable candidate; another error if no broker responded in time.
     pub async fn elect_leaders(
         &self,
         election: Election,
@@ -64,19 +61,19 @@ impl Admin {
         self.change_partitions(&election, topic, partitions.to_vec()).await
     }
 
-    /// Moves partitions to these replicas. Returns when the controller has taken it on; moving goes on from there.
+    /// Reassigns partitions to these replicas. Returns once the controller has accepted the request, before the data has moved.
     ///
     /// # Errors
-    /// [`AdminError::Partitions`] for those that Kafka refuses; any other if no broker could be asked in time.
+    /// [`AdminError::Partitions`] for partitions that Kafka rejects; another error if no broker responded in time.
     pub async fn reassign(&self, topic: &TopicName, replicas: &[Replicas]) -> Result<(), AdminError> {
         let partitions = replicas.iter().map(|(partition, _)| *partition).collect();
         self.change_partitions(replicas, topic, partitions).await.map(|_| ())
     }
 
-    /// Partitions of a topic that are on their way to other replicas, asked once through this broker, which forwards to the controller.
+    /// The partitions that are being reassigned. Queries this broker without retries; it forwards the request to the controller.
     ///
     /// # Errors
-    /// No answer within the call's bound, or the broker did not reach the active controller.
+    /// No response within the call timeout, or the broker did not reach the active controller.
     pub async fn reassigning(
         &self,
         broker: &HostPort,
@@ -91,7 +88,7 @@ impl Admin {
         read_ongoing(self.ask(broker, &request).await?)
     }
 
-    /// Asks until every partition is settled or patience is over; those that were changed.
+    /// Retries until every partition has a final result or the retry timeout expires. Returns the changed partitions.
     async fn change_partitions<C: Change + ?Sized>(
         &self,
         change: &C,
@@ -131,17 +128,17 @@ impl Admin {
     }
 }
 
-/// What is known of the partitions of a change.
+/// The final results collected so far for the partitions of a change.
 #[derive(Debug, Default)]
 struct Settled {
     changed: Vec<PartitionIndex>,
     refused: Vec<PartitionFailure>,
-    /// Whether what is pending may have been carried out by an earlier try: "it is so already" then means that it was.
+    /// Whether an earlier attempt may have applied the pending changes. If so, `ALREADY` counts as success.
     sent_before: bool,
 }
 
 impl Settled {
-    /// Sorts one response. What is settled leaves `pending`; returned is why the rest is to be asked for again.
+    /// Processes one response and removes partitions with a final result from `pending`. Returns the reason to retry the rest.
     fn take<C: Change + ?Sized>(&mut self, topic: &TopicName, results: Vec<Outcome>, pending: &mut Vec<PartitionIndex>) -> Option<Failure> {
         let mut passing = Vec::new();
         for (partition, code, message) in results {
@@ -167,7 +164,7 @@ impl Settled {
         if pending.is_empty() {
             return None;
         }
-        // What the answer says nothing of may be done, too.
+        // Partitions that are missing from the response may also have been changed.
         let is_left_out = pending.len() > passing.len();
         self.sent_before |= is_left_out || passing.iter().any(|failure| failure.code == ErrorCode::REQUEST_TIMED_OUT);
         Some(Failure::Again(match passing.is_empty() {

@@ -1,6 +1,6 @@
-//! Metadata as a client of its own asks for it: one connection, one request at a time, any list of topics.
+//! Sends Metadata requests as load for `engine::requesters`: one connection, one request at a time, any list of topics.
 //!
-//! Not an [`Admin`](super::Admin)'s view: answers are counted, not kept. Called by `engine::requesters`.
+//! Unlike [`Admin`](super::Admin), it only counts the contents of responses.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -16,12 +16,12 @@ use crate::kafka::net::security::Identity;
 use crate::kafka::net::traffic::{Traffic, TrafficCounts};
 use crate::kafka::wire::error::ErrorCode;
 
-/// What is asked for, ready to be sent.
+/// A prepared Metadata request.
 #[derive(Clone, Debug)]
 pub struct MetadataQuestion(MetadataRequest);
 
 impl MetadataQuestion {
-    /// `None`: a null list, which asks for every topic. An empty one asks for brokers alone. No topic is made by asking.
+    /// `None` requests all topics, and an empty list only the brokers. Does not auto-create topics.
     #[must_use]
     pub fn new(topics: Option<&[TopicName]>) -> Self {
         let wire = |topic: &TopicName| WireTopicName(StrBytes::from_string(topic.as_str().to_owned()));
@@ -31,14 +31,14 @@ impl MetadataQuestion {
     }
 }
 
-/// What an answer had in it, in counts.
+/// Counts of the contents of a Metadata response.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct AnswerCounts {
-    /// Error codes of the whole and of topics, each once.
+    /// The distinct top-level and topic error codes.
     pub codes: Vec<ErrorCode>,
-    /// Topics, with or without an error.
+    /// Number of topics, with or without an error.
     pub topics: u32,
-    /// Partitions of all of them.
+    /// Total number of partitions.
     pub partitions: u32,
 }
 
@@ -50,19 +50,19 @@ pub struct MetadataRequester {
 }
 
 impl MetadataRequester {
-    /// Connects and agrees on versions.
+    /// Connects and negotiates API versions.
     ///
     /// # Errors
     /// As [`Rpc::connect`].
     pub async fn connect(broker: &HostPort, identity: &Identity, within: Duration, clock: &Clock) -> Result<Self, RpcError> {
         let traffic = Traffic::default();
         let rpc = Rpc::connect(broker, identity, within, clock, &traffic).await?;
-        // What it took to get here is no Metadata.
+        // Do not count the handshake as Metadata traffic.
         let _ = traffic.take();
         Ok(Self { rpc, traffic })
     }
 
-    /// Asks once. What it has cost is told in any case; after an error the connection is spent.
+    /// Sends one request. Returns its traffic even on failure. After an error the connection is unusable.
     pub async fn ask(&mut self, question: &MetadataQuestion, within: Duration) -> (Result<AnswerCounts, RpcError>, TrafficCounts) {
         let answer = self.rpc.call(&question.0, within).await;
         (answer.map(|response| counted(&response)), self.traffic.take())

@@ -1,4 +1,4 @@
-//! Users with passwords for SCRAM (KIP-554).
+//! Manages SCRAM credentials (KIP-554).
 
 use bytes::Bytes;
 use kafka_protocol::messages::AlterUserScramCredentialsRequest;
@@ -12,10 +12,10 @@ use crate::kafka::net::security::{Credentials, ScramVerifier};
 const ASKED: &str = "AlterUserScramCredentials";
 
 impl Admin {
-    /// Makes a user of SCRAM, or gives it another password. What travels is not the password but what it can be checked by.
+    /// Creates a SCRAM user or changes its password. Only the salted password is sent.
     ///
     /// # Errors
-    /// Nobody carried it out in time, or the mechanism is not one of SCRAM.
+    /// The request was rejected or timed out, or the mechanism is not SCRAM.
     pub async fn enrol(&self, credentials: &Credentials) -> Result<(), AdminError> {
         let verifier = ScramVerifier::of(credentials).map_err(AdminError::Scram)?;
         let upsertion = ScramCredentialUpsertion::default()

@@ -15,7 +15,7 @@ fn topic(name: &str, partitions: u32) -> NewTopic {
     NewTopic { name: name.into(), placement: Placement::Counted { partitions, replication_factor: 1 }, config: [].into() }
 }
 
-/// A port that nobody listens on.
+/// An address without a listener.
 async fn dead_address(state: &Shared) -> HostPort {
     let broker = FakeBroker::start(9, 0, state).await;
     let address = broker.host_port();
@@ -129,7 +129,7 @@ async fn a_broker_says_for_itself_what_it_serves_and_who_may_lead() {
     let told = admin.served_by(&address, &asked).await.unwrap();
     assert_eq!(told, [(served.clone(), Ok(40)), (refused, Err(ErrorCode::NOT_LEADER_OR_FOLLOWER))].into());
     assert_eq!(admin.served_by(&address, &[]).await.unwrap(), [].into());
-    // Of orders/1 the broker does not say all, absent it does not know.
+    // The result for orders/1 is incomplete, and the topic `absent` is unknown.
     let told = admin.eligible_of(&address, &["orders".into(), "absent".into()]).await.unwrap();
     assert_eq!(told, [(served, EligibleReplicas { elr: vec![BrokerId(2)], last_known: vec![] })].into());
     let cluster = admin.cluster_of(&address).await.unwrap();
@@ -167,7 +167,7 @@ async fn a_topic_that_an_answer_leaves_out_is_asked_for_again() {
     state.lock().unwrap().leaves_out = true;
     admin(&[&broker]).create_topics(&[topic("a", 1), topic("b", 1)]).await.unwrap();
     assert_eq!(asked(&state.lock().unwrap(), ApiKey::CreateTopics).len(), 2);
-    // The first is refused for a while, and of the second, which was made, nothing is said.
+    // The first topic fails transiently. The second is created but missing from the response.
     state.lock().unwrap().leaves_out = true;
     state.lock().unwrap().refusals.extend([41, 0]);
     admin(&[&broker]).create_topics(&[topic("c", 1), topic("d", 1)]).await.unwrap();
@@ -241,7 +241,7 @@ async fn an_election_tells_which_partitions_it_changed() {
     let error = elect(Election::Preferred, &[1, 2]).await.unwrap_err();
     assert_eq!(error.to_string(), "partition orders/2: PREFERRED_LEADER_NOT_AVAILABLE (80)");
     assert_eq!(elect(Election::Unclean, &[0, 2]).await.unwrap(), [PartitionIndex(2)]);
-    // NOT_CONTROLLER, and then an answer that is lost: it was carried out.
+    // NOT_CONTROLLER, then a successful election whose response is lost.
     state.lock().unwrap().leaders.insert(("orders".to_owned(), 1), 2);
     state.lock().unwrap().refusals.push_back(41);
     state.lock().unwrap().loses_response = true;

@@ -1,7 +1,7 @@
-//! Changes: make, delete and grow topics.
+//! Creates and deletes topics and adds partitions.
 //!
-//! A request whose response got lost may have been carried out. When it is then sent again, "exists already" and its like mean that it
-//! was, and count as done; on a first try they are failures.
+//! A request whose response was lost may have been applied. On a retry, errors such as TOPIC_ALREADY_EXISTS therefore count as success; on
+//! the first attempt they are failures.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -24,7 +24,7 @@ use super::{Admin, AdminError, Failure, TopicFailure, is_passing};
 use crate::ids::{BrokerId, TopicId, TopicName};
 use crate::kafka::wire::error::ErrorCode;
 
-/// A topic to make.
+/// A topic to create.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NewTopic {
     /// Its name.
@@ -40,29 +40,27 @@ pub struct NewTopic {
 pub enum Placement {
     /// Kafka places them.
     Counted {
-        /// How many partitions.
+        /// Number of partitions.
         partitions: u32,
-        /// How many replicas of each.
+        /// Number of replicas per partition.
         replication_factor: u16,
     },
     /// Brokers per partition, preferred leader first.
     Assigned(Vec<Vec<BrokerId>>),
 }
 
-/// A topic's part in a request, and how its response is read.
+/// A change to one topic, with the encoding of its request and the decoding of its response.
 trait Change: Sync {
-    /// The request.
     type Asked: Request + Sync;
-    /// "It is so already."
+    /// The error code that means that the change is already in effect.
     const ALREADY: ErrorCode;
     /// Kafka's name of the request.
     const ASKED: &'static str;
 
-    /// The topic.
     fn topic(&self) -> &TopicName;
-    /// One request for several.
+    /// Builds one request for several changes.
     fn request(changes: &[&Self], timeout_ms: i32, version: i16) -> Self::Asked;
-    /// What is said of each topic.
+    /// The result for each topic.
     fn results(response: <Self::Asked as Request>::Response) -> Vec<Outcome>;
 }
 
@@ -71,21 +69,21 @@ struct Outcome {
     name: WireTopicName,
     code: i16,
     message: Option<StrBytes>,
-    /// Its id; all zeros: not told.
+    /// All zeros if the response has no topic id.
     id: Uuid,
 }
 
-/// Growth of one topic.
+/// An increase of one topic's partition count.
 struct Growth {
     topic: TopicName,
     to: u32,
 }
 
 impl Admin {
-    /// Makes topics.
+    /// Creates topics.
     ///
     /// # Errors
-    /// [`AdminError::Topics`] for those that could not be made (the others were); any other if no broker could be asked in time.
+    /// [`AdminError::Topics`] lists the topics that failed (the others were created); another error if no broker responded in time.
     pub async fn create_topics(&self, topics: &[NewTopic]) -> Result<(), AdminError> {
         self.change(topics).await.map(|_| ())
     }
@@ -93,12 +91,12 @@ impl Admin {
     /// Deletes topics.
     ///
     /// # Errors
-    /// [`AdminError::Topics`] for those that could not be deleted (the others were); any other if no broker could be asked in time.
+    /// [`AdminError::Topics`] lists the topics that failed (the others were deleted); another error if no broker responded in time.
     pub async fn delete_topics(&self, topics: &[TopicName]) -> Result<(), AdminError> {
         self.change(topics).await.map(|_| ())
     }
 
-    /// Deletes a topic; the id that it had, by the controller's word. `None`: the answer that had it is lost.
+    /// Deletes a topic and returns its id as reported by the controller. `None` if the response with the id was lost.
     ///
     /// # Errors
     /// As [`Self::delete_topics`].
@@ -109,18 +107,19 @@ impl Admin {
     /// Grows a topic to `to` partitions; Kafka places the new ones.
     ///
     /// # Errors
-    /// [`AdminError::Topics`] if Kafka refuses (37: it has that many already); any other if no broker could be asked in time.
+    /// [`AdminError::Topics`] if Kafka rejects the request (code 37: the topic already has that many); another error if no broker responded
+    /// in time.
     pub async fn create_partitions(&self, topic: &TopicName, to: u32) -> Result<(), AdminError> {
         self.change(&[Growth { topic: topic.clone(), to }]).await.map(|_| ())
     }
 
-    /// Asks until every change is settled or patience is over; the ids of the topics, as far as they were told.
+    /// Retries until every change has a final result or the retry timeout expires. Returns the topic ids that were reported.
     async fn change<C: Change>(&self, changes: &[C]) -> Result<Vec<TopicId>, AdminError> {
         let give_up_at = self.clock.now() + self.patience;
         let timeout_ms = to_wire_ms(self.call_timeout);
         let mut pending: Vec<&C> = changes.iter().collect();
         let (mut ids, mut refused) = (Vec::new(), Vec::new());
-        // Whether what is pending may have been carried out by an earlier try.
+        // Whether an earlier attempt may have applied the pending changes.
         let mut sent_before = false;
         let mut turn = 0;
         while !pending.is_empty() {
@@ -133,7 +132,7 @@ impl Admin {
                     let results = C::results(response);
                     ids.extend(results.iter().filter(|result| !result.id.is_nil()).map(|result| TopicId(result.id)));
                     let passing = settle(results, &mut pending, sent_before, &mut refused);
-                    // What the answer says nothing of may be done, too.
+                    // Topics that are missing from the response may also have been changed.
                     let is_left_out = pending.len() > passing.len();
                     sent_before |= is_left_out || passing.iter().any(|failure| failure.code == ErrorCode::REQUEST_TIMED_OUT);
                     match (pending.is_empty(), passing.is_empty()) {
@@ -154,7 +153,7 @@ impl Admin {
     }
 }
 
-/// Sorts one response: what is done or refused leaves `pending`; returned is what a broker says may be asked again.
+/// Processes one response: removes applied and rejected changes from `pending`, and returns the transient failures.
 fn settle<C: Change>(
     results: Vec<Outcome>,
     pending: &mut Vec<&C>,
@@ -291,7 +290,7 @@ impl Change for Growth {
     }
 }
 
-/// The broker's own bound, below ours so that its answer arrives before we stop waiting.
+/// The timeout to put in a request. It is below the call timeout, so that the response arrives before the client gives up.
 pub(super) fn to_wire_ms(call_timeout: Duration) -> i32 {
     i32::try_from((call_timeout * 4 / 5).as_millis()).unwrap_or(i32::MAX)
 }

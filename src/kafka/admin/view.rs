@@ -1,19 +1,19 @@
-//! What brokers answer, as plain values.
+//! Decoded admin responses.
 
 use crate::ids::{BrokerId, HostPort, LeaderEpoch, PartitionIndex, TopicId, TopicName, TopicPartition};
 use crate::kafka::wire::error::ErrorCode;
 
-/// One broker's own answer to Metadata.
+/// One broker's Metadata response.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ClusterView {
     /// The cluster's id.
     pub cluster_id: Option<String>,
-    /// What the broker calls the controller. In KRaft this is **some live broker, chosen at random**, which forwards; who really is
-    /// the active controller, [`QuorumView::leader`] tells.
+    /// The controller id in the response. In KRaft this is **a random live broker** that forwards requests; [`QuorumView::leader`] is the
+    /// active controller.
     pub controller: Option<BrokerId>,
-    /// Brokers that it lists (fenced ones are not), by id.
+    /// The unfenced brokers, sorted by id.
     pub brokers: Vec<BrokerView>,
-    /// Topics that it lists, by name; those asked for that it does not know carry an error.
+    /// The topics, sorted by name. Requested topics that the broker does not know carry an error.
     pub topics: Vec<TopicView>,
 }
 
@@ -30,14 +30,14 @@ impl ClusterView {
         self.topic(&partition.topic)?.partition(partition.partition)
     }
 
-    /// Whether the broker lists this one.
+    /// Whether the response lists this broker.
     #[must_use]
     pub fn lists(&self, broker: BrokerId) -> bool {
         self.brokers.iter().any(|view| view.id == broker)
     }
 }
 
-/// A broker as another one lists it.
+/// A broker as listed in a response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BrokerView {
     /// Its id.
@@ -55,11 +55,11 @@ pub struct BrokerView {
 pub struct TopicView {
     /// Its name.
     pub name: TopicName,
-    /// Its id; `None` if the broker did not tell.
+    /// Its id; `None` if the broker did not report one.
     pub id: Option<TopicId>,
-    /// Whether it is one of Kafka's own.
+    /// Whether it is an internal topic.
     pub is_internal: bool,
-    /// Why the broker cannot describe it (3: unknown).
+    /// The topic's error code (3: unknown topic).
     pub error: Option<ErrorCode>,
     /// Its partitions, by index.
     pub partitions: Vec<PartitionView>,
@@ -78,13 +78,13 @@ impl TopicView {
 pub struct PartitionView {
     /// Its index.
     pub partition: PartitionIndex,
-    /// What is wrong with it (5: no leader).
+    /// The partition's error code (5: no leader).
     pub error: Option<ErrorCode>,
-    /// Who leads it.
+    /// Its leader, if any.
     pub leader: Option<BrokerId>,
-    /// The leader's epoch; `None` if not told.
+    /// The leader epoch; `None` if not reported.
     pub leader_epoch: Option<LeaderEpoch>,
-    /// Brokers that should hold it, preferred leader first.
+    /// The assigned replicas, preferred leader first.
     pub replicas: Vec<BrokerId>,
     /// In-sync replicas.
     pub isr: Vec<BrokerId>,
@@ -108,25 +108,25 @@ impl PartitionView {
     }
 }
 
-/// The answer to `DescribeCluster`.
+/// A `DescribeCluster` response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ClusterDescription {
     /// The cluster's id.
     pub cluster_id: String,
     /// As [`ClusterView::controller`].
     pub controller: Option<BrokerId>,
-    /// Registered brokers by id, fenced ones too where the broker can tell.
+    /// Registered brokers, sorted by id.
     pub brokers: Vec<BrokerView>,
-    /// Whether it can tell (Kafka 4.0 and later); if not, fenced brokers are missing.
+    /// Whether `brokers` includes fenced brokers (Kafka 4.0 and later).
     pub includes_fenced: bool,
 }
 
-/// Who may lead a partition besides its in-sync replicas (KIP-966), as one broker sees it.
+/// The replicas outside the ISR that may lead a partition (KIP-966), as one broker sees them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct EligibleReplicas {
-    /// Eligible leader replicas: not in sync, but with all that is committed.
+    /// Eligible leader replicas: outside the ISR, but with all committed records.
     pub elr: Vec<BrokerId>,
-    /// The last leader, or those that were eligible, when the others had to be given up; elected only uncleanly.
+    /// The last known leader or formerly eligible replicas. They can be elected only uncleanly.
     pub last_known: Vec<BrokerId>,
 }
 
@@ -137,16 +137,17 @@ pub struct QuorumView {
     pub leader: BrokerId,
     /// Its epoch.
     pub leader_epoch: LeaderEpoch,
-    /// First offset of the controller's log that is not yet committed.
+    /// The first uncommitted offset of the metadata log.
     pub high_watermark: i64,
-    /// Nodes that vote, by id.
+    /// The voters, sorted by id.
     pub voters: Vec<ReplicaView>,
-    /// Nodes that only read (brokers that are no controllers), by id.
+    /// The observers (brokers that are not controllers), sorted by id.
     pub observers: Vec<ReplicaView>,
 }
 
 impl QuorumView {
-    /// The active controller's clock when it answered: its own last fetch is "now" by definition. `None`: it does not tell times.
+    /// The active controller's clock at the time of the response, which it reports as its own last fetch. `None` if it reports no
+    /// timestamps.
     #[must_use]
     pub fn leader_time_ms(&self) -> Option<i64> {
         self.replicas().find(|replica| replica.id == self.leader)?.last_fetch_ms
@@ -158,12 +159,12 @@ impl QuorumView {
     }
 }
 
-/// How far one node has read the controller's log, as the active controller knows.
+/// How far one node has replicated the metadata log, according to the active controller.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ReplicaView {
-    /// The node.
+    /// The node id.
     pub id: BrokerId,
-    /// Where it fetches next; `None`: unknown.
+    /// Its next fetch offset; `None` if unknown.
     pub log_end_offset: Option<i64>,
     /// Wall-clock time of its last fetch in ms, by the controller's clock; `None`: unknown.
     pub last_fetch_ms: Option<i64>,

@@ -1,7 +1,7 @@
-//! Records that wait to be sent, in one queue of batches per partition; and which of them are ready, for which node.
+//! Queues record batches per partition and finds those that are ready for each node.
 //!
-//! Java's counterpart: `RecordAccumulator`. The leader is looked up when a batch is drained, not when its record comes: batches follow the
-//! snapshot. Not here: requests and answers (`produce_flow`).
+//! Java's counterpart: `RecordAccumulator`. The leader is looked up when a batch is drained, not when a record is appended, so batches
+//! follow the current snapshot. `produce_flow` handles requests and responses.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -42,12 +42,12 @@ pub struct Accumulator {
     batch_bytes: usize,
     linger: Duration,
     backoff: ExponentialBackoff,
-    /// Where the last drain of a node stopped: the next begins behind it, so that no partition starves.
+    /// Where the last drain of each node stopped. The next one starts after it, so that no partition starves.
     last_drained: FxHashMap<BrokerId, Slot>,
     /// `partitioner.adaptive.partitioning.enable`
     is_adaptive: bool,
     latencies: NodeLatencies,
-    /// Partitions whose sequences are in doubt.
+    /// Partitions with unresolved sequence numbers.
     pub(super) unsettled: Unsettled,
     codec: Option<Codec>,
 }
@@ -65,21 +65,21 @@ pub struct Append<'a> {
     pub value: &'a [u8],
     /// Its timestamp.
     pub timestamp_ms: i64,
-    /// What comes back with its outcome.
+    /// The tag that is returned with its outcome.
     pub tag: RecordTag,
 }
 
-/// What became of an append.
+/// The result of an append.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Appended {
-    /// It is in a batch. `wake`: the I/O side must look, for a batch is new or full.
+    /// The record is in a batch.
     Done {
-        /// Whether the I/O side must look.
+        /// Whether to wake the I/O side because a batch is new or full.
         wake: bool,
     },
     /// A new batch is needed, and there is no memory for it.
     NeedsMemory {
-        /// How much it takes.
+        /// The size of the required allocation.
         bytes: usize,
     },
 }
@@ -89,23 +89,23 @@ pub enum Appended {
 pub struct ReadyNodes {
     /// Nodes with at least one sendable batch, each with all its non-empty partitions.
     pub nodes: BTreeMap<BrokerId, Vec<Slot>>,
-    /// When the next batch becomes sendable by waiting.
+    /// The time until the next batch becomes sendable.
     pub next_check: Option<Duration>,
     /// Topics with batches whose partition has no known leader.
     pub unknown_leaders: Vec<TopicName>,
 }
 
-/// What came of draining a node.
+/// The result of draining a node.
 #[derive(Debug, Default)]
 pub struct Drained {
     /// At most one per partition, closed.
     pub batches: Vec<Batch>,
-    /// A partition whose head must wait for the outcome of batches in flight ended it: an answer lifts that, not time.
+    /// Whether draining stopped at a partition whose first batch must wait for batches in flight. Only a response unblocks it.
     pub is_blocked: bool,
 }
 
 impl Accumulator {
-    /// No records.
+    /// Creates an empty accumulator.
     #[must_use]
     pub fn new(config: &ProducerConfig) -> Self {
         Self {
@@ -126,7 +126,7 @@ impl Accumulator {
 
     #[inline]
     fn slot_of(&mut self, topic: &TopicName) -> usize {
-        // A sender hands in the same name again and again: no need to hash it for every record.
+        // Senders pass the same name repeatedly, so avoid hashing it for every record.
         if self.topics.get(self.latest_slot).is_some_and(|latest| Arc::ptr_eq(&latest.name.0, &topic.0)) {
             return self.latest_slot;
         }
@@ -141,7 +141,7 @@ impl Accumulator {
         slot
     }
 
-    /// Appends a record. `granted_bytes`: memory that the caller already holds for it; what is not needed is given back.
+    /// Appends a record. `granted_bytes` is memory that the caller has already reserved for it; it is released if not needed.
     pub fn append(
         &mut self,
         record: &Append<'_>,
@@ -167,7 +167,7 @@ impl Accumulator {
         let mut partition = record.partition.unwrap_or_else(|| topic.sticky_partition(view, batch_bytes, random));
         let mut joined = topic.join(partition, record, extras);
         if joined.is_none() && record.partition.is_none() {
-            // What could not take this record is full now: reason enough to leave the partition, if it has had its bytes.
+            // The batch that rejected this record is now full, so switch partitions if this one has received enough bytes.
             let other = topic.sticky_partition(view, batch_bytes, random);
             if other != partition {
                 partition = other;
@@ -203,7 +203,7 @@ impl Accumulator {
         Appended::Done { wake }
     }
 
-    /// Which nodes could be sent to now, by the leaders of `snapshot`.
+    /// Finds the nodes with sendable batches, using the leaders in `snapshot`.
     pub fn ready(&mut self, snapshot: &Snapshot, now: Moment, is_closing: bool, random: &mut impl Rng) -> ReadyNodes {
         let mut ready = ReadyNodes::default();
         let mut sendable: BTreeMap<BrokerId, bool> = BTreeMap::new();
@@ -213,8 +213,8 @@ impl Accumulator {
                 continue;
             }
             let view = snapshot.topic(&topic.name);
-            // Adaptive only once every partition has had a batch: before, those without a queue would never be chosen. Where no record has ever
-            // gone to a sticky partition, nobody asks for weights.
+            // Use weights only once every partition has had a batch; otherwise those without a queue would never be chosen. Topics that
+            // have never used the sticky partitioner need no weights.
             let weighs = self.is_adaptive
                 && topic.sticky.is_some()
                 && topic.partitions.len() > 1
@@ -254,13 +254,14 @@ impl Accumulator {
         ready
     }
 
-    /// There is data for a node. `can_take`: and it can be sent now.
+    /// Notes that a node has data waiting, and whether it can be sent now (`can_take`).
     pub(super) fn note_node(&mut self, node: BrokerId, can_take: bool, now: Moment) {
         self.latencies.note(node, can_take, now);
     }
 
-    /// Takes batches for one node: at most one per partition, no more than `request_bytes_max` (but at least one). With idempotence, `producer`
-    /// numbers them; a partition whose head must wait for others in flight then ends it, as in Java.
+    /// Takes batches for one node: at most one per partition and at most `request_bytes_max` in total, except that the first may be larger.
+    /// With idempotence, assigns sequence numbers for `producer`, and stops at a partition whose first batch must wait for batches in
+    /// flight, as Java does.
     #[allow(clippy::too_many_arguments, reason = "what a request may hold, and under whose number")]
     pub fn drain(
         &mut self,
@@ -316,7 +317,7 @@ impl Accumulator {
         self.put_back(batch);
     }
 
-    /// Puts a batch in front of all that have no number, among the others in the order of their numbers.
+    /// Requeues a batch ahead of all batches without a sequence number, and in sequence order among the others.
     pub fn put_back(&mut self, batch: Batch) {
         let slot = self.slot_of(&batch.topic);
         let (queue, batches) = self.topics[slot].open(batch.partition);
@@ -327,7 +328,7 @@ impl Accumulator {
         batches.insert(position, batch);
     }
 
-    /// How the parts of a batch that was too large are compressed. The topic's guess of how well that goes begins anew, as in Java.
+    /// The compression for the parts of a split batch. Resets the topic's estimated compression ratio, as Java does.
     pub(super) fn packing_after_split(&mut self, batch: &Batch) -> Option<Packing> {
         let slot = self.slot_of(&batch.topic);
         let ratio = &mut self.topics[slot].ratio;
@@ -359,7 +360,7 @@ impl Accumulator {
         self.topics.iter().flat_map(|topic| topic.waiting.values())
     }
 
-    /// The partition's request was answered.
+    /// Allows sending to the partition again after its request has completed.
     pub fn unmute(&mut self, topic: &TopicName, partition: PartitionIndex) {
         let slot = self.slot_of(topic);
         if let Some(queue) = self.queue_at((slot, partition)) {
@@ -367,7 +368,7 @@ impl Accumulator {
         }
     }
 
-    /// Takes all queued batches whose delivery time is over.
+    /// Takes all queued batches whose delivery timeout has expired.
     pub fn take_expired(&mut self, now: Moment, delivery_timeout: Duration) -> Vec<Batch> {
         let mut expired = Vec::new();
         for topic in &mut self.topics {
@@ -398,18 +399,18 @@ impl Accumulator {
 
 #[cfg(test)]
 impl Accumulator {
-    /// Another sticky partition for a topic, as if the one before had had its bytes.
+    /// Chooses a new sticky partition, as if the current one had received enough bytes.
     pub(super) fn choose_anew(&mut self, topic: &TopicName, view: &TopicView, random: &mut impl Rng) -> PartitionIndex {
         let slot = self.slot_of(topic);
         self.topics[slot].choose_sticky(view, random)
     }
 
-    /// Drops what waits for a partition of the first topic.
+    /// Drops the queued batches of a partition of the first topic.
     pub(super) fn drain_all_of(&mut self, partition: PartitionIndex) {
         self.topics[0].waiting.remove(&partition);
     }
 
-    /// Whether a node has let data wait for too long.
+    /// Whether a node has exceeded the availability timeout.
     pub(super) fn lets_wait(&self, node: BrokerId) -> bool {
         self.latencies.is_slow(node)
     }

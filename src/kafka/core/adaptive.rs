@@ -1,7 +1,7 @@
-//! Partitions weighed by how few batches wait for them (KIP-794, adaptive mode), and nodes that leave data waiting for too long.
+//! Adaptive partitioning (KIP-794): weights partitions by their queue lengths and detects unavailable nodes.
 //!
-//! Java's counterparts: `BuiltInPartitioner.updatePartitionLoadStats`, `RecordAccumulator.NodeLatencyStats`. Gathered anew at each look for ready
-//! batches, in buffers that are kept; used when the sticky partition changes, never per record.
+//! Java's counterparts: `BuiltInPartitioner.updatePartitionLoadStats`, `RecordAccumulator.NodeLatencyStats`. The weights are recomputed in
+//! reused buffers on each check for ready batches. They are read only when the sticky partition changes, not per record.
 
 use std::time::Duration;
 
@@ -15,33 +15,33 @@ use crate::ids::{BrokerId, PartitionIndex};
 #[derive(Debug, Default)]
 pub(super) struct LoadStats {
     partitions: Vec<PartitionIndex>,
-    /// Queue lengths while they are gathered; then running sums of the weights.
+    /// Queue lengths during collection, then cumulative weights.
     table: Vec<u32>,
-    /// How many queues there are, also those without a leader or left out.
+    /// Number of queues, including those that are excluded or have no leader.
     queues: usize,
 }
 
 impl LoadStats {
-    /// Forgets all weights: the choice is uniform.
+    /// Clears the weights, which makes the choice uniform.
     pub(super) fn clear(&mut self) {
         self.partitions.clear();
         self.table.clear();
     }
 
-    /// Begins to gather the lengths of `queues` queues.
+    /// Starts collecting the lengths of `queues` queues.
     pub(super) fn begin(&mut self, queues: usize) {
         self.clear();
         self.queues = queues;
     }
 
-    /// A partition that has a leader, and how many batches wait for it.
+    /// Adds a partition that has a leader, with its number of queued batches.
     pub(super) fn add(&mut self, partition: PartitionIndex, waiting: usize) {
         self.partitions.push(partition);
         self.table.push(u32::try_from(waiting).unwrap_or(u32::MAX / 2));
     }
 
-    /// Makes weights of the lengths: longest + 1 - own. With fewer than two queues, none that may be chosen, or all alike (and none left out), the
-    /// choice stays uniform.
+    /// Converts the lengths to weights: longest + 1 - own. The choice stays uniform with fewer than two queues, with no eligible queue, or
+    /// if all are eligible and equally long.
     pub(super) fn finish(&mut self) {
         let (Some(longest), Some(shortest)) = (self.table.iter().max().copied(), self.table.iter().min().copied()) else { return };
         if self.queues < 2 || (longest == shortest && self.table.len() == self.queues) {
@@ -62,22 +62,22 @@ impl LoadStats {
     }
 }
 
-/// Since when each node has had data that it did not take.
+/// Tracks how long each node has had data that could not be sent.
 #[derive(Debug)]
 pub(super) struct NodeLatencies {
     /// `partitioner.availability.timeout.ms`; `None`: off.
     timeout: Option<Duration>,
-    /// When a node was last seen with data for it, and when it last could take some.
+    /// When each node last had data waiting, and when it last could accept data.
     nodes: FxHashMap<BrokerId, (Moment, Moment)>,
 }
 
 impl NodeLatencies {
-    /// Nothing known. Zero turns it off.
+    /// A timeout of zero disables the tracking.
     pub(super) fn new(timeout: Duration) -> Self {
         Self { timeout: (!timeout.is_zero()).then_some(timeout), nodes: FxHashMap::default() }
     }
 
-    /// There is data for a node now. `can_take`: and it can be sent.
+    /// Notes that a node has data waiting, and whether it can be sent now (`can_take`).
     pub(super) fn note(&mut self, node: BrokerId, can_take: bool, now: Moment) {
         if self.timeout.is_some() {
             let (ready_at, drained_at) = self.nodes.entry(node).or_insert((now, now));
@@ -101,7 +101,7 @@ mod tests {
     use rand::SeedableRng;
     use rand_chacha::ChaCha8Rng;
 
-    /// Weights of these queues (partition, length), as shares of 8,000 draws in thousands; `None`: uniform.
+    /// Each partition's share of 8,000 draws, in thousands, for these (partition, length) pairs. `None` if the choice is uniform.
     fn shares(queues: usize, lengths: &[(i32, usize)]) -> Option<Vec<(i32, usize)>> {
         let mut stats = LoadStats::default();
         stats.begin(queues);

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use rand::{Rng, RngExt};
 
-/// Waits that grow by two from `initial` to `max`, each within a fifth of its middle.
+/// A backoff that doubles from `initial` up to `max`, with 20% jitter.
 #[derive(Clone, Copy, Debug)]
 pub struct ExponentialBackoff {
     initial_ms: f64,
@@ -25,7 +25,7 @@ impl ExponentialBackoff {
         Self { initial_ms, max_ms, exponent_max, is_constant: max <= initial }
     }
 
-    /// The wait after `failures` failures (0 for the first wait). Drawn anew at each call.
+    /// The wait after `failures` failures (0 for the first wait). Each call draws new jitter.
     pub fn wait(&self, failures: u32, random: &mut impl Rng) -> Duration {
         if self.is_constant {
             return Duration::from_millis(self.max_ms as u64);

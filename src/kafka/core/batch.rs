@@ -1,6 +1,6 @@
 //! A batch of records of one partition, from its first record to its outcome.
 //!
-//! Java's counterpart: `ProducerBatch`. Not here: the bytes' format (`wire::batch`), when it is sent (`accumulator`).
+//! Java's counterpart: `ProducerBatch`. The encoding is in `wire::batch`.
 
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ use crate::kafka::event::RecordTag;
 use crate::kafka::wire::batch::{BatchBuilder, Packing, Stamp, restamped};
 use crate::kafka::wire::headers::Extras;
 
-/// A batch.
+/// A record batch with its retry state.
 #[derive(Debug)]
 pub struct Batch {
     /// Its topic.
@@ -24,19 +24,19 @@ pub struct Batch {
     pub partition: PartitionIndex,
     /// One tag per record, in order.
     pub tags: Vec<RecordTag>,
-    /// When its first record came; `delivery.timeout.ms` counts from here.
+    /// When its first record was appended; `delivery.timeout.ms` counts from here.
     pub created_at: Moment,
-    /// Bytes that it holds of `buffer.memory`.
+    /// Bytes of `buffer.memory` reserved for it.
     pub reserved_bytes: usize,
-    /// How often it came back to be sent again.
+    /// Number of times that it was requeued for a retry.
     pub attempts: u32,
-    /// How often it was handed to a connection.
+    /// Number of times that it was sent.
     pub sends: u32,
-    /// Whether a send of it may have been written without our knowing: cut off, timed out, or answered with "after append".
+    /// Whether a failed attempt may have been written: after a disconnect, a timeout or an "after append" error.
     pub may_be_written: bool,
     /// Its place in the partition's sequence, from its first send on; `None` without idempotence.
     pub ticket: Option<Ticket>,
-    /// Made by splitting a batch that was too large.
+    /// Whether it results from splitting a batch that was too large.
     pub is_part: bool,
     content: Content,
     last_attempt: Moment,
@@ -45,12 +45,12 @@ pub struct Batch {
     attempts_at_leader_change: Option<u32>,
 }
 
-/// How much a batch holds.
+/// The size of a batch.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct BatchSize {
     /// Encoded bytes.
     pub bytes: usize,
-    /// Records.
+    /// Number of records.
     pub records: usize,
 }
 
@@ -61,7 +61,7 @@ enum Content {
 }
 
 impl Batch {
-    /// An empty batch of up to `limit_bytes`, with room for as much as `expected` says.
+    /// Creates an empty batch of up to `limit_bytes`, with capacity preallocated for `expected`.
     #[must_use]
     pub fn new(
         topic: TopicName,
@@ -112,14 +112,14 @@ impl Batch {
         taken
     }
 
-    /// No record joins it any more, though it is not sent yet.
+    /// Stops accepting records, although the batch is not sent yet.
     pub fn close_for_appends(&mut self) {
         if let Content::Open(builder) = &mut self.content {
             builder.close_for_appends();
         }
     }
 
-    /// Its records are to be compressed.
+    /// Enables compression.
     pub fn pack_with(&mut self, packing: Packing) {
         if let Content::Open(builder) = &mut self.content {
             builder.pack_with(packing);
@@ -135,7 +135,7 @@ impl Batch {
         }
     }
 
-    /// Its encoded bytes (so far); an estimate until it is compressed.
+    /// Its current encoded size; an estimate until it is compressed.
     #[must_use]
     #[inline]
     pub fn bytes(&self) -> usize {
@@ -145,13 +145,13 @@ impl Batch {
         }
     }
 
-    /// What it holds (so far), before compression.
+    /// Its current size before compression.
     #[must_use]
     pub fn size(&self) -> BatchSize {
         BatchSize { bytes: self.bytes_to_pack().unwrap_or_else(|| self.bytes()), records: self.tags.len() }
     }
 
-    /// Whether nothing more goes in.
+    /// Whether it accepts no more records.
     #[must_use]
     #[inline]
     pub fn is_full(&self) -> bool {
@@ -161,7 +161,7 @@ impl Batch {
         }
     }
 
-    /// Closes it, with this stamp in its header; one that is closed already gets the stamp in place of its old one.
+    /// Closes the batch with this stamp in its header. If it is already closed, replaces the stamp.
     pub fn close(&mut self, stamp: Option<Stamp>) {
         self.content = match std::mem::replace(&mut self.content, Content::Closed { bytes: Bytes::new(), stamp: None }) {
             Content::Open(builder) => Content::Closed { bytes: builder.finish(stamp), stamp },
@@ -181,7 +181,7 @@ impl Batch {
         }
     }
 
-    /// Time since its creation or since it came back.
+    /// Time since it was created or last requeued.
     #[must_use]
     pub fn waited(&self, now: Moment) -> Duration {
         now.since(self.last_attempt)
@@ -205,7 +205,7 @@ impl Batch {
         backoff.wait(self.attempts - 1, random).saturating_sub(self.waited(now))
     }
 
-    /// It came back to be sent again.
+    /// Records that it was requeued for a retry.
     pub fn reenqueued(&mut self, now: Moment) {
         self.attempts += 1;
         self.last_attempt = now;

@@ -1,8 +1,8 @@
-//! The producer's core: one state that senders append to and a driver moves, without sockets or clock.
+//! The producer's state machine, without sockets or a clock. Senders append to it and a driver advances it.
 //!
-//! `turn` does what one pass of Java's `Sender.runOnce` and `NetworkClient.poll` decides; the `on_...` functions take what the network did. Both
-//! leave their wishes in [`Output`]. The parts: `metadata_flow` (asking and answering for metadata), `producer_id_flow` (asking for
-//! a producer id, and its epochs), `produce_flow` (batches out, outcomes in), `split` (batches that are too large).
+//! `turn` corresponds to one pass of Java's `Sender.runOnce` and `NetworkClient.poll`, and the `on_...` functions take network events. Both
+//! queue actions and events in [`Output`]. The logic is split into `metadata_flow`, `producer_id_flow`, `produce_flow` and `split`
+//! (oversized batches).
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -53,9 +53,9 @@ pub struct ProducerCore {
     pub(super) output: Output,
     /// Whether a Metadata request is in flight; at most one is.
     pub(super) metadata_in_flight: bool,
-    /// When the attempt to refresh began that has not succeeded yet (KIP-1102).
+    /// The start of the refresh attempt that has not succeeded yet (KIP-1102).
     pub(super) refresh_attempt_since: Option<Moment>,
-    /// Invariant: no head of a queue and no batch in flight expires before it; `None`: there is none.
+    /// Invariant: no batch at the head of a queue or in flight expires before this time. `None` if there are no batches.
     pub(super) expiry_check_at: Option<Moment>,
     pub(super) routes: Routes,
     pub(super) producer_id: ProducerIdState,
@@ -64,7 +64,7 @@ pub struct ProducerCore {
 }
 
 impl ProducerCore {
-    /// A fresh producer: nothing is connected, a full update is due.
+    /// Creates a producer with no connections and a full metadata update due.
     #[must_use]
     pub fn new(config: ProducerConfig, bootstrap: Vec<HostPort>, client_id: &str, seed: u64) -> Self {
         Self {
@@ -96,13 +96,13 @@ impl ProducerCore {
         &self.config
     }
 
-    /// What the client believes of the cluster.
+    /// The client's current metadata.
     #[must_use]
     pub fn snapshot(&self) -> &std::sync::Arc<Snapshot> {
         self.machine.snapshot()
     }
 
-    /// Takes what has gathered.
+    /// Takes the accumulated actions and events.
     pub fn take_output(&mut self) -> Output {
         std::mem::take(&mut self.output)
     }
@@ -130,7 +130,7 @@ impl ProducerCore {
         appended
     }
 
-    /// Notes the use of a topic; a new one is asked for.
+    /// Notes the use of a topic, and requests metadata if it is new.
     #[inline]
     pub fn use_topic(&mut self, topic: &TopicName, now: Moment) {
         if self.machine.add_topic(topic, now) {
@@ -138,24 +138,24 @@ impl ProducerCore {
         }
     }
 
-    /// Asks for an update because a `send` misses the topic or one of its partitions. Returns the version to wait past.
+    /// Requests an update because a `send` lacks metadata for the topic or a partition. Returns the version that the update will exceed.
     pub fn request_topic(&mut self, topic: &TopicName, now: Moment) -> UpdateVersion {
         self.use_topic(topic, now);
         self.machine.request_update_for_topic(topic)
     }
 
-    /// The error that a `send` to this topic must fail with, after an answer. Clears all such errors.
+    /// The error from a Metadata response that a `send` to this topic must fail with. Clears all such errors.
     pub fn take_topic_error(&mut self, topic: &TopicName) -> Option<ErrorCode> {
         self.machine.take_recoverable_error(topic)
     }
 
-    /// Whether the last answer called the topic's name invalid.
+    /// Whether the last Metadata response reported the topic's name as invalid.
     #[must_use]
     pub fn is_invalid_topic(&self, topic: &TopicName) -> bool {
         self.machine.is_invalid(topic)
     }
 
-    /// The topic's error in the last answer.
+    /// The topic's error in the last Metadata response.
     #[must_use]
     pub fn topic_error(&self, topic: &TopicName) -> Option<ErrorCode> {
         self.machine.error_of(topic)
@@ -171,7 +171,7 @@ impl ProducerCore {
         self.accumulator.memory.redeem(ticket)
     }
 
-    /// Gives a place in the queue for memory up.
+    /// Leaves the queue for memory.
     pub fn abandon_memory(&mut self, ticket: MemoryTicket) {
         self.accumulator.memory.abandon(ticket);
     }
@@ -182,7 +182,7 @@ impl ProducerCore {
         (self.accumulator.memory.total_bytes(), self.accumulator.memory.free_bytes())
     }
 
-    /// No record comes any more: what is queued goes out without lingering.
+    /// Starts closing: no more records arrive, and queued ones are sent without lingering.
     pub fn begin_close(&mut self) {
         self.is_closing = true;
     }
@@ -193,15 +193,15 @@ impl ProducerCore {
         self.is_closing
     }
 
-    /// Last accepted full answer.
+    /// The time of the last accepted full Metadata response.
     #[must_use]
     pub fn last_successful_refresh(&self) -> Option<Moment> {
         self.machine.last_successful_refresh()
     }
 
-    /// Decides what to do now. Returns when to be called again at the latest; any event calls for it sooner.
+    /// Performs all work that is due. Returns the latest time for the next call; any event requires an earlier one.
     pub fn turn(&mut self, now: Moment) -> Option<Moment> {
-        // In this order, as in Java: a batch whose time is over fails as expired, and not as one that a timed-out request brings back.
+        // Same order as in Java: an overdue batch fails as expired instead of being retried after a request timeout.
         self.expire_batches(now);
         self.close_overdue(now);
         loop {
@@ -241,7 +241,7 @@ impl ProducerCore {
         self.output.actions.push(Action::Connect(attempt));
     }
 
-    /// A connection is up.
+    /// Handles an established connection.
     pub fn on_connected(&mut self, node: BrokerId, id: ConnectionId, now: Moment) {
         let Some(connection) = self.connections.current_mut(node, id) else { return };
         let took = now.since(connection.last_attempt);
@@ -272,15 +272,15 @@ impl ProducerCore {
         self.output.actions.push(Action::Write { connection: connection.id, frame });
     }
 
-    /// An attempt to connect failed.
+    /// Handles a failed connection attempt.
     pub fn on_connect_failed(&mut self, node: BrokerId, id: ConnectionId, now: Moment) {
         if self.connections.current_mut(node, id).is_some() {
             self.drop_connection(node, DisconnectCause::Refused, now);
         }
     }
 
-    /// TLS or SASL failed. As in Java, whoever waits for metadata is told at once, the attempt is repeated after its backoff, and records that were
-    /// appended before wait for that.
+    /// Handles a TLS or SASL failure. As in Java, senders waiting for metadata fail immediately, while records that are already appended
+    /// wait for the next attempt after the backoff.
     pub fn on_refused(&mut self, node: BrokerId, id: ConnectionId, failure: Failure, now: Moment) {
         if self.connections.current_mut(node, id).is_some() {
             self.output.refusal = Some(failure);
@@ -288,14 +288,14 @@ impl ProducerCore {
         }
     }
 
-    /// The other side closed, or the network failed.
+    /// Handles a connection that the broker closed or the network broke.
     pub fn on_disconnected(&mut self, node: BrokerId, id: ConnectionId, now: Moment) {
         if self.connections.current_mut(node, id).is_some() {
             self.drop_connection(node, DisconnectCause::Lost, now);
         }
     }
 
-    /// A frame was written to the socket in whole.
+    /// Handles a frame that was completely written to the socket.
     pub fn on_written(&mut self, node: BrokerId, id: ConnectionId, now: Moment) {
         let Some(connection) = self.connections.current_mut(node, id) else { return };
         connection.unwritten = connection.unwritten.saturating_sub(1);
@@ -303,14 +303,14 @@ impl ProducerCore {
         self.complete_unanswered(node, now);
     }
 
-    /// Bytes that are no frame came.
+    /// Handles received bytes that are not a valid frame.
     pub fn on_malformed(&mut self, node: BrokerId, id: ConnectionId, now: Moment) {
         if self.connections.current_mut(node, id).is_some() {
             self.close_connection(node, DisconnectCause::Protocol, now);
         }
     }
 
-    /// A response frame came, without its length prefix.
+    /// Handles a response frame, given without its length prefix.
     pub fn on_frame(&mut self, node: BrokerId, id: ConnectionId, frame: Bytes, now: Moment) {
         let Some(connection) = self.connections.current_mut(node, id) else { return };
         connection.last_active = now;
@@ -347,7 +347,7 @@ impl ProducerCore {
         }
     }
 
-    /// Ends a connection from this side.
+    /// Closes a connection from the client side.
     pub(super) fn close_connection(&mut self, node: BrokerId, cause: DisconnectCause, now: Moment) {
         let Some(connection) = self.connections.get(node).filter(|connection| connection.state != ConnectionState::Disconnected) else {
             return;
@@ -356,8 +356,8 @@ impl ProducerCore {
         self.drop_connection(node, cause, now);
     }
 
-    /// Order matters, as in Java: a Metadata request in flight fails first; then an update that is due counts as a failed attempt; then the
-    /// disconnect asks for an update itself; last come the batches.
+    /// The order matches Java: fail a Metadata request in flight, count a due update as a failed attempt, request a new update, then fail
+    /// the batches.
     fn drop_connection(&mut self, node: BrokerId, cause: DisconnectCause, now: Moment) {
         let in_flight = self.connections.disconnected(node, now, &mut self.random);
         let metadata_in_flight = in_flight.iter().any(|request| matches!(request.kind, Request::Metadata { .. }));
@@ -402,7 +402,7 @@ impl ProducerCore {
         self.output.events.push((at, event));
     }
 
-    /// Ends everything: connections are closed, every record that is left fails. Nothing may follow but taking the output.
+    /// Closes all connections and fails all remaining records. Afterwards only the output may be taken.
     pub fn shut_down(&mut self, now: Moment) {
         self.is_closing = true;
         self.fail_everything(&forced_close(), now);
@@ -413,7 +413,7 @@ impl ProducerCore {
         self.tell(now, ClientEvent::Closed);
     }
 
-    /// Per partition with waiting records: the mark of the oldest, and how many wait. Queued and in flight alike.
+    /// For each partition with queued or in-flight records: the mark of the oldest, and their number.
     #[must_use]
     pub fn unserved(&self) -> Vec<(TopicName, PartitionIndex, u64, usize)> {
         let mut unserved: BTreeMap<(TopicName, PartitionIndex), (RecordTag, usize)> = BTreeMap::new();

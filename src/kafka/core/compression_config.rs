@@ -1,9 +1,9 @@
-//! The compression that a configuration asks for.
+//! Parses the producer's compression settings.
 
 use crate::kafka::core::config::{ConfigError, bad};
 use crate::kafka::wire::compression::Codec;
 
-/// `compression.type` and the levels, each as it comes.
+/// `compression.type` and the levels, which may be set in any order.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct CompressionKeys {
     kind: Kind,
@@ -54,7 +54,7 @@ impl CompressionKeys {
         Ok(())
     }
 
-    /// What they come to.
+    /// The resulting codec; `None` for no compression.
     pub(super) fn codec(self) -> Result<Option<Codec>, ConfigError> {
         Ok(Some(match self.kind {
             Kind::None => return Ok(None),

@@ -1,10 +1,10 @@
-//! How well a topic's batches compress: a guess that decides when a batch is full before its size is known.
+//! Estimates a topic's compression ratio, to decide when a batch is full before it is compressed.
 //!
-//! Java's counterpart: `CompressionRatioEstimator`; there one guess serves all producers of a process, here each client has its own.
+//! Java's counterpart, `CompressionRatioEstimator`, is shared by all producers of a process; here each client has its own estimate.
 
 use crate::kafka::wire::batch::HEADER_BYTES;
 
-/// A guess of compressed bytes per byte, for one topic (a client has one codec).
+/// Estimated compressed bytes per uncompressed byte for one topic (a client has one codec).
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct CompressionRatio(f32);
 
@@ -18,13 +18,14 @@ impl CompressionRatio {
     const WORSE_STEP: f32 = 0.05;
     const BETTER_STEP: f32 = 0.005;
 
-    /// The guess.
+    /// The current estimate.
     #[must_use]
     pub fn estimate(self) -> f32 {
         self.0
     }
 
-    /// A batch of `plain_bytes` came out at `packed_bytes`, both with their header: up at once, by a step at least; down by small steps.
+    /// Updates the estimate from a batch's sizes before and after compression, including the header. It rises immediately, by at least one
+    /// step, and falls in small steps.
     pub fn observe(&mut self, plain_bytes: usize, packed_bytes: usize) {
         let ratio = packed_bytes.saturating_sub(HEADER_BYTES) as f32 / plain_bytes.saturating_sub(HEADER_BYTES).max(1) as f32;
         if ratio > self.0 {

@@ -1,7 +1,7 @@
 //! The producer's configuration, under the Java producer's names and with its defaults (4.3.0).
 //!
-//! Source: `ProducerConfig`, `CommonClientConfigs`. Keys that this client does not act on are listed, never dropped in silence. Not here: which
-//! of those exist at all, and hints for people; the plan language has both.
+//! Source: `ProducerConfig`, `CommonClientConfigs`. Keys that this client ignores are listed in `unused`. The plan reader checks whether
+//! they exist and provides hints.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -9,17 +9,17 @@ use std::time::Duration;
 use crate::kafka::core::compression_config::CompressionKeys;
 use crate::kafka::wire::compression::Codec;
 
-/// Java cuts `linger.ms`, and its sum with `request.timeout.ms`, to 31 bits.
+/// Java caps `linger.ms`, and its sum with `request.timeout.ms`, at `i32::MAX`.
 const TIMEOUT_MAX: Duration = Duration::from_millis(i32::MAX as u64);
 
 /// How many replicas must have a record before it counts as written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Acks {
-    /// None: done when written to the socket.
+    /// No acknowledgement: a record is complete once it is written to the socket.
     None,
     /// The leader.
     Leader,
-    /// Every replica in sync.
+    /// All in-sync replicas.
     All,
 }
 
@@ -38,7 +38,7 @@ impl Acks {
 /// What a client does when it can reach none of the brokers it knows (KIP-899).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RecoveryStrategy {
-    /// Goes on trying them.
+    /// Keeps retrying them.
     None,
     /// Goes back to its bootstrap list.
     Rebootstrap,
@@ -89,7 +89,7 @@ pub struct ProducerConfig {
     pub rebootstrap_trigger: Duration,
     /// `max.in.flight.requests.per.connection`
     pub in_flight_max: usize,
-    /// `enable.idempotence`, as it is in force: conflicting settings switch it off unless it was asked for
+    /// The effective `enable.idempotence`: conflicting settings disable it unless it was set explicitly
     pub idempotence: bool,
     /// `partitioner.ignore.keys`
     pub ignore_keys: bool,
@@ -99,9 +99,9 @@ pub struct ProducerConfig {
     pub availability_timeout: Duration,
     /// `compression.type` with its level; `None`: none
     pub compression: Option<Codec>,
-    /// `send.buffer.bytes`; `None`: the system's own
+    /// `send.buffer.bytes`; `None`: the operating system's default
     pub send_buffer_bytes: Option<u32>,
-    /// `receive.buffer.bytes`; `None`: the system's own
+    /// `receive.buffer.bytes`; `None`: the operating system's default
     pub receive_buffer_bytes: Option<u32>,
     /// Keys that were given and have no effect.
     pub unused: Vec<String>,
@@ -143,7 +143,7 @@ impl Default for ProducerConfig {
     }
 }
 
-/// A broker remembers so many batches of a producer: with more in flight it could not tell a duplicate.
+/// A broker remembers this many batches per producer; with more in flight it could miss a duplicate.
 const IN_FLIGHT_MAX_WITH_IDEMPOTENCE: usize = 5;
 
 /// A property that cannot be used.
@@ -153,36 +153,36 @@ pub enum ConfigError {
     /// Its value is not one of those allowed.
     #[error("`{key}` is `{value}`, but must be {expected}")]
     BadValue {
-        /// The key.
+        /// The property's name.
         key: String,
-        /// Its value.
+        /// The invalid value.
         value: String,
-        /// What is allowed.
+        /// A description of the allowed values.
         expected: &'static str,
     },
-    /// As the Java producer refuses it.
+    /// `delivery.timeout.ms` is below `linger.ms` + `request.timeout.ms`. The message is Java's.
     #[error("delivery.timeout.ms should be equal to or larger than linger.ms + request.timeout.ms")]
     DeliveryTimeoutTooShort,
-    /// As the Java producer refuses it.
+    /// Idempotence was requested with `retries=0`. The message is Java's.
     #[error("Must set retries to non-zero when using the idempotent producer.")]
     IdempotenceWithoutRetries,
-    /// As the Java producer refuses it.
+    /// Idempotence was requested without `acks=all`. The message is Java's.
     #[error("Must set acks to all in order to use the idempotent producer. Otherwise we cannot guarantee idempotence.")]
     IdempotenceWithoutAllAcks,
-    /// As the Java producer refuses it.
+    /// Idempotence is on with more than 5 requests in flight. The message is Java's.
     #[error("To use the idempotent producer, max.in.flight.requests.per.connection must be set to at most 5. Current value is {0}.")]
     IdempotenceWithTooManyInFlight(usize),
-    /// A property that this producer cannot follow, and must not ignore.
+    /// A transactional property, which this producer does not support and must not ignore.
     #[error("`{0}` cannot be set: transactions are not supported; remove it (idempotence requires only `enable.idempotence`)")]
     NoTransactions(String),
-    /// It needs code that this build does not have.
+    /// The value needs a Cargo feature that this build lacks.
     #[error("`{key}` = {value} is not available in this build; rebuild with `--features {feature}`")]
     NotBuiltIn {
-        /// The key.
+        /// The property's name.
         key: &'static str,
-        /// Its value.
+        /// The unavailable value.
         value: &'static str,
-        /// What to build with.
+        /// The Cargo feature to enable.
         feature: &'static str,
     },
 }
@@ -196,7 +196,7 @@ impl ProducerConfig {
         let mut config = Self::default();
         let mut compression = CompressionKeys::default();
         for (key, value) in properties {
-            // As Java reads them: without the space around.
+            // Java also trims values.
             config.set(key, value.trim(), &mut compression)?;
         }
         config.compression = compression.codec()?;
@@ -214,8 +214,8 @@ impl ProducerConfig {
         Ok(config)
     }
 
-    /// As Java's `postProcessAndValidateIdempotenceConfigs`: what idempotence cannot live with is refused if it was asked for, and else switches
-    /// it off; too many requests in flight are refused either way.
+    /// Follows Java's `postProcessAndValidateIdempotenceConfigs`: conflicting settings are an error if idempotence was set explicitly, and
+    /// otherwise disable it. Too many requests in flight are always an error.
     fn resolve_idempotence(&mut self, is_asked_for: bool) -> Result<(), ConfigError> {
         if !self.idempotence {
             return Ok(());
@@ -298,7 +298,7 @@ fn millis(key: &str, value: &str) -> Result<Duration, ConfigError> {
     value.parse().map(Duration::from_millis).map_err(|_| bad(key, value, "a whole number of milliseconds, 0 or more"))
 }
 
-/// Java takes any number here; `None`: below zero.
+/// Java accepts any number here. Returns `None` for a negative one.
 fn signed_millis(key: &str, value: &str) -> Result<Option<Duration>, ConfigError> {
     let millis: i64 = value.parse().map_err(|_| bad(key, value, "a whole number of milliseconds"))?;
     Ok(u64::try_from(millis).ok().map(Duration::from_millis))
@@ -366,7 +366,7 @@ mod tests {
             (&[("retries", "0"), ("enable.idempotence", "true")], Err(ConfigError::IdempotenceWithoutRetries)),
             (&[("max.in.flight.requests.per.connection", "5")], Ok(true)),
             (&[("max.in.flight.requests.per.connection", "6")], Err(ConfigError::IdempotenceWithTooManyInFlight(6))),
-            // As Java does: this is looked at before the conflict with acks has switched idempotence off.
+            // As in Java, this is checked before the conflict with `acks` disables idempotence.
             (&[("acks", "1"), ("max.in.flight.requests.per.connection", "6")], Err(ConfigError::IdempotenceWithTooManyInFlight(6))),
             (&[("max.in.flight.requests.per.connection", "6"), ("enable.idempotence", "false")], Ok(false)),
         ];

@@ -1,7 +1,6 @@
-//! Connection states per node, with their backoffs, timeouts and in-flight requests; and which node is the least loaded.
+//! Per-node connection state: backoffs, timeouts, in-flight requests and the choice of the least loaded node.
 //!
-//! Java's counterparts: `ClusterConnectionStates`, `InFlightRequests`, `NetworkClient.leastLoadedNode`. Not here: sockets (`net`), what the
-//! requests mean (`client`).
+//! Java's counterparts: `ClusterConnectionStates`, `InFlightRequests`, `NetworkClient.leastLoadedNode`. Sockets are in `net`.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -16,33 +15,33 @@ use crate::kafka::core::backoff::ExponentialBackoff;
 use crate::kafka::core::config::ProducerConfig;
 use crate::kafka::wire::versions::BrokerVersions;
 
-/// One attempt to connect and the connection that comes of it. Never used twice, so that late news of an old connection are told apart.
+/// Identifies a connection attempt and the resulting connection. Never reused, so that stale events can be recognized.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct ConnectionId(pub u64);
 
-/// Where a connection stands.
+/// The state of a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ConnectionState {
     /// No connection.
     Disconnected,
     /// TCP (and TLS) is being set up.
     Connecting,
-    /// ApiVersions is asked.
+    /// Waiting for the ApiVersions response.
     CheckingApiVersions,
-    /// Carries requests.
+    /// Can carry requests.
     Ready,
 }
 
-/// A request that waits for its answer, of kind `K`.
+/// A request of kind `K` that awaits its response.
 #[derive(Debug)]
 pub struct InFlightRequest<K> {
-    /// Matches the answer; answers come in order.
+    /// Matches the response; responses arrive in order.
     pub correlation_id: i32,
-    /// When it was handed over.
+    /// When it was passed to the driver.
     pub sent_at: Moment,
-    /// For how long the broker has asked for silence since; prolongs its timeout.
+    /// How long the broker has throttled the connection since then. Extends the request timeout.
     pub throttled: Duration,
-    /// What it is.
+    /// The caller's data for the request.
     pub kind: K,
 }
 
@@ -51,19 +50,19 @@ pub struct InFlightRequest<K> {
 pub struct Connection<K> {
     /// Its state.
     pub state: ConnectionState,
-    /// The attempt in force.
+    /// The current attempt.
     pub id: ConnectionId,
-    /// Where it goes.
+    /// The broker's address.
     pub address: HostPort,
-    /// What the broker speaks; `Some` from `Ready` on.
+    /// The broker's supported API versions; `Some` once `Ready`.
     pub versions: Option<BrokerVersions>,
-    /// Requests without an answer, oldest first.
+    /// Requests without a response, oldest first.
     pub in_flight: VecDeque<InFlightRequest<K>>,
-    /// Frames handed over and not yet written to the socket.
+    /// Number of frames passed to the driver and not yet written to the socket.
     pub unwritten: usize,
     /// Start of the last attempt, or the last disconnect.
     pub last_attempt: Moment,
-    /// When the state was last entered or bytes last went either way.
+    /// The time of the last state change, read or write.
     pub last_active: Moment,
     attempts: u32,
     failures: u32,
@@ -83,30 +82,30 @@ pub struct Connections<K> {
     in_flight_max: usize,
 }
 
-/// An attempt to connect that the caller must make.
+/// A connection attempt that the caller must make.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConnectAttempt {
     /// Its id.
     pub id: ConnectionId,
-    /// To which node.
+    /// The node to connect to.
     pub node: BrokerId,
-    /// Where that is.
+    /// The node's address.
     pub address: HostPort,
-    /// How many attempts were made to this node before: each takes the host's next address.
+    /// Number of earlier attempts to this node. Each attempt uses the host's next IP address.
     pub attempt: u32,
 }
 
-/// The outcome of looking for a node to ask.
+/// The result of choosing the least loaded node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LeastLoaded {
-    /// The node, if any can be asked, waited for or connected to.
+    /// A node that is usable, connecting or connectable, if any.
     pub node: Option<BrokerId>,
     /// Whether any node has a ready connection, full or not.
     pub any_ready: bool,
 }
 
 impl<K> Connections<K> {
-    /// No connections.
+    /// Creates the state without any connections.
     #[must_use]
     pub fn new(config: &ProducerConfig) -> Self {
         Self {
@@ -124,12 +123,12 @@ impl<K> Connections<K> {
         self.nodes.get(&node)
     }
 
-    /// The same, to change.
+    /// Mutable access to a node's connection.
     pub fn get_mut(&mut self, node: BrokerId) -> Option<&mut Connection<K>> {
         self.nodes.get_mut(&node)
     }
 
-    /// The same, if `id` is its attempt in force.
+    /// A node's connection, if `id` is its current attempt and it is not disconnected.
     pub fn current_mut(&mut self, node: BrokerId, id: ConnectionId) -> Option<&mut Connection<K>> {
         self.nodes.get_mut(&node).filter(|connection| connection.id == id && connection.state != ConnectionState::Disconnected)
     }
@@ -139,12 +138,12 @@ impl<K> Connections<K> {
         self.nodes.iter().map(|(node, connection)| (*node, connection))
     }
 
-    /// All requests that wait for their answers.
+    /// All requests that await their responses.
     pub fn in_flight_mut(&mut self) -> impl Iterator<Item = &mut InFlightRequest<K>> {
         self.nodes.values_mut().flat_map(|connection| &mut connection.in_flight)
     }
 
-    /// Whether a request can be handed over now.
+    /// Whether a request can be sent now.
     #[must_use]
     pub fn can_send(&self, node: BrokerId, now: Moment) -> bool {
         self.nodes.get(&node).is_some_and(|connection| connection.is_ready(now) && connection.has_room(self.in_flight_max))
@@ -158,8 +157,7 @@ impl<K> Connections<K> {
         })
     }
 
-    /// How long to wait before looking at a node again that cannot take a request: until its backoff or its throttling is over. `None`: an event
-    /// will tell.
+    /// The remaining backoff or throttle time of a node that cannot take a request. `None`: wait for an event.
     #[must_use]
     pub fn poll_delay(&self, node: BrokerId, now: Moment) -> Option<Duration> {
         let Some(connection) = self.nodes.get(&node) else { return Some(Duration::ZERO) };
@@ -170,20 +168,20 @@ impl<K> Connections<K> {
         }
     }
 
-    /// The newest version of this request that both sides speak.
+    /// The highest version of this request that both sides support.
     #[must_use]
     pub fn version_for<R: Request>(&self, node: BrokerId) -> Option<i16> {
         self.get(node)?.versions.as_ref()?.highest_common::<R>()
     }
 
-    /// Begins an attempt.
+    /// Begins a connection attempt.
     pub fn begin(&mut self, node: BrokerId, address: &HostPort, now: Moment, random: &mut impl Rng) -> ConnectAttempt {
         self.next_id += 1;
         let id = ConnectionId(self.next_id);
         let setup_backoff = self.setup_backoff;
         let connection = self.nodes.entry(node).or_insert_with(|| Connection::new(address.clone(), setup_backoff.wait(0, random)));
         if connection.address.host != address.host {
-            // Another host under the same id is another node: nothing learnt of the old one applies.
+            // A different host with the same id is a different node, so reset its state.
             *connection = Connection::new(address.clone(), setup_backoff.wait(0, random));
         }
         connection.address = address.clone();
@@ -207,7 +205,7 @@ impl<K> Connections<K> {
         }
     }
 
-    /// ApiVersions was answered.
+    /// Records the ApiVersions response.
     pub fn ready(&mut self, node: BrokerId, versions: BrokerVersions, now: Moment) {
         if let Some(connection) = self.nodes.get_mut(&node) {
             connection.state = ConnectionState::Ready;
@@ -218,7 +216,7 @@ impl<K> Connections<K> {
         }
     }
 
-    /// The connection is gone, or was never made. Returns what was in flight on it, oldest first.
+    /// Records a lost connection or a failed attempt. Returns the requests that were in flight, oldest first.
     pub fn disconnected(&mut self, node: BrokerId, now: Moment, random: &mut impl Rng) -> VecDeque<InFlightRequest<K>> {
         let Some(connection) = self.nodes.get_mut(&node) else { return VecDeque::new() };
         if connection.state == ConnectionState::Connecting {
@@ -237,7 +235,7 @@ impl<K> Connections<K> {
         std::mem::take(&mut connection.in_flight)
     }
 
-    /// The broker asks for silence.
+    /// Applies a throttle time from the broker.
     pub fn throttle(&mut self, node: BrokerId, span: Duration, now: Moment) {
         if let Some(connection) = self.nodes.get_mut(&node) {
             // The end never moves back, and outlives a disconnect.
@@ -246,8 +244,7 @@ impl<K> Connections<K> {
         }
     }
 
-    /// Nodes whose connection has been in the making for longer than its setup timeout, and nodes whose oldest request has waited for longer
-    /// than `request_timeout` (throttling prolongs it).
+    /// The nodes whose connection setup has timed out, and those with a request older than `request_timeout` plus its throttle time.
     pub fn overdue(&self, now: Moment, request_timeout: Duration) -> (Vec<BrokerId>, Vec<BrokerId>) {
         let nodes_where = |is_overdue: &dyn Fn(&Connection<K>) -> bool| {
             let mut nodes: Vec<_> = self.iter().filter(|(_, connection)| is_overdue(connection)).map(|(node, _)| node).collect();
@@ -259,7 +256,7 @@ impl<K> Connections<K> {
         (setup, requests)
     }
 
-    /// The earliest moment at which [`Connections::overdue`] or [`Connections::idle`] would name somebody.
+    /// The earliest time at which [`Connections::overdue`] or [`Connections::idle`] would return a node.
     #[must_use]
     pub fn next_deadline(&self, request_timeout: Duration, idle_max: Option<Duration>) -> Option<Moment> {
         self.nodes
@@ -271,7 +268,7 @@ impl<K> Connections<K> {
             .min()
     }
 
-    /// A node whose connection has carried nothing for `idle_max`, whether it is being made or waits for answers.
+    /// A node whose connection has had no traffic for `idle_max`, even if it is connecting or has requests in flight.
     #[must_use]
     pub fn idle(&self, now: Moment, idle_max: Option<Duration>) -> Option<BrokerId> {
         self.iter()
@@ -280,15 +277,15 @@ impl<K> Connections<K> {
             .map(|(node, _)| node)
     }
 
-    /// Whether any of these nodes is in CONNECTING. Those that the snapshot does not name any more do not count, as in Java.
+    /// Whether any of these nodes is connecting. As in Java, nodes that have left the snapshot do not count.
     #[must_use]
     pub fn is_any_connecting(&self, nodes: &[(BrokerId, HostPort)]) -> bool {
         let is_connecting = |node| self.nodes.get(node).is_some_and(|connection| connection.state == ConnectionState::Connecting);
         nodes.iter().any(|(node, _)| is_connecting(node))
     }
 
-    /// The node to ask: the one with the fewest requests in flight that can take one now; else one that is being connected to; else the one
-    /// whose last attempt is oldest.
+    /// Prefers the usable node with the fewest requests in flight, then a connecting node, then the connectable node with the oldest
+    /// attempt.
     pub fn least_loaded(&self, nodes: &[(BrokerId, HostPort)], now: Moment, random: &mut impl Rng) -> LeastLoaded {
         let mut any_ready = false;
         let mut usable: Option<(usize, BrokerId)> = None;

@@ -1,4 +1,4 @@
-//! Failures in the Java client's words: exception class and exact message, as users search for them.
+//! Failures with the Java client's exception classes and exact messages, which users search for.
 
 use std::time::Duration;
 
@@ -45,7 +45,7 @@ pub fn buffer_exhausted(bytes: usize, block_max: Duration, total: usize, free: u
     failure("BufferExhaustedException", None, text)
 }
 
-/// A record that no request can carry.
+/// A record larger than `max.request.size`.
 #[must_use]
 pub fn larger_than_request(bytes: usize, request_bytes_max: usize) -> Failure {
     let text = format!(
@@ -55,7 +55,7 @@ pub fn larger_than_request(bytes: usize, request_bytes_max: usize) -> Failure {
     failure("RecordTooLargeException", None, text)
 }
 
-/// A record that the whole buffer cannot hold.
+/// A record larger than `buffer.memory`.
 #[must_use]
 pub fn larger_than_buffer(bytes: usize) -> Failure {
     let text = format!(
@@ -65,7 +65,7 @@ pub fn larger_than_buffer(bytes: usize) -> Failure {
     failure("RecordTooLargeException", None, text)
 }
 
-/// A batch that the whole buffer cannot hold.
+/// A batch larger than `buffer.memory`.
 #[must_use]
 pub fn more_than_buffer(bytes: usize, total: usize) -> Failure {
     let text = format!("Attempt to allocate {bytes} bytes, but there is a hard limit of {total} on memory allocations.");
@@ -84,7 +84,7 @@ pub fn closed_while_allocating() -> Failure {
     failure("KafkaException", None, "Producer closed while allocating memory".to_owned())
 }
 
-/// A partition that no topic can have.
+/// A negative partition index.
 #[must_use]
 pub fn negative_partition(partition: PartitionIndex) -> Failure {
     let text = format!("Invalid partition: {partition}. Partition number should always be non-negative or null.");
@@ -103,14 +103,14 @@ pub fn forced_close() -> Failure {
     failure("KafkaException", None, "Producer is closed forcefully.".to_owned())
 }
 
-/// A broker that cannot give producer ids.
+/// A broker that does not support InitProducerId.
 #[must_use]
 pub fn no_idempotence(node: BrokerId) -> Failure {
     let text = format!("The node {node} does not support INIT_PRODUCER_ID; set enable.idempotence=false to produce to it.");
     failure("UnsupportedVersionException", Some(ErrorCode::UNSUPPORTED_VERSION), text)
 }
 
-/// A producer id was refused for good.
+/// InitProducerId failed with a fatal error.
 #[must_use]
 pub fn producer_id_refused(code: ErrorCode) -> Failure {
     match code {
@@ -122,7 +122,7 @@ pub fn producer_id_refused(code: ErrorCode) -> Failure {
     }
 }
 
-/// A batch's `delivery.timeout.ms` is over.
+/// A batch's `delivery.timeout.ms` has expired.
 #[must_use]
 pub fn expired(batch: &Batch, now: Moment) -> Failure {
     let text = format!(
@@ -136,14 +136,14 @@ pub fn expired(batch: &Batch, now: Moment) -> Failure {
     failure("TimeoutException", None, text)
 }
 
-/// A topic whose name the last answer called invalid: the message is the bare name.
+/// A topic that the last Metadata response reported as invalid. The message is just its name.
 #[must_use]
 pub fn invalid_topic(topic: &TopicName) -> Failure {
     let code = ErrorCode::INVALID_TOPIC_EXCEPTION;
     failure(code.exception_class(), Some(code), topic.to_string())
 }
 
-/// A topic-level error that a `send` cannot outwait (17, 29).
+/// A non-retriable topic error (17, 29).
 #[must_use]
 pub fn topic_error(topic: &TopicName, code: ErrorCode) -> Failure {
     let text = match code {
@@ -153,14 +153,14 @@ pub fn topic_error(topic: &TopicName, code: ErrorCode) -> Failure {
     failure(code.exception_class(), Some(code), text)
 }
 
-/// What Java's `Errors` makes of a code: the broker's words, where it had some, else the code's own.
+/// The exception that Java's `Errors` creates for a code, with the broker's message or else the default one.
 #[must_use]
 pub fn exception(code: ErrorCode, message: Option<String>) -> Failure {
     let text = message.unwrap_or_else(|| code.default_message().to_owned());
     failure(code.exception_class(), Some(code), text)
 }
 
-/// A batch for this topic came back with an error for good. `message`: the broker's words, where it had some.
+/// A batch for this topic failed permanently. `message` is the broker's error message, if any.
 #[must_use]
 pub fn batch_error(topic: &TopicName, code: ErrorCode, message: Option<String>) -> Failure {
     match code {

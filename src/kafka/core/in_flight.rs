@@ -1,43 +1,43 @@
-//! What a Produce request on the wire waits for: one place per batch, from its send to its answer.
+//! Tracks the batches of a Produce request until its response arrives.
 //!
-//! Java's counterpart: the batches that `Sender.sendProduceRequest` keeps for the answer. A batch that is given up meanwhile leaves a mark behind:
-//! its records have their outcome, but what the answer says of its partition still counts. Not here: what an answer means (`produce_flow`).
+//! Java's counterpart: the batches that `Sender.sendProduceRequest` keeps for the response. An abandoned batch leaves a placeholder: its
+//! records already have their outcome, but the response still affects its partition.
 
 use crate::ids::{PartitionIndex, TopicId, TopicName};
 use crate::kafka::core::batch::Batch;
 use crate::kafka::core::sequences::SentNumber;
 use crate::kafka::wire::messages::ProducePartition;
 
-/// The batches of a Produce request that waits for its answer.
+/// The batches of a Produce request in flight.
 #[derive(Debug)]
 pub(super) struct InFlightBatches {
     places: Vec<Place>,
-    /// Behind the place that was answered last. Answers mostly come in the order of the request.
+    /// The index after the last matched entry. Responses usually list partitions in request order.
     next: usize,
 }
 
 #[derive(Debug)]
 struct Place {
     topic_id: Option<TopicId>,
-    /// `None`: answered.
+    /// `None` once its result has been taken.
     sent: Option<Sent>,
 }
 
-/// What an answer finds.
+/// The state of a sent batch when its result arrives.
 #[derive(Debug)]
 pub(super) enum Sent {
-    /// A batch that waits for it.
+    /// A batch that awaits its result.
     Waiting(Box<Batch>),
-    /// The mark of one that was given up.
+    /// The placeholder of an abandoned batch.
     GivenUp(GivenUp),
 }
 
-/// The mark of a batch that was given up on the wire.
+/// The placeholder of a batch that was abandoned in flight.
 #[derive(Debug)]
 pub(super) struct GivenUp {
     pub(super) topic: TopicName,
     pub(super) partition: PartitionIndex,
-    /// Its number, if an answer may still acknowledge it.
+    /// Its sequence number, if a late response may still acknowledge it.
     pub(super) number: Option<SentNumber>,
 }
 
@@ -58,7 +58,7 @@ impl InFlightBatches {
         Self { places: batches.into_iter().map(place).collect(), next: 0 }
     }
 
-    /// Takes what an answer speaks of: by topic id where it has one, else by name.
+    /// Takes the batch for a partition's result, matched by topic name, or by topic id if the result has no name.
     pub(super) fn take(&mut self, answer: &ProducePartition) -> Option<Sent> {
         let (before, behind) = self.places.split_at(self.next.min(self.places.len()));
         let found = match behind.iter().position(|place| place.is_meant(answer)) {
@@ -69,12 +69,12 @@ impl InFlightBatches {
         self.places[found].sent.take()
     }
 
-    /// What is left, in the order of the request.
+    /// The remaining entries, in request order.
     pub(super) fn into_rest(self) -> impl Iterator<Item = Sent> {
         self.places.into_iter().filter_map(|place| place.sent)
     }
 
-    /// Batches that wait.
+    /// The batches that await a result.
     pub(super) fn waiting(&self) -> impl Iterator<Item = &Batch> {
         self.places.iter().filter_map(|place| match &place.sent {
             Some(Sent::Waiting(batch)) => Some(&**batch),
@@ -82,7 +82,8 @@ impl InFlightBatches {
         })
     }
 
-    /// Takes the batches that are to be given up, and leaves marks with what `number_of` says. A broker may have each of them.
+    /// Takes the batches that match `is_over`, and leaves placeholders with the sequence numbers from `number_of`. Each batch may have been
+    /// written.
     pub(super) fn give_up(
         &mut self,
         is_over: impl Fn(&Batch) -> bool,

@@ -1,6 +1,6 @@
-//! The topics that a producer is interested in: what it asks for, and what it forgets.
+//! The topics for which a producer requests metadata.
 //!
-//! Java's counterpart: the topic map of `ProducerMetadata`. A topic is forgotten only while an answer is processed, never on a timer.
+//! Java's counterpart: the topic map of `ProducerMetadata`. An idle topic is removed only while a response is processed, never by a timer.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,25 +10,25 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use crate::clock::Moment;
 use crate::ids::TopicName;
 
-/// Topics by name with the moment at which each may be forgotten.
+/// Topics by name, with the time at which each expires.
 #[derive(Debug)]
 pub struct TopicInterest {
     expiry: FxHashMap<TopicName, Moment>,
-    /// Never yet named in any answer.
+    /// Topics that no response has included yet.
     new: FxHashSet<TopicName>,
     idle_max: Duration,
-    /// The topic that was used last, and when: written into `expiry` only before that is read, for it changes with every record.
+    /// The most recently used topic and its time of use. It changes with every record, so it is written to `expiry` lazily.
     latest: Option<(TopicName, Moment)>,
 }
 
 impl TopicInterest {
-    /// No topics; each will be kept for `idle_max` (`metadata.max.idle.ms`) after its last use.
+    /// Creates an empty set. Each topic is kept for `idle_max` (`metadata.max.idle.ms`) after its last use.
     #[must_use]
     pub fn new(idle_max: Duration) -> Self {
         Self { expiry: FxHashMap::default(), new: FxHashSet::default(), idle_max, latest: None }
     }
 
-    /// Notes a use. Returns whether the topic was not there before.
+    /// Notes a use. Returns whether the topic is new.
     #[inline]
     pub fn add(&mut self, topic: &TopicName, now: Moment) -> bool {
         if let Some((latest, at)) = &mut self.latest
@@ -47,7 +47,7 @@ impl TopicInterest {
         true
     }
 
-    /// Writes down when the latest topic was used.
+    /// Writes the latest use to `expiry`.
     fn settle(&mut self) {
         let Some((topic, at)) = self.latest.take() else { return };
         if let Some(expiry) = self.expiry.get_mut(&topic) {
@@ -55,19 +55,19 @@ impl TopicInterest {
         }
     }
 
-    /// The name as it is kept here: names that are equal then share their text, and comparing them costs next to nothing.
+    /// The stored copy of the name. Equal names then share their allocation and are cheap to compare.
     #[must_use]
     pub fn interned(&self, topic: &TopicName) -> Option<TopicName> {
         self.expiry.get_key_value(topic).map(|(kept, _)| kept.clone())
     }
 
-    /// Whether no answer has named the topic yet.
+    /// Whether no response has included the topic yet.
     #[must_use]
     pub fn is_new(&self, topic: &TopicName) -> bool {
         self.new.contains(topic)
     }
 
-    /// Whether the topic is kept while an answer is processed; an idle one is forgotten here.
+    /// Whether to keep the topic while a response is processed. Removes it if it has expired.
     pub fn retain(&mut self, topic: &TopicName, now: Moment) -> bool {
         self.settle();
         let Some(expiry) = self.expiry.get(topic) else { return false };
@@ -78,7 +78,7 @@ impl TopicInterest {
         false
     }
 
-    /// Notes that an answer named the topic, with whatever error.
+    /// Notes that a response included the topic, with or without an error.
     pub fn answered(&mut self, topic: &TopicName) {
         self.new.remove(topic);
     }
@@ -89,7 +89,7 @@ impl TopicInterest {
         self.expiry.keys().cloned().collect()
     }
 
-    /// Those that no answer has named yet.
+    /// The topics that no response has included yet.
     #[must_use]
     pub fn unanswered(&self) -> Vec<TopicName> {
         self.new.iter().cloned().collect()

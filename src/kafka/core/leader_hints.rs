@@ -1,7 +1,7 @@
-//! Leaders named in Produce answers (KIP-951): a broker that no longer leads a partition says who does, and the retry goes there.
+//! Leader hints in Produce responses (KIP-951): a former leader names the new one, so the retry goes there directly.
 //!
-//! Java's counterparts: `Sender.handleProduceResponse`, `Metadata.updatePartitionLeadership`. A hint is no update: the version stays, nobody is
-//! woken, no clock moves, and the update that the error asks for is still made. Called by `produce_flow`, once per answer.
+//! Java's counterparts: `Sender.handleProduceResponse`, `Metadata.updatePartitionLeadership`. A hint is not a metadata update: it keeps the
+//! version and refresh times, wakes no waiter, and the update that the error triggers still happens.
 
 use std::sync::Arc;
 
@@ -15,7 +15,7 @@ use crate::kafka::core::metadata::MetadataMachine;
 use crate::kafka::metadata::Snapshot;
 use crate::kafka::wire::error::ErrorCode;
 
-/// What one answer says of leaders.
+/// The leader hints of one response.
 #[derive(Debug)]
 pub(super) struct LeaderHints {
     endpoints: Vec<(BrokerId, HostPort)>,
@@ -23,12 +23,12 @@ pub(super) struct LeaderHints {
 }
 
 impl LeaderHints {
-    /// None yet. `endpoints`: where the answer says that brokers listen.
+    /// Starts without hints. `endpoints` are the broker addresses in the response.
     pub(super) fn new(endpoints: Vec<(BrokerId, HostPort)>) -> Self {
         Self { endpoints, leaders: Vec::new() }
     }
 
-    /// Keeps what the answer says of a partition, if its error is one that a change of leader explains.
+    /// Keeps a partition's hint if its error indicates a leader change.
     pub(super) fn collect(
         &mut self,
         (topic, partition): (&TopicName, PartitionIndex),
@@ -44,10 +44,10 @@ impl LeaderHints {
 }
 
 impl MetadataMachine {
-    /// Takes what is new in `hints` into the snapshot; returns the snapshot before, or `None` if nothing was new.
+    /// Applies new hints to the snapshot. Returns the previous snapshot, or `None` if no hint applied.
     ///
-    /// A hint is dropped if its epoch is not higher than the one known, if nobody says where its broker listens, or if the snapshot does not hold
-    /// its partition.
+    /// A hint is dropped if its epoch is not higher than the known one, its broker's address is unknown, or its partition is not in the
+    /// snapshot.
     pub(super) fn take_leader_hints(&mut self, hints: &LeaderHints, random: &mut impl Rng) -> Option<Arc<Snapshot>> {
         let mut nodes = hints.endpoints.clone();
         let known = self.snapshot().nodes.iter().filter(|(id, _)| !hints.endpoints.iter().any(|(named, _)| named == id));
@@ -72,7 +72,7 @@ impl MetadataMachine {
 }
 
 impl ProducerCore {
-    /// Believes what is new in an answer's hints, and publishes it without waking anybody.
+    /// Applies a response's new hints and publishes the snapshot without waking waiters.
     pub(super) fn take_leader_hints(&mut self, node: BrokerId, hints: &LeaderHints, now: Moment) {
         if hints.leaders.is_empty() {
             return;

@@ -1,14 +1,14 @@
-//! `buffer.memory` as an account: what batches hold, who waits for room, first come first served.
+//! Accounting for `buffer.memory`, with a first-come, first-served queue of waiters.
 //!
-//! Java's counterpart: `BufferPool`. Only counts; the bytes themselves are allocated as records come, so an idle producer costs little.
+//! Java's counterpart: `BufferPool`. This only counts bytes; they are allocated as records arrive, so an idle producer costs little.
 
 use std::collections::VecDeque;
 
-/// A place in the queue for memory.
+/// A position in the queue for memory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct MemoryTicket(u64);
 
-/// The account.
+/// The memory budget of one producer.
 #[derive(Debug)]
 pub struct Memory {
     total_bytes: usize,
@@ -19,37 +19,37 @@ pub struct Memory {
 }
 
 impl Memory {
-    /// All of it free.
+    /// Creates a budget with all memory free.
     #[must_use]
     pub fn new(total_bytes: usize) -> Self {
         Self { total_bytes, free_bytes: total_bytes, waiting: VecDeque::new(), granted: Vec::new(), next_ticket: 0 }
     }
 
-    /// What there is in all.
+    /// The size of the budget.
     #[must_use]
     pub fn total_bytes(&self) -> usize {
         self.total_bytes
     }
 
-    /// What nobody holds.
+    /// The bytes that are not reserved.
     #[must_use]
     pub fn free_bytes(&self) -> usize {
         self.free_bytes
     }
 
-    /// What was granted and not yet redeemed.
+    /// The bytes granted and not yet redeemed.
     #[cfg(test)]
     pub(in crate::kafka::core) fn granted_bytes(&self) -> usize {
         self.granted.iter().map(|(_, bytes)| bytes).sum()
     }
 
-    /// Whether somebody waits: batches are then sent without lingering.
+    /// Whether any sender is waiting for memory. Batches are then sent without lingering.
     #[must_use]
     pub fn is_exhausted(&self) -> bool {
         !self.waiting.is_empty()
     }
 
-    /// Takes memory at once, unless there is too little or others wait for it.
+    /// Reserves memory immediately, unless too little is free or other senders are waiting.
     pub fn try_take(&mut self, bytes: usize) -> bool {
         let possible = self.waiting.is_empty() && self.free_bytes >= bytes;
         if possible {
@@ -67,13 +67,13 @@ impl Memory {
         ticket
     }
 
-    /// The memory that a ticket was granted: the caller holds it from now on. `None`: still waiting.
+    /// Transfers the memory granted to a ticket to the caller. `None` if it is still waiting.
     pub fn redeem(&mut self, ticket: MemoryTicket) -> Option<usize> {
         let position = self.granted.iter().position(|(granted, _)| *granted == ticket)?;
         Some(self.granted.swap_remove(position).1)
     }
 
-    /// Gives a place in the queue up, and with it what it was granted.
+    /// Leaves the queue and releases any memory granted to the ticket.
     pub fn abandon(&mut self, ticket: MemoryTicket) {
         self.waiting.retain(|(waiting, _)| *waiting != ticket);
         if let Some(bytes) = self.redeem(ticket) {
@@ -82,7 +82,7 @@ impl Memory {
         self.grant();
     }
 
-    /// Gives memory back. Returns whether somebody who waited now has what it asked for.
+    /// Releases memory. Returns whether any waiter was granted its request.
     pub fn give_back(&mut self, bytes: usize) -> bool {
         self.free_bytes += bytes;
         self.grant()

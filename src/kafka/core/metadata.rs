@@ -1,8 +1,7 @@
-//! The metadata machine: when to ask for an update, for which topics, and what of an answer to believe.
+//! The metadata state machine: when to request an update, for which topics, and which parts of a response to accept.
 //!
-//! A function of (state, event, now): no sockets, no clock. Behaves as Java's `Metadata` and `ProducerMetadata` (4.3.0), including what
-//! surprises there: a full update that is asked for while another full one is in flight is lost; a failed attempt and a success both hold the next
-//! request back by one backoff. Not here: which node is asked (`client`), the snapshot itself (`kafka::metadata`).
+//! It has no sockets or clock. It behaves like Java's `Metadata` and `ProducerMetadata` (4.3.0), including two surprises: a full update
+//! requested while another is in flight is lost, and both failures and successes delay the next request by one backoff.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,10 +20,10 @@ use crate::kafka::metadata::{PartitionView, Snapshot, TopicMap, TopicView, ViewP
 use crate::kafka::wire::error::ErrorCode;
 use crate::kafka::wire::messages::{MetadataAnswer, PartitionAnswer, TopicAnswer};
 
-/// From this version of Metadata on, leader epochs can be trusted (KAFKA-10183 and KIP-497 fixed what came before).
+/// From this version of Metadata on, leader epochs can be trusted (earlier ones are affected by KAFKA-10183 and KIP-497).
 const FIRST_VERSION_WITH_TRUSTED_EPOCHS: i16 = 9;
 
-/// The state between two answers.
+/// A producer's metadata and its refresh state.
 #[derive(Debug)]
 pub struct MetadataMachine {
     bootstrap: Vec<HostPort>,
@@ -34,11 +33,11 @@ pub struct MetadataMachine {
     pub(super) views: ViewPool,
     interest: TopicInterest,
     update_version: UpdateVersion,
-    /// Rises with each request for new topics; an answer to an older request leaves the wish for a partial update standing.
+    /// Increases with each request for new topics. A response to an older request leaves the partial update pending.
     request_version: u64,
-    /// Last answer or failed attempt; `None` (Java: 0) lets the next request go at once.
+    /// The last response or failed attempt. `None` (Java: 0) allows the next request immediately.
     last_refresh: Option<Moment>,
-    /// Last accepted full answer.
+    /// The last accepted full response.
     last_successful_refresh: Option<Moment>,
     failed_attempts: u32,
     equivalent_responses: u32,
@@ -46,44 +45,44 @@ pub struct MetadataMachine {
     need_partial: bool,
     /// Highest accepted epoch per partition; outlives the snapshot.
     seen_epochs: FxHashMap<TopicName, FxHashMap<PartitionIndex, LeaderEpoch>>,
-    /// Topic-level errors of the last answer.
+    /// Topic-level errors of the last response.
     errors: FxHashMap<TopicName, ErrorCode>,
-    /// Topics that cannot be used (17, 29). Part of what is believed of the cluster: a partial answer that does not name them leaves them here.
+    /// Invalid or unauthorized topics (17, 29). They stay here if a partial response does not include them.
     refused: FxHashMap<TopicName, ErrorCode>,
-    /// Those of them that a waiting `send` must still hear of.
+    /// The errors in `rejected` that a waiting `send` has not taken yet.
     recoverable: FxHashMap<TopicName, ErrorCode>,
 }
 
-/// A Metadata request to send, and what must be remembered with it until its answer.
+/// A Metadata request, with the state needed to process its response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UpdateRequest {
-    /// Topics to name; empty asks for brokers only.
+    /// The topics to request; if empty, only the brokers.
     pub topics: Vec<TopicName>,
-    /// All topics of interest, or only new ones.
+    /// Whether it covers all topics of interest rather than only new ones.
     pub full: bool,
-    /// What made it necessary.
+    /// Why the update is needed.
     pub reason: UpdateReason,
     request_version: u64,
 }
 
-/// What became of an answer.
+/// The result of processing a Metadata response.
 #[derive(Debug)]
 pub enum Accepted {
-    /// A new snapshot; waiters are to be woken after it is published. Reasons for the next update, found in the answer itself.
+    /// There is a new snapshot. Wake the waiters after publishing it.
     Updated {
-        /// The snapshot before.
+        /// The previous snapshot.
         previous: Arc<Snapshot>,
-        /// Update reasons raised by errors in the answer.
+        /// Reasons for another update, from errors in the response.
         raised: Vec<UpdateReason>,
     },
     /// The broker list was empty: a failed attempt.
     Empty,
-    /// The broker asks the client to go back to its bootstrap list; nothing was changed.
+    /// The broker requires the client to return to its bootstrap list. Nothing was changed.
     RebootstrapRequired,
 }
 
 impl MetadataMachine {
-    /// The machine of a fresh client: version 1, a full update needed at once.
+    /// The state of a new client: version 1, with a full update due immediately.
     #[must_use]
     pub fn new(config: &ProducerConfig, bootstrap: Vec<HostPort>) -> Self {
         let mut machine = Self {
@@ -122,7 +121,7 @@ impl MetadataMachine {
         self.back_to_bootstrap(UpdateReason::Rebootstrap);
     }
 
-    /// What the client believes now.
+    /// The current metadata.
     #[must_use]
     pub fn snapshot(&self) -> &Arc<Snapshot> {
         &self.snapshot
@@ -134,13 +133,13 @@ impl MetadataMachine {
         self.update_version
     }
 
-    /// Last accepted full answer; what `metadata-age` counts from.
+    /// The time of the last accepted full response, from which `metadata-age` counts.
     #[must_use]
     pub fn last_successful_refresh(&self) -> Option<Moment> {
         self.last_successful_refresh
     }
 
-    /// Asks for a full update. Does not shorten the backoff. Returns the version to wait past.
+    /// Requests a full update without shortening the backoff. Returns the version that the update will exceed.
     pub fn request_update(&mut self, reason: UpdateReason) -> UpdateVersion {
         self.need_full.get_or_insert(reason);
         self.update_version
@@ -154,12 +153,12 @@ impl MetadataMachine {
         self.update_version
     }
 
-    /// Asks for an update because of this topic: for new topics only if nobody has answered for it yet, else a full one.
+    /// Requests an update for this topic: a partial one if no response has included it yet, otherwise a full one.
     pub fn request_update_for_topic(&mut self, topic: &TopicName) -> UpdateVersion {
         if self.interest.is_new(topic) { self.request_update_for_new_topics() } else { self.request_update(UpdateReason::NewTopic) }
     }
 
-    /// Notes the use of a topic. A topic that was not of interest asks for an update; returns whether it did.
+    /// Notes the use of a topic. Requests an update and returns true if the topic is new.
     pub fn add_topic(&mut self, topic: &TopicName, now: Moment) -> bool {
         let is_new = self.interest.add(topic, now);
         if is_new {
@@ -173,9 +172,9 @@ impl MetadataMachine {
         self.last_successful_refresh.is_none_or(|last| now >= last + self.age_max)
     }
 
-    /// Time until the next request may and must go out; zero: now. Java: `timeToNextUpdate`.
+    /// Time until the next request is due; zero means now. Java: `timeToNextUpdate`.
     ///
-    /// The jitter is drawn anew at each call, as there: the wait that counts is the first draw that says "now".
+    /// As in Java, each call draws new jitter, so the wait ends with the first draw that returns zero.
     pub fn time_to_next_update(&mut self, now: Moment, random: &mut impl Rng) -> Duration {
         let to_expire = if self.need_full.is_some() || self.need_partial {
             Duration::ZERO
@@ -198,7 +197,7 @@ impl MetadataMachine {
         (last + attempts_wait.max(no_progress_wait)).since(now)
     }
 
-    /// The request that is due: partial only if no full update is wanted and the age has not run out.
+    /// The next request. It is partial only if no full update is pending and the metadata has not expired.
     #[must_use]
     pub fn next_request(&self, now: Moment) -> UpdateRequest {
         let full = self.need_full.is_some() || self.is_expired(now);
@@ -211,14 +210,14 @@ impl MetadataMachine {
         UpdateRequest { topics, full, reason, request_version: self.request_version }
     }
 
-    /// An attempt failed: no answer, or one without brokers.
+    /// Records a failed attempt: no response, or one without brokers.
     pub fn failed_update(&mut self, now: Moment) {
         self.last_refresh = Some(now);
         self.failed_attempts += 1;
         self.equivalent_responses = 0;
     }
 
-    /// Takes an answer to `request`. `rebootstrap_allowed`: the strategy heeds REBOOTSTRAP_REQUIRED.
+    /// Processes the response to `request`. `rebootstrap_allowed`: the recovery strategy honours REBOOTSTRAP_REQUIRED.
     pub fn accept(
         &mut self,
         request: &UpdateRequest,
@@ -326,7 +325,7 @@ impl MetadataMachine {
         Some(view_of(answer, Some(epoch)))
     }
 
-    /// A partial answer: topics that it does not name stay, if they are still of interest.
+    /// Merges a partial response: topics that it omits are kept if they are still of interest.
     fn merged(&mut self, named: &[TopicName], mut taken: TopicMap, now: Moment) -> TopicMap {
         let previous = Arc::clone(&self.snapshot);
         for (name, topic) in previous.topics() {
@@ -349,13 +348,13 @@ impl MetadataMachine {
         }
     }
 
-    /// The topic's error in the last answer, for the cause of a timeout.
+    /// The topic's error in the last response, used as the cause of a timeout.
     #[must_use]
     pub fn error_of(&self, topic: &TopicName) -> Option<ErrorCode> {
         self.errors.get(topic).copied()
     }
 
-    /// The error (17 or 29) that a `send` to this topic must fail with. Asking clears the errors of all topics, as in Java.
+    /// The error (17 or 29) that a `send` to this topic must fail with. Clears the errors of all topics, as in Java.
     pub fn take_recoverable_error(&mut self, topic: &TopicName) -> Option<ErrorCode> {
         let error = self.recoverable.get(topic).copied();
         self.recoverable.clear();
@@ -368,13 +367,13 @@ impl MetadataMachine {
         self.refused.get(topic) == Some(&ErrorCode::INVALID_TOPIC_EXCEPTION)
     }
 
-    /// The leader's epoch of a partition as far as this client knows: the highest one accepted, else that of the snapshot.
+    /// The highest accepted leader epoch of a partition, or else the one in the snapshot.
     pub(super) fn known_epoch(&self, at: &TopicPartition) -> Option<LeaderEpoch> {
         let cached = || self.snapshot.topic(&at.topic)?.partition(at.partition)?.epoch;
         self.seen_epochs.get(&at.topic).and_then(|epochs| epochs.get(&at.partition)).copied().or_else(cached)
     }
 
-    /// Puts another snapshot of the same version in place, and remembers its epochs. Returns the one before.
+    /// Replaces the snapshot without changing the version, and records the leaders' epochs. Returns the previous snapshot.
     pub(super) fn replace_silently(&mut self, next: Arc<Snapshot>, leaders: Vec<(TopicPartition, BrokerId, LeaderEpoch)>) -> Arc<Snapshot> {
         for (at, _, epoch) in leaders {
             self.seen_epochs.entry(at.topic).or_default().insert(at.partition, epoch);

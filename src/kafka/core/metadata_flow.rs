@@ -1,6 +1,6 @@
-//! The core's way with metadata: whom to ask, what to do with the answer, when to go back to the bootstrap list.
+//! Sends Metadata requests, handles their responses and decides when to rebootstrap.
 //!
-//! Java's counterpart: `NetworkClient.DefaultMetadataUpdater`. What an answer means is decided in `metadata`.
+//! Java's counterpart: `NetworkClient.DefaultMetadataUpdater`. `metadata` interprets the responses.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,17 +18,17 @@ use crate::kafka::event::{ClientEvent, DisconnectCause, MetadataOutcome, UpdateR
 use crate::kafka::metadata::{CountChange, LeaderChange, Snapshot, SnapshotChanges};
 use crate::kafka::wire::messages::{decode_metadata, encode_metadata};
 
-/// Before this version brokers held their answers back themselves (KIP-219).
+/// Before this version, brokers throttled by delaying the response (KIP-219).
 const FIRST_METADATA_VERSION_THAT_THROTTLES: i16 = 6;
 
 impl ProducerCore {
-    /// Whether a Metadata request must go out now. While it is so, no node takes Produce requests (as in Java).
+    /// Whether a Metadata request is due now. As in Java, no Produce requests are sent while it is.
     pub(super) fn is_update_due(&mut self, now: Moment) -> bool {
         !self.metadata_in_flight && self.machine.time_to_next_update(now, &mut self.random).is_zero()
     }
 
-    /// Sends a Metadata request if one is due and a node can take it, or makes its way ready. Returns how long to wait before trying again;
-    /// `None`: an event will tell.
+    /// If a Metadata request is due, sends it or starts a connection for it. Returns the time until the next try; `None`: wait for an
+    /// event.
     pub(super) fn maybe_update(&mut self, now: Moment) -> Option<Duration> {
         if self.metadata_in_flight {
             return None;
@@ -124,7 +124,7 @@ impl ProducerCore {
         }
     }
 
-    /// A Metadata request was cut off.
+    /// Handles a Metadata request whose connection was closed.
     pub(super) fn on_metadata_lost(
         &mut self,
         node: BrokerId,
@@ -168,7 +168,7 @@ impl ProducerCore {
         self.tell(now, event);
     }
 
-    /// Publishes the machine's snapshot and tells what differs from the one before.
+    /// Publishes the current snapshot and emits an event for each difference from the previous one.
     pub(super) fn publish(&mut self, previous: &Snapshot, node: Option<BrokerId>, wake: bool, now: Moment) {
         let snapshot = Arc::clone(self.machine.snapshot());
         let update_version = snapshot.update_version;
@@ -182,7 +182,7 @@ impl ProducerCore {
         }
     }
 
-    /// Goes back to the bootstrap list; all topics are forgotten, nobody is woken.
+    /// Returns to the bootstrap list and clears the snapshot's topics, without waking waiters.
     fn rebootstrap(&mut self, now: Moment) {
         let previous = Arc::clone(self.machine.snapshot());
         self.machine.rebootstrap();
@@ -192,7 +192,7 @@ impl ProducerCore {
         self.publish(&previous, None, false, now);
     }
 
-    /// The same, closing the connections to all known nodes first.
+    /// Closes the connections to all known nodes, then rebootstraps.
     fn rebootstrap_from_scratch(&mut self, now: Moment) {
         let nodes: Vec<BrokerId> = self.machine.snapshot().nodes.iter().map(|(node, _)| *node).collect();
         for node in nodes {
@@ -201,7 +201,7 @@ impl ProducerCore {
         self.rebootstrap(now);
     }
 
-    /// When the attempt to refresh will have lasted too long.
+    /// The time at which the unsuccessful refresh triggers a rebootstrap.
     pub(super) fn rebootstrap_at(&self) -> Option<Moment> {
         if self.config.recovery_strategy == RecoveryStrategy::None {
             return None;

@@ -1,9 +1,8 @@
 //! The producer without its sockets: (state, event, now) -> actions.
 //!
-//! One core, because several of the Java client's rules cross the borders of its parts: no node takes Produce requests while a Metadata request is
-//! due; a disconnect fails batches, counts as a failed refresh and asks for another. [`client::ProducerCore`] is the state; `metadata_flow`,
-//! `producer_id_flow`, `produce_flow` and `split` are what it does; the other modules are parts that know nothing of each other. Driven by
-//! `net`; tested with hand-made moments.
+//! It is a single state machine because several rules of the Java client span its parts: no Produce requests are sent while a Metadata
+//! request is due, and a disconnect fails batches, counts as a failed refresh and triggers another. [`client::ProducerCore`] holds the
+//! state; `metadata_flow`, `producer_id_flow`, `produce_flow` and `split` implement its behaviour. `net` drives it.
 
 pub mod accumulator;
 mod adaptive;

@@ -1,7 +1,7 @@
-//! What the outcomes of batches do to the sequences of their partitions, and which partitions must begin anew.
+//! Applies batch outcomes to the sequence numbers of their partitions, and tracks which sequences must restart.
 //!
-//! Java's counterpart: the parts of `TransactionManager` that go from a batch to its `TxnPartitionEntry`. Batches without a number pass through
-//! untouched, so that callers need not ask whether idempotence is on. Not here: the rules of one partition (`sequences`).
+//! Java's counterpart: the parts of `TransactionManager` that map a batch to its `TxnPartitionEntry`. Batches without a sequence number are
+//! ignored, so callers need not check whether idempotence is on. The per-partition rules are in `sequences`.
 
 use std::collections::BTreeSet;
 
@@ -12,24 +12,25 @@ use crate::kafka::core::in_flight::GivenUp;
 use crate::kafka::core::sequences::{Resolution, SentNumber, Sequences};
 use crate::kafka::wire::error::ErrorCode;
 
-/// Partitions whose sequences are in doubt.
+/// Partitions whose sequences are unresolved or must restart.
 #[derive(Debug, Default)]
 pub struct Unsettled {
-    /// A batch was lost there, and nobody knows whether it was written.
+    /// Partitions with an expired batch that may or may not have been written.
     unresolved: BTreeSet<Slot>,
-    /// Their sequences begin anew with the next epoch.
+    /// Partitions whose sequences restart with the next epoch.
     to_restart: BTreeSet<Slot>,
 }
 
 impl Accumulator {
-    /// A batch is in the log.
+    /// Records that a batch was acknowledged.
     pub fn sequence_acked(&mut self, batch: &Batch) {
         if let Some(ticket) = batch.ticket {
             self.queue_of(batch).1.sequences.acked(ticket);
         }
     }
 
-    /// A batch has failed for good. `leaves_gap`: its number may be missing in the log, so that the sequence must begin anew.
+    /// Records that a batch failed permanently. `leaves_gap`: its sequence number may be missing from the log, so the sequence must
+    /// restart.
     pub fn sequence_failed(&mut self, batch: &Batch, leaves_gap: bool) {
         let Some(ticket) = batch.ticket else { return };
         let (slot, queue) = self.queue_of(batch);
@@ -39,8 +40,8 @@ impl Accumulator {
         }
     }
 
-    /// A batch has expired. If it had come back before, or is a part of one that had, a broker may hold its number or not: what was sent behind
-    /// it will tell. Returns what an answer to it may still acknowledge.
+    /// Records that a batch expired. If it was retried or results from a split, the broker may have it; the outcomes of later batches
+    /// decide. Returns the sequence number that a late response may still acknowledge.
     pub(super) fn sequence_expired(&mut self, batch: &Batch) -> Option<SentNumber> {
         let ticket = batch.ticket?;
         let (slot, queue) = self.queue_of(batch);
@@ -54,15 +55,15 @@ impl Accumulator {
         number
     }
 
-    /// A batch that was given up on the wire is in the log.
+    /// Records that a batch abandoned in flight was acknowledged.
     pub(super) fn sequence_acked_late(&mut self, given_up: &GivenUp) {
         if let Some(number) = given_up.number {
             self.queue_in(&given_up.topic, given_up.partition).1.sequences.acked_late(number);
         }
     }
 
-    /// Whether a batch that came back with this code may be sent again for the sake of its number alone: 45 and 59 always may, since a number
-    /// is never taken twice. Notes whether its sequence must begin anew first.
+    /// Whether this is a sequence error (45 or 59), which is always safe to retry because a broker never accepts a sequence number twice.
+    /// Also notes whether the sequence must restart first.
     pub fn is_mended_by_sequence(&mut self, batch: &Batch, code: ErrorCode, log_start_offset: Option<i64>) -> bool {
         let Some(ticket) = batch.ticket else { return false };
         let (slot, queue) = self.queue_of(batch);
@@ -77,7 +78,7 @@ impl Accumulator {
         true
     }
 
-    /// Looks whether lost batches are known by now to have been written; where they are known to be missing, the sequence must begin anew.
+    /// Checks whether the expired batches are now known to be written or missing. A missing batch makes its sequence restart.
     pub fn resolve_sequences(&mut self) {
         for slot in std::mem::take(&mut self.unsettled.unresolved) {
             match self.queue_at(slot).map(|queue| queue.sequences.resolve()) {
@@ -88,19 +89,19 @@ impl Accumulator {
         }
     }
 
-    /// Whether any sequence must begin anew.
+    /// Whether any sequence must restart.
     #[must_use]
     pub fn needs_restart(&self) -> bool {
         !self.unsettled.to_restart.is_empty()
     }
 
-    /// Nothing is in flight any more, and nothing will be asked about what was.
+    /// Discards all sequence state. Only valid once the batches in flight no longer matter.
     pub fn forget_sequences(&mut self) {
         self.unsettled = Unsettled::default();
         self.queues_mut().for_each(|queue| queue.sequences = Sequences::default());
     }
 
-    /// Begins those sequences anew. All others keep their id and epoch until their batches in flight have their outcomes.
+    /// Restarts the marked sequences. The others keep their id and epoch until their batches in flight complete.
     pub fn restart_sequences(&mut self, producer: ProducerIdAndEpoch) {
         for slot in std::mem::take(&mut self.unsettled.to_restart) {
             if let Some(queue) = self.queue_at(slot) {

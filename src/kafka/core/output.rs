@@ -1,4 +1,4 @@
-//! What the core wants done and told: actions for the driver, events and deliveries for the observer, snapshots to publish.
+//! The core's output: actions for the driver, events and deliveries for the observer, and snapshots to publish.
 
 use std::sync::Arc;
 
@@ -14,16 +14,16 @@ use crate::kafka::wire::outgoing::OutgoingFrame;
 pub enum Action {
     /// Open a connection.
     Connect(ConnectAttempt),
-    /// Write a frame, after those handed over before.
+    /// Write a frame after those queued earlier.
     Write {
-        /// On which connection.
+        /// The connection to write to.
         connection: ConnectionId,
         /// Length prefix, header and body.
         frame: OutgoingFrame,
     },
-    /// Drop a connection (or an attempt) without a word; the core knows already.
+    /// Close a connection or cancel an attempt without notifying the core, which already knows.
     Close {
-        /// Which.
+        /// The connection to close.
         connection: ConnectionId,
     },
 }
@@ -47,7 +47,7 @@ impl Delivery {
         Self { at, topic, partition, tags, outcome, sends }
     }
 
-    /// As an observer sees it.
+    /// The form that observers receive.
     #[must_use]
     pub fn as_seen(&self) -> BatchDelivery<'_> {
         BatchDelivery { topic: &self.topic, partition: self.partition, records: &self.tags, outcome: &self.outcome, sends: self.sends }
@@ -57,31 +57,31 @@ impl Delivery {
 /// A snapshot to publish.
 #[derive(Clone, Debug)]
 pub struct Publication {
-    /// The snapshot.
+    /// The new metadata.
     pub snapshot: Arc<Snapshot>,
-    /// Whether waiters are woken; going back to the bootstrap list wakes nobody.
+    /// Whether to wake waiters. A rebootstrap does not.
     pub wake: bool,
 }
 
-/// Everything that has gathered since it was last taken.
+/// The output accumulated since it was last taken.
 #[derive(Debug, Default)]
 pub struct Output {
-    /// A connection that one side refused: every `send` that waits for metadata fails with it.
+    /// A TLS or SASL failure. Every `send` that is waiting for metadata fails with it.
     pub refusal: Option<Failure>,
-    /// In order.
+    /// Work for the driver, in order.
     pub actions: Vec<Action>,
-    /// In order.
+    /// Client events with their times, in order.
     pub events: Vec<(Moment, ClientEvent)>,
-    /// In order.
+    /// Record outcomes, in order.
     pub deliveries: Vec<Delivery>,
-    /// In order; each replaces the one before.
+    /// New snapshots, in order; each replaces the previous one.
     pub publications: Vec<Publication>,
-    /// Somebody who waited for memory has it.
+    /// Whether a waiting sender was granted memory.
     pub memory_granted: bool,
 }
 
 impl Output {
-    /// Whether nothing has gathered.
+    /// Whether there is no output.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.actions.is_empty()

@@ -1,6 +1,6 @@
-//! Which partition a record goes to: by its key's hash, or the sticky partition of its topic (KIP-480, KIP-794).
+//! Chooses a record's partition: by its key's hash, or the topic's sticky partition (KIP-480, KIP-794).
 //!
-//! Java's counterparts: `Utils.murmur2`, `BuiltInPartitioner`. The weights of the adaptive mode are made in `adaptive`.
+//! Java's counterparts: `Utils.murmur2`, `BuiltInPartitioner`. `adaptive` computes the weights of the adaptive mode.
 
 use rand::{Rng, RngExt};
 
@@ -38,7 +38,7 @@ pub fn partition_of_key(key: &[u8], count: u32) -> PartitionIndex {
     PartitionIndex((positive % count.max(1)).cast_signed())
 }
 
-/// The partition that records without a key go to for now, and how many bytes have.
+/// The current partition for records without a key, and the bytes appended to it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Sticky {
     /// The partition.
@@ -48,12 +48,13 @@ pub struct Sticky {
 }
 
 impl Sticky {
-    /// A new choice: by weight where there are weights, else uniform over the partitions whose leader is known, over all if none is.
+    /// Chooses by weight if there are weights. Otherwise chooses uniformly among the partitions with a leader, or among all if none has
+    /// one.
     pub(super) fn choose(topic: &TopicView, load: &LoadStats, random: &mut impl Rng) -> Self {
         Self { partition: load.pick(random).unwrap_or_else(|| next_sticky(topic, random)), produced_bytes: 0 }
     }
 
-    /// Whether it is time for another partition: after `batch_bytes` once the queue's last batch is closed, after twice that in any case.
+    /// Whether to switch partitions: after `batch_bytes` if the queue's last batch is closed, and always after twice that.
     #[must_use]
     pub fn is_spent(self, batch_bytes: usize, all_batches_full: bool) -> bool {
         self.produced_bytes >= 2 * batch_bytes || (self.produced_bytes >= batch_bytes && all_batches_full)

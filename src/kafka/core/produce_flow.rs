@@ -1,6 +1,6 @@
-//! The core's way with batches: out to their leaders, back with an outcome, again, or given up.
+//! Sends batches to their leaders, and completes, retries or expires them.
 //!
-//! Java's counterpart: `Sender`. Which batches are ready is decided in `accumulator`, what an outcome means for sequence numbers in `numbering`.
+//! Java's counterpart: `Sender`. `accumulator` decides which batches are ready, and `numbering` updates sequence numbers.
 
 use std::time::Duration;
 
@@ -22,10 +22,10 @@ use crate::kafka::wire::error::ErrorCode;
 use crate::kafka::wire::messages::decode_produce;
 use crate::kafka::wire::produce_request::{ProduceBatch, encode_produce};
 
-/// Until the next look at a batch whose backoff was over by one draw of the jitter and not by the next.
+/// Delay before rechecking a batch whose backoff had elapsed with one draw of the jitter but not with the next.
 const REDRAW_WAIT: Duration = Duration::from_millis(1);
 
-/// What came back for one batch: a partition's part of an answer, or what a disconnect says.
+/// The result for one batch, from a response or a disconnect.
 #[derive(Debug)]
 struct Reply {
     error: Option<ErrorCode>,
@@ -40,12 +40,12 @@ impl Reply {
     }
 }
 
-/// Before this version brokers held their answers back themselves (KIP-219).
+/// Before this version, brokers throttled by delaying the response (KIP-219).
 const FIRST_PRODUCE_VERSION_THAT_THROTTLES: i16 = 6;
 
 impl ProducerCore {
-    /// Sends what is ready to every node that can take it, and begins to connect to those that cannot. Returns whether anything was sent, and
-    /// how long to wait before looking again (`None`: an event will tell).
+    /// Sends ready batches to every node that can take them, and starts connecting to the others. Returns whether anything was sent, and
+    /// the time until the next check (`None`: wait for an event).
     pub(super) fn send_ready(&mut self, now: Moment) -> (bool, Option<Duration>) {
         if !self.producer_id.lets_produce() {
             return (false, None);
@@ -69,7 +69,7 @@ impl ProducerCore {
                     sent = true;
                     self.send_batches(*node, drained.batches, now);
                 } else if !drained.is_blocked {
-                    // `drain` draws the jitter of a retry's backoff anew and may say "not yet": look again soon.
+                    // `drain` draws new jitter for the retry backoff and may find that it has not elapsed, so check again soon.
                     wait = Some(wait.map_or(REDRAW_WAIT, |wait| wait.min(REDRAW_WAIT)));
                 }
                 continue;
@@ -120,7 +120,7 @@ impl ProducerCore {
         self.hand_over(node, correlation_id, frame, Request::Produce { version, batches }, now);
     }
 
-    /// No request can carry these batches to their node.
+    /// Fails batches that cannot be encoded for their node.
     fn refuse(&mut self, batches: Vec<Batch>, words: Option<&str>, now: Moment) {
         for batch in batches {
             self.accumulator.unmute(&batch.topic, batch.partition);
@@ -180,7 +180,7 @@ impl ProducerCore {
         }
     }
 
-    /// The connection of these batches is gone.
+    /// Handles batches whose connection was closed.
     pub(super) fn fail_batches(&mut self, node: BrokerId, batches: InFlightBatches, cause: DisconnectCause, now: Moment) {
         let (code, text) = match cause {
             DisconnectCause::RequestTimeout => (ErrorCode::REQUEST_TIMED_OUT, format!("Disconnected from node {node} due to timeout")),
@@ -200,7 +200,7 @@ impl ProducerCore {
         };
         let base_offset = match reply.error {
             None => reply.base_offset,
-            // The number was taken before, by this very batch: it is in the log, at an offset that the broker has forgotten.
+            // An earlier attempt wrote this batch, at an offset that the broker no longer remembers.
             Some(ErrorCode::DUPLICATE_SEQUENCE_NUMBER) => -1,
             Some(code) => return self.complete_badly(node, batch, code, reply, now),
         };
@@ -208,7 +208,7 @@ impl ProducerCore {
         self.finish(batch, Outcome::Ok { base_offset }, now);
     }
 
-    /// What came back for a batch that was given up before: its records have their outcome, but the partition learns from it.
+    /// Handles the result of an abandoned batch. Its records already have their outcome, but sequences and metadata are still updated.
     fn complete_late(&mut self, given_up: &GivenUp, error: Option<ErrorCode>, now: Moment) {
         match error {
             None | Some(ErrorCode::DUPLICATE_SEQUENCE_NUMBER) => self.accumulator.sequence_acked_late(given_up),
@@ -242,8 +242,8 @@ impl ProducerCore {
         self.tell(now, ClientEvent::BatchError { partition, node, code, retried, records: batch.tags.len() });
     }
 
-    /// A batch fails for good. Its number may be missing in the log then, unless its attempts or its time are used up: nobody knows in that case,
-    /// and the batches behind it will tell.
+    /// Fails a batch permanently. That leaves a gap in the sequence, unless its retries or its time ran out; then the outcomes of later
+    /// batches decide.
     fn give_up(&mut self, batch: Batch, code: ErrorCode, message: Option<String>, now: Moment) {
         let failure = batch_error(&batch.topic, code, message);
         if self.config.idempotence && ends_idempotence(code) {
@@ -269,7 +269,7 @@ impl ProducerCore {
         self.output.deliveries.push(Delivery::new(now, batch.topic, batch.partition, batch.tags, outcome, batch.sends));
     }
 
-    /// Gives up the batches whose delivery time is over, queued or in flight.
+    /// Fails the queued and in-flight batches whose delivery timeout has expired.
     pub(super) fn expire_batches(&mut self, now: Moment) {
         if self.expiry_check_at.is_none_or(|at| now < at) {
             return;
@@ -283,17 +283,17 @@ impl ProducerCore {
         for batches in produces_in_flight(&mut self.connections) {
             overdue.extend(batches.give_up(|batch| batch.is_expired(now, timeout), |batch| accumulator.sequence_expired(batch)));
         }
-        // Partitions stay muted: what is on the wire is still to be answered.
+        // Partitions stay muted until their requests in flight complete.
         for batch in overdue {
             let failure = expired(&batch, now);
             self.fail(batch, &failure, now);
         }
-        // As in Java, only the head of a queue expires: what waits behind it is looked at when it has become the head.
+        // As in Java, only the head of a queue expires; later batches are checked when they reach the head.
         let oldest = self.accumulator.heads().chain(self.batches_in_flight()).map(|batch| batch.created_at).min();
         self.expiry_check_at = oldest.map(|created_at| created_at + timeout);
     }
 
-    /// Batches that wait for an answer.
+    /// The batches that await a response.
     pub(super) fn batches_in_flight(&self) -> impl Iterator<Item = &Batch> {
         self.connections
             .iter()
@@ -311,7 +311,7 @@ impl ProducerCore {
         self.accumulator.batches().chain(self.batches_in_flight()).next().is_none()
     }
 
-    /// Every record that is left fails.
+    /// Fails all remaining records.
     pub(super) fn fail_everything(&mut self, failure: &Failure, now: Moment) {
         self.accumulator.forget_sequences();
         let mut left = self.accumulator.take_all();
@@ -325,7 +325,7 @@ impl ProducerCore {
     }
 }
 
-/// All Produce requests that wait for their answers.
+/// All Produce requests that await a response.
 fn produces_in_flight(connections: &mut Connections<Request>) -> impl Iterator<Item = &mut InFlightBatches> {
     connections.in_flight_mut().filter_map(|request| match &mut request.kind {
         Request::Produce { batches, .. } => Some(batches),
@@ -333,7 +333,7 @@ fn produces_in_flight(connections: &mut Connections<Request>) -> impl Iterator<I
     })
 }
 
-/// Whether this code means that no broker will take anything of this producer any more: its fatal state in Java.
+/// Whether this code is fatal for an idempotent producer, as in Java.
 fn ends_idempotence(code: ErrorCode) -> bool {
     [
         ErrorCode::CLUSTER_AUTHORIZATION_FAILED,
@@ -345,22 +345,22 @@ fn ends_idempotence(code: ErrorCode) -> bool {
     .contains(&code)
 }
 
-/// Whether a batch that came back with this code may be in the log all the same, whatever `acks` asks for.
+/// Whether a batch that failed with this code may still be in the log, for any `acks`.
 fn leaves_doubt(code: ErrorCode) -> bool {
     [
         ErrorCode::REQUEST_TIMED_OUT,
         ErrorCode::NETWORK_EXCEPTION,
         ErrorCode::NOT_ENOUGH_REPLICAS_AFTER_APPEND,
         ErrorCode::UNKNOWN_SERVER_ERROR,
-        // The disk may fail when what is written is flushed.
+        // The disk can fail during the flush that follows the append.
         ErrorCode::KAFKA_STORAGE_ERROR,
     ]
     .contains(&code)
 }
 
-/// Whether a broker may say this of a batch that it has appended. With `acks=all` it appends first and then waits for the replicas
-/// (`DelayedProduce`): if the partition's leadership or its replica goes meanwhile, that is what it answers. Its base offset tells the
-/// two apart, if the broker is Kafka's own; nobody is to rely on that to call a record lost.
+/// Whether a broker can return this code for a batch that it has appended. With `acks=all` it appends and then waits for the replicas
+/// (`DelayedProduce`), and returns these codes if it loses the leadership or the replica meanwhile. Apache Kafka's base offset
+/// distinguishes the two cases, but that is not reliable enough to declare a record lost.
 fn leaves_doubt_after_append(code: ErrorCode) -> bool {
     [ErrorCode::UNKNOWN_TOPIC_OR_PARTITION, ErrorCode::NOT_LEADER_OR_FOLLOWER].contains(&code)
 }
