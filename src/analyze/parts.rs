@@ -1,7 +1,7 @@
-//! Which part of the run a second belongs to: the smallest stretches that figures by time are kept for.
+//! Assigns each second to a part of the run, the smallest interval for which metrics are aggregated.
 //!
-//! A step's part begins with the second in which it was requested, and ends where that of the next begins. Steps with parts of their own leave
-//! it to these, and `wait` changes nothing, as everywhere. Whatever a second's figures say of the time before the request is less than a second.
+//! A step's part starts with the second in which the step was requested and ends where the next part starts, so it includes less than a
+//! second from before the request. Steps with child steps and `wait` steps have no part.
 
 use crate::analyze::window::{SECOND_US, Window};
 use crate::ids::StepNumber;
@@ -9,7 +9,7 @@ use crate::record::course::Effect;
 use crate::record::fact::{Fact, Stamped};
 use crate::record::step::StepLedger;
 
-/// Steps beyond the first so many have no part of their own: each holds histograms.
+/// Later steps share one part, because each part holds histograms.
 pub(crate) const STEPS_MAX: usize = 50;
 
 /// A part of the run.
@@ -17,15 +17,15 @@ pub(crate) const STEPS_MAX: usize = 50;
 pub(crate) enum Part {
     Warmup,
     Baseline,
-    /// After the baseline, without a step yet.
+    /// After the baseline and before the first step.
     After,
     Step(StepNumber),
-    /// All later steps together.
+    /// All steps beyond `STEPS_MAX`.
     MoreSteps,
 }
 
 impl Part {
-    /// Its name in files.
+    /// The name used in result files.
     pub(crate) fn name(self) -> &'static str {
         match self {
             Self::Warmup => "warm-up",
@@ -36,12 +36,10 @@ impl Part {
         }
     }
 
-    /// Whether it lies after the baseline.
     pub(crate) fn is_after(self) -> bool {
         !matches!(self, Self::Warmup | Self::Baseline)
     }
 
-    /// The step whose it is.
     pub(crate) fn step(self) -> Option<StepNumber> {
         match self {
             Self::Step(step) => Some(step),
@@ -50,11 +48,11 @@ impl Part {
     }
 }
 
-/// The steps so far.
+/// The steps that have been requested so far.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Parts {
     steady_us: i64,
-    /// Steps without parts that disturb, with the time of their request, in the order of firing.
+    /// Disruptive leaf steps with their request times, in firing order.
     steps: Vec<(i64, StepNumber)>,
 }
 
@@ -72,7 +70,7 @@ impl Parts {
         }
     }
 
-    /// The part of a second, as far as steps are known.
+    /// The part that contains `second`, given the steps seen so far.
     pub(crate) fn of(&self, second: i64) -> Part {
         let end_us = (second + 1).saturating_mul(SECOND_US);
         match self.steps.iter().rposition(|(requested_us, _)| *requested_us < end_us) {
@@ -96,7 +94,7 @@ impl Parts {
         self.steps.iter().skip(STEPS_MAX).map(|(_, step)| *step)
     }
 
-    /// Steps without a part of their own.
+    /// Number of steps without a part of their own.
     pub(crate) fn left_out(&self) -> u64 {
         self.steps.len().saturating_sub(STEPS_MAX) as u64
     }

@@ -1,4 +1,4 @@
-//! The greatest sum of any second, when groups and workers report their parts of a second in any order.
+//! The highest per-second total, where groups and workers report their shares of a second in any order.
 
 use std::collections::BTreeMap;
 

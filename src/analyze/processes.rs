@@ -1,18 +1,17 @@
-//! What the processes of foreign clients cost the machine: part of the client under test, not of the load generator.
+//! Resource usage of external client processes. It counts towards the client under test, not the load generator.
 
 use std::collections::BTreeMap;
 
 use crate::analyze::findings::ProcessFinding;
 use crate::record::fact::{ClientProcess, Fact, Stamped};
 
-/// All groups' processes by name.
+/// Peak usage by group name.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Processes {
     groups: BTreeMap<String, ClientProcess>,
 }
 
 impl Processes {
-    /// Takes in a fact.
     pub(crate) fn fold(&mut self, stamped: &Stamped) {
         let Fact::ClientProcess(seen) = &stamped.fact else { return };
         let most = self.groups.entry(seen.group.clone()).or_default();
@@ -21,7 +20,7 @@ impl Processes {
         most.threads = most.threads.max(seen.threads);
     }
 
-    /// The group's process; `None`: it has none of its own.
+    /// `None` if the group has no process of its own.
     pub(crate) fn finding(&self, group: &str) -> Option<ProcessFinding> {
         let most = self.groups.get(group)?;
         Some(ProcessFinding {

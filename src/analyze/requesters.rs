@@ -1,4 +1,4 @@
-//! What each group of requesters did, over the whole load.
+//! Totals for each requester group over the whole run.
 
 use std::collections::BTreeMap;
 
@@ -9,12 +9,12 @@ use crate::analyze::window::Window;
 use crate::record::fact::{Fact, RequesterInfo, RequesterSecond, Stamped};
 use crate::record::histogram::{HistogramError, LatencyHistogram};
 
-/// All groups of requesters, in plan order.
+/// All requester groups, in plan order.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Requesters {
     groups: Vec<Group>,
     steady_us: i64,
-    /// Histograms that could not be read: a damaged or foreign file.
+    /// Number of histograms that could not be decoded, as in a corrupt or foreign file.
     pub(crate) unreadable: u64,
 }
 
@@ -28,7 +28,6 @@ struct Group {
 }
 
 impl Requesters {
-    /// Takes in a fact.
     pub(crate) fn fold(&mut self, stamped: &Stamped) {
         match &stamped.fact {
             Fact::RunStarted(run) => {
@@ -46,7 +45,6 @@ impl Requesters {
         }
     }
 
-    /// The groups' figures.
     pub(crate) fn findings(&self) -> Vec<RequesterFinding> {
         self.groups.iter().map(Group::finding).collect()
     }
@@ -90,7 +88,7 @@ impl Group {
     }
 }
 
-/// Adds counts by name.
+/// Adds the counts in `more` to `sum`.
 pub(crate) fn add_all(sum: &mut BTreeMap<String, u64>, more: &BTreeMap<String, u64>) {
     for (name, count) in more {
         *sum.entry(name.clone()).or_default() += count;

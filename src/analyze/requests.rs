@@ -1,7 +1,7 @@
-//! Metadata requests of each group's producers, over their whole lives.
+//! Metadata requests of each group's producers over their lifetime.
 //!
-//! A producer's own totals are the count; the single facts give bytes and outcomes, and the count where a producer was cut off before it
-//! told its totals.
+//! Counts come from the totals that each producer reports. Per-request events supply bytes and outcomes, and the count for a producer that
+//! was terminated before it reported its totals.
 
 use std::collections::BTreeMap;
 use std::num::NonZeroU32;
@@ -17,31 +17,30 @@ type ByReason = BTreeMap<String, u64>;
 /// One group's requests.
 #[derive(Clone, Debug, Default)]
 struct GroupRequests {
-    /// How many producers send through one client; `None`: one. The first of them tells what the client asked, the others nothing.
+    /// Producers per client; `None` means one. Only the first producer of a shared client reports its requests.
     share: Option<NonZeroU32>,
-    /// Whether any second of the group was told.
+    /// Whether the group reported any per-second metrics.
     has_seconds: bool,
-    /// As each producer told at its end; `None`: it does not count them.
+    /// Totals that each producer reported at shutdown; `None` if it does not count requests.
     told: BTreeMap<ProducerIndex, Option<ByReason>>,
-    /// As counted from single facts.
+    /// Counts from per-request events.
     seen: BTreeMap<ProducerIndex, ByReason>,
-    /// Sum of the group's seconds; what is left of a client that was cut off and tells no single requests.
+    /// Sum of the per-second counts: the fallback for a terminated client that emits no per-request events.
     seconds: Known<ByReason>,
-    /// Bytes of the group's seconds: known only of clients that tell single requests.
+    /// Sum of the per-second request bytes, known only for clients that emit per-request events.
     bytes: Known<u64>,
     by_outcome: ByReason,
     request_bytes: u64,
     response_bytes: u64,
 }
 
-/// All groups' requests by name.
+/// Requests by group name.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Requests {
     groups: BTreeMap<String, GroupRequests>,
 }
 
 impl Requests {
-    /// Takes in a fact.
     pub(crate) fn fold(&mut self, stamped: &Stamped) {
         match &stamped.fact {
             Fact::RunStarted(run) => {
@@ -69,21 +68,19 @@ impl Requests {
         }
     }
 
-    /// The group's figures.
     pub(crate) fn finding(&self, group: &str) -> RequestFinding {
         let Some(group) = self.groups.get(group) else { return GroupRequests::default().finding() };
         group.finding()
     }
 
-    /// Requests of each producer with a client of its own, of each shared client elsewhere; `None`: the client does not count them, or there is
-    /// none.
+    /// Request count of each client. `None` if the client does not count requests or the group is unknown.
     pub(crate) fn per_producer(&self, group: &str) -> Option<Vec<u64>> {
         let group = self.groups.get(group)?;
         let counts: Option<Vec<u64>> = group.clients().map(|reasons| reasons.map(sum)).collect();
         counts.filter(|_| group.is_told() && group.seconds.get().is_some())
     }
 
-    /// Producers whose own count differs from that of their single facts; of clients that do not tell single requests nobody is asked.
+    /// Number of producers whose reported total differs from their per-request events. 0 for clients that emit no such events.
     pub(crate) fn disagreeing(&self, group: &str) -> usize {
         let Some(group) = self.groups.get(group) else { return 0 };
         if !group.has_details() {
@@ -103,7 +100,7 @@ impl GroupRequests {
             by_reason.clone_from(seconds);
         }
         let has_reasons = is_counted && !by_reason.contains_key(UNKNOWN_REASON);
-        // A client that does not say why may still tell each of its requests.
+        // A client that gives no reasons may still report every request.
         let tells_each = has_details || is_counted && self.by_outcome.values().sum::<u64>() == sum(&by_reason);
         let counts = |of: fn(&ByReason) -> u64| Spread::of(self.clients().flatten().map(of).map(signed));
         RequestFinding {
@@ -117,17 +114,17 @@ impl GroupRequests {
         }
     }
 
-    /// Whether its producers tell each request with bytes and outcome.
+    /// Whether the producers report every request with its bytes and outcome.
     fn has_details(&self) -> bool {
         self.is_told() && self.seconds.get().is_some() && self.bytes.get().is_some()
     }
 
-    /// Whether the group told anything: a group that did not asked for nothing that anybody knows of, which is not nothing.
+    /// Whether the group reported anything. If not, its request count is unknown rather than 0.
     fn is_told(&self) -> bool {
         self.has_seconds || !self.told.is_empty() || !self.seen.is_empty()
     }
 
-    /// What each client asked.
+    /// The requests of each client.
     fn clients(&self) -> impl Iterator<Item = Option<&ByReason>> {
         let is_first = |producer: ProducerIndex| self.share.is_none_or(|share| producer.0 % share == 0);
         self.producers().filter(move |(producer, _)| is_first(**producer)).map(|(_, reasons)| reasons)
@@ -150,7 +147,7 @@ fn sum(reasons: &ByReason) -> u64 {
     reasons.values().sum()
 }
 
-/// The entry of a name, without an allocation where it is there already.
+/// Like `BTreeMap::entry`, but inserts a default value for a new name.
 fn entry<'a, V: Default>(map: &'a mut BTreeMap<String, V>, name: &str) -> &'a mut V {
     if !map.contains_key(name) {
         map.insert(name.to_owned(), V::default());

@@ -1,4 +1,4 @@
-//! The configuration of a run, read from the plan text in its first fact.
+//! The configuration of a run, read from the plan text in its first event.
 
 use std::sync::Arc;
 
@@ -110,7 +110,7 @@ impl Settings {
         number(group.config.get(property.name), (group.engine != EngineKind::Librdkafka).then_some(property.default))
     }
 
-    /// A broker timeout in microseconds, as a bound on how long ago a failure began. Kafka's default serves where it is unknown.
+    /// A broker timeout in microseconds, as a bound on how long ago a failure began. Falls back to Kafka's default if unknown.
     pub(crate) fn timeout_us(&self, property: Property) -> i64 {
         self.of_brokers(property).unwrap_or(property.default).clamp(0, i32::MAX.into()) * 1_000
     }

@@ -1,24 +1,24 @@
-//! The spread of many values of one kind: how few figures say most.
+//! Summary statistics of a set of values.
 
 use serde::{Deserialize, Serialize};
 
-/// Least, median, p99 and greatest of some values; the unit is the field's that holds it.
+/// Minimum, median, p99 and maximum, in the unit of the field that holds them.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Spread {
-    /// How many values.
+    /// Number of values.
     pub count: u64,
-    /// The least.
+    /// The smallest value.
     pub min: i64,
-    /// The middle one; of two middle ones the lower, so that it is always a value that occurred.
+    /// For an even count, the lower middle value, so that it is always an observed value.
     pub median: i64,
-    /// The value that 99 % do not exceed.
+    /// The 99th percentile, by nearest rank.
     pub p99: i64,
-    /// The greatest.
+    /// The largest value.
     pub max: i64,
 }
 
 impl Spread {
-    /// The spread of these values; `None` without any.
+    /// Summarizes `values`; `None` if there are none.
     #[must_use]
     pub fn of(values: impl IntoIterator<Item = i64>) -> Option<Self> {
         let mut sorted: Vec<i64> = values.into_iter().collect();
@@ -28,7 +28,7 @@ impl Spread {
     }
 }
 
-/// The value at the nearest rank: at least so many percent of the values are not above it.
+/// The nearest-rank percentile of a sorted, non-empty slice.
 fn nearest_rank(sorted: &[i64], percent: usize) -> i64 {
     let rank = (sorted.len() * percent).div_ceil(100).max(1);
     sorted[rank - 1]

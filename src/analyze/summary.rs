@@ -1,4 +1,4 @@
-//! The run in sentences: what an engineer would tell a colleague. Figures are those of the findings, nothing is concluded anew.
+//! Formats the findings of a run as summary sentences, without further analysis.
 
 use crate::analyze::audit::findings::AuditFinding;
 use crate::analyze::findings::{Findings, GrowthFinding};
@@ -12,7 +12,7 @@ use crate::ids::TopicName;
 use crate::record::apps::APP_ENGINE;
 use crate::record::fact::Totals;
 
-/// Incidents that get a sentence.
+/// Maximum incidents described.
 const INCIDENTS_MAX: usize = 5;
 
 /// All sentences, the most important first.
@@ -37,7 +37,7 @@ pub(crate) fn has_only_apps(findings: &Findings) -> bool {
     !findings.groups.is_empty() && findings.groups.iter().all(|group| group.engine == APP_ENGINE)
 }
 
-/// What no incident shows: where records were lost, deleted topics, and how soon new partitions were discovered.
+/// Findings that belong to no incident: record loss, deleted topics and the time to discover new partitions.
 pub(crate) fn notes(findings: &Findings, diagnosis: &Diagnosis) -> Vec<String> {
     let lost = findings.audit.as_ref().and_then(audit::sentence);
     lost.into_iter().chain(diagnosis.deleted_topics.iter().map(gone)).chain(findings.growth.iter().map(growth)).collect()
@@ -68,7 +68,7 @@ pub(crate) fn overlaps(diagnosis: &Diagnosis) -> Vec<String> {
 
 /// `88,242 acknowledged, 0 failed, 0 lost, 0 duplicated, 0 reordered`.
 pub(crate) fn records(findings: &Findings) -> String {
-    // Applications are reported apart, since the wire does not show their failures.
+    // Applications are reported separately, because their failures are not visible on the wire.
     let (mut totals, audit) = (findings.totals, findings.audit.as_ref());
     if findings.groups.iter().any(|group| group.engine == APP_ENGINE) {
         totals = Totals::default();
@@ -97,7 +97,7 @@ pub(crate) fn records(findings: &Findings) -> String {
     text
 }
 
-/// What no figure of the producers shows.
+/// Producer metrics do not reveal a topic deletion.
 fn gone((topic, &count): (&TopicName, &u32)) -> String {
     let times = if count == 1 { String::new() } else { format!(" {count} times") };
     format!("Topic `{topic}` was deleted{times}: its acknowledged records are gone, and producers get no error for them.")
@@ -126,12 +126,12 @@ fn growth(growth: &GrowthFinding) -> String {
     text + "."
 }
 
-/// So many pairs, in words.
+/// Formats a number of pairs.
 pub(crate) fn pairs(count: u64) -> String {
     if count == 1 { "1 producer-partition pair".to_owned() } else { format!("{count} producer-partition pairs") }
 }
 
-/// Two spans in seconds as one phrase.
+/// Formats a range of durations in seconds.
 fn range_s(least_ms: i64, greatest_ms: i64) -> String {
     let tenths = |ms: i64| (ms + 50).div_euclid(100);
     let text = |tenths: i64| format!("{}{}.{}", if tenths < 0 { "-" } else { "" }, tenths.abs() / 10, tenths.abs() % 10);

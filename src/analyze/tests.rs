@@ -1,4 +1,4 @@
-//! Findings and verdicts of whole streams.
+//! Tests of findings and verdicts for whole event streams.
 
 use super::*;
 use crate::ids::ProducerIndex;
@@ -29,13 +29,13 @@ fn what_a_deleted_topic_held_is_told_as_gone() {
     assert!(summary(twice).contains("Topic `orders` was deleted 2 times:"));
 }
 
-/// The reason against a run in which one pair hangs.
+/// The reason given when one pair hangs.
 const HANGS: &str = "1 producer-partition pair of group `steady` had not recovered by the end";
 
-/// The reason against a run whose generator froze.
+/// The reason given when the generator stalls.
 const STOOD_STILL: &str = "the load generator was late: it stalled for 501 ms (limit 500 ms), which can look like an outage";
 
-/// The reason against a run in which a node ended that no step had touched.
+/// The reason given when a node exits without a step.
 const ENDED: &str =
     "the container of node 3 exited (observed at 14 s) without a step of the plan, so the results include an unplanned fault";
 
@@ -72,12 +72,12 @@ fn verdicts_and_their_first_reasons() {
             "the load generator was late: p99 30 ms in the baseline, the limit is 20 ms",
         ),
         (killed().generator(11, 12, 501_000).end(20_000), Verdict::Unknown, STOOD_STILL),
-        // A late generator casts doubt on times, not on a hang.
+        // A late generator invalidates timings, but not a hang.
         (hang(killed()).generator(11, 12, 501_000).end(20_000), Verdict::Hang, HANGS),
         (unmet(killed()).generator(11, 12, 501_000).end(20_000), Verdict::Unknown, STOOD_STILL),
         (killed().generator(11, 12, 500_000).end(20_000), Verdict::Pass, ""),
         (killed().generator_second(18, |told| told.told_late_us = 501_000).end(20_000), Verdict::Unknown, STOOD_STILL),
-        // A stall of the warm-up counts as far as it reaches into the baseline.
+        // A stall in the warm-up counts only as far as it extends into the baseline.
         (killed().generator_second(-2, |told| told.told_late_us = 1_501_000).end(20_000), Verdict::Unknown, STOOD_STILL),
         (killed().generator_second(-2, |told| told.told_late_us = 1_500_000).end(20_000), Verdict::Pass, ""),
         (
@@ -93,7 +93,7 @@ fn verdicts_and_their_first_reasons() {
             Verdict::Unknown,
             "no record was acknowledged in the baseline: outages cannot be distinguished from normal latency",
         ),
-        // By the plan, it begins after the baseline.
+        // The plan starts this group after the baseline.
         (Sample::new(&[("late", 1)]).load("late", 10, 20).step(1, "kill", "2", 12_000).end(20_000), Verdict::Pass, ""),
         (of_group("steady", hang(killed()).expect("outage.hang", "==", 1.0)).end(20_000), Verdict::Pass, ""),
         (
@@ -156,7 +156,7 @@ fn unacknowledged(stream: Sample, second: i64) -> Sample {
     })
 }
 
-/// The last expectation, of that group alone.
+/// Restricts the last expectation to a group.
 fn of_group(name: &str, mut stream: Sample) -> Sample {
     if let Some(Fact::Expected { group, .. }) = stream.facts.last_mut().map(|stamped| &mut stamped.fact) {
         *group = Some(name.to_owned());
@@ -164,7 +164,7 @@ fn of_group(name: &str, mut stream: Sample) -> Sample {
     stream
 }
 
-/// The last expectation, over that window alone.
+/// Restricts the last expectation to a window.
 fn over(name: &str, mut stream: Sample) -> Sample {
     if let Some(Fact::Expected { window, .. }) = stream.facts.last_mut().map(|stamped| &mut stamped.fact) {
         *window = Some(name.to_owned());
@@ -183,7 +183,7 @@ fn a_group_without_any_ack_hangs_unless_the_plan_speaks_of_it() {
     for (metric, comparison, bound, verdict) in [
         ("records.failed", ">=", 1.0, Verdict::Pass),
         ("records.failed-percent", "==", 100.0, Verdict::Pass),
-        // Met, and yet no word on whether any record got through.
+        // These are met, but do not imply that the plan expects no acknowledgements.
         ("records.failed", ">=", 0.0, Verdict::Hang),
         ("records.indeterminate", "==", 0.0, Verdict::Hang),
         ("records.sent", ">=", 1.0, Verdict::Hang),
@@ -252,7 +252,7 @@ fn the_order_of_facts_within_a_second_does_not_matter() {
     assert_eq!(findings(&Sample { facts }).groups, first.groups);
 }
 
-/// A group whose client counts its Metadata requests without reasons, and one whose client tells nothing of itself.
+/// One group whose client counts Metadata requests without reasons, and one whose client reports no internal metrics.
 fn foreign() -> Sample {
     let without_reasons = |second: &mut GroupSecond| {
         second.metadata_requests = Some(BTreeMap::from([(UNKNOWN_REASON.to_owned(), 1)]));

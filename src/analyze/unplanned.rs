@@ -1,7 +1,6 @@
-//! What became of nodes by nobody's plan: a container that somebody removed, a broker that ended by itself. Figures of such a run are not the
-//! plan's.
+//! Detects unplanned faults, such as a removed container or a broker that exited by itself. They invalidate the run's results.
 //!
-//! Set against each other: steps on nodes, and the container engine's word once a second. Called by the analysis; the verdict asks it.
+//! Compares the state that steps should leave each node in with the container state, which is polled once a second.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +11,7 @@ use crate::record::fact::{Fact, Stamped, StepOutcome};
 use crate::record::files::millis;
 use crate::record::step::StepLedger;
 
-/// What a step makes of a node.
+/// The state that a step puts a node in.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum State {
     Up,
@@ -22,14 +21,14 @@ enum State {
     Frozen,
 }
 
-/// What steps have made of a node.
+/// The expected state of a node.
 #[derive(Clone, Debug)]
 struct Planned {
-    /// What it may be seen as: what the last step makes of it, and what it was before as long as a look may show that.
+    /// Acceptable states: the target of the last step, plus earlier states as long as a poll can still show them.
     may_be: Vec<State>,
-    /// The last step; `None`: there was none.
+    /// The last step on this node, if any.
     step: Option<StepNumber>,
-    /// When that was done; `None`: it is not, or has failed.
+    /// When that step completed; `None` if it is in progress or failed.
     done_us: Option<i64>,
 }
 
@@ -39,16 +38,16 @@ impl Default for Planned {
     }
 }
 
-/// Nodes that were found otherwise than steps had left them.
+/// Nodes observed in a state that no step explains.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Unplanned {
     planned: BTreeMap<BrokerId, Planned>,
-    /// The first of each node; that its container is gone says more than that it had ended.
+    /// The first finding per node, except that a removal replaces an exit.
     found: BTreeMap<BrokerId, UnplannedFinding>,
 }
 
 impl Unplanned {
-    /// Takes in a fact. A step's request is told before its call, so what the call does is never seen first.
+    /// A step's request is recorded before it executes, so its effect is never observed first.
     pub(crate) fn fold(&mut self, stamped: &Stamped, steps: &StepLedger) {
         match &stamped.fact {
             Fact::StepRequested { step, nodes, .. } => {
@@ -78,8 +77,8 @@ impl Unplanned {
         }
     }
 
-    /// A look bears the time at which it began; it is told after all nodes have been looked at, so steps may be told before it that it does not
-    /// show. Only a look that began when the last step was done shows what that made of the node.
+    /// A poll carries its start time but is recorded after all nodes were polled, so it may follow steps that it does not reflect. Only a
+    /// poll that started after the last step completed must show that step's effect.
     fn saw(&mut self, node: BrokerId, state: &str, time_us: i64) {
         let planned = self.planned.entry(node).or_default();
         if planned.done_us.is_some_and(|done_us| time_us > done_us) {
@@ -105,14 +104,14 @@ impl Unplanned {
         }
     }
 
-    /// By node.
+    /// Sorted by node.
     pub(crate) fn findings(&self) -> Vec<UnplannedFinding> {
         self.found.values().cloned().collect()
     }
 }
 
 impl UnplannedFinding {
-    /// As a reason against trusting the run.
+    /// The reason shown in the verdict.
     pub(crate) fn words(&self) -> String {
         let what = match self.state.as_str() {
             "absent" => "was removed",
@@ -167,7 +166,7 @@ mod tests {
         assert_eq!(found(&stream), []);
     }
 
-    /// A look takes up to 0.7 s, and bears the time at which it began.
+    /// A poll takes up to 0.7 s and carries its start time.
     #[test]
     fn a_look_that_began_before_a_step_and_is_told_after_it_shows_what_was() {
         let stream = Sample::new(&[("steady", 1)])

@@ -18,21 +18,21 @@ use crate::record::fact::StepOutcome;
 use crate::record::files::millis;
 use crate::record::step::StepRecord;
 
-/// Lateness that voids a run: p99 in the baseline.
+/// A p99 send lateness in the baseline above this invalidates the run.
 pub(super) const LATENESS_P99_MAX_US: u64 = 20_000;
 
-/// Lateness that voids a run: of any record in the baseline or after it, or of the whole process. A longer stall looks like an outage.
+/// The lateness of a record after the warm-up, or a process stall, above which the run is invalid. It would look like an outage.
 const LATENESS_MAX_US: u64 = ABOVE_BASELINE_US.unsigned_abs();
 
 /// The precedence of reasons, highest first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Rank {
-    /// Whatever else is wrong with the run follows from its early end.
+    /// Any other problem is a consequence of the early end.
     Aborted,
     Interrupted,
-    /// It comes after `Void` in a run that has such a reason: a lost event or a broker that died by itself can look like a hang.
+    /// Ranks below `Void` if the run has such a reason, because a lost event or an unplanned broker exit can look like a hang.
     Hang,
-    /// A crash, or records that were lost, skipped or duplicated. No doubt about the measurements undoes that.
+    /// A crash, or lost, skipped or duplicated records. These hold even if the measurements are unreliable.
     Damage,
     /// The measurements are incomplete, or the experiment was not the planned one.
     Void,
@@ -54,8 +54,8 @@ impl Rank {
     }
 }
 
-/// Whether a reason with this code blames the clients or an expectation, and not the experiment. The checks of a strict run do not count:
-/// their findings are known in every run.
+/// Whether a reason with this code blames the clients or an expectation rather than the experiment. Strict checks are excluded, because
+/// their findings are available in every run.
 pub(crate) fn is_failure_of_client(code: &str) -> bool {
     let is_damage = |rank: Rank, rule| matches!(rank, Rank::Aborted | Rank::Hang | Rank::Damage) && !matches!(rule, Rule::Strict(_));
     ["expectation_not_met", "helper_failed"].contains(&code)
@@ -160,7 +160,7 @@ fn step_name(step: &StepRecord) -> String {
 }
 
 impl Subject<'_> {
-    /// The clients that it is about.
+    /// The clients that this subject concerns.
     fn clients(self, evidence: &Evidence<'_>) -> Vec<String> {
         let one = match self {
             Self::Producers(group) => Some(group.name.as_str()),
@@ -250,8 +250,8 @@ pub(super) fn decide(evidence: &Evidence<'_>) -> Decision {
     Decision { of_run: Judgement::of(all), of_apps, checks }
 }
 
-/// An application is measured on the wire, so a late generator does not concern it. One that passes a run whose steps failed or that was cut
-/// short has not been through the plan.
+/// An application is measured on the wire, so a late generator does not affect it. It cannot pass if a step failed or the run ended early,
+/// because it was not exposed to the whole plan.
 fn of_app(evidence: &Evidence<'_>, name: &str, all: &[Reason]) -> Judgement {
     let concerns = |reason: &&Reason| reason.rank == Rank::Void || reason.clients.iter().any(|client| client == name);
     let mut own = Judgement::of(all.iter().filter(concerns).cloned().collect());

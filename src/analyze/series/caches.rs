@@ -1,7 +1,7 @@
-//! What producers' caches showed over time: partition counts of topics, leaders of partitions.
+//! Producers' metadata caches over time: partition counts and partition leaders.
 //!
-//! A run may have a million producer-partition pairs. All of them tell their first leaders at the start; so room is kept for those that
-//! change later. A cache tells changes alone: what it showed last holds until its producer's end, and no further than its events were kept.
+//! A run can have a million producer-partition pairs, and all report an initial leader, so capacity is reserved for pairs whose leader
+//! changes later. Only changes are recorded: the last value is valid until the producer stops or the lane's event limit is reached.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,22 +12,22 @@ use crate::ids::{PartitionIndex, ProducerIndex, TopicName};
 use crate::record::fact::{Fact, Stamped};
 use crate::record::files::millis;
 
-/// Lanes that are kept of each kind.
+/// Maximum lanes stored per kind.
 const KEPT_MAX: usize = 20_000;
 
-/// Leaders' lanes that may begin with what a cache showed first; the others need a change.
+/// Maximum leader lanes opened by an initial value. The remaining lanes are reserved for leader changes.
 const KEPT_FROM_FIRST_MAX: usize = KEPT_MAX / 2;
 
-/// Events that are kept of each.
+/// Maximum events stored per lane.
 const EVENTS_MAX: usize = 500;
 
-/// Lanes that are shown of each kind.
+/// Maximum lanes shown per kind.
 const SHOWN_MAX: usize = 200;
 
-/// Events that are shown of all lanes of a kind.
+/// Maximum events shown across all lanes of a kind.
 const SHOWN_EVENTS_MAX: usize = 10_000;
 
-/// Group, producer, topic, partition; group and topic by number. A topic as a whole has partition -1.
+/// Group index, producer, topic index and partition. Partition -1 means the whole topic.
 type Key = (usize, u32, usize, i32);
 
 const WHOLE_TOPIC: i32 = -1;
@@ -36,7 +36,7 @@ const WHOLE_TOPIC: i32 = -1;
 struct LaneSeries<E> {
     events: Vec<E>,
     left_out: u64,
-    /// When the first of them came.
+    /// Time of the first dropped event.
     known_until_ms: Option<i64>,
 }
 
@@ -44,31 +44,29 @@ struct LaneSeries<E> {
 #[derive(Clone, Debug)]
 struct LaneSet<E> {
     lanes: BTreeMap<Key, LaneSeries<E>>,
-    /// Events of lanes that there was no room for.
+    /// Events dropped because of the lane limit.
     refused: u64,
-    /// Group and producer of every lane, refused ones too.
+    /// Group and producer of every lane, including dropped lanes.
     told: BTreeSet<(usize, u32)>,
 }
 
-/// All caches.
 #[derive(Clone, Debug, Default)]
 pub(super) struct CacheSeries {
     groups: Names,
     topics: Names,
     reasons: Names,
-    /// Clients of each group of the plan: one of several producers tells for all of them.
+    /// Number of clients per group. A shared client reports once for all its producers.
     clients: Vec<(usize, u32)>,
     counts: LaneSet<(i64, u32, Option<usize>)>,
     leaders: LaneSet<(i64, Option<i32>)>,
-    /// When each producer was at its end, by group and producer.
+    /// When each producer stopped, by group and producer.
     ended_ms: BTreeMap<(usize, u32), i64>,
 }
 
-/// How long a pair's longest outage was, in microseconds; 0: it had none.
+/// Returns a pair's longest outage in microseconds, or 0 if it had none.
 pub(super) type Outage<'a> = &'a dyn Fn(&str, u32, &str, i32) -> i64;
 
 impl CacheSeries {
-    /// Takes in a fact.
     pub(super) fn fold(&mut self, stamped: &Stamped) {
         let time_ms = millis(stamped.time_us);
         match &stamped.fact {
@@ -96,7 +94,7 @@ impl CacheSeries {
         (self.groups.number(group), producer.0, self.topics.number(topic.as_str()), partition.0)
     }
 
-    /// Partition counts that stayed behind and leaders of pairs with the longest outages before others, then those that changed most; then in order.
+    /// Selects the lanes to show: stale partition counts and pairs with the longest outages first, then lanes with the most changes.
     pub(super) fn finding(&self, outage: Outage<'_>) -> Caches {
         let of_pair =
             |(group, producer, topic, partition): &Key| outage(self.groups.name(*group), *producer, self.topics.name(*topic), *partition);
@@ -114,7 +112,7 @@ impl CacheSeries {
         }
     }
 
-    /// Of each topic, the most partitions that any cache showed, and since when one did.
+    /// For each topic, the highest partition count in any cache and when it first appeared.
     fn grown(&self) -> BTreeMap<usize, (u32, i64)> {
         let mut grown: BTreeMap<usize, (u32, i64)> = BTreeMap::new();
         for ((_, _, topic, _), lane) in &self.counts.lanes {
@@ -128,7 +126,7 @@ impl CacheSeries {
         grown
     }
 
-    /// Whether others showed more partitions while its producer went on.
+    /// Whether another cache had more partitions while this producer was still running.
     fn is_behind(&self, key: &Key, grown: &BTreeMap<usize, (u32, i64)>) -> bool {
         let last = self.counts.lanes.get(key).and_then(|lane| lane.events.last());
         let (Some((_, count, _)), Some((most, since_ms))) = (last, grown.get(&key.2)) else { return false };
@@ -149,7 +147,7 @@ impl CacheSeries {
         self.clients.iter().map(of_group).filter(|untold| untold.counts + untold.leaders > 0).collect()
     }
 
-    /// From when on a lane's last event says nothing any more.
+    /// The time after which a lane's last event is no longer known to be valid.
     fn known_until_ms<E>(&self, (group, producer, ..): Key, lane: &LaneSeries<E>) -> Option<i64> {
         let ended_ms = self.ended_ms.get(&(group, producer)).copied();
         lane.known_until_ms.into_iter().chain(ended_ms).min()
@@ -189,7 +187,7 @@ impl<E> Default for LaneSet<E> {
 }
 
 impl<E> LaneSet<E> {
-    /// Adds an event to its lane, or to a new one if there are fewer than `room`.
+    /// Adds an event to its lane. A new lane is created only if fewer than `capacity` exist.
     fn event(&mut self, key: Key, time_ms: i64, event: E, room: usize) {
         self.told.insert((key.0, key.1));
         if self.lanes.len() >= room && !self.lanes.contains_key(&key) {
@@ -205,13 +203,13 @@ impl<E> LaneSet<E> {
         }
     }
 
-    /// How many producers of a group told anything.
+    /// Number of producers in a group that reported any event.
     fn told_in(&self, group: usize) -> u64 {
         self.told.range((group, 0)..=(group, u32::MAX)).count() as u64
     }
 
-    /// The lanes to show, in order, and how many are kept but not shown. Half of the room is for those that changed, if there are as many, and
-    /// half for the others: without the ones, nothing shows what the others did not follow.
+    /// Returns the sorted lanes to show and the number of stored lanes omitted. Changed and unchanged lanes can each claim half of the
+    /// limit, because a stale cache is visible only next to one that was updated.
     fn shown(&self, weight: impl Fn(&Key) -> i64) -> (Vec<(&Key, &LaneSeries<E>)>, u64) {
         let mut order: Vec<_> = self.lanes.iter().map(|(key, lane)| (weight(key), key, lane)).collect();
         order.sort_by_key(|(weight, _, lane)| std::cmp::Reverse((*weight, lane.events.len())));

@@ -1,7 +1,7 @@
-//! What pictures of a run are drawn from, as plain values: lines over time, curves, lanes of states, a map of outages.
+//! Chart data for a run: time series, percentile curves, state lanes and an outage map.
 //!
-//! Times are in milliseconds since the start of `steady`. `None` is unknown: a gap, never 0. Field names are an interface: the page's script
-//! reads them.
+//! Times are in milliseconds since the start of `steady`. `None` means unknown and is drawn as a gap, never as 0. The report's script reads
+//! these field names, so they must stay stable.
 
 use std::collections::BTreeMap;
 
@@ -9,15 +9,15 @@ use serde::Serialize;
 
 use super::number::Number;
 
-/// A line: one figure per bucket.
+/// A time series with one value per bucket.
 pub type Figures<F> = Vec<Option<F>>;
 
-/// All of it.
+/// All chart data of a run.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 pub struct SeriesFinding {
-    /// Begin of what can be drawn.
+    /// Start of the time axis.
     pub from_ms: i64,
-    /// Its end.
+    /// End of the time axis.
     pub to_ms: i64,
     /// Phases in order.
     pub phases: Vec<PhaseSpan>,
@@ -27,48 +27,48 @@ pub struct SeriesFinding {
     pub brokers: NodeLines,
     /// Latency by percentile.
     pub percentiles: Vec<PercentileCurve>,
-    /// What the controller's log said of partitions, and how far they were readable.
+    /// Partition state from the metadata log, with high watermarks.
     pub partitions: Lanes,
-    /// What producers believed.
+    /// Producers' metadata caches.
     pub caches: Caches,
-    /// Which pair was out of service at which step.
+    /// Outages by step and producer-partition pair.
     pub outages: OutageMap,
 }
 
-/// A phase.
+/// The time range of a phase.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct PhaseSpan {
     /// Such as `warm-up`.
     pub name: &'static str,
-    /// Its begin.
+    /// Start time.
     pub from_ms: i64,
-    /// Its end; that of the facts, if the run was cut off.
+    /// End time, or the time of the last event if the run was interrupted.
     pub to_ms: i64,
 }
 
 /// Load over time.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 pub struct Timeline {
-    /// Begin of each bucket.
+    /// Start of each bucket.
     pub time_ms: Vec<i64>,
     /// Length of a bucket.
     pub bucket_ms: i64,
     /// Groups in plan order.
     pub groups: Vec<GroupLines>,
-    /// Groups beyond the bound.
+    /// Number of groups omitted because of the limit.
     pub groups_left_out: u64,
-    /// Groups of requesters in plan order.
+    /// Requester groups in plan order.
     pub requesters: Vec<RequesterLines>,
-    /// Groups of requesters beyond the bound.
+    /// Number of requester groups omitted because of the limit.
     pub requesters_left_out: u64,
     /// The load generator.
     pub generator: GeneratorLines,
 }
 
-/// A group over time. Counts are per second; of states, and of greatest values, the greatest in the bucket.
+/// A producer group over time. Counts are per second; gauges and maxima are the highest value in the bucket.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 pub struct GroupLines {
-    /// The group.
+    /// Group name.
     pub name: String,
     /// Records that became due.
     pub due: Figures<Number>,
@@ -76,64 +76,64 @@ pub struct GroupLines {
     pub ok: Figures<Number>,
     /// Records that failed.
     pub failed: Figures<Number>,
-    /// Records of which nobody knows.
+    /// Records with an unknown outcome.
     pub indeterminate: Figures<Number>,
-    /// Records handed over and not yet known.
+    /// Records sent but not yet completed.
     pub in_flight: Figures<u64>,
-    /// Pairs without service.
+    /// Producer-partition pairs in an outage.
     pub stalled_pairs: Figures<u64>,
     /// Metadata requests by reason; `None`: the client never counts them.
     pub requests: Option<BTreeMap<String, Figures<Number>>>,
-    /// Response time: median.
+    /// Median response time.
     pub response_p50_us: Figures<u64>,
-    /// 99 % were not above it.
+    /// p99 response time.
     pub response_p99_us: Figures<u64>,
-    /// The greatest.
+    /// Maximum response time.
     pub response_max_us: Figures<u64>,
-    /// Service time: median.
+    /// Median service time.
     pub service_p50_us: Figures<u64>,
-    /// 99 % were not above it.
+    /// p99 service time.
     pub service_p99_us: Figures<u64>,
-    /// The greatest.
+    /// Maximum service time.
     pub service_max_us: Figures<u64>,
 }
 
-/// A group of requesters over time, per second.
+/// A requester group over time, in requests per second.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 pub struct RequesterLines {
-    /// The group.
+    /// Group name.
     pub name: String,
     /// Requests sent.
     pub sent: Figures<Number>,
-    /// Requests that never will be.
+    /// Requests that failed.
     pub failed: Figures<Number>,
 }
 
 /// The load generator over time.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 pub struct GeneratorLines {
-    /// Lateness of sends: median.
+    /// Median send lateness.
     pub lateness_p50_us: Figures<u64>,
-    /// 99 % were not later.
+    /// p99 send lateness.
     pub lateness_p99_us: Figures<u64>,
-    /// The latest.
+    /// Maximum send lateness.
     pub lateness_max_us: Figures<u64>,
-    /// CPU, of one core.
+    /// CPU usage in percent of one core.
     pub cpu_percent: Figures<Number>,
-    /// Resident memory, the greatest in the bucket.
+    /// Peak resident memory in the bucket.
     pub rss_bytes: Figures<u64>,
 }
 
 /// Nodes over time.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 pub struct NodeLines {
-    /// Begin of each bucket.
+    /// Start of each bucket.
     pub time_ms: Vec<i64>,
     /// Length of a bucket.
     pub bucket_ms: i64,
-    /// By id.
+    /// Sorted by node ID.
     pub nodes: Vec<NodeLine>,
-    /// Nodes beyond the bound.
+    /// Number of nodes omitted because of the limit.
     pub left_out: u64,
 }
 
@@ -142,109 +142,109 @@ pub struct NodeLines {
 pub struct NodeLine {
     /// `node.id`.
     pub node: i32,
-    /// As the container engine says; of a wide bucket the last that is not `running`, if there was one.
+    /// Container state. A multi-second bucket has the last state other than `running`, if any.
     pub state: Figures<String>,
-    /// CPU, of one core.
+    /// CPU usage in percent of one core.
     pub cpu_percent: Figures<Number>,
-    /// Memory, the greatest in the bucket.
+    /// Peak memory in the bucket.
     pub memory_bytes: Figures<u64>,
-    /// Partitions led with too small an ISR, the most in the bucket.
+    /// Peak number of under-replicated partitions led by this node in the bucket.
     pub under_replicated: Figures<u64>,
-    /// Partitions led, at the end.
+    /// Number of partitions led at the end of the bucket.
     pub leaders: Figures<u64>,
 }
 
 /// Latencies of a group by percentile.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 pub struct PercentileCurve {
-    /// The group.
+    /// Group name.
     pub group: String,
     /// `baseline` or `after`.
     pub window: &'static str,
     /// `response` or `service`.
     pub kind: &'static str,
-    /// How many records.
+    /// Number of records.
     pub count: u64,
-    /// Percentile and value, in order; the last is 100 and the greatest, exact.
+    /// Percentile and value, ascending. The last point is 100 with the exact maximum.
     pub points: Vec<(f64, u64)>,
 }
 
 /// Partitions over time.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 pub struct Lanes {
-    /// By topic and index.
+    /// Sorted by topic and partition.
     pub topics: Vec<Lane>,
-    /// Partitions beyond the bound; those that changed least.
+    /// Number of partitions omitted because of the limit. Those with the fewest changes are omitted first.
     pub left_out: u64,
 }
 
-/// Time, leader, leader epoch, ISR, how many replicas it has. No leader and no epoch: the topic is gone.
+/// Time, leader, leader epoch, ISR and replica count. No leader and no epoch means that the topic was deleted.
 pub type PartitionEvent = (i64, Option<i32>, Option<i32>, Vec<i32>, usize);
 
 /// A partition over time.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 pub struct Lane {
-    /// The topic.
+    /// Topic name.
     pub topic: String,
-    /// The partition.
+    /// Partition index.
     pub partition: i32,
-    /// By the controller's log, committed or not.
+    /// Changes from the metadata log, including uncommitted ones.
     pub events: Vec<PartitionEvent>,
-    /// Events beyond the bound.
+    /// Number of events omitted because of the limit.
     pub events_left_out: u64,
-    /// From when on the last event says nothing any more: the next one found no room, or nobody told of the log from then on. `None`: it holds
-    /// to the end.
+    /// When the state becomes unknown, because an event was dropped or the metadata log was no longer followed. `None` if the last event is
+    /// valid until the end.
     pub known_until_ms: Option<i64>,
-    /// By its leader's word, at ends of seconds.
+    /// As reported by the leader at the end of a second.
     pub high_watermark: Vec<(i64, Option<i64>)>,
 }
 
-/// What producers' caches showed.
+/// Producers' metadata caches over time.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 pub struct Caches {
     /// Partition counts of topics.
     pub counts: Vec<CountLane>,
-    /// Of these, lanes beyond the bound.
+    /// Number of partition count lanes stored but not shown.
     pub counts_left_out: u64,
-    /// Events of lanes that were not even kept.
+    /// Number of partition count events dropped because their lane was not stored.
     pub counts_refused: u64,
     /// Leaders of partitions.
     pub leaders: Vec<LeaderLane>,
-    /// Of these, lanes beyond the bound.
+    /// Number of leader lanes stored but not shown.
     pub leaders_left_out: u64,
-    /// Events of lanes that were not even kept.
+    /// Number of leader events dropped because their lane was not stored.
     pub leaders_refused: u64,
-    /// Groups some of whose producers never told, in plan order.
+    /// Groups in which some producers never reported their cache, in plan order.
     pub untold: Vec<UntoldCaches>,
 }
 
-/// Clients of a group whose caches nobody knows.
+/// The clients of a group that never reported their cache.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct UntoldCaches {
-    /// The group.
+    /// Group name.
     pub group: String,
-    /// Its clients: its producers, but for those that share one.
+    /// Number of clients. Producers that share a client count once.
     pub clients: u64,
-    /// Those that never told of a partition count.
+    /// Clients that never reported a partition count.
     pub counts: u64,
-    /// Those that never told of a leader.
+    /// Clients that never reported a leader.
     pub leaders: u64,
 }
 
 /// A topic in a producer's cache.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 pub struct CountLane {
-    /// The group.
+    /// Group name.
     pub group: String,
-    /// The producer.
+    /// Producer index.
     pub producer: u32,
-    /// The topic.
+    /// Topic name.
     pub topic: String,
-    /// Time, partition count, and the reason of the request that brought it.
+    /// Time, partition count and the reason for the Metadata request that returned it.
     pub events: Vec<(i64, u32, Option<String>)>,
-    /// Events beyond the bound.
+    /// Number of events omitted because of the limit.
     pub events_left_out: u64,
-    /// From when on the last event says nothing any more: the next one found no room, or the producer was at its end. `None`: it holds to the
+    /// When the state becomes unknown, because an event was dropped or the producer stopped. `None` if the last event is valid until the
     /// end.
     pub known_until_ms: Option<i64>,
 }
@@ -252,19 +252,19 @@ pub struct CountLane {
 /// A partition in a producer's cache.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 pub struct LeaderLane {
-    /// The group.
+    /// Group name.
     pub group: String,
-    /// The producer.
+    /// Producer index.
     pub producer: u32,
-    /// The topic.
+    /// Topic name.
     pub topic: String,
-    /// The partition.
+    /// Partition index.
     pub partition: i32,
     /// Time and leader.
     pub events: Vec<(i64, Option<i32>)>,
-    /// Events beyond the bound.
+    /// Number of events omitted because of the limit.
     pub events_left_out: u64,
-    /// From when on the last event says nothing any more, as of [`CountLane`].
+    /// When the state becomes unknown, as in [`CountLane`].
     pub known_until_ms: Option<i64>,
 }
 
@@ -273,53 +273,53 @@ pub struct LeaderLane {
 pub struct OutageMap {
     /// Producers.
     pub rows: Vec<OutageRow>,
-    /// Producers beyond the bound; those whose longest outage was shortest.
+    /// Number of producers omitted because of the limit. Those with the shortest maximum outage are omitted first.
     pub rows_left_out: u64,
     /// Partitions.
     pub columns: Vec<OutageColumn>,
-    /// Partitions beyond the bound; those whose longest outage was shortest.
+    /// Number of partitions omitted, chosen in the same way.
     pub columns_left_out: u64,
-    /// By row and column: when the pair's first record was due; `None`: it never had one, so that it can have no outage.
+    /// When each pair's first record was due, by row and column. `None` if the pair had no records and so cannot have an outage.
     pub first_due_ms: Vec<Figures<i64>>,
-    /// Steps that had any, in the order of firing.
+    /// Steps with outages, in firing order.
     pub steps: Vec<OutageStep>,
-    /// Steps beyond the bound; those whose longest outage was shortest, or all of whose outages are of rows and columns beyond theirs.
+    /// Number of steps omitted: those with the shortest maximum outage, and those with outages only in omitted rows or columns.
     pub steps_left_out: u64,
-    /// Outages beyond all these bounds.
+    /// Number of outages omitted because of any of these limits.
     pub left_out: u64,
 }
 
-/// A producer.
+/// A producer in the outage map.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct OutageRow {
-    /// The group.
+    /// Group name.
     pub group: String,
-    /// The producer.
+    /// Producer index.
     pub producer: u32,
-    /// Up to when its group had records due; `None`: it told of none.
+    /// The last time at which the group had records due; `None` if it reported none.
     pub due_until_ms: Option<i64>,
 }
 
-/// A partition.
+/// A partition in the outage map.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct OutageColumn {
-    /// The topic.
+    /// Topic name.
     pub topic: String,
-    /// The partition.
+    /// Partition index.
     pub partition: i32,
 }
 
-/// Row, column, length of the longest outage, whether all ended.
+/// Row, column, duration of the longest outage, and whether all outages ended.
 pub type OutageCell = (usize, usize, i64, bool);
 
-/// What a step did to pairs; those without an outage are left out.
+/// The outages attributed to a step. Pairs without an outage are omitted.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct OutageStep {
-    /// The step.
+    /// Step number.
     pub step: u32,
     /// When it was requested.
     pub requested_ms: i64,
-    /// Up to when it answers for outages; `None`: to the end.
+    /// End of the interval in which outages are attributed to the step; `None` means the end of the run.
     pub until_ms: Option<i64>,
     /// By row and column.
     pub cells: Vec<OutageCell>,

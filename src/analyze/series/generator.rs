@@ -9,12 +9,11 @@ use super::sketch::Sketch;
 use crate::analyze::histograms::Histograms;
 use crate::record::fact::GeneratorSecond;
 
-/// CPU time over time that it was measured for.
+/// CPU time used during a measured interval.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Used {
-    /// CPU time.
     pub(super) cpu_us: u64,
-    /// In how much time; 0: not measured.
+    /// Length of the interval; 0 if not measured.
     pub(super) passed_us: u64,
 }
 
@@ -47,16 +46,15 @@ impl Merge for Health {
     }
 }
 
-/// All workers; CPU is the mean over them, memory the greatest.
+/// Combines all workers: mean CPU and maximum memory.
 #[derive(Clone, Debug, Default)]
 pub(super) struct GeneratorSeries {
     line: Line<Health>,
-    /// Second and CPU time so far of each worker.
+    /// Each worker's latest second and cumulative CPU time.
     last: BTreeMap<u32, (i64, u64)>,
 }
 
 impl GeneratorSeries {
-    /// Takes in a second with its histogram.
     pub(super) fn add(&mut self, bucket: i64, worker: u32, second: &GeneratorSecond, histograms: &Histograms) {
         let before = self.last.insert(worker, (second.second, second.cpu_us_total));
         let used = before.and_then(|(at, cpu_us)| {

@@ -1,4 +1,4 @@
-//! Partitions over time: leader and ISR by the controller's log, high watermark by the leader's own word.
+//! Partitions over time: leader and ISR from the metadata log, and the high watermark that the leader reports.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,35 +10,35 @@ use crate::record::fact::{Fact, Stamped};
 use crate::record::files::millis;
 use crate::record::layer::{ControllerChange, ControllerImage, PartitionState};
 
-/// Partitions that are kept: as many as the probes follow.
+/// Maximum partitions stored. Matches the number that the probes follow.
 const KEPT_MAX: usize = 2_000;
 
-/// Partitions beyond these that are counted one by one.
+/// Maximum dropped partitions that are counted.
 const REFUSED_MAX: usize = 100_000;
 
-/// Events that are kept of each.
+/// Maximum events stored per partition.
 const EVENTS_MAX: usize = 2_000;
 
-/// Partitions that are shown.
+/// Maximum partitions shown.
 const SHOWN_MAX: usize = 40;
 
-/// Events that are shown of all together.
+/// Maximum events shown across all partitions.
 const SHOWN_EVENTS_MAX: usize = 10_000;
 
 type Key = (TopicName, PartitionIndex);
 
-/// A high watermark as it stood at the end of a second.
+/// A high watermark at the end of a second.
 #[derive(Clone, Copy, Debug)]
 struct Mark {
     second: i64,
-    /// In which epoch who said so leads; `None`: before any.
+    /// Leader epoch of the reporting broker, if known.
     epoch: Option<i32>,
     offset: Option<i64>,
 }
 
 impl Merge for Mark {
     fn merge(&mut self, later: Self) {
-        // Two brokers may both believe that they lead: the later epoch is right.
+        // If two brokers both claim leadership, the higher epoch wins.
         if (later.second, later.epoch) >= (self.second, self.epoch) {
             *self = later;
         }
@@ -50,7 +50,7 @@ struct LaneSeries {
     events: Vec<PartitionEvent>,
     events_left_out: u64,
     known_until_ms: Option<i64>,
-    /// The last event, kept or not.
+    /// The last event, even if it was dropped.
     last: Option<PartitionEvent>,
     leaders_changed: u64,
     high_watermark: Line<Mark>,
@@ -61,12 +61,12 @@ struct LaneSeries {
 pub(super) struct LaneSet {
     lanes: BTreeMap<Key, LaneSeries>,
     refused: BTreeSet<Key>,
-    /// Since when nobody tells of the controller's log; `None`: somebody does.
+    /// Since when the metadata log has not been followed; `None` while it is.
     untold_since_ms: Option<i64>,
 }
 
 impl LaneSet {
-    /// Takes in a fact of the controller's log.
+    /// Applies a metadata log event.
     pub(super) fn fold(&mut self, stamped: &Stamped) {
         let time_ms = millis(stamped.time_us);
         match &stamped.fact {
@@ -86,7 +86,7 @@ impl LaneSet {
         }
     }
 
-    /// All partitions that there are: one that is missing was deleted unseen, or its making was taken back by a new controller.
+    /// Applies a full metadata image. A missing partition was deleted unobserved, or a new controller rolled back its creation.
     fn image(&mut self, time_ms: i64, image: &ControllerImage) {
         self.untold_since_ms = None;
         image.partitions.iter().for_each(|state| self.state(time_ms, state));
@@ -95,7 +95,7 @@ impl LaneSet {
         missing.for_each(|(_, lane)| lane.gone(time_ms));
     }
 
-    /// Takes in what a node said of the partitions that it leads.
+    /// Records the high watermarks of the partitions that a node leads.
     pub(super) fn led(&mut self, bucket: i64, seen: &BrokerSecond) {
         for end in seen.led.iter().flat_map(|led| &led.probed) {
             let LogEnd { topic, partition, leader_epoch, high_watermark, .. } = end;
@@ -134,7 +134,7 @@ impl LaneSet {
         Some(self.lanes.entry(key).or_default())
     }
 
-    /// Those whose leader changed most often first, then those with most events; then in order.
+    /// Selects the lanes to show: most leader changes first, then most events.
     pub(super) fn finding(&self, scale: Scale) -> Lanes {
         let mut order: Vec<(&Key, &LaneSeries)> = self.lanes.iter().collect();
         order.sort_by_key(|(_, lane)| std::cmp::Reverse((lane.leaders_changed, lane.events.len())));
@@ -156,7 +156,7 @@ impl LaneSet {
     }
 }
 
-/// The first lanes that fit into both bounds: so many of them, with so many events together.
+/// The longest prefix of `order` with at most `lanes_max` lanes and `events_max` events in total.
 pub(super) fn within_bounds<T>(order: Vec<T>, events_of: impl Fn(&T) -> usize, lanes_max: usize, events_max: usize) -> Vec<T> {
     let mut events = 0;
     let fits = |lane: &T| {
@@ -167,7 +167,7 @@ pub(super) fn within_bounds<T>(order: Vec<T>, events_of: impl Fn(&T) -> usize, l
 }
 
 impl LaneSeries {
-    /// An image that is read anew repeats what is known.
+    /// Ignores an event that repeats the current state, as happens when the image is reloaded.
     fn event(&mut self, event: PartitionEvent) {
         let last = self.last.replace(event.clone());
         let last = last.as_ref();
@@ -187,12 +187,12 @@ impl LaneSeries {
         self.event((time_ms, None, None, Vec::new(), 0));
     }
 
-    /// Whether the log had it when it last told of it.
+    /// Whether the partition exists according to the last event.
     fn exists(&self) -> bool {
         self.last.as_ref().is_some_and(|last| last.2.is_some())
     }
 
-    /// One point per bucket in which somebody led it, and a gap after the last one before nobody did.
+    /// One point per bucket that had a leader, and a gap marker where reports stop.
     fn high_watermarks(&self, scale: Scale) -> Vec<(i64, Option<i64>)> {
         let mut points: Vec<(i64, Option<i64>)> = Vec::new();
         for bucket in scale.buckets() {

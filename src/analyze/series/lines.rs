@@ -1,14 +1,13 @@
-//! Lines by name: the first so many, in the order in which their names came. The others are counted.
+//! A bounded set of named series in insertion order. Names beyond the limit are only counted.
 
 use std::collections::BTreeSet;
 
-/// Lines that are kept.
+/// Maximum series stored.
 const KEPT_MAX: usize = 12;
 
-/// Names beyond these that are counted one by one.
+/// Maximum dropped names that are counted.
 const REFUSED_MAX: usize = 10_000;
 
-/// Lines of one kind.
 #[derive(Clone, Debug)]
 pub(super) struct Lines<K, T> {
     lines: Vec<(K, T)>,
@@ -22,7 +21,7 @@ impl<K, T> Default for Lines<K, T> {
 }
 
 impl<K: Clone + Ord, T: Default> Lines<K, T> {
-    /// Gives a name its line; `None`: there is no room for it.
+    /// Returns or creates the series for `name`; `None` if the limit is reached.
     pub(super) fn line(&mut self, name: &K) -> Option<&mut T> {
         match self.lines.iter().position(|(known, _)| known == name) {
             Some(at) => Some(&mut self.lines[at].1),
@@ -39,24 +38,23 @@ impl<K: Clone + Ord, T: Default> Lines<K, T> {
         }
     }
 
-    /// All lines, in the order in which their names came.
+    /// Iterates in insertion order.
     pub(super) fn iter(&self) -> impl Iterator<Item = (&K, &T)> {
         self.lines.iter().map(|(name, line)| (name, line))
     }
 
-    /// All lines, in the order of names.
+    /// Sorted by name.
     pub(super) fn in_order(&self) -> Vec<(&K, &T)> {
         let mut lines: Vec<_> = self.iter().collect();
         lines.sort_by_key(|(name, _)| *name);
         lines
     }
 
-    /// The same, to change.
     pub(super) fn values_mut(&mut self) -> impl Iterator<Item = &mut T> {
         self.lines.iter_mut().map(|(_, line)| line)
     }
 
-    /// Names without a line.
+    /// Number of dropped names.
     pub(super) fn left_out(&self) -> u64 {
         self.refused.len() as u64
     }

@@ -41,14 +41,13 @@ impl Merge for Load {
     }
 }
 
-/// A group.
+/// Time series of a producer group.
 #[derive(Clone, Debug, Default)]
 pub(super) struct GroupSeries {
     line: Line<Load>,
 }
 
 impl GroupSeries {
-    /// Takes in a second with its histograms.
     pub(super) fn add(&mut self, bucket: i64, worker: u32, second: &GroupSecond, histograms: &Histograms) {
         let mut requests = Known::default();
         requests.add(second.metadata_requests.clone(), |sum, by_reason| *sum = by_reason);
@@ -92,7 +91,7 @@ impl GroupSeries {
         }
     }
 
-    /// By each reason that occurred; `None` if no bucket is counted.
+    /// Request rate per reason; `None` if no bucket has a count.
     fn requests(&self, scale: Scale) -> Option<BTreeMap<String, Figures<Number>>> {
         let counted = || scale.buckets().filter_map(|bucket| self.line.get(bucket)?.requests.get());
         counted().next()?;
@@ -107,7 +106,7 @@ impl GroupSeries {
     }
 }
 
-/// Requesters in one bucket.
+/// Request counts in one bucket.
 #[derive(Clone, Copy, Debug, Default)]
 struct Asked {
     sent: u64,
@@ -128,7 +127,7 @@ impl Merge for Asking {
     }
 }
 
-/// A group of requesters.
+/// Time series of a requester group.
 #[derive(Clone, Debug, Default)]
 pub(super) struct RequesterSeries {
     line: Line<Asking>,

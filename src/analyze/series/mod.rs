@@ -1,8 +1,7 @@
-//! Figures over time, as pictures of a run need them: the load, the nodes, partitions, caches; and outages as a map.
+//! Time series for a run's charts: load, nodes, partitions, metadata caches and the outage map. `report::html` renders them.
 //!
-//! An incremental fold like the others, with bounds on everything that it keeps: a run of hours has wider buckets (`scale`), and where
-//! lanes are too many, those are kept in which most happened. What a bound refused is counted as `left_out`. Not here: how a picture looks
-//! (`report::html`), and figures of a whole run (the other folds).
+//! Memory is bounded. Long runs get wider buckets (`scale`), and if there are too many lanes, the most active ones are kept. Dropped data
+//! is counted in `left_out`.
 
 mod caches;
 pub mod findings;
@@ -32,10 +31,10 @@ use findings::{NodeLines, PhaseSpan, SeriesFinding, Timeline};
 use lines::Lines;
 use scale::Scale;
 
-/// Phases begin once each; a damaged file may say otherwise.
+/// Each phase starts once, but a corrupt file may contain more.
 const PHASES_MAX: usize = 100;
 
-/// All that changes over time.
+/// All time series of a run.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Series {
     scale: Scale,
@@ -48,26 +47,25 @@ pub(crate) struct Series {
     caches: caches::CacheSeries,
 }
 
-/// What else the pictures are made of.
+/// Chart inputs that come from other parts of the analysis.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Scene<'a> {
     pub(crate) loads: &'a Loads,
     pub(crate) stretches: &'a Stretches,
     pub(crate) hits: &'a [Hit],
     pub(crate) windows: &'a [StepWindow],
-    /// By group number of the stretches.
+    /// Indexed by the group number used in the outages.
     pub(crate) basis: &'a [GroupBasis],
-    /// End of the run, or of its facts.
+    /// End of the run, or the time of its last event.
     pub(crate) end_us: i64,
 }
 
 impl Series {
-    /// Takes in a fact with its histograms.
     pub(crate) fn fold(&mut self, stamped: &Stamped, histograms: &Histograms) {
         let worker = stamped.worker;
         match &stamped.fact {
             Fact::RunStarted(run) => {
-                // In plan order, whoever tells first.
+                // Register the groups in plan order, regardless of which reports first.
                 for group in &run.groups {
                     self.groups.line(&group.name);
                 }
@@ -118,7 +116,6 @@ impl Series {
         self.scale.bucket(second)
     }
 
-    /// All of it so far.
     pub(crate) fn finding(&self, scene: Scene<'_>) -> SeriesFinding {
         let scale = self.scale;
         let time_ms: Vec<i64> = scale.buckets().map(|bucket| scale.begin_ms(bucket)).collect();
@@ -160,7 +157,7 @@ impl Series {
         }
     }
 
-    /// Each phase until the next one; the last until the end.
+    /// Each phase lasts until the next one starts, and the last until `end_ms`.
     fn spans(&self, end_ms: i64) -> Vec<PhaseSpan> {
         let ends = self.phases.iter().skip(1).map(|(_, begin_ms)| *begin_ms).chain([end_ms]);
         let named = self.phases.iter().zip(ends).filter_map(|((phase, from_ms), to_ms)| Some((phase_name(*phase)?, *from_ms, to_ms)));
@@ -168,7 +165,7 @@ impl Series {
     }
 }
 
-/// As the phase is called on the screen; `None`: it is none, but the end.
+/// The display name of a phase; `None` for the end marker.
 fn phase_name(phase: Phase) -> Option<&'static str> {
     match phase {
         Phase::Warmup => Some("warm-up"),

@@ -1,11 +1,11 @@
-//! Nodes over time: state, CPU, memory, what they lead.
+//! Nodes over time: state, CPU, memory and partition leadership.
 
 use super::findings::NodeLine;
 use super::generator::Used;
 use super::scale::{Line, Merge, Scale};
 use crate::record::broker::{BrokerSecond, Usage};
 
-/// The state that goes without saying.
+/// The normal container state.
 const RUNNING: &str = "running";
 
 #[derive(Clone, Debug, Default)]
@@ -19,7 +19,7 @@ struct Seen {
 
 impl Merge for Seen {
     fn merge(&mut self, later: Self) {
-        // A node that was down for two of sixteen seconds is worth showing.
+        // Keep an abnormal state even if it covers only part of the bucket.
         let is_usual = |state: &Option<String>| state.as_deref().is_none_or(|state| state == RUNNING);
         if later.state.is_some() && (is_usual(&self.state) || !is_usual(&later.state)) {
             self.state = later.state;
@@ -31,7 +31,7 @@ impl Merge for Seen {
     }
 }
 
-/// A node.
+/// Time series of a node.
 #[derive(Clone, Debug, Default)]
 pub(super) struct NodeSeries {
     line: Line<Seen>,

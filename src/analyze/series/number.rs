@@ -1,4 +1,4 @@
-//! A figure of a line: whole where it is whole, else with two decimals. Pages are made of tens of thousands of them.
+//! Compact serialization of chart values, of which a report has tens of thousands: integers without decimals, other values with two.
 
 use serde::{Serialize, Serializer};
 
@@ -6,11 +6,11 @@ use serde::{Serialize, Serializer};
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct Number(pub f64);
 
-/// Above this an f64 has no fractions worth a digit.
+/// Above this value, the fraction of an f64 is not significant.
 const WHOLE_FROM: f64 = 1e12;
 
 impl Number {
-    /// So many over so many seconds; `None` without any second.
+    /// `count` per second; `None` if `seconds` is 0.
     pub(super) fn rate(count: u64, seconds: u64) -> Option<Self> {
         (seconds > 0).then(|| Self(count as f64 / seconds as f64))
     }
@@ -20,7 +20,7 @@ impl Serialize for Number {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let hundredths = (self.0 * 100.0).round();
         if hundredths == 0.0 && self.0 != 0.0 {
-            // A single record of many minutes is not none.
+            // Do not round a tiny rate, such as one record in many minutes, to 0.
             serializer.serialize_f64(format!("{:.1e}", self.0).parse().unwrap_or(self.0))
         } else if self.0.abs() < WHOLE_FROM && hundredths % 100.0 == 0.0 {
             serializer.serialize_i64((hundredths / 100.0) as i64)

@@ -1,4 +1,4 @@
-//! Outages as a map: producers by partitions, for each step; and which pairs were in use at all, since only these can have one.
+//! The outage map: a producer-by-partition grid for each step. It also marks the pairs in use, since only those can have an outage.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -8,13 +8,13 @@ use super::findings::{Figures, OutageColumn, OutageMap, OutageRow, OutageStep};
 use crate::analyze::outage::{Hit, Pair, Stretches};
 use crate::record::files::millis;
 
-/// Producers and partitions that are shown.
+/// Maximum rows, and maximum columns.
 const SIDE_MAX: usize = 100;
 
-/// Outages that are shown of all steps together.
+/// Maximum outages shown across all steps.
 const CELLS_MAX: usize = 20_000;
 
-/// Steps that are shown: nobody chooses among more.
+/// Maximum steps shown. A longer list would be impractical to choose from.
 const STEPS_MAX: usize = 400;
 
 type Producer = (usize, u32);
@@ -23,7 +23,7 @@ type Partition = (usize, i32);
 /// A pair's longest outage at a step, and whether all of them ended.
 type Cells = BTreeMap<Pair, (i64, bool)>;
 
-/// What is shown of one side, with places; and how many are not.
+/// The keys shown on one axis with their positions, and the number omitted.
 struct Side<K> {
     places: BTreeMap<K, usize>,
     left_out: u64,
@@ -39,7 +39,7 @@ pub(super) fn longest(all: &Stretches, hits: &[Hit]) -> BTreeMap<Pair, i64> {
     longest
 }
 
-/// The map. Where it does not fit, steps, producers and partitions with the longest outages are shown.
+/// Builds the map. If it exceeds the limits, the steps, producers and partitions with the longest outages are kept.
 pub(super) fn map(scene: Scene<'_>) -> OutageMap {
     let all = scene.stretches;
     let by_step = by_step(all, scene.hits);
@@ -68,7 +68,7 @@ fn column_of(all: &Stretches, (topic, partition): Partition) -> OutageColumn {
     OutageColumn { topic: all.topics.name(topic).to_owned(), partition }
 }
 
-/// By index of the step's window.
+/// Groups outages by the index of the step's window.
 fn by_step(all: &Stretches, hits: &[Hit]) -> BTreeMap<usize, Cells> {
     let mut steps: BTreeMap<usize, Cells> = BTreeMap::new();
     for hit in hits {
@@ -80,7 +80,7 @@ fn by_step(all: &Stretches, hits: &[Hit]) -> BTreeMap<usize, Cells> {
     steps
 }
 
-/// Producers and partitions, weighed by their longest outage.
+/// Selects producers and partitions by their longest outage.
 fn sides(all: &Stretches, steps: &BTreeMap<usize, Cells>) -> (Side<Producer>, Side<Partition>) {
     let (mut rows, mut columns) = (BTreeMap::<Producer, i64>::new(), BTreeMap::<Partition, i64>::new());
     for pair in all.pairs.keys() {
@@ -94,7 +94,7 @@ fn sides(all: &Stretches, steps: &BTreeMap<usize, Cells>) -> (Side<Producer>, Si
     (heaviest(rows), heaviest(columns))
 }
 
-/// Of every pair that is shown, row by row.
+/// When the first record of each shown pair was due, row by row.
 fn first_due_ms(all: &Stretches, rows: &BTreeMap<Producer, usize>, columns: &BTreeMap<Partition, usize>) -> Vec<Figures<i64>> {
     let mut first_due_ms = vec![vec![None; columns.len()]; rows.len()];
     for (pair, usage) in &all.pairs {
@@ -105,7 +105,7 @@ fn first_due_ms(all: &Stretches, rows: &BTreeMap<Producer, usize>, columns: &BTr
     first_due_ms
 }
 
-/// The steps with the longest outages, as many as there is room for; in the order of firing.
+/// The steps with the longest outages that fit within the limits, in firing order.
 fn shown(
     scene: Scene<'_>,
     steps: &BTreeMap<usize, Cells>,
@@ -126,7 +126,7 @@ fn shown(
             continue;
         }
         if cells.len() > room || shown.len() == STEPS_MAX {
-            // A shorter one that fits is left out too: what is told is that the shortest are.
+            // Do not fill up with later steps that fit: the report says that the shortest outages are omitted.
             break;
         }
         room -= cells.len();
@@ -138,7 +138,7 @@ fn shown(
     shown
 }
 
-/// The heaviest keys in order, with their places.
+/// The `AXIS_MAX` keys with the highest weights, sorted by key.
 fn heaviest<K: Copy + Ord>(weights: BTreeMap<K, i64>) -> Side<K> {
     let mut order: Vec<(K, i64)> = weights.into_iter().collect();
     order.sort_by_key(|(_, weight)| Reverse(*weight));

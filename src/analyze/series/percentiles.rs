@@ -1,17 +1,17 @@
-//! Latencies by percentile, from the analysis' own histograms: the baseline against what came after it.
+//! Latency percentile curves for the baseline and the time after it.
 
 use super::findings::PercentileCurve;
 use crate::analyze::load::{GroupLoad, merged};
 use crate::analyze::parts::Part;
 use crate::record::histogram::LatencyHistogram;
 
-/// What is above a percentile, in percent; the same again for each further nine.
+/// Tail sizes, in percent, at which the curve has points. The pattern repeats for each further nine.
 const ABOVE: [f64; 9] = [100.0, 90.0, 75.0, 60.0, 50.0, 40.0, 30.0, 20.0, 15.0];
 
-/// So many nines at most: a run has fewer records than that.
+/// Maximum number of nines. A run has too few records to resolve more.
 const NINES_MAX: i32 = 7;
 
-/// A window's name, and which parts lie in it.
+/// A window's name and a predicate that selects its parts.
 type NamedWindow = (&'static str, fn(Part) -> bool);
 
 /// All curves of a group; none for a window without records.
@@ -29,7 +29,7 @@ pub(super) fn curves(group: &str, load: &GroupLoad) -> Vec<PercentileCurve> {
     windows.into_iter().flat_map(of_window).collect()
 }
 
-/// As many nines as there are records for.
+/// Extends the curve to as many nines as the record count can resolve.
 fn points(histogram: &LatencyHistogram) -> Vec<(f64, u64)> {
     let mut points = Vec::new();
     for nines in 0..NINES_MAX {

@@ -1,18 +1,18 @@
-//! The common time scale of all lines: buckets of whole seconds, never more than [`BUCKETS_MAX`]. A run that needs more of them gets wider
-//! ones, twice as wide each time, and every line merges its buckets in pairs.
+//! The time scale shared by all series: at most [`BUCKETS_MAX`] buckets of whole seconds. When a run outgrows it, the bucket width doubles
+//! and every series merges its buckets in pairs.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 
-/// A screen has no room for more, and a page not for their bytes.
+/// Limited by screen width and report size.
 pub(super) const BUCKETS_MAX: u64 = 600;
 
 const SECOND_MS: i64 = 1_000;
 
-/// Which seconds a bucket holds.
+/// Maps seconds to buckets.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Scale {
-    /// First and last second that was told of; `None`: none yet.
+    /// First and last second seen, if any.
     span: Option<(i64, i64)>,
     /// Seconds in a bucket.
     width: i64,
@@ -25,13 +25,13 @@ impl Default for Scale {
 }
 
 impl Scale {
-    /// Makes room for a second; tells how many times all lines have to be halved for it.
+    /// Extends the scale to include `second`. Returns how many times all series must be halved.
     pub(super) fn admit(&mut self, second: i64) -> u32 {
         let (first, last) = self.span.unwrap_or((second, second));
         let (first, last) = (first.min(second), last.max(second));
         self.span = Some((first, last));
         let mut halvings = 0;
-        // A damaged file may say anything, so the difference must not overflow.
+        // A corrupt file can contain any value, so the difference must not overflow.
         while self.bucket(last).abs_diff(self.bucket(first)) >= BUCKETS_MAX {
             self.width *= 2;
             halvings += 1;
@@ -44,7 +44,7 @@ impl Scale {
         second.div_euclid(self.width)
     }
 
-    /// All buckets in order, those that nobody told of included.
+    /// All buckets in order, including empty ones.
     pub(super) fn buckets(self) -> impl Iterator<Item = i64> + Clone {
         let (first, last) = self.span.map_or((0, -1), |(first, last)| (self.bucket(first), self.bucket(last)));
         first..=last
@@ -55,19 +55,17 @@ impl Scale {
         bucket.saturating_mul(self.width_ms())
     }
 
-    /// How long a bucket is.
     pub(super) fn width_ms(self) -> i64 {
         self.width.saturating_mul(SECOND_MS)
     }
 }
 
-/// What two neighbouring buckets are together.
+/// Combines two adjacent buckets.
 pub(super) trait Merge {
-    /// Takes in what came later.
     fn merge(&mut self, later: Self);
 }
 
-/// One value per bucket that somebody told of.
+/// One value per bucket that has data.
 #[derive(Clone, Debug)]
 pub(super) struct Line<T> {
     buckets: BTreeMap<i64, T>,
@@ -80,7 +78,7 @@ impl<T> Default for Line<T> {
 }
 
 impl<T: Merge> Line<T> {
-    /// Takes in a value of a bucket.
+    /// Merges `value` into `bucket`.
     pub(super) fn add(&mut self, bucket: i64, value: T) {
         match self.buckets.entry(bucket) {
             Entry::Vacant(free) => {
@@ -97,12 +95,11 @@ impl<T: Merge> Line<T> {
         }
     }
 
-    /// The value of a bucket; `None`: nobody told of it.
     pub(super) fn get(&self, bucket: i64) -> Option<&T> {
         self.buckets.get(&bucket)
     }
 
-    /// A figure of each bucket; `None` where nobody told of it.
+    /// Extracts a metric from each bucket; `None` for empty buckets.
     pub(super) fn figures<F>(&self, scale: Scale, figure: impl Fn(&T) -> Option<F>) -> Vec<Option<F>> {
         scale.buckets().map(|bucket| self.get(bucket).and_then(&figure)).collect()
     }

@@ -1,5 +1,5 @@
-//! Quantiles of a bucket. A whole histogram for each of hundreds of buckets would be too much to keep, so only the values that occurred are,
-//! to within 1 %; the greatest is exact, and so are all figures of a bucket that holds one second.
+//! Quantiles of a bucket. A full histogram for each of hundreds of buckets would use too much memory, so only the observed values are
+//! stored, to within 1%. The maximum is exact, as are all quantiles of a one-second bucket.
 
 use super::scale::Merge;
 use crate::record::histogram::LatencyHistogram;
@@ -7,13 +7,13 @@ use crate::record::histogram::LatencyHistogram;
 /// Bits of a value that are kept: 128 steps in each power of two.
 const KEPT_BITS: u32 = 8;
 
-/// Median, p99 and greatest value, in microseconds.
+/// Median, p99 and maximum, in microseconds.
 pub(super) type Quantiles = [u64; 3];
 
 /// The latencies of one bucket.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Sketch {
-    /// Rounded values in order, with how often each occurred.
+    /// Rounded values in ascending order, with their counts.
     values: Vec<(u64, u64)>,
     max_us: u64,
     /// Median and p99 of a single histogram.
@@ -21,7 +21,7 @@ pub(super) struct Sketch {
 }
 
 impl Sketch {
-    /// A histogram's; empty of `None`.
+    /// `None` gives an empty sketch.
     pub(super) fn of(histogram: Option<&LatencyHistogram>) -> Self {
         let Some(histogram) = histogram else { return Self::default() };
         let mut values: Vec<(u64, u64)> = Vec::new();
@@ -32,7 +32,7 @@ impl Sketch {
         Self { values, max_us: histogram.max_us(), exact }
     }
 
-    /// The figures; `None` without values.
+    /// `None` if the sketch is empty.
     pub(super) fn quantiles(&self) -> Option<Quantiles> {
         let [p50, p99] = match self.exact {
             Some(exact) => exact,
@@ -82,7 +82,7 @@ fn add(values: &mut Vec<(u64, u64)>, value_us: u64, count: u64) {
     }
 }
 
-/// The greatest value with the same leading bits.
+/// The largest value with the same leading bits.
 fn rounded(value_us: u64) -> u64 {
     let dropped = (u64::BITS - value_us.leading_zeros()).saturating_sub(KEPT_BITS);
     value_us | ((1 << dropped) - 1)

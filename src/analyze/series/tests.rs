@@ -1,4 +1,4 @@
-//! Streams in, figures over time out.
+//! Tests that turn event streams into time series.
 
 mod known;
 
@@ -44,7 +44,7 @@ fn metadata_requests_are_told_by_reason_and_a_second_without_a_count_is_a_gap() 
     assert_eq!(numbers(&requests["disconnect"]), [Some(3.0), None, Some(0.0)]);
 }
 
-/// 1500 s do not fit: four of them share a bucket.
+/// 1500 s exceed the bucket limit, so each bucket covers 4 s.
 #[test]
 fn wider_buckets_keep_counts_and_greatest_values() {
     let mut slow = LatencyHistogram::new();
@@ -52,7 +52,7 @@ fn wider_buckets_keep_counts_and_greatest_values() {
     let mut stream = Sample::new(&[("steady", 1)]);
     for second in 0..1_500 {
         stream = stream.second("steady", second, |figures| {
-            // One histogram is enough, and reading them is slow without optimization.
+            // One histogram is enough, and decoding is slow in debug builds.
             figures.histograms.clear();
             figures.in_flight = if second == 700 { 900 } else { 1 };
             if second == 701 {
@@ -103,7 +103,7 @@ fn an_outage_that_does_not_end_is_marked() {
     assert_eq!(map.steps[0].cells, [(0, 0, 20_000, false)]);
 }
 
-/// A pair without a record has no outage because it has no service: the map says since when each is in use, and up to when.
+/// A pair without records cannot have an outage, so the map shows when each pair was in use.
 #[test]
 fn pairs_that_were_never_used_are_told_from_those_that_did_not_stall() {
     let stream = Sample::new(&[("steady", 2)]).load("steady", -2, 30).first_used(Pair("steady", 0, 0), -1_000);
@@ -116,7 +116,7 @@ fn pairs_that_were_never_used_are_told_from_those_that_did_not_stall() {
 
 #[test]
 fn rows_columns_and_steps_without_room_are_counted() {
-    // Records are due to the end.
+    // Records are due until the end.
     let mut stream = Sample::new(&[("steady", 1)]).pairs("steady", 1, 130).load("steady", -2, 12).second("steady", 1_100, |_| {});
     for step in 1..=520 {
         let at_ms = 10_000 + 2_000 * i64::from(step);

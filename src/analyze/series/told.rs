@@ -1,11 +1,11 @@
-//! How many seconds of a bucket were told: what sums are divided by. A run that was cut off has a last bucket that is not full, and several
-//! workers tell of the same second.
+//! The number of seconds sampled in a bucket, used as the divisor for rates. The last bucket of a killed run is incomplete, and several
+//! workers report the same second.
 
 use std::collections::BTreeMap;
 
 use super::scale::Merge;
 
-/// Seconds by worker.
+/// Sampled seconds by worker.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Told(BTreeMap<u32, u64>);
 
@@ -15,7 +15,7 @@ impl Told {
         Self(BTreeMap::from([(worker, 1)]))
     }
 
-    /// Those of the worker that told most.
+    /// The highest count of any worker.
     pub(super) fn seconds(&self) -> u64 {
         self.0.values().copied().max().unwrap_or(0)
     }

@@ -18,7 +18,7 @@ use crate::record::histogram::{HistogramError, LatencyHistogram};
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Clients {
     pub(super) groups: Vec<Group>,
-    /// Seconds that any group told.
+    /// Seconds that at least one group reported.
     seconds: BTreeMap<Part, Seconds>,
 }
 
@@ -26,15 +26,15 @@ pub(crate) struct Clients {
 #[derive(Clone, Debug, Default)]
 struct Seconds {
     recent: BTreeMap<i64, Covered>,
-    /// The number and the sum of the earlier ones.
+    /// Count and total coverage of the seconds evicted from `recent`.
     closed: (u64, Covered),
 }
 
-/// How much of a second was told: of the last one, less than a second.
+/// How much of a second the reports cover. The last second of a run is partial.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Covered {
     pub(crate) told_us: i64,
-    /// Before the load ended: records of the drain became due before.
+    /// The share before the load ended. Records that complete in the drain phase were due earlier.
     pub(crate) of_load_us: i64,
 }
 
@@ -50,9 +50,9 @@ pub(super) struct Group {
     pub(super) is_requesters: bool,
     pub(super) clients: u32,
     pub(super) parts: BTreeMap<Part, Sums>,
-    /// The last second that it told: which part the seconds until then belong to is known.
+    /// The last second that the group reported. The part of every second up to it is known.
     told_until: Option<i64>,
-    /// Requests of later seconds: a step may still begin in them.
+    /// Requests in later seconds, in which a step may still start.
     waiting: BTreeMap<i64, BTreeMap<ProducerIndex, Sent>>,
 }
 
@@ -64,11 +64,11 @@ pub(super) struct Sums {
     pub(super) request_bytes: Known<u64>,
     pub(super) response_bytes: Known<(u64, PeakSecond)>,
     pub(super) round_trips: Option<LatencyHistogram>,
-    /// Of producers that sent any and tell each.
+    /// Only producers that sent requests and report each one.
     pub(super) by_client: BTreeMap<ProducerIndex, Sent>,
 }
 
-/// What one producer sent.
+/// Request counts of one producer.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Sent {
     pub(super) requests: u64,
@@ -77,14 +77,14 @@ pub(super) struct Sent {
 }
 
 impl Sent {
-    /// One more.
+    /// Counts one request.
     fn request(&mut self, reason: &str, second: i64) {
         self.requests += 1;
         self.by_age += u64::from(reason == "age");
         self.peak.add(second, 1);
     }
 
-    /// Adds what the same producer sent in another part.
+    /// Adds the same producer's counts from another part.
     pub(super) fn add(&mut self, other: Self) {
         self.requests += other.requests;
         self.by_age += other.by_age;
@@ -92,7 +92,7 @@ impl Sent {
     }
 }
 
-/// What a second adds.
+/// One second's contribution to `Sums`.
 #[derive(Clone, Copy, Debug)]
 struct More<'a> {
     second: i64,
@@ -103,14 +103,14 @@ struct More<'a> {
 }
 
 impl Clients {
-    /// Learns the plan's groups.
+    /// Registers the plan's groups.
     pub(super) fn begin(&mut self, run: &RunStarted) {
         let group = |name: &str, is_requesters, clients| Group { name: name.to_owned(), is_requesters, clients, ..Group::default() };
         self.groups.extend(run.groups.iter().map(|info| group(&info.name, false, info.clients())));
         self.groups.extend(run.requesters.iter().map(|info| group(&info.name, true, info.requesters)));
     }
 
-    /// Takes a second of producers in.
+    /// Adds one second of a producer group.
     pub(super) fn producers(&mut self, parts: &Parts, second: &GroupSecond) -> Result<(), HistogramError> {
         let more = More {
             second: second.second,
@@ -127,7 +127,7 @@ impl Clients {
         Ok(())
     }
 
-    /// Takes a second of requesters in.
+    /// Adds one second of a requester group.
     pub(super) fn requesters(&mut self, part: Part, second: &RequesterSecond) -> Result<(), HistogramError> {
         let more = More {
             second: second.second,
@@ -160,7 +160,7 @@ impl Clients {
         merge(&mut sums.round_trips, round_trips)
     }
 
-    /// A second that some group told.
+    /// Records that a group reported this second.
     pub(super) fn covered(&mut self, part: Part, second: i64, covered: Covered) {
         let Seconds { recent, closed } = self.seconds.entry(part).or_default();
         let most = recent.entry(second).or_default();
@@ -173,7 +173,7 @@ impl Clients {
         }
     }
 
-    /// A producer's request, by the second in which it was sent.
+    /// Counts a producer's request in the second in which it was sent.
     pub(super) fn request(&mut self, parts: &Parts, (group, producer): (&str, ProducerIndex), reason: &str, second: i64) {
         let Some(group) = self.group(group, false) else { return };
         let by_client = if group.told_until.is_some_and(|told| second <= told) {
@@ -184,7 +184,7 @@ impl Clients {
         by_client.entry(producer).or_default().request(reason, second);
     }
 
-    /// A group of producers, or of requesters: both may have one of the same name.
+    /// A producer group and a requester group may have the same name.
     fn group(&mut self, name: &str, is_requesters: bool) -> Option<&mut Group> {
         self.groups.iter_mut().find(|known| known.name == name && known.is_requesters == is_requesters)
     }
@@ -193,25 +193,25 @@ impl Clients {
         self.seconds.keys().copied()
     }
 
-    /// How many seconds of a part were told.
+    /// Number of reported seconds in a part.
     pub(crate) fn seconds(&self, part: Part) -> u64 {
         self.seconds.get(&part).map_or(0, |seconds| seconds.closed.0 + seconds.recent.len() as u64)
     }
 
-    /// How much of these parts was told.
+    /// Total coverage of the selected parts.
     pub(crate) fn covered_in(&self, is_in: impl Fn(Part) -> bool) -> Covered {
         let of_parts = self.seconds.iter().filter(|(part, _)| is_in(**part));
         of_parts.flat_map(|(_, seconds)| seconds.recent.values().chain([&seconds.closed.1])).fold(Covered::default(), Covered::plus)
     }
 
-    /// The groups that told of this part.
+    /// Findings for the groups that reported in this part.
     pub(crate) fn findings(&self, part: Part) -> Vec<ClientFinding> {
         self.groups.iter().filter_map(|group| Some(group.finding(group.parts.get(&part)?))).collect()
     }
 }
 
 impl Group {
-    /// Once a second is told, all steps that began in it are known.
+    /// Assigns pending requests to parts. Once a second is reported, all steps that started in it are known.
     fn told(&mut self, second: i64, parts: &Parts) {
         self.told_until = self.told_until.max(Some(second));
         let later = self.waiting.split_off(&(second + 1));
@@ -221,7 +221,7 @@ impl Group {
         }
     }
 
-    /// Bytes are known only of clients that tell each of their requests.
+    /// Bytes are known only for clients that report every request.
     pub(super) fn tells_each(&self, sums: &Sums) -> bool {
         !self.is_requesters && sums.requests.get().is_some() && sums.request_bytes.get().is_some()
     }

@@ -7,7 +7,7 @@ use crate::analyze::parts::Part;
 use crate::ids::BrokerId;
 use crate::record::broker::{BrokerSecond, Usage};
 
-/// All nodes.
+/// CPU usage of all nodes.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Cpus {
     /// Each node's last usage, with its second.
@@ -33,7 +33,7 @@ impl Sum {
 }
 
 impl Cpus {
-    /// Takes a node's second in. What it used is the difference to the second before; after a start, or a gap, there is none.
+    /// Adds a node's sample. Usage is the difference from the previous second, so there is none after a restart or a gap.
     pub(super) fn fold(&mut self, part: Part, seen: &BrokerSecond) {
         let Some(usage) = seen.usage else { return };
         let before = self.last.insert(seen.node, (seen.second, usage)).filter(|(second, _)| second + 1 == seen.second);
@@ -49,7 +49,7 @@ impl Cpus {
         self.sums.keys().map(|(part, _)| *part)
     }
 
-    /// Over the parts that `is_in` takes: per cent on average, the mean over nodes; and in the worst second of any node.
+    /// CPU percent over the selected parts: the mean across nodes, and the busiest second of any node.
     pub(crate) fn over(&self, is_in: impl Fn(Part) -> bool) -> Option<(f64, f64)> {
         let mut nodes: BTreeMap<BrokerId, Sum> = BTreeMap::new();
         for ((_, node), sum) in self.sums.iter().filter(|((part, _), _)| is_in(*part)) {
@@ -61,7 +61,6 @@ impl Cpus {
         Some((percents.iter().sum::<f64>() / f64::from(count), percent(worst)))
     }
 
-    /// The nodes of one part.
     pub(super) fn findings(&self, part: Part) -> Vec<BrokerFinding> {
         let of_part = self.sums.iter().filter(|((of, _), _)| *of == part);
         let finding = |((_, node), sum): (&(Part, BrokerId), &Sum)| BrokerFinding {
@@ -74,7 +73,7 @@ impl Cpus {
     }
 }
 
-/// Rounded; `passed_us` is not 0.
+/// Rounds to the nearest tenth. `elapsed_us` must not be 0.
 fn tenths_of_percent(used_us: u64, passed_us: u64) -> u64 {
     (used_us.saturating_mul(1_000) + passed_us / 2) / passed_us
 }
@@ -102,7 +101,7 @@ mod tests {
             .broker(1, 1, at(1, 5_200))
             .broker(1, 2, at(2, 5_600))
             .broker(1, 3, |_| {})
-            // Started anew, its total with it.
+            // Restarted, which resets its total.
             .broker(1, 4, at(4, 100))
             .broker(1, 5, at(5, 1_333))
             .broker(2, 5, at(5, 7_000));

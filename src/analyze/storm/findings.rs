@@ -1,6 +1,6 @@
-//! What was asked and answered in each part of a run, as plain values: the summary shows them, `run.json` holds them.
+//! Metadata traffic in each part of a run, as shown in the summary and stored in `run.json`.
 //!
-//! Field names are an interface: `docs/reference/output.md` lists them.
+//! Field names are a stable interface, listed in `docs/reference/output.md`.
 
 use serde::{Deserialize, Serialize};
 
@@ -10,42 +10,42 @@ use crate::analyze::spread::Spread;
 /// One part of the run.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct StormFinding {
-    /// `warm-up`, `baseline`, `after` (of it, without a step yet), `step`, or `more steps` (those that are too many).
+    /// `warm-up`, `baseline`, `after` (between the baseline and the first step), `step`, or `more steps` (all steps beyond the limit).
     pub part: String,
-    /// The step, if it is one's.
+    /// The step number, for a `step` part.
     pub step: Option<u32>,
-    /// Seconds that clients told of it.
+    /// Number of seconds that clients reported.
     pub seconds: u64,
-    /// Groups of producers, then of requesters, in plan order.
+    /// Producer groups, then requester groups, in plan order.
     pub clients: Vec<ClientFinding>,
     /// Nodes whose CPU time is known.
     pub brokers: Vec<BrokerFinding>,
 }
 
-/// Metadata requests of one group. `None`: its client cannot tell.
+/// Metadata requests of one group. `None` means that its client does not report the value.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClientFinding {
-    /// The group.
+    /// Group name.
     pub group: String,
-    /// Whether it does nothing else.
+    /// Whether the group sends only Metadata requests.
     pub is_requesters: bool,
-    /// How many clients.
+    /// Number of clients.
     pub clients: u32,
-    /// Requests that were sent.
+    /// Requests sent.
     pub requests: Option<u64>,
-    /// Most that were sent in one second.
+    /// Peak requests in one second.
     pub requests_per_second_max: Option<u64>,
-    /// Requests of each client; `None` also of requesters, who are counted by group.
+    /// Requests per client. `None` for requesters, which are counted per group.
     pub per_client: Option<Spread>,
-    /// Most that any one client sent in one second.
+    /// Peak requests of a single client in one second.
     pub per_client_second_max: Option<u64>,
     /// Bytes sent.
     pub request_bytes: Option<u64>,
     /// Bytes received.
     pub response_bytes: Option<u64>,
-    /// Most bytes received in one second.
+    /// Peak bytes received in one second.
     pub response_bytes_per_second_max: Option<u64>,
-    /// From send to answer, by when the answer came; `None` also without answers.
+    /// Round-trip time, attributed to the second of the response. `None` if there were no responses.
     pub round_trip: Option<Quantiles>,
 }
 
@@ -54,10 +54,10 @@ pub struct ClientFinding {
 pub struct BrokerFinding {
     /// `node.id`.
     pub node: i32,
-    /// Seconds over which it is known.
+    /// Number of seconds measured.
     pub seconds: u64,
-    /// On average.
+    /// Mean usage.
     pub cpu_percent: f64,
-    /// In the worst second.
+    /// Usage in the busiest second.
     pub cpu_percent_max: f64,
 }

@@ -1,8 +1,7 @@
-//! Metadata requests by time of the run: how many, how large and how slow they were in the baseline and after each step, whoever sent
-//! them; and what the nodes' CPU had to do meanwhile.
+//! Count, size and latency of all clients' Metadata requests in the baseline and after each step, with the nodes' CPU usage.
 //!
-//! Figures are told by the second, so a step's time here is one in whole seconds (`parts::Parts`). The count over a producer's whole life is
-//! `requests`'s. Called by [`Analysis`](super::Analysis).
+//! Metrics are reported per second, so step intervals are whole seconds (`parts::Parts`). `requests` has the counts over a producer's
+//! lifetime. Called by [`Analysis`](super::Analysis).
 
 pub(crate) mod clients;
 mod cpu;
@@ -21,19 +20,19 @@ use super::parts::{Part, Parts};
 use super::window::SECOND_US;
 use crate::record::fact::{Fact, Phase, Stamped};
 
-/// All of it, as facts come.
+/// Incremental state of the Metadata storm analysis.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Storm {
     pub(crate) clients: clients::Clients,
     pub(crate) cpu: cpu::Cpus,
     load_began_us: Option<i64>,
     load_ended_us: Option<i64>,
-    /// Histograms that could not be read: a damaged or foreign file.
+    /// Number of histograms that could not be decoded, as in a corrupt or foreign file.
     pub(crate) unreadable: u64,
 }
 
 impl Storm {
-    /// Takes in a fact; `parts` have taken it in before.
+    /// `parts` must already have processed the event.
     pub(crate) fn fold(&mut self, stamped: &Stamped, parts: &Parts) {
         match &stamped.fact {
             Fact::RunStarted(run) => {
@@ -59,7 +58,7 @@ impl Storm {
         }
     }
 
-    /// A second that was told at this moment: as much of it as had passed then, since the load began.
+    /// Records how much of `second` lies between the start of the load and the time of its report.
     fn covered(&mut self, second: i64, told_us: i64, parts: &Parts) {
         let began_us = self.load_began_us.map_or(second * SECOND_US, |began_us| began_us.max(second * SECOND_US));
         let passed_us = |until_us: i64| (until_us.min((second + 1) * SECOND_US) - began_us).max(0);
@@ -68,7 +67,7 @@ impl Storm {
         self.clients.covered(parts.of(second), second, Covered { told_us, of_load_us });
     }
 
-    /// The figures of each part of the run in which there was a second, in their order.
+    /// Metrics of each part that has data, in order.
     pub(crate) fn findings(&self) -> Vec<StormFinding> {
         let parts: BTreeSet<Part> = self.clients.parts().chain(self.cpu.parts()).collect();
         let finding = |part: Part| StormFinding {

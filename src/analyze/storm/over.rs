@@ -1,4 +1,4 @@
-//! One group's Metadata requests over several parts of the run together: what figures by window are taken from.
+//! Aggregates one group's Metadata requests over several parts of the run, for per-window metrics.
 
 use std::collections::BTreeMap;
 
@@ -8,7 +8,7 @@ use crate::analyze::parts::Part;
 use crate::analyze::spread::Spread;
 use crate::record::histogram::LatencyHistogram;
 
-/// What a group asked, and was answered. `None`: its client cannot tell.
+/// A group's Metadata traffic. `None` means that its client does not report the value.
 #[derive(Clone, Debug)]
 pub(crate) struct Over {
     pub(crate) clients: u32,
@@ -17,24 +17,24 @@ pub(crate) struct Over {
     pub(crate) by_reason: Option<BTreeMap<String, u64>>,
     pub(crate) request_bytes: Option<u64>,
     pub(crate) response_bytes: Option<u64>,
-    /// `None` also without answers.
+    /// Also `None` if there were no responses.
     pub(crate) round_trips: Option<LatencyHistogram>,
-    /// Requests of each client; `None` also of requesters.
+    /// Requests of each client; `None` for requesters.
     pub(crate) per_client: Option<Vec<u64>>,
     pub(crate) per_client_second_max: Option<u64>,
-    /// Most that any client sent for age alone.
+    /// The highest number of refreshes by metadata age in any client.
     pub(crate) by_age_per_client_max: Option<u64>,
 }
 
 impl Clients {
-    /// A group over the parts that `is_in` takes; `None`: it told nothing of them.
+    /// Aggregates a group over the selected parts; `None` if it reported nothing in them.
     pub(crate) fn over(&self, name: &str, is_requesters: bool, is_in: impl Fn(Part) -> bool) -> Option<Over> {
         let group = self.groups.iter().find(|group| group.name == name && group.is_requesters == is_requesters)?;
         let sums: Vec<&Sums> = group.parts.iter().filter(|(part, _)| is_in(**part)).map(|(_, sums)| sums).collect();
         (!sums.is_empty()).then(|| group.over(&sums))
     }
 
-    /// Names of the groups of a kind, in plan order.
+    /// Names of the requester groups or the producer groups, in plan order.
     pub(crate) fn names(&self, are_requesters: bool) -> impl Iterator<Item = &str> {
         self.groups.iter().filter(move |group| group.is_requesters == are_requesters).map(|group| group.name.as_str())
     }
@@ -62,7 +62,7 @@ impl Group {
         }
     }
 
-    /// What each of its clients sent, those that sent nothing too.
+    /// Counts for every client, including those that sent nothing.
     fn by_client(&self, parts: &[&Sums]) -> Vec<Sent> {
         let mut clients: BTreeMap<_, Sent> = BTreeMap::new();
         for (client, sent) in parts.iter().flat_map(|sums| &sums.by_client) {
@@ -83,7 +83,7 @@ fn by_reason(parts: &[&Sums]) -> Option<BTreeMap<String, u64>> {
     Some(all)
 }
 
-/// The spread of counts; `None` without any.
+/// Summary statistics of `counts`; `None` if there are none.
 pub(crate) fn spread(counts: impl IntoIterator<Item = u64>) -> Option<Spread> {
     Spread::of(counts.into_iter().map(|count| i64::try_from(count).unwrap_or(i64::MAX)))
 }

@@ -1,6 +1,6 @@
-//! Sums over seconds, and the greatest of these seconds.
+//! Tracks the peak of a per-second count.
 
-/// The greatest sum of any one second; parts of a second may come in several calls, but before the next second's.
+/// The highest total of any second. A second may be added in several calls, but they must be consecutive.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Peak {
     second: i64,
@@ -9,7 +9,6 @@ pub(super) struct Peak {
 }
 
 impl Peak {
-    /// More of this second.
     pub(super) fn add(&mut self, second: i64, more: u64) {
         if second != self.second {
             (self.second, self.in_second) = (second, 0);
@@ -18,12 +17,11 @@ impl Peak {
         self.max = self.max.max(self.in_second);
     }
 
-    /// The one of two, of different seconds, that is greater.
+    /// The higher of two peaks, which must cover different seconds.
     pub(super) fn greater(self, other: Self) -> Self {
         if other.max > self.max { other } else { self }
     }
 
-    /// The greatest.
     pub(super) fn max(self) -> u64 {
         self.max
     }

@@ -1,4 +1,4 @@
-//! A run with a kill, and what its producers and requesters asked meanwhile.
+//! Tests of the Metadata traffic of producers and requesters around a broker kill.
 
 use super::findings::{ClientFinding, StormFinding};
 use super::*;
@@ -15,7 +15,7 @@ fn findings(stream: &Sample) -> Vec<StormFinding> {
     storm.findings()
 }
 
-/// Three producers: one asks once in the baseline; two of them ask thrice after the kill, all within two seconds.
+/// Three producers. One sends a request in the baseline; two send three each within two seconds of the kill.
 fn killed() -> Sample {
     let mut stream = Sample::new(&[("steady", 3)]);
     for second in -2..10 {
@@ -25,7 +25,7 @@ fn killed() -> Sample {
     for (producer, at_ms) in [(0, 10_010), (1, 10_011), (0, 10_100), (0, 11_000), (1, 11_300), (1, 11_900)] {
         stream = stream.request("steady", producer, "disconnect", at_ms);
     }
-    // What was answered at 11.000 s had been sent in the second before.
+    // The response at 11.000 s belongs to a request sent in the previous second.
     [(10, 4), (11, 2), (12, 0)].into_iter().fold(stream, |stream, (second, count)| stream.asking("steady", second, count))
 }
 
@@ -59,7 +59,7 @@ fn a_kill_is_told_apart_from_the_baseline() {
 fn a_request_belongs_to_the_step_to_which_its_second_belongs() {
     let quiet = (-2..10).fold(Sample::new(&[("steady", 2)]), |stream, second| stream.asking("steady", second, 0));
     let stream = quiet.step(1, "kill", "2", 10_000).request("steady", 1, "disconnect", 10_202).step(2, "start", "2", 10_400);
-    // The answer to another one takes until the next second.
+    // The response to another request arrives in the next second.
     let stream = stream.asking("steady", 10, 2).request("steady", 1, "disconnect", 11_000);
     let findings = findings(&stream.end(12_000));
     let parts: Vec<_> = findings.iter().map(|finding| (finding.part.as_str(), finding.step)).collect();

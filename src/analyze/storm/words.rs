@@ -1,21 +1,21 @@
-//! Storms in sentences; figures are those of the findings, nothing is concluded anew.
+//! Formats the Metadata storm findings as sentences, without further analysis.
 
 use super::findings::{ClientFinding, StormFinding};
 use crate::analyze::findings::{Findings, RequesterFinding, StepFinding};
 use crate::digits::{self, grouped};
 
-/// A second with fewer requests than this, or less than twice the baseline's worst, is no storm.
+/// A peak below this many requests per second, or below twice the baseline peak, is not a storm.
 const STORM_MIN: u64 = 10;
 
-/// Requester groups that a sentence names.
+/// Maximum requester groups named in a sentence.
 const NAMED_MAX: usize = 4;
 
-/// What producers asked, what answers weighed, and what it did to others.
+/// Describes the producers' request peak, response sizes and the effect on requesters.
 pub(crate) fn sentences(findings: &Findings) -> Vec<String> {
     [producers(findings), sizes(&findings.requesters), round_trips(findings)].into_iter().flatten().collect()
 }
 
-/// The group and step with most requests in one second.
+/// The group and step with the highest request rate.
 fn producers(findings: &Findings) -> Option<String> {
     let steps = findings.storm.iter().filter(|part| part.step.is_some());
     let of_groups = steps.flat_map(|part| part.clients.iter().filter(|client| !client.is_requesters).map(move |client| (part, client)));
@@ -47,7 +47,7 @@ fn producers(findings: &Findings) -> Option<String> {
     ))
 }
 
-/// How large answers were, against what they were about.
+/// Response sizes by number of topics and partitions.
 fn sizes(requesters: &[RequesterFinding]) -> Option<String> {
     let mut told: Vec<_> =
         requesters.iter().filter_map(|group| Some((group.topics_max?, group.partitions_max?, group.response_bytes_per_answer?))).collect();
@@ -64,7 +64,7 @@ fn sizes(requesters: &[RequesterFinding]) -> Option<String> {
     (told.len() > 1).then(|| format!("A Metadata response had {}.", told.iter().take(NAMED_MAX).map(about).collect::<Vec<_>>().join(", ")))
 }
 
-/// What others' requests took, in the step in which it was worst for any of them.
+/// Requesters' round-trip times during the step with the worst p99.
 fn round_trips(findings: &Findings) -> Option<String> {
     let p99 = |client: &ClientFinding| client.round_trip.filter(|_| client.is_requesters).map(|times| times.p99_us);
     let steps = findings.storm.iter().filter(|part| part.step.is_some());
@@ -83,7 +83,7 @@ fn baseline<'a>(findings: &'a Findings, of: &ClientFinding) -> Option<&'a Client
     part.clients.iter().find(|client| (&client.group, client.is_requesters) == (&of.group, of.is_requesters))
 }
 
-/// `the kill of node 2`.
+/// For example, `the kill of node 2`.
 fn step_of(findings: &Findings, part: &StormFinding) -> Option<String> {
     let StepFinding { action, target, nodes, .. } = findings.steps.iter().find(|step| Some(step.step) == part.step)?;
     Some(match nodes.as_slice() {

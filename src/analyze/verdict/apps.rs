@@ -1,4 +1,4 @@
-//! The rules of the checks that only applications have.
+//! Verdict checks that apply only to applications.
 
 use super::Evidence;
 use super::checks::reason_if;
@@ -22,7 +22,7 @@ pub(super) fn unknown_topic(app @ App { name, .. }: &App) -> Vec<String> {
     reason_if(app.lacks_topic(), text)
 }
 
-/// Runs of 0.1.0 did not count the records of share consumers.
+/// Runs recorded by 0.1.0 have no record counts for share consumers.
 pub(super) fn idle(app @ App { name, counts, .. }: &App) -> Vec<String> {
     let uncommitted = app.work.as_ref().and_then(|work| work.uncommitted).unwrap_or(0);
     let moved = counts.acknowledged.saturating_sub(uncommitted) + counts.sent_without_acks + counts.fetched;
@@ -48,12 +48,12 @@ fn is_done(exit: &&Dated<Ended>) -> bool {
     !exit.what.is_crash && !exit.what.exit.is_planned
 }
 
-/// The exit of its last process, if that ended by itself with code 0.
+/// The exit of the last process, if it exited by itself with code 0.
 fn last_reader_exit(app: &App) -> Option<&Dated<Ended>> {
     app.exits.last().filter(is_done).filter(|_| app.running.is_empty())
 }
 
-/// The latest count that is known, if it is not 0.
+/// The latest known count of unread records, unless it is 0.
 fn unread_after_exit(app: &App) -> Option<u64> {
     let exit = last_reader_exit(app)?;
     let later = app.progress.iter().rev().take_while(|one| one.at_ms >= exit.at_ms).map(|one| one.what.unread);
@@ -68,7 +68,7 @@ pub(super) fn crashed(_: &Evidence<'_>, app: &App) -> Vec<String> {
     app.exits.iter().filter(|exit| exit.what.is_crash).map(|crash| at(crash, app)).collect()
 }
 
-/// A process ended by itself with code 0: a writer after an error, or the last reader while input waited.
+/// A process exited by itself with code 0: a writer after an error, or the last reader with input still unread.
 pub(super) fn exited(run: &Evidence<'_>, app @ App { name, .. }: &App) -> Vec<String> {
     if run.analysis.settings.is_job(name) || run.expects_hangs(name) {
         return Vec::new();

@@ -78,10 +78,10 @@ pub(super) enum Rule {
     Measurements(fn(&Evidence<'_>) -> Vec<String>),
     MeasurementsAndWorker(fn(&Evidence<'_>) -> Vec<String>, fn(&Worker) -> Vec<String>),
     Producers(fn(&Evidence<'_>, &GroupFinding) -> Vec<String>),
-    /// A member failed by itself in this way, which spoils the experiment.
+    /// A member had an unplanned failure of this kind, which invalidates the experiment.
     Member(FailureKind),
     ConsumerGroup(fn(&Evidence<'_>, &ConsumerGroup) -> Vec<String>),
-    /// An application that never got to work was not tested.
+    /// An application that never did any work was not tested.
     AppSetup(fn(&App) -> Vec<String>),
     App(fn(&Evidence<'_>, &App) -> Vec<String>),
     /// The `[[rule]]` tables of an application.
@@ -220,7 +220,7 @@ fn no_baseline(Evidence { analysis, findings, .. }: &Evidence<'_>) -> Vec<String
 }
 
 impl Evidence<'_> {
-    /// Or a group behind the proxy.
+    /// Finds an application, or a group that runs behind the proxy.
     fn app(&self, name: &str) -> Option<&App> {
         self.apps.iter().find(|app| app.name == name)
     }

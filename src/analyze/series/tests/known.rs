@@ -1,4 +1,4 @@
-//! Up to when lanes are known: nothing may be drawn as known beyond what the run tells.
+//! Tests that a lane is not drawn beyond the point up to which the run recorded it.
 
 use super::series;
 use crate::analyze::series::findings::{Lane, PartitionEvent, UntoldCaches};
@@ -20,7 +20,7 @@ fn a_partition_with_too_many_changes_is_known_until_the_first_that_found_no_room
         stream = stream.record(501 + i64::from(change), Part(0, 1 + change % 2, 5 + change, &[1, 2]).changed(), 1_000 + i64::from(change));
     }
     let lane = first_lane(&stream.end(40_000));
-    // The first event is the image's.
+    // The first event comes from the metadata image.
     assert_eq!((lane.events.len(), lane.events_left_out, lane.known_until_ms), (2_000, 11, Some(2_999)));
 }
 
@@ -39,7 +39,7 @@ fn a_partition_that_is_gone_has_neither_leader_nor_epoch() {
     let again: PartitionEvent = (25_000, Some(1), Some(0), vec![1, 2], 3);
     let deleted = first_lane(&cluster().record(501, removed, 20_000).record(502, Part(0, 1, 0, &[1, 2]).made(), 25_000).end(40_000));
     assert_eq!(deleted.events[1..], [gone.clone(), again]);
-    // An image has all that there are.
+    // An image lists all existing partitions.
     let unseen = series(&cluster().image(&BEFORE[1..], 20_000).end(40_000)).partitions.topics;
     assert_eq!((unseen[0].events.last(), unseen[1].events.len()), (Some(&gone), 1));
 }
@@ -68,13 +68,13 @@ fn producers_that_never_told_of_their_caches_are_counted() {
     let of = |group: &str, clients, counts, leaders| UntoldCaches { group: group.to_owned(), clients, counts, leaders };
     assert_eq!(untold, [of("steady", 3, 2, 1), of("foreign", 2, 2, 2)]);
 
-    // Of four that share two clients the first of each tells.
+    // Four producers share two clients, and only the first producer of each client reports.
     let shared = Sample::new(&[("steady", 4)]).started(|run| run.groups[0].share = std::num::NonZeroU32::new(2));
     let shared = [0, 2].into_iter().fold(shared, |stream, producer| stream.counted(Pair("steady", producer, 0), (0, 3), "start", 2, 900));
     assert_eq!(series(&shared).caches.untold, [of("steady", 2, 0, 2)]);
 }
 
-/// Who never learned that a topic grew is what one looks for.
+/// The interesting caches are those that never learned of the new partitions.
 #[test]
 fn of_too_many_caches_those_that_stayed_behind_are_kept() {
     let stream = (0..300).fold(Sample::new(&[("steady", 300)]), |stream, producer| {
@@ -87,7 +87,7 @@ fn of_too_many_caches_those_that_stayed_behind_are_kept() {
     assert_eq!((caches.counts.len(), caches.counts_left_out, behind), (200, 100, vec![298, 299]));
 }
 
-/// Without those that followed, nothing would show what the others did not.
+/// A stale cache is visible only next to an updated one.
 #[test]
 fn of_too_many_caches_that_stayed_behind_half_the_room_is_for_those_that_did_not() {
     let stream = (0..500).fold(Sample::new(&[("steady", 500)]), |stream, producer| {
@@ -95,7 +95,7 @@ fn of_too_many_caches_that_stayed_behind_half_the_room_is_for_those_that_did_not
         let stream = stream.counted(pair, (0, 3), "start", 2, 900);
         match producer {
             300.. => stream.counted(pair, (3, 6), "age", 3, 12_000),
-            // Over before the topic grew: it could not follow.
+            // Stopped before the topic grew, so it is not stale.
             0..5 => stream.totals("steady", producer, Totals::default(), &[], 3),
             _ => stream,
         }
@@ -112,7 +112,7 @@ fn of_too_many_caches_that_stayed_behind_half_the_room_is_for_those_that_did_not
     assert_eq!(behind[0], 5, "those that were over before did not stay behind");
 }
 
-/// A run that was killed is drawn up to its last fact, not up to the end that its plan has.
+/// A killed run is drawn up to its last event, not to its planned end.
 #[test]
 fn a_run_that_was_cut_off_ends_with_its_last_fact() {
     let stream = Sample::new(&[("steady", 1)]).load("steady", -2, 12).at(12_500, Fact::FactsLost { count: 1 });
