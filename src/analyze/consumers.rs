@@ -1,4 +1,4 @@
-//! What consumers have read, and how long records were on their way to them.
+//! Consumer throughput, errors and end-to-end latency.
 
 use std::collections::BTreeMap;
 
@@ -16,7 +16,7 @@ use crate::record::histogram::{HistogramError, LatencyHistogram};
 pub(crate) struct Consumers {
     all: Vec<Consumer>,
     steady_us: i64,
-    /// Histograms that could not be read: a damaged or foreign file.
+    /// Histograms that could not be decoded, because the file is damaged or from another program.
     pub(crate) unreadable: u64,
 }
 
@@ -34,19 +34,17 @@ pub(crate) fn error_name(kind: &str) -> String {
     kind.parse().map_or_else(|_| kind.to_owned(), |code| ErrorCode(code).name())
 }
 
-/// One consumer.
 #[derive(Clone, Debug)]
 pub(crate) struct Consumer {
     pub(crate) name: String,
     finding: ConsumerFinding,
-    /// Warm-up, baseline and after: records, and their times.
+    /// Record counts, end-to-end latencies and errors, each for warm-up, baseline and after.
     records: [u64; 3],
     times: [Option<LatencyHistogram>; 3],
     errors: [BTreeMap<String, u64>; 3],
 }
 
 impl Consumers {
-    /// Takes in a fact.
     pub(crate) fn fold(&mut self, stamped: &Stamped) {
         match &stamped.fact {
             Fact::RunStarted(run) => {
@@ -64,7 +62,6 @@ impl Consumers {
         }
     }
 
-    /// Their figures.
     pub(crate) fn findings(&self) -> Vec<ConsumerFinding> {
         self.all.iter().map(Consumer::finding).collect()
     }
@@ -84,7 +81,7 @@ impl Consumers {
         all
     }
 
-    /// All of them, or the one of a name.
+    /// The consumer with this name, or all if `None`.
     pub(crate) fn named<'a>(&'a self, name: Option<&'a str>) -> impl Iterator<Item = &'a Consumer> {
         self.all.iter().filter(move |consumer| name.is_none_or(|name| consumer.name == name))
     }
@@ -124,12 +121,12 @@ impl Consumer {
         }
     }
 
-    /// Times of a window, in its parts.
+    /// The latency histograms that make up a window.
     pub(crate) fn times(&self, window: &NamedWindow) -> impl Iterator<Item = &LatencyHistogram> {
         Self::places(window).iter().filter_map(|place| self.times[*place].as_ref())
     }
 
-    /// Records of a window.
+    /// The number of records read in a window.
     pub(crate) fn records(&self, window: &NamedWindow) -> u64 {
         Self::places(window).iter().map(|place| self.records[*place]).sum()
     }

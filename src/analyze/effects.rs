@@ -19,7 +19,7 @@ const HELD_MS: i64 = 45_000;
 /// Inputs can be affected for this long after an incident's outage.
 const AFTERMATH_MS: i64 = 5_000;
 
-/// The last event about each.
+/// The latest result of each flow and command.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Effects {
     flows: Vec<FlowResult>,
@@ -101,15 +101,15 @@ impl FindingKind {
     }
 }
 
-/// An incident of the cluster or of the flow's own applications comes before one of another client, such as a later stage of a pipeline.
+/// Prefers an incident of the cluster or of the flow's own applications to one of another client, such as a later pipeline stage.
 fn incident_of(finding: &FlowFinding, apps: &[String], incidents: &[Incident]) -> Option<u32> {
     let of_steps = || incidents.iter().filter(|incident| !incident.steps.is_empty() && !incident.is_partial);
     let is_own = |incident: &&Incident| incident.named_group.as_ref().is_none_or(|group| apps.contains(group));
     closest(finding, of_steps().filter(is_own)).or_else(|| closest(finding, of_steps()))
 }
 
-/// Inputs are affected during an incident, or just before the fault that finds them in the application's memory. Findings that go on long
-/// before or after it have another cause.
+/// Inputs are affected during an incident, or just before it if they are still in the application's memory at the fault. Findings that
+/// extend long before or after the incident have another cause.
 fn closest<'a>(finding: &FlowFinding, incidents: impl Iterator<Item = &'a Incident>) -> Option<u32> {
     let (first_ms, last_ms) = finding.first_ms.zip(finding.last_ms)?;
     let spans = Vec::from_iter(incidents.map(|incident| {

@@ -1,4 +1,4 @@
-//! Expectations: a figure of the run held against what the plan says.
+//! Checks the plan's expectations against the run's metrics.
 
 use crate::analyze::figures::{Measured, MetricKey, Unknown};
 use crate::analyze::findings::ExpectationFinding;
@@ -20,19 +20,19 @@ pub(crate) fn expected(expectation: &Expectation) -> Fact {
 
 const NOT_MEASURED: &str = "not measured";
 
-/// Makes an expectation unknown, whatever was measured of a part of the clients.
+/// Marks an expectation as unknown, discarding any value measured from only some of the clients.
 pub(super) fn void(finding: &mut ExpectationFinding, why: String) {
     (finding.value, finding.met, finding.value_in_words, finding.unknown) = (None, None, NOT_MEASURED.to_owned(), Some(why));
 }
 
-/// An expectation as it came from a fact.
+/// An expectation as recorded in an event.
 #[derive(Clone, Debug)]
 pub(crate) struct Expected {
-    /// As the fact names it: it may be one that this version does not know.
+    /// The recorded metric name, which this version may not know.
     name: String,
     metric: Option<MetricId>,
     group: Option<String>,
-    /// `None`: the metric's usual one.
+    /// `None` selects the metric's default window.
     window: Option<Window>,
     except: Vec<Window>,
     comparison: String,
@@ -40,7 +40,7 @@ pub(crate) struct Expected {
 }
 
 impl Expected {
-    /// The expectation in a fact, if it is one.
+    /// Parses a `Fact::Expected`. `None` for any other event.
     pub(crate) fn from_fact(fact: &Fact) -> Option<Self> {
         let Fact::Expected { metric, group, window, except, comparison, value } = fact else { return None };
         Some(Self {
@@ -54,8 +54,8 @@ impl Expected {
         })
     }
 
-    /// Whether it says how many records of this group by name are acknowledged, or that some are not: then the plan, not we, decides what a
-    /// group without any acknowledgement means.
+    /// Whether it names this group and sets its acknowledged records, or requires some to fail. The plan then overrides the built-in check
+    /// for a group without any acknowledgement.
     pub(crate) fn speaks_of_acks(&self, group: &str) -> bool {
         let speaks = match self.metric {
             Some(MetricId::Records(Fate::Ok)) => true,
@@ -78,7 +78,7 @@ impl Expected {
             }
     }
 
-    /// Whether it says how many records of this group may be harmed in this way.
+    /// Whether it limits this kind of harm to the group's records.
     pub(crate) fn covers(&self, harm: Harm, group: Option<&str>) -> bool {
         let metric = match harm {
             Harm::Lost => MetricId::Audited(Audited::Lost),
@@ -93,7 +93,7 @@ impl Expected {
         self.group.as_deref()
     }
 
-    /// Whether it limits a metric of all groups, and this one alone exceeds the limit.
+    /// Whether it limits a metric over all groups, and `group` alone exceeds the limit.
     pub(crate) fn is_exceeded_by(&self, group: &str, measured: &Measured<'_>) -> bool {
         let own = Self { group: Some(group.to_owned()), ..self.clone() };
         self.group.is_none() && self.is_upper_bound() && own.check(measured).met == Some(false)
@@ -112,18 +112,17 @@ impl Expected {
         Comparison::ALL.iter().find(|(_, sign)| *sign == self.comparison).map(|(comparison, _)| *comparison)
     }
 
-    /// Whether it says how many pairs of this group by name may never come back.
+    /// Whether it names this group and sets how many of its pairs may never recover.
     pub(crate) fn speaks_of_hangs(&self, group: &str) -> bool {
         let is_of_hangs = |metric| matches!(metric, MetricId::OutageHang | MetricId::Group(GroupMetric::PausedAtEnd));
         self.metric.is_some_and(is_of_hangs) && self.group.as_deref() == Some(group) && self.is_of_the_run()
     }
 
-    /// Whether it is over the whole run: what a plan says of one window leaves the others to us.
+    /// Whether it covers the whole run. An expectation on one window does not disable the built-in checks.
     fn is_of_the_run(&self) -> bool {
         self.window.as_ref().is_none_or(|window| *window == Window::Run)
     }
 
-    /// Holds it against the run.
     pub(crate) fn check(&self, measured: &Measured<'_>) -> ExpectationFinding {
         let figure = self.figure(measured);
         let unit = self.metric.map_or("", |metric| metric.info().unit.suffix());

@@ -1,4 +1,4 @@
-//! What the analysis says, as plain values: the text report shows them, `run.json` holds them.
+//! The results of the analysis as plain values, for the text report and `run.json`.
 //!
 //! Field names are an interface: `docs/reference/output.md` lists them.
 
@@ -16,20 +16,20 @@ use crate::record::fact::Totals;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "UPPERCASE")]
 pub enum Verdict {
-    /// Every expectation is met, every step was done and seen, everything recovered.
+    /// Every expectation was met, every step was executed and observed, and everything recovered.
     Pass,
-    /// An expectation is not met, or a step changed nothing, failed or was not seen.
+    /// An expectation was not met, or a step changed nothing, failed or was not observed.
     Fail,
     /// A producer's partition had not recovered by the end.
     Hang,
-    /// The figures cannot be trusted, or an expectation could not be checked.
+    /// The metrics cannot be trusted, or an expectation could not be checked.
     Unknown,
     /// The run was stopped before its end.
     Interrupted,
 }
 
 impl Verdict {
-    /// The word in files and on the screen.
+    /// The name used in files and on the screen.
     #[must_use]
     pub fn word(self) -> &'static str {
         match self {
@@ -47,7 +47,7 @@ impl Verdict {
 pub struct Findings {
     /// The outcome in one word.
     pub verdict: Verdict,
-    /// Why it is not PASS, the weightiest first.
+    /// Why it is not PASS, most severe first.
     pub reasons: Vec<String>,
     /// What happened, in sentences.
     pub summary: Vec<String>,
@@ -55,7 +55,7 @@ pub struct Findings {
     pub totals: Totals,
     /// The plan's expectations, in its order.
     pub expectations: Vec<ExpectationFinding>,
-    /// What the verdict depends on, each with its own.
+    /// The checks that determine the verdict, each with its own verdict.
     #[serde(default)]
     pub checks: Vec<CheckFinding>,
     /// Groups in plan order.
@@ -69,96 +69,96 @@ pub struct Findings {
     /// Metadata requests and CPU by part of the run: warm-up, baseline, and each step.
     #[serde(default)]
     pub storm: Vec<StormFinding>,
-    /// Steps in the order of firing.
+    /// Steps in the order in which they fired.
     pub steps: Vec<StepFinding>,
     /// Stalls that no step explains, by group; only groups that had any.
     pub outside_steps: Vec<OutageFigures>,
-    /// Stalls that began in the warm-up, while brokers and clients were cold; no part of the baseline.
+    /// Stalls that began in the warm-up, while brokers and clients were cold. They are not part of the baseline.
     pub warm_up_stalls: Vec<OutageFigures>,
-    /// What each group's caches made of each step that added partitions.
+    /// How each group's metadata caches followed each step that added partitions.
     pub growth: Vec<GrowthFinding>,
-    /// What the layers made of each step; empty if nobody saw the controller's log.
+    /// How each step propagated through the layers. Empty if the metadata log was not read.
     pub layers: Vec<LayerFinding>,
-    /// What looking at the layers has cost; `None`: nothing looked.
+    /// The cost of probing the layers. `None` if no probe ran.
     pub probes: Option<ProbeFinding>,
-    /// What the topics held afterwards, against what clients were told; `None`: they were not read back.
+    /// The topics' contents compared with the outcomes that clients reported. `None` if they were not read back.
     #[serde(default)]
     pub audit: Option<AuditFinding>,
     /// The load generator's own health.
     pub generator: GeneratorFinding,
-    /// Pairs and stretches without service that found no room.
+    /// Producer-partition pairs and outage intervals that exceeded the tracking limit.
     #[serde(default)]
     pub stretches_not_kept: u64,
-    /// Nodes that were found otherwise than steps had left them.
+    /// Nodes found in a state that no step caused.
     #[serde(default)]
     pub unplanned: Vec<UnplannedFinding>,
-    /// Facts that did not fit into the stream.
+    /// Events dropped because the event stream was full.
     pub facts_lost: u64,
-    /// Connections of clients that the relay before the brokers could not take or pass on: too many open files.
+    /// Client connections that the proxy could not accept or forward because of the open-file limit.
     pub relay_refused: u64,
-    /// Remarks for the reader that do not change the verdict.
+    /// Warnings that do not change the verdict.
     pub warnings: Vec<String>,
     /// End of the run in milliseconds since the start of `steady`; `None`: it was cut off.
     pub ended_ms: Option<i64>,
 }
 
-/// An expectation and what became of it.
+/// An expectation and its result.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct ExpectationFinding {
-    /// The expectation as the plan says it, such as `records.failed == 0 (steady) except step 1`.
+    /// The expectation as written in the plan, such as `records.failed == 0 (steady) except step 1`.
     pub text: String,
     /// The metric's value; `None`: it could not be measured.
     pub value: Option<f64>,
     /// Whether it is met; `None`: could not be checked.
     pub met: Option<bool>,
-    /// The value in words, such as `13204 ms`.
+    /// The formatted value, such as `13204 ms`.
     pub value_in_words: String,
-    /// Why it could not be measured; `None`: it was.
+    /// Why the value is unknown, if it is.
     #[serde(default)]
     pub unknown: Option<String>,
 }
 
-/// One of the things that the verdict depends on.
+/// One of the checks that determine the verdict.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CheckFinding {
-    /// Of which kind.
+    /// The kind of check.
     pub check: Check,
-    /// What was checked, such as ``step 4 `kill 3` ``; of an expectation its text.
+    /// What was checked, such as ``step 4 `kill 3` `` or the text of an expectation.
     pub name: String,
-    /// What the verdict would be if it depended on nothing else.
+    /// The verdict of this check alone.
     pub verdict: Verdict,
-    /// Why it is not PASS, the weightiest first.
+    /// Why it is not PASS, most severe first.
     pub reasons: Vec<String>,
-    /// How long it took: of a step, from its request until it was seen from outside. `None`: it takes no time of its own, or never ended.
+    /// For a step, the time from its request until its effect was observed. `None` if the check has no duration or never ended.
     pub for_ms: Option<i64>,
 }
 
 impl CheckFinding {
-    /// Whether it is a step that was not what the plan wanted: what such a run suffered is not what its plan asks for.
+    /// Whether it is a step that did not have the planned effect, so that the run did not test the planned fault.
     #[must_use]
     pub fn is_unconfirmed_step(&self) -> bool {
         self.check == Check::Step && self.verdict != Verdict::Pass
     }
 }
 
-/// Kinds of things that the verdict depends on.
+/// The kinds of check that determine the verdict.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Check {
-    /// That the run came to its end.
+    /// The run reached its end.
     End,
-    /// That its figures can be trusted.
+    /// The run's metrics can be trusted.
     Trust,
-    /// That no pair of a group hangs, unless the plan allows it.
+    /// No pair of a group hangs, unless the plan allows it.
     Recovery,
-    /// That a step was what the plan wanted.
+    /// A step had the planned effect.
     Step,
-    /// That an expectation is met.
+    /// An expectation is met.
     Expect,
 }
 
 impl Check {
-    /// The name in files.
+    /// The name used in files.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
@@ -171,153 +171,153 @@ impl Check {
     }
 }
 
-/// What one group did and saw. `None` where its client cannot tell: unknown is not 0.
+/// The results of one producer group. A value that its client does not report is `None`, not 0.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct GroupFinding {
-    /// Its name.
+    /// The group's name.
     pub name: String,
-    /// The client that made its load.
+    /// The client that generated its load.
     pub engine: String,
-    /// How many producers.
+    /// The number of producers.
     pub producers: u32,
     /// Its records, warm-up included.
     pub totals: Totals,
-    /// Those of the warm-up alone.
+    /// Its records in the warm-up alone.
     pub warmup_totals: Totals,
     /// Its Metadata requests.
     pub metadata_requests: RequestFinding,
-    /// From a producer's construction to its first acknowledged record, over the producers that got there.
+    /// Time from a producer's construction to its first acknowledged record, over the producers that had one.
     pub first_ack_ms: Option<Spread>,
-    /// The stages of that way.
+    /// That time by stage.
     pub first_ack_stages_ms: StageFinding,
     /// Latencies by window.
     pub latency: LatencyFinding,
-    /// A stretch without service must be longer than this to be an outage: the plan's, or 500 ms above the baseline's p99.
+    /// A gap in service must be longer than this to count as an outage: the plan's value, or 500 ms above the baseline's p99.
     pub outage_threshold_ms: i64,
     /// Time that sends waited for metadata, over all producers.
     pub blocked_metadata_ms: Option<u64>,
     /// Time that sends waited for memory.
     pub blocked_memory_ms: Option<u64>,
-    /// What its clients' own process used; `None`: they are part of this one.
+    /// Resource usage of its clients' process. `None` if they run in this process.
     pub process: Option<ProcessFinding>,
-    /// Least and greatest partition count of any producer's topic in its cache at the end.
+    /// The minimum and maximum partition count of any topic in any producer's cache at the end.
     pub cached_partitions: Option<(u32, u32)>,
-    /// Remarks, such as settings without effect.
+    /// Warnings, such as settings without effect.
     pub warnings: Vec<String>,
 }
 
-/// What one consumer has read.
+/// The results of one consumer.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ConsumerFinding {
-    /// Its name.
+    /// The consumer's name.
     pub name: String,
-    /// What it read.
+    /// The topics that it read.
     pub topics: Vec<String>,
-    /// Records that arrived.
+    /// Records received.
     pub records: u64,
-    /// Those of them that do not say when they were due.
+    /// Received records that carry no due time.
     pub undated: u64,
-    /// Bytes that came.
+    /// Bytes received.
     pub bytes: u64,
-    /// Most records that could be read and were not yet, at the end of any second; `None`: no leader has ever said anything.
+    /// The maximum lag in records at the end of any second. `None` if no leader ever responded.
     pub behind_max: Option<u64>,
-    /// Those at the end.
+    /// The lag at the end of the run.
     pub behind_at_end: Option<u64>,
-    /// What went wrong, by kind.
+    /// Error counts by kind.
     pub errors: BTreeMap<String, u64>,
-    /// From due time to arrival, in the warm-up.
+    /// End-to-end latency (from due time to arrival) in the warm-up.
     pub warmup: Option<Quantiles>,
-    /// In the baseline.
+    /// End-to-end latency in the baseline.
     pub baseline: Option<Quantiles>,
-    /// After it.
+    /// End-to-end latency after the baseline.
     pub after: Option<Quantiles>,
 }
 
-/// What one group of requesters did: Metadata requests that are no producer's.
+/// The results of one group of requesters, which send Metadata requests independently of any producer.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RequesterFinding {
-    /// Its name.
+    /// The group's name.
     pub name: String,
-    /// How many requesters.
+    /// The number of requesters.
     pub requesters: u32,
-    /// What they asked for: `all`, `none`, or how many topics by name.
+    /// The topics requested: `all`, `none`, or the number of named topics.
     pub list: String,
     /// Requests that became due.
     pub due: u64,
     /// Requests that were sent.
     pub sent: u64,
-    /// Requests that were answered.
+    /// Requests that got a response.
     pub ok: u64,
-    /// Requests that were sent and not answered.
+    /// Requests that were sent and got no response.
     pub failed: u64,
-    /// Most that were sent in one second.
+    /// The most requests sent in one second.
     pub sent_per_second_max: u64,
     /// Bytes sent.
     pub request_bytes: u64,
     /// Bytes received.
     pub response_bytes: u64,
-    /// Bytes of an answer, on average; `None` without any.
+    /// The mean response size in bytes. `None` without responses.
     pub response_bytes_per_answer: Option<u64>,
-    /// Most topics in an answer; `None` without any.
+    /// The most topics in a response. `None` without responses.
     #[serde(default)]
     pub topics_max: Option<u32>,
-    /// Most partitions in an answer.
+    /// The most partitions in a response.
     #[serde(default)]
     pub partitions_max: Option<u32>,
-    /// Requests by the node that was asked.
+    /// Requests by destination node.
     pub by_node: BTreeMap<String, u64>,
-    /// What went wrong, by kind or code.
+    /// Error counts by kind or code.
     pub errors: BTreeMap<String, u64>,
-    /// From send to answer in the warm-up.
+    /// Round-trip time (from send to response) in the warm-up.
     pub warmup_round_trip: Option<Quantiles>,
-    /// The same in the baseline.
+    /// Round-trip time in the baseline.
     pub baseline_round_trip: Option<Quantiles>,
-    /// The same after it.
+    /// Round-trip time after the baseline.
     pub after_round_trip: Option<Quantiles>,
-    /// From due time to answer, over the whole load.
+    /// Time from due time to response, over the whole load.
     pub response: Option<Quantiles>,
 }
 
-/// What the process of a group's clients used over its whole life, its own start included.
+/// Resource usage of a group's client process over its whole lifetime, including start-up.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 pub struct ProcessFinding {
     /// CPU time.
     pub cpu_seconds: f64,
-    /// Greatest resident memory.
+    /// Peak resident memory.
     pub rss_bytes_max: u64,
-    /// Greatest number of threads.
+    /// Peak number of threads.
     pub threads_max: u64,
 }
 
-/// A group's Metadata requests over its producers' whole lives.
+/// A group's Metadata requests over its producers' whole lifetimes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RequestFinding {
-    /// All of them; `None`: the client does not count them.
+    /// The total. `None` if the client does not count requests.
     pub total: Option<u64>,
-    /// By reason; under `unknown` those of a client that does not say why.
+    /// Counts by reason. Requests whose client gives no reason are under `unknown`.
     pub by_reason: BTreeMap<String, u64>,
-    /// Over producers.
+    /// The distribution of requests per producer.
     pub per_producer: Option<Spread>,
-    /// Those sent for age alone, over producers.
+    /// The same for requests caused only by `metadata.max.age.ms`.
     pub by_age_per_producer: Option<Spread>,
     /// Bytes sent.
     pub request_bytes: Option<u64>,
     /// Bytes received.
     pub response_bytes: Option<u64>,
-    /// How they ended.
+    /// Counts by outcome.
     pub by_outcome: Option<BTreeMap<String, u64>>,
 }
 
-/// Stages from construction, each counted from it.
+/// The time from a producer's construction to each start-up stage.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StageFinding {
     /// The first connection is up.
     pub connected: Option<Spread>,
-    /// Its ApiVersions are answered.
+    /// Its ApiVersions response has arrived.
     pub ready: Option<Spread>,
     /// The first topic is in the snapshot.
     pub metadata: Option<Spread>,
-    /// The producer id is there; `None` without idempotence.
+    /// The producer ID has been assigned. `None` without idempotence.
     pub producer_id: Option<Spread>,
     /// The first record is acknowledged.
     pub acknowledged: Option<Spread>,
@@ -328,7 +328,7 @@ pub struct StageFinding {
 pub struct LatencyFinding {
     /// Before the baseline.
     pub warmup: WindowFinding,
-    /// `steady`.
+    /// During the `steady` phase.
     pub baseline: WindowFinding,
     /// From the end of `steady` to the end of the load.
     pub after: WindowFinding,
@@ -348,51 +348,51 @@ pub struct WindowFinding {
 /// Quantiles of a histogram, in microseconds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Quantiles {
-    /// How many values.
+    /// The number of values.
     pub count: u64,
     /// The median.
     pub p50_us: u64,
-    /// 99 % are not above it.
+    /// The 99th percentile.
     pub p99_us: u64,
-    /// The greatest, exact.
+    /// The exact maximum.
     pub max_us: u64,
 }
 
-/// A step and what it did.
+/// A step and its effects.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct StepFinding {
-    /// Its number.
+    /// The step's number.
     pub step: u32,
-    /// The step whose part it is.
+    /// The step that contains this one.
     pub parent: Option<u32>,
     /// Round or position, from 1.
     pub round: Option<u32>,
     /// Such as `kill`.
     pub action: String,
-    /// As the plan says it.
+    /// The target as written in the plan.
     pub target: String,
     /// What the target was resolved to.
     pub nodes: Vec<i32>,
     /// Whether the node was the active controller.
     pub was_controller: Option<bool>,
-    /// Just before the call.
+    /// The time just before the action was called.
     pub requested_ms: i64,
-    /// The call returned.
+    /// When the call returned.
     pub acknowledged_ms: Option<i64>,
-    /// Confirmed from outside.
+    /// When its effect was observed.
     pub observed_ms: Option<i64>,
-    /// How it ended; `None`: it did not.
+    /// How it ended. `None` if it never did.
     pub outcome: Option<String>,
-    /// In words.
+    /// A description of the outcome.
     pub detail: String,
-    /// Whether other steps are parts of it; its outages are then theirs.
+    /// Whether it has child steps. Its outages are then those of its children.
     pub has_parts: bool,
-    /// What it did to each group that sent at the time.
+    /// Its outages for each group that was sending at the time.
     pub outages: Vec<OutageFigures>,
 }
 
 impl StepFinding {
-    /// Whether its kind of step has this name in plans.
+    /// Whether its action has this name.
     pub(crate) fn is_kind(&self, name: &str) -> bool {
         self.action == name
     }
@@ -401,86 +401,86 @@ impl StepFinding {
 /// Outages of one group at one step. A *pair* is a producer and a partition that it uses.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OutageFigures {
-    /// The group.
+    /// The group's name.
     pub group: String,
-    /// Pairs in use at the time; for a step with parts: pairs times rounds.
+    /// Pairs in use at the time. For a step with children, pairs times rounds.
     pub pairs: u64,
-    /// Those with an outage.
+    /// Pairs with an outage.
     pub stalled: u64,
-    /// Those whose outage another step started.
+    /// Pairs whose outage another step started.
     pub began_before: u64,
-    /// The longest outage of each pair, over all pairs, 0 for those without.
+    /// The distribution of each pair's longest outage, counting 0 for pairs without one.
     pub outage_ms: Option<Spread>,
     /// This step's share of the outages that it started.
     pub own_ms: Option<Spread>,
-    /// From the step's request to the first ok that ended an outage, over the pairs that recovered.
+    /// Time from the step's request to the acknowledgement that ended an outage, over the pairs that recovered.
     pub request_to_ok_ms: Option<Spread>,
-    /// Pairs without any ok after it.
+    /// Pairs that had no acknowledgement afterwards.
     pub never_recovered: u64,
 }
 
-/// What one group's caches made of a step that added partitions.
+/// How one group's metadata caches followed a step that added partitions.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GrowthFinding {
-    /// The step.
+    /// The step's number.
     pub step: u32,
     /// The topic.
     pub topic: String,
-    /// Partitions before, where known.
+    /// The partition count before the step, if known.
     pub from: Option<u32>,
-    /// Partitions since.
+    /// The partition count after the step.
     pub to: u32,
-    /// The group.
+    /// The group's name.
     pub group: String,
     /// Producers that had the topic in their caches before the step.
     pub producers: u64,
     /// Producers whose cache never showed the new count.
     pub never: u64,
-    /// From the step's observation (or else its acknowledgement, or request) to the cache showing it; negative: the cache was first.
+    /// Time from the step's observation (or else acknowledgement, or request) until the cache showed it. Negative if the cache was first.
     pub cached_ms: Option<Spread>,
-    /// By which request they learned, by reason.
+    /// Producers by the reason for the Metadata request that showed them the new count.
     pub by_reason: BTreeMap<String, u64>,
-    /// From the cache showing it to the first acknowledged record on a new partition, over the producers that got there.
+    /// Time from the cache update to the first acknowledged record on a new partition, over the producers that had one.
     pub first_use_ms: Option<Spread>,
 }
 
-/// A node that somebody or something else than a step has stopped.
+/// A node that was stopped by something other than a step.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UnplannedFinding {
-    /// The node.
+    /// The node's ID.
     pub node: i32,
-    /// `exited`, `paused` or `absent`, as the container engine says.
+    /// `exited`, `paused` or `absent`, as reported by the container engine.
     pub state: String,
-    /// End of the second in which it was first seen so, in milliseconds since the start of `steady`.
+    /// The end of the second in which this state was first observed, in milliseconds since the start of `steady`.
     pub seen_ms: i64,
 }
 
 /// The load generator's own health.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct GeneratorFinding {
-    /// Lateness of sends over the whole load: median.
+    /// Median lateness of sends over the whole load.
     pub lateness_p50_us: Option<u64>,
-    /// 99 % were not later.
+    /// The 99th percentile of lateness.
     pub lateness_p99_us: Option<u64>,
-    /// The latest.
+    /// The maximum lateness.
     pub lateness_max_us: Option<u64>,
     /// CPU time of the process, over all workers.
     pub cpu_seconds: f64,
-    /// Greatest resident memory of any worker.
+    /// Peak resident memory of any worker.
     pub rss_bytes_max: u64,
-    /// Greatest number of threads of any worker.
+    /// Peak number of threads of any worker.
     pub threads_max: u64,
     /// Lateness in the baseline alone.
     pub baseline_lateness: Option<Quantiles>,
     /// Lateness after the baseline alone.
     pub after_lateness: Option<Quantiles>,
-    /// The longest time that the whole process stood still, in the baseline and after it: a frozen or starved machine.
+    /// The longest stall of the whole process after the warm-up, a sign of a frozen or starved machine.
     #[serde(default)]
     pub standstill_max_us: u64,
-    /// The greatest step of the machine's wall clock from one second to the next.
+    /// The largest jump of the wall clock from one second to the next.
     #[serde(default)]
     pub clock_step_max_us: u64,
-    /// Connections to brokers that could not be made for want of open files.
+    /// Connections to brokers that failed because of the open-file limit.
     #[serde(default)]
     pub refused_connections: u64,
     /// CPU time in the baseline, in percent of one core, over all workers.

@@ -1,4 +1,4 @@
-//! From a producer's construction to its first acknowledged record, by stage.
+//! The time from a producer's construction to its first acknowledged record, by stage.
 
 use std::collections::BTreeMap;
 
@@ -24,7 +24,6 @@ pub(crate) struct FirstAcks {
 }
 
 impl FirstAcks {
-    /// Takes in a fact.
     pub(crate) fn fold(&mut self, stamped: &Stamped) {
         if let Fact::FirstAck { group, connected_us, ready_us, metadata_us, producer_id_us, ack_us, .. } = &stamped.fact {
             let stages = self.groups.entry(group.clone()).or_default();
@@ -36,7 +35,7 @@ impl FirstAcks {
         }
     }
 
-    /// One stage of these groups' producers together, in milliseconds; `None`: no producer told of it.
+    /// The time to one stage over these groups' producers, in milliseconds. `None` if no producer reported it.
     pub(crate) fn over<'n>(&self, groups: impl IntoIterator<Item = &'n str>, stage: Stage) -> Option<Spread> {
         let stages = groups.into_iter().filter_map(|group| self.groups.get(group));
         let values = stages.flat_map(|stages| match stage {
@@ -49,7 +48,6 @@ impl FirstAcks {
         spread_ms(values)
     }
 
-    /// The group's figures.
     pub(crate) fn finding(&self, group: &str) -> StageFinding {
         let Some(stages) = self.groups.get(group) else { return StageFinding::default() };
         StageFinding {

@@ -142,7 +142,7 @@ impl Projection {
     }
 }
 
-/// From the rate and the client count of each run.
+/// Takes the rate and the client count of each run.
 fn estimate(runs: &[(f64, f64)], clients: f64) -> Estimate {
     let (rates, measured) = runs.iter().fold((0.0, 0.0), |sum, run| (sum.0 + run.0, sum.1 + run.1));
     let each = || runs.iter().map(|(rate, measured)| rate / measured * clients);

@@ -1,4 +1,4 @@
-//! The load generator's own health: a late generator measures itself, not Kafka.
+//! The load generator's health. If it sends late, its own delay distorts the results.
 
 use std::collections::BTreeMap;
 
@@ -11,18 +11,18 @@ use crate::model::Window as NamedWindow;
 use crate::record::fact::{Fact, GeneratorSecond, Stamped};
 use crate::record::histogram::LatencyHistogram;
 
-/// What one worker has told.
+/// The metrics that one worker has reported.
 #[derive(Clone, Debug, Default)]
 struct Worker {
-    /// Greatest total of its CPU time.
+    /// Its cumulative CPU time.
     cpu_us: u64,
-    /// Second and total of CPU time at the baseline's begin.
+    /// The second and the cumulative CPU time at the start of the baseline.
     from: Option<(i64, u64)>,
-    /// Second and total of CPU time at the baseline's end.
+    /// The same at the end of the baseline.
     to: Option<(i64, u64)>,
-    /// What its wall clock was last said to be set by.
+    /// The last reported adjustment of its wall clock.
     wall_set_by_us: Option<i64>,
-    /// Connections that it could not make.
+    /// Connections that it could not open.
     refused: u64,
     rss_bytes_max: u64,
     baseline: Option<LatencyHistogram>,
@@ -38,15 +38,14 @@ pub(crate) struct Generator {
     after: Option<LatencyHistogram>,
     workers: BTreeMap<u32, Worker>,
     standstill_max_us: u64,
-    /// The greatest step between two seconds.
+    /// The largest wall-clock jump between two seconds.
     pub(crate) clock_step_max_us: u64,
     threads_max: u64,
-    /// Histograms that could not be read.
+    /// Histograms that could not be decoded.
     pub(crate) unreadable: u64,
 }
 
 impl Generator {
-    /// Takes in a fact with its histograms.
     pub(crate) fn fold(&mut self, stamped: &Stamped, histograms: &Histograms) {
         match &stamped.fact {
             Fact::RunStarted(run) => self.steady_us = run.phases_us[1],
@@ -90,12 +89,12 @@ impl Generator {
         }
     }
 
-    /// p99 of the lateness after the baseline: the machine may be busy with restarting brokers.
+    /// The p99 lateness after the baseline, when the machine may be busy restarting brokers.
     pub(crate) fn after_p99_us(&self) -> Option<u64> {
         self.after.as_ref().and_then(|lateness| lateness.quantile_us(0.99))
     }
 
-    /// Lateness in the baseline, after it, or over the whole load; `None`: nothing was sent, or the window is another.
+    /// Lateness in the baseline, after it, or over the whole load. `None` if nothing was sent, or for any other window.
     pub(crate) fn lateness(&self, window: &NamedWindow) -> Option<&LatencyHistogram> {
         match window {
             NamedWindow::Baseline => self.baseline.as_ref(),
@@ -143,8 +142,7 @@ impl Worker {
     }
 }
 
-/// How long the process stood still after a second's end, as far as that lies in the measured part: a stall that begins in the warm-up may
-/// reach into the baseline.
+/// How long the process stalled after the end of a second, excluding the warm-up. A stall that begins there may reach into the baseline.
 fn stood_still_us(second: &GeneratorSecond) -> u64 {
     let end_us = (second.second + 1) * SECOND_US;
     second.told_late_us.saturating_sub(u64::try_from(-end_us).unwrap_or(0))

@@ -1,4 +1,4 @@
-//! Partition growth: when each producer's cache shows a topic's new partitions, by which request it learned, and when it first uses one.
+//! Partition growth: when each producer's cache shows a topic's new partitions, which request caused that, and when one is first used.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -35,12 +35,11 @@ struct Rise {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Growth {
     views: Views,
-    /// Whether a step has added partitions: before it, first uses are of no interest.
+    /// Whether a step has added partitions. First uses before that are ignored.
     begun: bool,
 }
 
 impl Growth {
-    /// Takes in a fact.
     pub(crate) fn fold(&mut self, stamped: &Stamped, steps: &StepLedger) {
         match &stamped.fact {
             Fact::StepRequested { step, .. } => self.begun |= steps.find(*step).is_some_and(|step| Change::of(&step.subject).is_some()),

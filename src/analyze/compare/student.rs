@@ -1,11 +1,11 @@
-//! Student's t distribution: tails, quantiles, and the difference that a t test finds. Numbers only; what is tested is said elsewhere.
+//! Student's t distribution: tail probabilities, quantiles and the minimum detectable difference.
 
 use statrs::distribution::{Continuous, ContinuousCDF, StudentsT};
 
-/// Steps towards a quantile; it is there after about ten.
+/// The iteration limit for a quantile. It converges in about ten steps.
 const NEWTON_MAX: u32 = 100;
 
-/// Share of comparisons that must find a difference for it to be called detectable.
+/// The statistical power at which a difference counts as detectable.
 const POWER: f64 = 0.95;
 
 /// Probability that |T| is at least |t|; 1 if there are no degrees of freedom.
@@ -14,7 +14,7 @@ pub(super) fn two_sided_p(t: f64, degrees: f64) -> f64 {
     StudentsT::new(0.0, 1.0, degrees).map_or(1.0, |student| if t.is_nan() { t } else { 2.0 * student.sf(t.abs()) })
 }
 
-/// The t above which |T| lies with this probability; infinite if there are no degrees of freedom or the probability is 0.
+/// The t that |T| exceeds with probability `p`. Infinite if there are no degrees of freedom or `p` is 0.
 pub(super) fn two_sided_quantile(p: f64, degrees: f64) -> f64 {
     let (Ok(student), true) = (StudentsT::new(0.0, 1.0, degrees), p > 0.0) else { return f64::INFINITY };
     // Not statrs's `inverse_cdf`: it is wrong in far tails near 1 degree of freedom, and loses digits above a thousand.
@@ -33,7 +33,7 @@ pub(super) fn two_sided_quantile(p: f64, degrees: f64) -> f64 {
     t
 }
 
-/// The true difference, in standard errors, that a two-sided test at this significance finds with [`POWER`].
+/// The true difference, in standard errors, that a two-sided test at this significance level detects with [`POWER`].
 pub(super) fn detectable(significance: f64, degrees: f64) -> f64 {
     two_sided_quantile(significance, degrees) + two_sided_quantile(2.0 * (1.0 - POWER), degrees)
 }

@@ -1,16 +1,16 @@
-//! Many questions at once: by Holm's procedure, the chance that any difference is claimed where there is none stays what it was for one.
+//! Multiple-comparison correction by the weighted Holm procedure, which bounds the family-wise error rate.
 //!
-//! Knows probabilities and weights only. No independence is assumed: figures of the same runs go up and down together.
+//! It does not assume independence, which matters because metrics of the same runs are correlated.
 
 use crate::analyze::compare::sample::float;
 
-/// Weights of a question about a main figure and of one about any other, if so many are asked: both kinds have half of the chance of being
-/// wrong, so that the few figures that are asked about first do not pay for the hundreds of others.
+/// The weight of one test of a main metric and of one test of another metric. Each kind gets half of the significance level, so that
+/// hundreds of secondary metrics do not cost the few main ones their power.
 pub(super) fn weights(main: usize, others: usize) -> [f64; 2] {
     [1.0 / float(main.max(1)), 1.0 / float(others.max(1))]
 }
 
-/// Probabilities of (p, weight), each respecting all others, in the same order.
+/// Adjusts the p-values of (p, weight) pairs, keeping their order.
 pub(super) fn adjusted(tests: &[(f64, f64)]) -> Vec<f64> {
     let mut order: Vec<usize> = (0..tests.len()).collect();
     order.sort_by(|a, b| (tests[*a].0 / tests[*a].1).total_cmp(&(tests[*b].0 / tests[*b].1)));
@@ -26,27 +26,27 @@ pub(super) fn adjusted(tests: &[(f64, f64)]) -> Vec<f64> {
     found
 }
 
-/// In how many ways runs can be dealt out to two cells.
+/// The number of ways to assign the runs to two variants of these sizes.
 pub(super) fn ways(first: usize, second: usize) -> f64 {
     let few = first.min(second);
     (1..=few).map(|at| float(first + second - few + at) / float(at)).product()
 }
 
-/// By how much a difference must be greater for both opinions to agree on it than for t alone. Found by simulation: a little with many runs,
-/// and a quarter where so few deals are allowed to look as good that all runs of one cell must lie above all of the other.
+/// The factor on the detectable difference because both tests must agree, compared with the t-test alone. Found by simulation: near 1 with
+/// many runs, and 1.25 if the permutation test passes only when the variants' values do not overlap.
 pub(super) fn cost(significance: f64, sizes: [usize; 2], pairs: usize) -> f64 {
     let allowed = significance * ways(sizes[0], sizes[1]) / (2.0 * float(pairs));
     1.05 + 0.2 / allowed.floor().max(1.0)
 }
 
-/// Whether exchanging runs between two cells of these sizes can show anything when so many pairs of cells are asked about.
+/// Whether a permutation test on variants of these sizes can be significant when `pairs` pairs are compared.
 pub(super) fn can_be_shown(significance: f64, sizes: [usize; 2], pairs: usize) -> bool {
-    // Where both have the same size, exchanging all runs gives the same difference again.
+    // With equal sizes, swapping the two variants gives the same absolute difference.
     let same = if sizes[0] == sizes[1] { 2.0 } else { 1.0 };
     sizes.iter().all(|size| *size >= 2) && significance * ways(sizes[0], sizes[1]) >= same * float(pairs)
 }
 
-/// Runs in each of two cells that can show anything when so many pairs of cells are asked about.
+/// The fewest runs per variant with which the test can be significant when `pairs` pairs are compared.
 pub(super) fn runs_needed(significance: f64, pairs: usize) -> usize {
     (2..).find(|runs| can_be_shown(significance, [*runs; 2], pairs)).unwrap_or(usize::MAX)
 }
@@ -70,7 +70,7 @@ mod tests {
 
     #[test]
     fn weightier_questions_pay_less() {
-        // 0.01 * 11 / 10 first, since it is the least by its weight; what is left has weight 1.
+        // The second test has the smallest p per weight, so it comes first: 0.01 * 11 / 10. The remaining weight is 1.
         close(&adjusted(&[(0.008, 1.0), (0.01, 10.0)]), &[0.011, 0.011]);
     }
 

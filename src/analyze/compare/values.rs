@@ -1,4 +1,4 @@
-//! Values of figures as people read them: with their unit, in about three digits.
+//! Formats metric values with their unit and about three significant digits.
 
 use crate::digits::grouped;
 use crate::model::Unit;
@@ -16,7 +16,7 @@ pub fn value(unit: Unit, value: f64) -> String {
     }
 }
 
-/// In seconds, milliseconds or microseconds, so that three digits are left whatever its size.
+/// In seconds, milliseconds or microseconds, whichever keeps three significant digits.
 fn duration(ms: f64) -> String {
     match ms.abs() {
         999.5.. => format!("{} s", three_digits(ms / 1_000.0)),
@@ -36,7 +36,7 @@ fn bytes(value: f64) -> String {
     }
 }
 
-/// A probability: never 0.
+/// Formats a p-value, never as 0.
 #[must_use]
 pub fn probability(p: f64) -> String {
     if p < 0.0001 {
@@ -48,7 +48,7 @@ pub fn probability(p: f64) -> String {
     }
 }
 
-/// Whole numbers whole, others in three digits.
+/// Integers in full, other numbers with three significant digits.
 fn digits(value: f64) -> String {
     if value.fract() == 0.0 { rounded(value) } else { three_digits(value) }
 }

@@ -1,4 +1,4 @@
-//! Welch's t test of two means, with the order of the observations reckoned in.
+//! Welch's t-test of two means, corrected for serial correlation.
 
 use crate::analyze::compare::SIGNIFICANCE;
 use crate::analyze::compare::findings::{Interval, Middle};
@@ -6,7 +6,7 @@ use crate::analyze::compare::order::{Inflation, Place, inflation};
 use crate::analyze::compare::sample::Sample;
 use crate::analyze::compare::student::{detectable, two_sided_p, two_sided_quantile};
 
-/// The difference of two means and how well it is known.
+/// The difference of two means, with its standard error.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) struct Welch {
     /// Second mean minus first.
@@ -16,14 +16,14 @@ pub(super) struct Welch {
 }
 
 impl Welch {
-    /// Of the variances of the two means, each with its degrees of freedom.
+    /// Takes the variances of the two means and their degrees of freedom.
     pub(super) fn new(difference: f64, variances: [f64; 2], degrees: [f64; 2]) -> Self {
         let total: f64 = variances.iter().sum();
         let weighted: f64 = variances.iter().zip(degrees).map(|(variance, degrees)| variance * variance / degrees).sum();
         Self { difference, standard_error: total.sqrt(), degrees: if weighted > 0.0 { total * total / weighted } else { 0.0 } }
     }
 
-    /// Of runs; `observations` are (cell, value) in the order of the sequence, the cells being 0 and 1 with these samples.
+    /// Compares runs. `observations` are (variant, value) in run order, where the variant is an index into `samples`.
     pub(super) fn of_runs(samples: [Sample; 2], observations: &[(usize, f64)]) -> Self {
         let variances = samples.map(|sample| sample.variance / sample.count);
         let plain = Self::new(samples[1].mean - samples[0].mean, variances, samples.map(|sample| sample.count - 1.0));
@@ -38,18 +38,18 @@ impl Welch {
         Self { standard_error: self.standard_error * by.factor.sqrt(), degrees: self.degrees.min(by.degrees), ..self }
     }
 
-    /// Probability of such a difference, or a greater one, if there is none.
+    /// The two-sided p-value.
     pub(super) fn p(&self) -> f64 {
         if self.difference == 0.0 { 1.0 } else { two_sided_p(self.difference / self.standard_error, self.degrees) }
     }
 
-    /// Where the true difference lies.
+    /// The confidence interval of the difference.
     pub(super) fn interval(&self) -> Option<Interval> {
         let half = two_sided_quantile(SIGNIFICANCE, self.degrees) * self.standard_error;
         half.is_finite().then_some(Interval { of: Middle::Difference, low: self.difference - half, high: self.difference + half })
     }
 
-    /// The true difference that a test at this significance would find in 95 of 100 cases.
+    /// The true difference that a test at this significance level detects with 95 % power.
     pub(super) fn detectable(&self, significance: f64) -> f64 {
         detectable(significance, self.degrees) * self.standard_error
     }
@@ -78,7 +78,7 @@ mod tests {
 
     #[test]
     fn the_test_gives_what_textbooks_have() {
-        // Student's own, of 1908: hours of sleep gained by two drugs.
+        // Student's data of 1908: hours of sleep gained with two drugs.
         let first = [0.7, -1.6, -0.2, -1.2, -0.1, 3.4, 3.7, 0.8, 0.0, 2.0];
         let second = [1.9, 0.8, 1.1, 0.1, -0.1, 4.4, 5.5, 1.6, 4.6, 3.4];
         let welch = of(&first, &second);

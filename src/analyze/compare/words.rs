@@ -1,6 +1,4 @@
-//! A comparison in sentences.
-//!
-//! Nothing is concluded anew: judgements are those of the findings.
+//! Describes the findings of a comparison in sentences. It draws no conclusions of its own.
 
 use crate::analyze::compare::SIGNIFICANCE;
 use crate::analyze::compare::findings::{Basis, CellFigure, ComparisonFindings, DifferenceFinding, Drift, FigureFinding, Judgement};
@@ -10,10 +8,10 @@ use crate::analyze::compare::values::value;
 use crate::digits::listed;
 use crate::model::Unit;
 
-/// Figures that one sentence names.
+/// The most names that one sentence lists.
 const NAMED_MAX: usize = 8;
 
-/// All sentences, differences of main figures first.
+/// All sentences, starting with differences in main metrics.
 pub(super) fn summary(findings: &ComparisonFindings) -> Vec<String> {
     let mut sentences = Vec::new();
     if findings.basis == Basis::Seconds && findings.cells.len() > 1 {
@@ -43,7 +41,7 @@ fn long_run(findings: &ComparisonFindings) -> Option<String> {
     Some(format!("Long-run Metadata rate per 1,000 clients, calculated from metadata.max.age.ms: {}.", rates.join(", ")))
 }
 
-/// Differences of a figure that satisfy a condition, with the cell's figure.
+/// The metric's differences whose judgement matches, each with the variant's statistics.
 fn judged<'a>(
     figure: &'a FigureFinding,
     is_it: impl Fn(&Judgement) -> bool + 'a,
@@ -85,14 +83,14 @@ fn none_shown(findings: &ComparisonFindings, figure: &FigureFinding) -> Option<S
     Some(format!("{}: no significant difference between {names} and {base}: median {medians} against {first}; {seen}.", figure.name))
 }
 
-/// A cell's median, and in how many of its runs the figure is known, if not in all.
+/// A variant's median, with the number of runs that have a value if some do not.
 fn with_known(unit: Unit, median: f64, cell: &CellFigure) -> String {
     let CellFigure { runs, unknown, .. } = cell;
     let known = if *unknown > 0 { format!(" (known in {runs} of {} runs)", runs + unknown) } else { String::new() };
     value(unit, median) + &known
 }
 
-/// Why few runs show nothing, and what looks as if it differed.
+/// Says that there are too few runs, and lists the main metrics whose ranges do not overlap.
 fn too_few(findings: &ComparisonFindings) -> Option<String> {
     let is_too_few = |judgement: &Judgement| matches!(judgement, Judgement::TooFewRuns { .. });
     let all =
@@ -113,7 +111,7 @@ fn too_few(findings: &ComparisonFindings) -> Option<String> {
     Some(format!("{few}. The observed ranges do not overlap for: {}.", named(&names)))
 }
 
-/// What the other figures say.
+/// Summarises the secondary metrics.
 fn others(findings: &ComparisonFindings) -> Option<String> {
     let others: Vec<&FigureFinding> = findings.figures.iter().filter(|figure| !figure.is_main).collect();
     let is_tested = |figure: &&&FigureFinding| figure.differences.iter().any(|difference| difference.p_adjusted.is_some());
@@ -134,7 +132,7 @@ fn one_run(findings: &ComparisonFindings) -> Option<String> {
     (!names.is_empty()).then(|| format!("Not testable with one run per variant: {}.", named(&names)))
 }
 
-/// Main figures that are the same everywhere, or were not measured.
+/// Lists the main metrics that are constant or were not measured.
 fn not_compared(findings: &ComparisonFindings) -> Vec<String> {
     let same = main_named(findings, |judgement| *judgement == Judgement::SameInEveryRun);
     let unknown = main_named(findings, |judgement| *judgement == Judgement::NotMeasured);
@@ -158,14 +156,14 @@ fn main_named(findings: &ComparisonFindings, is_it: impl Fn(&Judgement) -> bool)
     main.filter(|figure| judged(figure, &is_it).next().is_some()).map(|figure| figure.name.to_string()).collect()
 }
 
-/// How many runs would show more.
+/// Suggests a number of runs, if there were fewer.
 pub(crate) fn repeat(findings: &ComparisonFindings) -> Option<String> {
     let (runs, needed) = (findings.cells.iter().map(|cell| cell.runs).min()?, findings.runs_suggested?);
     let what = "a difference of two standard deviations in a main metric";
     (runs < needed).then(|| format!("Detecting {what} with 95 % power takes {needed} runs per variant (--repeat {needed})."))
 }
 
-/// Drift in a sentence, for the warnings.
+/// Describes drift for the warnings.
 pub(crate) fn drift(name: &FigureName, unit: Unit, seen: &Drift, is_interleaved: bool) -> String {
     let met = if is_interleaved {
         "the variants were interleaved, so it affects them equally"
@@ -190,12 +188,12 @@ pub(crate) fn drift(name: &FigureName, unit: Unit, seen: &Drift, is_interleaved:
     }
 }
 
-/// Which drift was seen of a figure that touches one of these cells, in a word each: `trend, control`. Empty: none.
+/// The kinds of drift in a metric that affect any of these variants, such as `trend, control`. Empty if there is none.
 #[must_use]
 pub fn drift_tags(figure: &FigureFinding, cells: &[&str]) -> String {
     let tag = |drift: &Drift| match drift {
         Drift::Trend { .. } => Some("trend"),
-        // A control is compared with the first cell, against which every other is held.
+        // A control is compared with the first variant, which is the baseline of all others.
         Drift::Control { .. } => Some("control"),
         Drift::TrendOfCell { cell, .. } => cells.contains(&cell.as_str()).then_some("trend-of-cell"),
     };
@@ -204,7 +202,7 @@ pub fn drift_tags(figure: &FigureFinding, cells: &[&str]) -> String {
     tags.join(", ")
 }
 
-/// Names in a row; of many, some are counted only.
+/// Lists the first `NAMED_MAX` names and counts the rest.
 pub(crate) fn named(names: &[&str]) -> String {
     if names.len() <= NAMED_MAX {
         return listed(names);

@@ -1,4 +1,4 @@
-//! What the audit of the topics found. A part that is not known makes the whole unknown: 0 lost of what could be read is no 0.
+//! Metrics from the audit. An incomplete audit makes them unknown: no loss in the readable part does not mean no loss.
 
 use super::Unknown;
 use super::cut::{Cut, count};
@@ -33,7 +33,7 @@ impl Cut<'_> {
         Ok(count(of_producers + self.of_apps(what)?))
     }
 
-    /// What the wire can never show of an application is left out, unless there is no other group.
+    /// Applications for which the wire cannot show the count are skipped. It is unknown only if no other group has it.
     fn of_apps(&self, what: Audited) -> Result<u64, Unknown> {
         let (mut sum, mut is_counted) = (0, self.groups().next().is_none());
         for group in self.groups() {

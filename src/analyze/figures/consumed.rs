@@ -1,4 +1,4 @@
-//! What consumers have read.
+//! Consumer metrics.
 
 use super::Unknown;
 use super::cut::{Cut, count};

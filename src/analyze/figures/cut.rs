@@ -1,4 +1,4 @@
-//! A run seen through one window and one group; figures that cost much are made once for all metrics of it.
+//! Computes metrics for one window and one group. Expensive intermediate results are shared between the metrics.
 
 use std::cell::OnceCell;
 
@@ -14,7 +14,7 @@ use crate::analyze::storm::over::Over;
 use crate::analyze::window::StepWindow;
 use crate::model::{Asker, MetricId, Window};
 
-/// All that figures are taken from.
+/// The data from which metrics are computed.
 #[derive(Debug)]
 pub(crate) struct Measured<'a> {
     pub(super) analysis: &'a Analysis,
@@ -29,10 +29,10 @@ impl<'a> Measured<'a> {
         Self { analysis, findings, windows: &attribution.windows, hits: &attribution.hits }
     }
 
-    /// One figure without what happened in some windows.
+    /// One metric's value, excluding the `except` windows.
     ///
     /// # Errors
-    /// Why it is not known.
+    /// Why the value is unknown.
     pub(crate) fn figure(&self, key: &MetricKey, except: &[Window]) -> Result<f64, Unknown> {
         let info = key.metric.info();
         if !info.windows.know(&key.window) {
@@ -51,7 +51,7 @@ impl<'a> Measured<'a> {
     }
 }
 
-/// One window and one group, or all.
+/// One window, and one group or all groups.
 #[derive(Debug)]
 pub(super) struct Cut<'a> {
     pub(super) measured: &'a Measured<'a>,
@@ -61,7 +61,7 @@ pub(super) struct Cut<'a> {
     pub(super) latencies: OnceCell<Latencies>,
     pub(super) outages: OnceCell<Outages>,
     pub(super) group_totals: OnceCell<Vec<Totals>>,
-    /// Of producers, and of requesters.
+    /// Metadata request statistics of producers and of requesters.
     pub(super) asked: [OnceCell<Result<Vec<Over>, Unknown>>; 2],
 }
 
@@ -117,7 +117,7 @@ impl<'a> Cut<'a> {
         self.selection.as_ref().map_err(Clone::clone)
     }
 
-    /// Whether it is the run with all that happened in it: then totals over whole lives count, not seconds.
+    /// Whether the scope is the whole run without exceptions. Lifetime totals are then used instead of per-second counts.
     pub(super) fn is_whole(&self) -> Result<bool, Unknown> {
         Ok(*self.window == Window::Run && !self.selection()?.has_exceptions())
     }
@@ -126,12 +126,12 @@ impl<'a> Cut<'a> {
         self.measured.findings.groups.iter().filter(|finding| self.group.is_none_or(|name| finding.name == name))
     }
 
-    /// For how many seconds of it figures were told: of the run's last second, for less.
+    /// The seconds for which clients reported metrics. The run's last second counts only in part.
     pub(super) fn seconds_told(&self) -> Result<f64, Unknown> {
         self.seconds(|covered| covered.told_us)
     }
 
-    /// For how many of these the load went on.
+    /// How many of those seconds were under load.
     pub(super) fn seconds_of_load(&self) -> Result<f64, Unknown> {
         self.seconds(|covered| covered.of_load_us)
     }
@@ -153,7 +153,7 @@ pub(super) fn float(value: i64) -> f64 {
     value as f64
 }
 
-/// Microseconds in milliseconds.
+/// Converts microseconds to milliseconds.
 pub(super) fn ms(us: u64) -> f64 {
     count(us) / 1000.0
 }

@@ -1,4 +1,4 @@
-//! Records by what became of them, and their latencies.
+//! Record counts by outcome, and their latencies.
 
 use super::Unknown;
 use super::cut::{Cut, count, ms};
@@ -47,7 +47,7 @@ impl Cut<'_> {
         latency.as_ref().and_then(|latency| of(latency, quantile)).ok_or(Unknown::NotSeen)
     }
 
-    /// The groups that count records of this fate. Of an application the wire shows only acknowledgements, and its own output failures.
+    /// The groups that count this outcome. For an application, acknowledgements come from the wire and failures from its own output.
     fn counting(&self, fate: Fate) -> Result<Vec<&GroupFinding>, Unknown> {
         let counts = |app: &App| fate == Fate::Ok || (fate == Fate::Failed && app.is_verifiable());
         let groups: Vec<_> = self.groups().filter(|group| self.measured.analysis.apps.process(&group.name).is_none_or(counts)).collect();

@@ -1,8 +1,7 @@
-//! Every figure of a run that can be asked for by name, group and window: what expectations are held against and what comparisons compare.
+//! Looks up a run's metrics by name, group and window, for expectations and comparisons.
 //!
-//! The names are those of `MetricId`. A figure is a number, or the reason why there is none: unknown is never 0. Windows in seconds take
-//! whole ones: a second belongs to the last step that was requested in it or before. Not here: what a figure should be (`expect`), and whether two
-//! of them differ.
+//! The names are those of `MetricId`. A value is a number or the reason why it is unknown; unknown is never reported as 0. Per-second
+//! metrics use whole seconds: a second belongs to the last step that was requested in or before it.
 
 mod audited;
 mod consumed;
@@ -33,7 +32,7 @@ use crate::record::course::Effect;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct MetricKey {
     pub(crate) metric: MetricId,
-    /// `None`: of all groups together, or the metric is of no group.
+    /// `None` for all groups together, or for a metric that has no groups.
     pub(crate) group: Option<String>,
     pub(crate) window: Window,
 }
@@ -45,14 +44,14 @@ pub(crate) struct MetricValue {
     pub(crate) value: Result<f64, Unknown>,
 }
 
-/// Why a figure has no value.
+/// Why a metric has no value.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum Unknown {
-    /// Of another version, perhaps.
+    /// The metric's name is unknown. It may come from another version.
     #[error("this version does not know the metric")]
     Metric,
-    /// The metric is not told of that window.
+    /// The metric is not measured over that window.
     #[error("the metric is not measured over `{0}`")]
     Window(String),
     /// No group of the kind has that name.
@@ -64,22 +63,22 @@ pub enum Unknown {
     /// Beyond the steps that have separate metrics.
     #[error("only the first {STEPS_MAX} steps have separate metrics")]
     TooManySteps,
-    /// The windows that do not count are all there is.
+    /// The excluded windows cover the whole window.
     #[error("`except` excludes the whole window")]
     NothingLeft,
-    /// A client cannot tell.
+    /// The client does not report it.
     #[error("the client does not report it")]
     NotTold,
-    /// Nothing that it is measured by was seen.
+    /// There are no samples.
     #[error("there are no samples")]
     NotSeen,
     /// The topics were not read back.
     #[error("the topics were not read back: {0}")]
     NotAudited(String),
-    /// They were not read back whole.
+    /// The topics were only partly read back.
     #[error("the audit is incomplete: {0}")]
     NotWhole(String),
-    /// No probe read the controller's log.
+    /// No probe read the metadata log.
     #[error("the metadata log was not read")]
     NotLooked,
     /// The event that ends the measured time did not happen.
@@ -88,7 +87,7 @@ pub enum Unknown {
 }
 
 impl Analysis {
-    /// Every metric, known or not, for each of its groups and windows. `findings` are this analysis's own.
+    /// Every metric, known or not, for each of its groups and windows. `findings` must come from this analysis.
     pub(crate) fn metrics(&self, findings: &Findings) -> Vec<MetricValue> {
         let measured = Measured::of(self, findings);
         let has_groups = self.settings.plan.as_ref().is_some_and(|plan| !plan.groups.is_empty() || !plan.transactions.is_empty())
@@ -116,7 +115,7 @@ impl Analysis {
         Selection::of(window, except, &self.steps, &self.parts)
     }
 
-    /// All groups together, and each of the kind.
+    /// `None` for all groups together, then each group of this kind.
     fn group_choices<'a>(&'a self, findings: &'a Findings, groups: Groups) -> Vec<Option<&'a str>> {
         let names: Vec<&str> = match groups {
             Groups::None => Vec::new(),

@@ -1,4 +1,4 @@
-//! Outages. At a step, those that belong to it; in other windows, those of no step that began then.
+//! Outage metrics. A step's window has the outages attributed to it; other windows have the unattributed outages that began in them.
 
 use std::collections::BTreeSet;
 
@@ -12,14 +12,14 @@ use crate::model::Point;
 use crate::record::apps::owner_of;
 use crate::record::files::millis;
 
-/// The outages of a cut.
+/// The outages in a scope.
 #[derive(Debug)]
 pub(super) struct Outages {
-    /// Over the outages; `None` without any.
+    /// The distribution of their durations. `None` without outages.
     spread: Option<Spread>,
     /// Pairs with an outage.
     pub(super) stalled: u64,
-    /// Pairs without any ok after one.
+    /// Pairs that had no acknowledgement after an outage.
     pub(super) hanging: u64,
 }
 
@@ -47,7 +47,7 @@ impl Cut<'_> {
                 || self.measured.windows.iter().position(|window| window.overlaps(first_due_us(hit), first_due_us(hit) + hit.outage_us));
             hit.window.or_else(during).map(|at| self.measured.windows[at].step)
         };
-        // An outage that began with a step that does not count is not counted at the step after it either.
+        // An outage that began at an excluded step is also excluded from the following step.
         let left_out: BTreeSet<usize> = (self.measured.hits.iter())
             .filter(|hit| !hit.began_before && selection.leaves_out(step_of(hit), first_due_us(hit)))
             .map(|hit| hit.stretch)
@@ -70,7 +70,7 @@ impl Cut<'_> {
     }
 }
 
-/// A point of a spread.
+/// The median, p99 or maximum of a distribution.
 pub(super) fn at(spread: Spread, point: Point) -> i64 {
     match point {
         Point::Median => spread.median,

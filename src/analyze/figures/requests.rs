@@ -1,4 +1,4 @@
-//! Metadata requests of producers and of requesters. Of the whole run, producers' own totals count; of a window, its seconds.
+//! Metadata request metrics of producers and requesters. The whole run uses the producers' own totals; a window uses per-second counts.
 
 use super::cut::{Cut, count, float};
 use super::load::of;
@@ -39,7 +39,7 @@ impl Cut<'_> {
         self.summed(Asker::Producers, of_run, |over| Some(over.by_reason.as_ref()?.get(reason).copied().unwrap_or(0)))
     }
 
-    /// Requests of each producer.
+    /// The distribution of requests per producer.
     pub(super) fn per_producer(&self) -> Result<Spread, Unknown> {
         let counts: Option<Vec<Vec<u64>>> = if self.is_whole()? {
             self.groups().map(|group| self.measured.analysis.requests.per_producer(&group.name)).collect()
@@ -64,13 +64,13 @@ impl Cut<'_> {
         if counts.is_empty() { Err(Unknown::NotSeen) } else { Ok(count(counts.iter().sum())) }
     }
 
-    /// The greatest of any group's.
+    /// The maximum over all groups.
     pub(super) fn greatest(&self, asker: Asker, of: fn(&Over) -> Option<u64>) -> Result<f64, Unknown> {
         let values: Option<Vec<u64>> = self.over(asker)?.iter().map(of).collect();
         values.and_then(|values| values.into_iter().max()).map(count).ok_or(Unknown::NotTold)
     }
 
-    /// The sum over groups: of the whole run by what producers tell of their lives, else by seconds.
+    /// The sum over groups, from producers' lifetime totals for the whole run and from per-second counts otherwise.
     fn summed(
         &self,
         asker: Asker,
@@ -89,7 +89,7 @@ impl Cut<'_> {
         sum.map(count).ok_or(Unknown::NotTold)
     }
 
-    /// The groups that told anything of the window.
+    /// The statistics of each group that reported anything in the window.
     fn over(&self, asker: Asker) -> Result<&[Over], Unknown> {
         let selection = self.selection()?;
         let cell = &self.asked[asker as usize];

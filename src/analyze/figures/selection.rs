@@ -1,4 +1,4 @@
-//! What of a run lies in a window, and not in those that do not count.
+//! Selects the parts of a run that lie in a window and in none of the excluded windows.
 
 use std::collections::BTreeSet;
 
@@ -9,32 +9,32 @@ use crate::ids::StepNumber;
 use crate::model::Window;
 use crate::record::step::StepLedger;
 
-/// The time of a run, by phase and step.
+/// A set of phases and steps of a run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 struct Time {
     warm_up: bool,
     baseline: bool,
-    /// Without a step yet.
+    /// The time after the baseline and before the first step.
     after: bool,
     steps: BTreeSet<StepNumber>,
 }
 
-/// A window without those that do not count.
+/// A window minus the excluded windows.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Selection {
     taken: Time,
     left_out: Time,
     steady_us: i64,
-    /// Steps that have no figures by the second of their own.
+    /// Steps beyond the limit, which share their per-second metrics.
     more_steps: BTreeSet<StepNumber>,
     has_exceptions: bool,
 }
 
 impl Selection {
-    /// What lies in `window` and in none of `except`. A window of `except` that no step made is none.
+    /// Selects `window` minus `except`. An excluded window whose step never ran is ignored.
     ///
     /// # Errors
-    /// If no step of the window was made, or nothing is left of it.
+    /// If no step of the window ran, or the whole window is excluded.
     pub(super) fn of(window: &Window, except: &[Window], steps: &StepLedger, parts: &Parts) -> Result<Self, Unknown> {
         let mut taken = Time::of(window, steps);
         if taken.steps.is_empty() && matches!(window, Window::Step(_) | Window::Action(_)) {
@@ -51,15 +51,15 @@ impl Selection {
         Ok(Self { taken, left_out, steady_us, more_steps, has_exceptions: !except.is_empty() })
     }
 
-    /// Whether windows were named that do not count.
+    /// Whether any windows are excluded.
     pub(super) fn has_exceptions(&self) -> bool {
         self.has_exceptions
     }
 
-    /// Whether a part of the run lies in it. Of the steps that share one, all must.
+    /// A predicate for the selected parts of the run. A part shared by several steps is selected only if all of them are.
     ///
     /// # Errors
-    /// If it takes some of the steps that share a part: their seconds are not told apart.
+    /// If only some of the steps that share a part are selected, because their seconds cannot be separated.
     pub(super) fn parts(&self) -> Result<impl Fn(Part) -> bool + Copy, Unknown> {
         let shared = self.more_steps.intersection(&self.taken.steps).count();
         if shared > 0 && shared < self.more_steps.len() {
@@ -74,17 +74,17 @@ impl Selection {
         })
     }
 
-    /// Whether it holds a step.
+    /// Whether the step is selected.
     pub(super) fn holds(&self, step: StepNumber) -> bool {
         self.taken.steps.contains(&step)
     }
 
-    /// Whether it holds an outage of a step, or of none that began then.
+    /// Whether an outage is selected: by its step, or by its start time if it has none.
     pub(super) fn holds_outage(&self, step: Option<StepNumber>, first_due_us: i64) -> bool {
         self.taken.holds(step, first_due_us, self.steady_us)
     }
 
-    /// Whether the same lies in a window that does not count.
+    /// Whether such an outage lies in an excluded window.
     pub(super) fn leaves_out(&self, step: Option<StepNumber>, first_due_us: i64) -> bool {
         self.left_out.holds(step, first_due_us, self.steady_us)
     }

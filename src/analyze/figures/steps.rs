@@ -1,7 +1,7 @@
-//! What the layers and the caches made of steps. Of several nodes, groups or steps, the slowest one's figure counts.
+//! Metrics of how the layers and caches followed a step. Over several nodes, groups or steps, the slowest counts.
 //!
-//! A step's change may come after the next step, as when a killed node is started before the controller has noticed. Its window then saw no
-//! change, and the layers of the partition that waited longest are taken: that change is known to be the step's.
+//! A step's change can come after the next step, for example when a killed node is restarted before the controller notices. The step's
+//! window then has no change, so the layers of the partition that waited longest are used: that change is known to belong to the step.
 
 use super::Unknown;
 use super::cut::{Cut, count, float};
@@ -24,7 +24,7 @@ impl Cut<'_> {
         slowest(of_steps.flat_map(|finding| self.times(finding, layer)), point)
     }
 
-    /// When a layer followed, at each node and for each group.
+    /// The delays until a layer followed, per node and group.
     fn times(&self, finding: &LayerFinding, layer: &str) -> Vec<Spread> {
         let is_meant = |of: Layer, group: Option<&str>| of.name() == layer && (self.group.is_none() || self.group == group);
         let spreads = finding.spreads.iter().filter(|spread| is_meant(spread.layer, spread.group.as_deref()));

@@ -1,4 +1,4 @@
-//! Figures of streams made by hand, one table per kind of metric.
+//! Metrics of synthetic event streams, with one table per kind of metric.
 
 mod requests;
 
@@ -20,7 +20,7 @@ fn analysis(stream: &Sample) -> (Analysis, Findings) {
     (analysis, findings)
 }
 
-/// Rows of metric, group (empty: all), window and the value or a word of why there is none.
+/// Rows of metric, group (empty for all), window, and the value or part of the reason why it is unknown.
 fn check(stream: &Sample, table: &[(&str, &str, &str, Result<f64, &str>)]) {
     let (analysis, findings) = analysis(stream);
     for (metric, group, window, expected) in table {
@@ -105,7 +105,7 @@ fn records_are_counted_by_window_and_group() {
 }
 
 proptest! {
-    /// Whatever fails when, and whichever steps fall where: no second is lost or counted twice.
+    /// For any failures and step times, no second is lost or counted twice.
     #[test]
     fn windows_of_the_run_add_up_to_it(
         seconds in proptest::collection::vec(0_u64..50, 40),
@@ -167,7 +167,7 @@ fn producers_own_totals_count_for_the_whole_run_alone() {
     );
 }
 
-/// A step of a hundred slow records in one second, among seconds of fast ones.
+/// A hundred slow records in one second of a step, with fast records in all other seconds.
 #[test]
 fn latencies_are_those_of_the_windows_seconds() {
     let mut slow = LatencyHistogram::new();
@@ -240,7 +240,7 @@ fn outages_belong_to_steps_or_to_the_time_in_which_they_began() {
     check(&Sample::new(&[("steady", 1)]).load("steady", -2, 9).end(9_000), &[("outage.max", "", "steps", Ok(0.0))]);
 }
 
-/// A stream, a metric, a window, windows that do not count, and the value or a word of why there is none.
+/// A stream, a metric, a window, the excluded windows, and the value or part of the reason why it is unknown.
 type Exception<'a> = (&'a Sample, &'a str, &'a str, &'a [&'a str], Result<f64, &'a str>);
 
 #[test]
@@ -254,7 +254,7 @@ fn what_happened_in_windows_that_do_not_count_is_not_counted() {
         (&loaded, "records.failed", "after", &["kill"], Ok(23.0)),
         (&loaded, "records.failed", "step 1", &["kill"], Ok(20.0)),
         (&loaded, "records.failed", "step 1", &["restart"], Err("excludes the whole")),
-        // The outage that the kill began goes on at the start.
+        // The outage that began at the kill continues through the start.
         (&stalled, "outage.max", "steps", &["step 2"], Ok(5_000.0)),
         (&stalled, "outage.max", "start", &["step 2"], Ok(5_000.0)),
         (&stalled, "outage.max", "start", &["kill"], Ok(0.0)),
@@ -289,7 +289,7 @@ fn layers_and_growth_are_those_of_steps() {
             ("growth.never", "", "steps", Err("no samples")),
         ],
     );
-    // The controller notices the kill when the start is under way: the kill's figures are those of the partition that waited longest.
+    // The controller notices the kill during the start, so the kill's metrics are those of the partition that waited longest.
     let started = scenes::killed().step(2, "start", "2", 14_000).end(40_000);
     check(
         &started,

@@ -1,4 +1,4 @@
-//! Figures of whole lives, of the nodes and of the load generator.
+//! Metrics over producers' whole lifetimes, and those of the nodes and the load generator.
 
 use super::Unknown;
 use super::cut::{Cut, count, float};
@@ -13,7 +13,7 @@ impl Cut<'_> {
         self.measured.analysis.first_acks.over(names, stage).map(|spread| float(at(spread, point))).ok_or(Unknown::NotSeen)
     }
 
-    /// Of the least and greatest partition count in each group's caches.
+    /// Picks a value from each group's minimum and maximum cached partition count.
     pub(super) fn cached(&self, pick: fn(&mut dyn Iterator<Item = (u32, u32)>) -> Option<u32>) -> Result<f64, Unknown> {
         let counts: Option<Vec<(u32, u32)>> = self.groups().map(|group| group.cached_partitions).collect();
         pick(&mut counts.ok_or(Unknown::NotTold)?.into_iter()).map(f64::from).ok_or(Unknown::NotTold)
@@ -24,7 +24,7 @@ impl Cut<'_> {
         sum.map(count).ok_or(Unknown::NotTold)
     }
 
-    /// The mean over nodes, and the worst second.
+    /// CPU usage: the mean over nodes, and the peak second.
     pub(super) fn cpu(&self) -> Result<(f64, f64), Unknown> {
         self.measured.analysis.storm.cpu.over(self.selection()?.parts()?).ok_or(Unknown::NotSeen)
     }

@@ -1,6 +1,6 @@
 //! Consumer groups: rebalances, pauses with their causes, lag and audit findings, each traced back to a step.
 //!
-//! Not here: incidents and advice (`incident::groups`), and end-to-end latency (`consumers`).
+//! Incidents and advice are in `incident::groups`, and end-to-end latency is in `consumers`.
 
 pub(crate) mod model;
 mod observed;
@@ -33,7 +33,7 @@ const IN_FLIGHT_US: i64 = 500_000;
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Groups {
     timelines: BTreeMap<String, Timeline>,
-    /// Of consumer groups and producer groups.
+    /// Transaction counts of consumer groups and producer groups.
     pub(super) transactions: BTreeMap<String, TransactionCounts>,
 }
 
@@ -119,7 +119,7 @@ struct Builder<'a> {
     is_app: bool,
     timeline: &'a Timeline,
     windows: &'a [StepWindow],
-    /// Those that concern the group, in order.
+    /// The steps that concern the group, in order.
     steps: Vec<&'a DeclaredStep>,
     baseline_us: i64,
 }

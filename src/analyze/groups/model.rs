@@ -32,7 +32,7 @@ pub(crate) struct ConsumerGroup {
     pub(crate) transactions: Option<TransactionCounts>,
     pub(crate) failures: Vec<Failure>,
     pub(crate) partitions: Vec<FinalOffsets>,
-    /// It was found on the wire, and has the name of its application.
+    /// Whether it was observed on the wire. It then has its application's name.
     #[serde(skip)]
     pub(crate) is_app: bool,
     #[serde(skip)]
@@ -75,7 +75,7 @@ pub(crate) struct Totals {
     pub(crate) uncertain_reports: u64,
 }
 
-/// What something goes back to: a time, and the last step before it that concerns the group.
+/// What an observation is attributed to: a time, and the last step before it that concerns the group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Source {
     pub(crate) step: Option<StepNumber>,
@@ -88,7 +88,7 @@ pub(crate) struct Source {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct History {
     pub(crate) measured: Range<i64>,
-    /// The wire does not show who processed a record.
+    /// The wire does not show which member processed a record.
     pub(crate) is_from_wire: bool,
     pub(crate) rebalances: Vec<(Source, Rebalance)>,
     pub(crate) pauses: Vec<(Source, PartitionPause)>,

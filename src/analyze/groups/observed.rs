@@ -1,4 +1,4 @@
-//! The consumer group of an application: what the wire shows in place of a `[[consumer-groups]]` section and of the members' reports.
+//! Derives an application's consumer group from the wire, in place of a `[[consumer-groups]]` section and the members' reports.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

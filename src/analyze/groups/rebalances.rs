@@ -9,7 +9,7 @@ use super::timeline::{Departure, Sighting, Timeline};
 /// No group passes through more epochs between two polls.
 const EPOCH_JUMP_MAX: i32 = 1_000;
 
-/// Two witnesses of one change, such as a member and the coordinator, report it this close together.
+/// Two sources, such as a member and the coordinator, report the same change within this time of each other.
 const SKEW_US: i64 = 50_000;
 
 /// The generation or epoch with which the group formed, and the rebalances after it.
@@ -167,7 +167,7 @@ impl Builder<'_> {
         }
     }
 
-    /// The first trigger stands.
+    /// Keeps the first trigger.
     fn set_trigger(&mut self, at: Option<usize>, trigger: Trigger, origin: Origin) {
         if let Some(found) = at.map(|at| &mut self.rebalances[at]).filter(|(rebalance, _)| rebalance.trigger == Trigger::Unknown) {
             (found.0.trigger, found.1) = (trigger, origin);

@@ -6,7 +6,7 @@ use std::ops::Range;
 use crate::ids::TopicPartition;
 use crate::record::groups::{Anomaly, CoordinatorView, FinalOffsets, GroupAudit, GroupEvent, MemberFailure, Pause, ProcessState, Sample};
 
-/// Pauses and waits behind transactions that are kept of one group.
+/// The most pauses and waits behind transactions that are kept per group.
 const PAUSES_MAX: usize = 200_000;
 
 /// A member that leaves on shutdown disappears from the coordinator's view within this time of its exit.

@@ -1,4 +1,4 @@
-//! What a comparison claims of made-up runs: seldom a difference that is not there, nearly always one that is.
+//! Checks the false-positive rate and the power of comparisons on simulated runs.
 
 pub(super) mod noise;
 mod rules;
@@ -9,13 +9,13 @@ use super::*;
 use crate::model::Unit;
 use noise::{Figure, Noise, Order, cells};
 
-/// Comparisons of each kind.
+/// The number of simulated comparisons per case.
 const COMPARISONS: u64 = 200;
 
-/// Fewer deals than by default, so that the tests take seconds.
+/// Fewer permutations than the default, so that the tests take seconds.
 const QUICK: Options = Options { seed: 7, permutations: 499 };
 
-/// Figures as `plans/rolling-restart.toml` has them from run to run: outages of 9 s or 13 s, a latency, its tail, requests, few failures.
+/// Metrics with the run-to-run noise of `plans/rolling-restart.toml`: outages of 9 s or 13 s, latencies, requests and a few failures.
 fn real_figures() -> Vec<Figure> {
     let figure = |metric, unit, is_main, noise| Figure { metric, unit, is_main, noise, effect: 0.0 };
     vec![
@@ -32,7 +32,7 @@ fn only(noise: Noise, unit: Unit, effect: f64) -> Vec<Figure> {
     vec![Figure { metric: "figure", unit, is_main: true, noise, effect }]
 }
 
-/// In how many of the comparisons any difference was claimed.
+/// The number of comparisons that reported any difference.
 fn claims(figures: &[Figure], runs: usize, order: Order, rho: f64) -> u64 {
     let claims = |seed| has_difference(&compare(&cells(figures, runs, order, rho, seed), QUICK));
     (0..COMPARISONS).map(|seed| u64::from(claims(seed))).sum()
@@ -80,7 +80,7 @@ fn two_standard_deviations_are_found_with_as_many_runs_as_are_said_to_be_needed(
     assert_eq!(runs, 12);
     let kinds = [
         (Noise::Normal(15.8, 1.2), Unit::Ms, 2.4),
-        // The standard deviation of two equally likely values is half of what is between them.
+        // The standard deviation of two equally likely values is half their distance.
         (Noise::TwoModes(9_000.0, 13_000.0, 0.5), Unit::Ms, -4_000.0),
         (Noise::Poisson(25.0), Unit::Count, 10.0),
     ];
@@ -95,7 +95,7 @@ fn few_runs_find_what_they_are_said_to() {
     for runs in [5, 6, 8] {
         let effect = 1.2 * detectable_by(runs, 1.0, 1);
         let claims = claims(&only(Noise::Normal(15.8, 1.2), Unit::Ms, effect), runs, Order::Rounds, 0.0);
-        // 190 of 200 are promised; one comparison of 200 is half a percent, and the promise is a mean.
+        // 95 % power means 190 of 200 only on average, so allow for sampling error.
         assert!(claims >= 184, "{runs} runs: a difference in only {claims} of {COMPARISONS} comparisons");
     }
 }
@@ -110,7 +110,7 @@ fn a_difference_is_found_among_others_that_do_not_differ() {
     assert!(claims >= 190, "a difference in only {claims} of {COMPARISONS} comparisons");
 }
 
-/// `docs/compare.md` tells how small a difference is found; its table is what these functions say.
+/// The table of detectable differences in `docs/compare.md` must match these functions.
 #[test]
 fn the_table_in_the_document_is_right() {
     let document = include_str!("../../../../docs/compare.md");

@@ -1,4 +1,4 @@
-//! Runs with the noise of real ones, made up from a seed: each figure has the spread and the shape that shipped plans show.
+//! Simulates runs from a seed. Each metric has the variance and distribution that the shipped plans show.
 
 use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha12Rng;
@@ -6,41 +6,41 @@ use rand_chacha::ChaCha12Rng;
 use crate::analyze::compare::model::{CellRuns, FigureName, RunFigure, RunFigures};
 use crate::model::Unit;
 
-/// How the values of a figure scatter from run to run.
+/// How a metric varies from run to run.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Noise {
-    /// Around a mean, with a standard deviation.
+    /// Mean and standard deviation.
     Normal(f64, f64),
-    /// One value or, with a probability, another, each a little blurred: an outage ends with the session of the killed node (9 s), or later
-    /// if it was the active controller (13 s).
+    /// Two values and the probability of the second, each with slight noise. An outage ends when the killed node's session expires (9 s),
+    /// or later if it was the active controller (13 s).
     TwoModes(f64, f64, f64),
     /// A number of independent events with this mean.
     Poisson(f64),
-    /// A median, times a random power of e with this standard deviation: a heavy tail.
+    /// The median and the standard deviation of the logarithm. It has a heavy tail.
     LogNormal(f64, f64),
 }
 
-/// A figure of made-up runs.
+/// A metric of simulated runs.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Figure {
     pub(super) metric: &'static str,
     pub(super) unit: Unit,
     pub(super) is_main: bool,
     pub(super) noise: Noise,
-    /// What is added in every cell but the first.
+    /// Added to the values of every variant but the first.
     pub(super) effect: f64,
 }
 
-/// In which order runs of two cells are carried out.
+/// The order of two variants' runs.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) enum Order {
-    /// Rounds, in each of which every cell comes once, shuffled.
+    /// Shuffled rounds, each with one run of every variant.
     Rounds,
-    /// All of the first, then all of the second.
+    /// All runs of the first variant, then all of the second.
     OneAfterTheOther,
 }
 
-/// Random numbers of one comparison.
+/// The random number generator of one comparison.
 #[derive(Debug)]
 pub(super) struct Chance(ChaCha12Rng);
 
@@ -78,7 +78,7 @@ impl Chance {
     }
 }
 
-/// Two cells with so many runs each. `rho`: correlation of what drifts between neighbours, as strong as a normal figure's own noise.
+/// Two variants with `runs` runs each. `rho` is the lag-1 correlation of normally distributed metrics; their variance is unchanged.
 pub(super) fn cells(figures: &[Figure], runs: usize, order: Order, rho: f64, seed: u64) -> Vec<CellRuns> {
     let mut chance = Chance::new(seed);
     let mut sequence: Vec<usize> = match order {

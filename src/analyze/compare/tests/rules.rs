@@ -1,4 +1,4 @@
-//! What is said in which case: one rule, one test.
+//! One test for each rule of what a comparison reports.
 
 use super::noise::{cell, cells, name};
 use super::*;
@@ -6,13 +6,13 @@ use crate::analyze::compare::findings::Drift;
 use crate::analyze::compare::model::{RunFigure, RunFigures, RunSeries};
 use crate::analyze::findings::Verdict;
 
-/// Runs whose only figure has these values, at every other place from `first` on.
+/// Runs whose only metric has these values, at every other position from `first` on.
 fn runs(first: u32, values: &[f64]) -> Vec<RunFigures> {
     let orders = (0..).map(|at| first + 2 * at);
     orders.zip(values).map(|(order, value)| RunFigures::sample(order, vec![figure("outage.max", Some(*value))])).collect()
 }
 
-/// Runs with these values, one in each round of so many cells.
+/// Runs with these values, at position `place` in each round of `cells` variants.
 fn at_places(place: u32, cells: u32, values: &[f64]) -> Vec<RunFigures> {
     let orders = (0..).map(|round| 1 + place + cells * round);
     orders.zip(values).map(|(order, value)| RunFigures::sample(order, vec![figure("outage.max", Some(*value))])).collect()

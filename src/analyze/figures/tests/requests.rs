@@ -1,4 +1,4 @@
-//! Metadata requests, what is said per client, and rates.
+//! Metadata request totals, per-client counts and rates.
 
 use std::num::NonZeroU32;
 
@@ -55,7 +55,7 @@ fn metadata_requests_are_told_by_window_reason_and_client() {
 fn rates_are_over_the_time_that_was_told() {
     let load = Sample::new(&[("steady", 2)]).load("steady", 0, 10);
     let load = (10..18).fold(load, |stream, second| stream.asking("steady", second, 1));
-    // Half a second into the drain all records have their outcomes, and the run is over.
+    // The run ends half a second into the drain, when all records have an outcome.
     let mut drained = load.at(18_000, Fact::PhaseStarted { phase: Phase::Drain }).asking("steady", 18, 9);
     drained.facts.last_mut().unwrap().time_us = 18_500_000;
     check(
@@ -79,7 +79,7 @@ fn producers_that_share_a_client_ask_as_one() {
     let stream = [(0, 500), (0, 1_500), (0, 2_500), (2, 3_500), (2, 4_500)]
         .into_iter()
         .fold(stream, |stream, (producer, at_ms)| stream.request("steady", producer, "age", at_ms));
-    // The first of each two tells what their client asked, the other nothing.
+    // The first producer of each pair reports their shared client's requests; the other reports none.
     let told = [(0, 3), (1, 0), (2, 2), (3, 0)];
     let stream = told.into_iter().fold(stream, |stream, (producer, asked)| {
         let requests: &[(&str, u64)] = &[("age", asked)];
@@ -104,7 +104,7 @@ fn a_group_that_told_nothing_asked_and_waited_nobody_knows_how_much() {
         &Sample::new(&[("steady", 2)]).end(10_000),
         &[("metadata-requests.total", "", "run", not_told), ("metadata-requests.per-producer", "", "run", not_told)],
     );
-    // Cut off before its producers told their totals.
+    // The run is cut off before its producers report their totals.
     check(
         &Sample::new(&[("steady", 2)]).load("steady", 0, 10),
         &[("blocked.metadata", "", "run", not_told), ("blocked.memory", "", "run", not_told)],
