@@ -138,7 +138,7 @@ impl View {
     }
 }
 
-/// Reasons other than age by which producers learned of growth, with how many did: nobody may read them as the effect of a setting.
+/// Reasons other than age for which producers learned of growth, with counts. These must not be mistaken for the effect of a setting.
 pub(crate) fn accidents(finding: &GrowthFinding) -> BTreeSet<(String, u64)> {
     finding
         .by_reason

@@ -1,25 +1,24 @@
-//! The histograms of one fact, read once for all folds that want them: reading is most of the work that a second costs.
+//! The histograms of one event, decoded once for all folds because decoding dominates the cost of a per-second event.
 
 use crate::record::fact::{Fact, GeneratorSecond, GroupSecond};
 use crate::record::histogram::LatencyHistogram;
 
-/// What a fact holds of each kind; `None`: it has none.
+/// A histogram is `None` if the event does not have it.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Histograms {
-    /// Response time of records that are ok.
+    /// Response time of acknowledged records.
     pub(crate) response_ok: Option<LatencyHistogram>,
-    /// Response time of the others.
+    /// Response time of failed and indeterminate records.
     pub(crate) response_bad: Option<LatencyHistogram>,
-    /// Service time of records that are ok.
+    /// Service time of acknowledged records.
     pub(crate) service_ok: Option<LatencyHistogram>,
     /// Lateness of the generator.
     pub(crate) lateness: Option<LatencyHistogram>,
-    /// One of them could not be read: a damaged or foreign file.
+    /// One of them could not be decoded, because the file is damaged or from another program.
     pub(crate) is_unreadable: bool,
 }
 
 impl Histograms {
-    /// Those of a fact.
     pub(crate) fn of(fact: &Fact) -> Self {
         match fact {
             Fact::Second(second) => Self::of_group(second),

@@ -1,18 +1,17 @@
-//! A figure that is made of parts: unknown as soon as one part is.
+//! An aggregate that becomes unknown as soon as one of its parts is.
 
 /// A sum (or another fold) over parts.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Known<T>(Option<T>);
 
 impl<T: Default> Default for Known<T> {
-    /// Of no parts.
     fn default() -> Self {
         Self(Some(T::default()))
     }
 }
 
 impl<T> Known<T> {
-    /// Takes a part in; `None`: it is unknown, and so is the whole from now on.
+    /// Adds a part. `None` makes the aggregate unknown for good.
     pub(crate) fn add<P>(&mut self, part: Option<P>, take: impl FnOnce(&mut T, P)) {
         match (self.0.as_mut(), part) {
             (Some(whole), Some(part)) => take(whole, part),
@@ -20,7 +19,7 @@ impl<T> Known<T> {
         }
     }
 
-    /// The whole; `None`: unknown.
+    /// The aggregate, or `None` if it is unknown.
     pub(crate) fn get(&self) -> Option<&T> {
         self.0.as_ref()
     }

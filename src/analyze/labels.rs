@@ -1,4 +1,4 @@
-//! What the plan says of the steps that ran: their `label`, and whether they may change nothing.
+//! The plan's annotations of the steps that ran: their `label`, and whether they may have no effect.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,7 +11,7 @@ use crate::record::fact::Fact;
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Labelled {
     pub(crate) steps: Vec<u32>,
-    /// Each of its steps has an `if`, so it may rightly have run none.
+    /// Each of its steps has an `if`, so it is valid for none of them to have run.
     pub(crate) is_conditional: bool,
 }
 

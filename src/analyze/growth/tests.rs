@@ -1,4 +1,4 @@
-//! Growth as caches see it.
+//! Partition growth as observed in producers' caches.
 
 use super::*;
 use crate::record::sample::{Pair, Sample};
@@ -16,7 +16,7 @@ fn grown(target: &str) -> Sample {
         .first_used(Pair("fast", 0, 2), 10_500)
         .first_used(Pair("fast", 0, 4), 10_900)
         .first_used(Pair("fast", 1, 5), 14_300)
-        // Made after the step: it has nothing to learn.
+        // Created after the step, so its cache starts with the new count.
         .counted(Pair("fast", 2, 0), (0, 6), "start", 2, 11_000)
         .counted(Pair("slow", 1, 0), (3, 6), "disconnect", 2, 12_200)
 }

@@ -14,7 +14,7 @@ use crate::model::{Layout, Replication};
 use crate::plan::command::{COMMAND_MARK, SET_MARK, TOPIC_MARK};
 use crate::record::step::StepLedger;
 
-/// What the advice is about.
+/// The incident to advise on, with its context.
 pub(super) struct Subject<'a> {
     pub(super) settings: &'a Settings,
     pub(super) steps: &'a StepLedger,
@@ -32,7 +32,7 @@ pub(super) struct Trial {
 impl Trial {
     pub(super) fn advice(self, settings: &Settings, change: &str, trade_off: &str) -> Advice {
         let Self { setting, value, changes } = self;
-        // A comparison can neither reconfigure an existing cluster nor repeat what was watched.
+        // A comparison can neither reconfigure an existing cluster nor repeat the faults of a watch run.
         let is_fixed = settings.existing().is_some() && changes.iter().any(|change| change.starts_with("cluster."));
         let can_compare = !changes.is_empty() && !is_fixed && settings.plan.as_ref().is_some_and(|plan| plan.watch.is_none());
         let command = settings.plan.as_ref().filter(|_| can_compare).map(|plan| {
@@ -58,7 +58,7 @@ fn additions(settings: &Settings, text: &str) -> String {
     let added = |key, mark| tables(key).split_at(tables(key).len().saturating_sub(text.lines().filter(|line| *line == mark).count()));
     let ((planned, typed), (_, topics)) = (added("apps", COMMAND_MARK), added("topic", TOPIC_MARK));
     let mut words: Vec<&str> = topics.iter().filter_map(|topic| Some(["--topic", topic.get("name")?.as_str()?])).flatten().collect();
-    // The user adds the permissions for an existing cluster, so that no pasted command has them unread.
+    // The user must add the permissions for an existing cluster, so that a pasted command never grants them unnoticed.
     words.extend(settings.existing().iter().flat_map(|cluster| &cluster.options).map(String::as_str));
     let has_program = settings.plan.as_ref().is_some_and(|plan| plan.cluster.own_image().is_some() || plan.other_program().is_some());
     words.extend((has_program || !planned.is_empty()).then_some("--allow-exec"));
@@ -74,7 +74,7 @@ pub(super) fn change(path: &str, from: impl Display, to: impl Display) -> String
     format!("{path}={from},{to}")
 }
 
-/// A property with a lower value, if `lower` gives one.
+/// A trial that lowers a property. It has no change unless `lower` returns a smaller value.
 pub(super) fn lowered(owner: &str, property: Property, value: Option<i64>, lower: impl Fn(i64) -> i64) -> Trial {
     let path = format!("{owner}.config.\"{}\"", property.name);
     let changes = value.filter(|value| lower(*value) < *value).map(|value| change(&path, value, lower(value)));

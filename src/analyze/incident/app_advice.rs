@@ -5,15 +5,15 @@ use crate::analyze::apps::model::App;
 use crate::analyze::layers::path::Why;
 use crate::ids::GroupProtocol;
 
-/// One library's names.
+/// The property names of one client library.
 struct Library {
-    /// Found in its software name or in its default client ID.
+    /// Substrings of its software name or default client ID.
     marks: &'static [&'static str],
     session_timeout: &'static str,
     heartbeat_interval: &'static str,
     request_timeout: &'static str,
     metadata_age: &'static str,
-    /// The properties against damage that it names differently from Java.
+    /// The properties that prevent damage, where their names differ from Java's.
     others: &'static [(&'static str, &'static str)],
 }
 

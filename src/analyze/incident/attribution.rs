@@ -1,7 +1,7 @@
 //! Assigns each segment of each outage to the episode that caused it.
 //!
-//! A segment belongs to the fault in force on the node that it goes back to. Without one it continues the segment before it, or belongs to
-//! the latest episode from which the cluster had not yet settled. What remains is explained by no step.
+//! A segment belongs to the fault that was active on its origin node. Otherwise it continues the previous segment, or belongs to the latest
+//! episode from which the cluster had not yet settled. Any other segment is attributed to no step.
 
 use super::episodes::{self, Episode};
 use super::model::Cause;
@@ -41,7 +41,7 @@ impl Share {
 pub(crate) struct Attribution {
     pub(crate) windows: Vec<StepWindow>,
     pub(crate) basis: Vec<GroupBasis>,
-    /// The positions of the stretches that are outages.
+    /// The indices of the intervals that are outages.
     pub(crate) outages: Vec<usize>,
     pub(crate) hits: Vec<Hit>,
     pub(super) episodes: Vec<Episode>,
@@ -86,7 +86,7 @@ impl Attribution {
                     matches!(segment.reason.why, Why::Idle | Why::Loop(_) | Why::Repeats(..) | Why::InTransaction | Why::FormerCoordinator);
                 let continues = is_own || segment.reason.cause == Cause::Rebalance;
                 let previous = shares.last().and_then(|share| share.episode).filter(|at| continues || self.can_cause(*at, origin));
-                // A slow link accounts for its own delay, and not for what a later change of the application's topic sets off.
+                // A slow link explains its own delay, but not the effects of a later change to the application's topic.
                 let on_topic = self.latest(&segment, |first| {
                     first.subject.topic().is_some() && explainer.is_aimed_at(&first.subject, group) == Some(true)
                 });
@@ -143,7 +143,7 @@ impl Attribution {
         })
     }
 
-    /// The latest episode of a kind that can still have effects at the segment's start.
+    /// The latest matching episode that can still have effects at the segment's start.
     fn latest(&self, segment: &Segment, is_its: impl Fn(&DeclaredStep) -> bool) -> Option<usize> {
         let is_recent =
             |at: usize| segment.from_us <= self.unsettled_until_us[at] && self.episodes[at].start_us() <= segment.from_us + IN_FLIGHT_US;

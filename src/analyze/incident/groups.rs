@@ -1,4 +1,4 @@
-//! What each episode cost each consumer group.
+//! The impact of each episode on each consumer group.
 
 use super::app_advice;
 use super::attribution::Attribution;
@@ -17,7 +17,7 @@ const SETTLES_US: i64 = 60 * SECOND_US;
 
 const UNEXPLAINED: &str = "although its owner, leader and coordinator were running";
 
-/// The affected groups, the longest pause first. Without an episode: what no step explains.
+/// The affected groups, longest pause first. With `episode` as `None`, the impacts that no step explains.
 pub(super) fn impacts(analysis: &Analysis, episode: Option<usize>) -> Vec<GroupImpact> {
     let Attribution { episodes, windows, .. } = analysis.attribution();
     let is_of = |at: usize, source: Source| {

@@ -1,4 +1,4 @@
-//! Incidents: what each fault or admin change cost the clients, why, and what to change.
+//! Incidents: the impact of each fault or admin change on the clients, its cause, and what to change.
 //!
 //! ```text
 //! steps   -> episodes             \
@@ -242,7 +242,7 @@ impl Builder<'_> {
             let depends_on_refresh = matches!(part, Cause::StaleClientMetadata | Cause::StaleBroker | Cause::SlowBroker | Cause::Unknown);
             depends_on_refresh && (*part == cause || *sum_ms > PROMPT_REFRESH_MS)
         };
-        // Of an application, a reader suspects the age of its metadata only where a leader has moved.
+        // For an application, metadata age is a plausible suspect only if a leader has moved.
         let is_suspected = self.analysis.apps.process(owner_of(group)).is_none()
             || matches!(cause, Cause::SessionTimeout | Cause::ControllerElection | Cause::UnreachableLeader | Cause::LeaderNotReady);
         if is_suspected && !sums.iter().any(could_be_age) && !self.explainer.learned_by_age(stretch) {

@@ -118,7 +118,7 @@ impl Cause {
     }
 }
 
-/// What the analysis concludes beyond the public [`Findings`](crate::analyze::findings::Findings), which cannot gain fields.
+/// Results beyond the public [`Findings`](crate::analyze::findings::Findings), which cannot gain fields.
 #[derive(Clone, Debug, Default, Serialize)]
 pub(crate) struct Diagnosis {
     /// One for each of the verdict's reasons, in their order.
@@ -169,7 +169,7 @@ impl Diagnosis {
 /// A fault or admin change, its repair and everything it caused; or a stall that no step explains.
 #[derive(Clone, Debug, Serialize)]
 pub(crate) struct Incident {
-    /// From 1.
+    /// Its number, from 1.
     pub(crate) incident: u32,
     pub(crate) name: String,
     /// The fault or change, then its repair.
@@ -200,7 +200,7 @@ pub(crate) struct Incident {
     /// The incident as each affected application, or group behind the proxy, saw it. `run.json` has this in `apps`.
     #[serde(skip)]
     pub(crate) apps: BTreeMap<String, Self>,
-    /// Of an entry in `apps`: it is an application.
+    /// For an entry of `apps`: whether it is an application rather than a group.
     #[serde(skip)]
     pub(crate) is_of_app: bool,
     /// The group that the step acts on, which `name` therefore mentions.
@@ -210,7 +210,7 @@ pub(crate) struct Incident {
 
 pub(crate) const GROUP_LAYER: &str = "consumer_group";
 
-/// What an incident cost one consumer group.
+/// The impact of an incident on one consumer group.
 #[derive(Clone, Debug, Serialize)]
 pub(crate) struct GroupImpact {
     pub(crate) name: String,
@@ -219,13 +219,13 @@ pub(crate) struct GroupImpact {
     pub(crate) total_partitions: u64,
     #[serde(flatten)]
     pub(crate) totals: Totals,
-    /// Of the longest pause.
+    /// The parts of the longest pause.
     pub(crate) breakdown: Vec<Segment>,
     pub(crate) explanation: String,
     pub(crate) advice: Vec<Advice>,
     #[serde(skip)]
     pub(crate) during: Range<i64>,
-    /// The group is an application's, whose outages are in the incident already.
+    /// The group belongs to an application, whose outages the incident already includes.
     #[serde(skip)]
     pub(crate) is_of_app: bool,
 }
@@ -289,7 +289,7 @@ impl Incident {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub(crate) struct Overlap {
     pub(crate) incidents: Vec<u32>,
-    /// Its whole length.
+    /// The length of the whole outage.
     pub(crate) outage_ms: i64,
 }
 
@@ -310,6 +310,6 @@ pub(crate) struct Advice {
     pub(crate) value: Option<String>,
     pub(crate) change: String,
     pub(crate) trade_off: String,
-    /// A shell command that measures the change; `None`: the plan leaves no room for one.
+    /// A shell command that measures the change. `None` if the plan cannot vary the setting.
     pub(crate) command: Option<String>,
 }

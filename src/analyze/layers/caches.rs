@@ -1,4 +1,4 @@
-//! What brokers answered: which state of a partition each showed, and whether leaders served.
+//! Brokers' responses to the probes: the partition state in each metadata cache, and whether leaders served requests.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +9,7 @@ use crate::ids::{BrokerId, LeaderEpoch};
 use crate::record::fact::{Fact, Stamped};
 use crate::record::layer::BrokerShows;
 
-/// A broker's answer on a partition.
+/// A partition's state in a broker's Metadata response.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Shown {
     pub(crate) sight: Sight,
@@ -19,22 +19,22 @@ pub(crate) struct Shown {
     isr: NodeSet,
 }
 
-/// When a broker showed a topic, and its id's number; `None`: it did not know the topic.
+/// When a broker reported a topic, and the interned topic ID. `None` if it did not know the topic.
 type TopicShown = (Sight, Option<u32>);
 
-/// A leader's answer to a request with its epoch.
+/// A leader's response to a probe request that carried its epoch.
 #[derive(Clone, Copy, Debug)]
 struct Served {
     sight: Sight,
     node: BrokerId,
-    /// The topic's id by that broker's word at that time.
+    /// The topic ID that this broker reported at the time.
     topic_id: Option<u32>,
     epoch: LeaderEpoch,
     error: Option<i16>,
 }
 
 impl Served {
-    /// Whether it was about a change, or what came after it. A topic that is made again has the epochs of the one that had its name before.
+    /// Whether the probe concerned this change or a later state. A recreated topic reuses the epochs of its predecessor.
     fn is_after(&self, change: &Change) -> bool {
         let is_of_topic = self.topic_id.is_none_or(|id| id == change.after.topic_id);
         self.epoch >= change.after.epoch && (is_of_topic || self.sight.time_us >= change.made.earliest_us())
@@ -44,28 +44,27 @@ impl Served {
 /// Whether a new leader served.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Serving {
-    /// Since then.
+    /// It has served since this observation.
     Since(Sight),
-    /// It was asked and refused, for the last time with this error.
+    /// It rejected every probe, most recently with this error.
     Refused(i16),
-    /// It was never asked in this epoch.
+    /// It was never probed in this epoch.
     NotAsked,
 }
 
-/// All answers of brokers.
+/// All brokers' responses.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Caches {
     shown: BTreeMap<Part, BTreeMap<BrokerId, Vec<Shown>>>,
     /// The id under which each broker knew a topic.
     topics: BTreeMap<u32, BTreeMap<BrokerId, Vec<TopicShown>>>,
     served: BTreeMap<Part, Vec<Served>>,
-    /// When each broker began to answer (`None`) or ceased to (why).
+    /// When each broker began to respond (`None`) or stopped responding (with the reason).
     silence: BTreeMap<BrokerId, Vec<(i64, Option<String>)>>,
     pub(crate) room: Room<KEPT_MAX>,
 }
 
 impl Caches {
-    /// Takes in a fact.
     pub(crate) fn fold(&mut self, stamped: &Stamped, index: &mut Index) {
         match &stamped.fact {
             Fact::BrokerShows { node, not_before_us, shows } => {
@@ -101,18 +100,18 @@ impl Caches {
         }
     }
 
-    /// Brokers that were asked by that time: one that joins the cluster later has nothing to show yet.
+    /// The brokers probed by that time. One that joins the cluster later has nothing to report yet.
     pub(crate) fn brokers(&self, time_us: i64) -> impl Iterator<Item = BrokerId> {
         let known = self.silence.iter().filter(move |(_, silence)| silence.first().is_some_and(|(first_us, _)| *first_us <= time_us));
         known.map(|(broker, _)| *broker)
     }
 
-    /// Whether a broker's answers on this partition are watched.
+    /// Whether the broker's view of this partition is probed.
     pub(crate) fn knows(&self, broker: BrokerId, part: Part) -> bool {
         self.shown.get(&part).is_some_and(|brokers| brokers.contains_key(&broker))
     }
 
-    /// When a broker's answers began to show a change, or a later state.
+    /// When a broker first reported a change, or a later state.
     pub(crate) fn shows(&self, broker: BrokerId, change: &Change) -> Option<Sight> {
         let shown = self.shown.get(&change.part)?.get(&broker)?;
         let before = shown.iter().rfind(|shown| shown.sight.time_us < change.made.earliest_us());
@@ -122,18 +121,18 @@ impl Caches {
         shown.iter().find(|shown| reflects(shown, change)).map(|shown| shown.sight)
     }
 
-    /// When a broker's answers began to show that a topic is gone, or another one under its name.
+    /// When a broker first reported that a topic was deleted or recreated.
     pub(crate) fn forgets(&self, broker: BrokerId, topic: u32, topic_id: u32, since_us: i64) -> Option<Sight> {
         let mut shown = self.topics.get(&topic)?.get(&broker)?.iter();
         shown.find(|(sight, id)| sight.time_us >= since_us && *id != Some(topic_id)).map(|(sight, _)| *sight)
     }
 
-    /// All that a broker showed of a partition, in order.
+    /// All states of a partition that a broker reported, in order.
     pub(crate) fn of(&self, broker: BrokerId, part: Part) -> &[Shown] {
         self.shown.get(&part).and_then(|brokers| brokers.get(&broker)).map_or(&[], Vec::as_slice)
     }
 
-    /// What it showed at that time.
+    /// The state that a broker reported at that time.
     pub(crate) fn at(&self, broker: BrokerId, part: Part, time_us: i64) -> Option<&Shown> {
         self.of(broker, part).iter().rfind(|shown| shown.sight.time_us <= time_us)
     }
@@ -148,14 +147,14 @@ impl Caches {
         }
     }
 
-    /// The first error with which the new leader of a change refused, before it served.
+    /// The error in the new leader's first response, if it had one.
     pub(crate) fn refusal(&self, change: &Change) -> Option<i16> {
         let served = self.served.get(&change.part)?;
         let mut asked = served.iter().filter(|served| Some(served.node) == change.after.leader && served.is_after(change));
         asked.next()?.error
     }
 
-    /// Why a broker did not answer at that time, and since when.
+    /// If a broker was not responding at that time: since when, and why.
     pub(crate) fn silent(&self, broker: BrokerId, at_us: i64) -> Option<(i64, &str)> {
         let (time_us, why) = self.silence.get(&broker)?.iter().rfind(|(time_us, _)| *time_us <= at_us)?;
         Some((*time_us, why.as_deref()?))
@@ -173,13 +172,14 @@ impl Caches {
     }
 }
 
-/// Whether an answer from before a change of the ISR is what it would be after it: a broker that has missed the changes in between shows no other.
+/// Whether a response from before an ISR change already has the resulting ISR. A broker that missed the changes in between reports nothing
+/// new.
 fn is_so_already(before: &Shown, change: &Change) -> bool {
     let is_of_isr = matches!(change.kind, Kind::Shrunk | Kind::Other);
     is_of_isr && before.epoch == Some(change.after.epoch) && before.isr == change.after.isr
 }
 
-/// Whether an answer shows a change, or what came after it. Answers hold no partition epoch, so another ISR than the one before counts.
+/// Whether a response reflects a change or a later state. Responses have no partition epoch, so any ISR other than the previous one counts.
 fn reflects(shown: &Shown, change: &Change) -> bool {
     if shown.sight.time_us < change.made.earliest_us() || shown.topic_id.is_some_and(|id| id != change.after.topic_id) {
         return false;

@@ -1,4 +1,4 @@
-//! What looking at the layers has cost.
+//! The cost of probing the layers.
 
 use std::collections::BTreeMap;
 
@@ -6,7 +6,7 @@ use super::findings::ProbeFinding;
 use crate::analyze::requesters::add_all;
 use crate::record::layer::ProbeSecond;
 
-/// Seconds with CPU time, and its sum; unknown as soon as one second's is.
+/// CPU time summed over seconds. Unknown if any second's is.
 #[derive(Clone, Copy, Debug, Default)]
 struct Cpu {
     seconds: u64,
@@ -14,10 +14,10 @@ struct Cpu {
     is_unknown: bool,
 }
 
-/// Of what the probes gave up to wait for, so many are told.
+/// The most probe timeouts that are reported.
 const GAVE_UP_MAX: usize = 10;
 
-/// All seconds of the probes.
+/// The probes' usage over all seconds.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Cost {
     is_told: bool,
@@ -30,7 +30,6 @@ pub(crate) struct Cost {
 }
 
 impl Cost {
-    /// Takes in a second.
     pub(crate) fn fold(&mut self, second: &ProbeSecond) {
         self.is_told = true;
         add_all(&mut self.requests, &second.requests);
@@ -47,7 +46,7 @@ impl Cost {
         }
     }
 
-    /// The figures; `None`: nothing looked.
+    /// `None` if no probe ran.
     pub(crate) fn finding(&self) -> Option<ProbeFinding> {
         self.is_told.then(|| ProbeFinding {
             requests: self.requests.clone(),
@@ -62,12 +61,12 @@ impl Cost {
 }
 
 impl Cpu {
-    /// With one decimal.
+    /// Rounded to one decimal.
     fn percent(self) -> Option<f64> {
         if self.seconds == 0 || self.is_unknown {
             return None;
         }
-        // A second has 10^6 us: us / seconds / 10^4 is per cent; ten times that, rounded, is a whole number of tenths.
+        // us / seconds / 10^4 is the percentage, so dividing by 10^3 instead gives tenths of a percent.
         let tenths = u32::try_from((self.us + self.seconds * 500) / (self.seconds * 1_000)).ok()?;
         Some(f64::from(tenths) / 10.0)
     }

@@ -1,4 +1,4 @@
-//! Where leaders' logs end, once a second: whether records reach a leader that acknowledges nothing.
+//! Per-second samples of leaders' log end offsets, which show whether records reach a leader that acknowledges nothing.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -10,13 +10,13 @@ use crate::ids::BrokerId;
 use crate::record::broker::BrokerSecond;
 use crate::record::fact::GroupSecond;
 
-/// A sample can show the state of up to this long after its time.
+/// A sample can reflect the state up to this long after its timestamp.
 const SAMPLE_TAKES_US: i64 = 300_000;
 
 /// Covers the time before a stall is reported as one, and the time in which its backlog clears.
 const STALL_MARGIN_US: i64 = 30 * SECOND_US;
 
-/// One look at a leader's log.
+/// One sample of a leader's log.
 #[derive(Clone, Copy, Debug)]
 struct End {
     time_us: i64,
@@ -25,22 +25,22 @@ struct End {
     end: i64,
 }
 
-/// What came of records at a leader.
+/// What happened to records at a leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Flow {
-    /// Nobody looked, or only once.
+    /// There are fewer than two samples.
     Unknown,
-    /// None came in.
+    /// No records were appended.
     Nothing,
-    /// Some came in and were not committed: followers do not take them.
+    /// Records were appended but not committed: the followers are not fetching them.
     Filling,
-    /// Some were committed, but more than a second after they came in.
+    /// Records were committed, but more than a second after they were appended.
     Lagging,
-    /// Some came in and were committed promptly.
+    /// Records were appended and committed promptly.
     Through,
 }
 
-/// All looks, by partition.
+/// All samples, by partition.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Ends {
     ends: BTreeMap<Part, Vec<End>>,
@@ -50,7 +50,7 @@ pub(crate) struct Ends {
 }
 
 impl Ends {
-    /// Takes in what was seen of a node in a second.
+    /// Adds one node's per-second sample.
     pub(crate) fn fold(&mut self, seen: &BrokerSecond, index: &mut Index) {
         let time_us = (seen.second + 1) * SECOND_US;
         for log in seen.led.iter().flat_map(|led| &led.probed) {
@@ -89,7 +89,7 @@ impl Ends {
         }
     }
 
-    /// What came of records at a leader between two times.
+    /// What happened to records at a leader in an interval.
     pub(crate) fn flow(&self, part: Part, leader: BrokerId, from_us: i64, until_us: i64) -> Flow {
         let ends = self.ends.get(&part).map_or(&[][..], Vec::as_slice);
         let later = ends[ends.partition_point(|end| end.time_us < from_us)..].iter();
@@ -112,7 +112,7 @@ mod tests {
     use super::*;
     use crate::record::broker::{Led, LogEnd};
 
-    /// Second, end of the log, high watermark.
+    /// The second, log end offset and high watermark.
     type Look = (i64, i64, Option<i64>);
 
     fn ends(looks: &[Look]) -> Ends {

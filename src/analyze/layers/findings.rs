@@ -1,4 +1,4 @@
-//! What is said of the layers, as plain values: part of the run's findings, and so of `run.json`.
+//! The results of the layer analysis as plain values, for the run's findings and `run.json`.
 //!
 //! Field names are an interface: `docs/reference/output.md` lists them. Times are in milliseconds since the start of `steady`.
 
@@ -9,150 +9,150 @@ use serde::{Deserialize, Serialize};
 use crate::analyze::spread::Spread;
 use crate::record::layer::Layer;
 
-/// What the layers made of one step.
+/// How one step's change propagated through the layers.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct LayerFinding {
-    /// The step.
+    /// The step's number.
     pub step: u32,
-    /// When it was requested: the fault.
+    /// When the step was requested, which counts as the time of the fault.
     pub began_ms: i64,
-    /// Partitions that the controller's log changed because of it.
+    /// Partitions that changed in the metadata log because of it.
     pub partitions: u64,
-    /// Those of them that have another leader, or an epoch more.
+    /// Those with a new leader or leader epoch.
     pub leaders_changed: u64,
-    /// Producer-partition pairs whose records waited because of it: its own outages.
+    /// Producer-partition pairs with an outage attributed to this step.
     pub waits: u64,
-    /// Those of them that cannot be explained: nobody looked at the partition.
+    /// Those that cannot be explained because their partition was not probed.
     pub unexplained: u64,
-    /// The layer that held the change up, on the way to the last first ack; `None`: none, beyond ordinary time.
+    /// The bottleneck on the path to the latest first acknowledgement. `None` if no layer took unusually long.
     pub held: Option<Held>,
-    /// The same on the way to the median first ack of those that waited.
+    /// The bottleneck on the path to the median first acknowledgement of the stalled pairs.
     pub held_median: Option<Held>,
     /// The layers of the partition that was served last.
     pub waterfall: Option<Waterfall>,
-    /// The layers of all partitions (and, of the clients' layers, all their producers): time since the fault.
+    /// Each layer's delay since the fault, over all partitions and, for client layers, all producers.
     pub spreads: Vec<LayerSpread>,
-    /// How long brokers disagreed, leaders that went to and fro, and the like, in words.
+    /// Notes such as how long brokers disagreed, or leaders that flapped.
     pub remarks: Vec<String>,
 }
 
-/// Where a change was held up.
+/// A bottleneck: the layer that delayed a change.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Held {
-    /// In which layer.
+    /// The layer that caused the delay.
     pub layer: Layer,
-    /// At which node, where it is one's.
+    /// The node, if the delay is specific to one.
     pub node: Option<i32>,
-    /// In which group's producers, where it is theirs.
+    /// The producer group, if the delay is in its clients.
     pub group: Option<String>,
-    /// For which partition, such as `orders/3`, where it is one's.
+    /// The partition, such as `orders/3`, if the delay is specific to one.
     pub partition: Option<String>,
-    /// Since when.
+    /// When the delay began.
     pub since_ms: i64,
-    /// For how long; until the end of the run where it is stuck.
+    /// Its duration, up to the end of the run if it is stuck.
     pub for_ms: i64,
-    /// Of how long in all, from the fault (or the first record that waited) to the acknowledgement.
+    /// The total time from the fault (or the first delayed record) to the acknowledgement.
     pub of_ms: i64,
-    /// It had not followed by the end.
+    /// The layer had not caught up by the end of the run.
     pub is_stuck: bool,
-    /// The same in words.
+    /// A description of the delay.
     pub in_words: String,
 }
 
-/// A change on its way through the layers.
+/// The propagation of one change through the layers.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Waterfall {
-    /// Of which partition; `None`: the change is of none.
+    /// The partition. `None` if the change concerns no partition.
     pub partition: Option<String>,
-    /// What changed, in words, such as `leader 2 -> 3, epoch 4 -> 5`.
+    /// A description of the change, such as `leader 2 -> 3, epoch 4 -> 5`.
     pub change: String,
-    /// Offset of the record in the controller's log.
+    /// The offset of its record in the metadata log.
     pub offset: i64,
-    /// The last first acknowledgement after it; `None`: there was none, or nobody sent.
+    /// The latest first acknowledgement after it. `None` if there was none, or nothing was sent.
     pub last_ack_ms: Option<i64>,
     /// Its stages, each after those that it depends on.
     pub stages: Vec<StageFinding>,
-    /// How the wait for the last first ack is charged to layers, in order; empty if no record waited.
+    /// The wait for that acknowledgement divided among the layers, in order. Empty if no record waited.
     pub segments: Vec<SegmentFinding>,
 }
 
-/// The `what` of a leader that no probe asked. [`StageFinding`] has no other field for that.
+/// The `what` of a leader that was not probed. [`StageFinding`] has no other field for that.
 pub(crate) const NOT_ASKED: &str = "not asked";
 
 /// A stage of a change: a layer, at a node or for a group.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct StageFinding {
-    /// Which layer.
+    /// The stage's layer.
     pub layer: Layer,
-    /// At which node.
+    /// The node, if the stage is specific to one.
     pub node: Option<i32>,
-    /// For which group's producers.
+    /// The producer group, for a client layer.
     pub group: Option<String>,
-    /// What was seen, in words.
+    /// A description of what was observed.
     pub what: String,
-    /// The last look that saw the old state (or the stage before cannot have been earlier); `None`: nobody looked.
+    /// A lower bound: the last poll that saw the old state, or the bound of the preceding stage. `None` if there is none.
     pub not_before_ms: Option<i64>,
-    /// The first look that saw the new state. Of a group: when the last producer that got there did. `None`: it was not seen.
+    /// The first poll that saw the new state; for a group, when the last producer reached it. `None` if it was not observed.
     pub time_ms: Option<i64>,
-    /// Seen only after something that depends on it; its time is that one's.
+    /// It was observed only after a stage that depends on it, so it has that stage's time.
     pub is_pulled_in: bool,
-    /// The node was down when the record was made.
+    /// The node was down when the record was written.
     pub is_down: bool,
-    /// Of a group: from the fault, over its producers that got there.
+    /// For a group: the time since the fault, over the producers that reached this stage.
     pub after_ms: Option<Spread>,
-    /// Of a group: producers that did not.
+    /// For a group: the producers that never reached it.
     pub never: u64,
-    /// Of a client cache: how many learned by which reason of a request (`leader_hint`: by an answer to Produce).
+    /// For a client cache: producers by the reason for their Metadata request (`leader_hint`: from a Produce response).
     pub by_reason: BTreeMap<String, u64>,
-    /// Of a client cache: how many were told by which broker.
+    /// For a client cache: producers by the broker from which they learned of the change.
     pub by_node: BTreeMap<i32, u64>,
 }
 
-/// Part of a wait, charged to a layer.
+/// The part of a wait that is attributed to one layer.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SegmentFinding {
-    /// Which layer.
+    /// The responsible layer.
     pub layer: Layer,
-    /// At which node.
+    /// The node, if the part is specific to one.
     pub node: Option<i32>,
-    /// In which group's producers.
+    /// The producer group, for a client layer.
     pub group: Option<String>,
-    /// From when.
+    /// When the part began.
     pub since_ms: i64,
-    /// How long.
+    /// Its duration.
     pub for_ms: i64,
 }
 
-/// A layer over all partitions of a step.
+/// One layer's delays over all partitions of a step.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct LayerSpread {
-    /// Which layer.
+    /// The layer measured.
     pub layer: Layer,
-    /// At which node.
+    /// The node, if the layer is measured per node.
     pub node: Option<i32>,
-    /// For which group's producers.
+    /// The producer group, for a client layer.
     pub group: Option<String>,
-    /// Since the fault.
+    /// The distribution of the time since the fault.
     pub after_ms: Option<Spread>,
-    /// Partitions (or producer-partition pairs) of which it was not seen.
+    /// Partitions (or producer-partition pairs) for which the change was not observed.
     pub not_seen: u64,
 }
 
-/// What looking at the layers has cost.
+/// The cost of probing the layers.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct ProbeFinding {
-    /// Requests by name.
+    /// Request counts by API name.
     pub requests: BTreeMap<String, u64>,
     /// Bytes sent.
     pub request_bytes: u64,
     /// Bytes received.
     pub response_bytes: u64,
-    /// CPU in percent of one core, over the seconds in which nothing made them look often; `None`: unknown, or there was no such second.
+    /// CPU in percent of one core, over the seconds without fast polling. `None` if unknown, or if there were no such seconds.
     pub quiet_cpu_percent: Option<f64>,
-    /// The same over the other seconds.
+    /// The same over the seconds with fast polling.
     pub fast_cpu_percent: Option<f64>,
-    /// How many seconds those were.
+    /// The number of seconds with fast polling.
     pub fast_seconds: u64,
-    /// What the layers still disagreed on when the probes gave up looking often, with the time; the first ten.
+    /// What the layers still disagreed on when fast polling timed out, with the time. At most the first ten.
     pub gave_up: Vec<String>,
 }

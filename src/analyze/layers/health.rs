@@ -57,7 +57,7 @@ impl Health {
         }
     }
 
-    /// A broker that is unfenced runs again: if it is still silent, that is a new interval.
+    /// An unfenced broker is running again. If it is still silent, a new interval begins.
     pub(super) fn unfenced(&mut self, id: BrokerId, time_us: i64) {
         let silent = &mut self.nodes.entry(id).or_default().silent;
         if let Some(open) = silent.last_mut().filter(|last| last.end == i64::MAX) {

@@ -1,6 +1,7 @@
-//! The finding of a step: whose layer held it up, and the waterfall that shows it.
+//! Builds a step's finding: the layer that delayed it, and the waterfall that shows this.
 //!
-//! First come records that were never served again, then those that waited longest; where none waited, what followed late or not at all.
+//! The bottleneck comes from waits that never ended, then from layers that never caught up, then from the longest wait, and last from
+//! layers that were late.
 
 use std::collections::BTreeMap;
 
@@ -17,13 +18,12 @@ use crate::ids::BrokerId;
 use crate::record::files::millis;
 use crate::record::layer::Layer;
 
-/// Of waits that never ended, so many are explained, to see where most of them are stuck.
+/// The most unfinished waits that are sampled to find where most of them are stuck.
 const STUCK_WAITS_MAX: usize = 64;
 
-/// A last stretch shorter than this is not where a wait is stuck: the client was about to do something else.
+/// A final segment shorter than this is not where a wait is stuck: the client was about to do something else.
 const STUCK_MIN_US: i64 = 500_000;
 
-/// What the layers made of a step.
 pub(crate) fn finding(layers: &Layers, step: &Step<'_>) -> LayerFinding {
     let mut survey = Survey::default();
     let waiting = step.waits.last().map(|wait| wait.part);
@@ -31,7 +31,7 @@ pub(crate) fn finding(layers: &Layers, step: &Step<'_>) -> LayerFinding {
         survey.take(layers, step, change, waiting == Some(change.part));
     }
     if let Some(wait) = step.waits.last().filter(|wait| !step.changes.contains_key(&wait.part)) {
-        // It was served again by what the log says of a later step.
+        // The wait was ended by a metadata change of a later step.
         let change = step.releasing(layers, wait.part, wait.until_us.unwrap_or(step.end_us));
         survey.worst = change.map(|change| (change, stages::of_change(layers, step, change))).or(survey.worst);
     }
@@ -72,11 +72,11 @@ fn stuck(layers: &Layers, step: &Step<'_>) -> Option<Held> {
         let held = || held_in(layers, &path, segment, &[segment], true);
         by_place.entry((segment.reason.layer, segment.reason.node, path.wait.who.group)).or_insert_with(|| (0, held())).0 += 1;
     }
-    // Of equally many, the layer on which the others depend.
+    // On a tie, choose the layer on which the others depend.
     by_place.into_values().rev().max_by_key(|(count, _)| *count).map(|(_, held)| held)
 }
 
-/// The layer that a wait spent most of its time in, if that is more than ordinary.
+/// The layer in which a wait spent most of its time, if that was unusually long.
 fn of_path(layers: &Layers, step: &Step<'_>, path: &Path) -> Option<Held> {
     let mut places: BTreeMap<(Layer, Option<BrokerId>), Vec<&Segment>> = BTreeMap::new();
     for segment in &path.segments {
@@ -120,18 +120,18 @@ fn of_late(layers: &Layers, step: &Step<'_>, late: &Late<'_>) -> Held {
     }
 }
 
-/// A layer, at a node or for a group: what figures are summed by.
+/// A layer with its node or group: the key by which delays are aggregated.
 type Place = (Layer, Option<BrokerId>, Option<u32>);
 
-/// All changes of a step, looked at one after the other.
+/// Aggregates over all changes of a step.
 #[derive(Default)]
 struct Survey<'a> {
     /// The change that is shown, with its stages.
     worst: Option<(&'a Change, Stages)>,
-    /// Of a step that changed no partition: its last record, in words.
+    /// For a step that changed no partition: the description, offset and stages of its last record.
     events: Option<(String, i64, Stages)>,
     late: Option<Late<'a>>,
-    /// Times, and how many are missing.
+    /// The observed times, and the number of missing observations.
     places: BTreeMap<Place, (Vec<i64>, u64)>,
 }
 

@@ -1,11 +1,11 @@
-//! Small numbers for what repeats a million times: partitions, topic ids, sets of replicas, words.
+//! Interns values that repeat millions of times: partitions, topic IDs, replica sets and strings.
 
 use std::borrow::Borrow;
 use std::collections::BTreeMap;
 
 use crate::ids::{BrokerId, PartitionIndex, ProducerIndex, TopicId, TopicName};
 
-/// Values in the order in which they were first seen.
+/// Numbers values in the order in which they are first seen.
 #[derive(Clone, Debug)]
 pub(crate) struct Numbers<K> {
     values: Vec<K>,
@@ -19,7 +19,7 @@ impl<K> Default for Numbers<K> {
 }
 
 impl<K: Ord + Clone> Numbers<K> {
-    /// The value's number, given on first sight.
+    /// The value's number, which is assigned on first use.
     pub(crate) fn number<Q: Ord + ToOwned<Owned = K> + ?Sized>(&mut self, value: &Q) -> u32
     where
         K: Borrow<Q>,
@@ -38,13 +38,12 @@ impl<K: Ord + Clone> Numbers<K> {
         self.numbers.get(value).copied()
     }
 
-    /// The value behind a number.
     pub(crate) fn get(&self, number: u32) -> Option<&K> {
         self.values.get(usize::try_from(number).ok()?)
     }
 }
 
-/// Room for at most so many sightings of a kind; what it refuses is counted.
+/// A limit on the observations of one kind that are kept. Those beyond it are counted.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Room<const MAX: usize> {
     kept: usize,
@@ -52,7 +51,7 @@ pub(crate) struct Room<const MAX: usize> {
 }
 
 impl<const MAX: usize> Room<MAX> {
-    /// Whether there is room for one more, which is then taken.
+    /// Takes one slot, or returns `false` if none is left.
     pub(crate) fn take(&mut self) -> bool {
         let is_free = self.kept < MAX;
         self.kept += usize::from(is_free);
@@ -65,9 +64,9 @@ impl<const MAX: usize> Room<MAX> {
     }
 }
 
-/// A partition by its number.
+/// An interned partition.
 pub(crate) type Part = u32;
-/// A sorted set of nodes by its number.
+/// An interned, sorted set of nodes.
 pub(crate) type NodeSet = u32;
 
 /// A producer, or a client by its first producer.
@@ -77,7 +76,7 @@ pub(crate) struct Who {
     pub(crate) producer: u32,
 }
 
-/// Everything that has a number.
+/// All interned values.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Index {
     pub(crate) groups: Numbers<String>,
@@ -85,7 +84,7 @@ pub(crate) struct Index {
     parts: Numbers<(u32, i32)>,
     pub(crate) topic_ids: Numbers<TopicId>,
     sets: Numbers<Vec<BrokerId>>,
-    /// Reasons of requests.
+    /// The reasons for Metadata requests.
     pub(crate) words: Numbers<String>,
 }
 
@@ -99,7 +98,7 @@ impl Index {
         self.parts.find(&(self.topics.find(topic)?, partition.0))
     }
 
-    /// The number of a partition's topic, and its index there.
+    /// A partition's interned topic and its partition index.
     pub(crate) fn of_part(&self, part: Part) -> Option<(u32, i32)> {
         self.parts.get(part).copied()
     }
@@ -121,7 +120,7 @@ impl Index {
         self.groups.get(group).map_or("", String::as_str)
     }
 
-    /// The number of a set of nodes, in whatever order they were told.
+    /// Interns a set of nodes, regardless of their order.
     pub(crate) fn set(&mut self, nodes: &[BrokerId]) -> NodeSet {
         let mut sorted = nodes.to_vec();
         sorted.sort_unstable();

@@ -1,6 +1,6 @@
-//! The controller's log as its records told it: what changed with each partition, and what the controller noticed of brokers.
+//! Replays the metadata log: partition changes, and the controller's records about brokers.
 //!
-//! Records are kept from the first step on; before it only the state counts. A record that a new controller has cut off is forgotten.
+//! The first image provides the initial state. Records that a new controller truncates are discarded.
 
 mod inferred;
 
@@ -13,13 +13,13 @@ use crate::analyze::window::SECOND_US;
 use crate::ids::{BrokerId, LeaderEpoch, TopicName};
 use crate::record::layer::{BrokerState, ControllerChange, ControllerImage, ControllerRecord, PartitionState};
 
-/// Changes and events that are kept; what comes on top is counted.
+/// The most changes and events that are kept. Further ones are only counted.
 pub(super) const KEPT_MAX: usize = 500_000;
 
-/// A controller's timestamp older than this says nothing of a record: its clock is another one.
+/// A controller timestamp older than this is ignored, because it must come from a different clock.
 const CLOCK_SKEW_MAX_US: i64 = 10_000_000;
 
-/// A partition as the log has it.
+/// A partition's state in the metadata log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct State {
     pub(crate) topic_id: u32,
@@ -32,13 +32,13 @@ pub(crate) struct State {
 /// How a partition changed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
-    /// It is new.
+    /// The partition was created.
     Made,
-    /// It has another leader, or none, or the same in a new epoch.
+    /// Its leader epoch changed: it has another leader, none, or the same one again.
     Led,
     /// A replica has left its ISR.
     Shrunk,
-    /// Anything else, such as a replica that is in sync again.
+    /// Anything else, such as a replica that rejoined the ISR.
     Other,
 }
 
@@ -67,32 +67,29 @@ impl Change {
     }
 }
 
-/// What the controller noticed.
+/// The kinds of record that are not about a partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Noticed {
-    /// A broker's session is over, or it has finished stopping.
+    /// A broker's session expired, or it completed a controlled shutdown.
     Fenced,
-    /// A broker takes part again.
+    /// A broker was unfenced and is in service again.
     Unfenced,
-    /// A broker has asked to stop.
+    /// A broker requested a controlled shutdown.
     Stopping,
-    /// A broker has registered.
     Registered {
-        /// Its broker epoch.
         broker_epoch: i64,
     },
-    /// A broker is gone for good.
+    /// A broker was removed permanently.
     Unregistered,
     /// A controller has become the active one.
     Elected,
-    /// A topic is gone.
+    /// A topic was deleted.
     TopicRemoved {
-        /// Its name.
         topic: TopicName,
-        /// Its id's number.
+        /// The interned topic ID.
         topic_id: u32,
     },
-    /// Something that is of no node, in words.
+    /// A description of any other record that concerns no node.
     Other(String),
 }
 
@@ -105,18 +102,18 @@ pub(crate) struct Event {
     pub(crate) noticed: Noticed,
 }
 
-/// The log so far.
+/// The metadata log as read so far.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ControllerLog {
-    /// Whether anything of it was ever seen.
+    /// Whether any of it was read.
     pub(crate) is_seen: bool,
     states: BTreeMap<Part, State>,
     pub(super) brokers: BTreeMap<BrokerId, (bool, bool)>,
     changes: Vec<Change>,
-    /// Positions among the changes of those of each partition.
+    /// Each partition's indices into `changes`.
     changes_of: BTreeMap<Part, Vec<usize>>,
     events: Vec<Event>,
-    /// Offsets of records of which nobody knows what they changed.
+    /// The offsets of records that could not be applied.
     not_taken_in: BTreeSet<i64>,
     /// Changes of `min.insync.replicas`: time, topic (`None`: a broker default) and value (`None`: removed).
     min_isr: Vec<(i64, Option<String>, Option<i64>)>,
@@ -126,7 +123,7 @@ pub(crate) struct ControllerLog {
 }
 
 impl ControllerLog {
-    /// The whole log as it stood. Where it differs from what is known, records were missed, and when the change was made is not known.
+    /// Applies a metadata image. A difference from the known state means that records were missed, so that change has no known start.
     pub(crate) fn image(&mut self, time_us: i64, image: &ControllerImage, index: &mut Index) {
         let is_first = !std::mem::replace(&mut self.is_seen, true);
         for broker in &image.brokers {
@@ -143,16 +140,16 @@ impl ControllerLog {
         self.last_offset = self.last_offset.max(image.offset);
     }
 
-    /// Records from this offset on are no part of the log any more.
+    /// Discards the records from this offset on.
     pub(crate) fn truncated(&mut self, end_offset: i64) {
         self.cut_off(end_offset);
         self.last_offset = self.last_offset.min(end_offset - 1);
     }
 
-    /// A record.
+    /// Applies one record.
     pub(crate) fn record(&mut self, time_us: i64, record: &ControllerRecord, index: &mut Index) {
         if let ControllerChange::NotTakenIn { .. } = record.change {
-            // It may come before the first image, of which it is no part.
+            // It may precede the first image, which does not include it either.
             if self.room.take() {
                 self.not_taken_in.insert(record.offset);
             }
@@ -200,27 +197,24 @@ impl ControllerLog {
         }
     }
 
-    /// How many records nobody could take in.
+    /// The number of records that could not be applied.
     pub(crate) fn not_taken_in(&self) -> usize {
         self.not_taken_in.len()
     }
 
-    /// All events.
     pub(crate) fn events(&self) -> &[Event] {
         &self.events
     }
 
-    /// All changes of partitions.
     pub(crate) fn changes(&self) -> &[Change] {
         &self.changes
     }
 
-    /// All changes of one partition.
     pub(crate) fn changes_of(&self, part: Part) -> impl DoubleEndedIterator<Item = &Change> {
         self.changes_of.get(&part).into_iter().flatten().map(|at| &self.changes[*at])
     }
 
-    /// A partition's state then; the first one known where that was before anything was.
+    /// A partition's state at that time. Before its first change, the earliest known state.
     pub(crate) fn state_at(&self, part: Part, time_us: i64) -> Option<State> {
         let of_part = || self.changes_of(part);
         match of_part().rfind(|change| change.made.earliest_us() <= time_us) {
@@ -248,7 +242,7 @@ impl ControllerLog {
         Some((*set_us, value.filter(|_| of.is_some())))
     }
 
-    /// What has changed with a broker; `None`: nothing that counts here.
+    /// Updates a broker's state. `None` if nothing relevant changed.
     fn broker_changed(&mut self, state: &BrokerState) -> Option<Noticed> {
         let now = (state.is_fenced, state.in_controlled_shutdown);
         let before = self.brokers.insert(state.broker, now);
@@ -280,7 +274,7 @@ impl ControllerLog {
         self.changes.push(Change { offset, made, part, kind, before, after });
     }
 
-    /// A new controller writes from this offset on: what an older one had there was never committed.
+    /// Rolls back to this offset: the former controller's records from there on were never committed.
     fn cut_off(&mut self, offset: i64) {
         let keep = |at: i64| at < offset;
         while let Some(change) = self.changes.pop_if(|change| !keep(change.offset)) {

@@ -1,15 +1,15 @@
-//! Which layer held a change up: facts of the layers folded into waterfalls, one per step, from the fault to the first acknowledged record.
+//! Finds the layer that delayed a change. Layer events are folded into one waterfall per step, from the fault to the first acknowledgement.
 //!
 //! ```text
-//! ControllerImage, ControllerRecord  -> log      what changed, what the controller noticed       \
+//! ControllerImage, ControllerRecord  -> log      partition changes, broker and controller events \
 //! ControllerCommitted, NodeFetched   -> quorum   committed, fetched, active controller or none    \
-//! BrokerShows, Servable              -> caches   each broker's own answers                         > step -> stages, path -> LayerFinding
+//! BrokerShows, Servable              -> caches   each broker's own responses                       > step -> stages, path -> LayerFinding
 //! LeaderSeen, RouteChanged, ...      -> clients  caches, routes, first acks                       /
-//! steps, Broker                      -> nodes    who was down                                    /
+//! steps, Broker                      -> nodes    which nodes were down                           /
 //! ```
 //!
-//! Steps are only taken for the time of the fault and for which nodes are down; which layer is stuck follows from what was seen of the layers.
-//! Not here: outages (`outage`), whose longest waits are the ones that are explained; the facts as a table (`record::files`).
+//! Steps supply only the time of the fault and which nodes are down; the stuck layer follows from observations. The waits that are
+//! explained come from `outage`.
 
 mod caches;
 mod clients;
@@ -40,14 +40,14 @@ use crate::record::layer::ControllerChange;
 use crate::record::step::StepLedger;
 use findings::{LayerFinding, ProbeFinding};
 
-/// What took longer than this and [`ORDINARY_BASELINES`], while records waited, is told as held up. Outages begin at half of it.
+/// While records wait, a layer is a bottleneck if it takes longer than this plus [`ORDINARY_BASELINES`]. Outages begin at half of this.
 const ORDINARY_US: i64 = 1_000_000;
 
-/// So many times what the baseline's slowest records took: a change is work (logs to make, connections to open, code that runs for the first
-/// time), and a machine that is slow in the baseline is as slow with that.
+/// A multiple of the baseline's p99 latency. A change takes work (creating logs, opening connections, running cold code), and a machine
+/// that is slow in the baseline is slow at that too.
 const ORDINARY_BASELINES: i64 = 3;
 
-/// The same where no record waited: nobody was hurt, clients may take their time to ask, and a machine may be busy.
+/// The threshold if no record waited. It is higher because clients may be in no hurry to refresh, and the machine may be busy.
 const QUIET_ORDINARY_US: i64 = 5_000_000;
 
 /// The time above which a layer is a bottleneck. A plan's outage threshold replaces the baseline, as it does for outages.
@@ -55,10 +55,10 @@ pub(super) fn ordinary_us(baseline_p99_us: i64, planned_us: Option<i64>) -> i64 
     planned_us.map_or(ORDINARY_US + ORDINARY_BASELINES * baseline_p99_us, |threshold_us| threshold_us.max(ORDINARY_US))
 }
 
-/// All that was seen of the layers.
+/// All observations of the layers.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Layers {
-    /// Whether the brokers' responses stand in for a metadata log that is not read.
+    /// Whether the metadata log is inferred from brokers' responses instead of being read.
     pub(super) infers_log: bool,
     index: index::Index,
     log: log::ControllerLog,
@@ -70,11 +70,11 @@ pub(crate) struct Layers {
     ends: ends::Ends,
     cost: cost::Cost,
     interruptions: interruptions::Interruptions,
-    /// Then the log holds the observed changes of znodes, and no node fetches it.
+    /// If so, the log holds the observed znode changes, and no node fetches it.
     pub(super) uses_zookeeper: bool,
 }
 
-/// What else an analysis knows.
+/// The context from the rest of the analysis.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Scene<'a> {
     pub(crate) steps: &'a StepLedger,
@@ -83,12 +83,11 @@ pub(crate) struct Scene<'a> {
     pub(crate) hits: &'a [Hit],
     pub(crate) explainer: &'a path::Explainer<'a>,
     pub(crate) basis: &'a [GroupBasis],
-    /// End of the run, or of its facts.
+    /// The end of the run, or the time of its last event.
     pub(crate) end_us: i64,
 }
 
 impl Layers {
-    /// Takes in a fact.
     pub(crate) fn fold(&mut self, stamped: &Stamped, steps: &StepLedger) {
         match &stamped.fact {
             Fact::ControllerImage(image) => self.log.image(stamped.time_us, image, &mut self.index),
@@ -137,7 +136,7 @@ impl Layers {
         first.is_some_and(|part| self.log.state_at(part, i64::MIN).is_some() || self.log.changes_of(part).next().is_some())
     }
 
-    /// What the layers made of each step; nothing where nobody saw the controller's log.
+    /// The finding of each step. Empty if the metadata log was not read.
     pub(crate) fn findings(&self, scene: Scene<'_>) -> Vec<LayerFinding> {
         if !self.log.is_seen {
             return Vec::new();
@@ -145,8 +144,8 @@ impl Layers {
         step::steps(self, scene).iter().map(|step| held::finding(self, step)).collect()
     }
 
-    /// When a broker's answers began to show a change, or a later state: also one that looks like the state before the change, of which a broker
-    /// that was away in between never shows anything.
+    /// When a broker first reported a change or a later state. That includes a later state equal to the one before the change, because a
+    /// broker that was down in between never reports a difference.
     pub(crate) fn shows(&self, broker: BrokerId, change: &log::Change) -> Option<order::Sight> {
         let later = || self.log.changes_of(change.part).filter(|later| later.offset > change.offset);
         let of_later = later().find_map(|later| self.caches.shows(broker, later));
@@ -158,22 +157,22 @@ impl Layers {
         self.log.is_seen && !self.log.brokers.contains_key(&node)
     }
 
-    /// What such a node is.
+    /// What a controller-only node is called.
     pub(crate) fn controller_role(&self) -> &'static str {
         if self.uses_zookeeper { "ZooKeeper server" } else { "controller" }
     }
 
-    /// What the probes have cost; `None`: nothing looked.
+    /// The cost of the probes. `None` if no probe ran.
     pub(crate) fn probes(&self) -> Option<ProbeFinding> {
         self.cost.finding()
     }
 
-    /// Records of the controller's log of which it is not known what they changed: the log may differ from what is told of it.
+    /// The number of metadata records that could not be applied. If there are any, the replayed state may be wrong.
     pub(crate) fn not_taken_in(&self) -> usize {
         self.log.not_taken_in()
     }
 
-    /// Sightings that were too many to keep: stages may be missing.
+    /// The number of observations dropped at the limits. If there are any, stages may be missing.
     pub(crate) fn not_kept(&self) -> u64 {
         self.log.room.refused + self.quorum.room.refused + self.caches.room.refused + self.clients.room.refused + self.ends.room.refused
     }

@@ -1,6 +1,6 @@
-//! Which nodes were down when, and which had settled since: a dead node follows nothing, and that is nobody's stuck layer.
+//! Tracks when each node was down and when it had settled again, so that a dead node is not reported as a stuck layer.
 //!
-//! Known from steps on nodes and from the container engine's word once a second. Where a cluster is not ours, nobody tells.
+//! The sources are steps on nodes and the container engine's per-second state. An existing cluster has no container state.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +10,7 @@ use crate::record::course::NodeEffect;
 use crate::record::fact::{Fact, Stamped};
 use crate::record::step::StepLedger;
 
-/// A node that was started (or thawed) has caught up after so long, even if nobody says so.
+/// A started or unpaused node is assumed to have caught up after this time, even without an unfencing record.
 const SETTLED_AFTER_US: i64 = 15 * SECOND_US;
 
 /// A change of a node's state.
@@ -18,11 +18,11 @@ const SETTLED_AFTER_US: i64 = 15 * SECOND_US;
 struct Mark {
     time_us: i64,
     is_up: bool,
-    /// What a step has taken down, only a step brings back: the engine does not know that a running node is cut off.
+    /// Only a step can undo what a step took down, because the container engine does not know that a running node is disconnected.
     is_by_step: bool,
 }
 
-/// What is known of each node's life.
+/// The history of each node's state.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Nodes {
     /// Changes of each node's state, by time.
@@ -32,7 +32,6 @@ pub(crate) struct Nodes {
 }
 
 impl Nodes {
-    /// Takes in a fact.
     pub(crate) fn fold(&mut self, stamped: &Stamped, steps: &StepLedger) {
         match &stamped.fact {
             Fact::StepRequested { step, nodes, .. } => {
@@ -53,12 +52,11 @@ impl Nodes {
         }
     }
 
-    /// A broker was unfenced.
     pub(crate) fn unfenced(&mut self, node: BrokerId, time_us: i64) {
         self.unfenced.entry(node).or_default().push(time_us);
     }
 
-    /// Keeps changes only: a node that runs is told to run each second.
+    /// Keeps only changes, because a running node is reported every second.
     fn mark(&mut self, node: BrokerId, mark: Mark) {
         let marks = self.marks.entry(node).or_default();
         let at = marks.partition_point(|known| known.time_us <= mark.time_us);
@@ -74,12 +72,12 @@ impl Nodes {
         self.last_mark(node, time_us).is_some_and(|mark| !mark.is_up)
     }
 
-    /// Whether it was down at any time between.
+    /// Whether it was down at any time in the interval.
     pub(crate) fn was_down(&self, node: BrokerId, from_us: i64, until_us: i64) -> bool {
         self.down_from(node, from_us, until_us).is_some()
     }
 
-    /// From when on it was down (or frozen) between two times; `None`: it ran.
+    /// The first time in the interval at which it was down (or frozen), if any.
     pub(crate) fn down_from(&self, node: BrokerId, from_us: i64, until_us: i64) -> Option<i64> {
         if self.is_down(node, from_us) {
             return Some(from_us);
@@ -88,7 +86,7 @@ impl Nodes {
         self.marks.get(&node)?.iter().find(within).map(|mark| mark.time_us)
     }
 
-    /// Whether it ran then, and had caught up since it last came up.
+    /// Whether it was running at that time, and had caught up since it last came up.
     pub(crate) fn is_settled(&self, node: BrokerId, time_us: i64) -> bool {
         match self.last_mark(node, time_us) {
             None => true,

@@ -1,21 +1,21 @@
-//! When something happened, as well as it is known, and what follows from the order in which layers depend on each other.
+//! Narrows the time bounds of observations, using the order in which layers depend on each other.
 //!
-//! A sighting is an interval: the state was old at `not_before_us`, and new at `time_us`. Stages of one change form a graph; none can have
-//! happened before what it depends on. So:
+//! An observation is an interval: the state was old at `not_before_us` and new at `time_us`. The stages of one change form a graph, and no
+//! stage can precede its dependencies:
 //!
-//! 1. If a stage was seen before one that it depends on, the latter was seen late: its end is pulled in to that of its successor.
-//! 2. No stage begins before what it depends on may have begun.
-//! 3. Where looks contradict each other all the same (an old answer that was under way for long), the earlier end counts, and the beginning
-//!    gives way to it.
+//! 1. If a stage was observed before one of its dependencies, the dependency was observed late, and its end is pulled in to the stage's
+//!    end.
+//! 2. No stage begins before the earliest start of its dependencies.
+//! 3. If polls still contradict each other (a stale response that was long in flight), the earlier end wins and the start moves back to it.
 //!
-//! Then every end lies at or after the ends, and after the beginnings, of all that it depends on.
+//! Every stage then ends at or after the start and the end of each of its dependencies.
 
-/// When something was seen.
+/// The interval in which an observed change happened.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Sight {
-    /// The last look that saw the old state; `None`: there was none.
+    /// The last poll that saw the old state, if any.
     pub(crate) not_before_us: Option<i64>,
-    /// The first look that saw the new one.
+    /// The first poll that saw the new state.
     pub(crate) time_us: i64,
 }
 
@@ -25,32 +25,32 @@ impl Sight {
         Self { not_before_us: Some(time_us), time_us }
     }
 
-    /// The earliest time that is possible, as far as anybody looked.
+    /// The earliest possible time, or `time_us` if there is no lower bound.
     pub(crate) fn earliest_us(self) -> i64 {
         self.not_before_us.map_or(self.time_us, |not_before_us| not_before_us.min(self.time_us))
     }
 }
 
-/// A stage as it was seen, with those that it depends on by their position; they come before it.
+/// A stage's observation and the indices of its dependencies, which must precede it.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Observed {
     pub(crate) sight: Option<Sight>,
     pub(crate) after: Vec<usize>,
 }
 
-/// A stage in its place.
+/// A stage's time bounds after tightening.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Placed {
     pub(crate) not_before_us: Option<i64>,
-    /// `None`: it was not seen.
+    /// `None` if it was not observed.
     pub(crate) time_us: Option<i64>,
-    /// It cannot have happened later, since something that depends on it was seen then. Also known of stages that were not seen themselves.
+    /// An upper bound from its own observation or that of a dependent stage. Unobserved stages can have one too.
     pub(crate) no_later_us: Option<i64>,
-    /// Its own sighting came later than that of something that depends on it.
+    /// It was observed later than a stage that depends on it.
     pub(crate) is_pulled_in: bool,
 }
 
-/// Tightens all intervals by the rule above.
+/// Tightens all intervals by the rules in the module documentation.
 pub(crate) fn place(stages: &[Observed]) -> Vec<Placed> {
     let mut ends: Vec<Option<i64>> = stages.iter().map(|stage| stage.sight.map(|sight| sight.time_us)).collect();
     for (at, stage) in stages.iter().enumerate().rev() {
@@ -85,7 +85,7 @@ mod tests {
         Observed { sight, after: after.to_vec() }
     }
 
-    /// An interval and whether it was pulled in; -1: unknown.
+    /// An interval and whether it was pulled in. -1 means unknown.
     type Shown = (i64, i64, bool);
 
     fn placed(stages: &[Observed]) -> Vec<Shown> {
@@ -146,7 +146,7 @@ mod tests {
     }
 
     proptest! {
-        /// Whatever was seen: no stage ends before one that it depends on begins or ends, and no interval is empty.
+        /// For any observations, no stage ends before one of its dependencies begins or ends, and no interval is empty.
         #[test]
         fn no_stage_comes_before_what_it_depends_on(stages in any_stages()) {
             let placed = place(&stages);

@@ -1,12 +1,13 @@
 //! Divides an outage into segments, each with the observed reason why records were not acknowledged.
 //!
-//! Three kinds of evidence are tried in order, and after the first, what interrupted an application (`interruptions`):
+//! Three kinds of evidence are tried in order. An application's interruptions (`interruptions`) are checked after the first.
 //!
 //! 1. `blocks`: the partition could not accept writes from any client.
 //! 2. `propagation`: its last change had not reached a broker or the client.
-//! 3. `delivery`: what passed between the client and the leader.
+//! 3. `delivery`: the traffic between the client and the leader.
 //!
-//! For an application, its own behaviour then takes the place of all but the first (`conduct`). Time that nothing explains is `unknown`. Steps only help to date a failure; their kind is never read.
+//! For an application, its own behaviour (`conduct`) then overrides all but the first. Unexplained time is `unknown`. Steps only help to
+//! date a failure; their kind is never read.
 
 mod blocks;
 pub(crate) mod conduct;
@@ -93,7 +94,7 @@ pub(crate) enum Why {
     WriterDown,
     /// The analysis of its consumer group gives the cause.
     OfGroup,
-    /// It could reach the cluster, and did not go on.
+    /// It could reach the cluster, but made no progress.
     Idle,
     Unobserved,
 }
@@ -188,7 +189,7 @@ pub(crate) struct Explainer<'a> {
 }
 
 impl<'a> Explainer<'a> {
-    /// `outages` are positions in `stretches`.
+    /// `outages` are indices into `intervals`.
     pub(crate) fn new(
         layers: &'a Layers,
         settings: &'a Settings,
@@ -345,7 +346,7 @@ impl Walk<'_> {
         }
     }
 
-    /// The same for a problem of the reason's own node, first seen now.
+    /// Like `advance`, for a problem that originates now at the reason's own node.
     fn blame(&mut self, reason: Reason, to_us: i64) {
         self.advance(reason, Origin::at(reason.node, self.at_us), to_us);
     }

@@ -1,4 +1,4 @@
-//! The controllers: up to where their log is committed, who has fetched how much of it, and when there was no active controller.
+//! The KRaft quorum: the metadata log's high watermark, each node's fetch progress, and periods without an active controller.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,21 +8,20 @@ use super::order::Sight;
 use crate::ids::BrokerId;
 use crate::record::fact::{Fact, Stamped};
 
-/// What was seen of the quorum. One mark per fact; those tell only of records that were told.
+/// Observations of the quorum, one per event. The events cover only records that were reported.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Quorum {
-    /// First offset that is not committed, and when that was seen.
+    /// Each high watermark, and when it was observed.
     committed: Vec<(i64, Sight)>,
-    /// The same of what each node has.
+    /// Each node's log end offsets, and when they were observed.
     fetched: BTreeMap<BrokerId, Vec<(i64, Sight)>>,
-    /// Which controller was found to be the active one; `None`: none.
+    /// The active controller from each time on, or `None` if there was none.
     followed: Vec<(i64, Option<BrokerId>)>,
     voters: BTreeSet<BrokerId>,
     pub(crate) room: Room<KEPT_MAX>,
 }
 
 impl Quorum {
-    /// Takes in a fact.
     pub(crate) fn fold(&mut self, stamped: &Stamped) {
         let time_us = stamped.time_us;
         if !self.room.take() {
@@ -42,28 +41,28 @@ impl Quorum {
         }
     }
 
-    /// When the record at this offset was seen committed; `made_us` is the earliest time at which it may have been made.
+    /// When the record at this offset was observed as committed. `written_us` is the earliest time at which it may have been written.
     pub(crate) fn committed(&self, offset: i64, made_us: i64) -> Option<Sight> {
         first_past(&self.committed, offset, made_us)
     }
 
-    /// When a node was seen to have it.
+    /// When a node was observed to have that record.
     pub(crate) fn fetched(&self, node: BrokerId, offset: i64, made_us: i64) -> Option<Sight> {
         first_past(self.fetched.get(&node)?, offset, made_us)
     }
 
-    /// Nodes that were known to fetch the log at that time: one that joins the cluster later has nothing to follow yet.
+    /// The nodes known to fetch the log at that time. One that joins the cluster later has nothing to follow yet.
     pub(crate) fn nodes(&self, time_us: i64) -> impl Iterator<Item = BrokerId> {
         let known = self.fetched.iter().filter(move |(_, marks)| marks.first().is_some_and(|(_, sight)| sight.time_us <= time_us));
         known.map(|(node, _)| *node)
     }
 
-    /// Whether anybody ever told how far this node is.
+    /// Whether this node's progress was ever reported.
     pub(crate) fn knows(&self, node: BrokerId) -> bool {
         self.fetched.contains_key(&node)
     }
 
-    /// Stretches between two times in which no controller said that it is the active one.
+    /// The periods within the given interval in which no controller reported itself as active.
     pub(crate) fn without_controller(&self, from_us: i64, until_us: i64) -> Vec<(i64, i64)> {
         let mut stretches = Vec::new();
         let mut lost_us = None;
@@ -90,14 +89,14 @@ impl Quorum {
         self.followed.iter().rev().find_map(|(at_us, node)| node.filter(|_| *at_us < time_us))
     }
 
-    /// Since when there is none, if there was none at the end.
+    /// When the active controller was lost, if there was none at the end.
     pub(crate) fn lost_since_us(&self) -> Option<i64> {
         let lost = self.followed.iter().rev().take_while(|(_, node)| node.is_none());
         lost.last().map(|(time_us, _)| *time_us)
     }
 }
 
-/// Offsets fall again when a log is cut after a failover, so the first mark after the record that lies past it counts.
+/// Offsets can decrease when a log is truncated after a failover, so use the first higher offset observed after the record was written.
 fn first_past(marks: &[(i64, Sight)], offset: i64, made_us: i64) -> Option<Sight> {
     let since = marks.partition_point(|(_, sight)| sight.time_us < made_us);
     marks[since..].iter().find(|(end, _)| *end > offset).map(|(_, sight)| *sight)
@@ -124,7 +123,7 @@ mod tests {
         assert_eq!(at(quorum.fetched(BrokerId(2), 512, 0)), Some((1_190, 1_200)));
         assert_eq!((at(quorum.fetched(BrokerId(3), 500, 0)), quorum.knows(BrokerId(2)), quorum.knows(BrokerId(3))), (None, true, false));
         assert_eq!((quorum.nodes(1_009_999).count(), quorum.nodes(1_010_000).count()), (0, 1));
-        // A mark from before the record is of a log that was cut since.
+        // An offset observed before the record was written belongs to a log that has since been truncated.
         assert_eq!(at(quorum.committed(510, 1_001_000)), Some((1_020, 1_030)));
     }
 

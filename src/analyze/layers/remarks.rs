@@ -1,5 +1,5 @@
-//! What else is worth telling of a step: for how long brokers disagreed, leaders that went to and fro, elections that a broker never showed, unclean
-//! elections, late answers that clients refused.
+//! Further notes on a step: how long brokers disagreed, leader flaps, elections that a broker skipped, unclean elections, and stale
+//! responses that clients ignored.
 
 use std::collections::BTreeMap;
 
@@ -11,10 +11,10 @@ use super::step::Step;
 use super::words::{leads, span};
 use crate::ids::{BrokerId, LeaderEpoch};
 
-/// A disagreement shorter than this is the time that a log takes.
+/// A shorter disagreement is normal propagation delay.
 const DISAGREEMENT_MIN_US: i64 = 100_000;
 
-/// A leader that is back so soon has flipped.
+/// A leader that returns within this time has flapped.
 const FLIP_US: i64 = 50_000;
 
 /// All remarks; `shown` is the change of the waterfall.
@@ -28,10 +28,10 @@ pub(crate) fn of(layers: &Layers, step: &Step<'_>, shown: Option<&Change>) -> Ve
     remarks
 }
 
-/// When a broker showed a change; `None`: not by the end.
+/// When a broker reported a change. `None` if it had not by the end.
 type Showing = (Option<i64>, BrokerId);
 
-/// When each broker did. Brokers that were down, or had only come up, are left out.
+/// When each broker reported the change. Brokers that were down or had just started are omitted.
 fn shown_at(layers: &Layers, step: &Step<'_>, change: &Change) -> Vec<Showing> {
     let made_us = change.made.earliest_us();
     let watched = layers.caches.brokers(made_us).filter(|broker| layers.caches.knows(*broker, change.part));
@@ -74,13 +74,13 @@ fn disagreement(layers: &Layers, step: &Step<'_>) -> Option<String> {
     ))
 }
 
-/// `leader 2, epoch 4`, as a broker answers.
+/// Formats a broker's view of a partition, such as `leader 2, epoch 4`.
 pub(crate) fn answer(leader: Option<BrokerId>, epoch: Option<LeaderEpoch>) -> String {
     let leader = leader.map_or_else(|| "no leader".to_owned(), |leader| format!("leader {leader}"));
     epoch.map_or_else(|| leader.clone(), |epoch| format!("{leader}, epoch {}", epoch.0))
 }
 
-/// Leaders by partition, in the order of records, with the one before the step.
+/// Each partition's leaders in log order, starting with the one before the step.
 fn leaders(layers: &Layers, step: &Step<'_>) -> BTreeMap<Part, Vec<(i64, Option<BrokerId>, LeaderEpoch)>> {
     let mut leaders: BTreeMap<Part, Vec<_>> = BTreeMap::new();
     let within = |change: &&Change| (step.began_us..step.until_us).contains(&change.made.earliest_us());
@@ -94,7 +94,7 @@ fn leaders(layers: &Layers, step: &Step<'_>) -> BTreeMap<Part, Vec<(i64, Option<
     leaders
 }
 
-/// A leader that is given up and comes back: by way of none, or of another within a moment.
+/// Leadership that returns to the same broker, either after a period without a leader or very quickly.
 fn flips(layers: &Layers, step: &Step<'_>) -> Option<String> {
     let mut flips = Vec::new();
     for (part, leaders) in leaders(layers, step) {
@@ -117,7 +117,7 @@ fn flips(layers: &Layers, step: &Step<'_>) -> Option<String> {
     })
 }
 
-/// Elections that a broker's answers never showed, because it learned of several at once.
+/// Elections that a broker's responses never showed, because it applied several at once.
 fn skipped(layers: &Layers, step: &Step<'_>) -> Option<String> {
     let mut count = 0;
     let mut example = None;
@@ -142,7 +142,7 @@ fn skipped(layers: &Layers, step: &Step<'_>) -> Option<String> {
     Some(format!("Broker {broker} applied {elections} elections of {part} at once, from epoch {before} to {after}{others}."))
 }
 
-/// Leaders that may lack committed records.
+/// Unclean elections, whose leaders may lack committed records.
 fn unclean(layers: &Layers, step: &Step<'_>) -> Option<String> {
     let is_unclean = |change: &&&Change| change.after.is_unclean && !change.before.is_some_and(|before| before.is_unclean);
     let unclean: Vec<&&Change> = step.changes.values().filter(is_unclean).collect();
@@ -161,12 +161,12 @@ fn unclean(layers: &Layers, step: &Step<'_>) -> Option<String> {
     ))
 }
 
-/// Answers of brokers that did not know yet, to clients that did: refused for their old epoch.
+/// Responses from stale brokers that up-to-date clients ignored because of their old leader epoch.
 fn refused(layers: &Layers, step: &Step<'_>, change: &Change) -> Option<String> {
     let learned = layers.clients.learned(change, &layers.index);
     let mut by_broker: BTreeMap<BrokerId, u64> = BTreeMap::new();
     for (shown_us, broker) in shown_at(layers, step, change) {
-        // Only as long as a look still saw the old state.
+        // Only while a poll still saw the old state.
         let stale_until_us = match shown_us {
             Some(_) => layers.shows(broker, change).map_or(i64::MIN, Sight::earliest_us),
             None => step.end_us,

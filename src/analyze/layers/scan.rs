@@ -1,5 +1,5 @@
-//! What did not follow although all that it depends on had, whether or not a record waited for it: the quorum, a node, a broker's cache, a
-//! leader, or a group's caches of a topic that grew.
+//! Finds layers that lagged although their dependencies had caught up, whether or not a record waited: the quorum, a node, a broker's
+//! cache, a leader, or a group's caches after a topic grew.
 
 use super::findings::NOT_ASKED;
 use super::index::Part;
@@ -11,21 +11,21 @@ use crate::ids::BrokerId;
 use crate::record::fact::StepOutcome;
 use crate::record::layer::Layer;
 
-/// A layer that followed late, or not at all.
+/// A layer that caught up late, or never.
 #[derive(Clone, Debug)]
 pub(crate) struct Late<'a> {
     pub(crate) layer: Layer,
     pub(crate) node: Option<BrokerId>,
     pub(crate) group: Option<u32>,
-    /// For which change; `None`: it made no record.
+    /// The partition change, if there is one.
     pub(crate) change: Option<&'a Change>,
     pub(crate) offset: Option<i64>,
     pub(crate) since_us: i64,
-    /// `None`: not by the end.
+    /// `None` if it had not caught up by the end.
     pub(crate) until_us: Option<i64>,
-    /// Of a group: how many producers have not followed, and how many there are.
+    /// For a group: the producers that have not caught up, and the total.
     pub(crate) producers: (u64, u64),
-    /// What the stage last said.
+    /// The stage's last description.
     pub(crate) what: String,
     pub(crate) is_without_controller: bool,
 }
@@ -55,7 +55,7 @@ impl Late<'_> {
     }
 }
 
-/// The quorum as a whole: nothing can be noticed or committed without it. And a request of an administrator that left no record.
+/// Explains a step without any metadata record: either the quorum was lost, or an admin request failed.
 pub(crate) fn without_record<'a>(layers: &Layers, step: &Step<'a>) -> Option<Late<'a>> {
     if !step.changes.is_empty() || !step.events.is_empty() {
         return None;
@@ -69,16 +69,16 @@ pub(crate) fn without_record<'a>(layers: &Layers, step: &Step<'a>) -> Option<Lat
     is_refused.then(|| Late::new(Layer::Detected, step.began_us, until_us))
 }
 
-/// What is late in a change's stages: of those that never followed the first layer, else the one that took longest.
+/// The stages of a change that caught up late or never.
 pub(crate) fn of_stages<'a>(layers: &Layers, step: &Step<'_>, change: Option<&'a Change>, offset: i64, stages: &Stages) -> Vec<Late<'a>> {
     let mut late = Vec::new();
     for (at, stage) in stages.stages.iter().enumerate() {
         let Some(stage) = stage else { continue };
         late.extend(match stage.layer {
-            // That a replica is in sync again, nobody has to know.
+            // No client needs to know that a replica has rejoined the ISR.
             Layer::BrokerCache if change.is_some_and(|change| change.kind == Kind::Other) => None,
             Layer::Committed | Layer::Fetched | Layer::BrokerCache | Layer::Servable => of_node(layers, step, stages, at, stage),
-            // Whom a new leader concerns shows in the waits.
+            // The waits already show which clients a new leader affects.
             Layer::ClientCache if change.is_none_or(|change| change.kind == Kind::Made) => of_group(step, stages, at, stage),
             _ => None,
         });
@@ -89,7 +89,8 @@ pub(crate) fn of_stages<'a>(layers: &Layers, step: &Step<'_>, change: Option<&'a
     late
 }
 
-/// The weightier of two: what is stuck before what was only late, then the layer on which others depend, then the longer time.
+/// The more severe of two: stuck before merely late. Among stuck layers the one that others depend on wins, and among late ones the longer
+/// delay.
 pub(crate) fn weightier<'a>(step: &Step<'_>, one: Option<Late<'a>>, other: Late<'a>) -> Late<'a> {
     let rank = |late: &Late<'_>| match late.until_us {
         None => (0, late.layer, late.since_us),
@@ -105,7 +106,7 @@ fn of_node<'a>(layers: &Layers, step: &Step<'_>, stages: &Stages, at: usize, sta
     let since_us = stages.ready_us(at)?;
     let until_us = stages.placed[at].no_later_us;
     if let Some(node) = stage.node {
-        // A node that was down, or has just come up, is not stuck: it is not there.
+        // A node that was down or has just started is not stuck.
         if !layers.nodes.is_settled(node, since_us) || layers.nodes.was_down(node, since_us, until_us.unwrap_or(step.end_us)) {
             return None;
         }
@@ -122,7 +123,7 @@ fn of_node<'a>(layers: &Layers, step: &Step<'_>, stages: &Stages, at: usize, sta
 
 /// A group whose caches do not show that a topic has grown.
 fn of_group<'a>(step: &Step<'_>, stages: &Stages, at: usize, stage: &Stage) -> Option<Late<'a>> {
-    // Whoever told the first producer knew; if none knows yet, any broker's answer would have told.
+    // Start when the first broker had the change, because from then on a Metadata request could have returned it.
     let knew = stages.shown().filter(|(stage, _)| stage.layer == Layer::BrokerCache).filter_map(|(_, placed)| placed.no_later_us).min();
     let committed = stages.shown().find(|(stage, _)| stage.layer == Layer::Committed).and_then(|(_, placed)| placed.no_later_us);
     let since_us = knew.or(committed)?;

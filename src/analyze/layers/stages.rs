@@ -1,4 +1,4 @@
-//! A change on its way through all layers: every node, every broker, every group, each in its place.
+//! Builds the stages of a change through all layers, for every node, broker and group.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,7 +16,7 @@ use crate::ids::BrokerId;
 use crate::kafka::wire::error::ErrorCode;
 use crate::record::layer::Layer;
 
-/// A stage, without its place.
+/// A stage, without its time bounds.
 #[derive(Clone, Debug)]
 pub(crate) struct Stage {
     pub(crate) layer: Layer,
@@ -24,9 +24,9 @@ pub(crate) struct Stage {
     pub(crate) group: Option<u32>,
     pub(crate) what: String,
     pub(crate) is_down: bool,
-    /// Of a group: when each producer that got there did.
+    /// For a group: when each producer reached it.
     pub(crate) times_us: Vec<i64>,
-    /// Of a group: how many did not.
+    /// For a group: the producers that never did.
     pub(crate) never: u64,
     pub(crate) by_reason: BTreeMap<String, u64>,
     pub(crate) by_node: BTreeMap<i32, u64>,
@@ -35,7 +35,7 @@ pub(crate) struct Stage {
 /// All stages of one change.
 #[derive(Debug, Default)]
 pub(crate) struct Stages {
-    /// `None` at positions that only hold the order together, such as the first producer that a broker told.
+    /// `None` for hidden stages that only constrain the order, such as the first producer that learned from a broker.
     pub(crate) stages: Vec<Option<Stage>>,
     pub(crate) placed: Vec<Placed>,
     graph: Vec<Observed>,
@@ -48,19 +48,19 @@ impl Stages {
         self.graph.len() - 1
     }
 
-    /// Those that are shown, with their places.
+    /// The visible stages with their time bounds.
     pub(crate) fn shown(&self) -> impl Iterator<Item = (&Stage, Placed)> {
         self.stages.iter().zip(&self.placed).filter_map(|(stage, placed)| Some((stage.as_ref()?, *placed)))
     }
 
-    /// When the last of those that a stage depends on had followed, as far as that is known; `None`: one of them has not.
+    /// When the last of a stage's dependencies had caught up. `None` if one of them has not.
     pub(crate) fn ready_us(&self, at: usize) -> Option<i64> {
         let ends: Option<Vec<i64>> = self.graph[at].after.iter().map(|before| self.placed[*before].no_later_us).collect();
         ends?.into_iter().max()
     }
 
-    /// How many producers never got there who should have, and when the last stage was seen. Of a topic that grew every producer should know; of a
-    /// new leader those who send to it, and they show in the acknowledgements.
+    /// The number of producers that should have caught up but never did, and when the last stage was observed. Every producer should learn
+    /// of new partitions. A new leader matters only to those that send to it, which the acknowledgements cover.
     pub(crate) fn completed(&self, kind: Kind) -> (u64, Option<i64>) {
         let should = |stage: &Stage| stage.layer == Layer::Delivery || (stage.layer == Layer::ClientCache && kind == Kind::Made);
         let never = self.shown().filter(|(stage, _)| should(stage)).map(|(stage, _)| stage.never).sum();
@@ -107,13 +107,13 @@ pub(crate) fn of_change(layers: &Layers, step: &Step<'_>, change: &Change) -> St
     stages
 }
 
-/// The stages of a step whose records are not about partitions, up to the last of them: that in words, and its offset.
+/// For a step without partition changes: the description, offset and stages of its last record.
 pub(crate) fn of_events(layers: &Layers, step: &Step<'_>) -> Option<(String, i64, Stages)> {
     let mut last = *step.events.last()?;
     let mut stages = Stages::default();
     let mut record = causes(&mut stages, layers, step, last.offset, last.made);
     if last.node.is_some() {
-        // Of other nodes than the step's own no more is told than of these.
+        // Records about other nodes are ignored if the step's own nodes have any.
         last = step.causes(layers, last.offset, last.made).last().copied()?;
     }
     if last.node.is_none() {
@@ -129,7 +129,7 @@ pub(crate) fn of_events(layers: &Layers, step: &Step<'_>) -> Option<(String, i64
     Some((words::noticed(layers, last), last.offset, stages))
 }
 
-/// What the controller noticed, one after the other; a broker that has registered has to catch up before it is unfenced.
+/// Adds the controller's records that led to a change, in order. A registered broker must catch up before it is unfenced.
 fn causes(stages: &mut Stages, layers: &Layers, step: &Step<'_>, offset: i64, made: Sight) -> Option<usize> {
     let mut last: Option<usize> = None;
     let causes = step.causes(layers, offset, made);
@@ -143,14 +143,14 @@ fn causes(stages: &mut Stages, layers: &Layers, step: &Step<'_>, offset: i64, ma
     last
 }
 
-/// Before a broker is unfenced: when it had fetched its own registration.
+/// For an unfencing record: when the broker had fetched its own registration.
 fn caught_up(layers: &Layers, before: &[&Event], event: &Event) -> Option<(BrokerId, Sight)> {
     let node = event.node.filter(|_| event.noticed == Noticed::Unfenced)?;
     let registered = before.iter().rfind(|before| before.node == Some(node) && matches!(before.noticed, Noticed::Registered { .. }))?;
     Some((node, layers.quorum.fetched(node, registered.offset, registered.made.earliest_us())?))
 }
 
-/// Committed, and fetched by each node.
+/// Adds the stages in which a record is committed and fetched by each node.
 fn log_stages(stages: &mut Stages, layers: &Layers, offset: i64, made: Sight, record: usize) -> (usize, BTreeMap<BrokerId, usize>) {
     let made_us = made.earliest_us();
     let what = || if layers.uses_zookeeper { "visible in ZooKeeper".to_owned() } else { format!("offset {offset}") };
@@ -164,7 +164,7 @@ fn log_stages(stages: &mut Stages, layers: &Layers, offset: i64, made: Sight, re
     (committed, layers.quorum.nodes(made_us).map(&mut of_node).collect())
 }
 
-/// Each broker's own answers.
+/// Adds a stage for each broker's metadata cache.
 fn caches(
     stages: &mut Stages,
     layers: &Layers,
@@ -182,7 +182,7 @@ fn caches(
     layers.caches.brokers(change.made.earliest_us()).filter(watched).map(&mut of_broker).collect()
 }
 
-/// Each group's caches and routes; the positions of its first producer that knew, by group.
+/// Adds each group's cache and route stages. Returns, by group, the indices of the hidden stages of its first informed producers.
 fn client_stages(
     stages: &mut Stages,
     layers: &Layers,
@@ -231,7 +231,7 @@ fn waiting_clients(layers: &Layers, step: &Step<'_>, change: &Change, learned: &
         .collect()
 }
 
-/// A group's caches.
+/// The stage of a group's metadata caches.
 fn cache_stage(layers: &Layers, group: u32, learned: &[(Who, Learned)], never: u64) -> Stage {
     let mut cache = Stage { group: Some(group), never, ..stage(Layer::ClientCache, None, "metadata cache".to_owned()) };
     for (_, how) in learned {
@@ -244,7 +244,7 @@ fn cache_stage(layers: &Layers, group: u32, learned: &[(Who, Learned)], never: u
     cache
 }
 
-/// Clients by group: those that know, and how many do not although they knew the topic and are to send.
+/// By group: the clients that learned of the change, and the number that did not although they had the topic cached and were still sending.
 type ByGroup = BTreeMap<u32, (Vec<(Who, Learned)>, u64)>;
 
 fn by_group(layers: &Layers, step: &Step<'_>, topic: u32, made_us: i64, learned: &BTreeMap<Who, Learned>) -> ByGroup {
@@ -260,11 +260,11 @@ fn by_group(layers: &Layers, step: &Step<'_>, topic: u32, made_us: i64, learned:
     groups
 }
 
-/// Of each broker that told a group, the first producer that it told: it cannot have told before it knew.
+/// Adds a hidden stage for the first producer that learned from each broker, which must have had the change by then.
 fn first_told(stages: &mut Stages, learned: &[(Who, Learned)], caches: &BTreeMap<BrokerId, usize>, committed: usize) -> Vec<usize> {
     let mut first: BTreeMap<Option<BrokerId>, i64> = BTreeMap::new();
     for (_, how) in learned {
-        // A hint comes from the broker's replicas, not from the cache that answers to Metadata.
+        // A leader hint comes from the broker's replica state, not from its metadata cache.
         let by = how.node.filter(|_| !how.is_hint);
         let time_us = first.entry(by).or_insert(how.time_us);
         *time_us = (*time_us).min(how.time_us);
@@ -273,8 +273,8 @@ fn first_told(stages: &mut Stages, learned: &[(Who, Learned)], caches: &BTreeMap
     first.into_iter().map(|(by, time_us)| stages.put(None, Some(Sight::exact(time_us)), &[after(by)])).collect()
 }
 
-/// The first acknowledgement of each producer after a change; `None`: it waited, and there was none. A producer that sent nothing before all was
-/// ready for it waited for nothing: its first acknowledgement says nothing of the layers, unless the partition is new.
+/// Each producer's first acknowledgement after a change, or `None` if it waited in vain. A producer that sent nothing until all layers were
+/// ready did not wait, so it is omitted unless the partition is new.
 fn acks(layers: &Layers, step: &Step<'_>, change: &Change, learned: &BTreeMap<Who, Learned>) -> BTreeMap<Who, Option<i64>> {
     let mut acks: BTreeMap<Who, Option<i64>> = BTreeMap::new();
     let of_change = |wait: &&Wait| wait.until_us.is_none_or(|until_us| until_us >= change.made.earliest_us());
@@ -300,7 +300,7 @@ fn acks(layers: &Layers, step: &Step<'_>, change: &Change, learned: &BTreeMap<Wh
     acks
 }
 
-/// First acknowledgements, by group.
+/// Adds each group's first-acknowledgement stage.
 fn delivery(stages: &mut Stages, change: &Change, acks: BTreeMap<Who, Option<i64>>, served_by: usize, clients: &BTreeMap<u32, Vec<usize>>) {
     let mut groups: BTreeMap<u32, (Vec<i64>, u64)> = BTreeMap::new();
     for (who, ack) in acks {
@@ -311,10 +311,10 @@ fn delivery(stages: &mut Stages, change: &Change, acks: BTreeMap<Who, Option<i64
         }
     }
     for (group, (times_us, never)) in groups {
-        // Where the leader is the same, the old epoch may have been acknowledged in.
+        // If the leader is unchanged, the acknowledgement may have come in the old epoch.
         let is_same_leader = change.kind == Kind::Led && change.before.is_some_and(|before| before.leader == change.after.leader);
         let mut after: Vec<usize> = if is_same_leader { Vec::new() } else { vec![served_by] };
-        // Only one broker told the group: then whoever was first acknowledged had been told by it.
+        // If the whole group learned from one broker, so did the producer with the first acknowledgement.
         after.extend(clients.get(&group).filter(|firsts| firsts.len() == 1).into_iter().flatten());
         let first = times_us.iter().min().copied().map(Sight::exact);
         let first = stages.put(None, first, &after);

@@ -1,5 +1,4 @@
-//! A step with what belongs to it: the partitions that the controller's log changed in its window, what the controller noticed then, and the
-//! producers whose records waited because of it.
+//! A step with the partition changes and other metadata records in its window, and the waits attributed to it.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +11,7 @@ use crate::analyze::outage::GroupBasis;
 use crate::analyze::window::StepWindow;
 use crate::record::step::StepRecord;
 
-/// What the controller noticed last is told up to so many times per change.
+/// The most preceding controller records that are reported per change.
 const CAUSES_MAX: usize = 6;
 
 /// A wait and its explanation.
@@ -21,7 +20,7 @@ pub(crate) struct Path {
     pub(crate) segments: Vec<Segment>,
 }
 
-/// A step without parts.
+/// A step without child steps.
 #[derive(Debug)]
 pub(crate) struct Step<'a> {
     pub(crate) record: &'a StepRecord,
@@ -29,21 +28,21 @@ pub(crate) struct Step<'a> {
     pub(crate) until_us: i64,
     /// The end of the run.
     pub(crate) end_us: i64,
-    /// Of each partition that changed, the change that counts.
+    /// The most significant change of each partition.
     pub(crate) changes: BTreeMap<Part, &'a Change>,
     pub(crate) events: Vec<&'a Event>,
-    /// Its own outages of partitions of which nobody saw anything.
+    /// The number of its outages on partitions that were not observed.
     pub(crate) of_unknown_parts: u64,
-    /// Its own outages, the worst last: the longest, and after them those that did not end.
+    /// Its outages from shortest to longest, followed by those that never ended.
     pub(crate) waits: Vec<Wait>,
     /// The same by partition.
     pub(crate) waits_of: BTreeMap<Part, Vec<Wait>>,
-    /// The stretch that each of `waits` is a share of.
+    /// The index of the interval that each of `waits` is a share of.
     stretches: Vec<usize>,
     scene: Scene<'a>,
 }
 
-/// All steps that can disturb by themselves.
+/// All steps that can cause a disturbance by themselves.
 pub(crate) fn steps<'a>(layers: &'a Layers, scene: Scene<'a>) -> Vec<Step<'a>> {
     let of_window = |(at, window): (usize, &StepWindow)| {
         let within = |time_us: i64| (window.requested_us..window.until_us).contains(&time_us);
@@ -75,7 +74,7 @@ pub(crate) fn steps<'a>(layers: &'a Layers, scene: Scene<'a>) -> Vec<Step<'a>> {
     scene.windows.iter().enumerate().filter_map(of_window).collect()
 }
 
-/// Of several changes in one window, the last one that gave a leader counts most: that is whom clients have to find.
+/// Ranks the changes in one window. The last one that set a leader counts most, because that is the leader that clients must find.
 fn weight(change: &Change) -> u8 {
     match change.kind {
         Kind::Made | Kind::Led if change.after.leader.is_some() => 3,
@@ -85,7 +84,7 @@ fn weight(change: &Change) -> u8 {
     }
 }
 
-/// A step's shares of outages with their stretches, and the number of shares on partitions that were not observed.
+/// A step's shares of outages with their interval indices, and the number of shares on partitions that were not observed.
 fn waits(scene: Scene<'_>, window: usize) -> (Vec<(Wait, usize)>, u64) {
     let (mut waits, mut unobserved) = (Vec::new(), 0);
     for hit in scene.hits.iter().filter(|hit| hit.window == Some(window)) {
@@ -111,22 +110,22 @@ impl<'a> Step<'a> {
         Some(Path { wait, segments: segments.collect() })
     }
 
-    /// The change that let a waiting partition be served again (or should have): the last one with a leader up to a time, else the last one that
-    /// took a replica out of its ISR, else the last one that left it without a leader. It need not lie in the step's own window.
+    /// The change that ended a partition's wait, or should have: the last one by `until_us` that set a leader, else that shrank the ISR,
+    /// else that removed the leader. It may lie after the step's own window.
     pub(crate) fn releasing(&self, layers: &'a Layers, part: Part, until_us: i64) -> Option<&'a Change> {
         let within = |change: &&Change| (self.began_us..=until_us).contains(&change.made.earliest_us());
         let last = |least: u8| layers.log.changes_of(part).rfind(|change| within(change) && weight(change) == least);
         last(3).or_else(|| last(1)).or_else(|| last(2))
     }
 
-    /// Whether the controller's log was seen to say nothing of what a record waited for.
+    /// Whether the metadata log has nothing on the wait's partition.
     pub(crate) fn is_unseen(&self, layers: &Layers, wait: &Wait) -> bool {
         let is_known = layers.log.state_at(wait.part, wait.from_us).is_some();
         !is_known && self.releasing(layers, wait.part, wait.until_us.unwrap_or(self.end_us)).is_none()
     }
 
-    /// What the controller noticed before a record, as far as it is about the step's own nodes or about controllers, if any is. What it noticed
-    /// stands behind what follows from it in the log, in the same batch: a broker is fenced after its leaderships are moved.
+    /// The controller's records that led to a change. If the step's own nodes have any, only those and controller elections are kept. The
+    /// record's whole batch is included, because a broker's fencing record comes after the leader changes that it causes.
     pub(crate) fn causes(&self, layers: &'a Layers, offset: i64, made: Sight) -> Vec<&'a Event> {
         let is_of_batch = |event: &Event| made.not_before_us.is_some() && event.made.not_before_us == made.not_before_us;
         let before = |event: &&Event| {
@@ -142,12 +141,12 @@ impl<'a> Step<'a> {
         causes
     }
 
-    /// Whether a group's records were still due so long after the fault that a change had to reach it.
+    /// Whether a group still had records due at `until_us`, so that a change had to reach it.
     pub(crate) fn is_active(&self, group: &str, until_us: i64) -> bool {
         self.basis(group).is_some_and(|basis| basis.due_until_us >= until_us)
     }
 
-    /// How long a record of the producer that waited may wait without anything being told as having held it up.
+    /// How long a record of this producer may wait before a layer is reported as a bottleneck.
     pub(crate) fn ordinary_us(&self, layers: &Layers, wait: Wait) -> i64 {
         self.basis(layers.index.group_name(wait.who.group)).map_or(ORDINARY_US, |basis| basis.ordinary_us)
     }

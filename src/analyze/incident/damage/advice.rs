@@ -87,7 +87,7 @@ pub(super) fn of(analysis: &Analysis, finding: &Finding) -> Vec<Advice> {
     }
 }
 
-/// What the plan cannot vary.
+/// A setting or procedure that the plan cannot vary.
 fn procedure(setting: &'static str) -> Trial {
     Trial { setting, value: None, changes: Vec::new() }
 }
@@ -111,7 +111,7 @@ impl Subject<'_> {
         Trial { setting, value: value.map(str::to_owned), changes: changes.into_iter().collect() }
     }
 
-    /// With the settings that would rule it out.
+    /// Enables idempotence, and also changes the settings that conflict with it.
     fn idempotence(&self) -> Trial {
         let mut trial = self.on_group(IDEMPOTENCE, Some("false"), "true");
         let number = |name: &str| self.settings.group(self.group)?.config.get(name)?.trim().parse::<i64>().ok();

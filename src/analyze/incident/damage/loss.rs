@@ -1,4 +1,4 @@
-//! The cause of lost records, from their place in the log, the elections and the steps that removed data.
+//! Finds the cause of lost records from their position in the log, the elections and the steps that removed data.
 
 use super::model::{DamageCause, Harm};
 use super::{Builder, Finding};
@@ -12,14 +12,14 @@ use crate::record::course::{Effect, NodeEffect};
 use crate::record::files::millis;
 use crate::record::step::DeclaredStep;
 
-/// What is known of some lost records.
+/// The evidence about a set of lost records.
 #[derive(Debug)]
 pub(super) struct Loss<'a> {
     group: &'a str,
     partition: Option<TopicPartition>,
-    /// `None`: the audit of an application has none.
+    /// `None` for an application, whose audit has no positions.
     place: Option<LostPlace>,
-    /// The elections that can have removed them, in order.
+    /// The elections that could have removed them, in order.
     elections: Vec<Election>,
     /// The former leaders of the partition, if its metadata log was read.
     leaders: Vec<BrokerId>,
@@ -34,7 +34,7 @@ pub(super) struct Loss<'a> {
 impl<'a> Loss<'a> {
     pub(super) fn of_producers(analysis: &Analysis, &LostAt { group, ref partition, place, due_us, .. }: &LostAt<'a>) -> Self {
         let all = analysis.audit.elections_of(partition);
-        // A leader that wrote nothing leaves no epoch in the log, so the election that the place names can be a later one.
+        // A leader that wrote nothing leaves no epoch in the log, so the position can name a later election.
         let is_between = |election: &&Election| match place {
             LostPlace::LeaderChange { epoch_before, epoch, .. } => Some(election.epoch) > epoch_before && election.epoch <= epoch,
             LostPlace::AtEnd { epoch, .. } | LostPlace::SinceEpoch { epoch } => election.epoch > epoch,
@@ -73,7 +73,7 @@ impl<'a> Loss<'a> {
 }
 
 impl Builder<'_> {
-    /// The steps that took a former leader down after the records were written, and before the log went on without them.
+    /// The steps that took a former leader down after the records were written and before the last of those elections.
     fn faults_of_leaders(&self, loss: &Loss<'_>) -> Vec<DeclaredStep> {
         let until_us = loss.elections.last().map_or(i64::MAX, |election| election.at_us);
         let is_between = |step: &DeclaredStep| Some(step.requested_us) > loss.due_us.0 && step.requested_us <= until_us;
@@ -107,7 +107,7 @@ impl Builder<'_> {
         }
     }
 
-    /// With the time of the step or election that caused it. The most specific evidence comes first.
+    /// The cause, the time of the responsible step or election, and an explanation. The most specific evidence is checked first.
     fn cause_of(&self, loss: &Loss<'_>) -> (DamageCause, Option<i64>, String) {
         let is_gone = matches!(loss.place, None | Some(LostPlace::Nowhere | LostPlace::NoPartition));
         if is_gone && (loss.deleted_us.is_some() || loss.place == Some(LostPlace::NoPartition)) {
@@ -119,7 +119,7 @@ impl Builder<'_> {
         }
         let faults = self.faults_of_leaders(loss);
         let broker = |step: &DeclaredStep| step.nodes.first().map_or_else(|| "a broker".to_owned(), |node| format!("broker {node}"));
-        // Another broker that took over at once has lost them by its own election, not by the former leader's disk.
+        // If another broker took over at once, its election lost the records, not the former leader's disk.
         let has_returned = |step: &&DeclaredStep| {
             let next = loss.elections.iter().find(|election| election.at_us > step.requested_us);
             loss.place.is_none() || next.is_none_or(|election| step.nodes.contains(&election.leader))

@@ -1,7 +1,7 @@
 //! Why records were lost, skipped, duplicated or reordered, in which incident, and what to change.
 //!
-//! The audit says where lost records were in the log, and the metadata log which election removed them. It does not say when a duplicate
-//! was written, so those belong to the incidents in which their producers retried.
+//! The audit gives the position of lost records in the log, and the metadata log gives the election that removed them. The audit cannot
+//! date duplicates, so they are attributed to the incidents in which their producers retried.
 
 mod advice;
 mod loss;
@@ -30,7 +30,7 @@ struct Builder<'a> {
     incidents: &'a [Incident],
 }
 
-/// What is known of damage before it has its text and advice.
+/// Damage before its explanation and advice are added.
 #[derive(Clone, Debug)]
 struct Finding {
     kind: Harm,
@@ -39,7 +39,7 @@ struct Finding {
     group: Option<String>,
     partition: Option<TopicPartition>,
     incidents: Vec<u32>,
-    /// It completes "because".
+    /// The rest of a sentence after "because".
     why: String,
 }
 
@@ -78,7 +78,7 @@ impl Builder<'_> {
         self.incidents.iter().rfind(|incident| !incident.steps.is_empty() && !incident.is_partial && incident.start_ms <= at_ms)
     }
 
-    /// One finding for each group and cause. It has the place and the reason of its largest part.
+    /// One finding per group and cause, with the partition and reason of its largest part.
     fn losses(&self) -> Vec<Finding> {
         let mut parts: BTreeMap<(&str, DamageCause), Vec<Finding>> = BTreeMap::new();
         for lost in self.analysis.audit.lost_by_place() {
@@ -102,7 +102,7 @@ impl Builder<'_> {
         parts.into_values().map(merged).chain([unplaced]).collect()
     }
 
-    /// The incidents in which a group retried batches. Clients that do not report retries have stalled instead.
+    /// The incidents in which a group retried batches. For clients that do not report retries, their stalls are used instead.
     fn retrying(&self, group: &str) -> Vec<u32> {
         let during = |(at_ms, weight): (i64, u64)| Some((self.incident_at(at_ms + IN_FLIGHT_MS)?.incident, weight));
         let retried = ranked(self.analysis.audit.retries_of(group).filter_map(during));
@@ -168,7 +168,7 @@ impl Builder<'_> {
         self.analysis.consumer_groups().iter().filter_map(of_group).collect()
     }
 
-    /// The audit of an application has counts, but no places.
+    /// The audit of an application has counts, but no log positions.
     fn of_app(&self, app @ App { name, audit, counts, .. }: &App) -> Vec<Finding> {
         let finding = |kind, records: Option<u64>, (cause, why): (DamageCause, &str)| Finding {
             kind,

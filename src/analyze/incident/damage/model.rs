@@ -54,9 +54,9 @@ pub(crate) struct Damage {
     pub(crate) records: u64,
     /// `None`: there were too many ranges of lost records to keep them all.
     pub(crate) group: Option<String>,
-    /// The one with most of these records, if that is known.
+    /// The partition with most of these records, if known.
     pub(crate) partition: Option<String>,
-    /// The incidents in which it can have happened, the likeliest first.
+    /// The incidents that could have caused it, most likely first.
     pub(crate) incidents: Vec<u32>,
     /// Whether an expectation is about these records.
     pub(crate) is_expected: bool,

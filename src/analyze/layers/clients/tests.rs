@@ -1,4 +1,4 @@
-//! What clients knew, and how they came to know it.
+//! What clients knew of a change, and how they learned it.
 
 use super::*;
 use crate::analyze::layers::log::ControllerLog;

@@ -1,4 +1,4 @@
-//! Stands in for the metadata log where it cannot be read: a change counts as made when the first broker reports it.
+//! Infers the metadata log where it cannot be read: a change is dated to when the first broker reports it.
 //!
 //! That is enough to explain outages. It says nothing about elections, commits or fetches, so `is_seen` stays false.
 
@@ -36,7 +36,7 @@ impl ControllerLog {
             BrokerShows::Partition { topic, topic_id: Some(id), partition, leader, leader_epoch: Some(epoch), isr, .. } => {
                 let (part, topic_id) = (index.part(topic, *partition), index.topic_ids.number(id));
                 let state = State { topic_id, leader: *leader, epoch: *epoch, isr: index.set(isr), is_unclean: false };
-                // Responses have no partition epoch, so within a leader epoch only the leader's own are known to be in order.
+                // Responses have no partition epoch, so within a leader epoch only the leader's own responses are known to be in order.
                 let is_newer = |known: &State| {
                     (topic_id, *epoch) > (known.topic_id, known.epoch)
                         || (state.epoch, topic_id, Some(node)) == (known.epoch, known.topic_id, known.leader)

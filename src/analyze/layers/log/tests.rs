@@ -1,4 +1,4 @@
-//! What is read out of the controller's log.
+//! Replaying the metadata log.
 
 use super::*;
 use crate::record::fact::Fact;

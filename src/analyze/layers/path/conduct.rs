@@ -1,4 +1,4 @@
-//! What an application itself did during an outage. Where the cluster could have served it, that is the better explanation.
+//! An application's own behaviour during an outage. If the cluster could have served it, that is the better explanation.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -11,7 +11,7 @@ use crate::record::apps::{app_of_reader, owner_of};
 use crate::record::course::Subject;
 use crate::record::layer::Layer;
 
-/// A client can take this long to retry or to reach its next commit, so a shorter rest of an outage keeps its reason.
+/// A client can take this long to retry or to reach its next commit, so a shorter remainder of an outage keeps its reason.
 const IDLE_MIN_US: i64 = 2_500_000;
 
 const IDLE: Reason = reason(Cause::ApplicationStalled, Layer::Delivery, None, Why::Idle);
@@ -22,20 +22,20 @@ pub(crate) type Periods = Vec<(Range<i64>, Reason)>;
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Conduct {
     pub(crate) topics: BTreeSet<TopicName>,
-    /// For reads and writes alike.
+    /// Periods that explain both reads and writes.
     pub(crate) common: Periods,
     pub(crate) of_writes: Periods,
-    /// Of the writes of each instance.
+    /// Periods that explain one instance's writes.
     pub(crate) of_instances: BTreeMap<u32, Periods>,
     /// By topic and partition.
     pub(crate) of_reads: BTreeMap<(String, i32), Periods>,
-    /// These explain only time that nothing else does.
+    /// Periods that explain only otherwise unexplained time.
     pub(crate) while_idle: Periods,
     /// When it was losing connections, waiting for a leader, or had lost all contact.
     pub(crate) out_of_touch: Vec<Range<i64>>,
 }
 
-/// Whether a reason is only what remained for lack of evidence. A client that never resumes is not backing off from a protocol fault.
+/// Whether a reason is only a fallback for lack of evidence. A client that never resumes is not backing off from a protocol fault.
 fn is_vague(why: Why, is_resumed: bool) -> bool {
     matches!(why, Why::Unobserved | Why::NotReached | Why::Late | Why::Unreported | Why::ProcessDown)
         || (why == Why::Injected && !is_resumed)
@@ -46,7 +46,7 @@ impl Explainer<'_> {
         Self { conduct, ..self }
     }
 
-    /// Whether the topic or client that a step names is an application's. Plans often treat several alike, in turn.
+    /// Whether the topic or client that a step names belongs to this application. Plans often apply the same step to several in turn.
     pub(crate) fn is_aimed_at(&self, subject: &Subject, group: &str) -> Option<bool> {
         let conduct = self.conduct.get(owner_of(group))?;
         match subject {

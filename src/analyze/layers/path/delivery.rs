@@ -1,4 +1,4 @@
-//! Time in which the partition had a working leader that the client knew, and records were still not acknowledged.
+//! Explains time in which the client knew the partition's working leader, but records were still not acknowledged.
 
 use super::propagation::Update;
 use super::{Origin, Reason, UNOBSERVED, Walk, Why, reason};
@@ -17,10 +17,10 @@ pub(super) const BACKOFF_US: i64 = 1_300_000;
 /// A shorter interval holds too few samples of the leader's log to show whether requests reached it.
 const SAMPLED_MIN_US: i64 = 2_500_000;
 
-/// A delay of up to this length, which begins within it after a change, is the leader and its followers adjusting to the change.
+/// A delay of at most this length, starting within this time of a change, is attributed to the leader and its followers settling.
 const SETTLING_US: i64 = 4 * SECOND_US;
 
-/// What an error response from a leader shows.
+/// The reason implied by a leader's error response.
 pub(super) fn rejection(leader: BrokerId, code: i16) -> Reason {
     let cause = match ErrorCode(code).name().as_str() {
         "NOT_ENOUGH_REPLICAS" | "NOT_ENOUGH_REPLICAS_AFTER_APPEND" => Cause::NotEnoughReplicas,

@@ -97,7 +97,7 @@ impl<'a> Walk<'a> {
         self.received_us(broker, update) > update.made_us() + STALE_AFTER_US
     }
 
-    /// Up to the time at which a broker had applied a change or went down, but not past `to_us`.
+    /// Explains the time until a broker applied a change or went down, but not past `to_us`.
     fn until_applied(&mut self, broker: BrokerId, update: Update<'_>, (cause, why): (Cause, Why), to_us: i64) {
         let (fetched_us, shown_us) = self.applied_us(broker, update);
         let silences = self.layers.health.silences(broker, &(update.made_us()..fetched_us.max(shown_us).min(to_us)));

@@ -1,4 +1,4 @@
-//! Whatever was seen of a wait: its stretches cover it from end to end, in order, without holes.
+//! For any observations, the segments of a wait cover it completely, in order and without gaps.
 
 use proptest::prelude::*;
 
@@ -7,7 +7,7 @@ use crate::record::sample::Sample;
 use crate::record::sample::layers::{Asked, fenced};
 use crate::record::sample::scenes::{MOVED, STEADY, cluster};
 
-/// One sighting of the way of `orders/0` from broker 2 to 3, at a time.
+/// Adds one observation of the leader of `orders/0` moving from broker 2 to 3.
 fn sighting(stream: Sample, which: u8, node: i32, at_ms: i64) -> Sample {
     match which {
         0 => stream.committed(503, at_ms),

@@ -1,4 +1,4 @@
-//! A topic that is gone: when brokers and clients no longer know it.
+//! The stages of a topic deletion: when brokers and clients drop the topic from their caches.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +10,7 @@ use crate::analyze::layers::step::Step;
 use crate::ids::BrokerId;
 use crate::record::layer::Layer;
 
-/// Who forgot a topic, after the stages of its record.
+/// Adds the cache stages of a deleted topic after those of its record.
 #[allow(clippy::too_many_arguments, reason = "a topic, its record and the stages that it follows")]
 pub(super) fn removed(
     stages: &mut Stages,
