@@ -97,13 +97,12 @@ impl Phases {
         self.until = self.until.max(Some(now + END_LEAD));
     }
 
-    /// The phase that it is in.
     #[must_use]
     pub(super) fn phase(&self) -> Phase {
         self.phase
     }
 
-    /// When the phase ends by itself; `None`: not by time.
+    /// When the phase times out; `None` if it has no deadline.
     #[must_use]
     pub(super) fn until(&self) -> Option<Moment> {
         self.until
@@ -115,13 +114,13 @@ impl Phases {
         self.steady_at
     }
 
-    /// What the steps' own times are counted from.
+    /// The origin of the steps' `at` times.
     #[must_use]
     pub(super) fn steps_at(&self) -> Moment {
         self.steps_at
     }
 
-    /// From when on no record is due, once that is known: without steps from the start.
+    /// When the load ends, once that is known. Without steps it is known from the start.
     #[must_use]
     pub(super) fn load_end(&self) -> Option<Moment> {
         match self.phase {
@@ -132,8 +131,8 @@ impl Phases {
         }
     }
 
-    /// Takes an input; returns the phase that begins with it, if one does. One call moves at most one phase on: call it with
-    /// [`Input::Tick`] until it returns `None`.
+    /// Applies an input and returns the phase that it starts, if any. A call advances at most one phase, so repeat it with [`Input::Tick`]
+    /// until it returns `None`.
     pub(super) fn on(&mut self, input: Input, now: Moment) -> Option<Phase> {
         let due = self.until.is_some_and(|until| now >= until);
         let (phase, until) = match (self.phase, input) {
@@ -141,7 +140,7 @@ impl Phases {
             (_, Input::Stop) | (Phase::Drain, Input::Settled) => (Phase::End, None),
             (Phase::Warmup, _) if due => (Phase::Steady, Some(self.steps_at)),
             (Phase::Steady, _) if due && self.has_steps => (Phase::Steps, None),
-            // Counted from when it was due, so that a busy machine does not stretch the run.
+            // Measured from the planned time, so that a busy machine does not lengthen the run.
             (Phase::Steady, _) if due => (Phase::Recovery, Some(self.steps_at + self.recovery)),
             (Phase::Steps, Input::StepsOver) => (Phase::Recovery, Some(now + self.recovery.max(END_LEAD))),
             (Phase::Recovery, _) if due && self.held_until.is_none() => (Phase::Drain, Some(now + DRAIN_AND_CLOSE_MAX + self.longer_drain)),
@@ -170,7 +169,7 @@ mod tests {
         (clock, phases)
     }
 
-    /// Ticks once a second for `count` seconds; the phases that began, with the second.
+    /// Ticks once a second for `count` seconds. Returns the phases that began, each with its second.
     fn tick(clock: &Clock, phases: &mut Phases, count: u64) -> Vec<(u64, Phase)> {
         let mut begun = Vec::new();
         for second in 1..=count {

@@ -1,4 +1,4 @@
-//! Asks the user's schema registry for the ID of a schema, through the REST API of Confluent's.
+//! Looks up a schema's ID in the user's schema registry, through Confluent's REST API.
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use crate::kafka::net::security::http::{exchange, system_tls};
 use crate::model::RegistrySpec;
 
-/// `USER:PASSWORD`. A plan cannot name another variable, because it would send that to a server of its choice.
+/// The environment variable with `USER:PASSWORD`. Its name is fixed, or a plan could send any variable to a server of its choice.
 const USER_INFO: &str = "CHAOS_REGISTRY_USER_INFO";
 
 const WITHIN: Duration = Duration::from_secs(15);

@@ -1,6 +1,6 @@
-//! `requests.csv`: how many requests each broker has answered to each client, by the broker's own log.
+//! `requests.csv`: the number of requests that each broker served per client.
 //!
-//! Not a fact: nobody saw it happen, it is read out of the brokers' logs when the load is over. Called by the conductor.
+//! The counts come from the brokers' request logs after the load, not from events.
 
 use std::path::Path;
 use std::time::Duration;
@@ -63,7 +63,7 @@ fn lacks_marker(log: &SavedLog, markers: &[(BrokerId, String)]) -> bool {
     markers.iter().any(|(node, client)| *node == log.node && !counts.contains_key(&(client.clone(), "METADATA".to_owned())))
 }
 
-/// Writes the table. `Ok(false)`: there is none, because a node's requests cannot be counted, and those of the others would be too few.
+/// Writes the table. Returns `Ok(false)` without writing if any node's requests cannot be counted, because the totals would be too low.
 ///
 /// # Errors
 /// If it cannot be written.
@@ -71,7 +71,7 @@ pub(super) fn write(path: &Path, logs: &[SavedLog]) -> Result<bool, RecordError>
     let Some(counts) = logs.iter().map(|log| Some((log.node, log.requests.as_ref()?))).collect::<Option<Vec<_>>>() else {
         return Ok(false);
     };
-    // The readiness check always sends requests, so the brokers did not log them.
+    // The readiness check always sends requests, so empty counts mean that request logging was off.
     if counts.iter().all(|(_, requests)| requests.is_empty()) {
         return Ok(false);
     }

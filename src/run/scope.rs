@@ -1,4 +1,4 @@
-//! Which topics the brokers are asked about, so that asking stays cheap whatever the plan's size. Pure.
+//! Selects the topics to probe, so that probing stays cheap however large the plan is.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,15 +7,15 @@ use crate::ids::TopicName;
 use crate::plan::Scenario;
 use crate::probe::WatchedTopic;
 
-/// Partitions whose leaders are watched: each broker lists all of them once a second.
+/// Maximum number of partitions whose leaders are watched. Each broker lists all of them once a second.
 const WATCHED_MAX: u32 = 1_000;
-/// Partitions whose offsets are asked for.
+/// Maximum number of partitions whose offsets are queried.
 const PROBED_MAX: u32 = 64;
-/// Partitions that are followed through controller and brokers: while something changes, each broker lists all of them up to 100 times a
+/// Maximum number of partitions traced through the controller and brokers. During a change, each broker lists all of them up to 100 times a
 /// second.
 const FOLLOWED_MAX: u32 = 2_000;
 
-/// The plan's topics in its order, those that steps make last, within the bounds; and what the bounds leave out, in words.
+/// The topics to watch, within the limits, and a warning about any omissions. They are in plan order, with topics created by steps last.
 pub(super) fn watched(plan: &Scenario) -> (Vec<WatchedTopic>, Option<String>) {
     let sizes = sizes(plan);
     let (mut watched, mut watched_partitions, mut probed_partitions) = (Vec::new(), 0_u32, 0);
@@ -39,7 +39,7 @@ pub(super) fn watched(plan: &Scenario) -> (Vec<WatchedTopic>, Option<String>) {
     (watched, (!is_all).then_some(warning))
 }
 
-/// The topics that are followed through all layers, in the same order, within a bound of their own; and what it leaves out, in words.
+/// The topics to trace through all layers, in the same order and within `FOLLOWED_MAX`, and a warning about any omissions.
 pub(super) fn followed(plan: &Scenario) -> (Vec<TopicName>, Option<String>) {
     let sizes = sizes(plan);
     let (mut followed, mut left) = (Vec::new(), FOLLOWED_MAX);
@@ -63,7 +63,7 @@ pub(super) fn topics(plan: &Scenario) -> BTreeSet<TopicName> {
     sizes(plan).into_iter().map(|(name, _)| name).collect()
 }
 
-/// Every topic that the plan names, with its greatest count of partitions.
+/// Every topic that the plan names, with its highest partition count.
 fn sizes(plan: &Scenario) -> Vec<(TopicName, u32)> {
     let mut sizes = Sizes::default();
     for topic in &plan.topics {
@@ -75,7 +75,7 @@ fn sizes(plan: &Scenario) -> Vec<(TopicName, u32)> {
         }
     }
     for topic in plan.producers.iter().flat_map(|group| &group.topics) {
-        // Nobody makes it, unless a broker does so because it is asked for.
+        // The plan does not create this topic, but a broker may auto-create it.
         if !sizes.index.contains_key(topic) {
             sizes.add(topic, 1);
         }
@@ -132,7 +132,7 @@ mod tests {
         (followed.iter().map(ToString::to_string).collect(), warning)
     }
 
-    /// Topics with their partitions, topics of the group; which are followed, and the warning.
+    /// Topics with partition counts, the group's topics, the traced topics, and the warning.
     type Row<'a> = (&'a [(&'a str, u32)], &'a str, &'a [&'a str], Option<&'a str>);
 
     #[test]

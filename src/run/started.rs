@@ -1,4 +1,4 @@
-//! What is settled before a run's load: its workloads, and the facts that open the stream.
+//! Prepares a run before its load: its workloads and its first event.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, SystemTime};
@@ -30,7 +30,7 @@ pub(crate) fn warnings(plan: &Scenario) -> Result<Vec<String>, RunError> {
     Ok(remarks)
 }
 
-/// The fact that opens the stream.
+/// The content of the run's first event.
 pub(super) fn fact(
     plan: &Scenario,
     workloads: &[Box<dyn Workload + '_>],

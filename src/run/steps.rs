@@ -1,4 +1,4 @@
-//! What the steps tell, as facts of the run.
+//! Records the progress of steps as events.
 
 use std::collections::BTreeSet;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -11,7 +11,7 @@ use crate::record::course::{Effect, RunEvent};
 use crate::record::fact::{Fact, StepOutcome};
 use crate::record::sink::FactSink;
 
-/// Records the progress of steps, and remembers which of them are not over.
+/// Emits the events of steps, and tracks which steps are unfinished.
 #[derive(Debug)]
 pub(super) struct StepFacts {
     sink: FactSink,
@@ -25,7 +25,7 @@ impl StepFacts {
         Self { sink, nudge, open: Mutex::default() }
     }
 
-    /// The run ends: what is not over never will be.
+    /// Marks all unfinished steps as cancelled, at the end of the run.
     pub(super) fn cancel_open(&self, now: Moment) {
         let open = std::mem::take(&mut *self.open());
         for step in open {

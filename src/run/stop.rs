@@ -1,6 +1,6 @@
-//! Ending a run before its time: a signal, or a panic anywhere in the process.
+//! Ends a run early, on a signal or a panic anywhere in the process.
 //!
-//! The first request stops the run in order; a second one makes what is left to do hurry. Not here: what is undone then (`conductor`).
+//! The first request starts an orderly shutdown. A second one hurries it: the remaining waits are cut short.
 
 use std::fmt;
 use std::io;
@@ -13,14 +13,14 @@ use tokio_util::sync::CancellationToken;
 
 use crate::record::course::EndCause;
 
-/// Why a run ends before its time.
+/// Why a run ends early.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum StopCause {
     /// A signal, by name.
     Signal(&'static str),
-    /// A task panicked; where, and what it said.
+    /// A task panicked. Holds the message and its location.
     Panic(String),
-    /// The results cannot be written, or they meet an `[[abort-if]]`; why.
+    /// The results cannot be written, or they meet an `[[abort-if]]`. Holds the reason.
     Results(String),
 }
 
@@ -45,7 +45,7 @@ impl fmt::Display for StopCause {
     }
 }
 
-/// The request to stop, shared by all that must hear it.
+/// A shared handle for requesting and awaiting a stop.
 #[derive(Clone, Debug, Default)]
 pub struct Stop(Arc<Shared>);
 
@@ -57,18 +57,18 @@ struct Shared {
     catches: OnceLock<()>,
     stop: CancellationToken,
     hurry: CancellationToken,
-    /// Takes the next signal, instead of the run being stopped.
+    /// If set, receives the next signal, which then does not stop the run.
     waiter: Mutex<Option<oneshot::Sender<()>>>,
 }
 
 impl Stop {
-    /// Asks for the end. The first cause is kept; any further request makes the rest hurry.
+    /// Requests a stop. The first cause is kept; any further request hurries the shutdown.
     pub fn request(&self, cause: StopCause) {
         let end = if cause.signal().is_some() { EndCause::Signal } else { EndCause::Error };
         self.stop(cause, end);
     }
 
-    /// Asks for the end, because of what the results show.
+    /// Requests a stop because of the run's results.
     pub(super) fn abort(&self, cause: EndCause, reason: String) {
         self.stop(StopCause::Results(reason), cause);
     }
@@ -82,34 +82,34 @@ impl Stop {
         }
     }
 
-    /// Why the run is to end; `None`: it is not.
+    /// The cause of the stop; `None` if none was requested.
     #[must_use]
     pub fn cause(&self) -> Option<&StopCause> {
         self.0.cause.get().map(|(cause, _)| cause)
     }
 
-    /// The same as it is recorded, with its description.
+    /// The cause in its recorded form, with its description.
     pub(super) fn end_cause(&self) -> Option<(EndCause, String)> {
         self.0.cause.get().map(|(cause, end)| (*end, cause.to_string()))
     }
 
-    /// Returns once the end was asked for.
+    /// Resolves once a stop is requested.
     pub async fn requested(&self) {
         self.0.stop.cancelled().await;
     }
 
-    /// Returns once it was asked for twice.
+    /// Resolves once a stop is requested a second time.
     pub async fn hurried(&self) {
         self.0.hurry.cancelled().await;
     }
 
-    /// Whether it was asked for twice.
+    /// Whether a stop was requested more than once.
     #[must_use]
     pub fn is_hurried(&self) -> bool {
         self.0.hurry.is_cancelled()
     }
 
-    /// Returns with the next signal, which then does not stop the run. Dropping the future ends that.
+    /// Resolves at the next signal, which then does not stop the run. Dropping the future restores the normal handling.
     pub(super) async fn next_signal(&self) {
         let (waiter, signalled) = oneshot::channel();
         *self.0.waiter.lock().unwrap_or_else(PoisonError::into_inner) = Some(waiter);
@@ -123,7 +123,7 @@ impl Stop {
         }
     }
 
-    /// Passes SIGINT, SIGTERM and SIGHUP on as requests, until the process ends.
+    /// Turns SIGINT, SIGTERM and SIGHUP into stop requests for the rest of the process.
     ///
     /// # Errors
     /// When the handlers cannot be installed.
@@ -141,8 +141,8 @@ impl Stop {
         Ok(())
     }
 
-    /// Makes every panic of the process a request to stop: a task that panics must not be missed by a run that goes on without it. The
-    /// hook before it is called as well. A second call changes nothing.
+    /// Turns every panic in the process into a stop request, so that a run never continues without one of its tasks. The previous hook is
+    /// still called. Idempotent.
     pub fn catch_panics(&self) {
         if self.0.catches.set(()).is_err() {
             return;
@@ -155,7 +155,7 @@ impl Stop {
         }));
     }
 
-    /// One that installs no panic hook: the hook is process-wide and is for the owner of several runs to install.
+    /// A handle that installs no panic hook. The hook is process-wide, so the owner of several runs installs it.
     pub(super) fn without_panic_hook() -> Self {
         Self(Arc::new(Shared { catches: ().into(), ..Shared::default() }))
     }
@@ -165,7 +165,7 @@ impl Stop {
         let said = payload.downcast_ref::<&str>().copied().or_else(|| payload.downcast_ref::<String>().map(String::as_str));
         let said = said.unwrap_or("panic without a message");
         let place = info.location().map(|location| format!(" ({}:{})", location.file(), location.line())).unwrap_or_default();
-        // Never a hurry: an ordinary end must not be cut short by a panic on the way.
+        // A panic never hurries, so that it cannot cut an orderly shutdown short.
         if self.0.cause.set((StopCause::Panic(format!("{said}{place}")), EndCause::Error)).is_ok() {
             self.0.stop.cancel();
         }

@@ -1,4 +1,5 @@
-//! What reacts to a run's events while it runs: `[[abort-if]]`, an application that dies at start-up, and the detection of a watch. Driven by `intake`.
+//! Reacts to a run's events: `[[abort-if]]`, an application that dies at start-up, and the changes that a watch detects. Driven by
+//! `intake`.
 
 use crate::analyze::Analysis;
 use crate::analyze::live::Live;
@@ -34,7 +35,7 @@ impl Supervisor {
         }
     }
 
-    /// Returns the events that the fact adds to the run.
+    /// Applies an event and returns any events derived from it.
     pub(super) fn fold(&mut self, stamped: &Stamped) -> Vec<Stamped> {
         if let Fact::PhaseStarted { phase } = stamped.fact {
             self.next_check = (Phase::Steady..=Phase::Recovery).contains(&phase).then(|| self.clock.now());

@@ -1,4 +1,4 @@
-//! Steps, from a plan's text to fake brokers.
+//! Runs steps from plan text against fake brokers.
 
 use std::sync::Arc;
 

@@ -1,8 +1,9 @@
-//! The plan's topics: made before the load, and known to every broker before the first record is due.
+//! Creates the plan's topics, and waits until every broker knows them before the first record is due.
 //!
-//! "Created" is the controller's word only: a broker that has not heard yet answers "unknown topic", which would show as a fault that the
-//! plan did not ask for. And a broker shows a topic before it has made its own replicas: a leader that refuses a partition's first batch for
-//! that and then takes the second never takes the first any more, up to Kafka 4.4 (KAFKA-15591). So each leader is asked where its logs end.
+//! A successful CreateTopics response comes only from the controller. A broker that lags behind still responds with "unknown topic", which
+//! would look like an unplanned fault. A broker also lists a topic before it has created its replicas. Up to Kafka 4.4, a leader that
+//! rejects a partition's first batch for that reason and then accepts the second never accepts the first (KAFKA-15591). So each leader is
+//! also queried for its end offsets.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -23,13 +24,13 @@ use crate::step::new_topic;
 /// Longest wait until the brokers agree.
 const AGREED_WITHIN: Duration = Duration::from_secs(60);
 
-/// Pause between two rounds of questions.
+/// The interval between polls.
 const ROUND: Duration = Duration::from_millis(100);
 
-/// Makes the plan's topics and waits until every broker knows them with leaders and full ISRs, and the leaders serve them.
+/// Creates the plan's topics and waits until every broker shows them with leaders and full ISRs, and the leaders serve them.
 ///
 /// # Errors
-/// Kafka refused a topic, or the brokers did not agree in time.
+/// If Kafka rejects a topic, or the brokers do not agree in time.
 pub(super) async fn create(admin: &Admin, nodes: &[Node], topics: &[TopicSpec]) -> Result<(), RunError> {
     if topics.is_empty() {
         return Ok(());
@@ -51,7 +52,7 @@ pub(super) async fn create(admin: &Admin, nodes: &[Node], topics: &[TopicSpec]) 
 pub(super) async fn delete_left_over(admin: &Admin, nodes: &[Node], plan: &Scenario) -> Result<(), RunError> {
     let mut names: Vec<TopicName> = plan.topics.iter().map(|topic| topic.name.clone()).collect();
     names.extend(created_by(&plan.steps));
-    // Brokers make a topic that is merely asked for, where the plan lets them.
+    // Brokers auto-create the topics that producers request, if the plan allows it.
     names.extend(plan.producers.iter().flat_map(|group| &group.topics).cloned());
     names.sort();
     names.dedup();
@@ -105,7 +106,7 @@ fn listeners(nodes: &[Node]) -> Vec<(BrokerId, &HostPort)> {
         .collect()
 }
 
-/// Looks until there is no problem.
+/// Polls until `problem` returns `None`.
 async fn until_none(problem: impl AsyncFn() -> Option<String>) -> Result<(), RunError> {
     let mut last = "no broker has responded".to_owned();
     let looks = async {
@@ -120,7 +121,7 @@ async fn until_none(problem: impl AsyncFn() -> Option<String>) -> Result<(), Run
     }
 }
 
-/// Asks every broker for its view, each apart; the first problem.
+/// Requests metadata from each broker separately, and returns the first problem.
 async fn in_views(
     admin: &Admin,
     listeners: &[(BrokerId, &HostPort)],
@@ -134,7 +135,7 @@ async fn in_views(
     })
 }
 
-/// What one broker's view lacks of the topics, in words.
+/// Describes what one broker's view of the topics lacks.
 fn missing(topics: &[TopicSpec], view: &ClusterView) -> Option<String> {
     topics.iter().find_map(|spec| {
         let Some(topic) = view.topic(&spec.name) else { return Some(format!("{} is unknown", spec.name)) };
@@ -146,14 +147,14 @@ fn missing(topics: &[TopicSpec], view: &ClusterView) -> Option<String> {
     })
 }
 
-/// The first partition that no broker serves as its leader, in words.
+/// Describes the first partition that no broker serves as leader.
 async fn unserved(admin: &Admin, listeners: &[(BrokerId, &HostPort)], topics: &[TopicSpec]) -> Option<String> {
     let partitions = topics.iter().flat_map(|spec| {
         (0..spec.partitions).map(|index| TopicPartition { topic: spec.name.clone(), partition: PartitionIndex(index.cast_signed()) })
     });
     let asked: Vec<_> = partitions.map(|partition| (partition, None)).collect();
     let answers = join_all(listeners.iter().map(|(_, listener)| admin.ends_of(listener, End::HighWatermark, &asked))).await;
-    // What a broker without an answer leads is missing in the others' answers.
+    // The partitions of a broker that does not respond count as unserved.
     let served: BTreeSet<TopicPartition> = answers.into_iter().flatten().flat_map(BTreeMap::into_keys).collect();
     let unserved = asked.iter().find(|(partition, _)| !served.contains(partition));
     unserved.map(|(partition, _)| format!("{partition} has no available leader"))

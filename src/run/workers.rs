@@ -1,4 +1,4 @@
-//! The end of a run's workers.
+//! Collects the workers' results and removes the workers.
 
 use std::time::Duration;
 
@@ -26,7 +26,7 @@ pub(super) async fn collect(fleet: &Fleet, ledger: &Ledger, has_loaded: bool, sc
     fleet.close(ledger).await;
 }
 
-/// Returns why something was left behind, if so.
+/// Removes the workers, and returns the error if that failed.
 pub(super) async fn remove(fleet: Option<&Fleet>, screen: &Screen) -> Option<ClusterError> {
     let fleet = fleet?;
     screen.stage("removing the workers");

@@ -88,7 +88,7 @@ fn temporary(revoke: Operation, lasts: Duration, grant: Operation) -> Operation 
     Operation { summary, work, ..revoke }.details(format!("(for {})", text::duration(lasts))).takes(Length::both(Estimate::exactly(lasts)))
 }
 
-/// Is acknowledged only once every broker enforces the change, so that the next `acl` step starts from a known state.
+/// The step is acknowledged only once every broker enforces the change, so that the next `acl` step starts from a known state.
 async fn perform(step: Attempt, (mut deny, revokes): (Acl, bool)) -> Confirmed {
     let Hands { admin, guards, members, .. } = &step.hands;
     if let Some(id) = members.groups.get(&deny.name).filter(|_| deny.resource == AclResource::Group).and_then(|group| group.id()) {
@@ -123,7 +123,7 @@ fn to_create(deny: &Acl, is_restricted: bool) -> Vec<Acl> {
     allow.into_iter().chain([deny.clone()]).collect()
 }
 
-/// Of every running broker; never empty.
+/// The ACL's state on every running broker; never empty.
 async fn states(watch: &Watch, acl: &Acl) -> Result<Vec<(BrokerId, AclState)>, String> {
     let mut states = Vec::new();
     for (broker, listener) in watch.running_brokers().await.map_err(|error| error.to_string())? {
@@ -132,7 +132,7 @@ async fn states(watch: &Watch, acl: &Acl) -> Result<Vec<(BrokerId, AclState)>, S
     if states.is_empty() { Err("no broker is running".to_owned()) } else { Ok(states) }
 }
 
-/// Also before teardown, because the audit reads as the same user.
+/// The undo also runs before teardown, because the audit reads as the same user.
 fn undo(acl: &Acl) -> Undo {
     let own = acl.clone();
     Undo::new(acl, move |cluster, clock| delete(cluster, clock, own.clone()).err_into().boxed()).before_teardown()

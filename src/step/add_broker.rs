@@ -19,7 +19,7 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     Some(operation())
 }
 
-/// So many more brokers, if there is room for them.
+/// Adds `count` brokers to the scene, unless that exceeds the node limit.
 pub(super) fn join(count: usize, place: Range<usize>, scene: &mut Scene<'_>) -> Option<()> {
     if scene.nodes.count() + count > NODES_MAX {
         let message = format!("this step exceeds the limit of {NODES_MAX} nodes per cluster");
@@ -44,7 +44,7 @@ pub(super) fn check_state(node: BrokerId, state: NodeState) -> Result<(), Outcom
 async fn perform(step: Attempt, node: BrokerId) -> Confirmed {
     check_state(node, step.hands.answer(step.cluster().state(node)).await?)?;
     step.inject(step.hands.answer(step.cluster().start(node))).await?;
-    // Brokers list only those that are registered and not fenced.
+    // Metadata lists only brokers that are registered and not fenced.
     let joined = |_: &[BrokerId], view: &ClusterView| if view.lists(node) { Ok(()) } else { Err(format!("does not list broker {node}")) };
     let look = async |state| match state {
         NodeState::Running => step.watch.look_at_views(Some(&[]), joined).await,

@@ -63,7 +63,7 @@ pub(crate) fn new_topic(topic: &TopicSpec) -> NewTopic {
 
 pub(super) fn is_shown(name: &TopicName, partitions: u32, view: &ClusterView) -> Result<(), String> {
     let topic = view.topic(name).ok_or_else(|| format!("does not show topic {name}"))?;
-    // More is as good: a later step may have grown it by now.
+    // More partitions are acceptable: a later step may have added some.
     if topic.partitions.len() < partitions as usize {
         return Err(format!("shows {} partitions of {name} instead of {partitions}", topic.partitions.len()));
     }

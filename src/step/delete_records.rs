@@ -39,7 +39,7 @@ async fn perform(step: Attempt, (topic, partition, before): (TopicName, Option<P
     let (_, (starts, ends)) = step.watch.until(RETRY_EVERY, RETRY_FOR, both).await.map_err(Outcome::Failed)?;
     let wanted = new_starts(&starts, ends, before)?;
     let id = step.hands.topic(&topic).await?.0.id.ok_or_else(|| Outcome::Failed(format!("the brokers report no id for topic {topic}")))?;
-    // Before the request, which may take effect even if it fails.
+    // Recorded before the request, which may take effect even if it fails.
     wanted.iter().for_each(|(partition, offset)| step.hands.ledger.deleting(id, partition.partition, *offset));
     let attempt = || delete(&step, &topic, partition, &wanted).unwrap_or_else(Look::NotYet);
     step.inject(step.watch.until(RETRY_EVERY, RETRY_FOR, attempt).map_err(Outcome::Failed)).await?;

@@ -64,7 +64,7 @@ async fn elect(hands: &Hands, name: &TopicName, partition: Option<PartitionIndex
     let mut before: Vec<Before> = topic.partitions.iter().map(|view| (view.partition, view.leader_epoch)).collect();
     if let Some(wanted) = partition {
         before.retain(|(partition, _)| *partition == wanted);
-        // Whether there is one that this broker does not show yet, the controller knows.
+        // This broker may not show the partition yet, so let the controller decide whether it exists.
         before.extend(before.is_empty().then_some((wanted, None)));
     }
     let partitions: Vec<PartitionIndex> = before.iter().map(|(partition, _)| *partition).collect();
@@ -86,7 +86,7 @@ fn are_elected(name: &TopicName, before: &[Before], view: &ClusterView) -> Resul
             .partition(*partition)
             .filter(|shown| shown.leader.is_some())
             .ok_or_else(|| format!("shows no leader for {name}/{partition}"))?;
-        // Without epochs only a leader that is the first replica tells that there was an election.
+        // Without leader epochs, the only evidence of an election is that the preferred replica leads.
         let is_elected = match (epoch, shown.leader_epoch) {
             (Some(before), Some(now)) => now > *before,
             _ => shown.leader == shown.replicas.first().copied(),

@@ -41,7 +41,7 @@ async fn perform(step: Attempt, (name, level): (String, Option<i16>)) -> Confirm
     step.confirm(|| Look::after(of_running_nodes(&step.watch), look)).await
 }
 
-/// Never empty.
+/// The features of every running node; never empty.
 async fn of_running_nodes(watch: &Watch) -> Result<Vec<(BrokerId, Features)>, String> {
     let mut nodes = Vec::new();
     for node in watch.running().await.map_err(|error| error.to_string())? {

@@ -1,4 +1,4 @@
-//! What is known of a kind of step regardless of its arguments.
+//! The definition of a kind of step, independent of its arguments.
 
 use super::prelude::*;
 

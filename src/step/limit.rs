@@ -61,7 +61,7 @@ async fn perform(step: Attempt, (node, change): (BrokerId, LimitChange)) -> Conf
     if wanted(now) == now {
         return Err(Outcome::NoOp(format!("node {node} already has these limits: {now}")));
     }
-    // Never released: an earlier limit may still be in force, and undoing none does no harm.
+    // Never released: an earlier limit may still be in force, and the undo is harmless if none is.
     let undo = Undo::new(&Heal::Limits(node), move |cluster, _| cluster.limit(node, cluster.usual_limits()).err_into().boxed());
     step.hands.guards.hold(undo);
     step.inject(step.hands.answer(cluster.limit(node, wanted(now)))).await?;

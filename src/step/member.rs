@@ -122,7 +122,7 @@ pub(super) fn group_of(step: &Attempt, name: &str) -> Result<Arc<dyn Members>, O
     step.hands.members.groups.get(name).cloned().ok_or_else(|| Outcome::Failed(format!("`{name}` is not running")))
 }
 
-/// The operating system confirms a signal, and a member's first event its start. Only a start lets the next step begin before that.
+/// The operating system confirms a signal; a member's first event confirms its start. Only a start is acknowledged before it is confirmed.
 pub(super) async fn perform(step: Attempt, (group, members, act): (String, Vec<u32>, Act)) -> Confirmed {
     let outcome = |error| match error {
         ActError::NoOp(why) => Outcome::NoOp(why),

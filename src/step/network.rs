@@ -22,7 +22,7 @@ fn read_connect(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operati
     read(arguments, Change::Connect, scene).as_ref().map(connect)
 }
 
-/// An action on a node's place on the network, which must be the run's own.
+/// Reads the target. These steps need the run's own network, not the host's.
 fn read(arguments: &Fields<'_>, change: Change, scene: &mut Scene<'_>) -> Option<Target> {
     if scene.network == NetworkMode::Host {
         let message = "nodes cannot be disconnected from the host network";

@@ -1,4 +1,4 @@
-//! What the steps that act on nodes share.
+//! Code shared by the steps that act on nodes.
 
 use futures_util::future::BoxFuture;
 
@@ -11,15 +11,15 @@ use crate::kafka::zookeeper;
 /// `broker`, the usual spelling of a target.
 pub(super) const BROKER: Key =
     key("broker", Kind::Target, Optional, "broker = 2", "Target broker, or `rack(NAME)`. A role is resolved when the step runs.");
-/// `node`, for nodes that are no brokers.
+/// `node`, for nodes that are not brokers.
 pub(super) const NODE: Key = key("node", NODE_ID, Optional, "node = 4", "Node ID, for a dedicated controller.");
-/// One of both.
+/// Requires exactly one of `broker` and `node`.
 pub(super) const ONE_TARGET: &[OneOf] = &[OneOf { keys: &["broker", "node"], required: true }];
 
 /// Confirms a fault on a node whose process cannot be observed.
 pub(super) const SILENT: &str = "its listener does not respond";
 
-/// An action on a node: whom, whether it can do anything, and whether the quorum survives it.
+/// Reads the target of a node action, and checks that the action has an effect and that the quorum survives it.
 pub(super) fn read(arguments: &Fields<'_>, change: Change, scene: &mut Scene<'_>) -> Option<Target> {
     let Some(target) = targets::read(arguments, scene) else {
         scene.nodes.forget_all();
@@ -61,12 +61,12 @@ pub(super) fn warn_of_lost_quorum(also: &[BrokerId], place: Range<usize>, scene:
     }
 }
 
-/// Brokers under `brokers`: some, and none twice.
+/// Reads the list in `brokers`, which must be non-empty and without duplicates.
 pub(super) fn listed_brokers(ids: &[At<u64>], arguments: &Fields<'_>, scene: &Scene<'_>) -> Vec<BrokerId> {
     listed("brokers", ids, Scene::broker, arguments, scene)
 }
 
-/// The same for `key`, which is "brokers" or "nodes".
+/// Reads the list of nodes in `key`, which is "brokers" or "nodes".
 pub(super) fn listed<'p>(
     key: &str,
     ids: &[At<u64>],
@@ -175,7 +175,7 @@ pub(super) fn still(state: NodeState) -> Look<String> {
 }
 
 impl Watch {
-    /// The process has ended, or nobody reaches it; does its listener keep quiet too?
+    /// Confirms that the listener of a node that is down, paused or disconnected does not respond.
     pub(super) async fn is_silent(&self, node: BrokerId, detail: String) -> Look<String> {
         let Some((listener, probe)) = self.listener_of(node) else { return Look::Seen(detail) };
         let responds = match self.cluster.zookeeper().contains(&listener) {
@@ -210,7 +210,8 @@ impl Watch {
         probe.features_of(&listener).await.map_err(|error| format!("node {node}: {error}"))
     }
 
-    /// Where a node is asked whether it serves: its clients' listener, or a dedicated controller's own, which takes other credentials.
+    /// The listener that shows whether a node serves: its client listener, or a dedicated controller's listener, which needs other
+    /// credentials.
     fn listener_of(&self, id: BrokerId) -> Option<(HostPort, &Admin)> {
         let node = self.cluster.nodes().iter().find(|node| node.id == id)?;
         let of_broker = node.client_listener.clone().map(|listener| (listener, &*self.probe));

@@ -55,7 +55,7 @@ async fn repair(step: Attempt, node: BrokerId) -> Confirmed {
     step.confirm_state(node, |state| step.is_back(node, state)).await
 }
 
-/// Also before teardown: a paused process does not react to `stop`.
+/// The undo also runs before teardown, because a paused process does not react to `stop`.
 fn undo(node: BrokerId) -> Undo {
     Undo::new(&Heal::Unpause(node), move |cluster, _| cluster.unpause(node).err_into().boxed()).before_teardown()
 }

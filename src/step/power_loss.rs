@@ -17,7 +17,7 @@ static KEYS: Table = arguments(
 
 pub(super) static KIND: Definition = define(&KEYS, Effect::Fault(NodeEffect::Exited), read, "power-loss = { broker = 2 }");
 
-/// For the helper container that cuts the logs.
+/// Estimated run time of the helper container that truncates the logs.
 const CUTTING: Duration = Duration::from_secs(1);
 
 fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {

@@ -1,4 +1,4 @@
-//! The vocabulary that the modules of all step kinds share.
+//! Imports shared by the modules of all step kinds.
 
 pub(super) use std::collections::{BTreeMap, BTreeSet};
 pub(super) use std::{ops::Range, sync::Arc, time::Duration};

@@ -19,7 +19,7 @@ pub(super) static STOP: Definition =
     define(&STOP_KEYS, Effect::Fault(NodeEffect::Exited), read_stop, "stop = { broker = 2, grace = \"30s\" }");
 pub(super) static START: Definition = define(&START_KEYS, Effect::Repair(NodeEffect::Running), read_start, "start = { broker = 2 }");
 
-/// A controlled shutdown.
+/// The typical duration of a controlled shutdown.
 const SHUTDOWN: Duration = Duration::from_secs(2);
 
 fn read_kill(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
@@ -122,7 +122,7 @@ pub(super) async fn start_as<L: Future<Output = Look<String>>>(
     step.confirm_state(node, look).await
 }
 
-/// A node that was started has exited.
+/// Fails the confirmation, because the node exited during startup.
 pub(super) fn exited(code: i64) -> Look<String> {
     Look::Never(format!("the process exited during startup (exit code {code})"))
 }

@@ -28,7 +28,7 @@ pub(super) static KIND: Definition =
     define(&KEYS, Effect::AdminChange, read, "reassign = { topic = \"orders\", partition = 0, to = [2, 1] }")
         .about("Moves partitions to other brokers.");
 
-/// A move of little data to other brokers.
+/// The typical duration of a reassignment with little data.
 const MOVE: Duration = Duration::from_secs(3);
 
 fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
@@ -118,7 +118,7 @@ fn is_elsewhere(view: &PartitionView, (partition, replicas): &Replicas) -> bool 
     view.partition == *partition && view.replicas != *replicas
 }
 
-/// Replicas of each partition that is meant.
+/// The requested replicas of each selected partition.
 fn wanted(to: &Reassignment, topic: &TopicView, brokers: &[BrokerId]) -> Result<Vec<Replicas>, String> {
     let count = topic.partitions.len();
     match to {
@@ -135,7 +135,7 @@ fn wanted(to: &Reassignment, topic: &TopicView, brokers: &[BrokerId]) -> Result<
                 if needed > over.len() {
                     return Err(format!("{}/{} has {needed} replicas, which exceeds the number of brokers", topic.name, view.partition));
                 }
-                // The next partition begins with the next broker, so that leaders are spread too.
+                // Each partition starts at the next broker, which also spreads the leaders.
                 Ok((view.partition, over.iter().cycle().skip(turn % over.len().max(1)).take(needed).copied().collect()))
             });
             spread.collect()

@@ -26,11 +26,11 @@ static KEYS: Table = arguments(
 pub(super) static KIND: Definition = define(&KEYS, Effect::AdminChange, read, "recreate-topic = { topic = \"orders\" }")
     .about("Deletes a topic and recreates it with a new topic ID.");
 
-/// The old one is not quite gone.
+/// The error returned while the old topic is still being deleted.
 const EXISTS: ErrorCode = ErrorCode::TOPIC_ALREADY_EXISTS;
-/// Longest wait until it is.
+/// Timeout for that deletion.
 const GONE_WITHIN: Duration = Duration::from_secs(30);
-/// Pause between two attempts to make the new one.
+/// The interval between attempts to create the new topic.
 const RETRY_AFTER: Duration = Duration::from_millis(100);
 
 fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
@@ -68,7 +68,7 @@ async fn perform(step: Attempt, (name, shape): (TopicName, Reshape)) -> Confirme
 }
 
 impl Hands {
-    /// Deletes a topic and makes it again; returns when the new one is there by the controller's word.
+    /// Deletes and recreates a topic, and returns once the controller has accepted the new one.
     async fn recreate(&self, name: &TopicName, shape: &Reshape) -> Result<(Vec<TopicId>, u32), Outcome> {
         let (before, _) = self.topic(name).await?;
         let config = match &shape.config {
@@ -86,8 +86,8 @@ impl Hands {
         Ok((gone, partitions))
     }
 
-    /// The properties that the topic does not have from the brokers, once all that run and answer tell the same: one that has not heard of a
-    /// change yet would bring back what is gone.
+    /// The topic's config overrides, once all responding brokers agree on them. A broker that lags behind could bring back a removed
+    /// override.
     async fn own_config(&self, name: &TopicName) -> Result<BTreeMap<String, String>, Outcome> {
         let resource = ConfigResource::Topic(name.clone());
         let agreed = self.to_do(|| async {
@@ -115,12 +115,12 @@ impl Hands {
     }
 }
 
-/// What a topic does not have from the brokers.
+/// Keeps only the topic's overrides.
 fn own(configs: BTreeMap<String, ConfigValue>) -> BTreeMap<String, String> {
     configs.into_iter().filter(|(_, config)| config.is_own).filter_map(|(key, config)| Some((key, config.value?))).collect()
 }
 
-/// Where the new topic's replicas go: to the same brokers, unless something about them is to be otherwise.
+/// The new topic's replica placement: the same as before, unless `shape` changes it.
 fn placement(before: &TopicView, shape: &Reshape) -> Placement {
     let count = u32::try_from(before.partitions.len()).unwrap_or(u32::MAX);
     let replicas = before.partitions.iter().map(|partition| partition.replicas.len()).min().unwrap_or(1);
@@ -139,7 +139,7 @@ fn ids(gone: &[TopicId], now: TopicId) -> String {
     gone.last().map_or_else(|| format!("topic id {}", now.0), |before| format!("topic id {} -> {}", before.0, now.0))
 }
 
-/// Whether a broker shows another topic of this name, and the same as the `first` that was asked.
+/// Checks that a broker shows the topic with a new ID, and with the same ID as the `first` broker queried.
 fn is_another(name: &TopicName, gone: &[TopicId], partitions: u32, first: &mut Option<TopicId>, view: &ClusterView) -> Result<(), String> {
     let topic = view.topic(name).ok_or_else(|| format!("does not show topic {name}"))?;
     let now = topic.id.ok_or_else(|| format!("does not report the ID of topic {name}"))?;
@@ -150,7 +150,7 @@ fn is_another(name: &TopicName, gone: &[TopicId], partitions: u32, first: &mut O
         return Err(format!("disagrees with other brokers on the ID of topic {name}: {}", now.0));
     }
     let led = topic.partitions.iter().filter(|partition| partition.leader.is_some()).count();
-    // More is as good: a later step may have grown it by now.
+    // More partitions are acceptable: a later step may have added some.
     if led < partitions as usize || led < topic.partitions.len() {
         return Err(format!("shows leaders for only {led} of {partitions} partitions of {name}"));
     }

@@ -5,7 +5,7 @@ use super::sequence::lay_out;
 use super::{STEP, add_broker, sequence};
 use crate::fault::operation::joining;
 
-/// `repeat`, whose `steps` are steps again.
+/// The arguments of `repeat`. `steps` uses the grammar of `[[step]]` recursively.
 static KEYS: Table = arguments(
     "`repeat`",
     "repeat",
@@ -26,10 +26,10 @@ static KEYS: Table = arguments(
 pub(super) static KIND: Definition =
     define(&KEYS, Effect::Group, read, "repeat = { times = 3, steps = [{ at = \"0s\", kill = { broker = 2 } }] }");
 
-/// How deep `repeat` may stand inside `repeat`: each level is walked twice.
+/// Maximum nesting depth of `repeat`, limited because each level is checked twice.
 const REPEAT_DEPTH_MAX: usize = 3;
 
-/// Walks the body twice, if it runs more than once: what the first round leaves behind may not suit the second.
+/// Checks the body twice if it runs more than once, because the state after the first iteration may be invalid for the second.
 fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     if scene.depth > REPEAT_DEPTH_MAX {
         let message = format!("`repeat` can be nested at most {REPEAT_DEPTH_MAX} levels deep");
@@ -48,7 +48,7 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     if times.is_some_and(|times| times > 1) {
         sequence::read(&body, scene);
     }
-    // What joins in the rounds that are not walked is there afterwards all the same.
+    // Brokers added in the iterations that are not checked still join the cluster.
     let more = u64::from(times?.saturating_sub(2)).saturating_mul(u64::from(joining(&steps)));
     if more > 0 && scene.layout.is_some() {
         add_broker::join(usize::try_from(more).unwrap_or(usize::MAX), arguments.span_of("times"), scene)?;
@@ -59,7 +59,7 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
 pub(crate) fn operation(times: u32, steps: Vec<Timed>) -> Operation {
     let operation = Operation::new(KIND.kind(), format!("{} steps {times} times", steps.len()), Work::Repeat(times, steps.clone()))
         .details(format!("{times} times"));
-    // Every round counts from its own start, so all are equally long.
+    // Times are relative to the start of each iteration, so all iterations are equally long.
     let length = Arc::new(move |brokers| {
         let Length { acknowledged, observed } = lay_out(&steps, Estimate::default(), brokers).length;
         Length { acknowledged: acknowledged.times(times), observed: acknowledged.times(times.saturating_sub(1)) + observed }

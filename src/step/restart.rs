@@ -8,9 +8,8 @@ use super::prelude::*;
 use super::process::{GRACE, start, take_down};
 use crate::fault::operation::Shared;
 
-/// Time between down and up.
 pub(super) const DOWN: Key = key("down", Kind::Duration, Default("4s"), "down = \"4s\"", "How long it stays down.");
-/// Kill or stop.
+/// The shutdown method.
 pub(super) const HOW: Kind = Kind::Choice { words: &["kill", "stop"] };
 const RESTART_HOW: Kind = Kind::Choice { words: &["kill", "stop", POWER_LOSS] };
 const POWER_LOSS: &str = "power-loss";
@@ -60,7 +59,7 @@ pub(super) fn downtime(arguments: &Fields<'_>, scene: &Scene<'_>) -> Option<Dura
     Some(if scene.has_pods { Duration::ZERO } else { down })
 }
 
-/// How nodes go down: `kill`, or `stop` with its grace.
+/// Reads the shutdown method: `kill`, or `stop` with its grace period.
 pub(super) fn down_by(key: &str, arguments: &Fields<'_>, scene: &Scene<'_>) -> Option<Down> {
     let (how, grace) = (arguments.choice(key), arguments.duration("grace"));
     if let Some(how) = how.filter(|how| *how != "stop" && arguments.has("grace")) {
@@ -73,7 +72,7 @@ pub(super) fn down_by(key: &str, arguments: &Fields<'_>, scene: &Scene<'_>) -> O
     }
 }
 
-/// All combined nodes down at once take the quorum along, if only for a while.
+/// Warns that restarting all combined nodes at once loses the quorum temporarily.
 fn warn_if_all_restart(place: Range<usize>, scene: &Scene<'_>) {
     let combined = scene.layout.filter(|layout| layout.brokers() == layout.controllers() && layout.nodes().len() > 1);
     if combined.is_some() {

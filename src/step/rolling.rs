@@ -24,7 +24,7 @@ static KEYS: Table = arguments(
 
 pub(super) static KIND: Definition = define(&KEYS, Effect::Group, read, "rolling = { restart = \"kill\", then = \"isr-full\" }");
 
-/// From a broker's return to full ISRs, after a kill (logs are recovered) and after a stop.
+/// Typical time from a broker's return to full ISRs, after a kill (which needs log recovery) and after a stop.
 const ISR_AFTER_KILL: Duration = Duration::from_secs(10);
 pub(super) const ISR_AFTER_STOP: Duration = Duration::from_secs(4);
 
@@ -47,7 +47,7 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     Some(operation(brokers.unwrap_or_default(), how?, down?, then, within?))
 }
 
-/// What a roll does to the scene: each broker is down for a while, and must be up before.
+/// Applies a rolling restart to the scene. Each broker must be running before its turn.
 pub(super) fn roll(brokers: &[BrokerId], place: Range<usize>, scene: &mut Scene<'_>) {
     let line = scene.line(&place);
     let mut risky = None;

@@ -1,4 +1,4 @@
-//! `[[step]]`: steps in the order in which they fire, each seeing what the ones before it did.
+//! `[[step]]`: reads steps in execution order, checking each against the state that the earlier ones leave.
 
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ use crate::step::KINDS;
 pub(crate) fn read(steps: &[Fields<'_>], scene: &mut Scene<'_>) -> Vec<Timed> {
     let mut timed: Vec<(Duration, &Fields<'_>)> = Vec::new();
     for step in steps {
-        // Where the time is wrong, the step keeps its place in the file, so that no wrong order follows from it.
+        // A step with an invalid time keeps its position in the file, to avoid follow-on errors from a wrong order.
         let before = timed.last().map_or(Duration::ZERO, |(at, _)| *at);
         timed.push((step.duration("at").unwrap_or(before), step));
     }
@@ -29,7 +29,7 @@ pub(crate) fn read(steps: &[Fields<'_>], scene: &mut Scene<'_>) -> Vec<Timed> {
 
 fn operation(step: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     let definition = KINDS.iter().find(|definition| step.has(definition.kind().name));
-    // More than one is reported by the grammar; the first one is looked into all the same.
+    // The grammar reports a step with several actions. The first one is still checked.
     let Some((definition, arguments)) = definition.and_then(|definition| Some((definition, step.table(definition.kind().name)?))) else {
         scene.nodes.forget_all();
         scene.links.forget_all();
@@ -59,13 +59,13 @@ fn usage(text: &At<&str>, scene: &Scene<'_>) -> Option<Usage> {
     Some(usage)
 }
 
-/// The times at which steps fire, and the length of all of them.
+/// The estimated start time of each step, and their total length.
 pub(crate) struct Course {
     pub(crate) fired: Vec<Estimate>,
     pub(crate) length: Length,
 }
 
-/// Fires steps from `origin` on, none before the one before it is acknowledged.
+/// Schedules steps from `origin`. A step never starts before the previous one is acknowledged.
 pub(crate) fn lay_out(steps: &[Timed], origin: Estimate, brokers: usize) -> Course {
     let mut length = Length::both(origin);
     let mut fired = Vec::with_capacity(steps.len());

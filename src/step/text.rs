@@ -13,7 +13,7 @@ pub(super) fn partitions(topic: &TopicName, partition: Option<PartitionIndex>) -
     partition.map_or_else(|| topic.to_string(), |partition| format!("{topic}/{partition}"))
 }
 
-/// A length of time, as short as it can be written exactly to the millisecond.
+/// Formats a duration in seconds if that is exact, and otherwise in milliseconds.
 pub(super) fn duration(span: Duration) -> String {
     let ms = span.as_millis();
     if ms.is_multiple_of(1000) { format!("{}s", ms / 1000) } else { format!("{ms}ms") }

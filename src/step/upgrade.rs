@@ -26,7 +26,7 @@ static KEYS: Table = arguments(
 
 pub(super) static KIND: Definition = define(&KEYS, Effect::Group, read, "upgrade = { kafka = \"4.3.0\" }");
 
-/// What the nodes run at a point of the plan.
+/// The release of each node at a point of the plan.
 #[derive(Debug)]
 pub(crate) struct Releases {
     pub(super) initial: Release,

@@ -7,7 +7,7 @@ use crate::model::units;
 
 /// What to wait for.
 pub(super) const CONDITION: Kind = Kind::Text { what: "a condition or a duration in quotes", pattern: CONDITION_PATTERN };
-/// The longest wait.
+/// The timeout of a wait.
 pub(super) const WITHIN: Key =
     key("within", Kind::Duration, Default("60s"), "within = \"60s\"", "The step fails if the condition is not met within this time.");
 static KEYS: Table = arguments(
@@ -33,13 +33,14 @@ pub(super) static KIND: Definition = define(&KEYS, Effect::Wait, read, "wait = {
 const CLIENTS_RECOVERED: &str = "clients-recovered";
 const APPS_RECOVERED: &str = "apps-recovered";
 const GROUPS_STABLE: &str = "groups-stable";
-/// Conditions as "did you mean" knows them.
+/// The conditions, for "did you mean" suggestions.
 const CONDITIONS: [&str; 6] = ["isr-full", "caught-up", CLIENTS_RECOVERED, APPS_RECOVERED, GROUPS_STABLE, "leader-of(TOPIC/PARTITION)"];
 
-/// A condition that a step waits for with nothing known about why.
+/// The estimated duration of a wait whose cause is unknown.
 const EXPECTED: Duration = Duration::from_secs(5);
 
-/// Pause between two looks. Longer than for observing a step: a wait may last a minute, and each look asks every broker for everything.
+/// The poll interval. It is longer than for confirming a step, because a wait may last a minute and each poll fetches all metadata from
+/// every broker.
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 
 fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
@@ -130,7 +131,7 @@ async fn perform(step: Attempt, (until, within): (Condition, Duration)) -> Confi
     Ok((at, detail))
 }
 
-/// Waits until a condition holds, and returns when and what was seen. The error is what was still missing when time was up.
+/// Waits until a condition holds, and returns the time and the evidence. On timeout, the error describes the unmet part.
 async fn holds(Attempt { watch, hands, .. }: &Attempt, condition: &Condition, within: Duration) -> Result<(Moment, String), String> {
     let since = hands.clock.now();
     match condition {
@@ -159,8 +160,8 @@ async fn holds(Attempt { watch, hands, .. }: &Attempt, condition: &Condition, wi
 }
 
 impl Watch {
-    /// Every running node has read what was committed when we first asked. The log grows all the time by itself, so a moving goal would
-    /// never be reached by all at once.
+    /// Waits until every running node has fetched the metadata log up to the high watermark of the first poll. The goal is fixed because
+    /// the log grows continuously, and the nodes would never all reach a moving one.
     async fn caught_up(&self, within: Duration) -> Result<(Moment, String), String> {
         let give_up_at = self.clock.now() + within;
         let (asked_at, goal) = self
@@ -189,8 +190,8 @@ impl Watch {
     }
 }
 
-/// One broker's view: it lists every running broker, and every replica of every partition runs and is in the ISR. A killed broker stays
-/// in the ISR until its session is over; that is not what "full" means.
+/// Checks that a broker lists every running broker, and that every replica is running and in the ISR. The ISR alone is not enough, because
+/// a killed broker stays in it until its session expires.
 fn isr_full(running: &[BrokerId], view: &ClusterView) -> Result<(), String> {
     if let Some(missing) = running.iter().find(|id| !view.lists(**id)) {
         return Err(format!("does not list broker {missing}"));
@@ -261,7 +262,7 @@ mod tests {
             (&[1, 2], view(&[1, 2], &[1], true), "orders/0 has ISR [1] of [1, 2]"),
             (&[1, 2], view(&[1, 2], &[], false), "orders/0 has no leader"),
             (&[1, 2], view(&[1], &[1, 2], false), "does not list broker 2"),
-            // Just killed: the controller has not noticed, and every view still says "full".
+            // Just after a kill, the controller has not noticed and the ISR still looks full.
             (&[1], view(&[1, 2], &[1, 2], false), "orders/0 has a replica on broker 2, which is not running"),
         ];
         for (running, view, why) in rows {

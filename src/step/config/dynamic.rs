@@ -1,13 +1,13 @@
-//! Which properties a broker takes while it runs.
+//! The broker properties that can be changed at runtime.
 //!
-//! The list is that of Kafka 3.9 to 4.3 (`DynamicBrokerConfig`), without what only encrypted listeners need. A name that it lacks is a warning
-//! and no error: the broker itself knows best.
+//! The list follows `DynamicBrokerConfig` in Kafka 3.9 to 4.3, without the properties of encrypted listeners. A name that is not listed is
+//! only a warning, because the broker has the final say.
 
 use crate::properties;
 use crate::properties::Scope;
 use crate::step::prelude::*;
 
-/// Properties of a listener have its name in front.
+/// The prefix of per-listener properties.
 const LISTENER_PREFIX: &str = "listener.name.";
 
 const DYNAMIC: &[&str] = &[
@@ -66,7 +66,7 @@ const DYNAMIC: &[&str] = &[
     "unclean.leader.election.enable",
 ];
 
-/// The beginnings of the properties that delete, rewrite or weaken the records of every topic. Restoring the value brings nothing back.
+/// Prefixes of the properties that delete, rewrite or weaken the records of every topic. Restoring the value does not undo the damage.
 const IRREVERSIBLE: &[&str] = &[
     "log.cleaner.delete.retention.",
     "log.cleaner.max.compaction.lag.",
@@ -88,7 +88,7 @@ pub(super) fn is_irreversible(name: &str) -> bool {
     IRREVERSIBLE.iter().any(|start| name.trim().to_ascii_lowercase().starts_with(start))
 }
 
-/// Warns of properties that a broker most likely takes only at its start.
+/// Warns about properties that are probably static.
 pub(super) fn warn_of_static(arguments: &Fields<'_>, scene: &Scene<'_>) {
     let is_static = |name: &str| !DYNAMIC.contains(&name) && !name.starts_with(LISTENER_PREFIX);
     let of_set = properties::inline(arguments, "set", Scope::Broker).into_iter().map(|property| (property.key, property.key_span));

@@ -1,6 +1,7 @@
 //! `config`: changes properties of a topic or a broker, confirmed by DescribeConfigs.
 //!
-//! A broker accepts and reports only its own properties. On a cluster that is kept they are restored; the next run recreates topics.
+//! A broker accepts and reports only its own properties. They are restored on a kept cluster. Topic properties are not, because the next
+//! run recreates the topics.
 
 mod dynamic;
 
@@ -38,7 +39,7 @@ pub(super) static KIND: Definition =
     define(&KEYS, Effect::AdminChange, read, "config = { topic = \"orders\", set = { \"min.insync.replicas\" = 1 } }")
         .about("Changes dynamic topic or broker properties.");
 
-/// Properties by name, as a broker tells them.
+/// Properties by name, as a broker reports them.
 type Told = BTreeMap<String, ConfigValue>;
 
 fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
@@ -150,14 +151,14 @@ async fn configure_broker(step: Attempt, (broker, change): (BrokerId, PropertyCh
     step.confirm(|| look_at_configs(&step.watch, &brokers, resource, &change)).await
 }
 
-/// Asks a broker to take its properties back; one that is just coming up is waited for.
+/// Restores a broker's properties, waiting for it if it is still starting.
 async fn give_back(cluster: &dyn Cluster, clock: &Clock, broker: BrokerId, back: ConfigChange) -> Result<(), AdminError> {
     let listener = client_listener_of(cluster, broker).ok_or(AdminError::NoBootstrap)?;
     let client = cluster.access().clients.named(ADMIN_CLIENT_ID);
     Admin::new(vec![listener.clone()], client, clock.clone()).restore_broker_configs(broker, listener, &back).await
 }
 
-/// What is told before a change that changes something.
+/// The properties before a change. Fails with `NoOp` if the change is already in effect.
 async fn before<L>(hands: &Hands, change: &PropertyChange, mut ask: impl FnMut() -> L) -> Result<Told, Outcome>
 where
     L: Future<Output = Result<Told, AdminError>>,
@@ -169,7 +170,7 @@ where
     told.await?.ok_or_else(|| Outcome::NoOp(format!("the configuration is already in effect: {change}")))
 }
 
-/// Where a broker takes and tells its properties.
+/// The listener on which a broker's properties are changed and described.
 fn client_listener_of(cluster: &dyn Cluster, broker: BrokerId) -> Option<&HostPort> {
     cluster.nodes().iter().find(|node| node.id == broker)?.client_listener.as_ref()
 }
@@ -204,7 +205,7 @@ fn asked(change: &PropertyChange) -> ConfigChange {
     ConfigChange { set: change.set.clone(), unset: change.unset.clone() }
 }
 
-/// Whether properties are as a change wants them. Of a secret only whether it is set can be told.
+/// Whether the reported properties reflect the change. For a secret, only its presence can be checked.
 fn is_so(change: &PropertyChange, told: &Told) -> bool {
     let is_set = |(name, value): (&String, &String)| {
         told.get(name).is_some_and(|now| now.is_own && now.value.as_ref().is_none_or(|now| is_same(value, now)))
@@ -212,14 +213,14 @@ fn is_so(change: &PropertyChange, told: &Told) -> bool {
     change.set.iter().all(is_set) && change.unset.iter().all(|name| told.get(name).is_none_or(|now| !now.is_own))
 }
 
-/// Whether a value is told as it was given: Kafka writes numbers and lists in its own way.
+/// Whether a reported value equals the given one. Kafka normalizes numbers and lists.
 fn is_same(given: &str, told: &str) -> bool {
     let numbers = given.trim().parse::<f64>().ok().zip(told.trim().parse::<f64>().ok());
     let without_spaces = |text: &str| text.chars().filter(|c| !c.is_whitespace()).collect::<String>();
     numbers.is_some_and(|(given, told)| given.total_cmp(&told).is_eq()) || without_spaces(given).eq_ignore_ascii_case(&without_spaces(told))
 }
 
-/// What undoes a change, by what was told before it. A secret cannot be given back, and loses what the step gave it.
+/// The change that restores the properties reported before `change`. A secret cannot be read back, so it is unset.
 fn back_to(before: &Told, change: &PropertyChange) -> ConfigChange {
     let mut back = ConfigChange::default();
     for name in names(change) {

@@ -1,31 +1,31 @@
-//! `link` from clients: a fault in the relay, confirmed by a request through it as one of the affected clients.
+//! `link` from clients: a fault in the proxy, confirmed by sending a request through it as one of the affected clients.
 //!
-//! A broker that is down and half-open connections cannot be observed that way; there the relay's own state has to do.
+//! That is impossible if the broker is down or the connections are half-open. Then the proxy's own state confirms the step.
 
 use crate::cluster::{LOOKER, Relay};
 use crate::fault::PROBE_CLIENT_ID;
 use crate::kafka::admin::RpcError;
 use crate::step::{node, prelude::*};
 
-/// What takes so long does not come: the answer itself is a matter of a few milliseconds.
+/// A request without a response after this time counts as dropped. A response normally takes a few milliseconds.
 const SILENCE: Duration = Duration::from_millis(300);
-/// Longest wait for an answer that is to come, on top of what a delay makes of it.
+/// Timeout for an expected response, in addition to any injected delay.
 const ANSWER_WITHIN: Duration = Duration::from_secs(2);
 
-/// What is known of the links between clients and brokers.
+/// The statically known state of the links between clients and brokers.
 #[derive(Debug, Default)]
 pub(crate) struct Clients {
     links: ClientLinks,
-    /// Whether a role, or a step that could not be read, may have done something to them.
+    /// Whether a step that targets a role, or an invalid step, may have changed the links.
     is_uncertain: bool,
-    /// Groups that steps name, to be looked for once all are read.
+    /// The groups that steps name. They are checked once the whole plan is read.
     groups: Vec<(String, Range<usize>)>,
     /// Whether a step applies to all clients.
     affects_all: bool,
 }
 
 impl Clients {
-    /// A step that could not be read may have done anything.
+    /// Marks the state as uncertain, because an invalid step may have changed anything.
     pub(crate) fn forget_all(&mut self) {
         self.is_uncertain = true;
     }
@@ -35,7 +35,7 @@ impl Clients {
         self.affects_all || self.groups.iter().any(|(name, _)| name == group)
     }
 
-    /// Applies a step; whether it would surely change nothing.
+    /// Applies a step, and returns whether it is certain to have no effect.
     fn apply(&mut self, brokers: Option<&[BrokerId]>, group: Option<&str>, fault: ClientFault, lasts: bool) -> bool {
         let Some(brokers) = brokers else {
             self.is_uncertain |= !lasts;
@@ -82,7 +82,7 @@ pub(super) fn read(fault: Option<&str>, lasts: Option<Duration>, arguments: &Fie
     Some(operation(&to, group, fault, lasts.filter(|_| fault != ClientFault::None)))
 }
 
-/// What is to be wrong with the link.
+/// Reads the fault to inject.
 fn client_fault(fault: Option<&str>, arguments: &Fields<'_>, scene: &Scene<'_>) -> Option<ClientFault> {
     let (delay, jitter, rate) = (arguments.duration("delay"), arguments.duration("jitter"), arguments.byte_rate("rate"));
     if arguments.has("jitter") && !arguments.has("delay") {
@@ -111,13 +111,13 @@ fn client_fault(fault: Option<&str>, arguments: &Fields<'_>, scene: &Scene<'_>) 
         return None;
     }
     if arguments.has("fault") || arguments.has("delay") && delay.is_none() || arguments.has("rate") && rate.is_none() {
-        // Told where it was read.
+        // The problem was reported when the key was parsed.
         return None;
     }
     Some(ClientFault::Slow(Pace { delay: delay.unwrap_or_default(), jitter: jitter.unwrap_or_default(), bytes_per_second: rate }))
 }
 
-/// Looks for the groups that steps name. `names` is `None` where a group's name could not be read.
+/// Checks that the groups named by steps exist. `names` is `None` if a group's name was invalid.
 pub(crate) fn check_groups(scene: &mut Scene<'_>, names: Option<&[String]>) {
     let Some(names) = names else { return };
     for (group, span) in std::mem::take(&mut scene.client_links.groups) {
@@ -165,11 +165,11 @@ async fn perform(step: Attempt, (to, group, fault): (Vec<BrokerId>, Option<Strin
 }
 
 impl Watch {
-    /// One look at each of these brokers' links.
+    /// Checks the link to each of these brokers once.
     async fn look_at_client_links(&self, to: &[BrokerId], group: Option<&str>, fault: ClientFault) -> Look<String> {
         let Some(relay) = self.cluster.relay() else { return Look::Never("the cluster has no client proxy".to_owned()) };
         if !relay.is_so(to, group, fault) {
-            // What this step did cannot be seen any more.
+            // This step's effect can no longer be observed.
             return Look::Seen("the proxy reports that a later step has changed these links".to_owned());
         }
         if fault == ClientFault::HalfOpen {
@@ -202,7 +202,7 @@ impl Watch {
         }
         let within = match fault {
             ClientFault::BlackHole => SILENCE,
-            // Connecting takes no time; the request and its answer take the delay once each, and a slow link its own.
+            // Connecting is not delayed. The request and the response are delayed once each.
             ClientFault::Slow(pace) => ANSWER_WITHIN + (pace.delay + pace.jitter) * 2,
             _ => ANSWER_WITHIN,
         };
@@ -215,7 +215,7 @@ impl Watch {
     }
 }
 
-/// Whether what came of a request through the relay is what the fault makes of it.
+/// Whether the result of a request through the proxy matches the fault.
 fn judge(broker: BrokerId, fault: ClientFault, answer: Result<Duration, AdminError>) -> Look<String> {
     match (fault, answer) {
         (ClientFault::BlackHole, Err(AdminError::Rpc(RpcError::TimedOut { .. }))) => {
@@ -225,7 +225,7 @@ fn judge(broker: BrokerId, fault: ClientFault, answer: Result<Duration, AdminErr
             Look::Seen(format!("connections to broker {broker} are reset"))
         }
         (ClientFault::Slow(Pace { delay: Duration::ZERO, bytes_per_second: Some(rate), .. }), Ok(_)) => {
-            // So small a request and answer pass any rate at once.
+            // The request and response are too small to reveal a rate limit.
             Look::Seen(format!("broker {broker} responds through the proxy, which reports a limit of {rate} bytes per second"))
         }
         (ClientFault::Slow(pace), Ok(took)) if took >= pace.delay.saturating_sub(pace.jitter) * 2 => {

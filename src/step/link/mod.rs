@@ -6,7 +6,6 @@ pub(crate) mod nodes;
 use super::prelude::*;
 use crate::grammar::raw::IdOrText;
 
-/// `link`.
 static LINK: Table = Table {
     name: "`link`",
     id: "link",
@@ -19,7 +18,6 @@ pub(super) static KIND: Definition =
     define(&LINK, Effect::Fault(NodeEffect::Unchanged), read, "link = { from = 2, to = 4, fault = \"black-hole\", for = \"12s\" }")
         .about("Injects or removes a network fault.");
 
-/// Keys of `link`.
 const KEYS: &[Key] = &[
     key(
         "from",
@@ -50,7 +48,6 @@ const KEYS: &[Key] = &[
     key("for", Kind::Duration, Optional, "for = \"12s\"", "Duration of the fault. Default: until a step removes it."),
 ];
 
-/// Reads a `link`.
 fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     let (fault, lasts) = (arguments.choice("fault"), duration(arguments, scene));
     if scene.network == NetworkMode::Host {
@@ -67,7 +64,7 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     nodes::read(fault, lasts, arguments, scene)
 }
 
-/// How long the fault lasts; `None`: until a later step.
+/// The fault's duration; `None` if it lasts until a later step removes it.
 pub(super) fn duration(arguments: &Fields<'_>, scene: &Scene<'_>) -> Option<Duration> {
     let lasts = arguments.has("for").then(|| arguments.duration("for")).flatten();
     if lasts == Some(Duration::ZERO) {
@@ -77,7 +74,7 @@ pub(super) fn duration(arguments: &Fields<'_>, scene: &Scene<'_>) -> Option<Dura
     lasts
 }
 
-/// What both sorts of link share.
+/// The parts of the operation that node links and client links share.
 fn operation(ends: &str, fault: &str, lasts: Option<Duration>, needs: Capability, work: Work) -> Operation {
     let time = lasts.map_or_else(String::new, |lasts| format!(" for {}", show_duration(lasts)));
     Operation { needs: Some(needs), ..Operation::new(KIND.kind(), format!("from {ends}: {fault}{time}"), work) }

@@ -3,12 +3,12 @@
 use crate::fault::target::TargetError;
 use crate::step::prelude::*;
 
-/// Links between nodes that are surely cut, each with the line that did it.
+/// The links between nodes that are known to be cut, each with the line of the step that cut it.
 #[derive(Debug)]
 pub(crate) struct Links {
     nodes: Vec<BrokerId>,
     cut: BTreeMap<(BrokerId, BrokerId), usize>,
-    /// Whether all that are cut are known.
+    /// Whether `cut` is complete.
     certain: bool,
 }
 
@@ -17,13 +17,13 @@ impl Links {
         Self { nodes: layout.map(Layout::nodes).unwrap_or_default(), cut: BTreeMap::new(), certain: true }
     }
 
-    /// A step that could not be read may have done anything.
+    /// Marks the state as unknown, because an invalid step may have changed anything.
     pub(crate) fn forget_all(&mut self) {
         self.cut.clear();
         self.certain = false;
     }
 
-    /// Applies a step that is not undone by itself; answers why it would change nothing, if that is sure.
+    /// Applies a step, and returns the reason if it is certain to have no effect. `lasts` means that the fault is temporary.
     fn apply(&mut self, act: LinkAct, from: &Target, to: &Target, lasts: bool, line: usize) -> Option<String> {
         let Some(pairs) = self.pairs(from, to) else {
             self.certain &= lasts;
@@ -44,7 +44,7 @@ impl Links {
         no_effect
     }
 
-    /// The links that are meant; `None`: a role decides.
+    /// The selected links; `None` if they depend on a role.
     fn pairs(&self, from: &Target, to: &Target) -> Option<Vec<(BrokerId, BrokerId)>> {
         match (from, to) {
             (Target::Node(from), Target::Node(to)) => Some(vec![(*from, *to)]),
@@ -76,7 +76,7 @@ pub(super) fn read(fault: Option<&str>, lasts: Option<Duration>, arguments: &Fie
     Some(operation(&from, &to, act, lasts.filter(|_| act == LinkAct::Cut)))
 }
 
-/// What is done to a link between nodes.
+/// Reads whether the link is cut or restored.
 fn node_act(fault: Option<&str>, arguments: &Fields<'_>, scene: &Scene<'_>) -> Option<LinkAct> {
     let mut is_sound = true;
     for key in ["group", "delay", "jitter", "rate"].into_iter().filter(|key| arguments.has(key)) {
@@ -102,7 +102,7 @@ fn node_act(fault: Option<&str>, arguments: &Fields<'_>, scene: &Scene<'_>) -> O
     }
 }
 
-/// Whether both ends can be those of a link.
+/// Whether `from` and `to` are valid ends of a link.
 fn ends_are_sound(from: &Target, to: &Target, act: LinkAct, arguments: &Fields<'_>, scene: &Scene<'_>) -> bool {
     let refuse = |key: &str, message: String, hint: &str| {
         scene.report(Problem::error(arguments.span_of(key), message).hint(hint));

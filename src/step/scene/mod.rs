@@ -1,6 +1,6 @@
-//! What is true at a point of the plan: which nodes and topics there are, and which nodes are down.
+//! The simulated state of the cluster at a point of the plan: which nodes and topics exist, and which nodes are down.
 //!
-//! Walked forward by `sequence`; read by everything that names a node, a topic or a partition. Not here: how a section is read.
+//! `sequence` advances it step by step. Every reference to a node, topic or partition is checked against it.
 
 pub(crate) mod members;
 pub(crate) mod nodes;
@@ -22,12 +22,12 @@ use crate::step::link::{clients::Clients, nodes::Links};
 use self::members::Members;
 use self::nodes::Nodes;
 
-/// The state of things at a point of the plan.
+/// The statically known state at a point of the plan.
 #[derive(Debug)]
 pub(crate) struct Scene<'p> {
     pub(crate) problems: &'p Collector,
     text: &'p str,
-    /// `None`: the cluster's section is broken, so nothing about nodes can be said.
+    /// `None` if `[cluster]` is invalid, in which case nodes are not checked.
     pub(crate) layout: Option<Layout>,
     /// How nodes reach the host's network.
     pub(crate) network: NetworkMode,
@@ -36,7 +36,7 @@ pub(crate) struct Scene<'p> {
     pub(crate) racks: Vec<String>,
     /// JVM heap of each node.
     pub(crate) heap_bytes: u64,
-    /// The brokers' own `min.insync.replicas`.
+    /// The brokers' default `min.insync.replicas`.
     pub(crate) min_in_sync_replicas: Option<u64>,
     pub(crate) security: Option<SecuritySpec>,
     /// The brokers' `super.users`, if the plan sets them.
@@ -51,9 +51,9 @@ pub(crate) struct Scene<'p> {
     pub(crate) members: Members,
     pub(crate) links: Links,
     pub(crate) client_links: Clients,
-    /// How many lists of steps enclose this point.
+    /// The nesting depth of step lists at this point.
     pub(crate) depth: usize,
-    /// Or applications.
+    /// Whether the plan has producers or applications.
     pub(crate) has_producers: bool,
     /// The applications and groups behind the protocol-aware proxy.
     pub(crate) proxied: Vec<String>,
@@ -62,17 +62,17 @@ pub(crate) struct Scene<'p> {
 /// Topics that exist at a point of the plan.
 #[derive(Debug)]
 pub(crate) struct Topics {
-    /// Partitions by topic; `None`: their number could not be read.
+    /// Partition counts by topic; `None` if the count is invalid.
     existing: BTreeMap<String, Option<u32>>,
-    /// Replicas of each partition, where they are known.
+    /// Replication factors by topic, where known.
     replicas: BTreeMap<String, usize>,
-    /// Members by the name of a `[[topic]]` with `count`.
+    /// The topics that each `[[topic]]` with `count` expands to.
     families: BTreeMap<String, Vec<String>>,
-    /// Topics that a step deleted, with its line.
+    /// Deleted topics, each with the line of the step that deleted it.
     deleted: BTreeMap<String, usize>,
-    /// All topics that ever exist.
+    /// All topics that exist at any point.
     ever: BTreeSet<String>,
-    /// Whether all names could be read: else nothing can be called unknown.
+    /// Whether all topic names were valid. If not, no topic is reported as unknown.
     pub(crate) complete: bool,
 }
 
@@ -124,12 +124,12 @@ impl<'p> Scene<'p> {
         }
     }
 
-    /// Line of a place, from 1.
+    /// The line on which a span starts, from 1.
     pub(crate) fn line(&self, span: &Range<usize>) -> usize {
         position(self.text, span.start).0
     }
 
-    /// A node of the cluster at this point. Where the layout is unknown every id passes.
+    /// Checks that a node exists at this point. Any ID is accepted if the layout is unknown.
     pub(crate) fn node(&self, id: &At<u64>) -> Option<BrokerId> {
         let node = BrokerId(i32::try_from(id.value).unwrap_or(i32::MAX));
         if self.nodes.has(node) {
@@ -140,7 +140,7 @@ impl<'p> Scene<'p> {
         None
     }
 
-    /// A broker of the cluster at this point.
+    /// Checks that a node exists at this point and is a broker.
     pub(crate) fn broker(&self, id: &At<u64>) -> Option<BrokerId> {
         let node = self.node(id)?;
         if self.is_broker(node) {
@@ -151,13 +151,13 @@ impl<'p> Scene<'p> {
         None
     }
 
-    /// Whether a node that exists is a broker. Where the layout is unknown every node is.
+    /// Whether an existing node is a broker. Always true if the layout is unknown.
     pub(crate) fn is_broker(&self, node: BrokerId) -> bool {
         let is_unknown = self.layout.is_none() && self.nodes.count() == 0;
         is_unknown || self.nodes.brokers().contains(&node)
     }
 
-    /// Which nodes the cluster has at this point, as a sentence.
+    /// Describes the cluster's nodes at this point.
     pub(crate) fn describe_nodes(&self) -> String {
         let Some(layout) = self.layout else { return format!("the cluster has brokers {}", describe::join(self.nodes.brokers())) };
         let first = layout.first_free();
@@ -166,7 +166,7 @@ impl<'p> Scene<'p> {
         format!("the cluster has {}{added}", layout.describe(self.nodes.uses_zookeeper))
     }
 
-    /// A topic that exists now. `Some(None)`: it does, but its number of partitions is unknown.
+    /// Checks that a topic exists at this point, and returns its partition count; `Some(None)` if the count is unknown.
     pub(crate) fn topic(&self, name: &At<&str>) -> Option<Option<u32>> {
         if let Some(partitions) = self.topics.existing.get(name.value) {
             return Some(*partitions);
@@ -183,7 +183,7 @@ impl<'p> Scene<'p> {
         None
     }
 
-    /// The topics that a name in `topics` of producers stands for: itself, or the whole family. Topics that a step makes later count.
+    /// Expands a name in a producer group's `topics` to that topic, or to its whole family. Topics that a later step creates are accepted.
     pub(crate) fn topics_named(&self, name: &At<&str>) -> Vec<String> {
         if self.topics.ever.contains(name.value) || !self.topics.complete {
             return vec![name.value.to_owned()];
@@ -204,7 +204,7 @@ impl Topics {
         self.existing.contains_key(name)
     }
 
-    /// Whether the plan makes a topic, or topics, of this name at any time.
+    /// Whether the plan ever creates a topic or a topic family of this name.
     pub(crate) fn is_ever_made(&self, name: &str) -> bool {
         self.ever.contains(name) || self.families.contains_key(name)
     }
@@ -215,7 +215,7 @@ impl Topics {
         self.deleted.remove(name);
     }
 
-    /// How many replicas each partition of a topic has, if that is known.
+    /// A topic's replication factor, if known.
     pub(crate) fn replicas_of(&self, name: &str) -> Option<usize> {
         self.replicas.get(name).copied()
     }

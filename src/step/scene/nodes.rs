@@ -1,14 +1,14 @@
-//! Which nodes are up, down, paused or off the network at a point of the plan, as far as that can be known before the run.
+//! The statically known state of each node at a point of the plan: up, down, paused or disconnected.
 //!
-//! A step that changes nothing fails the run; what is sure to be one is found here. After a step whose target is a role, every node
-//! that it may have hit is unknown, and unknown nodes pass everything.
+//! A step without effect fails the run, so steps that are certain to have none are rejected here. After a step that targets a role, the
+//! state of every node that it may have hit is unknown, and an unknown state passes every check.
 
 use std::collections::BTreeMap;
 
 use crate::ids::BrokerId;
 use crate::model::{Ceiling, Layout, LimitChange, Target};
 
-/// What is known of a node.
+/// The known state of a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Known {
     process: Process,
@@ -16,24 +16,24 @@ struct Known {
     limits: Limits,
 }
 
-/// What is known of a node's limits; `None`: nothing.
+/// A node's resource limits; `None` if unknown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Limits {
     cpu_thousandths: Option<Ceiling>,
     memory_bytes: Option<Ceiling>,
 }
 
-/// A node that nothing was done to.
+/// The state of a node before any step.
 const WELL: Known = Known {
     process: Process::Up,
     link: Link::On,
     limits: Limits { cpu_thousandths: Some(Ceiling::Usual), memory_bytes: Some(Ceiling::Usual) },
 };
-/// A node that anything may have been done to.
+/// The state of a node about which nothing is known.
 const ANYHOW: Known =
     Known { process: Process::Unknown, link: Link::Unknown, limits: Limits { cpu_thousandths: None, memory_bytes: None } };
 
-/// What is known of a node's process, with the line that made it so.
+/// The state of a node's process, with the line of the step that caused it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Process {
     Up,
@@ -42,7 +42,7 @@ enum Process {
     Unknown,
 }
 
-/// What is known of a node's place on the network, with the line that made it so.
+/// A node's network connectivity, with the line of the step that caused it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Link {
     On,
@@ -64,7 +64,7 @@ pub(crate) enum Change {
 }
 
 impl Change {
-    /// Whether it undoes another change: a role, which names a node that is well, cannot be its target.
+    /// Whether this is a repair. A repair cannot target a role, because roles select only healthy nodes.
     pub(crate) fn is_undoing(self) -> bool {
         matches!(self, Self::Start | Self::Unpause | Self::Connect)
     }
@@ -76,13 +76,13 @@ pub(crate) struct Nodes {
     states: BTreeMap<BrokerId, Known>,
     brokers: Vec<BrokerId>,
     controllers: Vec<BrokerId>,
-    /// Then `controllers` are ZooKeeper servers, and the active controller is a broker.
+    /// If set, `controllers` are ZooKeeper servers, and the active controller is a broker.
     pub(crate) uses_zookeeper: bool,
-    /// Whether every step so far could be read: else any node may be in any state.
+    /// Whether every step so far was valid. If not, any node may be in any state.
     certain: bool,
 }
 
-/// Why a step would change nothing, and what to do.
+/// Why a step would have no effect, with a hint.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct NoEffect {
     pub(crate) message: String,
@@ -104,22 +104,22 @@ impl Nodes {
         Self { uses_zookeeper, ..self }
     }
 
-    /// What a node is that is not a broker.
+    /// The name for a node that is not a broker.
     pub(crate) fn dedicated_role(&self) -> &'static str {
         if self.uses_zookeeper { "ZooKeeper server" } else { "dedicated controller" }
     }
 
-    /// Whether there is such a node by now. Without a layout every id passes.
+    /// Whether the node exists at this point. Without a layout, any ID is accepted.
     pub(crate) fn has(&self, node: BrokerId) -> bool {
         self.states.is_empty() || self.states.contains_key(&node)
     }
 
-    /// The brokers that there are by now. Without a layout: none.
+    /// The brokers at this point; empty without a layout.
     pub(crate) fn brokers(&self) -> &[BrokerId] {
         &self.brokers
     }
 
-    /// Another broker; its id.
+    /// Adds a broker and returns its ID.
     pub(crate) fn join(&mut self) -> BrokerId {
         let next = self.next();
         self.states.insert(next, WELL);
@@ -132,12 +132,12 @@ impl Nodes {
         BrokerId(self.states.keys().last().map_or(0, |last| last.0).saturating_add(1))
     }
 
-    /// How many nodes there are by now.
+    /// The number of nodes at this point.
     pub(crate) fn count(&self) -> usize {
         self.states.len()
     }
 
-    /// Applies a step; answers why it cannot do anything, if that is sure.
+    /// Applies a step, and returns the reason if it is certain to have no effect.
     pub(crate) fn apply(&mut self, change: Change, target: &Target, line: usize) -> Option<NoEffect> {
         match target {
             Target::All => self.apply_to_all(change, line),
@@ -171,11 +171,11 @@ impl Nodes {
         refusal
     }
 
-    /// `all` means every single broker: one that it cannot change fails the step.
+    /// `all` means every broker, so the step fails if it has no effect on any one of them.
     fn apply_to_all(&mut self, change: Change, line: usize) -> Option<NoEffect> {
         let mut refusal = None;
         for node in self.brokers.clone() {
-            // A role hits one node and leaves the others as they are.
+            // An earlier step by role hit only one node, so a repair of all nodes has no effect on the others.
             let is_one_of_several =
                 self.certain && change.is_undoing() && self.states.get(&node).is_some_and(|known| known.may_suit(change));
             let of_node = self.apply_to_node(change, node, line).or_else(|| is_one_of_several.then(|| some_are_well(change)));
@@ -184,7 +184,7 @@ impl Nodes {
         refusal
     }
 
-    /// A step that could not be read may have done anything.
+    /// Marks all states as unknown, because an invalid step may have changed anything.
     pub(crate) fn forget_all(&mut self) {
         self.certain = false;
         for known in self.states.values_mut() {
@@ -192,7 +192,7 @@ impl Nodes {
         }
     }
 
-    /// A role may have hit any of these: those that it cannot change stay as they are.
+    /// A role may select any candidate, so each state that the change could affect becomes unknown.
     fn forget(&mut self, candidates: &[BrokerId], change: Change) {
         for node in candidates {
             let Some(known) = self.states.get_mut(node) else { continue };
@@ -205,12 +205,13 @@ impl Nodes {
         }
     }
 
-    /// The controllers that are surely out of the quorum, if the rest is no majority. `also`: more that a step takes down for a while.
+    /// The controllers known to be unavailable and the quorum's size, if the rest are not a majority. `also` lists nodes that a step takes
+    /// down temporarily.
     pub(crate) fn lost_quorum(&self, also: &[BrokerId]) -> Option<(Vec<BrokerId>, usize)> {
         let out = |node: &BrokerId| also.contains(node) || self.states.get(node).is_some_and(|known| known.is_out());
         let lost: Vec<BrokerId> = self.controllers.iter().copied().filter(out).collect();
         let total = self.controllers.len();
-        // A cluster of one node loses its quorum with the node: nobody is surprised.
+        // A single-node cluster obviously loses its quorum with the node, which needs no warning.
         (self.states.len() > 1 && (total - lost.len()) * 2 <= total).then_some((lost, total))
     }
 }
@@ -227,7 +228,7 @@ impl Known {
         }
     }
 
-    /// Whether nobody knows if the node is one that the change can undo something for.
+    /// Whether the state that this repair depends on is unknown.
     fn may_suit(self, change: Change) -> bool {
         if change == Change::Connect { self.link == Link::Unknown } else { self.process == Process::Unknown }
     }
@@ -242,7 +243,7 @@ impl Limits {
         Self { cpu_thousandths: limit.cpu_thousandths.or(self.cpu_thousandths), memory_bytes: limit.memory_bytes.or(self.memory_bytes) }
     }
 
-    /// After a change that may have been another node's: what is the same either way stays known.
+    /// The limits after a change that may have hit another node. A value stays known only if it is the same either way.
     fn perhaps(self, limit: LimitChange) -> Self {
         let after = self.after(limit);
         Self {

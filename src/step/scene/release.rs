@@ -4,7 +4,7 @@ use crate::grammar::problem::Problem;
 use crate::grammar::raw::Fields;
 use crate::properties::server_config::RELEASES;
 
-/// The oldest Kafka that works.
+/// The oldest supported Kafka version.
 const KAFKA_OLDEST: (u32, u32) = (3, 9);
 
 pub(crate) fn image<'p>(fields: &Fields<'p>) -> Option<&'p str> {
@@ -39,7 +39,7 @@ pub(crate) fn release_of(version: &str) -> String {
     tested.map_or_else(|| format!("{version}.0"), |release| (*release).to_owned())
 }
 
-/// Whether a version of Kafka can be run; what is wrong, and a hint.
+/// Checks that a Kafka version is supported. The error is a message and a hint.
 pub(crate) fn kafka_version(text: &str) -> Result<(), (String, &'static str)> {
     let parts: Option<Vec<u32>> = text.split('.').map(|part| part.parse().ok()).collect();
     match parts.as_deref() {

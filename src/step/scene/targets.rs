@@ -11,7 +11,7 @@ use crate::grammar::words;
 /// Roles that need no partition.
 const PLAIN_ROLES: [(&str, Target); 3] = [("controller", Target::Controller), ("random", Target::Random), ("all", Target::All)];
 
-/// Roles as "did you mean" knows them.
+/// The roles, for "did you mean" suggestions.
 const ROLES: [&str; 8] = [
     "controller",
     "random",
@@ -23,14 +23,14 @@ const ROLES: [&str; 8] = [
     "rack(NAME)",
 ];
 
-/// The same for the schema.
+/// The pattern of all roles, for the schema.
 pub(crate) const ROLE_PATTERN: &str =
     r"^(controller|random|all|(leader|follower)-of\([A-Za-z0-9._-]+/[0-9]+\)|((transaction-)?coordinator-of|rack)\(.+\))$";
-/// The roles that are one node, or all clients.
+/// The pattern of a link's `from`: a role that selects one node, or `clients`.
 pub(crate) const SENDER_PATTERN: &str =
     r"^(clients|controller|random|(leader|follower)-of\([A-Za-z0-9._-]+/[0-9]+\)|(transaction-)?coordinator-of\(.+\))$";
 
-/// A node or a role under `key`; nodes that are controllers only count too.
+/// A node or a role under `key`. Dedicated controllers are accepted.
 pub(crate) fn node_or_role(key: &str, fields: &Fields<'_>, scene: &Scene<'_>) -> Option<Target> {
     id_or_role(key, fields, scene, |id| scene.node(id).map(Target::Node))
 }
@@ -125,7 +125,7 @@ pub(crate) fn partitions(arguments: &Fields<'_>, scene: &Scene<'_>) -> Option<(T
     Some((topic.value.into(), partition))
 }
 
-/// A partition that the topic has.
+/// Checks that the topic has this partition.
 pub(crate) fn existing(partition: &At<u64>, topic: &At<&str>, partitions: Option<u32>, scene: &Scene<'_>) -> Option<PartitionIndex> {
     if let Some(partitions) = partitions.filter(|partitions| partition.value >= u64::from(*partitions)) {
         let message = format!("topic `{}` has no partition {} at this step", topic.value, partition.value);

@@ -13,10 +13,10 @@ use super::Scene;
 use crate::grammar::words;
 use crate::properties;
 
-/// Most topics that one plan may make: a slip in `count` must not fill the machine.
+/// Maximum number of topics per plan, so that a typo in `count` cannot overload the machine.
 const TOPICS_MAX: usize = 20_000;
 
-/// How lists of brokers look.
+/// The hint for an invalid replica list.
 const ROWS: &str = "list the replicas of each partition, preferred leader first, as in [1, 2]";
 
 /// Reads all sections; families are expanded.
@@ -67,7 +67,7 @@ fn members(name: &str, fields: &Fields<'_>) -> Vec<String> {
     }
 }
 
-/// What a topic is like, its name aside. `None`: something about it is wrong. A value that Kafka rejects is reported with `severity`.
+/// Reads a topic's settings other than its name; `None` if they are invalid. A value that Kafka rejects is reported with `severity`.
 pub(crate) fn shape(fields: &Fields<'_>, severity: Severity, scene: &Scene<'_>) -> Option<TopicSpec> {
     let config = config(fields, "config", severity, scene);
     let placed = if fields.has("assignment") { assignment(fields, scene) } else { factor(fields, scene) };
@@ -83,7 +83,7 @@ pub(crate) fn config(fields: &Fields<'_>, key: &str, severity: Severity, scene: 
     properties::examined(fields, properties::inline(fields, key, Scope::Topic), Scope::Topic, &scene.kafka, severity)
 }
 
-/// What a topic that is made again has otherwise. `None`: something about it is wrong.
+/// Reads the settings that `recreate-topic` changes; `None` if they are invalid.
 pub(crate) fn reshape(fields: &Fields<'_>, scene: &Scene<'_>) -> Option<Reshape> {
     let config = config(fields, "config", Severity::Warning, scene);
     let replication = if fields.has("assignment") {
@@ -142,7 +142,7 @@ fn assignment(fields: &Fields<'_>, scene: &Scene<'_>) -> Option<Replication> {
     sound.then_some(Replication::Assignment(partitions))
 }
 
-/// Brokers of one partition: some, none twice, all of them there.
+/// Reads one partition's replicas: at least one, all distinct, and all existing brokers.
 pub(crate) fn replicas(row: &At<Vec<At<u64>>>, scene: &Scene<'_>) -> Option<Vec<BrokerId>> {
     let brokers: Vec<BrokerId> = row.value.iter().filter_map(|id| scene.broker(id)).collect();
     let distinct: BTreeSet<u64> = row.value.iter().map(|id| id.value).collect();
