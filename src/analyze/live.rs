@@ -1,6 +1,6 @@
-//! What the screen shows while a run goes: each group's latest second, and when a group has recovered from a step.
+//! The live display's data: each group's latest second, and when a group has recovered from a step.
 //!
-//! Not the findings: figures here may lag by a second, and nothing here decides a verdict.
+//! These metrics may lag by a second and never decide a verdict.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,7 +12,7 @@ use crate::record::course::{Declarations, Effect};
 use crate::record::fact::{Fact, GroupSecond, Stamped, Totals};
 use crate::record::workers::WorkerEvent;
 
-/// Live figures of all groups.
+/// Live metrics of all groups.
 #[derive(Clone, Debug, Default)]
 pub struct Live {
     declarations: Declarations,
@@ -20,10 +20,10 @@ pub struct Live {
     step: Option<LiveStep>,
 }
 
-/// A group's live figures.
+/// A group's live metrics.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct LiveGroup {
-    /// Its name.
+    /// The group's name.
     pub name: String,
     /// Its latest second.
     pub second: i64,
@@ -31,13 +31,13 @@ pub struct LiveGroup {
     pub last: Totals,
     /// Records since the start.
     pub totals: Totals,
-    /// Records handed over and not yet known.
+    /// Records passed to `send()` that have no outcome yet.
     pub in_flight: u64,
     /// Metadata requests sent in that second; `None`: the group's client does not count them.
     pub metadata_requests: Option<u64>,
-    /// Producer-partition pairs without service; `None`: the client cannot tell.
+    /// Stalled producer-partition pairs. `None` if the client does not report them.
     pub stalled_pairs: Option<u64>,
-    /// How long the worst of them has been without.
+    /// How long the worst of them has been stalled.
     pub stalled_max_ms: Option<u64>,
     pub(crate) role: LiveRole,
     /// The topics that it writes, or that an application reads. Only in a run with applications.
@@ -57,17 +57,17 @@ pub(crate) enum LiveRole {
     App(Option<Progress>),
 }
 
-/// A stall that has not been told as over.
+/// A stall whose end has not been reported yet.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 struct Stall {
-    /// Stretches that have ended since it began.
+    /// The number of outage intervals that have ended since it began.
     ended: u64,
     longest_us: i64,
     last_ok_us: i64,
     open: bool,
 }
 
-/// The latest step that can stall anything; of `rolling` and its like it is their parts that do.
+/// The latest step that can cause a stall. For a composite step such as `rolling`, that is one of its children.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct LiveStep {
     step: StepNumber,
@@ -75,23 +75,24 @@ struct LiveStep {
     requested_us: i64,
 }
 
-/// A group has service again on every pair.
+/// A group has recovered on every pair.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Recovered {
-    /// The group.
+    /// The group's name.
     pub group: String,
-    /// The latest step before it, with its action and target; `None`: no step was made.
+    /// The latest step before the recovery, with its action and target. `None` if no step has run.
     pub step: Option<(StepNumber, String)>,
-    /// From that step's request to the ack that ended the last stretch; `None` without a step, and if all of it was before the step.
+    /// Time from that step's request to the acknowledgement that ended the last outage. `None` without a step, or if the outages ended
+    /// before it.
     pub since_request_us: Option<i64>,
-    /// Stretches without service that have ended.
+    /// The number of outage intervals that have ended.
     pub stretches: u64,
     /// The longest of them.
     pub longest_us: i64,
 }
 
 impl Live {
-    /// Takes in a fact; tells when it shows that a group has recovered.
+    /// Applies an event, and returns a recovery if the event shows one.
     pub fn fold(&mut self, stamped: &Stamped) -> Option<Recovered> {
         let effect = self.declarations.effect(&stamped.fact);
         match &stamped.fact {

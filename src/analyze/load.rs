@@ -1,4 +1,4 @@
-//! Records and latencies of each group, from its seconds and its producers' totals.
+//! Each group's record counts and latencies, from its per-second events and its producers' totals.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -14,12 +14,12 @@ use crate::ids::ProducerIndex;
 use crate::record::fact::{Fact, GroupSecond, Phase, Stamped, Totals};
 use crate::record::histogram::{HistogramError, LatencyHistogram};
 
-/// What a group's seconds add up to.
+/// A group's accumulated load.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct GroupLoad {
-    /// Sum of its seconds.
+    /// The sum of its per-second counts.
     pub(crate) seconds: Totals,
-    /// Each producer's totals over its life.
+    /// Each producer's lifetime totals.
     pub(crate) producers: BTreeMap<ProducerIndex, Totals>,
     /// End of the last second in which a record was due.
     pub(crate) due_until_us: i64,
@@ -27,12 +27,12 @@ pub(crate) struct GroupLoad {
     pub(crate) out_of_range: u64,
     blocked_metadata_us: Known<u64>,
     blocked_memory_us: Known<u64>,
-    /// Least and greatest partition count in any producer's cache at the end.
+    /// The minimum and maximum partition count in any producer's cache at the end.
     pub(crate) cached_partitions: Known<Option<(u32, u32)>>,
     parts: BTreeMap<Part, PartLoad>,
 }
 
-/// Its seconds in one part of the run.
+/// A group's load in one part of the run.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct PartLoad {
     pub(crate) counts: Totals,
@@ -46,9 +46,9 @@ pub(crate) struct PartLoad {
 pub(crate) struct Traffic {
     /// Acknowledged after the warm-up.
     pub(crate) records_per_second: Option<f64>,
-    /// Of their values, uncompressed.
+    /// Uncompressed bytes of record values.
     pub(crate) bytes_per_second: Option<u64>,
-    /// Response time after the warm-up, then in its two parts.
+    /// Response time after the warm-up. The next two fields split it at the end of the baseline.
     pub(crate) latency: Option<Quantiles>,
     pub(crate) baseline_latency: Option<Quantiles>,
     pub(crate) after_latency: Option<Quantiles>,
@@ -62,12 +62,12 @@ pub(crate) struct Loads {
     groups: BTreeMap<String, GroupLoad>,
     metadata_requests: PeakSecond,
     drain_us: Option<i64>,
-    /// Histograms that could not be read: a damaged or foreign file.
+    /// Histograms that could not be decoded, because the file is damaged or from another program.
     pub(crate) unreadable: u64,
 }
 
 impl Loads {
-    /// Takes in a fact with its histograms; `parts` have taken it in before.
+    /// Applies an event with its histograms. `parts` must have applied it already.
     pub(crate) fn fold(&mut self, stamped: &Stamped, histograms: Histograms, parts: &Parts) {
         match &stamped.fact {
             Fact::RunStarted(run) => {
@@ -126,12 +126,10 @@ impl Loads {
         }
     }
 
-    /// One group's load.
     pub(crate) fn get(&self, group: &str) -> Option<&GroupLoad> {
         self.groups.get(group)
     }
 
-    /// All groups.
     pub(crate) fn iter(&self) -> impl Iterator<Item = (&str, &GroupLoad)> {
         self.groups.iter().map(|(name, load)| (name.as_str(), load))
     }
@@ -151,7 +149,7 @@ impl GroupLoad {
         merge(&mut part.service_ok, histograms.service_ok)
     }
 
-    /// The group's records: its producers' own totals if all of `producers` told theirs, else the sum of its seconds.
+    /// The group's record counts: its producers' own totals if all `producers` reported them, else the sum of its seconds.
     pub(crate) fn totals(&self, producers: u32) -> Totals {
         if self.producers.len() < usize::try_from(producers).unwrap_or(usize::MAX).max(1) {
             return self.seconds;
@@ -161,12 +159,12 @@ impl GroupLoad {
         sum
     }
 
-    /// For how long its producers' sends waited for metadata; `None` also if no producer has told its totals.
+    /// How long its producers' sends waited for metadata. Also `None` if no producer has reported its totals.
     pub(crate) fn blocked_metadata_ms(&self) -> Option<u64> {
         self.of_lives(&self.blocked_metadata_us)
     }
 
-    /// For how long its producers' sends waited for memory; `None` likewise.
+    /// The same for waits for memory.
     pub(crate) fn blocked_memory_ms(&self) -> Option<u64> {
         self.of_lives(&self.blocked_memory_us)
     }
@@ -175,12 +173,12 @@ impl GroupLoad {
         sum_us.get().filter(|_| !self.producers.is_empty()).map(|us| us / 1000)
     }
 
-    /// Its parts with what it did in each.
+    /// Its load in each part of the run.
     pub(crate) fn parts(&self) -> impl Iterator<Item = (Part, &PartLoad)> {
         self.parts.iter().map(|(part, load)| (*part, load))
     }
 
-    /// Records of the seconds of one part.
+    /// Its record counts in one part of the run.
     pub(crate) fn counts(&self, part: Part) -> Totals {
         self.parts.get(&part).map(|load| load.counts).unwrap_or_default()
     }
@@ -214,7 +212,7 @@ fn widen(bounds: &mut Option<(u32, u32)>, count: u32) {
 }
 
 impl Totals {
-    /// Adds another's counts.
+    /// Adds the counts of `other`.
     pub fn add(&mut self, other: &Self) {
         self.due += other.due;
         self.sent += other.sent;
@@ -224,7 +222,7 @@ impl Totals {
     }
 }
 
-/// Adds a histogram, if there is one, to a sum that is made on first need.
+/// Merges an optional histogram into a sum that is created on first use.
 pub(crate) fn merge(sum: &mut Option<LatencyHistogram>, more: Option<LatencyHistogram>) -> Result<(), HistogramError> {
     match (sum.as_mut(), more) {
         (_, None) => Ok(()),
@@ -236,7 +234,7 @@ pub(crate) fn merge(sum: &mut Option<LatencyHistogram>, more: Option<LatencyHist
     }
 }
 
-/// The same with one that is needed elsewhere too.
+/// Like `merge`, for a borrowed histogram.
 pub(crate) fn add(sum: &mut Option<LatencyHistogram>, more: &LatencyHistogram) -> Result<(), HistogramError> {
     match sum {
         Some(sum) => sum.merge(more),
@@ -253,14 +251,14 @@ pub(crate) fn merged<'a>(histograms: impl IntoIterator<Item = &'a Option<Latency
     for histogram in histograms.into_iter().flatten() {
         match &mut sum {
             None => sum = Some(Cow::Borrowed(histogram)),
-            // All have one bound: what has another cannot be read.
+            // This cannot fail: a histogram with another bound would not have been decoded.
             Some(sum) => sum.to_mut().merge(histogram).ok()?,
         }
     }
     sum
 }
 
-/// The figures of a histogram; `None` without values.
+/// The quantiles of a histogram, or `None` if it is empty.
 pub(crate) fn quantiles(histogram: Option<&LatencyHistogram>) -> Option<Quantiles> {
     let histogram = histogram?;
     Some(Quantiles {

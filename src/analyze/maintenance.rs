@@ -1,4 +1,4 @@
-//! Detects what others do to a cluster during a watch, from the brokers' Metadata responses. Pure.
+//! Detects external maintenance of a cluster during a watch, from the brokers' Metadata responses. Pure.
 //!
 //! Its findings are written into the run's events as steps, dated back to when they began.
 
@@ -56,7 +56,7 @@ pub(crate) struct Detector {
 }
 
 impl Detector {
-    /// Takes in a fact, and returns the steps that it completes the evidence for.
+    /// Applies an event, and returns the events of any steps that it confirms.
     pub(crate) fn fold(&mut self, Stamped { time_us, fact, .. }: &Stamped) -> Vec<Stamped> {
         if let Some(RunEvent::BrokerTimedOut { node }) = RunEvent::of(fact) {
             self.timed_out.insert(*node);
@@ -166,7 +166,7 @@ mod tests {
     }
     use Seen::*;
 
-    /// The steps of a watch from second 10 to second 100, with another fact every second.
+    /// The steps detected in a watch from second 10 to second 100, with an unrelated event every second.
     fn detected(seen: &[(i64, Seen)]) -> Vec<String> {
         let shows = |node, shows| Fact::BrokerShows { node: BrokerId(node), not_before_us: None, shows };
         let fact = |seen| match seen {

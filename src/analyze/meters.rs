@@ -1,7 +1,7 @@
-//! Figures that only rise, for whoever watches a run from outside: Metadata requests by reason, response times, steps, losses.
+//! Cumulative metrics for external monitoring of a run: Metadata requests by reason, response times, steps and lost events.
 //!
-//! What the screen shows as well is in [`live`](super::live). Not the findings: these figures lag by a second, and nothing here decides a
-//! verdict. Everything is bounded, whatever a plan or a client says: what is left out is counted.
+//! The metrics for the screen are in [`live`](super::live). These lag by a second and never decide a verdict. Their cardinality is bounded
+//! whatever the plan or a client reports, and anything omitted is counted.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,13 +9,13 @@ use crate::ids::StepNumber;
 use crate::record::fact::{Fact, GeneratorSecond, GroupSecond, Phase, RequesterSecond, Stamped};
 use crate::record::histogram::LatencyHistogram;
 
-/// Most groups of either kind that are told of.
+/// The most groups of each kind that are reported.
 pub const GROUPS_MAX: usize = 200;
-/// Most different words (reasons, actions) of one kind; further ones are summed up under [`OTHER`].
+/// The most distinct labels (reasons or actions) of one kind. Further ones are summed under [`OTHER`].
 pub const WORDS_MAX: usize = 32;
-/// Stands for words beyond the bound.
+/// The label for everything beyond that limit.
 pub const OTHER: &str = "other";
-/// Upper ends of the classes of times, in microseconds.
+/// The upper bounds of the latency buckets, in microseconds.
 pub const BOUNDS_US: [u64; 16] = [
     1_000,
     2_500,
@@ -35,12 +35,12 @@ pub const BOUNDS_US: [u64; 16] = [
     120_000_000,
 ];
 
-/// What a run adds up to so far.
+/// The cumulative metrics of a run.
 #[derive(Clone, Debug, Default)]
 pub struct Meters {
-    /// What the run is: `run_id`, `plan`, and the versions of `chaos` and `kafka`; empty before its first fact.
+    /// The run's labels: `run_id`, `plan`, and the versions of `chaos` and `kafka`. Empty before its first event.
     pub run: BTreeMap<&'static str, String>,
-    /// The phase that has begun last; `None`: the load has not begun.
+    /// The current phase. `None` before the load begins.
     pub phase: Option<Phase>,
     /// Groups of producers in plan order.
     pub groups: Vec<GroupMeters>,
@@ -48,79 +48,79 @@ pub struct Meters {
     pub requesters: Vec<RequesterMeters>,
     /// Groups of either kind beyond [`GROUPS_MAX`].
     pub groups_left_out: u64,
-    /// Steps, their parts included.
+    /// Steps, including child steps.
     pub steps: StepMeters,
     /// The load generator.
     pub generator: GeneratorMeters,
-    /// Facts that did not fit into the stream.
+    /// Events dropped because the event stream was full.
     pub facts_lost: u64,
-    /// Histograms that could not be read.
+    /// Histograms that could not be decoded.
     pub unreadable: u64,
 }
 
 /// A group of producers.
 #[derive(Clone, Debug, Default)]
 pub struct GroupMeters {
-    /// Its name.
+    /// The group's name.
     pub name: String,
     /// Metadata requests by reason; `None`: its client does not count them, or there is no client yet.
     pub metadata_requests: Option<BTreeMap<String, u64>>,
-    /// Response times of records that were acknowledged.
+    /// Response times of acknowledged records.
     pub response_ok: Classes,
-    /// And of those that were not.
+    /// Response times of failed and indeterminate records.
     pub response_bad: Classes,
 }
 
 /// A group of requesters.
 #[derive(Clone, Debug, Default)]
 pub struct RequesterMeters {
-    /// Its name.
+    /// The group's name.
     pub name: String,
     /// Requests that became due.
     pub due: u64,
     /// Requests that were sent.
     pub sent: u64,
-    /// Requests that were answered.
+    /// Requests that got a response.
     pub ok: u64,
-    /// Requests that never will be.
+    /// Requests that failed without a response.
     pub failed: u64,
-    /// Requests on their way.
+    /// Requests in flight.
     pub in_flight: u64,
 }
 
-/// Steps of the plan and the parts that they are made of.
+/// Counts of the plan's steps and their child steps.
 #[derive(Clone, Debug, Default)]
 pub struct StepMeters {
-    /// Requested so far, by action.
+    /// Requested steps by action.
     pub requested: BTreeMap<String, u64>,
-    /// Ended so far, by outcome.
+    /// Finished steps by outcome.
     pub finished: BTreeMap<&'static str, u64>,
-    /// The latest, with the time of its request in microseconds since the start of `steady`; `None`: there was none.
+    /// The latest step, if any, with the time of its request in microseconds since the start of `steady`.
     pub latest: Option<(StepNumber, i64)>,
-    /// Those that are going on.
+    /// The steps in progress.
     pub open: BTreeSet<StepNumber>,
 }
 
 /// The load generator: this process.
 #[derive(Clone, Debug, Default)]
 pub struct GeneratorMeters {
-    /// How late records were handed over.
+    /// How late records were passed to `send()`.
     pub lateness: Classes,
-    /// CPU time in microseconds, memory in bytes, and threads; `None`: it has not told yet.
+    /// CPU time in microseconds, memory in bytes, and threads. `None` before the first report.
     pub process: Option<(u64, u64, u64)>,
 }
 
-/// Times, counted by class.
+/// A latency histogram with fixed buckets.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Classes {
-    /// How many lie in each class of [`BOUNDS_US`], each without the classes below it; the last one holds what lies above all bounds.
+    /// The non-cumulative count in each bucket of [`BOUNDS_US`]. The last entry counts values above all bounds.
     counts: [u64; BOUNDS_US.len() + 1],
-    /// Their sum in microseconds, to three digits.
+    /// The sum of all values in microseconds, to three significant digits.
     pub sum_us: u64,
 }
 
 impl Classes {
-    /// How many lie at or below each bound.
+    /// Each bound with the number of values at or below it.
     pub fn up_to(&self) -> impl Iterator<Item = (u64, u64)> {
         let mut sum = 0;
         BOUNDS_US.iter().zip(&self.counts).map(move |(bound_us, count)| {
@@ -129,7 +129,7 @@ impl Classes {
         })
     }
 
-    /// How many there are.
+    /// The number of values.
     #[must_use]
     pub fn count(&self) -> u64 {
         self.counts.iter().sum()
@@ -144,7 +144,7 @@ impl Classes {
 }
 
 impl Meters {
-    /// Takes in a fact.
+    /// Applies an event.
     pub fn fold(&mut self, stamped: &Stamped) {
         match &stamped.fact {
             Fact::RunStarted(run) => {
@@ -205,7 +205,7 @@ impl Meters {
         group.sent += second.sent;
         group.ok += second.ok;
         group.failed += second.failed;
-        // A worker knows only its own.
+        // A worker reports only its own requests in flight.
         group.in_flight = if worker == 0 { second.in_flight } else { group.sent.saturating_sub(group.ok + group.failed) };
     }
 
@@ -220,7 +220,7 @@ impl Meters {
         }
     }
 
-    /// The group of that name; `None`: it is beyond the bound.
+    /// The group with that name. `None` if it is beyond the limit.
     fn group(&mut self, name: &str) -> Option<&mut GroupMeters> {
         let new = || GroupMeters { name: name.to_owned(), ..GroupMeters::default() };
         entry(&mut self.groups, |group| group.name == name, new)
@@ -232,7 +232,7 @@ impl Meters {
     }
 }
 
-/// The group that is meant, made if it is new and there is room.
+/// The matching group, which is created if it is new and the limit allows it.
 fn entry<T>(groups: &mut Vec<T>, is_meant: impl Fn(&T) -> bool, new: impl FnOnce() -> T) -> Option<&mut T> {
     let at = groups.iter().position(is_meant).unwrap_or(groups.len());
     if at == groups.len() {
@@ -244,7 +244,7 @@ fn entry<T>(groups: &mut Vec<T>, is_meant: impl Fn(&T) -> bool, new: impl FnOnce
     groups.get_mut(at)
 }
 
-/// The count of a word, or of all further ones.
+/// The counter of a label, or that of `OTHER` beyond the limit.
 fn word<'w>(counts: &'w mut BTreeMap<String, u64>, word: &str) -> &'w mut u64 {
     let is_room = counts.contains_key(word) || counts.len() < WORDS_MAX;
     counts.entry(if is_room { word } else { OTHER }.to_owned()).or_default()

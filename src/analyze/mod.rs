@@ -1,7 +1,7 @@
-//! What the facts mean: incremental folds, driven by a run while it goes and by `chaos report` from the file, with the same result.
+//! Analyses a run's events with incremental folds. A live run and `chaos report`, which replays the file, get the same result.
 //!
-//! Pure: no clock, no files. Each fold takes facts in any order that a run can write them and keeps no more than its figures need
-//! (stretches without service and pairs, not records). Read by `report` (findings) and `ui` ([`live`]).
+//! Pure: no clock, no files. Each fold accepts events in any order in which a run can write them, and keeps only what its metrics need
+//! (outage intervals and pairs, not records). Read by `report` (findings) and `ui` ([`live`]).
 //!
 //! ```text
 //! Stamped -> steps     \
@@ -78,7 +78,7 @@ use crate::record::fact::{Fact, GroupInfo, Phase, RunStarted, Stamped, Totals};
 use crate::record::files::{RecoveryRow, millis};
 use crate::record::step::{StepLedger, StepRecord};
 
-/// Rows for pairs that a step left alone are written up to so many; beyond it only outages are.
+/// The limit on rows for pairs that a step did not affect. Beyond it, only outages are written.
 pub const ZERO_ROWS_MAX: usize = 100_000;
 
 /// All folds of a run.
@@ -112,24 +112,24 @@ pub struct Analysis {
     facts_lost: u64,
     relay_refused: u64,
     last_us: i64,
-    /// From then on no record was waited for.
+    /// The time after which no record was awaited any more.
     load_ended_us: Option<i64>,
     ending: ending::Ending,
     labels: labels::Labels,
-    /// Computed on first use, and dropped with the next fact.
+    /// Computed on first use, and invalidated by the next event.
     attribution: OnceLock<Attribution>,
     group_results: OnceLock<Vec<groups::model::ConsumerGroup>>,
     conclusions: OnceLock<Box<(Findings, Diagnosis)>>,
 }
 
 impl Analysis {
-    /// An analysis of nothing yet; what the plan expects comes as facts.
+    /// An empty analysis. The plan's expectations arrive as events.
     #[must_use]
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// Takes in a fact.
+    /// Applies an event.
     pub fn fold(&mut self, stamped: &Stamped) {
         self.attribution.take();
         self.conclusions.take();
@@ -137,7 +137,7 @@ impl Analysis {
         let histograms = histograms::Histograms::of(&stamped.fact);
         self.series.fold(stamped, &histograms);
         self.generator.fold(stamped, &histograms);
-        // Before the folds that look a requested step up.
+        // This must precede the folds that look up a requested step.
         self.steps.fold(stamped);
         self.parts.fold(stamped, &self.steps);
         self.loads.fold(stamped, histograms, &self.parts);
@@ -177,26 +177,26 @@ impl Analysis {
         }
     }
 
-    /// What the run said about itself, once its first fact has come.
+    /// The run's `RunStarted` event, once it has arrived.
     #[must_use]
     pub fn run(&self) -> Option<&RunStarted> {
         self.run.as_deref()
     }
 
-    /// How many outages could be known so far: grows when [`Self::recovery_rows`] may have changed.
+    /// The number of potential outages so far. It grows when [`Self::recovery_rows`] may have changed.
     #[must_use]
     pub fn stretches(&self) -> usize {
         self.stretches.stretches.len()
     }
 
-    /// Rows of `recovery.csv` so far; with `zeros` also one for each pair that a step left alone (up to [`ZERO_ROWS_MAX`]).
+    /// The rows of `recovery.csv` so far. With `zeros`, also one for each pair that a step did not affect (up to [`ZERO_ROWS_MAX`]).
     #[must_use]
     pub fn recovery_rows(&self, zeros: bool) -> Vec<RecoveryRow> {
         let Attribution { windows, basis, hits, .. } = self.attribution();
         outage::rows(&self.stretches, hits, windows, basis, zeros && !self.too_many_zero_rows(windows))
     }
 
-    /// What all facts so far say together.
+    /// The findings from all events so far.
     #[must_use]
     pub fn finish(&self) -> Findings {
         self.conclusions().0.clone()
@@ -298,7 +298,7 @@ impl Analysis {
         (findings, diagnosis)
     }
 
-    /// What pictures of the run are drawn from.
+    /// The time series for the run's charts.
     #[must_use]
     pub fn series(&self) -> series::findings::SeriesFinding {
         let Attribution { windows, basis, hits, .. } = self.attribution();
@@ -306,7 +306,7 @@ impl Analysis {
         self.series.finding(series::Scene { loads, stretches, hits, windows, basis, end_us: self.end_us() })
     }
 
-    /// What went wrong with records and batches, summed.
+    /// Summed errors of records and batches.
     #[must_use]
     pub fn errors(&self) -> &ErrorLedger {
         &self.errors
@@ -325,7 +325,7 @@ impl Analysis {
         Explainer::new(&self.layers, &self.settings, &self.steps, &self.stretches, outages, self.end_us()).knowing(self.conduct())
     }
 
-    /// End of the load, or of the facts. What comes after it, such as an audit that waits for partitions, lengthens no outage.
+    /// The end of the load, or the time of the last event. Later work, such as an audit that waits for partitions, lengthens no outage.
     fn end_us(&self) -> i64 {
         self.load_ended_us.or(self.ending.time_us()).unwrap_or(self.last_us)
     }
@@ -351,7 +351,7 @@ impl Analysis {
         self.stretches.pairs.len() * windows.len() > ZERO_ROWS_MAX
     }
 
-    /// Groups as the run told them, and any other that facts speak of.
+    /// The groups that the run declared, and any others that its events mention.
     fn groups(&self) -> Vec<GroupInfo> {
         let mut groups = self.run.as_ref().map_or_else(Vec::new, |run| run.groups.clone());
         for (name, load) in self.loads.iter() {

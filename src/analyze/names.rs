@@ -1,4 +1,4 @@
-//! Short numbers for names that repeat a million times.
+//! Interns names that repeat millions of times.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +10,7 @@ pub(crate) struct Names {
 }
 
 impl Names {
-    /// The name's number, given on first sight.
+    /// The name's number, which is assigned on first use.
     pub(crate) fn number(&mut self, name: &str) -> usize {
         if let Some(number) = self.index.get(name) {
             return *number;
@@ -25,7 +25,7 @@ impl Names {
         self.index.get(name).copied()
     }
 
-    /// The name behind a number that [`Self::number`] gave.
+    /// The name for a number that [`Self::number`] returned.
     pub(crate) fn name(&self, number: usize) -> &str {
         self.names.get(number).map_or("", String::as_str)
     }

@@ -1,4 +1,4 @@
-//! Whole steps, made by hand: each round sticks one layer, and the answer must name it, from what was seen alone.
+//! Synthetic steps in which one layer is stuck. The analysis must identify it from the observations alone.
 
 use super::findings::{Held, LayerFinding};
 use crate::analyze::tests::findings;
@@ -17,7 +17,7 @@ fn held(stream: &Sample, step: u32) -> Held {
     finding.held.unwrap_or_else(|| panic!("nothing is held up: {:?}", finding.waterfall))
 }
 
-/// Layer, node, group, whether it is stuck, and the words.
+/// The layer, node, group, whether it is stuck, and the description.
 fn answer(held: &Held) -> (Layer, Option<i32>, Option<&str>, bool, &str) {
     (held.layer, held.node, held.group.as_deref(), held.is_stuck, &held.in_words)
 }
@@ -136,7 +136,7 @@ fn a_graceful_stop_hands_over_and_nothing_is_held_up() {
 
 #[test]
 fn a_wait_that_a_later_step_ends_is_explained_by_that_steps_records() {
-    // The node is back before its session is over: its registration moves its leaderships.
+    // The node returns before its session expires, so its new registration moves its leaderships.
     let stream = cluster().step(1, "kill", "2", 10_000).step(2, "start", "2", 12_000).record(501, registered(2), 17_000).record(
         502,
         MOVED.changed(),
@@ -201,7 +201,7 @@ fn of_a_client_that_tells_of_no_leader_nothing_is_claimed() {
     assert_eq!(held.in_words, words);
 }
 
-/// A paused leader is not noticed before its session is over; its clients wait for its answer for longer than that.
+/// A paused leader is fenced only when its session expires, and its clients wait even longer for its response.
 #[test]
 fn a_client_that_waits_for_a_paused_leader_has_not_asked() {
     let mut stream = followed_by(noticed_kill(), &[1, 3], 19_012);
@@ -242,7 +242,7 @@ fn a_partition_without_a_leader_waits_for_one() {
 
 #[test]
 fn a_leader_hint_needs_no_cache_of_a_broker() {
-    // Broker 2 leads no more and says so in its answer to Produce, before its own answers to Metadata were looked at again.
+    // Broker 2 names the new leader in a Produce response, before its Metadata responses are polled again.
     let stream = cluster().step(1, "elect-leaders", "orders", 10_000).record(503, MOVED.changed(), 10_020);
     let stream =
         followed_by(stream, &[1, 2, 3], 10_030).learned(STEADY, MOVED, 2, 2, 10_033).delivered(STEADY, 3, 10_030, 10_060).end(40_000);
@@ -250,14 +250,14 @@ fn a_leader_hint_needs_no_cache_of_a_broker() {
     let waterfall = finding.waterfall.unwrap();
     let stage = |layer: Layer, node: Option<i32>| waterfall.stages.iter().find(|stage| stage.layer == layer && stage.node == node).unwrap();
     assert_eq!(stage(Layer::ClientCache, None).by_reason, [("leader_hint".to_owned(), 1)].into());
-    // What it depends on is not pulled in to it.
+    // The broker cache stage is not pulled in to the hint.
     assert_eq!(stage(Layer::BrokerCache, Some(2)).time_ms, Some(10_038));
     assert_eq!(finding.held, None);
 }
 
 #[test]
 fn what_is_seen_late_is_pulled_in_to_what_depends_on_it() {
-    // The tail hears of the record and its commit only after it has found the new controller.
+    // The log reader sees the record and its commit only after it has found the new controller.
     let stream = cluster().step(1, "kill", "2", 10_000).late_record(502, MOVED.changed(), 19_000, 21_000).committed(503, 21_000);
     let stream = (1..=3).step_by(2).fold(stream, |stream, node| stream.shows_partition(node, MOVED, 19_030));
     let stages = finding(&stream.end(40_000), 1).waterfall.unwrap().stages;
@@ -306,7 +306,7 @@ fn flips_skipped_elections_unclean_ones_and_refused_answers_are_told() {
     }
 }
 
-/// Broker 2 was frozen while the ISR of a partition that it does not lead shrank and grew again: it shows one state all along.
+/// Broker 2 was frozen while the ISR of a partition that it does not lead shrank and grew again, so it reports the same state throughout.
 #[test]
 fn a_broker_that_was_away_in_between_is_not_stuck_with_what_is_so_again() {
     let (full, small) = (Part(2, 1, 4, &[1, 2, 3]), Part(2, 1, 4, &[1, 3]));

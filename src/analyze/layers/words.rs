@@ -1,4 +1,4 @@
-//! What was found, in words: for the screen, and for whoever reads `run.json`.
+//! Describes layer findings in text, for the screen and `run.json`.
 
 use super::Layers;
 use super::clients::Learned;
@@ -13,16 +13,16 @@ use crate::kafka::wire::error::ErrorCode;
 use crate::kafka::wire::names::api_name;
 use crate::record::layer::Layer;
 
-/// A leader named in an answer to Produce, among the reasons of requests.
+/// The reason recorded when a Produce response, not a Metadata request, named the leader.
 const LEADER_HINT: &str = "leader_hint";
 
-/// A span in seconds with one decimal, without its unit.
+/// A duration in seconds with one decimal, without its unit.
 pub(crate) fn seconds(us: i64) -> String {
     let tenths = (us + 50_000).div_euclid(100_000);
     format!("{}{}.{}", if tenths < 0 { "-" } else { "" }, tenths.abs() / 10, tenths.abs() % 10)
 }
 
-/// A span with its unit.
+/// A duration with its unit.
 pub(crate) fn span(us: i64) -> String {
     if us.abs() < 1_000_000 { format!("{} ms", (us + 500).div_euclid(1_000)) } else { format!("{} s", seconds(us)) }
 }
@@ -41,7 +41,7 @@ pub(super) fn leads(state: State) -> String {
     format!("{leader}, epoch {}", state.epoch.0)
 }
 
-/// What a partition is after a change.
+/// A partition's state after a change.
 pub(super) fn state(layers: &Layers, change: &Change) -> String {
     match change.kind {
         Kind::Made => format!("created: {}", leads(change.after)),
@@ -65,7 +65,7 @@ pub(super) fn change(layers: &Layers, change: &Change) -> String {
     }
 }
 
-/// What the controller noticed, without of whom.
+/// Describes a controller record, without naming its node.
 pub(super) fn noticed(layers: &Layers, event: &Event) -> String {
     match &event.noticed {
         Noticed::Fenced if layers.uses_zookeeper => "ZooKeeper session ended".to_owned(),
@@ -80,7 +80,7 @@ pub(super) fn noticed(layers: &Layers, event: &Event) -> String {
     }
 }
 
-/// Why a client asked, or that it did not.
+/// The reason for a client's Metadata request, or `leader_hint` if there was none.
 pub(super) fn reason(layers: &Layers, how: &Learned) -> String {
     let known = how.reason.and_then(|reason| layers.index.words.get(reason));
     match known {
@@ -150,7 +150,7 @@ pub(crate) fn because(reason: Reason, group: &str) -> String {
     }
 }
 
-/// A layer that followed late or not at all, though no record waited for it.
+/// Describes a layer that caught up late or never, although no record waited for it.
 pub(super) fn late(layers: &Layers, step: &Step<'_>, late: &Late<'_>) -> String {
     let node = late.node.map_or_else(|| "?".to_owned(), |node| node.to_string());
     let offset = late.offset.map_or_else(String::new, |offset| offset.to_string());

@@ -1,4 +1,4 @@
-//! From hits to figures per step and group, and to the rows of `recovery.csv`.
+//! Turns attributed outages into metrics per step and group, and into the rows of `recovery.csv`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,24 +10,24 @@ use crate::ids::{PartitionIndex, ProducerIndex, StepNumber, TopicName};
 use crate::record::files::{RecoveryRow, millis};
 use crate::record::step::StepLedger;
 
-/// All outages of a run in figures.
+/// The outage metrics of a run.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct OutageReport {
     pub(crate) by_step: BTreeMap<StepNumber, Vec<OutageFigures>>,
-    /// In the baseline or after it, at no step.
+    /// Outages after the warm-up that no step explains.
     pub(crate) outside: Vec<OutageFigures>,
-    /// Begun in the warm-up.
+    /// Unexplained outages that began in the warm-up.
     pub(crate) warm_up: Vec<OutageFigures>,
     /// Pairs that had not recovered by the end, by group number.
     pub(crate) never: BTreeMap<usize, BTreeSet<Pair>>,
 }
 
-/// What one step, or one round of steps, did to one pair.
+/// The effect of one step, or one round of steps, on one pair.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct PairFigure {
     /// The longest outage that began with the step.
     own_us: i64,
-    /// The longest of all.
+    /// The longest outage, whichever step it began with.
     outage_us: i64,
     /// From the request to the end of the longest.
     to_ok_us: Option<i64>,
@@ -45,17 +45,17 @@ impl PairFigure {
         }
     }
 
-    /// The figure that says more: an outage of the step's own before one that began earlier, then the longer one.
+    /// Merges two, preferring an outage that began with the step to an earlier one, and then the longer outage.
     fn or(self, other: Self) -> Self {
         let more = if (other.own_us, other.outage_us) > (self.own_us, self.outage_us) { other } else { self };
         Self { outage_us: self.outage_us.max(other.outage_us), never: self.never || other.never, ..more }
     }
 }
 
-/// Pairs of a group by round (a step alone is one round), with what happened to them.
+/// The effect on each pair, by group and round. A single step is one round.
 type Figures = BTreeMap<usize, BTreeMap<(u32, Pair), PairFigure>>;
 
-/// Figures of every step, with and without parts.
+/// The metrics of every step, including those with child steps.
 pub(crate) fn report(all: &Stretches, hits: &[Hit], steps: &StepLedger, windows: &[StepWindow], basis: &[GroupBasis]) -> OutageReport {
     let mut report = OutageReport::default();
     for hit in hits {
@@ -85,12 +85,12 @@ pub(crate) fn report(all: &Stretches, hits: &[Hit], steps: &StepLedger, windows:
     report
 }
 
-/// What one step without parts did to every pair that was in use.
+/// The effect of a step without children on every pair in use.
 fn single(all: &Stretches, hits: &[Hit], windows: &[StepWindow], basis: &[GroupBasis], at: usize) -> Figures {
     let window = &windows[at];
     let mut figures = Figures::new();
     let used: Vec<Pair> = all.in_use(window.requested_us, window.until_us, basis).collect();
-    // In order, so that a table is built in one go: there may be a million pairs.
+    // The pairs are sorted, so each map is built in one pass. There may be a million of them.
     for of_group in used.chunk_by(|pair, next| pair.group == next.group) {
         figures.insert(of_group[0].group, of_group.iter().map(|pair| ((0, *pair), PairFigure::default())).collect());
     }
@@ -100,7 +100,7 @@ fn single(all: &Stretches, hits: &[Hit], windows: &[StepWindow], basis: &[GroupB
     figures
 }
 
-/// The parts of a step put together: kill and start of one round count once.
+/// Combines a step's children. The kill and start of one round count once.
 fn rounds(windows: &[StepWindow], singles: &[Figures], parts: &[usize]) -> Figures {
     let mut keys: Vec<(Option<StepNumber>, Option<u32>)> = Vec::new();
     let mut figures = Figures::new();
@@ -153,7 +153,7 @@ fn summed(all: &Stretches, figures: &Figures) -> Vec<OutageFigures> {
         .collect()
 }
 
-/// Rows of `recovery.csv`: one per outage and step, and with `zeros` also one for each pair that a step left alone.
+/// The rows of `recovery.csv`: one per outage and step. With `zeros`, also one for each pair that a step did not affect.
 pub(crate) fn rows(all: &Stretches, hits: &[Hit], windows: &[StepWindow], basis: &[GroupBasis], zeros: bool) -> Vec<RecoveryRow> {
     let mut keyed: Vec<(Option<usize>, Pair, RecoveryRow)> = hits
         .iter()
@@ -178,7 +178,7 @@ pub(crate) fn rows(all: &Stretches, hits: &[Hit], windows: &[StepWindow], basis:
             keyed.extend(idle.map(|pair| (Some(at), pair, empty_row(all, Some(window.step), pair))));
         }
     }
-    // Steps first, in their order; what belongs to none comes last.
+    // Steps in order, then the outages that belong to none.
     keyed.sort_by_key(|(window, pair, row)| (window.unwrap_or(usize::MAX), *pair, row.first_due_us));
     keyed.into_iter().map(|(_, _, row)| row).collect()
 }

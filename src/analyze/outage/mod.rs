@@ -1,8 +1,8 @@
-//! Outages: stretches without service, by step, producer and partition.
+//! Outages: intervals without service, by step, producer and partition.
 //!
-//! A stretch runs from the due time of the first record that was due after the last ok to the next ok. It is an outage if it is longer
-//! than its group's threshold. It is the *own* outage of the step that caused it (`incident::attribution`), and is also listed at that
-//! step's repair.
+//! An interval runs from the due time of the first record after the last acknowledgement to the next acknowledgement. It is an outage if it
+//! is longer than its group's threshold. It is the *own* outage of the step that caused it (`incident::attribution`), and is also listed at
+//! that step's repair.
 //!
 //! ```text
 //!            kill 4 s        start 8 s                    service 14 s
@@ -12,7 +12,7 @@
 //!   start:     outage 10 s (began before)        from request to ok  6 s
 //! ```
 //!
-//! Not here: gaps between acks, which sparse keys make by themselves; whoever writes [`Fact::Gap`] knows the due times.
+//! Mere gaps between acknowledgements do not count, because sparse keys cause them too. The emitter of [`Fact::Gap`] knows the due times.
 
 mod figures;
 
@@ -24,10 +24,10 @@ use crate::analyze::names::Names;
 use crate::ids::{PartitionIndex, ProducerIndex, TopicName};
 use crate::record::fact::{Fact, Stamped};
 
-/// A stretch is an outage if it is this much longer than the baseline's p99.
+/// An interval is an outage if it is this much longer than the baseline's p99.
 pub const ABOVE_BASELINE_US: i64 = 500_000;
 
-/// Pairs that are kept, and stretches of all of them together: some 300 MB.
+/// The limit on pairs, and on the intervals of all pairs together: about 300 MB.
 const KEPT_MAX: usize = 2_000_000;
 
 /// A producer and a partition that it uses.
@@ -62,7 +62,7 @@ pub(crate) struct GroupBasis {
 pub(crate) struct Hit {
     /// Index into the windows; `None`: no step explains it.
     pub(crate) window: Option<usize>,
-    /// Index into the stretches.
+    /// Index into the intervals.
     pub(crate) stretch: usize,
     /// Its whole length; until the end of the run if it did not end.
     pub(crate) outage_us: i64,
@@ -72,7 +72,7 @@ pub(crate) struct Hit {
     pub(crate) began_before: bool,
 }
 
-/// What is known of a pair's use.
+/// When a pair was first used, and by which worker.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct PairUse {
     pub(crate) worker: u32,
@@ -80,7 +80,7 @@ pub(crate) struct PairUse {
     pub(crate) since_us: i64,
 }
 
-/// A stretch without service.
+/// An interval without service.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Stretch {
     pub(crate) pair: Pair,
@@ -90,14 +90,14 @@ pub(crate) struct Stretch {
     pub(crate) first_ok_us: Option<i64>,
 }
 
-/// All pairs and stretches of a run.
+/// All pairs and intervals of a run.
 #[derive(Clone, Debug)]
 pub(crate) struct Stretches {
     pub(crate) groups: Names,
     pub(crate) topics: Names,
     pub(crate) pairs: BTreeMap<Pair, PairUse>,
     pub(crate) stretches: Vec<Stretch>,
-    /// Pairs and stretches that found no room.
+    /// Pairs and intervals that exceeded the limit.
     pub(crate) not_kept: u64,
     room: usize,
 }
@@ -116,7 +116,6 @@ impl Default for Stretches {
 }
 
 impl Stretches {
-    /// Takes in a fact.
     pub(crate) fn fold(&mut self, stamped: &Stamped) {
         match &stamped.fact {
             Fact::RunStarted(run) => {
@@ -147,8 +146,8 @@ impl Stretches {
         }
     }
 
-    /// The positions of the stretches that are outages, in the order of their start. Sends that are rejected while one of the producer's
-    /// partitions is stalled are a consequence of that outage, not another one.
+    /// The indices of the intervals that are outages, ordered by start. Sends that are rejected while one of the producer's partitions is
+    /// stalled are a consequence of that outage, not another one.
     pub(crate) fn outages(&self, basis: &[GroupBasis], end_us: i64) -> Vec<usize> {
         let during = |at: usize| self.stretches[at].first_due_us..self.stretches[at].first_ok_us.unwrap_or(end_us);
         let pair = |at: usize| self.stretches[at].pair;
@@ -177,7 +176,7 @@ impl Stretches {
         Pair { group: self.groups.number(group), producer: producer.0, topic: self.topics.number(topic.as_str()), partition: partition.0 }
     }
 
-    /// Whether there was room for it.
+    /// Records the use of a pair. Returns `false` if it exceeds the limit.
     fn used(&mut self, pair: Pair, worker: u32, due_us: i64) -> bool {
         if self.pairs.len() >= self.room && !self.pairs.contains_key(&pair) {
             return false;

@@ -1,4 +1,4 @@
-//! Which stretches are outages, and whose.
+//! Which intervals are outages, and to which step they belong.
 
 use crate::analyze::Analysis;
 use crate::analyze::findings::{Findings, OutageFigures, Verdict};
@@ -15,7 +15,7 @@ fn outage(findings: &Findings, step: u32) -> &OutageFigures {
     &findings.steps.iter().find(|finding| finding.step == step).unwrap().outages[0]
 }
 
-/// Least, median and greatest outage, and the greatest time from the request to the first ok.
+/// The minimum, median and maximum outage, and the longest time from the request to the first acknowledgement.
 fn figures(outage: &OutageFigures) -> (i64, i64, i64, Option<i64>) {
     let spread = outage.outage_ms.unwrap();
     (spread.min, spread.median, spread.max, outage.request_to_ok_ms.map(|spread| spread.max))

@@ -1,4 +1,4 @@
-//! Rounds that stick one layer each, or none.
+//! Scenarios in which one layer is stuck, or none.
 
 use super::{answer, finding, held};
 use crate::record::broker::{Led, LogEnd};
@@ -10,7 +10,7 @@ use crate::record::sample::scenes::{MOVED, STEADY, cluster, followed_by};
 use crate::record::sample::{Pair, Sample};
 use crate::record::second::GroupSecond;
 
-/// Round: the quorum has lost its majority, then a broker is killed.
+/// The quorum has lost its majority, and then a broker is killed.
 #[test]
 fn without_a_majority_nothing_is_committed() {
     let stream = cluster().followed(None, 9_000).step(1, "kill", "2", 10_000).silent(2, 10_050).gap(STEADY, 10_020, None).end(40_000);
@@ -20,7 +20,7 @@ fn without_a_majority_nothing_is_committed() {
     assert_eq!((held.for_ms, held.of_ms), (29_980, 29_980));
 }
 
-/// The same with a request of an administrator, for which no record waits; and with a record that was written and never committed.
+/// The same with an admin request that no record waits for, and with a record that was written but never committed.
 #[test]
 fn without_a_majority_an_administrators_change_is_not_committed_either() {
     let request =
@@ -33,15 +33,15 @@ fn without_a_majority_an_administrators_change_is_not_committed_either() {
     assert_eq!(answer(&held(&written.end(40_000), 1)), (Layer::Committed, None, None, true, words));
 }
 
-/// Round: broker 2 cannot reach the controllers, and leaders move (off it, since it is fenced).
+/// Broker 2 cannot reach the controllers, so it is fenced and loses its leaderships.
 #[test]
 fn a_broker_that_is_cut_off_from_the_controllers_is_named() {
     let cut = || cluster().step(1, "link", "2 -> controllers", 10_000).record(501, fenced(2), 19_000).record(502, MOVED.changed(), 19_001);
-    // Its clients send on to it, and it takes what they send.
+    // Its clients keep sending to it, and it accepts their records.
     let waiting = followed_by(cut(), &[1, 3], 19_012).gap(STEADY, 19_010, None).end(40_000);
     let words = "orders/0: from 19.0 s to the end of the run because broker 2 had stale metadata and still acted as the leader";
     assert_eq!(answer(&held(&waiting, 1)), (Layer::Fetched, Some(2), None, true, words));
-    // Nobody waits: its answers are wrong all the same.
+    // No record waits, but its Metadata responses are still stale.
     let finding = finding(&followed_by(cut(), &[1, 3], 19_012).end(40_000), 1);
     let words = "node 2 never fetched offset 502 of the metadata log, written at 19.0 s; it still reported leader 2, epoch 4 for orders/0";
     assert_eq!(answer(finding.held.as_ref().unwrap()), (Layer::Fetched, Some(2), None, true, words));
@@ -56,7 +56,7 @@ fn a_broker_that_was_cut_off_for_a_while_is_named_too() {
     let stream = followed_by(stream, &[1, 3], 19_012).fetched(2, 510, 31_000).shows_partition(2, MOVED, 31_010).end(40_000);
     let held = held(&stream, 1);
     assert_eq!((held.layer, held.node, held.is_stuck, held.for_ms), (Layer::Fetched, Some(2), false, 11_999));
-    // Clients that went on sending to it waited for it.
+    // Clients that kept sending to it waited for it.
     let waited = stream.asked(STEADY, answered(2, "produce_error", 4), 31_040).learned(STEADY, MOVED, 2, 4, 31_040).gap(
         STEADY,
         19_020,
@@ -85,7 +85,7 @@ fn a_leader_that_refuses_is_stuck_in_serving() {
     assert_eq!(answer(&held), (Layer::Servable, Some(3), None, true, words));
 }
 
-/// `orders` grows to four partitions, and all brokers know.
+/// `orders` grows to four partitions, and all brokers have applied the change.
 fn grown() -> Sample {
     let new = Part(3, 1, 0, &[1, 2, 3]);
     let stream = cluster().step(1, "add-partitions", "orders 3 -> 4", 10_000).record(501, new.made(), 10_020).committed(501, 10_030);
@@ -94,7 +94,7 @@ fn grown() -> Sample {
     stream.serves(1, new, None, 10_045)
 }
 
-/// Round: caches with a metadata.max.age.ms of 600 s under growth.
+/// A topic grows while clients have a metadata.max.age.ms of 600 s.
 #[test]
 fn caches_that_never_ask_are_stuck() {
     let held = held(&grown().counted(Pair("steady", 1, 0), (3, 4), "disconnect", 3, 14_000).end(40_000), 1);
@@ -115,7 +115,7 @@ fn growth_that_all_caches_see_soon_is_held_up_by_nothing_and_late_by_their_age()
     assert_eq!(answer(&held), (Layer::ClientCache, None, Some("steady"), false, words));
 }
 
-/// A look at the log of `orders/0` on broker 3.
+/// Adds a sample of the log of `orders/0` on broker 3.
 fn log_of_new_leader(stream: Sample, second: i64, end: i64, high_watermark: i64) -> Sample {
     stream.broker(3, second, |seen| {
         let partition = LogEnd::sample(0, Some(high_watermark), Some(end));
@@ -123,7 +123,7 @@ fn log_of_new_leader(stream: Sample, second: i64, end: i64, high_watermark: i64)
     })
 }
 
-/// `orders/0` is moved to 3, everybody knows, and records of `steady` wait from then on.
+/// `orders/0` moves to broker 3, all brokers and the client learn of it, and records of `steady` wait from then on.
 fn moved_and_known() -> Sample {
     moved_and_known_until(None)
 }
@@ -136,20 +136,20 @@ fn moved_and_known_until(ok_ms: Option<i64>) -> Sample {
         .gap(STEADY, 10_050, ok_ms)
 }
 
-/// Round: the clients' link to the new leader is a black hole: with an open connection, requests go there and nothing comes back.
+/// The clients' link to the new leader is a black hole: requests go out on an open connection and get no response.
 #[test]
 fn requests_that_do_not_reach_the_new_leader_are_stuck_on_their_route() {
     let stream = log_of_new_leader(log_of_new_leader(moved_and_known(), 12, 70, 70), 30, 70, 70);
     let words = "orders/0: from 10.2 s to the end of the run because `steady` could not reach the leader, broker 3";
     assert_eq!(answer(&held(&stream.routed(STEADY, 3, 10_205).end(40_000), 1)), (Layer::Route, Some(3), Some("steady"), true, words));
-    // Without one, they cannot even be sent; nobody looks at the log.
+    // Without a connection they cannot even be sent, and the log is not sampled.
     let stream = moved_and_known().disconnected(STEADY, 3, ("setup_timeout", 0), 20_400);
     let stream = (0..3).fold(stream, |stream, _| stream.disconnected(STEADY, 3, ("closing", 0), 39_900)).end(40_000);
     let words = "orders/0: from 10.2 s to the end of the run because `steady` could not reach the leader, broker 3";
     assert_eq!(answer(&held(&stream, 1)), (Layer::Route, Some(3), Some("steady"), true, words));
 }
 
-/// The same, and the client's own question goes to the broker that it cannot reach.
+/// The same, and the client's Metadata request goes to the unreachable broker.
 #[test]
 fn a_question_that_nobody_answers_is_stuck_on_its_route_too() {
     let stream = cluster().step(1, "elect-leaders", "orders", 10_000).record(503, MOVED.changed(), 10_020);
@@ -159,7 +159,7 @@ fn a_question_that_nobody_answers_is_stuck_on_its_route_too() {
     assert_eq!(answer(&held(&stream, 1)), (Layer::Route, Some(3), Some("steady"), true, words));
 }
 
-/// The same, and the client's question would go there: its new connection is not even ready for one.
+/// The same, but the new connection for the Metadata request never becomes ready.
 #[test]
 fn a_connection_that_is_never_ready_for_a_question_is_stuck_on_its_route_too() {
     let moved = || cluster().step(1, "elect-leaders", "orders", 10_000).record(503, MOVED.changed(), 10_020);
@@ -167,7 +167,7 @@ fn a_connection_that_is_never_ready_for_a_question_is_stuck_on_its_route_too() {
     let words = "orders/0: from 10.1 s to the end of the run because `steady` waited for metadata from broker 3, which did not respond";
     let held_by = held(&stream().never_ready(STEADY, 3, 33_000, 40_000).end(40_000), 1);
     assert_eq!(answer(&held_by), (Layer::Route, Some(3), Some("steady"), true, words));
-    // Whoever asks all the same, through another connection, is not kept from it.
+    // A client that sends a Metadata request on another connection is not blocked by the attempt.
     let asked = stream().asked(STEADY, answered(1, "age", 2), 30_000).never_ready(STEADY, 3, 33_000, 40_000).end(40_000);
     assert_eq!(held(&asked, 1).layer, Layer::ClientCache);
 }
@@ -181,7 +181,7 @@ fn a_leader_that_clients_cannot_reach_is_named_without_any_change() {
     assert_eq!((held.layer, held.node, held.is_stuck), (Layer::Route, Some(2), true));
 }
 
-/// Roll: the new leader waits for a replica that is killed meanwhile, and acknowledges when it is back, before anybody has noticed.
+/// A rolling restart: the new leader waits for a replica that is killed meanwhile, and acknowledges when it returns without being fenced.
 #[test]
 fn a_leader_that_waits_for_a_dead_replica_is_held_up_by_that() {
     let stream = |ok_ms| log_of_new_leader(log_of_new_leader(moved_and_known_until(Some(ok_ms)), 12, 70, 60), 18, 90, 60);
@@ -189,13 +189,13 @@ fn a_leader_that_waits_for_a_dead_replica_is_held_up_by_that() {
     let held_by = held(&killed(21_600).end(40_000), 2);
     let words = "orders/0: 10.0 of 10.0 s because broker 1 was down, but the controller had not fenced it";
     assert_eq!(answer(&held_by), (Layer::Detected, Some(1), None, false, words));
-    // Once the ISR has lost it, the leader may go on, and whoever still waits does not wait for it.
+    // Once the replica has left the ISR, the leader can proceed, so any further wait has another cause.
     let shrunk = Part(0, 3, 5, &[3]);
     let removed = killed(31_600).record(504, shrunk.changed(), 13_000).committed(504, 13_010);
     let applied = [2, 3].iter().fold(removed, |stream, node| stream.fetched(*node, 504, 13_010).shows_partition(*node, shrunk, 13_010));
     let held_by = held(&applied.end(40_000), 2);
     assert_eq!((held_by.layer, held_by.for_ms), (Layer::Delivery, 18_590));
-    // Of a dead node that is not in its ISR it waits for nothing.
+    // The leader does not wait for a dead node outside its ISR.
     let held_by = held(&stream(21_600).step(2, "kill", "2", 11_600).end(40_000), 1);
     assert_eq!(held_by.layer, Layer::Delivery);
 }
@@ -207,7 +207,7 @@ fn a_leader_that_takes_records_and_acknowledges_none_is_stuck_in_delivery() {
     assert_eq!(answer(&held(&stream.routed(STEADY, 3, 10_205).end(40_000), 1)), (Layer::Delivery, Some(1), Some("steady"), true, words));
 }
 
-/// The topic came back under its name, but without this partition.
+/// The topic was recreated without this partition.
 #[test]
 fn records_for_a_partition_that_is_gone_wait_in_the_client() {
     let removed = ControllerChange::TopicRemoved { topic: "orders".into(), topic_id: topic_id() };
@@ -225,7 +225,7 @@ fn a_broker_that_does_not_answer_though_it_runs_is_named() {
     assert_eq!(answer(&held(&stream.end(40_000), 1)), (Layer::BrokerCache, Some(2), None, true, words));
 }
 
-/// Its only replica comes back: both what was noticed of it held it up.
+/// The partition's only replica returns. The waits for its fencing and for its unfencing are in the same layer.
 #[test]
 fn the_parts_of_a_wait_in_one_layer_are_summed() {
     let [lost, back] = [Part(0, 0, 5, &[]), Part(0, 2, 6, &[2])];
@@ -243,7 +243,7 @@ fn the_parts_of_a_wait_in_one_layer_are_summed() {
     assert_eq!(answer(&held), (Layer::Detected, Some(2), None, false, words));
 }
 
-/// It ended without the end of a connection, and the leader committed what others sent.
+/// The wait ended without a disconnection, and the leader committed other clients' records.
 #[test]
 fn a_leader_that_serves_others_first_is_slow_and_not_out_of_reach() {
     let moved = || moved_and_known_until(Some(14_300)).routed(STEADY, 3, 10_205);
@@ -256,7 +256,7 @@ fn a_leader_that_serves_others_first_is_slow_and_not_out_of_reach() {
     assert_eq!(answer(&held(&stream, 1)), (Layer::Route, Some(3), Some("steady"), false, words));
 }
 
-/// A machine whose slowest ordinary records take 300 ms: 1.6 s are not held up there, and are where all records are quick.
+/// A wait of 1.6 s is a bottleneck with a fast baseline, but not if the baseline's slowest records take 300 ms.
 #[test]
 fn what_is_ordinary_follows_the_baseline() {
     let moved = || {
@@ -277,7 +277,7 @@ fn what_is_ordinary_follows_the_baseline() {
     assert_eq!(answer(&held(&planned, 1)), answer(&quick));
 }
 
-/// What is sent to a new leader waits for what the old one holds: one that is cut off and believes to lead, or one that is frozen.
+/// Batches for a new leader wait behind those in flight to the former one, which is either partitioned and still acts as leader, or frozen.
 #[test]
 fn batches_behind_those_of_an_old_leader_wait_for_it() {
     let moved = |step: &str| followed_by(cluster().step(1, step, "2", 10_000).record(503, MOVED.changed(), 19_001), &[1, 3], 19_012);
@@ -287,7 +287,7 @@ fn batches_behind_those_of_an_old_leader_wait_for_it() {
     let words = "orders/0: 19.9 of 29.0 s because broker 2 had stale metadata and still acted as the leader";
     let of_broker = (Layer::Fetched, Some(2), None, false, words);
     assert_eq!(answer(&held(&ended(knows_late(told(moved("link")))), 1)), of_broker);
-    // It answers them as soon as it knows; nothing was sent to the new leader until then.
+    // It responds to them once it has applied the change. Nothing was sent to the new leader until then.
     let silent = knows_late(moved("link").learned(STEADY, MOVED, 1, 4, 19_040)).refused(STEADY, 2, 6, 38_951).routed(STEADY, 3, 38_960);
     assert_eq!(answer(&held(&ended(silent), 1)), of_broker);
     let words = "orders/0: 20.0 of 29.0 s because earlier batches were still in flight to the former leader, broker 2";
@@ -295,7 +295,7 @@ fn batches_behind_those_of_an_old_leader_wait_for_it() {
     assert_eq!(answer(&held(&ended(told(moved("pause").silent(2, 10_050))), 1)), of_clients);
 }
 
-/// A leader that takes records while a follower is cut off; after the wait they go through, and its connections end.
+/// A leader appends records while a follower is disconnected. They are committed only after the wait.
 #[test]
 fn what_comes_after_a_wait_explains_nothing_of_it() {
     let stream = log_of_new_leader(log_of_new_leader(moved_and_known_until(Some(30_000)), 12, 70, 60), 28, 90, 60);
