@@ -1,7 +1,6 @@
-//! What a producer tells about itself: every step that can be observed, through one trait.
+//! The events that a producer emits, and the trait that receives them.
 //!
-//! The client does not know who listens. Events are values with moments of the clock that was handed in; high-rate work (records) is
-//! told once per batch, never per record.
+//! Events are timestamped by the producer's clock. Record outcomes are reported once per batch, never per record.
 
 use std::fmt::Debug;
 use std::time::Duration;
@@ -12,12 +11,12 @@ use crate::clock::Moment;
 use crate::ids::{BrokerId, LeaderEpoch, PartitionIndex, ProducerIdAndEpoch, TopicId, TopicName, TopicPartition, UpdateVersion};
 use crate::kafka::wire::error::ErrorCode;
 
-/// Listens to one producer. Called from the client's driver and from senders, with no lock that a listener could need; must be quick.
+/// Observes one producer. Called from the driver and from senders, without holding any lock that the observer could need. Must be fast.
 pub trait ClientObserver: Debug + Send + Sync {
-    /// A step of the client's life.
+    /// Receives a client event.
     fn event(&self, at: Moment, event: &ClientEvent);
 
-    /// The outcome of a batch's records.
+    /// Receives the outcome of a batch's records.
     fn delivered(&self, at: Moment, delivery: &BatchDelivery<'_>);
 }
 
@@ -30,69 +29,69 @@ pub struct BatchDelivery<'a> {
     pub partition: PartitionIndex,
     /// Its records, in order.
     pub records: &'a [RecordTag],
-    /// What became of all of them.
+    /// The outcome of all its records.
     pub outcome: &'a Outcome,
     /// How often it was sent.
     pub sends: u32,
 }
 
-/// What the client keeps of a record for its outcome.
+/// The data that the client keeps about a record and returns with its outcome.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RecordTag {
-    /// The sender's own mark, given back as it was: for a load generator, the moment at which the record was due.
+    /// An opaque value from the sender. A load generator stores the time at which the record was due.
     pub mark: u64,
-    /// The sender's own number for it, given back as it was: for a load generator, which of the sender's records it is.
+    /// A second opaque value from the sender. A load generator stores the record's number.
     pub number: u64,
     /// When `send` was called.
     pub sent_at: Moment,
 }
 
-/// Three-valued truth about a record.
+/// Whether a record was written: yes, no or unknown.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Outcome {
-    /// Acknowledged as `acks` asks (with `acks=0`: written to the socket).
+    /// Acknowledged as `acks` requires (with `acks=0`: written to the socket).
     Ok {
-        /// Offset of the first record of the batch; -1 where the broker gives none.
+        /// Offset of the first record of the batch; -1 if the broker reports none.
         base_offset: i64,
     },
-    /// Certainly not in the log: it was never sent, or a broker refused it.
+    /// Certainly not in the log: it was never sent, or a broker rejected it.
     Failed(Failure),
-    /// May be in the log: it was sent, and no answer came in time.
+    /// May be in the log: it was sent, but no conclusive response arrived in time.
     Indeterminate(Failure),
 }
 
-/// Why a record failed, with the Java client's words.
+/// Why a record failed, with the Java client's exception and message.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Failure {
     /// The Java client's exception class, such as `TimeoutException`.
     pub kind: String,
-    /// The broker's (or the client's own) code, where there is one.
+    /// The error code from the broker or the client, if any.
     pub code: Option<ErrorCode>,
     /// The message.
     pub text: String,
 }
 
-/// Why an update of the metadata was asked for. A request carries the first reason that made it necessary.
+/// Why a metadata update was requested. A request carries the first reason that made it necessary.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum UpdateReason {
-    /// Construction.
+    /// The client has just started.
     Start,
     /// A topic (or an explicit partition) that the snapshot does not hold.
     NewTopic,
-    /// `metadata.max.age.ms` has passed since the last full answer.
+    /// `metadata.max.age.ms` has passed since the last full response.
     Age,
-    /// A connection was lost or could not be made.
+    /// A connection was lost or could not be established.
     Disconnect,
-    /// A Produce response said that the metadata is out of date.
+    /// A Produce response had an error that indicates stale metadata.
     ProduceError(ErrorCode),
-    /// A Metadata response itself held such an error.
+    /// A Metadata response had an error that indicates stale metadata.
     MetadataError(ErrorCode),
     /// Batches wait for a partition without a leader.
     NoLeader,
     /// The client went back to its bootstrap list.
     Rebootstrap,
-    /// The node that was to give a producer id was not ready.
+    /// The node chosen for InitProducerId was not ready.
     ProducerId,
 }
 
@@ -104,13 +103,13 @@ pub enum MetadataOutcome {
     Updated,
     /// The broker list was empty: counts as a failed attempt.
     Empty,
-    /// The answer did not come: the connection was lost.
+    /// The connection was lost before the response arrived.
     Disconnected,
-    /// The answer did not come in `request.timeout.ms`.
+    /// No response arrived within `request.timeout.ms`.
     TimedOut,
     /// REBOOTSTRAP_REQUIRED.
     RebootstrapRequired,
-    /// The answer could not be read.
+    /// The response could not be decoded.
     Malformed,
 }
 
@@ -120,17 +119,17 @@ pub enum MetadataOutcome {
 pub enum DisconnectCause {
     /// The other side closed it, or the network failed.
     Lost,
-    /// It could not be made.
+    /// The connection attempt failed.
     Refused,
-    /// One side did not accept the other: TLS or SASL failed.
+    /// TLS or SASL authentication failed.
     Authentication,
-    /// It was not made in `socket.connection.setup.timeout.ms`.
+    /// It was not established within `socket.connection.setup.timeout.ms`.
     SetupTimeout,
-    /// A request on it got no answer in `request.timeout.ms`.
+    /// A request on it got no response within `request.timeout.ms`.
     RequestTimeout,
     /// Nothing was sent for `connections.max.idle.ms`.
     Idle,
-    /// The other side broke the protocol.
+    /// The broker violated the protocol.
     Protocol,
     /// The client goes back to its bootstrap list.
     Rebootstrap,
@@ -142,116 +141,116 @@ pub enum DisconnectCause {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum BlockedOn {
-    /// The topic (or partition) in the snapshot.
+    /// Metadata for the topic or partition.
     Metadata,
     /// Room in `buffer.memory`.
     Memory,
 }
 
-/// A step of a producer's life.
+/// An event in a producer's lifecycle.
 #[derive(Clone, Debug, PartialEq)]
 pub enum ClientEvent {
     /// A connection attempt began.
     Connecting {
-        /// To which node.
+        /// The node being connected to.
         node: BrokerId,
     },
-    /// TCP (and TLS) is up; ApiVersions is asked.
+    /// TCP (and TLS) is up, and ApiVersions is being requested.
     Connected {
-        /// To which node.
+        /// The connected node.
         node: BrokerId,
-        /// How long it took.
+        /// The time taken to connect.
         took: Duration,
     },
-    /// ApiVersions was answered: the connection carries requests.
+    /// The ApiVersions response arrived, so the connection can carry requests.
     Ready {
-        /// To which node.
+        /// The connected node.
         node: BrokerId,
-        /// ApiVersions' round trip.
+        /// The round-trip time of ApiVersions.
         took: Duration,
     },
     /// A connection ended, or an attempt failed.
     Disconnected {
-        /// From which node.
+        /// The node at the other end.
         node: BrokerId,
-        /// Why.
+        /// Why the connection ended.
         cause: DisconnectCause,
-        /// Requests that were cut off.
+        /// Number of requests that were in flight.
         in_flight: usize,
         /// Whether a Metadata request was among them.
         metadata_in_flight: bool,
     },
-    /// Somebody asked for an update; it may be merged with one that is already wanted.
+    /// A metadata update was requested. It may be merged with one that is already pending.
     UpdateRequested {
-        /// Why.
+        /// Why the update is needed.
         reason: UpdateReason,
     },
-    /// A Metadata request was handed to a connection.
+    /// A Metadata request was queued on a connection.
     MetadataRequestSent {
-        /// To which node.
+        /// The destination node.
         node: BrokerId,
-        /// What made it necessary.
+        /// Why the update is needed.
         reason: UpdateReason,
-        /// All topics of interest, or only the new ones.
+        /// Whether it covers all topics of interest rather than only new ones.
         full: bool,
-        /// How many topics it names.
+        /// Number of topics requested.
         topics: usize,
         /// Its size on the wire.
         request_bytes: usize,
     },
-    /// It ended.
+    /// A Metadata request completed or failed.
     MetadataRequestDone {
-        /// Which node was asked.
+        /// The node that it was sent to.
         node: BrokerId,
-        /// What had made it necessary.
+        /// Why the update was needed.
         reason: UpdateReason,
-        /// All topics of interest, or only the new ones.
+        /// Whether it covered all topics of interest rather than only new ones.
         full: bool,
-        /// How many topics it named.
+        /// Number of topics requested.
         topics: usize,
         /// Its size on the wire.
         request_bytes: usize,
-        /// The answer's size; 0 without one.
+        /// The size of the response; 0 if there was none.
         response_bytes: usize,
-        /// From hand-over to answer (or loss).
+        /// The time from sending to the response or failure.
         round_trip: Duration,
         /// How it ended.
         outcome: MetadataOutcome,
         /// The client's update version afterwards.
         update_version: UpdateVersion,
     },
-    /// The snapshot shows another partition count than before; from 0 when the topic is first seen, to 0 when it vanishes. Also if the topic has
-    /// another id, whatever the counts: it was deleted and made anew.
+    /// A topic's partition count changed: from 0 when the topic is first seen, to 0 when it disappears. Also emitted when its id changes
+    /// because it was recreated, even if the count is the same.
     PartitionCountChanged {
-        /// Of which topic.
+        /// The topic's name.
         topic: TopicName,
-        /// Its id now; `None`: brokers gave none, or it has vanished.
+        /// Its current id; `None` if brokers report none or the topic has disappeared.
         topic_id: Option<TopicId>,
-        /// Before.
+        /// The previous count.
         from: u32,
-        /// Now.
+        /// The new count.
         to: u32,
-        /// Who said so; `None`: the client went back to its bootstrap list.
+        /// The broker that reported the change; `None` for a rebootstrap.
         node: Option<BrokerId>,
         /// The client's update version.
         update_version: UpdateVersion,
     },
-    /// The snapshot shows another leader or epoch than before, or the topic has another id.
+    /// A partition's leader, leader epoch or topic id changed.
     LeaderChanged {
-        /// Of which partition.
+        /// The affected partition.
         partition: TopicPartition,
-        /// The topic's id; `None`: brokers gave none.
+        /// The topic's id; `None` if brokers report none.
         topic_id: Option<TopicId>,
-        /// Leader before; `None`: unknown or without one.
+        /// The previous leader; `None` if it was unknown or there was none.
         from: Option<BrokerId>,
-        /// Leader now.
+        /// The new leader, if any.
         to: Option<BrokerId>,
-        /// The new epoch, where the broker gave one.
+        /// The new epoch, if the broker reported one.
         epoch: Option<LeaderEpoch>,
-        /// Who said so: the broker that answered to Metadata, or, between two updates, the one whose Produce answer named the new leader (KIP-951).
-        /// `None`: the client went back to its bootstrap list.
+        /// The broker that reported the change, in a Metadata response or as a leader hint in a Produce response (KIP-951). `None` for a
+        /// rebootstrap.
         node: Option<BrokerId>,
-        /// The client's update version; a leader named in a Produce answer does not raise it.
+        /// The client's update version. A leader hint does not increase it.
         update_version: UpdateVersion,
     },
     /// The client went back to its bootstrap list (KIP-899, KIP-1102).
@@ -259,67 +258,67 @@ pub enum ClientEvent {
         /// The client's update version.
         update_version: UpdateVersion,
     },
-    /// InitProducerId was answered: from here on records are produced, or the client asks again.
+    /// An InitProducerId response arrived.
     ProducerIdAnswered {
-        /// Which node was asked.
+        /// The node that responded.
         node: BrokerId,
-        /// What it gave, or its error.
+        /// The assigned id and epoch, or the error code.
         given: Result<ProducerIdAndEpoch, ErrorCode>,
-        /// From hand-over to answer.
+        /// The time from sending to the response.
         round_trip: Duration,
     },
-    /// A partition's sequence begins anew: the client has raised its epoch by itself (KIP-360).
+    /// The client bumped its epoch locally to restart a partition's sequence (KIP-360).
     ProducerEpochBumped {
-        /// The id and epoch from now on.
+        /// The new id and epoch.
         producer: ProducerIdAndEpoch,
     },
-    /// A Produce request was handed to a connection.
+    /// A Produce request was queued on a connection.
     ProduceSent {
-        /// To which node.
+        /// The destination node.
         node: BrokerId,
-        /// Batches in it.
+        /// Number of batches.
         batches: usize,
-        /// Records in it.
+        /// Number of records.
         records: usize,
         /// Its size on the wire.
         request_bytes: usize,
     },
-    /// Its answer came.
+    /// A Produce response arrived.
     ProduceDone {
-        /// From which node.
+        /// The node that responded.
         node: BrokerId,
-        /// From hand-over to answer.
+        /// The time from sending to the response.
         round_trip: Duration,
     },
-    /// A batch came back with an error (its broker's, or the client's own for a cut-off or timed-out request).
+    /// A batch attempt failed, with the broker's error or the client's own for a disconnect or timeout.
     BatchError {
-        /// Of which partition.
+        /// The batch's partition.
         partition: TopicPartition,
-        /// Which node was asked.
+        /// The node that it was sent to.
         node: BrokerId,
-        /// The code.
+        /// The error code.
         code: ErrorCode,
-        /// Whether it is sent again.
+        /// Whether the batch will be retried.
         retried: bool,
-        /// Its records.
+        /// Number of records in the batch.
         records: usize,
     },
-    /// The first batch to a partition goes to another node than the batch before it.
+    /// A batch was sent to a different node than the previous batch of its partition.
     RouteChanged {
-        /// Which partition.
+        /// The batch's partition.
         partition: TopicPartition,
-        /// To which node requests went before; `None`: none did.
+        /// The previous destination; `None` for the partition's first batch.
         from: Option<BrokerId>,
-        /// To which node this one goes.
+        /// The new destination.
         to: BrokerId,
     },
-    /// A `send` had to wait and is through (or gave up).
+    /// A `send` that had to wait has succeeded or given up.
     Blocked {
-        /// For what.
+        /// The resource that it waited for.
         on: BlockedOn,
-        /// How long.
+        /// The duration of the wait.
         took: Duration,
-        /// Whether it got what it waited for.
+        /// Whether the wait succeeded.
         satisfied: bool,
     },
     /// The client is closed.

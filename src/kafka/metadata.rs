@@ -1,7 +1,7 @@
-//! What a client believes of the cluster: an immutable snapshot, and the cell that publishes it.
+//! A client's cluster metadata: an immutable snapshot, and the cell that publishes it.
 //!
-//! Reading takes no lock; a snapshot is replaced as a whole, so no reader sees half of an update. Not here: when to ask for a new one
-//! and whether to believe it (`core::metadata`). Java's counterparts: `MetadataSnapshot`, `Cluster`.
+//! Reads take no lock, and a snapshot is replaced as a whole, so no reader sees a partial update. `core::metadata` decides when to refresh
+//! it. Java's counterparts: `MetadataSnapshot`, `Cluster`.
 
 mod cell;
 #[cfg(test)]
@@ -18,7 +18,7 @@ use crate::kafka::wire::error::ErrorCode;
 pub use cell::SnapshotCell;
 pub(crate) use pool::ViewPool;
 
-/// What the cell is made of; a test of every order of events puts others in their place.
+/// The cell's synchronization primitives. The loom test in `every_order` substitutes its own.
 mod parts {
     pub(super) use arc_swap::{ArcSwap, Guard};
     pub(super) use tokio::sync::watch;
@@ -27,17 +27,17 @@ mod parts {
 /// The cluster as one client knows it.
 #[derive(Clone, Debug, Default)]
 pub struct Snapshot {
-    /// The client's count of updates when this one was made.
+    /// The client's update count when this snapshot was created.
     pub update_version: UpdateVersion,
-    /// Nodes, shuffled: clients differ in whom they ask first.
+    /// The nodes, shuffled so that clients do not all contact the same one first.
     pub nodes: Vec<(BrokerId, HostPort)>,
     /// The cluster's id.
     pub cluster_id: Option<Arc<str>>,
-    /// The controller, as a broker tells it.
+    /// The controller id from the Metadata response.
     pub controller: Option<BrokerId>,
-    /// Made from the bootstrap list: no topics, nodes with negative ids.
+    /// Whether it was built from the bootstrap list, with no topics and negative node ids.
     pub is_bootstrap: bool,
-    /// Looked into for every record, by names that the plan or the cluster's own admin chose: no need for a hash that resists an attacker.
+    /// Read for every record. The names come from the plan or the cluster's administrator, so the hash need not resist attacks.
     topics: TopicMap,
 }
 
@@ -47,13 +47,13 @@ pub type TopicMap = FxHashMap<TopicName, Arc<TopicView>>;
 /// One topic in a [`Snapshot`].
 #[derive(Clone, Debug, PartialEq)]
 pub struct TopicView {
-    /// Its id, where brokers gave one.
+    /// Its id, if brokers report one.
     pub id: Option<TopicId>,
     /// Whether it is internal.
     pub internal: bool,
     /// Its partitions, by index.
     pub partitions: Vec<PartitionView>,
-    /// Indexes (in Kafka's sense) of the partitions whose leader is known, ascending.
+    /// Partition indexes (not positions in `partitions`) of the partitions with a known leader, ascending.
     pub available: Vec<PartitionIndex>,
 }
 
@@ -62,17 +62,17 @@ pub struct TopicView {
 pub struct PartitionView {
     /// Its index.
     pub index: PartitionIndex,
-    /// Error of the answer that it came with.
+    /// Its error code in the Metadata response.
     pub error: Option<ErrorCode>,
-    /// The leader that was named, known to be up or not.
+    /// The reported leader, which may be missing from the node list.
     pub named_leader: Option<BrokerId>,
-    /// The leader's epoch, where it can be trusted.
+    /// The leader epoch, if it can be trusted.
     pub epoch: Option<LeaderEpoch>,
     /// All replicas.
     pub replicas: Arc<[BrokerId]>,
-    /// Those in sync.
+    /// The in-sync replicas.
     pub isr: Arc<[BrokerId]>,
-    /// Those that are down.
+    /// The offline replicas.
     pub offline: Arc<[BrokerId]>,
 }
 
@@ -83,7 +83,7 @@ impl TopicView {
         self.available.binary_search(&index).is_ok()
     }
 
-    /// How many partitions there are; leaderless ones count.
+    /// The number of partitions, including those without a leader.
     #[must_use]
     pub fn partition_count(&self) -> u32 {
         u32::try_from(self.partitions.len()).unwrap_or(u32::MAX)
@@ -93,7 +93,7 @@ impl TopicView {
     #[must_use]
     pub fn partition(&self, index: PartitionIndex) -> Option<&PartitionView> {
         let position = usize::try_from(index.0).ok()?;
-        // Dense in practice; a hole is left only by a stale answer to a partition that was not cached.
+        // Indexes are dense, unless a stale response was dropped for a partition that was not cached.
         match self.partitions.get(position) {
             Some(partition) if partition.index == index => Some(partition),
             _ => self.partitions.binary_search_by_key(&index, |partition| partition.index).ok().map(|found| &self.partitions[found]),
@@ -102,7 +102,7 @@ impl TopicView {
 }
 
 impl Snapshot {
-    /// The snapshot of a client that has asked nobody yet: the bootstrap list under ids -1, -2, ... in configured order.
+    /// The snapshot before the first response: the bootstrap list with ids -1, -2, ... in configured order.
     #[must_use]
     pub fn bootstrap(addresses: &[HostPort], update_version: UpdateVersion) -> Self {
         let nodes = (1..).zip(addresses).map(|(number, address)| (BrokerId(-number), address.clone())).collect();
@@ -127,8 +127,7 @@ impl Snapshot {
         Self { update_version, nodes, cluster_id, controller, is_bootstrap: false, topics }
     }
 
-    /// This snapshot with other leaders for some of its partitions, and with these nodes: not an update, so the version stays. What is said of
-    /// partitions that are not here is left out.
+    /// A copy with these leaders and nodes. It keeps the version, because this is not an update. Unknown partitions are ignored.
     #[must_use]
     pub fn with_leaders(&self, leaders: &[(TopicPartition, BrokerId, LeaderEpoch)], nodes: Vec<(BrokerId, HostPort)>) -> Self {
         let mut topics = self.topics.clone();
@@ -165,7 +164,7 @@ impl Snapshot {
         self.topic(name).map(|topic| topic.partition_count())
     }
 
-    /// Where a node is.
+    /// A node's address.
     #[must_use]
     pub fn address_of(&self, node: BrokerId) -> Option<&HostPort> {
         self.nodes.iter().find(|(id, _)| *id == node).map(|(_, address)| address)
@@ -185,46 +184,45 @@ fn available_partitions(partitions: &[PartitionView], nodes: &[(BrokerId, HostPo
     partitions.iter().filter(|partition| partition.named_leader.is_some_and(is_up)).map(|partition| partition.index).collect()
 }
 
-/// What differs between two snapshots, for whoever watches a client.
+/// The differences between two snapshots, for observers.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct SnapshotChanges {
-    /// Topics with another partition count, or another id.
+    /// Topics whose partition count or id changed.
     pub partition_counts: Vec<CountChange>,
-    /// Partitions with another leader or epoch.
+    /// Partitions whose leader or epoch changed.
     pub leaders: Vec<LeaderChange>,
 }
 
-/// Another partition count or topic id than before.
+/// A change of a topic's partition count or id.
 #[derive(Clone, Debug, PartialEq)]
 pub struct CountChange {
-    /// Of which topic.
+    /// The topic's name.
     pub topic: TopicName,
-    /// Its id now.
+    /// Its current id.
     pub topic_id: Option<TopicId>,
-    /// Count before; 0 stands for unknown.
+    /// The previous count; 0 if unknown.
     pub from: u32,
-    /// Count now; 0 stands for unknown.
+    /// The new count; 0 if unknown.
     pub to: u32,
 }
 
-/// Another leader or epoch than before, or the topic has another id.
+/// A change of a partition's leader, leader epoch or topic id.
 #[derive(Clone, Debug, PartialEq)]
 pub struct LeaderChange {
-    /// Of which partition.
+    /// The affected partition.
     pub partition: TopicPartition,
     /// The topic's id.
     pub topic_id: Option<TopicId>,
-    /// Known leader before.
+    /// The previous leader, if known.
     pub from: Option<BrokerId>,
-    /// Known leader now.
+    /// The new leader, if known.
     pub to: Option<BrokerId>,
-    /// Epoch now.
+    /// The new leader epoch.
     pub epoch: Option<LeaderEpoch>,
 }
 
 impl SnapshotChanges {
-    /// Compares two snapshots topic by topic. A topic that the newer shares with the older costs one pointer comparison, unless nodes
-    /// came or went.
+    /// Compares two snapshots topic by topic. A topic view that both share costs only a pointer comparison.
     #[must_use]
     pub fn between(old: &Snapshot, new: &Snapshot) -> Self {
         let mut changes = Self::default();

@@ -1,11 +1,10 @@
-//! Kafka's client side: the wire, the producer, admin requests.
+//! The Kafka client: protocol codec, producer and admin requests.
 //!
-//! `wire` (frames, batches, errors) <- `core` (the sans-IO producer: state, event, now -> actions) <- `net` (moves bytes and timers for
-//! core) <- `admin` (one request at a time) <- `raft` (the controller's log). `proxy` decodes other clients' traffic,
-//! and `zookeeper` reads the znodes of a cluster without KRaft.
-//! Not here: plans, Docker, reports; the client never learns that
-//! it is measured, it tells one [`event::ClientObserver`] what it does.
-//! Called by `engine` (producers), `cluster`, `fault` and `run` (admin requests), `probe` (admin requests, the controller's log).
+//! Each layer builds on the previous ones: `wire` (frames, batches, errors), `core` (the sans-IO producer), `net` (sockets and timers),
+//! `admin` (one request at a time) and `raft` (the metadata log). `proxy` decodes other clients' traffic, and `zookeeper` reads the znodes
+//! of a cluster without KRaft.
+//!
+//! The client knows nothing of plans or measurements; it reports to one [`event::ClientObserver`].
 
 pub mod admin;
 pub mod core;

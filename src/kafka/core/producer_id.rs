@@ -1,7 +1,7 @@
-//! The producer's id and epoch: whether there is one, and where the way to the next one stands.
+//! The producer's id and epoch, and the progress of obtaining them.
 //!
-//! Java's counterparts: `TransactionManager` without transactions, `Sender.maybeSendAndPollTransactionalRequest`. Not here: the requests
-//! (`producer_id_flow`), the numbers of each partition (`sequences`).
+//! Java's counterparts: `TransactionManager` without transactions, `Sender.maybeSendAndPollTransactionalRequest`. The requests are in
+//! `producer_id_flow`.
 
 use std::time::Duration;
 
@@ -9,61 +9,61 @@ use crate::clock::Moment;
 use crate::ids::{BrokerId, ProducerIdAndEpoch};
 use crate::kafka::event::Failure;
 
-/// The id in force and the way to the next.
+/// The current producer id and the state of obtaining a new one.
 #[derive(Debug)]
 pub struct ProducerIdState {
     current: Option<ProducerIdAndEpoch>,
-    /// Where the way to an id stands.
+    /// The progress of obtaining an id.
     pub phase: Phase,
 }
 
-/// Where the way to an id stands.
+/// The phases of obtaining a producer id.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Phase {
-    /// There is nothing to get: an id is in force, or idempotence is off.
+    /// No id is needed: the producer has one, or idempotence is off.
     Settled,
-    /// A node is to be chosen, not before a moment if the last attempt failed.
+    /// A node must be chosen, after a backoff if the last attempt failed.
     Wanted {
-        /// The end of the pause.
+        /// The end of the backoff.
         not_before: Option<Moment>,
-        /// Whether metadata is asked for then, and the pause begins again.
+        /// Whether to refresh metadata after the backoff, and then back off again.
         refresh_first: bool,
     },
     /// A node is chosen, and its connection is not ready yet.
     Awaiting {
-        /// The node.
+        /// The chosen node.
         node: BrokerId,
-        /// When it is given up.
+        /// The deadline for its connection to become ready.
         until: Moment,
     },
     /// The request is in flight.
     Asked,
-    /// No broker will ever give one: every record fails like this.
+    /// The producer has failed fatally: every record fails with this error.
     Refused(Failure),
 }
 
-/// What a wish for a new epoch led to.
+/// The result of an epoch bump.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Bumped {
-    /// A new epoch is in force.
+    /// The new id and epoch.
     To(ProducerIdAndEpoch),
-    /// There is none left: another id must be got first.
+    /// The epochs are exhausted, so a new id is needed.
     Exhausted,
-    /// There is no id yet; the one that comes will do.
+    /// There is no id yet, so no bump is needed.
     NotYet,
-    /// Nothing will be produced any more, under any epoch.
+    /// The producer has failed fatally.
     Refused,
 }
 
 impl ProducerIdState {
-    /// A fresh producer, idempotent or not.
+    /// The state of a new producer.
     #[must_use]
     pub fn new(is_idempotent: bool) -> Self {
         let phase = if is_idempotent { Phase::Wanted { not_before: None, refresh_first: false } } else { Phase::Settled };
         Self { current: None, phase }
     }
 
-    /// The id and epoch in force.
+    /// The current id and epoch.
     #[must_use]
     pub fn current(&self) -> Option<ProducerIdAndEpoch> {
         self.current
@@ -75,7 +75,7 @@ impl ProducerIdState {
         self.phase == Phase::Settled
     }
 
-    /// A broker gave an id.
+    /// Records the id that a broker assigned.
     pub fn given(&mut self, producer: ProducerIdAndEpoch) {
         if !self.is_refused() {
             self.current = Some(producer);
@@ -83,14 +83,14 @@ impl ProducerIdState {
         }
     }
 
-    /// The attempt failed; another follows after a pause.
+    /// Records a failed attempt. The next one starts after `pause`.
     pub fn try_again(&mut self, pause: Duration, refresh_first: bool, now: Moment) {
         if !self.is_refused() {
             self.phase = Phase::Wanted { not_before: Some(now + pause), refresh_first };
         }
     }
 
-    /// Nothing will be produced any more. That is final: the first reason stays, whatever is answered later.
+    /// Enters the fatal state. It is final: later responses and failures do not change it.
     pub fn refuse(&mut self, failure: Failure) {
         if !self.is_refused() {
             self.phase = Phase::Refused(failure);
@@ -101,7 +101,8 @@ impl ProducerIdState {
         matches!(self.phase, Phase::Refused(_))
     }
 
-    /// Sequences must begin anew somewhere: the next epoch, which needs no broker's leave (KIP-360), or another id when epochs are used up.
+    /// Bumps the epoch so that sequences can restart, which needs no request (KIP-360). If the epochs are exhausted, starts obtaining a new
+    /// id.
     pub fn bump(&mut self) -> Bumped {
         match self.current {
             _ if self.is_refused() => Bumped::Refused,

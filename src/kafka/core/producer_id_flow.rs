@@ -1,8 +1,8 @@
-//! The core's way to a producer id: InitProducerId to the least loaded node, again until a broker gives one; and the epochs after it.
+//! Obtains a producer id by sending InitProducerId to the least loaded node until it succeeds, and bumps the epoch when needed.
 //!
-//! Java's counterparts: `Sender.runOnce` and `maybeSendAndPollTransactionalRequest`, `TransactionManager.InitProducerIdHandler`. Nothing is produced
-//! before there is an id; metadata goes on meanwhile, and goes first. Two differences: pauses do not stop the rest of the client, and queued
-//! records expire during the wait too.
+//! Java's counterparts: `Sender.runOnce` and `maybeSendAndPollTransactionalRequest`, `TransactionManager.InitProducerIdHandler`. Nothing is
+//! produced without an id; Metadata requests continue and take priority. Unlike in Java, backoffs do not block the rest of the client, and
+//! queued records can expire during the wait.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,7 +21,7 @@ use crate::kafka::wire::error::ErrorCode;
 use crate::kafka::wire::producer_id::{decode_init_producer_id, encode_init_producer_id};
 
 impl ProducerCore {
-    /// Settles sequences in doubt and goes on with the way to an id. Returns how long to wait before looking again; `None`: an event will tell.
+    /// Resolves pending sequences and continues obtaining an id. Returns the time until the next check; `None`: wait for an event.
     pub(super) fn pursue_producer_id(&mut self, now: Moment) -> Option<Duration> {
         self.accumulator.resolve_sequences();
         if self.accumulator.needs_restart() {
@@ -30,7 +30,7 @@ impl ProducerCore {
         match self.producer_id.phase.clone() {
             Phase::Settled | Phase::Asked => None,
             Phase::Refused(failure) => {
-                // Every pass comes by here from now on, and most have nothing to fail.
+                // This runs on every pass from now on, and most have nothing to fail.
                 if self.expiry_check_at.is_some() {
                     self.fail_everything(&failure, now);
                 }
@@ -68,7 +68,7 @@ impl ProducerCore {
         self.await_node(node, until, now)
     }
 
-    /// Sends the request as soon as the node can take it. A node whose connection fails, or is not ready in time, is given up.
+    /// Sends the request as soon as the node can take it. Abandons a node whose connection fails or is not ready in time.
     fn await_node(&mut self, node: BrokerId, until: Moment, now: Moment) -> Option<Duration> {
         if self.connections.can_send(node, now) && !self.is_update_due(now) {
             self.ask_producer_id(node, now);
@@ -97,7 +97,7 @@ impl ProducerCore {
         }
     }
 
-    /// There will never be an id: what waits for it fails at once, for nothing else may happen for a long time.
+    /// Enters the fatal state. Fails the waiting records now, because the next pass may be far off.
     fn refuse_producer_id(&mut self, failure: Failure, now: Moment) {
         self.fail_everything(&failure, now);
         self.producer_id.refuse(failure);
@@ -125,13 +125,13 @@ impl ProducerCore {
         }
     }
 
-    /// The request came to nothing: it is sent again, to whichever node is the least loaded then.
+    /// Schedules a retry of a failed request, on the node that is least loaded by then.
     pub(super) fn on_producer_id_lost(&mut self, now: Moment) {
         self.producer_id.try_again(self.config.retry_backoff, false, now);
     }
 }
 
-/// Java fails what is queued and asks again: somebody may grant the right meanwhile.
+/// For these codes Java fails the queued records but retries, because the permission may be granted later.
 fn may_be_granted_later(code: ErrorCode) -> bool {
     [ErrorCode::CLUSTER_AUTHORIZATION_FAILED, ErrorCode::TRANSACTIONAL_ID_AUTHORIZATION_FAILED].contains(&code)
 }

@@ -1,4 +1,4 @@
-//! Where requests for each partition went last, so that a change of route can be told.
+//! Remembers the last broker that each partition was sent to, in order to report route changes.
 
 use rustc_hash::FxHashMap;
 
@@ -9,7 +9,7 @@ use crate::ids::{BrokerId, PartitionIndex, TopicName, TopicPartition};
 pub(super) struct Routes(FxHashMap<TopicName, Vec<Option<BrokerId>>>);
 
 impl Routes {
-    /// Notes a request; returns the partition and its route before if this one goes elsewhere. Indexes that no topic can have are not noted.
+    /// Notes a request. If its route differs, returns the partition and the previous route. Ignores implausible partition indexes.
     pub(super) fn moved(
         &mut self,
         topic: &TopicName,

@@ -1,30 +1,29 @@
-//! Sequence numbers of one partition (KIP-98): which batch has which, what is acknowledged, what must be numbered anew.
+//! The sequence numbers of one partition (KIP-98): assignment, acknowledgement and renumbering.
 //!
-//! Java's counterpart: `TxnPartitionEntry` and the sequence rules of `TransactionManager` (4.3.0), without transactions. The one place where a
-//! batch's number is kept: batches hold a ticket, so that numbering anew reaches those in flight and those queued alike. Order is the order
-//! of assignment and never a comparison of numbers, which wrap around after 2^31-1 (Java compares them, and stalls there). Not here: the
-//! producer's id and epoch (`producer_id`), queues (`accumulator`).
+//! Java's counterpart: `TxnPartitionEntry` and the sequence rules of `TransactionManager` (4.3.0), without transactions. Batches hold only
+//! a ticket, so that renumbering reaches both queued and in-flight batches. Batches are ordered by assignment, not by their numbers, which
+//! wrap around after 2^31-1 (Java compares the numbers and stalls there).
 
 use crate::ids::ProducerIdAndEpoch;
 use crate::kafka::core::batch::Batch;
 use crate::kafka::wire::batch::Stamp;
 
-/// A batch's place in its partition's sequence.
+/// Identifies a batch within its partition's sequence.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Ticket(u64);
 
-/// The numbers of one partition.
+/// The sequence state of one partition.
 #[derive(Debug, Default)]
 pub struct Sequences {
-    /// Whom all batches in flight belong to.
+    /// The producer id and epoch of all batches in flight.
     producer: Option<ProducerIdAndEpoch>,
-    /// Number of the next record.
+    /// Sequence number of the next record.
     next: i32,
-    /// Number of the last acknowledged record.
+    /// Sequence number of the last acknowledged record.
     last_acked: Option<i32>,
-    /// Numbered batches without an outcome, in order: on the wire, or queued to be sent again.
+    /// Numbered batches without an outcome, in order. They are in flight or queued for a retry.
     in_flight: Vec<Numbered>,
-    /// The number that follows a batch of which nobody knows whether it was written.
+    /// The sequence number after an expired batch that may or may not have been written.
     unresolved: Option<i32>,
     next_ticket: u64,
 }
@@ -34,25 +33,25 @@ struct Numbered {
     ticket: Ticket,
     base: i32,
     records: i32,
-    /// Numbered anew since it was last sent: what a broker says of its old number means nothing.
+    /// Whether it was renumbered since it was last sent. If so, errors about its old number are ignored.
     is_renumbered: bool,
 }
 
-/// The number that a batch on the wire goes under, kept when the batch is given up.
+/// The sequence number with which a batch was sent, kept after the batch is abandoned.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SentNumber {
     producer: ProducerIdAndEpoch,
     last: i32,
 }
 
-/// Where a partition with an unresolved batch stands.
+/// The state of a partition that had an unresolved batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Resolution {
-    /// Batches in flight will tell.
+    /// It depends on the batches in flight.
     Pending,
     /// Nothing is missing.
     Resolved,
-    /// There is a gap: the sequence must begin anew.
+    /// There is a gap, so the sequence must restart.
     Gap,
 }
 
@@ -62,7 +61,7 @@ pub fn advanced(sequence: i32, count: i32) -> i32 {
     sequence.wrapping_add(count) & i32::MAX
 }
 
-/// Whether `one` lies behind `other`, by less than half of all numbers.
+/// Whether `one` comes after `other`, by less than half the range of sequence numbers.
 fn is_later(one: i32, other: i32) -> bool {
     const HALF: i32 = 1 << 30;
     let distance = one.wrapping_sub(other) & i32::MAX;
@@ -76,8 +75,8 @@ impl Numbered {
 }
 
 impl Sequences {
-    /// Whether the head of the queue must stay there. A batch without a number waits while others are in flight under an older id or epoch, or
-    /// while a sequence is unresolved; one with a number is sent again only when all before it have their outcome.
+    /// Whether the head of the queue must wait. An unnumbered batch waits while others are in flight under an older id or epoch, or while a
+    /// sequence is unresolved. A numbered batch is retried only when all earlier ones have their outcome.
     #[must_use]
     pub fn blocks(&self, head: Option<Ticket>, current: ProducerIdAndEpoch) -> bool {
         match head {
@@ -99,7 +98,7 @@ impl Sequences {
         ticket
     }
 
-    /// Numbers a batch that goes out, unless it has its number already. What goes into its header.
+    /// Numbers an outgoing batch unless it already has a number. Returns the stamp for its header.
     pub fn number(&mut self, batch: &mut Batch, current: ProducerIdAndEpoch) -> Option<Stamp> {
         let ticket = *batch.ticket.get_or_insert_with(|| self.assign(batch.tags.len(), current));
         self.stamp(ticket)
@@ -110,7 +109,7 @@ impl Sequences {
         Ticket(self.next_ticket)
     }
 
-    /// What goes into the batch's header when it is sent now.
+    /// The stamp for the header of a batch that is being sent now.
     pub fn stamp(&mut self, ticket: Ticket) -> Option<Stamp> {
         let producer = self.producer?;
         let numbered = self.in_flight.iter_mut().find(|numbered| numbered.ticket == ticket)?;
@@ -124,7 +123,7 @@ impl Sequences {
         self.in_flight.iter().position(|numbered| numbered.ticket == ticket)
     }
 
-    /// The batch is in the log.
+    /// Records that the batch was acknowledged.
     pub fn acked(&mut self, ticket: Ticket) {
         if let Some(numbered) = self.forget(ticket) {
             self.raise_acked(numbered.last());
@@ -137,26 +136,26 @@ impl Sequences {
         }
     }
 
-    /// The number that a batch in flight was sent under; `None` if it was numbered anew since.
+    /// The number with which a batch in flight was sent; `None` if it has been renumbered since.
     #[must_use]
     pub fn sent_number(&self, ticket: Ticket) -> Option<SentNumber> {
         let numbered = self.in_flight.iter().find(|numbered| numbered.ticket == ticket && !numbered.is_renumbered)?;
         self.producer.map(|producer| SentNumber { producer, last: numbered.last() })
     }
 
-    /// A batch that has no ticket any more is in the log: what follows it is in order, unless the sequence began anew meanwhile.
+    /// Records the acknowledgement of an abandoned batch. Ignored if the sequence has restarted since.
     pub fn acked_late(&mut self, number: SentNumber) {
         if self.producer == Some(number.producer) {
             self.raise_acked(number.last);
         }
     }
 
-    /// The batch has failed, or its records go on under other tickets.
+    /// Removes a batch that has failed, or whose records continue under other tickets.
     pub fn failed(&mut self, ticket: Ticket) {
         self.forget(ticket);
     }
 
-    /// The batch has expired, and a broker may have it: nothing new is numbered until what was sent behind it has its outcome.
+    /// Records an expired batch that the broker may have. No new batch is numbered until those sent after it have their outcome.
     pub fn lost(&mut self, ticket: Ticket) {
         let Some(numbered) = self.forget(ticket) else { return };
         let after = advanced(numbered.base, numbered.records);
@@ -169,7 +168,7 @@ impl Sequences {
         self.place_of(ticket).map(|place| self.in_flight.remove(place))
     }
 
-    /// The batch is replaced by smaller ones with so many records each, which take over its numbers.
+    /// Replaces the batch with smaller ones of the given record counts, which take over its sequence numbers.
     pub fn split(&mut self, ticket: Ticket, records: &[usize]) -> Vec<Ticket> {
         let Some(place) = self.place_of(ticket) else { return Vec::new() };
         let mut base = self.in_flight.remove(place).base;
@@ -183,8 +182,8 @@ impl Sequences {
         tickets
     }
 
-    /// The broker called the batch's number out of order (45). Whether that means a gap, so that the sequence must begin anew; if not, a batch
-    /// before this one has failed, and sending again is enough.
+    /// Whether OUT_OF_ORDER_SEQUENCE_NUMBER (45) for this batch means a gap, so that the sequence must restart. Otherwise an earlier batch
+    /// has failed and a retry is enough.
     #[must_use]
     pub fn out_of_order_is_a_gap(&self, ticket: Ticket) -> bool {
         let Some(numbered) = self.in_flight.iter().find(|numbered| numbered.ticket == ticket) else { return false };
@@ -194,8 +193,8 @@ impl Sequences {
         }
     }
 
-    /// The broker does not know the producer (59). Whether the sequence must begin anew; it need not if it has since this batch was sent, or if
-    /// the answer does not tell where the log begins.
+    /// Whether UNKNOWN_PRODUCER_ID (59) for this batch requires a restart. It does not if the sequence has restarted since the batch was
+    /// sent, or if the response has no log start offset.
     #[must_use]
     pub fn unknown_producer_needs_restart(&self, ticket: Ticket, log_start_offset: Option<i64>) -> bool {
         let numbered = self.in_flight.iter().find(|numbered| numbered.ticket == ticket);
@@ -206,7 +205,7 @@ impl Sequences {
         sequence == self.last_acked.map_or(0, |acked| advanced(acked, 1))
     }
 
-    /// Looks whether what was unresolved is known by now.
+    /// Resolves the unresolved batch if the outcomes are known by now.
     pub fn resolve(&mut self) -> Resolution {
         if self.unresolved.is_none() {
             return Resolution::Resolved;
@@ -218,7 +217,7 @@ impl Sequences {
         if self.is_next(self.next) { Resolution::Resolved } else { Resolution::Gap }
     }
 
-    /// Begins anew at 0 under another id or epoch; batches in flight are numbered anew, in order.
+    /// Restarts at 0 under a new id or epoch, and renumbers the batches in flight in order.
     pub fn restart(&mut self, producer: ProducerIdAndEpoch) {
         let mut next = 0;
         for numbered in &mut self.in_flight {

@@ -1,8 +1,8 @@
-//! A batch that a broker finds too large goes on as several smaller ones.
+//! Splits a batch that a broker rejects as too large.
 //!
-//! Java's counterparts: `ProducerBatch.split`, `RecordAccumulator.splitAndReenqueue`. The parts keep the records' order and their batch's time of
-//! creation, count as never tried, take over its sequence numbers, and hold no `buffer.memory`. Parts are measured before compression, as Java
-//! measures them after it has reset its estimate of the ratio.
+//! Java's counterparts: `ProducerBatch.split`, `RecordAccumulator.splitAndReenqueue`. The parts keep the record order and the batch's
+//! creation time, start with zero attempts, take over its sequence numbers and reserve no `buffer.memory`. They are sized before
+//! compression, as in Java after it resets its estimated ratio.
 
 use crate::kafka::core::batch::{Batch, BatchSize};
 use crate::kafka::core::client::ProducerCore;
@@ -10,7 +10,8 @@ use crate::kafka::wire::batch::{Packing, single_record_bytes_max_with};
 use crate::kafka::wire::log::{Entry, next_unpacked};
 
 impl ProducerCore {
-    /// Replaces a closed batch by its parts, in front of its queue. `false`: its records cannot be read back, nothing was done.
+    /// Replaces a closed batch with its parts at the front of its queue. Returns false, without splitting, if its records cannot be
+    /// decoded.
     pub(super) fn split_and_reenqueue(&mut self, batch: &Batch) -> bool {
         let packing = self.accumulator.packing_after_split(batch);
         let Some(mut parts) = parts_of(batch, self.config.batch_bytes, packing) else { return false };
@@ -27,8 +28,8 @@ impl ProducerCore {
     }
 }
 
-/// The parts of a closed batch: of up to `batch_bytes`; of half its own size if it is itself a part, and of half its records where that does not
-/// divide it (Java would send it again and again), so that splitting comes to an end.
+/// Splits a closed batch into parts of up to `batch_bytes`. A batch that is already a part is halved by size, or by record count if that
+/// does not divide it, so that splitting terminates (Java would resend it forever).
 fn parts_of(batch: &Batch, batch_bytes: usize, packing: Option<Packing>) -> Option<Vec<Batch>> {
     let written = next_unpacked(&mut batch.content()).ok()??;
     let records = written.entries().collect::<Result<Vec<_>, _>>().ok().filter(|records| records.len() == batch.tags.len())?;
@@ -55,12 +56,12 @@ fn divide(batch: &Batch, records: &[Entry<'_>], target_bytes: usize, records_max
             parts.push(part);
         }
     }
-    // Nothing may be appended behind a record that has its number already.
+    // The parts take over assigned sequence numbers, so no record may be appended to them.
     parts.iter_mut().for_each(|part| part.close(None));
     parts
 }
 
-/// What the record takes at most in a batch of its own.
+/// The maximum size of a batch that holds only this record.
 fn bound(entry: &Entry<'_>) -> usize {
     single_record_bytes_max_with(entry.record.key, entry.value(), entry.extras())
 }

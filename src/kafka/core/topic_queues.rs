@@ -1,7 +1,6 @@
-//! The queues of one topic: the last batch of each partition takes records, and which partition takes those without a key.
+//! The per-partition batch queues of one topic and its sticky partition. Used only by `accumulator`.
 //!
-//! Java's counterparts: `RecordAccumulator.TopicInfo`, `BuiltInPartitioner`. The rules of the choice are in `partitioner` and `adaptive`. Not here: which
-//! batches are ready, and memory (`accumulator`, the only caller).
+//! Java's counterparts: `RecordAccumulator.TopicInfo`, `BuiltInPartitioner`. The partitioning rules are in `partitioner` and `adaptive`.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -33,22 +32,21 @@ pub(super) struct TopicQueues {
 /// The state of a partition's queue that outlives its batches.
 #[derive(Debug, Default)]
 pub(super) struct Queue {
-    /// What the last batch that left held: what the next one is likely to.
+    /// The size of the last drained batch, used to preallocate the next one.
     pub(super) last_size: BatchSize,
-    /// In flight with `max.in.flight.requests.per.connection = 1`.
+    /// Whether a batch is in flight with `max.in.flight.requests.per.connection = 1`.
     pub(super) muted: bool,
-    /// Their numbers, with idempotence.
+    /// Sequence numbers, if idempotence is on.
     pub(super) sequences: Sequences,
 }
 
 impl TopicQueues {
-    /// No queues yet.
     pub(super) fn new(name: TopicName) -> Self {
         let (partitions, waiting, load, ratio) = Default::default();
         Self { name, partitions, waiting, sticky: None, load, ratio }
     }
 
-    /// The partition for a record without a key: another one, if the one before has had its bytes.
+    /// The partition for a record without a key. Switches if the current one has received enough bytes.
     #[inline]
     pub(super) fn sticky_partition(&mut self, view: &TopicView, batch_bytes: usize, random: &mut impl Rng) -> PartitionIndex {
         if let Some(sticky) = self.sticky
@@ -65,8 +63,8 @@ impl TopicQueues {
         sticky.partition
     }
 
-    /// Appends to the last batch of a partition; returns by how much that grew, and whether it is full now. `None`: there is none, or it had no
-    /// room and is closed now.
+    /// Appends to the last batch of a partition. Returns the bytes added and whether the batch is now full. `None` if there is no batch, or
+    /// if it had no room and is now closed.
     #[inline]
     pub(super) fn join(&mut self, partition: PartitionIndex, record: &Append<'_>, extras: Extras<'_>) -> Option<(usize, bool)> {
         let last = self.waiting.get_mut(&partition)?.back_mut()?;
@@ -78,7 +76,7 @@ impl TopicQueues {
         None
     }
 
-    /// Puts a new batch behind the others of its partition; returns its bytes.
+    /// Appends a new batch to its partition's queue and returns its size.
     pub(super) fn begin(&mut self, batch: Batch) -> usize {
         let bytes = batch.bytes();
         self.open(batch.partition).1.push_back(batch);
@@ -106,7 +104,7 @@ impl TopicQueues {
         }
     }
 
-    /// Looks into the queue only once the bytes alone don't decide.
+    /// Checks the queue only if the byte count alone does not decide.
     #[inline]
     fn is_spent(&self, sticky: Sticky, batch_bytes: usize) -> bool {
         sticky.produced_bytes >= batch_bytes && sticky.is_spent(batch_bytes, self.is_last_full(sticky.partition))

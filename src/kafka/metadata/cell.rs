@@ -1,6 +1,6 @@
 //! The cell that publishes snapshots.
 //!
-//! Built on the atomics of `super::parts`, so that the test `every_order` can run this very code with loom's.
+//! Uses the primitives of `super::parts`, so that `every_order` can run the same code under loom.
 
 use std::sync::Arc;
 
@@ -10,8 +10,8 @@ use crate::ids::UpdateVersion;
 
 /// Publishes snapshots: wait-free reads, and a version that waiters can wait on.
 ///
-/// Invariant: the snapshot is stored before the version rises. A waiter that reads the version, then looks into the snapshot, then waits for a
-/// higher version misses nothing.
+/// Invariant: the snapshot is stored before the version increases. A waiter that reads the version, checks the snapshot and then waits for
+/// a higher version misses no update.
 #[derive(Debug)]
 pub struct SnapshotCell {
     current: ArcSwap<Snapshot>,
@@ -26,13 +26,13 @@ impl SnapshotCell {
         Self { current: ArcSwap::from_pointee(snapshot), version }
     }
 
-    /// The current snapshot. Not to be kept across an await: take [`SnapshotCell::load_full`] for that.
+    /// The current snapshot. Do not hold it across an await; use [`SnapshotCell::load_full`] for that.
     #[must_use]
     pub fn load(&self) -> Guard<Arc<Snapshot>> {
         self.current.load()
     }
 
-    /// The current snapshot, to keep.
+    /// An owned reference to the current snapshot.
     #[must_use]
     pub fn load_full(&self) -> Arc<Snapshot> {
         self.current.load_full()
@@ -45,7 +45,7 @@ impl SnapshotCell {
         self.version.send_replace(version);
     }
 
-    /// Replaces the snapshot without waking anybody, as the Java client does when it goes back to its bootstrap list.
+    /// Replaces the snapshot without waking waiters, as the Java client does on a rebootstrap.
     pub fn publish_silently(&self, snapshot: Arc<Snapshot>) {
         self.current.store(snapshot);
     }

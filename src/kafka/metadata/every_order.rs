@@ -1,4 +1,4 @@
-//! The cell under every order of events (loom): its own code, over stand-ins for `ArcSwap` and `watch` that loom sees through.
+//! Checks the snapshot cell under all thread interleavings with loom, using substitutes for `ArcSwap` and `watch`.
 
 use std::sync::Arc;
 
@@ -7,13 +7,13 @@ use loom::thread;
 use super::Snapshot;
 use crate::ids::UpdateVersion;
 
-/// The cell's code once more, with these parts.
+/// The cell's source, compiled again against the substitutes.
 #[allow(clippy::duplicate_mod, unreachable_pub, reason = "the same code on purpose; it is public where it is at home")]
 #[path = "cell.rs"]
 mod cell;
 
-/// Stand-ins with the promises of the real ones: a store is seen by whoever loads after it; whoever sees a version sees what was done before it
-/// was sent.
+/// Substitutes with the same guarantees as the real types: a load sees earlier stores, and seeing a version implies seeing everything
+/// before it was sent.
 mod parts {
     use std::sync::Arc;
 
@@ -72,7 +72,7 @@ mod parts {
                 *self.0.0.lock().unwrap()
             }
 
-            /// Blocks until the value is one of those that are waited for.
+            /// Blocks until the value satisfies `is_wanted`.
             pub(in super::super) fn wait_for(&self, is_wanted: impl Fn(&T) -> bool) {
                 let mut value = self.0.0.lock().unwrap();
                 while !is_wanted(&value) {
@@ -87,7 +87,7 @@ fn snapshot(version: u64) -> Snapshot {
     Snapshot { update_version: UpdateVersion(version), ..Snapshot::default() }
 }
 
-/// Reads the version, looks into the snapshot, waits for a higher version: until the snapshot is at least the wanted one.
+/// Repeatedly reads the version, checks the snapshot and waits for a higher version, until the snapshot reaches `wanted`.
 fn wait_until(cell: &cell::SnapshotCell, wanted: u64) {
     let versions = cell.watch();
     loop {
@@ -101,7 +101,7 @@ fn wait_until(cell: &cell::SnapshotCell, wanted: u64) {
     }
 }
 
-/// One waiter, and what a publisher does meanwhile.
+/// Runs one waiter concurrently with `publish`.
 fn try_every_order(wanted: u64, publish: fn(&cell::SnapshotCell)) {
     loom::model(move || {
         let cell = Arc::new(cell::SnapshotCell::new(snapshot(1)));

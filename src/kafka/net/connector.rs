@@ -1,4 +1,4 @@
-//! How a byte stream to a broker is made: TCP, secured if asked for, in the product; in-memory pipes in tests.
+//! Opens byte streams to brokers: TCP with optional TLS and SASL, or in-memory pipes in tests.
 
 use std::fmt::Debug;
 use std::future::Future;
@@ -15,12 +15,12 @@ use super::exhausted;
 use crate::ids::HostPort;
 use crate::kafka::net::security::{Identity, Session, Stream};
 
-/// Makes streams.
+/// Opens streams to brokers.
 pub trait Connector: Clone + Debug + Send + Sync + 'static {
-    /// What it makes.
+    /// The type of an open connection.
     type Stream: AsyncRead + AsyncWrite + Debug + Send + Unpin + 'static;
 
-    /// Connects to a listener. `attempt` counts the attempts to this node so far: where a host has several addresses, each attempt takes the
+    /// Connects to a listener. `attempt` counts the earlier attempts to this node; if the host has several addresses, each attempt uses the
     /// next (Java: `client.dns.lookup=use_all_dns_ips`).
     fn connect(&self, address: HostPort, attempt: u32) -> impl Future<Output = io::Result<Self::Stream>> + Send + 'static;
 }
@@ -33,7 +33,7 @@ pub struct TcpConnector {
 }
 
 impl TcpConnector {
-    /// One whose sockets have these buffers (`send.buffer.bytes`, `receive.buffer.bytes`); `None`: as large as the system likes.
+    /// Creates a connector with these socket buffer sizes (`send.buffer.bytes`, `receive.buffer.bytes`). `None`: the system default.
     #[must_use]
     pub fn new(send_buffer_bytes: Option<u32>, receive_buffer_bytes: Option<u32>) -> Self {
         Self { send_buffer_bytes, receive_buffer_bytes }
@@ -43,7 +43,7 @@ impl TcpConnector {
         let target = resolve(&address, attempt).await?;
         let socket = if target.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
         exhausted::leave_room(&socket)?;
-        // Before the handshake, for the window is agreed in it.
+        // Set the buffers before connecting, because the handshake negotiates the window.
         if let Some(bytes) = self.send_buffer_bytes {
             socket.set_send_buffer_size(bytes)?;
         }
@@ -54,7 +54,7 @@ impl TcpConnector {
         stream.set_nodelay(true)?;
         socket2::SockRef::from(&stream).set_keepalive(true)?;
         if stream.local_addr()? == target {
-            // A free port in the ephemeral range can be connected to from itself; no broker is there.
+            // TCP self-connect, which can happen on a free port in the ephemeral range. No broker is listening.
             return Err(io::Error::new(io::ErrorKind::ConnectionRefused, "connected to itself"));
         }
         Ok(stream)
@@ -69,7 +69,7 @@ impl Connector for TcpConnector {
     }
 }
 
-/// TCP with what secures it: a stream is handed on when the broker and the client have accepted each other.
+/// TCP with TLS and SASL as configured. Yields a stream only after authentication has succeeded.
 #[derive(Clone, Debug)]
 pub struct BrokerConnector {
     tcp: TcpConnector,
@@ -77,7 +77,7 @@ pub struct BrokerConnector {
 }
 
 impl BrokerConnector {
-    /// One for a client.
+    /// Creates a connector that authenticates as `identity`.
     #[must_use]
     pub fn new(tcp: TcpConnector, identity: Identity) -> Self {
         Self { tcp, identity }
@@ -126,7 +126,7 @@ mod tests {
         };
         let system = open(None, None).await;
         let small = open(Some(16_384), Some(8_192)).await;
-        // Linux books twice of what is asked for.
+        // Linux doubles the requested size.
         assert!(small == (16_384, 8_192) || small == (32_768, 16_384), "{small:?}");
         assert_ne!(system, small);
     }

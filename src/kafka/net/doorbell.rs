@@ -1,12 +1,12 @@
-//! The bell at the driver's door: senders ring it, the driver hears it at its next pass; any number of rings before that are one.
+//! Lets senders wake the driver. All rings before its next pass are coalesced into one.
 //!
-//! Built on the atomics of `super::parts`, so that the test `every_order` can run this very code with loom's.
+//! Uses the primitives of `super::parts`, so that `every_order` can run the same code under loom.
 
 use std::task::Waker;
 
 use super::parts::{AtomicBool, AtomicWaker, Ordering};
 
-/// A bell. Invariant: whatever was done before a ring is looked at by a pass that begins after it.
+/// Invariant: everything done before a ring is seen by a pass that begins after it.
 #[derive(Debug)]
 pub(super) struct Doorbell {
     driver: AtomicWaker,
@@ -14,25 +14,24 @@ pub(super) struct Doorbell {
 }
 
 impl Doorbell {
-    /// A bell that nobody has rung.
     pub(super) fn new() -> Self {
         Self { driver: AtomicWaker::new(), is_rung: AtomicBool::new(false) }
     }
 
-    /// Lets the driver look. Only the first ring since its last pass costs anything.
+    /// Wakes the driver. Only the first ring since its last pass calls the waker.
     pub(super) fn ring(&self) {
         if !self.is_rung.swap(true, Ordering::AcqRel) {
             self.driver.wake();
         }
     }
 
-    /// Notes the driver's waker at the start of a pass, before it looks; a ring from now on brings another pass.
+    /// Registers the driver's waker at the start of a pass, before it reads any state. A later ring causes another pass.
     pub(super) fn listen(&self, waker: &Waker) {
         self.driver.register(waker);
         self.is_rung.store(false, Ordering::Release);
     }
 
-    /// Whether it was rung since the driver last began to listen.
+    /// Whether it has been rung since the last `listen`.
     pub(super) fn is_rung(&self) -> bool {
         self.is_rung.load(Ordering::Acquire)
     }

@@ -1,7 +1,7 @@
-//! The driver of one producer: moves bytes and timers for its core, in one task.
+//! Runs the sockets and timers of one producer in a single task.
 //!
-//! A pass takes what every socket has, lets the core decide, and writes what it wants written. No decision of the protocol is made here. One task
-//! per client, whatever the number of its connections; read buffers are shared per thread and no idle connection holds one.
+//! Each pass polls all sockets, runs the core and performs its actions; the core makes all protocol decisions. Read buffers are shared per
+//! thread, so idle connections hold none.
 
 use std::future::{Future, poll_fn};
 use std::pin::Pin;
@@ -21,7 +21,7 @@ use crate::kafka::net::shared::Shared;
 /// Starts a connection attempt, given the address and the number of earlier attempts.
 pub(super) type Connect<S> = Box<dyn Fn(HostPort, u32) -> Connecting<S> + Send>;
 
-/// Moves one client.
+/// The I/O task of one client.
 pub(super) struct Driver<S> {
     shared: Arc<Shared>,
     connect: Connect<S>,
@@ -37,7 +37,7 @@ impl<S: AsyncRead + AsyncWrite + Send + Unpin + 'static> Driver<S> {
 
     /// Runs until the client is closed.
     pub(super) async fn run(mut self) {
-        // Also if a pass panics: whoever waits for the end must not wait for ever.
+        // Signal completion even if a pass panics, so that `close` does not wait forever.
         let _finished = self.shared.finished.clone().drop_guard();
         poll_fn(|context| self.poll(context)).await;
     }
@@ -62,7 +62,7 @@ impl<S: AsyncRead + AsyncWrite + Send + Unpin + 'static> Driver<S> {
         }
     }
 
-    /// Tells the core what happened and lets it decide.
+    /// Passes the network events to the core and runs it.
     fn decide(&mut self, news: Vec<News>) -> (Output, Option<Moment>, bool) {
         let now = self.shared.clock.now();
         let mut core = self.shared.core();

@@ -1,4 +1,4 @@
-//! The driver's bell under every order of events (loom): its own code, over loom's atomics.
+//! Checks the driver's doorbell under thread interleavings with loom.
 
 use std::future::poll_fn;
 use std::task::Poll;
@@ -7,7 +7,7 @@ use loom::future::block_on;
 use loom::sync::{Arc, Mutex};
 use loom::thread;
 
-/// The bell's code once more, with these parts.
+/// The doorbell's source, compiled again against loom's primitives.
 #[allow(clippy::duplicate_mod, reason = "the same code on purpose")]
 #[path = "doorbell.rs"]
 mod doorbell;
@@ -17,7 +17,7 @@ mod parts {
 
     pub(super) use loom::sync::atomic::{AtomicBool, Ordering};
 
-    /// Loom's own, taking its waker as the real one does.
+    /// Loom's `AtomicWaker`, adapted to the signature of the real one.
     #[derive(Debug)]
     pub(super) struct AtomicWaker(loom::future::AtomicWaker);
 
@@ -36,7 +36,7 @@ mod parts {
     }
 }
 
-/// Passes of the driver until it has seen `wanted` records, as `Driver::poll` makes them.
+/// Runs passes like `Driver::poll` until it has seen `wanted` records.
 async fn drive(bell: &doorbell::Doorbell, core: &Mutex<u32>, wanted: u32) {
     poll_fn(|context| {
         loop {
@@ -54,7 +54,7 @@ async fn drive(bell: &doorbell::Doorbell, core: &Mutex<u32>, wanted: u32) {
 
 #[test]
 fn the_driver_misses_no_record() {
-    // Two senders and a driver have more orders than can be tried; those with few forced switches find what there is to find (loom's advice).
+    // Three threads have too many interleavings to try them all. Loom recommends a small preemption bound, which finds most bugs.
     let mut orders = loom::model::Builder::new();
     orders.preemption_bound = Some(2);
     orders.check(|| {

@@ -1,8 +1,7 @@
-//! Connections that this process could not make because it, or the machine, may open no more files: its own fault, never the cluster's. The last
-//! files of its limit are no connection's: what was measured must be written down.
+//! Counts connections that failed for lack of file descriptors, which is the load generator's fault and not the cluster's. Also reserves
+//! the last descriptors, so that results can still be written.
 //!
-//! Counted for the whole process, as the limit is. Whatever makes connections notes its failures here (`connector`, `rpc`); the load
-//! generator's watch tells the count (`engine::generator`).
+//! The count is process-wide, like the limit. `connector` and `rpc` record failures, and `engine::generator` reports the count.
 
 use std::io;
 use std::os::fd::AsRawFd;
@@ -11,30 +10,30 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use rustix::io::Errno;
 use rustix::process::{Resource, getrlimit};
 
-/// Files that connections leave to results, logs and the container engine: half of the limit, and at most so many.
+/// Maximum number of descriptors reserved for results, logs and the container engine. At most half the limit is reserved.
 const RESERVED_MAX: u64 = 64;
 
 static REFUSED: AtomicU64 = AtomicU64::new(0);
 
-/// Counts the failure if it is one of those.
+/// Counts the error if it is caused by descriptor exhaustion.
 pub(super) fn note(error: &io::Error) {
     if is_exhaustion(error) {
         REFUSED.fetch_add(1, Ordering::Relaxed);
     }
 }
 
-/// Refuses a connection that would take what is reserved, with the system's own error.
+/// Fails with EMFILE if the socket uses a reserved descriptor.
 pub(super) fn leave_room(socket: &impl AsRawFd) -> io::Result<()> {
     let is_reserved = is_reserved(socket.as_raw_fd(), getrlimit(Resource::Nofile).current);
     if is_reserved { Err(Errno::MFILE.into()) } else { Ok(()) }
 }
 
-/// The system gives the lowest number that is free: a high one says that as many files are open.
+/// The system assigns the lowest free descriptor, so its number shows how many files are open.
 fn is_reserved(number: i32, limit: Option<u64>) -> bool {
     limit.zip(u64::try_from(number).ok()).is_some_and(|(limit, number)| number >= limit - RESERVED_MAX.min(limit / 2))
 }
 
-/// How many there were so far.
+/// The number of connections that have failed for lack of file descriptors.
 #[must_use]
 pub fn refused() -> u64 {
     REFUSED.load(Ordering::Relaxed)

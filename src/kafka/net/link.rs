@@ -23,14 +23,14 @@ use crate::kafka::net::security::{HandshakeError, Session};
 use crate::kafka::wire::frame::FrameReader;
 use crate::kafka::wire::outgoing::OutgoingFrame;
 
-/// Bytes taken from a socket at once.
+/// Maximum bytes per socket read.
 const READ_BYTES: usize = 64 * 1024;
 
 thread_local! {
     static READ_BUFFER: RefCell<Vec<u8>> = RefCell::new(vec![0; READ_BYTES]);
 }
 
-/// What the network did, to be told to the core under one lock.
+/// A network event. They are collected so that the core is locked once per pass.
 pub(super) enum News {
     Connected(BrokerId, ConnectionId),
     ConnectFailed(BrokerId, ConnectionId),
@@ -66,7 +66,7 @@ enum State<S> {
 struct Open<S> {
     stream: S,
     reader: FrameReader,
-    /// Whether the stream may still hold back what was written to it.
+    /// Whether the stream may still buffer written data.
     is_unflushed: bool,
     /// When re-authentication is due.
     session: Option<(Moment, Session)>,
@@ -133,7 +133,7 @@ impl<S: AsyncRead + AsyncWrite + Send + Unpin + 'static> Link<S> {
             State::Open(_) | State::Closed => {}
         }
         let State::Open(Open { stream, reader, is_unflushed, .. }) = &mut self.state else { return Poll::Pending };
-        // As in Java: what has come is read first, so that a write that fails does not lose answers.
+        // As in Java, read first, so that a failing write does not lose responses that have arrived.
         poll_read(stream, reader, context, |frame| news.push(News::Frame(node, id, frame)))?;
         Poll::Ready(poll_write(stream, &mut self.outgoing, is_unflushed, context, || news.push(News::Written(node, id))))
     }
@@ -151,7 +151,7 @@ impl From<io::Error> for LinkEnd {
     }
 }
 
-/// Why the other side was refused, or refused, if it is that which ended a connection.
+/// The TLS or SASL failure that ended a connection, if that was the cause.
 fn refusal_in(error: &io::Error) -> Option<Failure> {
     let at_connect = error.get_ref().and_then(|inner| inner.downcast_ref::<HandshakeError>());
     match at_connect {
@@ -160,7 +160,7 @@ fn refusal_in(error: &io::Error) -> Option<Failure> {
     }
 }
 
-/// Pieces that one system call takes.
+/// Maximum number of slices per vectored write.
 const PIECES_PER_WRITE: usize = 64;
 
 fn poll_write<S: AsyncWrite + Unpin>(
@@ -237,7 +237,7 @@ fn poll_read<S: AsyncRead + Unpin>(
 mod tests {
     use super::*;
 
-    /// A socket with bytes that came before its end, into which nothing can be written any more.
+    /// A reset socket: it still has bytes to read, but writes fail.
     struct Reset(&'static [u8]);
 
     impl AsyncRead for Reset {
@@ -275,7 +275,7 @@ mod tests {
         assert!(matches!(&news[..], [News::Frame(_, _, frame), News::Disconnected(..)] if &frame[..] == b"good"));
     }
 
-    /// A stream that keeps what is written until it is flushed, as TLS may, and cannot be flushed at first.
+    /// A stream that buffers writes until a flush, as TLS may, and initially cannot be flushed.
     #[derive(Default)]
     struct Holding {
         held: Vec<u8>,

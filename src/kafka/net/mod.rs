@@ -1,9 +1,7 @@
-//! Sockets and timers: the driver of `core` with the handles that users hold, and a connection for one request at a time. Every wait is
-//! bounded.
+//! Sockets and timers for the producer and for admin requests. Every wait has a timeout.
 //!
-//! [`producer::Producer`] is the client under load; one driver task moves each. [`rpc`] is what admin requests use, [`traffic`] what they
-//! have cost, [`exhausted`] what could not be made for want of open files, [`security`] how either's connections are secured. Not here: what the
-//! bytes mean to a producer (`core`), how they are laid out (`wire`).
+//! [`producer::Producer`] is the load-generating client, with one driver task each. [`rpc`] sends admin requests, [`traffic`] counts them,
+//! [`exhausted`] counts connections that failed for lack of file descriptors, and [`security`] implements TLS and SASL.
 
 pub mod connector;
 mod doorbell;
@@ -18,7 +16,7 @@ pub mod security;
 mod shared;
 pub mod traffic;
 
-/// What the bell is made of; a test of every order of events puts others in their place.
+/// The doorbell's synchronization primitives. The loom test in `every_order` substitutes its own.
 mod parts {
     pub(super) use std::sync::atomic::{AtomicBool, Ordering};
 

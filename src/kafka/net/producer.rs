@@ -1,7 +1,7 @@
-//! The producer as its users hold it: `send`, `close`, and a view for those who watch.
+//! The producer's public handle: `send`, `close` and a view of its state.
 //!
-//! `send` waits for metadata and memory out of one budget, `max.block.ms`, as Java's `KafkaProducer.doSend` does; the outcome of every record that
-//! was appended comes through the observer, exactly once.
+//! As in Java's `KafkaProducer.doSend`, the waits for metadata and memory share one `max.block.ms` budget. The observer receives the
+//! outcome of every appended record exactly once.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -40,9 +40,9 @@ pub struct Record<'a> {
     pub value: &'a [u8],
     /// Its timestamp, in ms since 1970.
     pub timestamp_ms: i64,
-    /// The sender's own mark; comes back with the outcome.
+    /// An opaque value that is returned with the outcome.
     pub mark: u64,
-    /// The sender's own number for the record; comes back with the outcome.
+    /// The sender's number for the record, which is returned with the outcome.
     pub number: u64,
 }
 
@@ -55,28 +55,28 @@ pub enum TrySendError {
     Failed(Failure),
 }
 
-/// A view of a client for those who watch it; taken under its lock, so not for every record.
+/// A snapshot of a client's state. Taking it locks the client, so do not take one per record.
 #[derive(Clone, Debug, Default)]
 pub struct ClientView {
-    /// Time since the last accepted full answer; `None`: there was none.
+    /// Time since the last accepted full Metadata response; `None` if there was none.
     pub metadata_age: Option<Duration>,
     /// Partition count of every topic in the cache.
     pub partition_counts: Vec<(TopicName, u32)>,
     /// Free `buffer.memory`.
     pub buffer_free_bytes: usize,
-    /// Per partition with waiting records: topic, partition, mark of the oldest, how many.
+    /// For each partition with waiting records: topic, partition, mark of the oldest record, and record count.
     pub unserved: Vec<(TopicName, PartitionIndex, u64, usize)>,
 }
 
-/// A handle to a producer; clones share the client. Without a [`Producer::close`], the client ends with its last handle, and what it still
-/// holds fails.
+/// A handle to a producer; clones share the client. If the last handle is dropped without [`Producer::close`], the client ends and its
+/// pending records fail.
 #[derive(Clone, Debug)]
 pub struct Producer {
     shared: Arc<Shared>,
     _last_handle: Arc<LastHandle>,
 }
 
-/// Ends the client when the last handle goes.
+/// Ends the client when the last handle is dropped.
 #[derive(Debug)]
 struct LastHandle(Arc<Shared>);
 
@@ -89,7 +89,8 @@ impl Drop for LastHandle {
 }
 
 impl Producer {
-    /// A producer over TCP, secured as its identity says, with its driver on the current tokio runtime. Returns before any I/O happens.
+    /// Starts a producer over TCP with the identity's security settings, and spawns its driver on the current tokio runtime. Returns before
+    /// any I/O happens.
     #[must_use]
     pub fn start(
         config: ProducerConfig,
@@ -107,7 +108,7 @@ impl Producer {
         Self::spawn(Box::new(move |address, attempt| connector.clone().open(address, attempt).boxed()), core, clock, observer)
     }
 
-    /// The same over any connector, without SASL re-authentication.
+    /// Like `start`, but over any connector and without SASL re-authentication.
     #[must_use]
     pub fn start_with<C: Connector>(
         connector: C,
@@ -160,7 +161,7 @@ impl Producer {
     /// Appends a record, waiting for metadata and memory for `max.block.ms` at most.
     ///
     /// # Errors
-    /// Why it was never appended, in the Java producer's words.
+    /// The record was not appended. The failure uses the Java producer's exception and message.
     pub async fn send(&self, record: &Record<'_>) -> Result<(), Failure> {
         self.send_with(record, Extras::default()).await
     }
@@ -176,13 +177,13 @@ impl Producer {
         let Some(bytes) = self.append(called_at, self.shared.clock.now(), record, extras, &view, None)? else { return Ok(()) };
         let waiting_since = self.shared.clock.now();
         let granted = self.blocked(BlockedOn::Memory, waiting_since, self.wait_for_memory(bytes, deadline).await)?;
-        // With memory in hand an append is refused only by a client that closes. What it does not need may be the next waiter's.
+        // With memory granted, an append fails only if the client is closing. Unused memory may go to the next waiter.
         let appended = self.append(called_at, self.shared.clock.now(), record, extras, &view, Some(granted));
         self.shared.memory_granted.notify_waiters();
         appended.map(|_| ())
     }
 
-    /// What no waiting can mend.
+    /// Checks for errors that waiting cannot fix.
     #[inline]
     fn refuse_at_once(&self, record: &Record<'_>) -> Result<(), Failure> {
         match record.partition {
@@ -196,7 +197,7 @@ impl Producer {
         self.shared.core().config().block_max
     }
 
-    /// Tells the observer how a wait ended.
+    /// Reports the end of a wait to the observer.
     fn blocked<T>(&self, on: BlockedOn, since: Moment, result: Result<T, Failure>) -> Result<T, Failure> {
         let now = self.shared.clock.now();
         let event = ClientEvent::Blocked { on, took: now.since(since), satisfied: result.is_ok() };
@@ -204,13 +205,13 @@ impl Producer {
         result
     }
 
-    /// The record's topic, to keep, if the present snapshot holds it with enough partitions.
+    /// The record's topic, if the current snapshot has it with enough partitions.
     fn known_topic(&self, record: &Record<'_>) -> Option<Arc<TopicView>> {
         known_topic(&self.shared.cell.load(), record).cloned()
     }
 
-    /// Appends; `Some(bytes)`: a new batch needs so much memory, which was not to be had. `sent_at` is when `send` was called; the batch's age
-    /// counts from `now`.
+    /// Appends the record, or returns `Some(bytes)` if a new batch needs that much memory and it is unavailable. `sent_at` is when `send`
+    /// was called; the batch's age counts from `now`.
     fn append(
         &self,
         sent_at: Moment,
@@ -222,11 +223,11 @@ impl Producer {
     ) -> Result<Option<usize>, Failure> {
         let bytes_max = single_record_bytes_max_with(record.key, record.value, extras);
         let keyed = record.key.filter(|_| record.partition.is_none());
-        // Hashed before the lock is taken: other senders need not wait for it.
+        // Hash before taking the lock, so that other senders need not wait.
         let by_key = keyed.map(|key| partition_of_key(key, view.partition_count()));
         let mut core = self.shared.core();
         if core.is_closing() {
-            // Looked at under the lock: nothing is appended behind the driver's last pass.
+            // Checked under the lock, so that nothing is appended after the driver's last pass.
             return Err(failure::used_after_close());
         }
         if bytes_max > core.config().request_bytes_max {
@@ -258,11 +259,11 @@ impl Producer {
         }
     }
 
-    /// Java: `waitOnMetadata`. Every wake-up that does not satisfy the caller asks again.
+    /// Java: `waitOnMetadata`. Requests another update after each one that lacks the topic.
     async fn wait_for_topic(&self, record: &Record<'_>, deadline: Moment) -> Result<Arc<TopicView>, Failure> {
         let topic = record.topic;
         let mut versions = self.shared.cell.watch();
-        // One that was refused before is none of this record's: it asks again, and hears for itself.
+        // Ignore earlier authentication failures; this record triggers its own attempt.
         let mut refusals = self.shared.refusals.subscribe();
         if self.shared.core().is_invalid_topic(topic) {
             return Err(failure::invalid_topic(topic));
@@ -271,7 +272,7 @@ impl Producer {
         loop {
             let asked = {
                 let mut core = self.shared.core();
-                // An answer that the core has and the cell does not yet: asking again would cost a whole update and a backoff.
+                // The core may have metadata that is not published yet. Another request would cost an update and a backoff.
                 if let Some(view) = known_topic(core.snapshot(), record).filter(|_| is_first) {
                     return Ok(Arc::clone(view));
                 }
@@ -302,7 +303,8 @@ impl Producer {
         }
     }
 
-    /// `is_updated`: an answer came at the very end; as in Java, its error is then told only if it is one that could pass.
+    /// The timeout failure. If a response arrived at the deadline (`is_updated`), its error is the cause only if it is retriable, as in
+    /// Java.
     fn topic_missing(&self, record: &Record<'_>, is_updated: bool) -> Failure {
         let (cause, block_max) = {
             let core = self.shared.core();
@@ -337,14 +339,14 @@ impl Producer {
         }
     }
 
-    /// Sends what is left for at most `timeout`, then fails the rest. When it returns, every record has had its outcome and the connections are
-    /// closed.
+    /// Sends the remaining records for at most `timeout`, then fails the rest. On return, every record has its outcome and the connections
+    /// are closed.
     pub async fn close(&self, timeout: Duration) {
         self.shared.begin_close(timeout);
         self.shared.finished.cancelled().await;
     }
 
-    /// The client as it is now.
+    /// The client's current state.
     #[must_use]
     pub fn view(&self) -> ClientView {
         let now = self.shared.clock.now();
@@ -363,14 +365,14 @@ impl Producer {
 /// The record's topic, if the snapshot holds it with enough partitions.
 #[inline]
 fn known_topic<'a>(snapshot: &'a Snapshot, record: &Record<'_>) -> Option<&'a Arc<TopicView>> {
-    // Without partitions a topic is as good as unknown.
+    // A topic without partitions counts as unknown.
     let view = snapshot.topic(record.topic).filter(|view| view.partition_count() > 0)?;
     let has_partition =
         record.partition.is_none_or(|partition| u32::try_from(partition.0).is_ok_and(|index| index < view.partition_count()));
     has_partition.then_some(view)
 }
 
-/// A place in the queue for memory; given up when dropped, so that a cancelled `send` does not keep it.
+/// A position in the queue for memory. Dropping it leaves the queue, so that a cancelled `send` does not block others.
 struct Place<'a> {
     shared: &'a Shared,
     ticket: MemoryTicket,

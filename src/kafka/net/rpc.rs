@@ -1,7 +1,7 @@
-//! One request, one response, over one connection: for admin work and probes.
+//! A connection that carries one request at a time, for admin calls and probes.
 //!
-//! Versions are negotiated when the connection is made. Every wait has a bound; after any failure in mid-call the connection is spent,
-//! because a late response could be taken for the next one's. Not the producer's way to its brokers: nothing is pipelined here.
+//! Versions are negotiated on connect, and every wait has a timeout. After a failure in mid-call the connection is unusable, because a late
+//! response could be mistaken for the next one.
 
 use std::io;
 use std::pin::Pin;
@@ -27,66 +27,66 @@ use crate::kafka::wire::versions::BrokerVersions;
 /// Bytes read from the socket at a time.
 const READ_BYTES: usize = 16 * 1024;
 
-/// Why a call brought no response.
+/// Why a call returned no response.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum RpcError {
     /// No connection: refused, unreachable, or a name that does not resolve.
     #[error("cannot connect to {address}: {source}")]
     Connect {
-        /// Whom.
+        /// The broker's address.
         address: HostPort,
-        /// The system's reason.
+        /// The I/O error.
         source: io::Error,
     },
-    /// Either side refused the other before anything was asked.
+    /// The TLS or SASL handshake failed.
     #[error("{address} {source}")]
     Handshake {
-        /// Whom.
+        /// The broker's address.
         address: HostPort,
-        /// Why.
+        /// The cause of the failure.
         source: HandshakeError,
     },
-    /// Nothing came in time. A request that was sent may still be carried out.
+    /// No response arrived in time. A request that was sent may still be applied.
     #[error("{address} did not respond to {doing} within {waited:?}")]
     TimedOut {
-        /// Whom.
+        /// The broker's address.
         address: HostPort,
-        /// What was going on.
+        /// The request or connection phase that timed out.
         doing: String,
-        /// The bound.
+        /// The timeout that expired.
         waited: Duration,
     },
-    /// The connection ended before the response came. A request that was sent may still be carried out.
+    /// The connection closed before the response arrived. A request that was sent may still be applied.
     #[error("{address} closed the connection: {source}")]
     Closed {
-        /// Whom.
+        /// The broker's address.
         address: HostPort,
-        /// The system's reason.
+        /// The I/O error.
         source: io::Error,
     },
-    /// What came back is not a response to what was asked.
+    /// The received bytes are not a valid response to the request.
     #[error("{address} sent a malformed response: {source}")]
     Malformed {
-        /// Whom.
+        /// The broker's address.
         address: HostPort,
-        /// What is wrong with it.
+        /// The decoding error.
         source: WireError,
     },
-    /// A response came that belongs to another request.
+    /// The response has the wrong correlation id.
     #[error("{address} responded with correlation id {told:?}, expected {asked}")]
     OutOfOrder {
-        /// Whom.
+        /// The broker's address.
         address: HostPort,
         /// The request's correlation id.
         asked: i32,
-        /// The response's.
+        /// The response's correlation id.
         told: Option<i32>,
     },
-    /// The request cannot be put in a version that both sides know.
+    /// The broker and the client support no common version of the request.
     #[error("{address} and this client have no {api} version in common")]
     Unsupported {
-        /// Whom.
+        /// The broker's address.
         address: HostPort,
         /// Kafka's name of the request.
         api: String,
@@ -94,23 +94,23 @@ pub enum RpcError {
     /// The request cannot be encoded.
     #[error("cannot send a request to {address}: {source}")]
     Unsendable {
-        /// Whom.
+        /// The broker's address.
         address: HostPort,
-        /// Why.
+        /// The encoding error.
         source: WireError,
     },
-    /// The broker refused to say which versions it speaks.
+    /// The broker rejected the ApiVersions request.
     #[error("{address} rejected ApiVersions: {code}")]
     Refused {
-        /// Whom.
+        /// The broker's address.
         address: HostPort,
-        /// Its reason.
+        /// Kafka's error code.
         code: ErrorCode,
     },
 }
 
 impl RpcError {
-    /// What went wrong, in a word for tables.
+    /// A short label for tables.
     #[must_use]
     pub fn kind(&self) -> &'static str {
         match self {
@@ -124,7 +124,7 @@ impl RpcError {
         }
     }
 
-    /// Whether there was no connection, or it ended: no answer of the other side's, and none that was too late.
+    /// Whether the connection failed or closed, as opposed to an error response or a timeout.
     #[must_use]
     pub fn is_cut_off(&self) -> bool {
         match self {
@@ -134,7 +134,7 @@ impl RpcError {
         }
     }
 
-    /// Whether the request may have been carried out although no response came.
+    /// Whether the request may have been applied although no response arrived.
     #[must_use]
     pub fn is_ambiguous(&self) -> bool {
         matches!(self, Self::TimedOut { .. } | Self::Closed { .. } | Self::Malformed { .. } | Self::OutOfOrder { .. })
@@ -148,7 +148,7 @@ pub struct Rpc {
     client_id: StrBytes,
     clock: Clock,
     stream: Stream<TcpStream>,
-    /// From when on the broker wants to hear again who asks: then another connection is made.
+    /// When the SASL session is due for re-authentication. The connection is replaced instead.
     stale_at: Option<Moment>,
     frames: FrameReader,
     versions: BrokerVersions,
@@ -158,8 +158,8 @@ pub struct Rpc {
 }
 
 impl Rpc {
-    /// Connects, secures the connection and asks for the broker's versions, all within `timeout`. What is asked and answered on it from then on
-    /// is counted in `traffic`.
+    /// Connects, authenticates and requests the broker's API versions, all within `timeout`. Requests and responses on the connection are
+    /// counted in `traffic`.
     ///
     /// # Errors
     /// Any [`RpcError`] but [`RpcError::Unsupported`].
@@ -211,13 +211,13 @@ impl Rpc {
         Ok(rpc)
     }
 
-    /// What the broker said it speaks.
+    /// The broker's supported API versions.
     #[must_use]
     pub fn versions(&self) -> &BrokerVersions {
         &self.versions
     }
 
-    /// Whether another call can be made: none failed on the way, and the peer is not known to have closed.
+    /// Whether another call can be made: none has failed midway, the SASL session is still valid, and the peer is not known to have closed.
     #[must_use]
     pub fn is_usable(&mut self) -> bool {
         let mut byte = [0];
@@ -227,26 +227,26 @@ impl Rpc {
             && Pin::new(&mut self.stream).poll_read(&mut context, &mut ReadBuf::new(&mut byte)).is_pending()
     }
 
-    /// Asks in the highest version that both sides know.
+    /// Sends a request in the highest version that both sides support.
     ///
     /// # Errors
-    /// Any [`RpcError`]; after all but [`RpcError::Unsupported`] and [`RpcError::Unsendable`] the connection is spent.
+    /// Any [`RpcError`]. The connection stays usable only after [`RpcError::Unsupported`] and [`RpcError::Unsendable`].
     pub async fn call<R: Request>(&mut self, request: &R, timeout: Duration) -> Result<R::Response, RpcError> {
         let version = self.highest::<R>()?;
         self.call_version(request, version, timeout).await
     }
 
-    /// The same, and the response is left as it came: a frame that begins with the request's correlation id, and the version that it is in.
+    /// Like `call`, but returns the raw response frame, which starts with the correlation id, and its version.
     ///
     /// # Errors
-    /// As [`Rpc::call`], but a response that cannot be decoded is none.
+    /// As [`Rpc::call`], except that an undecodable response is not an error.
     pub async fn call_undecoded<R: Request>(&mut self, request: &R, timeout: Duration) -> Result<(Bytes, i16), RpcError> {
         let version = self.highest::<R>()?;
         let deadline = self.clock.instant_of(self.clock.now() + timeout);
         Ok((self.exchange(request, version, deadline, timeout).await?, version))
     }
 
-    /// Asks in a given version, whatever the broker said.
+    /// Sends a request in the given version, whether or not the broker supports it.
     ///
     /// # Errors
     /// As [`Rpc::call`].
@@ -264,7 +264,7 @@ impl Rpc {
         self.versions.highest_common::<R>().ok_or_else(unsupported)
     }
 
-    /// Asks for versions in the newest form; a broker that does not know it answers error 35 in the oldest, with its range.
+    /// Sends the newest ApiVersions version. A broker that lacks it responds in version 0 with UNSUPPORTED_VERSION (35) and its own range.
     async fn negotiate(&mut self, deadline: Instant, timeout: Duration) -> Result<BrokerVersions, RpcError> {
         let newest = <ApiVersionsRequest as Message>::VERSIONS.max;
         let mut version = newest;
@@ -289,7 +289,7 @@ impl Rpc {
         }
     }
 
-    /// Sends a request and waits for the frame that answers it.
+    /// Sends a request and waits for its response frame.
     async fn exchange<R: Request>(&mut self, request: &R, version: i16, deadline: Instant, timeout: Duration) -> Result<Bytes, RpcError> {
         if self.spent {
             return Err(self.closed(io::ErrorKind::NotConnected.into()));
@@ -298,7 +298,7 @@ impl Rpc {
         let asked = self.correlation_id;
         let frame = encode_request(asked, &self.client_id, version, request)
             .map_err(|source| RpcError::Unsendable { address: self.address.clone(), source })?;
-        // Spent until the response is there: a caller may also drop this future half-way.
+        // Unusable until the response arrives, because the caller may drop this future midway.
         self.spent = true;
         self.traffic.sent(R::KEY, frame.len());
         let answer = match timeout_at(deadline, self.write_and_read(&frame)).await {
@@ -337,7 +337,7 @@ impl Rpc {
         }
     }
 
-    /// In TLS 1.3 a broker refuses a client's certificate only when the client has sent its first request.
+    /// In TLS 1.3, the rejection of a client certificate shows only after the first request.
     fn ended(&self, source: io::Error) -> RpcError {
         match HandshakeError::refusal_in(&source) {
             Some(refusal) => RpcError::Handshake { address: self.address.clone(), source: refusal },
@@ -361,7 +361,7 @@ impl Rpc {
     }
 }
 
-/// Whether a response frame to ApiVersions starts with error 35 behind its correlation id; such a response is always of version 0.
+/// Whether an ApiVersions response has error 35 after its correlation id. Such a response is always in version 0.
 fn is_unsupported_version(frame: &Bytes) -> bool {
     let mut rest = frame.get(4..).unwrap_or_default();
     rest.len() >= 2 && rest.get_i16() == ErrorCode::UNSUPPORTED_VERSION.0
@@ -376,7 +376,7 @@ mod tests {
 
     const TIMEOUT: Duration = Duration::from_secs(1);
 
-    /// A peer that supports only Metadata, and sends this reply to it.
+    /// Connects to a peer that supports only Metadata and sends this reply to it.
     async fn connected(reply: Reply) -> (Rpc, Listener) {
         crate::clock::loopback::pace_time();
         let handler = move |call: Call| match call.api {

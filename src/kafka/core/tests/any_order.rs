@@ -1,4 +1,4 @@
-//! Random histories: no order of events breaks what `world` checks after each.
+//! Random event sequences, with the invariants of `world` checked after each event.
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use super::lab::{partition, topic_answer};
 use super::world::{BROKERS, Reply, World};
 use crate::ids::{BrokerId, LeaderEpoch, PartitionIndex};
 
-/// Something happens. Numbers choose among what there is, by remainder.
+/// A random event. Its indexes select among the existing items, modulo their count.
 #[derive(Clone, Debug)]
 enum Event {
     Send { topic: usize, partition: Option<i32>, bytes: usize },
@@ -77,7 +77,7 @@ fn happen(world: &mut World, event: &Event) {
             partitions[at].leader = (leader > 0).then_some(BrokerId(leader));
             partitions[at].epoch = partitions[at].epoch.map(|epoch| LeaderEpoch(epoch.0 + 1));
         }),
-        // Another topic of the same name: its epochs begin anew.
+        // A new topic with the same name, whose epochs restart.
         Event::Recreate => world.change(|truth| {
             let id = truth.topics[0].id.map_or(7, |id| id.0.as_u128()) + 1;
             truth.topics[0] = topic_answer("orders", id, vec![partition(0, 1, 0), partition(1, 2, 0)]);
@@ -109,7 +109,7 @@ fn properties() -> impl Strategy<Value = Vec<(&'static str, &'static str)>> {
         one_of("enable.idempotence", &["true", "false"]),
     )
         .prop_map(|(a, b, c, d, e, f, g, h, i, idempotence)| {
-            // Java switches it off in silence where it was not asked for and cannot be.
+            // Java silently disables idempotence if it conflicts with other settings and was not set explicitly.
             let may_be_idempotent = e.1 == "all";
             let idempotence = if may_be_idempotent { idempotence } else { ("enable.idempotence", "false") };
             let fixed = [("request.timeout.ms", "1000"), ("delivery.timeout.ms", "3000"), idempotence];
@@ -144,7 +144,7 @@ proptest! {
     }
 }
 
-/// That such histories get somewhere.
+/// Checks that these event sequences can make progress.
 #[test]
 fn a_quiet_history_appends_and_acknowledges() {
     let mut world = World::new(&[("linger.ms", "0"), ("enable.idempotence", "false")], 3);

@@ -1,4 +1,4 @@
-//! Helpers: answers by hand, and a core between a pretended network and a pretended clock.
+//! Test helpers: response builders, and a core with a simulated network and clock.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -55,30 +55,30 @@ pub(super) fn topic_error(name: &str, code: i16) -> TopicAnswer {
     TopicAnswer { error: ErrorCode::from_wire(code), ..topic_answer(name, 0, Vec::new()) }
 }
 
-/// An answer in version 12 from a cluster of brokers 1 to `brokers`.
+/// A version 12 Metadata response from a cluster of brokers 1 to `brokers`.
 pub(super) fn answer(brokers: i32, topics: Vec<TopicAnswer>) -> MetadataAnswer {
     let brokers = (1..=brokers).map(|id| (BrokerId(id), HostPort::new("127.0.0.1", 9000 + u16::try_from(id).unwrap()))).collect();
     MetadataAnswer { version: 12, brokers, topics, ..MetadataAnswer::default() }
 }
 
-/// A core whose network does what the test says.
+/// A core whose network is controlled by the test.
 pub(super) struct Lab {
     pub(super) core: ProducerCore,
     pub(super) now: Moment,
-    /// Requests written and not answered, oldest first.
+    /// Written requests without a response, oldest first.
     pub(super) written: VecDeque<Written>,
     pub(super) events: Vec<ClientEvent>,
     pub(super) outcomes: Vec<(u64, Outcome)>,
-    /// Whether sockets take nothing: what is to be written stays unwritten.
+    /// Whether sockets are blocked, so that frames stay unwritten.
     pub(super) is_stalled: bool,
     links: Vec<(ConnectionId, BrokerId)>,
-    /// Attempts to these nodes fail.
+    /// Connection attempts to these nodes fail.
     pub(super) dead: Vec<BrokerId>,
     /// When the core wants to be called again.
     pub(super) next: Option<Moment>,
-    /// What [`Lab::run`] answers to Metadata.
+    /// The Metadata response that [`Lab::run`] gives.
     pub(super) cluster: MetadataAnswer,
-    /// Whether the brokers know InitProducerId.
+    /// Whether the brokers support InitProducerId.
     pub(super) has_producer_ids: bool,
 }
 
@@ -144,7 +144,7 @@ impl Lab {
         true
     }
 
-    /// Lets time pass, answering every request well after a millisecond.
+    /// Advances time in steps of a millisecond, responding successfully to every request.
     pub(super) fn run(&mut self, span: Duration) {
         let end = self.now + span;
         while self.now < end {
@@ -156,7 +156,7 @@ impl Lab {
         }
     }
 
-    /// Lets time pass without answering anything.
+    /// Advances time without responding.
     pub(super) fn run_silent(&mut self, span: Duration) {
         let end = self.now + span;
         while self.now < end {
@@ -166,13 +166,13 @@ impl Lab {
         self.step();
     }
 
-    /// Lets a millisecond pass, and answers only Metadata requests.
+    /// Advances time by a millisecond and responds only to Metadata requests.
     pub(super) fn tick_answering_metadata(&mut self) {
         self.run_silent(ms(1));
         self.take_written(3).iter().for_each(|metadata| self.answer_well(metadata));
     }
 
-    /// One pass: the core decides, the pretended network connects and writes at once.
+    /// Runs the core until it has no more actions. Connecting and writing take no time.
     pub(super) fn step(&mut self) {
         loop {
             self.next = self.core.turn(self.now);
@@ -223,7 +223,7 @@ impl Lab {
         self.links.iter().find(|(id, _)| *id == connection).unwrap().1
     }
 
-    /// The peer closes the connection to a node; what was written on it is gone.
+    /// The broker closes its connection, dropping the requests written to it.
     pub(super) fn cut(&mut self, node: i32) {
         let (id, node) = *self.links.iter().find(|(_, linked)| *linked == BrokerId(node)).unwrap();
         self.links.retain(|(linked, _)| *linked != id);
@@ -231,7 +231,7 @@ impl Lab {
         self.core.on_disconnected(node, id, self.now);
     }
 
-    /// The same for the connection of a request, if it is still there.
+    /// Cuts the connection of a request, if it is still open.
     pub(super) fn cut_connection(&mut self, written: &Written) {
         if self.links.iter().any(|(linked, _)| *linked == written.connection) {
             self.links.retain(|(linked, _)| *linked != written.connection);
@@ -240,7 +240,7 @@ impl Lab {
         }
     }
 
-    /// The same, if there is a connection.
+    /// Cuts the connection to a node, if there is one.
     pub(super) fn cut_if_connected(&mut self, node: i32) {
         if self.links.iter().any(|(_, linked)| *linked == BrokerId(node)) {
             self.cut(node);
@@ -258,25 +258,25 @@ impl Lab {
         self.core.on_frame(written.node, written.connection, frame, self.now);
     }
 
-    /// Answers InitProducerId with this epoch of producer 7000, or an error.
+    /// Responds to InitProducerId with this epoch of producer 7000, or with an error.
     pub(super) fn answer_producer_id(&mut self, written: &Written, code: i16, epoch: i16) {
         let frame = producer_id_frame(written, code, epoch);
         self.core.on_frame(written.node, written.connection, frame, self.now);
     }
 
-    /// The same for Produce, with a place where the log begins.
+    /// Responds to Produce with an error code and a log start offset.
     pub(super) fn answer_produce_with_start(&mut self, written: &Written, code: i16, log_start_offset: i64) {
         let frame = produce_frame_with(written, |_| (code, -1), log_start_offset);
         self.core.on_frame(written.node, written.connection, frame, self.now);
     }
 
-    /// Answers each batch of a Produce request on its own: error code and base offset.
+    /// Responds to Produce with an error code and a base offset for each batch.
     pub(super) fn answer_batches(&mut self, written: &Written, answer: impl FnMut(&SentBatch) -> (i16, i64)) {
         let frame = produce_frame_with(written, answer, 0);
         self.core.on_frame(written.node, written.connection, frame, self.now);
     }
 
-    /// Answers a Produce request with one error for all its partitions.
+    /// Responds to Produce with the same error code for all partitions.
     pub(super) fn answer_produce(&mut self, written: &Written, code: i16) {
         let frame = produce_frame(written, code);
         self.core.on_frame(written.node, written.connection, frame, self.now);
@@ -340,14 +340,14 @@ pub(super) struct SentBatch {
 }
 
 impl Written {
-    /// The batches of a Produce request, with their checksums proved.
+    /// The batches of a Produce request, with their checksums verified.
     pub(super) fn batches(&self) -> Vec<SentBatch> {
         let request: ProduceRequest = self.call.request();
         let parts = request.topic_data.into_iter().flat_map(|topic| topic.partition_data);
         parts.map(|part| sent_batch(part.index, part.records.unwrap())).collect()
     }
 
-    /// Partition, epoch, base sequence and records of each batch.
+    /// Partition, epoch, base sequence and record count of each batch.
     pub(super) fn numbers(&self) -> Vec<(i32, i16, i32, usize)> {
         let numbers = |batch: SentBatch| (batch.partition, batch.producer.1, batch.base_sequence, batch.values.len());
         self.batches().into_iter().map(numbers).collect()

@@ -1,4 +1,4 @@
-//! Leaders named in Produce answers.
+//! Leader hints in Produce responses.
 
 use bytes::Bytes;
 use kafka_protocol::messages::produce_response::{LeaderIdAndEpoch, NodeEndpoint, PartitionProduceResponse, TopicProduceResponse};
@@ -10,7 +10,7 @@ use crate::ids::{BrokerId, HostPort, LeaderEpoch, PartitionIndex, UpdateVersion}
 use crate::kafka::event::{ClientEvent, UpdateReason};
 use crate::kafka::wire::error::ErrorCode;
 
-/// What a broker says beside its error.
+/// An error code with its leader hint.
 #[derive(Clone, Copy)]
 pub(super) struct Says {
     pub(super) code: i16,
@@ -21,14 +21,14 @@ pub(super) struct Says {
 
 const MOVED: Says = Says { code: 6, leader: 2, epoch: 6, endpoints: &[(2, "127.0.0.1", 9002)] };
 
-/// A lab with no clock in the way of a refresh, and a request for `orders-0` that waits for its answer at broker 1.
+/// Sends a record to `orders-0` and returns its request, which is in flight to broker 1.
 fn asked(lab: &mut Lab) -> Written {
     lab.append(0, 1);
     lab.run_silent(ms(1));
     lab.take_written(0).remove(0)
 }
 
-/// The answer to a Produce request that says so of each of its partitions.
+/// A Produce response with this hint for each partition of the request.
 pub(super) fn hinting_frame(written: &Written, says: Says) -> Bytes {
     let request: ProduceRequest = written.call.request();
     let hint = LeaderIdAndEpoch::default().with_leader_id(CodecBroker(says.leader)).with_leader_epoch(says.epoch);

@@ -25,7 +25,7 @@ impl Machine {
         Self { machine: MetadataMachine::new(&config(properties), bootstrap), now: START, random: ChaCha8Rng::seed_from_u64(8) }
     }
 
-    /// A machine that has had its first answer and knows `orders` in two partitions.
+    /// A machine that has had its first response and knows `orders` with two partitions.
     pub(super) fn settled(properties: &[(&str, &str)]) -> Self {
         let mut lab = Self::new(properties);
         lab.machine.add_topic(&topic("orders"), lab.now);
@@ -37,33 +37,33 @@ impl Machine {
         self.machine.accept(request, answer, self.now, true, &mut self.random)
     }
 
-    /// The request that is due, and its answer.
+    /// Takes the next request and responds with these topics.
     pub(super) fn exchange(&mut self, topics: Vec<TopicAnswer>) -> UpdateRequest {
         let request = self.machine.next_request(self.now);
         self.accept(&request, answer(2, topics));
         request
     }
 
-    /// A full request and its answer.
+    /// Performs a full update with these topics.
     pub(super) fn hear(&mut self, topics: Vec<TopicAnswer>) {
         self.machine.request_update(UpdateReason::Disconnect);
         self.exchange(topics);
     }
 
-    /// Least and greatest wait, over so many draws that the ends are met.
+    /// The shortest and longest wait, over enough draws to reach both bounds.
     pub(super) fn waits(&mut self) -> (Duration, Duration) {
         let draws = (0..20_000).map(|_| self.machine.time_to_next_update(self.now, &mut self.random));
         draws.fold((Duration::MAX, Duration::ZERO), |(least, most), wait| (least.min(wait), most.max(wait)))
     }
 
-    /// The same in whole ms.
+    /// `waits` in whole milliseconds.
     pub(super) fn waits_ms(&mut self) -> (u128, u128) {
         let (least, most) = self.waits();
         (least.as_millis(), most.as_millis())
     }
 }
 
-/// The topic with so many partitions, led by broker 1.
+/// The topic `orders` with this number of partitions, all led by broker 1.
 pub(super) fn orders(id: u128, partitions: i32, epoch: i32) -> TopicAnswer {
     topic_answer("orders", id, (0..partitions).map(|index| partition(index, 1, epoch)).collect())
 }

@@ -1,4 +1,4 @@
-//! What of an answer is believed: epochs, topic ids, leaders, merges.
+//! Which parts of a Metadata response are accepted: epochs, topic ids, leaders and merges.
 
 use super::lab::{START, answer, partition, topic, topic_answer, topic_error};
 use super::machine::Machine;

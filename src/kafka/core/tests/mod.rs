@@ -1,4 +1,4 @@
-//! The core's rules, one test per rule, with hand-made moments.
+//! Tests of the core's rules, one per rule, with simulated time.
 
 mod any_order;
 mod lab;

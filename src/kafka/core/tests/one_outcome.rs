@@ -1,9 +1,8 @@
-//! A producer against a broker that keeps sequence numbers, while everything that may go wrong does: what is told of each record is true.
+//! Checks that each record's reported outcome is true, against a simulated broker that enforces sequence numbers.
 //!
-//! The log is one for all brokers, as after clean elections. Answers are lost, requests are lost, batches are refused for a while, leaders move
-//! with requests on the wire, batches are split, records are refused for good or expire. Then, for any order of these: every record has one
-//! outcome; what is ok is in the log once; what failed is not in it; nothing is in it twice; and each partition has its records in the order of
-//! their sends.
+//! All brokers share one log, as after clean elections. Requests and responses are lost, batches are rejected, split or expire, and leaders
+//! move with requests in flight. In any order of these faults: every record has exactly one outcome, acknowledged records are in the log,
+//! failed ones are not, there are no duplicates, and each partition keeps the send order.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,7 +12,7 @@ use super::lab::{Lab, SentBatch, Written, ms, partition};
 use crate::ids::BrokerId;
 use crate::kafka::event::Outcome;
 
-/// What happens in one step of the pretended world.
+/// One step of the simulation.
 #[derive(Clone, Copy, Debug)]
 enum Step {
     /// A record is sent to a partition.
@@ -30,31 +29,31 @@ enum Step {
 
 #[derive(Clone, Copy, Debug)]
 enum Handling {
-    /// As a broker does.
+    /// Handled normally.
     Well,
-    /// Refused before anything is written, for now.
+    /// Rejected with a retriable error before anything is written.
     Refuse(i16),
-    /// The same for good, as it is or, for 10, in batches of this size.
+    /// Rejected permanently; for code 10, only in batches of at least this size.
     RefuseForGood(i16),
-    /// Written, and answered with 20.
+    /// Written, then rejected with NOT_ENOUGH_REPLICAS_AFTER_APPEND (20).
     AfterAppend,
-    /// Written, and answered as by a broker that lost the lead, the partition or the disk while it waited for its replicas.
+    /// Written, then rejected as by a broker that lost the leadership, the partition or the disk while waiting for its replicas.
     LeaderMovedAfterAppend(i16),
-    /// Written, and the connection breaks before the answer.
+    /// Written, but the connection breaks before the response.
     LoseAnswer,
-    /// The connection breaks before it is read.
+    /// The connection breaks before the request is read.
     LoseRequest,
 }
 
-/// The log and the state of producers, as a broker keeps them: epoch, next number, and the batches that came last. A partition's first number must
-/// be 0, as from Kafka 4.5 on: older ones take any, and then may lose the batches before it (KAFKA-15591), which is a test of its own.
+/// A broker's log and producer state: epoch, next sequence number and the latest batches. A partition's first sequence number must be 0, as
+/// from Kafka 4.5 on. Older brokers accept any and may then lose the earlier batches (KAFKA-15591), which has its own test.
 #[derive(Debug, Default)]
 struct Broker {
     log: BTreeMap<i32, Vec<u64>>,
     state: BTreeMap<i32, ProducerState>,
-    /// Records that no batch of so many records, or more, is taken with, and the code.
+    /// Permanently rejected records, with the smallest batch size (in records) that is rejected and the error code.
     refused: BTreeMap<u64, (usize, i16)>,
-    /// Records in the log that came again when their batch was not among the last five any more.
+    /// Records in the log that were resent after their batch had left the last five.
     forgotten: BTreeSet<u64>,
 }
 
@@ -62,12 +61,12 @@ struct Broker {
 struct ProducerState {
     epoch: i16,
     next: i32,
-    /// Base numbers of the last five batches, with their counts.
+    /// Base sequences and record counts of the last five batches.
     recent: Vec<(i32, usize)>,
 }
 
 impl Broker {
-    /// From now on no batch with any of these records is taken, unless that has happened.
+    /// Rejects future batches with any of these records, unless one of them is already in the log.
     fn refuse_for_good(&mut self, batch: &SentBatch, code: i16) {
         let marks = marks_of(batch);
         if !marks.iter().any(|mark| self.log.get(&batch.partition).is_some_and(|log| log.contains(mark))) {
@@ -76,7 +75,7 @@ impl Broker {
         }
     }
 
-    /// The code that the batch is answered with.
+    /// Appends the batch if it is valid, and returns the error code.
     fn append(&mut self, batch: &SentBatch) -> i16 {
         let refusal = marks_of(batch).iter().filter_map(|mark| self.refused.get(mark)).find(|(count, _)| *count <= batch.values.len());
         if let Some((_, code)) = refusal {
@@ -137,7 +136,7 @@ impl World {
         match step {
             Step::Append(index) => {
                 self.sent += 1;
-                // After going back to the bootstrap list the topic is unknown for a while: a sender would wait.
+                // After a rebootstrap the topic is unknown for a while, and a sender would wait.
                 if self.lab.append_value(index, self.sent, &self.sent.to_be_bytes()) {
                     self.sent_to.entry(index).or_default().push(self.sent);
                 } else {
@@ -183,7 +182,7 @@ impl World {
             Handling::Refuse(code) => self.lab.answer_produce(&written, code),
             Handling::RefuseForGood(code) => {
                 let batches = written.batches();
-                // As in Java, a batch that fails for good renumbers those before it too, and what a broker has of them is written twice.
+                // As in Java, a permanent failure also renumbers earlier batches, which duplicates those that the broker already has.
                 let may_fail = |batch: &&SentBatch| (code == 10 && batch.values.len() > 1) || !self.waits_before(batch);
                 let refused: Vec<_> = batches.iter().filter(may_fail).collect();
                 refused.into_iter().for_each(|batch| self.broker.refuse_for_good(batch, code));
@@ -192,7 +191,7 @@ impl World {
         }
     }
 
-    /// Whether a record of the partition that was sent before this batch waits for its outcome.
+    /// Whether an earlier record of the batch's partition still has no outcome.
     fn waits_before(&self, batch: &SentBatch) -> bool {
         let first = marks_of(batch)[0];
         let has_outcome = |mark: &u64| self.lab.outcomes.iter().any(|(told, _)| told == mark);
@@ -218,12 +217,12 @@ impl World {
         self.lab.answer_batches(written, |batch| (codes[&batch.partition], base_offset(codes[&batch.partition])));
     }
 
-    /// Everything heals, and all records get their outcomes.
+    /// Stops injecting faults and asserts that all records get their outcomes.
     fn settle(&mut self) {
         assert!(self.settles(), "records without outcome: {:?}", self.lab.core.unserved());
     }
 
-    /// Everything heals. Whether all records get their outcomes soon.
+    /// Stops injecting faults. Returns whether all records get their outcomes soon.
     fn settles(&mut self) -> bool {
         for _ in 0..4_000 {
             if self.lab.core.is_drained() {
@@ -235,8 +234,8 @@ impl World {
         false
     }
 
-    /// Partitions where nothing can go on before the delivery time is over, as in Java: their oldest record without an outcome is in the log, in a
-    /// batch that the broker does not remember, and a later one is acknowledged, so that the producer takes it for no gap.
+    /// Partitions that are stuck until the delivery timeout, as in Java. Their oldest pending record is in the log, in a batch that the
+    /// broker has forgotten, and a later one is acknowledged, so the producer sees no gap.
     fn overtaken(&self) -> BTreeSet<i32> {
         let told: BTreeMap<u64, &Outcome> = self.lab.outcomes.iter().map(|(mark, outcome)| (*mark, outcome)).collect();
         let is_overtaken = |sent: &Vec<u64>| {
@@ -310,8 +309,8 @@ proptest! {
         world.judge()?;
     }
 
-    /// Faults that pass cost time and nothing else, as long as there is time: whatever came before, a client on a cluster that is well again gets
-    /// all of its records acknowledged. Only a partition with an overtaken batch must wait until the time is over.
+    /// Transient faults only cost time: once the cluster is healthy again, all records are acknowledged. Only a partition with an overtaken
+    /// batch must wait for the delivery timeout.
     #[test]
     fn with_time_left_every_record_is_acknowledged(steps in prop::collection::vec(steps(), 1..120)) {
         let mut world = World::with(&[("delivery.timeout.ms", "3600000")]);
@@ -335,8 +334,8 @@ proptest! {
     }
 }
 
-/// As in Java: a new batch may go out behind one that is sent again. A broker that takes both and cannot answer remembers the new one and forgets
-/// the other, which then comes in vain until its time is over, however often it is sent; and those behind it wait.
+/// As in Java, a new batch may be sent behind a retry. If the broker accepts both but cannot respond, it remembers the new one and forgets
+/// the other. That batch is then rejected until it expires, and blocks those behind it.
 #[test]
 fn a_batch_that_the_broker_has_forgotten_is_sent_in_vain() {
     let mut world = World::with(&[("delivery.timeout.ms", "3600000")]);
@@ -347,7 +346,7 @@ fn a_batch_that_the_broker_has_forgotten_is_sent_in_vain() {
     world.step(Step::Handle(Handling::AfterAppend, 1));
     world.step(Step::Handle(Handling::Well, 1));
     world.step(Step::Append(0));
-    // The first is sent again and the sixth behind it; then all five requests time out, and the broker takes them nevertheless.
+    // The first is retried and the sixth follows it. Then all five requests time out, but the broker still processes them.
     world.step(Step::Wait(130));
     let on_the_wire: Vec<i32> = world.lab.written.iter().flat_map(Written::numbers).map(|(_, _, base_sequence, _)| base_sequence).collect();
     assert_eq!(on_the_wire, [2, 3, 4, 0, 5]);
@@ -373,7 +372,7 @@ fn the_pretended_broker_keeps_numbers() {
     };
     let mut broker = Broker::default();
     let rows = [(1, 0, 0), (1, 0, 0), (1, 2, 45), (1, 1, 0), (0, 2, 47), (2, 3, 45), (2, 0, 0)];
-    // Known are the last five batches: 0 is a duplicate behind 4, and out of order behind 5.
+    // The broker remembers five batches: 0 is a duplicate after 4, and out of order after 5.
     let more_than_known = [(2, 1, 0), (2, 2, 0), (2, 3, 0), (2, 4, 0), (2, 0, 0), (2, 5, 0), (2, 0, 45)];
     for (epoch, base_sequence, code) in rows.into_iter().chain(more_than_known) {
         assert_eq!(broker.append(&batch(epoch, base_sequence)), code, "{epoch} {base_sequence}");

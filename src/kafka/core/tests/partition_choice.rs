@@ -1,4 +1,4 @@
-//! Where records without a key go: when the sticky partition changes, and how queues weigh.
+//! Partitioning of records without a key: sticky partition changes and adaptive weights.
 
 use std::collections::BTreeMap;
 
@@ -22,7 +22,7 @@ struct Queues {
 }
 
 impl Queues {
-    /// Queues over `orders` in three partitions, led by brokers 1, 2 and 3; a leader of -1 is none.
+    /// Queues for the three partitions of `orders`, with these leaders (-1: none).
     fn new(properties: &[(&str, &str)], leaders: [i32; 3]) -> Self {
         let config = config(properties);
         let mut random = ChaCha8Rng::seed_from_u64(11);
@@ -58,7 +58,7 @@ impl Queues {
 
 #[test]
 fn the_sticky_partition_changes_at_the_end_of_a_batch_and_leaves_no_crumbs() {
-    // 61 bytes of header and 9 records of 107 are 1,024 at most; the tenth finds no room.
+    // A header of 61 bytes and 9 records of 107 bytes fill the 1,024; the tenth does not fit.
     let mut queues = Queues::new(&[("batch.size", "1024"), ("partitioner.adaptive.partitioning.enable", "false")], [1, 2, 3]);
     for _ in 0..900 {
         queues.append(None, &[7; 100]);
@@ -93,7 +93,7 @@ fn choices(queues: &mut Queues) -> [usize; 3] {
     counts.map(|count| (count + 500) / 1_000)
 }
 
-/// Fills the queues to these numbers of batches: `batch.size` 1 makes a batch of every record.
+/// Fills the queues with these numbers of batches. With `batch.size=1`, every record gets its own batch.
 fn filled(properties: &[(&str, &str)], leaders: [i32; 3], lengths: [usize; 3]) -> Queues {
     let mut properties = properties.to_vec();
     properties.push(("batch.size", "1"));

@@ -1,4 +1,4 @@
-//! Batches against a pretended network: routes, retries, expiry, what a disconnect does.
+//! Batches on a simulated network: routes, retries, expiry and disconnects.
 
 use std::time::Duration;
 
@@ -105,7 +105,7 @@ fn a_batch_that_was_sent_and_expires_is_indeterminate() {
     let mut lab = Lab::settled(&[("linger.ms", "0"), ("request.timeout.ms", "5000"), ("delivery.timeout.ms", "5000")]);
     lab.append(0, 1);
     lab.run_silent(ms(4_999));
-    // Both times are over at once when somebody looks.
+    // Both timeouts have expired by the next pass.
     lab.now = lab.now + ms(50);
     lab.step();
     let outcomes = lab.take_outcomes();
@@ -188,7 +188,7 @@ fn what_fails_with_everything_else_mutes_its_partition_no_longer_than_its_reques
     assert!(matches!(&lab.take_outcomes()[..], [(2, Outcome::Ok { .. })]));
 }
 
-/// What a record is told that came back once with `code` and `base_offset`, and then expires in its queue.
+/// The outcome of a record that fails once with `code` and `base_offset`, and then expires in its queue.
 fn told_after(acks: &str, code: i16, base_offset: i64) -> Outcome {
     let properties =
         [("linger.ms", "0"), ("acks", acks), ("request.timeout.ms", "1000"), ("delivery.timeout.ms", "1000"), ("retry.backoff.ms", "5000")];

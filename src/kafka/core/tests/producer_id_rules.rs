@@ -1,4 +1,4 @@
-//! The way to a producer id, and what waits for it.
+//! Obtaining a producer id, and the records that wait for it.
 
 use super::lab::{Lab, ms, topic};
 use crate::ids::{BrokerId, ProducerIdAndEpoch};
@@ -121,7 +121,7 @@ fn brokers_that_know_no_producer_ids_fail_what_waits_and_at_once() {
     let mut lab = asking(&[]);
     lab.has_producer_ids = false;
     lab.cut(-1);
-    // Only when the core asks to be called.
+    // Run the core only at the times that it returns.
     for _ in 0..100 {
         lab.step();
         lab.take_written(3).iter().for_each(|metadata| lab.answer_well(metadata));

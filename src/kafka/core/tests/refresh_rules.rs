@@ -1,4 +1,4 @@
-//! When the machine asks, and what an answer clears.
+//! When metadata is requested, and which pending updates a response clears.
 
 use std::time::Duration;
 

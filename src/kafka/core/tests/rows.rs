@@ -16,7 +16,7 @@ use crate::kafka::core::connections::Connections;
 use crate::kafka::event::{ClientEvent, UpdateReason};
 use crate::kafka::wire::versions::BrokerVersions;
 
-/// Row, its rule, the tests.
+/// Each row's number, rule and tests.
 const ROWS: [(u8, &str, &[&str]); 29] = [
     (1, "bootstrap: version 1, full, due at once, no topics", &["a_fresh_client_has_version_one_and_asks_for_brokers_only_at_once"]),
     (2, "a full request during a full one is lost", &["a_full_update_asked_for_while_one_is_in_flight_is_lost"]),
@@ -57,7 +57,7 @@ const ROWS: [(u8, &str, &[&str]); 29] = [
         "leader hints",
         &["a_hint_is_no_update", "what_is_not_new_or_not_whole_is_dropped", "a_hint_for_a_partition_that_the_snapshot_lost_is_dropped"],
     ),
-    // Without authentication no error is fatal to a client; what is handed out once are the topic errors 17 and 29.
+    // Without authentication no error is fatal to a client. The topic errors 17 and 29 are reported once.
     (
         16,
         "waiting: asks again, text and cause, handed out once, close",
@@ -146,7 +146,7 @@ fn every_row_names_tests_that_exist() {
     }
 }
 
-/// The names of functions that have a test's attribute right before them.
+/// The names of the functions that directly follow a test attribute.
 fn tests_in(source: &str) -> Vec<String> {
     let lines = || source.lines().map(str::trim_start);
     let pairs = lines().zip(lines().skip(1)).filter(|(mark, _)| mark.starts_with("#[test]") || mark.starts_with("#[tokio::test"));
@@ -173,7 +173,7 @@ fn row_08_backoff_after_success_and_after_one_to_six_failures() {
 
 #[test]
 fn row_09_what_is_progress_and_what_is_not() {
-    // Two answers that teach nothing make the next wait 160 to 239 ms; then comes:
+    // Two responses without changes make the next wait 160 to 239 ms. Each row then applies one event.
     type Then = fn(&mut Machine);
     let rows: [(&str, Then, (u128, u128)); 7] = [
         ("the same epochs", |lab| lab.hear(vec![orders(7, 2, 5)]), (320, 479)),
@@ -182,7 +182,7 @@ fn row_09_what_is_progress_and_what_is_not() {
         ("a new partition", |lab| lab.hear(vec![orders(7, 3, 5)]), (80, 119)),
         ("another topic id", |lab| lab.hear(vec![orders(8, 2, 5)]), (80, 119)),
         ("a failed attempt", |lab| lab.machine.failed_update(lab.now), (80, 119)),
-        // Without that, some of the wait would be left.
+        // Without the expiry, part of the wait would remain.
         ("age", |lab| lab.now = lab.now + ms(150), (0, 0)),
     ];
     for (what, then, expected) in rows {

@@ -1,4 +1,4 @@
-//! Numbers on the wire: how they run on, what a failure does to them, and what they hold back.
+//! Sequence numbers on the wire: how they advance, how failures affect them and which batches they block.
 
 use super::lab::{Lab, Written, answer, ms, partition, topic_answer};
 use crate::ids::BrokerId;
@@ -16,7 +16,7 @@ fn sent(lab: &mut Lab, index: i32, mark: u64) -> Written {
     written.remove(0)
 }
 
-/// Lets time pass until requests are written, answering Metadata.
+/// Advances time, responding to Metadata, until Produce requests are written.
 fn next_written(lab: &mut Lab) -> Vec<Written> {
     for _ in 0..2_000 {
         lab.run_silent(ms(1));
@@ -65,7 +65,7 @@ fn a_retry_keeps_its_number_and_goes_alone_until_all_retries_are_through() {
     let mut lab = Lab::settled(&QUICK);
     let requests = [1, 2, 3].map(|mark| sent(&mut lab, 0, mark));
     assert_eq!(requests.clone().map(|request| request.numbers()[0].2), [1, 2, 3]);
-    // A record that is new waits behind them.
+    // A new record waits behind them.
     lab.append(0, 4);
     lab.answer_produce(&requests[0], 19);
     lab.answer_produce(&requests[1], 45);
@@ -82,7 +82,7 @@ fn a_retry_keeps_its_number_and_goes_alone_until_all_retries_are_through() {
     assert_eq!(bumps(&lab), [0_i16; 0], "45 behind a failed batch is no gap");
 }
 
-/// Record 1 is in flight to node 1, and node 2 leads both partitions since; it has refused record 2, which is in order, for a while.
+/// Record 1 is in flight to node 1, and node 2 now leads both partitions. Node 2 has rejected record 2 with a retriable error.
 fn split_over_two_leaders() -> (Lab, Written) {
     let mut lab = Lab::settled(&[("linger.ms", "0"), ("metadata.max.age.ms", "1000")]);
     let first = sent(&mut lab, 0, 1);
@@ -251,7 +251,7 @@ fn used_up_epochs_bring_another_id() {
     assert_eq!(next_numbers(&mut lab), [(0, 0, 0, 1)]);
 }
 
-/// The same as [`sent`], where a connection must be made first.
+/// Like [`sent`], but waits for a connection first.
 fn sent_at_last(lab: &mut Lab, index: i32, mark: u64) -> Written {
     lab.append(index, mark);
     next_written(lab).remove(0)
@@ -282,7 +282,7 @@ fn a_late_acknowledgement_of_an_expired_batch_tells_a_gap_behind_it() {
     let timeouts = [("linger.ms", "0"), ("request.timeout.ms", "3000"), ("delivery.timeout.ms", "3000")];
     for (code, expected) in [(0, vec![1]), (87, vec![])] {
         let mut lab = Lab::settled(&timeouts);
-        // Given up by its own time, and not by its request's: that one left later.
+        // Delay the request, so that the delivery timeout expires before the request timeout.
         lab.dead = vec![BrokerId(1)];
         lab.cut(1);
         lab.append(0, 1);
@@ -335,7 +335,7 @@ fn a_batch_that_comes_back_when_its_time_is_over_renumbers_nothing_that_was_sent
     lab.cut(1);
     assert_eq!(next_numbers(&mut lab), [(0, 0, 1, 1)]);
     lab.run_silent((over_at - ms(1)).since(lab.now));
-    // The news comes before anybody has looked at the time.
+    // The disconnect is handled before the core checks for expiry.
     lab.now = over_at;
     lab.cut(1);
     assert_eq!(next_numbers(&mut lab), [(0, 0, 2, 1)], "2 may be in the log under this number");

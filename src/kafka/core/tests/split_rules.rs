@@ -1,4 +1,4 @@
-//! Batches that a broker finds too large.
+//! Splitting batches that a broker rejects as too large.
 
 use super::lab::{Lab, Written, ms};
 use crate::kafka::event::{ClientEvent, Outcome};
@@ -26,7 +26,7 @@ fn a_batch_that_is_too_large_goes_on_in_halves_with_its_numbers() {
         let mut lab = Lab::settled(&[("enable.idempotence", idempotence)]);
         let free_bytes = lab.core.memory_bytes().1;
         let written = sent(&mut lab, 1..=8);
-        // The first split goes by batch.size, which this batch kept: it goes as it was, and is halved then.
+        // The first split uses `batch.size`, which this batch is within. It is resent whole and halved the second time.
         lab.answer_produce(&written, TOO_LARGE);
         lab.run_silent(ms(1));
         let whole = lab.take_written(0).remove(0);

@@ -1,4 +1,4 @@
-//! A core in a world that does whatever a random history says, and the invariants that hold after every step of it.
+//! A core in a simulation driven by random events, and the invariants that hold after every step.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -26,7 +26,7 @@ pub(super) const BROKERS: i32 = 3;
 const ENDPOINTS: [(i32, &str, i32); 3] = [(1, "127.0.0.1", 9001), (2, "127.0.0.1", 9002), (3, "127.0.0.1", 9003)];
 const TOPICS: [&str; 2] = ["orders", "more"];
 
-/// A core, its pretended network, and what the invariants need to remember.
+/// A core, its simulated network, and the state needed to check the invariants.
 pub(super) struct World {
     pub(super) core: ProducerCore,
     pub(super) now: Moment,
@@ -34,16 +34,16 @@ pub(super) struct World {
     next: Option<Moment>,
     connecting: Vec<ConnectAttempt>,
     links: Vec<Link>,
-    /// Answers that come after their connection is gone.
+    /// Responses that arrive after their connection has closed.
     late: Vec<(BrokerId, ConnectionId, Bytes)>,
-    /// What the brokers believed once; the last is the truth.
+    /// All versions of the cluster's metadata; the last is current.
     beliefs: Vec<MetadataAnswer>,
     in_flight_max: usize,
     acks_none: bool,
     in_order: bool,
     last_version: UpdateVersion,
     last_snapshot: Arc<Snapshot>,
-    /// Versions that `send`s wait to be passed.
+    /// The update versions that waiting `send` calls need to see exceeded.
     waiters: Vec<UpdateVersion>,
     tickets: Vec<MemoryTicket>,
     held_bytes: usize,
@@ -59,17 +59,17 @@ struct Link {
     unanswered: VecDeque<Written>,
 }
 
-/// How a request is answered.
+/// How the simulated broker responds.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Reply {
     Well,
     Code(i16),
-    /// Metadata as it was believed some changes ago.
+    /// Metadata from this many changes ago.
     Stale(usize),
     NoBrokers,
     Garbage,
     WrongId,
-    /// A Produce request is told of another leader; others are answered well.
+    /// A Produce request gets a leader hint; other requests succeed.
     Hint {
         leader: i32,
         epoch: i32,
@@ -104,7 +104,7 @@ impl World {
         }
     }
 
-    /// `send`: appends to a topic of the snapshot, or asks for the topic and waits.
+    /// Simulates `send`: appends if the topic is in the snapshot, otherwise requests it and waits.
     pub(super) fn send(&mut self, which: usize, index: Option<i32>, bytes: usize) {
         let name = topic(TOPICS[which % TOPICS.len()]);
         let Some(view) = self.core.snapshot().topic(&name).filter(|view| view.partition_count() > 0).cloned() else {
@@ -129,7 +129,7 @@ impl World {
         }
     }
 
-    /// Takes what memory was granted, or gives a place in the queue up; gives back what is held.
+    /// Redeems granted tickets, optionally abandons the others, and releases the redeemed memory.
     pub(super) fn settle_memory(&mut self, abandon: bool) {
         for ticket in std::mem::take(&mut self.tickets) {
             match self.core.redeem_memory(ticket) {
@@ -155,7 +155,7 @@ impl World {
         self.now = self.now + span;
     }
 
-    /// To the moment that the core asked for.
+    /// Advances to the time at which the core wants to run.
     pub(super) fn advance_to_next(&mut self) {
         self.now = self.next.map_or(self.now, |next| next.max(self.now));
     }
@@ -208,7 +208,7 @@ impl World {
         }
     }
 
-    /// Answers the oldest request of a link.
+    /// Responds to the oldest request on a connection.
     pub(super) fn reply(&mut self, which: usize, reply: Reply) {
         if self.links.is_empty() {
             return;
@@ -247,7 +247,7 @@ impl World {
         bytes.freeze()
     }
 
-    /// Passes of the core until it has nothing more to do now, as the driver makes them; then everything that must hold.
+    /// Runs the core as the driver does until it is idle, then checks the invariants.
     pub(super) fn step(&mut self) {
         for pass in 0.. {
             assert!(pass < 20, "the core does not come to rest at one moment");
@@ -262,7 +262,7 @@ impl World {
         self.check();
     }
 
-    /// What events have left in the core's hands without a pass.
+    /// Processes the output that events have produced, without running a pass.
     pub(super) fn take_output(&mut self) {
         let output = self.core.take_output();
         self.take(output);
@@ -344,12 +344,12 @@ impl World {
         format!("{open} records and {} waiters are left; {:?}", self.waiters.len(), self.core.connections)
     }
 
-    /// Whether the core has nothing left to do for anybody.
+    /// Whether no sender is waiting and every record has its outcome.
     pub(super) fn is_at_rest(&self) -> bool {
         self.waiters.is_empty() && self.core.is_drained() && self.outcomes.values().all(Option::is_some)
     }
 
-    /// From here on the cluster is well and the network quick, and the core is called only when it asked to be.
+    /// Makes the cluster healthy and the network fast, and runs the core only at the times that it returns.
     pub(super) fn heal(&mut self) {
         self.change(|truth| {
             *truth = answer(BROKERS, std::mem::take(&mut truth.topics));
@@ -363,7 +363,7 @@ impl World {
         self.be_well();
     }
 
-    /// A client that has sent to every partition.
+    /// Sends a record to every partition and waits for the outcomes.
     pub(super) fn settle(&mut self) {
         self.send(0, Some(0), 10);
         self.be_well();
@@ -373,7 +373,7 @@ impl World {
         self.be_well();
     }
 
-    /// The network is quick and every answer good, until nobody waits for anything.
+    /// Runs with a fast network and successful responses until nothing is pending.
     fn be_well(&mut self) {
         let give_up_at = self.now + Duration::from_secs(20);
         while !self.is_at_rest() {
@@ -396,13 +396,13 @@ impl World {
                 self.now = self.next.expect("something is left to do, and the core asks for no moment");
             }
         }
-        // What the last answers freed may have been granted to somebody who waited.
+        // Memory freed by the last responses may have been granted to a waiter.
         self.settle_memory(true);
         let (total, free) = self.core.memory_bytes();
         assert_eq!(free, total, "all is done, and memory is still held");
     }
 
-    /// The end: everything has its outcome, at the latest when the client is shut down.
+    /// Shuts the client down and checks that every record has its outcome.
     pub(super) fn shut_down(&mut self) {
         self.core.begin_close();
         self.core.shut_down(self.now);
