@@ -1,4 +1,4 @@
-//! Compressed batches on a real broker: it takes them, and Kafka's own tool reads what was sent.
+//! A real broker accepts compressed batches, and `kafka-dump-log.sh` reads back what was sent.
 
 use std::process::Command;
 use std::sync::{Arc, Mutex};
@@ -18,7 +18,7 @@ use crate::support::{self, KAFKA, cluster_spec, run_id, up_options};
 /// Records per codec.
 const RECORDS: u64 = 2_000;
 
-/// Counts records by outcome, and keeps what went wrong.
+/// Counts acknowledged records and collects all other outcomes.
 #[derive(Debug, Default)]
 struct Outcomes {
     ok: Mutex<usize>,

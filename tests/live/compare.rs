@@ -1,4 +1,4 @@
-//! A comparison that is interrupted twice and comes to its end.
+//! A comparison that is interrupted twice and then completed.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -26,7 +26,7 @@ async fn a_comparison_is_interrupted_killed_resumed_and_told_again() {
     assert_eq!(containers_of(running.pid()), [""; 0]);
     let first = facts_of(Path::new(out));
 
-    // The same command goes on; nobody cleans up after a kill.
+    // Repeating the command resumes the comparison. A kill then leaves its containers behind.
     let mut running = Running::start(&arguments);
     running.wait_for("run 3 of 6 (");
     running.wait_for("run 4 of 6");
@@ -49,7 +49,7 @@ async fn a_comparison_is_interrupted_killed_resumed_and_told_again() {
     assert!(first.iter().filter(|(run, _)| run.as_str() < "003").all(|(run, facts)| all[run] == *facts), "finished runs stay as they are");
     assert_eq!(std::fs::read_dir(Path::new(out).join("set-aside")).unwrap().count(), 2);
     for (run, facts) in &all {
-        // Deleted and made again for each run: nothing of the one before is in them.
+        // The topics are recreated for each run, so nothing carries over from the previous one.
         assert!(facts.lines().next().unwrap().contains("\"plan_text\"") && !facts.contains("\"interrupted\":\""), "{run}");
     }
     assert_told(Path::new(out), &repeat_late_runs(out, table));
@@ -76,7 +76,7 @@ fn repeat_late_runs(out: &str, mut table: String) -> String {
     table
 }
 
-/// Waits until the run in the folder that begins so has told what it is.
+/// Waits until the run whose folder name begins with `start` has written its `run.json`.
 async fn until_begun(runs: &Path, start: &str) {
     let has_begun = || {
         let mut entries = std::fs::read_dir(runs).unwrap().map(|entry| entry.unwrap());
@@ -85,7 +85,7 @@ async fn until_begun(runs: &Path, start: &str) {
     support::until("the run has begun", has_begun).await;
 }
 
-/// The table, the files, and the same again from the folder alone.
+/// Checks the result files, and that `chaos compare` reproduces the table from the folder alone.
 fn assert_told(out: &Path, table: &str) {
     let again = chaos(&["compare", out.to_str().unwrap()]).output().unwrap();
     assert_eq!(again.status.code(), Some(0), "{}", text(&again));
@@ -101,7 +101,7 @@ fn assert_told(out: &Path, table: &str) {
     assert_eq!(runs, [2, 2], "controls are in no cell");
 }
 
-/// The facts of each run, by its folder's name.
+/// The events of each run, by folder name.
 fn facts_of(out: &Path) -> BTreeMap<String, String> {
     let runs = std::fs::read_dir(out.join("runs")).unwrap().map(Result::unwrap);
     runs.map(|run| (run.file_name().into_string().unwrap(), std::fs::read_to_string(run.path().join("facts.jsonl")).unwrap())).collect()

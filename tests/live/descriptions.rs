@@ -1,4 +1,4 @@
-//! Conclusions do not depend on the words that describe steps.
+//! The analysis must not depend on the text that describes steps.
 
 use serde_json::Value;
 

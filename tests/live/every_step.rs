@@ -1,11 +1,11 @@
-//! Steps on real brokers, many in one plan, because a cluster takes ten seconds to start. All that they leave in the controller's log is read
-//! as Kafka's own tool reads it.
+//! Steps on real brokers, combined in one plan because a cluster takes ten seconds to start. The resulting metadata log must decode as it
+//! does with Kafka's own tool.
 
 use crate::plans::steps;
 use crate::program::{Kept, left_of, run_text};
 use crate::support;
 
-/// What stands before the steps.
+/// The plan up to its steps.
 const HEAD: &str = r#"
 name = "every-step"
 about = "Steps one after the other, for tests."
@@ -60,7 +60,7 @@ steady = "2s"
 recovery = "1s"
 "#;
 
-/// Each action, and what is seen of it from outside.
+/// Each action, and a part of the detail that its observation must contain.
 const STEPS: &[(&str, &str)] = &[
     ("limit = { broker = \"leader-of(orders/1)\", cpus = 0.5, memory = \"640 MiB\" }", "container limits: 0.5 cores, 640 MiB"),
     ("limit = { broker = 2, cpus = \"none\", memory = \"none\" }", "container limits: no CPU limit, 768 MiB"),
@@ -87,12 +87,12 @@ const STEPS: &[(&str, &str)] = &[
     ("wait = { for = \"leader-of(moved/0)\", is = 5 }", "seen by broker 1, 2, 3, 5"),
     ("wait = { for = \"leader-of(orders/0)\", is = 2 }", "seen by broker 1, 2, 3, 5"),
     ("wait = { for = \"isr-full\" }", "seen by broker 1, 2, 3, 5"),
-    // Another order of the same replicas: who leads stays, who should lead does not.
+    // Reordering the replicas changes the preferred leader but not the current leader.
     ("reassign = { topic = \"reordered\", partition = 0, to = [3, 2] }", "seen by broker 1, 2, 3, 5"),
     ("elect-leaders = { topic = \"reordered\" }", "seen by broker 1, 2, 3, 5"),
     ("wait = { for = \"leader-of(reordered/0)\", is = 3 }", "seen by broker 1, 2, 3, 5"),
     ("wait = { for = \"1s\" }", ""),
-    // A partition without a leader: its last in-sync replica is down, and the other one lacks what came after it was lost.
+    // Creates a leaderless partition: its last in-sync replica is down, and the other replica has left the ISR.
     ("kill = { broker = 3 }", "exit code 137"),
     ("wait = { for = \"leader-of(reordered/0)\", is = 2 }", "seen by broker 1, 2, 5"),
     ("kill = { broker = 2 }", "exit code 137"),
@@ -116,7 +116,7 @@ const STEPS: &[(&str, &str)] = &[
     ("delete-topic = { topic = \"frail\" }", "seen by broker 1, 2, 3, 5"),
 ];
 
-/// The only controller; brokers come first.
+/// The only controller. Brokers are numbered first.
 const CONTROLLER: i32 = 4;
 
 #[tokio::test(flavor = "multi_thread")]
@@ -136,7 +136,7 @@ async fn every_step_is_done_and_seen() {
         assert_eq!(row["outcome"], "done", "{action}: {row:?}");
         assert!(row["detail"].contains(seen), "{action}: {row:?}");
         if ["restart", "rolling", "repeat"].contains(&row["action"].as_str()) {
-            // Only their parts are acknowledged and seen.
+            // Only their sub-steps are acknowledged and observed.
             continue;
         }
         let [requested, acknowledged, observed] =

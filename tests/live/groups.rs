@@ -20,7 +20,7 @@ fn count(group: &Value, field: &str) -> u64 {
     group[field].as_u64().unwrap_or_else(|| panic!("no {field} in {group}"))
 }
 
-/// What the incident with this name cost a group.
+/// The impact of the named incident on a group.
 fn impact<'a>(results: &'a Results, incident: &str, name: &str) -> &'a Value {
     group(results.run["incidents"].as_array().unwrap().iter().find(|found| found["name"] == incident).unwrap(), name)
 }

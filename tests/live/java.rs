@@ -1,4 +1,4 @@
-//! The java engine on real brokers: its figures beside the brokers' own, and that no container of it is left, whatever happens.
+//! The Java engine on real brokers: its metrics match the brokers' logs, and its container is always removed.
 
 use std::process::Command;
 
@@ -6,7 +6,7 @@ use crate::program::{Kept, Running, left_of, run_command};
 use crate::results::{Results, has_written, requests_in_logs, run_json};
 use crate::support;
 
-/// Its group in the plan of `kill`. It starts after the baseline, where a cold JVM could make the run late.
+/// The Java group in the plan of `kill`. It starts after the baseline, because a cold JVM could make the baseline late.
 pub(crate) const GROUP: &str = r#"
 [[producers]]
 name = "java"
@@ -19,7 +19,7 @@ arrivals = "poisson"
 record = { size = "100 B", keys = 100 }
 "#;
 
-/// A plan with one group of Kafka's own client, which sends until the test ends it.
+/// A plan with one group of Java clients, which send until the test ends the run.
 fn plan(load: &str) -> String {
     format!(
         r#"
@@ -47,7 +47,7 @@ steady = "120s"
     )
 }
 
-/// Its Metadata requests match the brokers' logs, and its process is measured.
+/// Asserts that the group's Metadata request count matches the brokers' logs, and that its process is measured.
 pub(crate) fn assert_counted(results: &Results) {
     let requests = &results.group("java")["metadata_requests"];
     let ours = requests["total"].as_u64().unwrap();
@@ -85,7 +85,7 @@ mod full {
     async fn no_container_of_it_outlives_an_interruption_or_its_own_death() {
         let _turn = support::turn(2).await;
         let closed = "count = 2\nclosed = { wait = \"2s\", every = \"50ms\" }\n";
-        // Hardly a moment without a record that is due.
+        // At this rate a record is almost always due.
         let open = "count = 2\nrate = \"10000/s\"\n";
         for (ends, load, code) in [("interrupted", open, 130), ("killed JVM", closed, 3)] {
             let folder = tempfile::tempdir().unwrap();

@@ -107,7 +107,7 @@ async fn a_kill_is_measured_and_every_count_agrees() {
     assert!((due - 0.02 * (5e3 + results.phase_ms("drain"))).abs() <= 20.0, "{due}");
 
     layers::assert_a_kill_is_followed(&results, 2, 3);
-    // What is asked of a node that dies is cut off, in every connection that it still takes.
+    // Requests to a dying node are cut off on every connection that it still accepts.
     layers::assert_probes_are_counted(&results, 20);
     assert_eq!(nodes_down(&results), BTreeSet::from(["2".to_owned()]), "brokers.csv");
 
@@ -173,12 +173,12 @@ pub(crate) fn assert_longest_outage_is_within_latency(results: &Results, group: 
     assert!(outage_ms <= latency_ms * 1.001, "{group}: outage {outage_ms} ms, latency {latency_ms} ms");
 }
 
-/// Answers that a client may have got from a node which was killed before it had logged them: a broker's network thread sends an answer and
-/// logs it in the same turn of its loop (`Processor.processCompletedSends`), before it takes up what the client asks next.
+/// Responses per client that a killed broker may have sent but not logged. Its network thread logs a response in the same loop iteration
+/// that sends it (`Processor.processCompletedSends`), before it reads the client's next request.
 const ANSWERED_UNLOGGED_MAX: u64 = 1;
 
-/// Requesters are counted as the brokers count them but for what was cut off or not logged any more, and the parts of the run add up to the
-/// whole, `ours` for the producers.
+/// Asserts that requester counts match the brokers' logs, except for cut-off or unlogged requests, and that the run's windows add up to its
+/// totals. `ours` is the producers' total.
 fn assert_storm(results: &Results, ours: u64) {
     let parts = results.run["storm"].as_array().unwrap();
     let of_step: Vec<_> = parts.iter().filter_map(|part| part["step"].as_u64()).collect();
@@ -218,11 +218,11 @@ fn assert_storm(results: &Results, ours: u64) {
 fn assert_layers(results: &Results, kill: &Value) {
     assert_eq!((kill["held"]["layer"].as_str(), kill["held"]["is_stuck"].as_bool()), (Some("detected"), Some(false)), "{kill}");
     let stages = kill["waterfall"]["stages"].as_array().unwrap();
-    // A chain of the graph: the record, its commit, the new leader's readiness, the last of the first acks.
+    // One dependency chain: the metadata record, its commit, the new leader's readiness, and the last of the first acks.
     let mut last_ms = kill["began_ms"].as_i64().unwrap();
     for layer in ["detected", "committed", "servable", "delivery"] {
         let of_layer = stages.iter().filter(|stage| stage["layer"] == layer).filter_map(|stage| stage["time_ms"].as_i64());
-        // A partition whose leader lives on has no new leader that would have to serve.
+        // A partition whose leader survives has no `servable` stage.
         let Some(time_ms) = of_layer.max() else { continue };
         assert!(time_ms >= last_ms, "{layer} at {time_ms} ms, what it depends on at {last_ms} ms: {stages:?}");
         last_ms = time_ms;
@@ -235,7 +235,7 @@ fn assert_layers(results: &Results, kill: &Value) {
     assert_eq!(["cause", "node", "stalled_pairs"].map(|column| &incident[column]), ["session_timeout", "2", "30"], "{incident:?}");
 }
 
-/// Nodes that were seen down, without figures; those that were up have some.
+/// The nodes that were observed down. Asserts that they have no metrics while down, and that running nodes do.
 fn nodes_down(results: &Results) -> BTreeSet<String> {
     let rows = results.rows("brokers.csv");
     let (down, up): (Vec<_>, Vec<_>) = rows.into_iter().partition(|row| row["state"] == "exited");

@@ -1,4 +1,4 @@
-//! What a run tells of the layers between the controller's log and the leaders, on real brokers. Looks at runs that other tests make.
+//! Assertions on the layers between the metadata log and the partition leaders, for runs of other tests.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,14 +9,14 @@ use crate::results::Results;
 /// Leader and epoch of partitions, by topic and index.
 type Leaderships = BTreeMap<(String, i64), (Option<i64>, i64)>;
 
-/// Those of one partition in a fact.
+/// The partition, leader and epoch in an event.
 fn leadership(part: &Value) -> ((String, i64), (Option<i64>, i64)) {
     let partition = (part["topic"].as_str().unwrap().to_owned(), part["partition"].as_i64().unwrap());
     (partition, (part["leader"].as_i64(), part["leader_epoch"].as_i64().unwrap()))
 }
 
-/// A node of three was killed and came back: every change is followed from the controller's log to the leaders that serve, and at the end
-/// every layer holds the same.
+/// One of three nodes was killed and restarted. Asserts that every change is traced from the metadata log to the serving leaders, and that
+/// all layers agree at the end.
 pub(crate) fn assert_a_kill_is_followed(results: &Results, killed: i64, partitions: usize) {
     let records = results.facts(&["controller_image", "controller_record", "controller_committed", "controller_truncated"]);
     assert_eq!(records[0]["fact"], "controller_image", "the log is told as a whole first");
@@ -54,8 +54,8 @@ pub(crate) fn assert_a_kill_is_followed(results: &Results, killed: i64, partitio
     }
 }
 
-/// Leader and epoch of each partition by the controller's log, and the offset of its last record that was told. Records come in order, and
-/// are committed at last.
+/// Each partition's leader and epoch according to the metadata log, and the offset of the last reported record. Asserts that the records
+/// are in order and eventually committed.
 fn replayed(records: &[Value]) -> (Leaderships, i64) {
     let (mut log, mut last_offset, mut high_watermark) = (Leaderships::new(), -1, 0);
     for fact in records {

@@ -1,4 +1,4 @@
-//! The C client's part in the runs of `kill` and `refresh`.
+//! The librdkafka group in the runs of `kill` and `refresh`.
 
 use serde_json::json;
 
@@ -6,7 +6,7 @@ use crate::results::{Results, requests_in_logs};
 
 const CLIENTS: u64 = 4;
 
-/// Its group in a plan.
+/// The group's table for a plan.
 pub(crate) const GROUP: &str = r#"
 [[producers]]
 name = "c"
@@ -18,7 +18,7 @@ record = { size = "100 B", keys = 100 }
 config = { acks = "all", "metadata.max.age.ms" = 3000, "max.in.flight.requests.per.connection" = 5 }
 "#;
 
-/// Its Metadata requests match the brokers' logs, and what the client does not expose is unknown.
+/// Asserts that the group's Metadata request count matches the brokers' logs, and that metrics the client lacks are reported as unknown.
 pub(crate) fn assert_counted(results: &Results, partitions: u32, kills: u64) {
     let seconds = results.rows_with("seconds.csv", "group", "c");
     for unknown in ["metadata_request_bytes", "blocked_metadata"] {
@@ -31,8 +31,8 @@ pub(crate) fn assert_counted(results: &Results, partitions: u32, kills: u64) {
     assert!(results.run["versions"]["librdkafka"].is_string(), "{}", results.run["versions"]);
     let by_client = requests_in_logs(results, "c");
     assert_eq!(by_client.len() as u64, CLIENTS, "{by_client:?}");
-    // Brokers log what they answered. A client can have a refresh and a leader query in flight on a connection that ends: the bootstrap
-    // connection, and that to a killed broker.
+    // Brokers log only the requests that they respond to. A client can have a refresh and a leader query in flight on each connection that
+    // closes: the bootstrap connection, and the one to a killed broker.
     let (ours, brokers) = (requests["total"].as_u64().unwrap(), by_client.values().sum::<u64>());
     eprintln!("librdkafka: brokers {brokers}, ours {requests}");
     assert!((brokers..=brokers + CLIENTS * 2 * (1 + kills)).contains(&ours));

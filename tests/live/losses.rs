@@ -1,4 +1,4 @@
-//! What acknowledgements are worth: which records are lost, and where. `full` makes the same assertions about the shipped plans.
+//! Durability of acknowledged records: which are lost, and where. `full` makes the same assertions about the shipped plans.
 
 use std::process::Command;
 
@@ -23,7 +23,7 @@ async fn records_are_lost_with_acks_1_and_in_an_unclean_election_and_nowhere_els
     lose_records(support::KAFKA);
 }
 
-/// Broker 3 is stopped, and broker 2 is frozen for less than its session. Then broker 1, which leads all topics, is killed.
+/// Broker 3 is stopped, and broker 2 is paused for less than its session timeout. Then broker 1, which leads all topics, is killed.
 pub(crate) fn lose_records(kafka: &str) {
     let plan = [
         "name = 'losses'\n[cluster]\nbrokers = 3\ncontrollers = 1\nconfig = { 'broker.session.timeout.ms' = 9000 }\n",
@@ -59,7 +59,7 @@ pub(crate) fn lose_records(kafka: &str) {
     results.assert_passed();
     let named = |list: &Value, name: &str| list.as_array().unwrap().iter().find(|item| item["name"] == name).unwrap().clone();
     let found = |group| named(&results.run["audit"]["groups"], group)["found"].as_f64().unwrap();
-    // What `hasty` lost was never committed, so no consumer saw it.
+    // The records that `hasty` lost were never committed, so no consumer saw them.
     let reader = named(&results.run["consumers"], "of-hasty");
     assert_eq!((reader["records"].as_f64(), &reader["errors"]["LOG_TRUNCATION"]), (Some(found("hasty")), &Value::Null), "{reader}");
     let reader = named(&results.run["consumers"], "of-unclean");
@@ -102,7 +102,7 @@ producers = [{ name = "steady", topics = ["orders"], rate = "20/s", record = { s
 phases = { warmup = "1s", steady = "2s", recovery = "0s" }
 "#;
 
-/// What a group has lost; `lost.csv` must list as many records.
+/// The number of records that a group lost. Asserts that `lost.csv` agrees.
 fn lost(results: &Results, group: &str) -> f64 {
     audit::everything_was_read(results);
     let groups = results.run["audit"]["groups"].as_array().unwrap();
@@ -111,29 +111,29 @@ fn lost(results: &Results, group: &str) -> f64 {
     listed
 }
 
-/// Where a topic's records were lost.
+/// The audit's entries for a topic's lost records.
 fn places<'a>(results: &'a Results, topic: &str) -> Vec<&'a Value> {
     let places: Vec<_> = results.run["audit"]["lost"].as_array().unwrap().iter().filter(|place| place["topic"] == topic).collect();
     assert!(!places.is_empty(), "nothing of {topic} is lost");
     places
 }
 
-/// A group lost what was acknowledged between the step that removed the follower and the leader's kill: at least the acknowledgements of
-/// the seconds wholly between them, at most those of the seconds that touch them and of the one before.
+/// Asserts that a group lost the records acknowledged between the follower's removal and the leader's kill. The lower bound counts the
+/// whole seconds between the two; the upper bound counts every second that overlaps them, and the one before.
 fn assert_lost_since(results: &Results, group: &str, action: &str) {
     let (gone, kill) = (results.step(action), results.step("kill"));
     let seconds = results.rows_with("seconds.csv", "group", group);
     let acknowledged = |from_ms: f64, until_ms: f64| -> f64 {
         seconds.iter().filter(|row| (from_ms..until_ms).contains(&(number(row, "second") * 1e3))).map(|row| number(row, "ok")).sum()
     };
-    // A fetch that was waiting when the follower froze is still answered, within `replica.fetch.wait.max.ms`.
+    // A fetch that was pending when the follower was paused still gets its response, within `replica.fetch.wait.max.ms`.
     let least = acknowledged(number(&gone, "acknowledged_ms") + 500.0, number(&kill, "requested_ms") - 1e3).max(1.0);
     let most = acknowledged(number(&gone, "requested_ms") - 2e3, number(&kill, "observed_ms"));
     let lost = lost(results, group);
     assert!((least..=most).contains(&lost), "{group} lost {lost}, not {least} to {most}");
 }
 
-/// `hasty` loses what its frozen follower missed, in a clean election; `patient` loses nothing.
+/// `hasty` loses the records that its paused follower missed, in a clean election; `patient` loses nothing.
 pub(crate) fn assert_lost_with_acks_1(results: &Results) {
     assert_lost_since(results, "hasty", "pause");
     assert_eq!(lost(results, "patient"), 0.0);
@@ -142,7 +142,7 @@ pub(crate) fn assert_lost_with_acks_1(results: &Results) {
     }
 }
 
-/// `unclean` loses what `leader` missed while it was stopped; `clean` loses nothing.
+/// `unclean` loses the records that `leader` missed while it was stopped; `clean` loses nothing.
 pub(crate) fn assert_lost_in_an_unclean_election(results: &Results, leader: i32) {
     assert_lost_since(results, "unclean", "stop");
     assert_eq!(lost(results, "clean"), 0.0);

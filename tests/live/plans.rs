@@ -45,7 +45,7 @@ pub(crate) fn steps<'a>(actions: impl IntoIterator<Item = &'a str>) -> String {
     actions.into_iter().map(|action| format!("[[step]]\nat = \"0s\"\n{action}\n")).collect()
 }
 
-/// A cluster of one node under a small load: `more` are tables after it.
+/// A plan with one node under a small load. `more` is appended as further tables.
 pub(crate) fn one_node(steady: &str, more: &str) -> String {
     format!(
         r#"

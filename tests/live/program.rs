@@ -1,4 +1,4 @@
-//! The built program as a child process: its lines as they come, signals to it, what it leaves.
+//! Runs the built program as a child process: streams its output, sends signals, and lists its leftovers.
 
 use std::io::{BufRead, BufReader, Read};
 use std::path::{Path, PathBuf};
@@ -15,7 +15,7 @@ use crate::priority::{self, Priority};
 use crate::results::Results;
 use crate::{plans, repeats};
 
-/// Longest life of a child, whether or not it keeps printing.
+/// Maximum lifetime of a child, even if it keeps printing.
 const LIFE_MAX: Duration = Duration::from_secs(400);
 /// Time between SIGTERM and SIGKILL for the child of a failed test.
 const GRACE: Duration = Duration::from_secs(60);
@@ -26,7 +26,7 @@ enum Stream {
     Error,
 }
 
-/// A `chaos` that runs.
+/// A running `chaos` process.
 #[derive(Debug)]
 pub(crate) struct Running {
     child: Child,
@@ -44,12 +44,11 @@ fn forward(stream: Stream, pipe: impl Read + Send + 'static, tx: Sender<(Stream,
 }
 
 impl Running {
-    /// Starts `chaos`.
     pub(crate) fn start(arguments: &[&str]) -> Self {
         Self::of(&mut chaos(arguments))
     }
 
-    /// Starts a command that is, or becomes, `chaos`.
+    /// Starts a command that is `chaos` or that execs it.
     pub(crate) fn of(command: &mut Command) -> Self {
         let mut child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
         let (tx, lines) = channel();
@@ -88,7 +87,7 @@ impl Running {
         Ok(Some(line))
     }
 
-    /// Waits until a line holds `part`.
+    /// Waits for a line that contains `part`.
     pub(crate) fn wait_for(&mut self, part: &str) {
         loop {
             match self.next_line() {
@@ -100,7 +99,6 @@ impl Running {
         }
     }
 
-    /// Its process.
     pub(crate) fn pid(&self) -> u32 {
         self.child.id()
     }
@@ -110,7 +108,7 @@ impl Running {
         signal(&self.child, name);
     }
 
-    /// Waits for the end; the exit status, and what it has printed on standard output.
+    /// Waits for the process to exit, and returns its status and standard output.
     pub(crate) fn end(&mut self) -> (ExitStatus, String) {
         while self.next_line().expect("the program hangs").is_some() {}
         (self.child.wait().unwrap(), std::mem::take(&mut self.stdout))
@@ -136,7 +134,7 @@ impl Drop for Running {
     }
 }
 
-/// The cluster of a run that was told to keep it; goes when this is dropped.
+/// The cluster of a run with `--keep`. It is removed on drop.
 #[derive(Debug)]
 pub(crate) struct Kept(pub(crate) String);
 
@@ -148,7 +146,7 @@ impl Drop for Kept {
 }
 
 impl Kept {
-    /// Where a node's listener with this port is on this machine.
+    /// The host address at which a node's container port is published.
     pub(crate) fn listener(&self, node: i32, port: &str) -> HostPort {
         let anchor = format!("chaos-{}-{node}-anchor", self.0);
         let output = Command::new("docker").args(["port", &anchor, port]).output().unwrap();
@@ -158,7 +156,7 @@ impl Kept {
     }
 }
 
-/// `chaos run` of a test plan, which is written into `folder`; and where its results go.
+/// Writes a test plan into `folder`, and returns its `chaos run` command and results directory.
 pub(crate) fn run_command(folder: &Path, plan: &str) -> (Command, PathBuf) {
     let (plan, out) = (plans::write(folder, plan), folder.join("out"));
     (chaos(&["run", plan.to_str().unwrap(), "--out", out.to_str().unwrap()]), out)
@@ -174,7 +172,7 @@ pub(crate) fn run_text_once(plan: &str, more: &[&str]) -> Results {
     run_once(&plans::write(tempfile::tempdir().unwrap().path(), plan), more)
 }
 
-/// Runs a plan file, as it is, to its end. See [`repeats`] for when it is repeated; a run on a kept cluster never is.
+/// Runs a plan file unchanged. See [`repeats`] for when it is repeated; a run on a kept cluster never is.
 pub(crate) fn run_plan(plan: &Path, more: &[&str]) -> Results {
     if more.contains(&"--keep") || more.contains(&"--reuse") {
         return run_once(plan, more);
@@ -205,7 +203,7 @@ pub(crate) fn left_of(run: &Value) -> Vec<String> {
     left_of_by(&|| Command::new("docker"), run)
 }
 
-/// The same at another container engine.
+/// The same for another container engine.
 pub(crate) fn left_of_at(host: &str, run: &Value) -> Vec<String> {
     let docker = || {
         let mut docker = Command::new("docker");

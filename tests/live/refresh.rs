@@ -1,4 +1,4 @@
-//! `metadata.max.age.ms` without faults: refreshes, the brokers' own count of them, and when a grown topic is noticed.
+//! `metadata.max.age.ms` without faults: refreshes, the brokers' count of them, and when new partitions are discovered.
 
 use serde_json::Value;
 
@@ -58,12 +58,12 @@ async fn refreshes_follow_max_age_and_growth_is_seen_at_the_next_one() {
     librdkafka::assert_refreshes_and_growth(&results);
 }
 
-/// The facts of one kind from one producer.
+/// The events of one kind from one producer.
 fn of_producer(results: &Results, kind: &str, group: &str, producer: u32) -> Vec<Value> {
     results.facts(&[kind]).into_iter().filter(|fact| fact["group"] == group && fact["producer"] == producer).collect()
 }
 
-/// When a Metadata request was sent; its fact has the time of the response.
+/// When a Metadata request was sent. Its event carries the time of the response.
 fn sent_ms(request: &Value) -> f64 {
     time_ms(request) - request["round_trip_us"].as_f64().unwrap() / 1e3
 }
@@ -81,7 +81,7 @@ pub(crate) fn assert_refreshes(results: &Results, max_age_ms: f64) {
                 assert_eq!(requests.len(), 1, "{requests:?}");
                 continue;
             }
-            // A run that passes never paused for a second.
+            // In a passing run, the generator never pauses for a second.
             let expired = max_age_ms - 1.0..max_age_ms + 1e3;
             for pair in requests.windows(2).filter(|pair| pair[1]["outcome"] != "unanswered") {
                 // A refresh can reveal a new partition before its leader is ready. The rejected batch then causes another request.
@@ -96,11 +96,11 @@ pub(crate) fn assert_refreshes(results: &Results, max_age_ms: f64) {
             assert!(results.phase_ms("drain") - time_ms(requests.last().unwrap()) < expired.end, "refreshes stopped: {requests:?}");
         }
     }
-    // Nothing is cut off but what is in flight when the run ends: one request to each node, and a long poll.
+    // Only requests in flight at the end of the run are cut off: one per node, and a long poll.
     layers::assert_probes_are_counted(results, 5);
 }
 
-/// `quick` learns of 6 partitions no later than by its first refresh after the brokers have them; `slow` stays with 3.
+/// `quick` sees 6 partitions by its first refresh after the brokers have them; `slow` still sees 3.
 pub(crate) fn assert_growth(results: &Results) {
     let step = results.step("add-partitions");
     for producer in 0..3 {

@@ -12,7 +12,7 @@ use self::lateness::{Lateness, judge};
 use crate::results::Results;
 use crate::support::progress;
 
-/// Of one run. After the last attempt the test sees the UNKNOWN verdict.
+/// Maximum attempts per run. After the last one, the test sees the UNKNOWN verdict.
 const ATTEMPTS: u32 = 3;
 
 /// The process may repeat this many runs, and one more for every [`RUNS_PER_REPEAT`]. More means that the generator has become slow, or

@@ -14,18 +14,18 @@ pub(crate) fn number(row: &Row, column: &str) -> f64 {
     row[column].parse().unwrap_or_else(|_| panic!("{column} is not a number in {row:?}"))
 }
 
-/// The time of a fact in milliseconds, as the CSV files count it.
+/// An event's time in milliseconds, on the same axis as the CSV files.
 pub(crate) fn time_ms(fact: &Value) -> f64 {
     fact["time_us"].as_f64().unwrap() / 1e3
 }
 
-/// `run.json` of a run, which may still go on.
+/// The `run.json` of a run, which may still be in progress.
 pub(crate) fn run_json(folder: &Path) -> Value {
     let text = std::fs::read_to_string(folder.join("run.json"));
     serde_json::from_str(&text.unwrap_or_else(|error| panic!("no run.json in {}: {error}", folder.display()))).unwrap()
 }
 
-/// The facts of these kinds that a run has written so far, in order.
+/// The events of these kinds that a run has written so far, in order.
 pub(crate) fn facts(folder: &Path, kinds: &[&str]) -> Vec<Value> {
     let text = std::fs::read_to_string(folder.join("facts.jsonl")).unwrap();
     let lines = text.split_inclusive('\n').filter(|line| line.ends_with('\n'));
@@ -47,18 +47,18 @@ pub(crate) struct Results {
     pub(crate) code: Option<i32>,
     /// The summary.
     pub(crate) stdout: String,
-    /// The progress.
+    /// The progress output.
     pub(crate) said: String,
     owned: Option<TempDir>,
 }
 
 impl Results {
-    /// What a run has left here.
+    /// Loads the results in `folder`.
     pub(crate) fn of(folder: &Path, code: Option<i32>, stdout: String, said: String) -> Self {
         Self { run: run_json(folder), folder: folder.to_path_buf(), code, stdout, said, owned: None }
     }
 
-    /// Removes this folder with the results, unless the test fails.
+    /// Removes `folder` when the results are dropped, unless the test fails.
     pub(crate) fn owning(mut self, folder: TempDir) -> Self {
         self.owned = Some(folder);
         self
@@ -80,7 +80,7 @@ impl Results {
         self.rows_with("steps.csv", "action", action).remove(0)
     }
 
-    /// The facts of these kinds, in order.
+    /// The events of these kinds, in order.
     pub(crate) fn facts(&self, kinds: &[&str]) -> Vec<Value> {
         facts(&self.folder, kinds)
     }
@@ -95,7 +95,7 @@ impl Results {
         self.run["groups"].as_array().unwrap().iter().find(|group| group["name"] == name).unwrap()
     }
 
-    /// What `run.json` says about the layers of a step.
+    /// The layer analysis of a step in `run.json`.
     pub(crate) fn layers_of(&self, step: &Row) -> &Value {
         let layers = self.run["layers"].as_array().unwrap();
         layers.iter().find(|layers| layers["step"] == number(step, "step")).unwrap_or_else(|| panic!("{step:?} is not in {layers:?}"))
@@ -139,7 +139,7 @@ impl Drop for Results {
     }
 }
 
-/// Metadata requests by client id, as the brokers' own request logs have them.
+/// Metadata requests by client ID, from the brokers' request logs.
 pub(crate) fn requests_in_logs(results: &Results, group: &str) -> BTreeMap<String, u64> {
     let mut counts = BTreeMap::new();
     for row in results.rows("requests.csv").into_iter().filter(|row| row["request"] == "METADATA") {

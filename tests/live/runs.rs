@@ -16,7 +16,7 @@ pub(crate) fn interrupt_at(phase: &str, signals: &[&str]) {
     }
     let results = running.results(&out);
     assert_eq!((results.code, left_of(&results.run)), (Some(130), vec![]), "{phase}");
-    // What was complete before the signal came keeps its verdict.
+    // A run that completed before the signal keeps its verdict.
     assert_eq!(results.run["verdict"] == "INTERRUPTED", phase != "removing the cluster", "{phase}: {}", results.run["verdict"]);
 }
 
@@ -72,7 +72,7 @@ pub(crate) fn assert_logged(results: &Results) {
 #[tokio::test]
 async fn a_kept_cluster_is_used_again_with_fresh_topics() {
     let _turn = support::turn(1).await;
-    // A heap size of its own, so that no cluster kept by another test or by the developer matches.
+    // A unique heap size, so that no cluster kept by another test or by the developer matches.
     let plan = awkward_properties().replace("nodes = 1", "nodes = 1\nheap = \"383 MiB\"");
     let first = run_text(&plan, &["--keep", "--request-log"]);
     let kept = Kept(first.run["run_id"].as_str().unwrap().to_owned());

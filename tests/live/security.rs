@@ -1,4 +1,4 @@
-//! Runs and `chaos trace` on real brokers whose listeners are secured: who gets in, who does not and is told why, and that no secret is left anywhere.
+//! Runs and `chaos trace` on secured listeners: valid clients connect, rejected clients get a clear error, and no secret leaks.
 
 mod acl;
 mod nowhere;
@@ -56,7 +56,7 @@ pub(crate) async fn scram(mechanism: &str) {
 mod full {
     use super::*;
 
-    /// `make test` covers SCRAM in `nowhere` and `apps`.
+    /// `make test` covers SCRAM in `secret_leaks` and `apps`.
     #[tokio::test(flavor = "multi_thread")]
     async fn scram_sha_256() {
         let _turn = support::turn(1).await;

@@ -1,4 +1,4 @@
-//! What live tests share: the limit on parallel clusters, waits on conditions, and cluster settings.
+//! Shared by the live tests: the limit on parallel clusters, waits on conditions, and cluster settings.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -14,7 +14,7 @@ use kafka_chaos::plan::model::{ClusterSpec, Layout, LinkNeeds, NetworkMode};
 
 use crate::plans::LIGHT_BROKER;
 
-/// Bound of a wait on a condition. It only ends a test that hangs.
+/// Timeout of a wait on a condition. It only serves to end a test that hangs.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(120);
 
 /// JVMs that may run at once. Each takes up to 768 MiB.
@@ -151,7 +151,7 @@ fn print_progress() -> Arc<ProgressFn> {
     Arc::new(|progress: Progress| eprintln!("{progress}"))
 }
 
-/// A run's id that no other test has.
+/// A run ID that is unique to this test.
 pub(crate) fn run_id(test: &str) -> RunId {
     RunId::new(&format!("test-{test}-{}", RunId::fresh(&Clock::real()))).unwrap()
 }

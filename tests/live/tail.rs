@@ -1,4 +1,4 @@
-//! The controller's log on real clusters: what the tail tells is what Kafka's own tool prints, whoever leads.
+//! The metadata log tailer on real clusters: its records match the output of `kafka-dump-log.sh`, across controller failovers.
 
 mod commits;
 mod dump;
@@ -49,12 +49,12 @@ fn leads(image: &Image, node: BrokerId) -> bool {
     image.topics().values().flat_map(|topic| topic.partitions.values()).any(|partition| partition.leader == Some(node))
 }
 
-/// What was told and is committed.
+/// The reported records that are committed.
 fn committed(seen: &Seen) -> Vec<TailRecord> {
     seen.records().into_iter().take_while(|seen| seen.committed.is_some()).map(|seen| seen.record).collect()
 }
 
-/// Fails unless records of all kinds were compared that follow from what plans do.
+/// Asserts that the comparison covered every record type that plans cause.
 fn assert_all_kinds(compared: &BTreeMap<String, usize>, kafka: &str) {
     for kind in [
         "REGISTER_BROKER_RECORD",
@@ -73,8 +73,8 @@ fn assert_all_kinds(compared: &BTreeMap<String, usize>, kafka: &str) {
     }
 }
 
-/// Reads the whole log of a cluster that others have changed, and compares it with what Kafka's own tool prints of it in this container. Then
-/// follows new records.
+/// Reads the whole log of a cluster that a run has changed, and compares it with `kafka-dump-log.sh` in this container. Then follows new
+/// records.
 pub(crate) async fn assert_as_dumped(bootstrap: HostPort, controller: HostPort, container: &str) {
     let (clock, traffic) = (Clock::real(), Traffic::default());
     let dumped = dump::dumped(container);
@@ -132,7 +132,7 @@ pub(crate) async fn follow_a_failover(kafka: &str) {
     cluster.down().await.unwrap();
 }
 
-/// Waits until a broker's answer to Metadata shows the image's partitions: its cache comes later.
+/// Waits until a broker's Metadata response matches the image's partitions. The broker's cache lags behind the log.
 async fn assert_as_metadata(image: &Image, admin: &Admin) {
     let ours = image.topics().iter().flat_map(|(id, topic)| topic.partitions.iter().map(move |(index, of)| (id, topic, index, of)));
     let mut ours: Vec<_> = ours

@@ -1,4 +1,4 @@
-//! `chaos trace` against a real cluster that is well, has a broker that hangs and one that is cut off, and loses its majority: the right sentence.
+//! The diagnoses of `chaos trace` on a real cluster: healthy, with a paused broker, with a broker cut off, and without a quorum.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -14,10 +14,10 @@ use crate::examples::{self, Rule};
 use crate::program::{Running, chaos, text};
 use crate::support::{self, KAFKA, cluster_spec, run_id, up_options};
 
-/// Topics that are made with one request.
+/// Topics per CreateTopics request.
 const AT_ONCE: usize = 250;
 
-/// An answer of the program.
+/// The exit code and JSON output of `chaos trace`.
 struct Answer {
     code: Option<i32>,
     picture: Value,
@@ -32,7 +32,7 @@ impl Answer {
         self.picture["sentence"].as_str().unwrap()
     }
 
-    /// Fails unless it has this code, cause and words.
+    /// Asserts the exit code, the first cause and a part of the summary sentence.
     fn expect(&self, what: &str, code: i32, cause: &str, words: &str) {
         eprintln!("  {what}: exit {:?}: {}", self.code, self.sentence());
         eprintln!("    next: {}", self.picture["next"].as_str().unwrap());
@@ -53,7 +53,7 @@ fn joined<T: ToString>(addresses: &[T]) -> String {
     addresses.iter().map(ToString::to_string).collect::<Vec<_>>().join(",")
 }
 
-/// Asks until the first finding is this one: what the cluster itself needs time for.
+/// Polls until the first finding has this cause, because the cluster needs time to reach the state.
 async fn until(arguments: &[&str], cause: &str) -> Answer {
     for _ in 0..40 {
         let answer = trace(arguments);
@@ -65,7 +65,7 @@ async fn until(arguments: &[&str], cause: &str) -> Answer {
     panic!("no {cause}");
 }
 
-/// Waits until nothing is wrong any more: a thousand topics take their time, on a slow machine all the more.
+/// Waits until the cluster is healthy, which takes a while with a thousand topics.
 async fn settled(arguments: &[&str]) {
     for _ in 0..60 {
         let answer = trace(arguments);
@@ -77,7 +77,7 @@ async fn settled(arguments: &[&str]) {
     panic!("the cluster has not become well: {:#}", trace(arguments).picture["findings"]);
 }
 
-/// Topics with one replica, spread over the nodes, and `orders` with one on each.
+/// Creates single-replica topics spread over the nodes, and `orders` with a replica on each.
 async fn fill(bootstrap: Vec<HostPort>, count: usize) {
     let admin = Admin::new(bootstrap, "test-admin", Clock::real()).with_call_timeout(Duration::from_secs(60));
     let on = |name: &str, brokers: &[i32]| NewTopic {
@@ -113,7 +113,7 @@ pub(crate) async fn diagnose(topics: usize) {
     healthy(&bootstrap, &controllers, topics).await;
     documented_commands_succeed(&bootstrap, &controllers);
 
-    // Without an election among the controllers less has to be waited for.
+    // Spare the active controller, so that there is no election to wait for.
     let active = trace(&["--bootstrap", &bootstrap]).picture["quorum"]["leader"].as_i64().unwrap();
     let [other, killed] = [[2, 3], [1, 3], [1, 2]][usize::try_from(active).unwrap() - 1];
     a_broker_hangs(&cluster, &bootstrap, other, topics).await;
@@ -129,7 +129,7 @@ pub(crate) async fn diagnose(topics: usize) {
     cluster.down().await.unwrap();
 }
 
-/// Pauses a broker until it is fenced, and a little longer, while somebody watches.
+/// Pauses a broker until it is fenced, while `chaos trace --watch` runs.
 async fn a_broker_hangs(cluster: &DockerCluster, bootstrap: &str, paused: i32, topics: usize) {
     let all = ["--bootstrap", bootstrap];
     let mut watching = Running::start(&["trace", "--bootstrap", bootstrap, "--topic", "orders", "--watch", "--json"]);
@@ -181,7 +181,7 @@ async fn healthy(bootstrap: &str, controllers: &str, topics: usize) {
     assert!(wrong.picture["next"].as_str().unwrap().contains("--controller"), "{:#}", wrong.picture);
 }
 
-/// Ends a watch with Ctrl-C, and reads what it has told.
+/// Ends a watch with Ctrl-C and checks its output.
 fn watched(watching: &mut Running, paused: i32) {
     watching.signal("INT");
     let (status, stdout) = watching.end();

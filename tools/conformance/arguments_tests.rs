@@ -1,4 +1,4 @@
-//! What the documentation shows is what the program takes.
+//! Checks that the program accepts the documented command lines.
 
 use clap::Parser;
 

@@ -1,4 +1,4 @@
-//! A proxy in front of one broker's plaintext listener. It makes the broker look like another service, or distant.
+//! A proxy in front of one broker's plaintext listener. It imitates another Kafka-compatible service, or adds latency.
 
 use std::net::TcpListener;
 use std::time::Duration;
@@ -14,9 +14,9 @@ use tokio::task::JoinHandle;
 
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Service {
-    /// Its only APIs, each with its highest version. Empty: those of the broker.
+    /// The supported APIs, each with its highest version. If empty, all of the broker's APIs are supported.
     pub(crate) apis: &'static [(ApiKey, i16)],
-    /// Of each response, and once more of the first one.
+    /// Added to each response, and once more to the first one.
     pub(crate) delay: Duration,
 }
 

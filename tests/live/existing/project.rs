@@ -47,7 +47,7 @@ impl Project {
         Self { name: run_id("compose").to_string(), ports, bootstrap: "CLIENT", folder: tempfile::tempdir().unwrap() }
     }
 
-    /// Its topic `orders` belongs to its owner.
+    /// Starts a project with a topic `orders` that chaos does not own.
     pub(crate) async fn start(nodes: usize) -> Self {
         let project = Self::new(nodes);
         (0..nodes).for_each(|node| project.create(node));

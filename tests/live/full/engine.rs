@@ -19,7 +19,7 @@ use crate::program::{Running, left_of_at, run_command, signal};
 use crate::results::{Results, facts};
 use crate::support::{self, KAFKA};
 
-/// Polls for up to a minute; whether the condition came to hold.
+/// Polls for up to a minute, and returns whether the condition became true.
 fn comes_to(mut holds: impl FnMut() -> bool) -> bool {
     (0..300).any(|_| {
         std::thread::sleep(Duration::from_millis(200));
@@ -27,14 +27,14 @@ fn comes_to(mut holds: impl FnMut() -> bool) -> bool {
     })
 }
 
-/// What becomes of containers when their engine ends.
+/// What happens to containers when their engine stops.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Fate {
     LiveOn,
     End,
 }
 
-/// A container engine of this test's own. Without networks: nodes use the loopback interface of its namespace.
+/// A private container engine. It has no networks, so nodes use the loopback interface of its namespace.
 struct Engine {
     folder: tempfile::TempDir,
     /// Keeps the namespaces alive until its standard input is closed.
@@ -71,7 +71,7 @@ impl Engine {
         format!("unix://{}", self.path("engine.sock").display())
     }
 
-    /// Starts its process, and waits until it answers.
+    /// Starts `dockerd` and waits until it responds.
     fn up(&mut self, fate: Fate) -> bool {
         let log = File::options().create(true).append(true).open(self.path("log")).unwrap();
         let mut dockerd = self.inside("dockerd");
@@ -86,7 +86,7 @@ impl Engine {
         comes_to(|| self.docker(&["version"]).output().is_ok_and(|output| output.status.success()))
     }
 
-    /// Ends its process as a package's update does.
+    /// Stops `dockerd` with SIGTERM, as a package upgrade does.
     fn down(&mut self) {
         let Some(mut process) = self.process.take() else { return };
         signal(&process, "TERM");
@@ -101,7 +101,7 @@ impl Engine {
         docker
     }
 
-    /// Gives it an image of the machine's engine.
+    /// Copies an image from the host's engine.
     fn load(&self, image: &str) {
         let mut saving = Command::new("docker").args(["save", image]).stdout(Stdio::piped()).spawn().unwrap();
         let loaded = self.docker(&["load"]).stdin(saving.stdout.take().unwrap()).output().unwrap();
@@ -111,7 +111,7 @@ impl Engine {
 
 impl Drop for Engine {
     fn drop(&mut self) {
-        // Containers may outlive it, and what is in the middle of a restart when a test fails leaves none that could remove them.
+        // Containers may outlive the engine. If the test failed during a restart, start the engine again to remove them.
         if self.process.is_some() || (self.path("data").exists() && self.up(Fate::End)) {
             let listed = self.docker(&["ps", "-aq"]).output().map(|output| String::from_utf8_lossy(&output.stdout).into_owned());
             for container in listed.unwrap_or_default().lines() {
@@ -119,7 +119,7 @@ impl Drop for Engine {
             }
         }
         self.down();
-        // Closes its standard input first. The engine's mounts go with the namespace.
+        // `wait` closes its standard input first. The engine's mounts disappear with the namespace.
         let _ = self.namespaces.wait();
     }
 }
@@ -146,7 +146,7 @@ async fn as_root_an_engine_that_restarts_under_a_run_is_survived_with_and_withou
     assert_eq!(host_bridge(), before, "the host's docker0 is untouched");
 }
 
-/// A run whose engine goes away for some seconds of the load. Nothing is left of it.
+/// Runs a plan, stops the engine for a few seconds under load, and asserts that nothing is left behind.
 async fn restarted_under_a_run(engine: &mut Engine, fate: Fate, folder: &Path) -> Results {
     std::fs::create_dir(folder).unwrap();
     let plan = one_node("25s", "[audit]\nwithin = \"5s\"").replace("nodes = 1", "nodes = 1\nnetwork = \"host\"");

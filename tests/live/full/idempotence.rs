@@ -1,4 +1,4 @@
-//! Nothing twice: what a rolling kill under load leaves in the log of an idempotent producer, counted by the brokers.
+//! A rolling kill under load leaves no duplicates from an idempotent producer, as counted by the brokers' end offsets.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -21,9 +21,9 @@ const PARTITIONS: u32 = 6;
 #[derive(Debug, Default)]
 struct Counts {
     ok: AtomicU64,
-    /// How often batches came back to be sent again: partition, node and code, with the first and the last moment.
+    /// Batch retries by partition, node and error code: their count, and the first and last time.
     retried: Mutex<BTreeMap<String, (u64, Moment, Moment)>>,
-    /// A line for each batch that was not acknowledged: its partition, its records, its sends, its outcome.
+    /// A line for each unacknowledged batch: its partition, record count, send attempts and outcome.
     lost: Mutex<Vec<String>>,
 }
 

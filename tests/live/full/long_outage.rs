@@ -1,15 +1,15 @@
-//! An outage of 90 s reads as 90 s: nothing on the way clamps it, gives up, or loses what waited.
+//! A 90 s outage is reported as 90 s: nothing clamps it, times out, or drops waiting records.
 
 use crate::plans::one_node;
 use crate::program::{left_of, run_text};
 use crate::results::number;
 use crate::{kill, support};
 
-/// Records go to every partition all the time, and may wait for it: the clients' usual two minutes of delivery are enough. (Left to themselves,
-/// they give up their metadata after 30 s, for no broker answers, and then block in `send` for a minute at most.)
+/// Records go to every partition continuously, and the default two-minute delivery timeout outlasts the outage. Rebootstrapping is off:
+/// otherwise the clients would discard their metadata after 30 s without a response, and `send` blocks for at most a minute.
 const LOAD: &str = "rate = \"20/s\"\nrecord = { keys = 100 }\nconfig = { \"metadata.recovery.strategy\" = \"none\" }";
 
-/// The only broker is frozen for 90 s.
+/// The only broker is paused for 90 s.
 const STEPS: &str = r#"
 [[step]]
 at = "0s"

@@ -26,7 +26,7 @@ use crate::examples::{self, Rule};
 use crate::runs::interrupt_at;
 use crate::{support, trace};
 
-/// The phases that `runs` leaves out.
+/// Interrupts the phases that `runs` does not cover.
 #[tokio::test]
 async fn signals() {
     let _turn = support::turn(1).await;

@@ -54,7 +54,7 @@ impl Project {
         view.topics.iter().flat_map(|topic| &topic.partitions).all(PartitionView::is_full)
     }
 
-    /// It changes whenever a container starts.
+    /// The containers' start times and states. The result changes whenever a container starts.
     fn starts(&self) -> String {
         let ids = docker(&["ps", "--all", "--quiet", "--filter", &format!("label=com.docker.compose.project={}", self.name)]);
         docker(&[&["inspect", "--format={{.State.StartedAt}} {{.State.Status}}"], &Vec::from_iter(ids.lines())[..]].concat())
@@ -191,7 +191,7 @@ async fn a_killed_broker_returns_in_zookeeper_mode() {
 #[tokio::test(flavor = "multi_thread")]
 async fn clean_restores_the_cluster_after_a_kill_at_any_moment() {
     const MOMENTS: usize = 30;
-    // What a run prints as it goes, and for how long after it a kill can come. That reaches every stage on any machine.
+    // A progress message of each stage, and the maximum delay of the kill after it. This reaches every stage on any machine.
     const STAGES: [(&str, u32); 10] = [
         ("checking the cluster", 300),
         ("with nodes 0, 1, 2", 600),

@@ -1,4 +1,4 @@
-//! Security cases that take long.
+//! Long-running security tests.
 
 mod broker;
 mod deployed;

@@ -1,4 +1,4 @@
-//! Other Kafka services, and distant ones: a real broker behind a proxy that caps its API versions or delays its responses.
+//! Kafka-compatible services and high latency: a real broker behind a proxy that caps its API versions or delays its responses.
 
 use std::time::Duration;
 

@@ -20,7 +20,7 @@ fn names() -> Vec<String> {
 }
 
 fn check(name: &str) {
-    // A count for which the plan has an expectation is the plan's to judge: an unmet expectation prevents a repeat.
+    // The plan judges the counts for which it has expectations, and an unmet expectation prevents a repeat.
     let plan: toml::Table = std::fs::read_to_string(shipped(name)).unwrap().parse().unwrap();
     let expected: Vec<&str> = plan["expect"].as_array().unwrap().iter().map(|expect| expect["metric"].as_str().unwrap()).collect();
     let more: &[&str] = if name == "refresh-rate" { &["--request-log"] } else { &[] };

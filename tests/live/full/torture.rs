@@ -1,4 +1,4 @@
-//! The program itself is killed, stopped, frozen and starved: some rounds of `make torture`.
+//! A few rounds of `make torture`, in which `chaos` itself is killed, stopped, frozen or starved of CPU.
 
 use std::path::Path;
 
@@ -7,9 +7,8 @@ use crate::support::{self, KAFKA};
 #[path = "../../../tools/torture/rounds/mod.rs"]
 mod rounds;
 
-/// What they are drawn from.
 const SEED: u64 = 241;
-/// What is drawn from it: command, blow, moment.
+/// The rounds that `SEED` generates: command, fault and moment.
 const ROUNDS: [[&str; 3]; 6] = [
     ["run, 1 node", "SIGKILL", "a broker is paused"],
     ["run, 1 node", "SIGSTOP, 3 s, SIGCONT", "a broker is paused"],

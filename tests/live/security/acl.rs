@@ -1,4 +1,4 @@
-//! A right that is taken away while a run goes.
+//! Revokes a permission during a run.
 
 use std::process::Command;
 
@@ -8,10 +8,10 @@ use super::secured::Secured;
 use crate::results::has_written;
 use crate::support::until;
 
-/// Properties of brokers that ask who may do what; everybody everything, as long as nobody says otherwise.
+/// Broker properties that enable the authorizer. A resource without ACLs is open to all users.
 pub(super) const AUTHORIZER: &str = r#""authorizer.class.name" = "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users" = "User:ANONYMOUS;User:chaos-node", "allow.everyone.if.no.acl.found" = "true""#;
 
-/// The clients' user must not write any more (nor do anything else with the topic, which has rules of its own from then on).
+/// Denies Write to the clients' user. The topic then has an ACL, so all other operations on it are denied too.
 pub(super) async fn a_right_that_is_taken_away_in_mid_run_ends_in_clear_errors(secured: &Secured) {
     let container = secured.cluster.run_id().container_name(kafka_chaos::ids::BrokerId(1));
     let (out, stop) = (secured.out("300s"), Stop::default());

@@ -1,4 +1,4 @@
-//! That no secret is left in results, in what is said, or in anybody's arguments.
+//! No secret may appear in the results, the output or any process's arguments.
 
 use std::path::Path;
 use std::process::Stdio;
@@ -8,10 +8,10 @@ use crate::program::chaos;
 use crate::results::run_json;
 use crate::support;
 
-/// Would be found anywhere, and needs every kind of escape on its way to the brokers.
+/// Easy to search for, and needs every kind of escaping on its way to the brokers.
 const PASSWORD: &str = "n\"o\\w€here-7f3b9";
 
-/// What may nowhere be found: a part of the password, however it is escaped, and what begins a private key.
+/// Strings that must not appear: a part of the password that no escaping changes, and the header of a private key.
 const TRACES: [&str; 2] = ["here-7f3b9", "PRIVATE KEY"];
 
 fn arguments_of_all() -> Vec<String> {
@@ -31,13 +31,13 @@ async fn a_secret_is_nowhere_to_be_found_after_a_run() {
     let folder = tempfile::tempdir().unwrap();
     let (plan, out) = (folder.path().join("secured.toml"), folder.path().join("out"));
     let security = "protocol = \"SASL_SSL\"\nmechanism = \"SCRAM-SHA-512\"\npassword = { env = \"CHAOS_TEST_SECRET\" }";
-    // Kafka's own client must be told how to get in, too.
+    // The Java client needs the credentials too.
     let java = "[[producers]]\nname = \"java\"\nengine = \"java\"\ntopics = [\"orders\"]\nrate = \"10/s\"\n";
     let librdkafka = java.replace("java", "librdkafka") + "[[consumer-groups]]\nname = \"readers\"\ntopics = [\"orders\"]\n";
     // Tracing slows the generator down. Without a step the run needs no baseline, so its verdict does not depend on that.
     let text = plan_text(security, "", "0s").replace("warmup = \"2s\"\nsteady = \"2s\"", "warmup = \"8s\"\nsteady = \"0s\"");
     std::fs::write(&plan, [text.split_once("[[step]]").unwrap().0, java, &librdkafka].concat()).unwrap();
-    // All that can be said is said, and the nodes' logs are saved, too.
+    // Use maximum verbosity, and save the nodes' logs.
     let arguments = ["run", plan.to_str().unwrap(), "--out", out.to_str().unwrap(), "-vvv", "--request-log"];
     let mut child = chaos(&arguments).env("CHAOS_TEST_SECRET", PASSWORD).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
     let said = child.stderr.take().unwrap();

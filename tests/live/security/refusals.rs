@@ -1,4 +1,4 @@
-//! What those are told whom a broker refuses, or who refuse it.
+//! The errors that clients report when TLS or SASL authentication fails.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,7 +16,7 @@ use tokio::net::TcpStream;
 
 use super::secured::Secured;
 
-/// What an admin client is told; it must not take its whole patience.
+/// The error of an admin client, which must fail without waiting for its timeout.
 async fn refusal(security: &Security, broker: &HostPort) -> String {
     let clock = Clock::real();
     let began = clock.now();
@@ -32,7 +32,7 @@ pub(crate) fn tls(secured: &Secured) -> TlsSettings {
     TlsSettings { authorities: parts.authority.unwrap(), client: parts.certificate, verifies_host: true }
 }
 
-/// TLS in which clients show certificates.
+/// Failures of mutual TLS.
 pub(super) async fn of_certificates(secured: &Secured) {
     let (broker, right) = (secured.broker(), tls(secured));
     let security = |settings: &TlsSettings| Security::new(Some(settings), None).unwrap();
@@ -53,7 +53,7 @@ pub(super) async fn of_certificates(secured: &Secured) {
     assert!(plain.contains("TLS") || plain.contains("closed the connection"), "{plain}");
 }
 
-/// Users and passwords without TLS.
+/// Failures of SASL without TLS.
 pub(super) async fn of_passwords(secured: &Secured) {
     let broker = secured.broker();
     let right = secured.parts().credentials.unwrap();
@@ -73,7 +73,7 @@ pub(super) async fn of_passwords(secured: &Secured) {
     assert_eq!(code, Some(3), "a client that does not log in: {picture:#}");
 }
 
-/// Users and passwords in TLS.
+/// Failures of SASL over TLS.
 pub(super) async fn of_either(secured: &Secured) {
     let (broker, right) = (secured.broker(), secured.parts().credentials.unwrap());
     let mechanism = right.mechanism.name();
@@ -97,7 +97,7 @@ impl ClientObserver for Nobody {
     fn delivered(&self, _: Moment, _: &BatchDelivery<'_>) {}
 }
 
-/// A producer is refused: what waits for metadata fails long before `max.block.ms`.
+/// Asserts that a rejected producer fails a send that waits for metadata long before `max.block.ms`.
 async fn a_send_fails(security: &Security, broker: &HostPort, words: &str) {
     let clock = Clock::real();
     let config = ProducerConfig::from_properties(&BTreeMap::new()).unwrap();

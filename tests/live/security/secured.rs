@@ -1,4 +1,4 @@
-//! A secured cluster of one node, runs on it, and `chaos trace` with what it takes to get in.
+//! A secured one-node cluster, with helpers for runs and `chaos trace` on it.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -16,7 +16,6 @@ use crate::program::chaos;
 use crate::results::Results;
 use crate::support::{run_id, up_options};
 
-/// The cluster.
 pub(crate) struct Secured {
     pub(crate) cluster: Arc<DockerCluster>,
     folder: tempfile::TempDir,
@@ -24,7 +23,7 @@ pub(crate) struct Secured {
     config: String,
 }
 
-/// A plan for one node whose listeners are secured like this.
+/// A plan for one node with these security settings.
 pub(crate) fn plan_text(security: &str, config: &str, recovery: &str) -> String {
     plans::light(&format!(
         r#"
@@ -70,7 +69,7 @@ impl Secured {
         self.folder.path().join(format!("run-{recovery}"))
     }
 
-    /// A run on it that lasts so long behind its step.
+    /// Runs the plan on this cluster, with a recovery phase of this length.
     pub(crate) async fn run(&self, recovery: &str, stop: &Stop) -> Results {
         let clock = Clock::real();
         let checked = plan::parse("secured.toml", &plan_text(&self.security, &self.config, recovery)).unwrap();
@@ -99,7 +98,7 @@ impl Secured {
         self.cluster.access().parts.unwrap()
     }
 
-    /// What Kafka's own tools would take by `--command-config`, right in all.
+    /// Valid client properties, as Kafka's tools take with `--command-config`.
     pub(crate) fn client_properties(&self) -> String {
         let AccessParts { authority, certificate, credentials } = self.parts();
         let mut lines = vec![format!("security.protocol={}", self.cluster.access().clients.protocol())];
@@ -124,7 +123,7 @@ impl Secured {
         path.display().to_string()
     }
 
-    /// What `chaos trace` answers with these properties, and its exit code.
+    /// The exit code and JSON output of `chaos trace` with these properties.
     pub(crate) fn trace(&self, properties: Option<&str>, with_controllers: bool) -> (Option<i32>, Value) {
         let broker = self.broker().to_string();
         let controllers: Vec<String> = self.cluster.nodes().iter().filter_map(|node| Some(node.controller_listener?.to_string())).collect();

@@ -1,4 +1,4 @@
-//! The controller's log as Kafka's own tool prints it, for comparison with what a tail has told: every field of every record.
+//! Parses the metadata log as `kafka-dump-log.sh` prints it, to compare every field of every record with the tailer's.
 
 use std::collections::BTreeMap;
 use std::process::Command;
@@ -14,15 +14,15 @@ use kafka_chaos::kafka::raft::{LogEntry, TailRecord};
 use serde_json::Value;
 use uuid::Uuid;
 
-/// What the tool prints of a record.
+/// A record as the tool prints it.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Dumped {
-    /// Epoch of its batch's controller.
+    /// The controller epoch of its batch.
     pub(crate) epoch: i32,
     pub(crate) timestamp_ms: i64,
-    /// Its kind as the tool names it.
+    /// The record type, as the tool names it.
     pub(crate) kind: String,
-    /// What it says; `None`: a kind that the tail passes over.
+    /// The decoded record; `None` for a type that the tailer skips.
     pub(crate) entry: Option<LogEntry>,
 }
 
@@ -36,8 +36,8 @@ pub(crate) fn dumped(container: &str) -> BTreeMap<i64, Dumped> {
     parsed(&text)
 }
 
-/// Compares records that a tail has told, committed ones without gaps, with a node's own log, offset by offset. How many of each kind were
-/// compared.
+/// Compares the tailer's records, which must be committed and contiguous, with a node's log, offset by offset. Returns the number of
+/// compared records by type.
 pub(crate) fn assert_equal(told: &[TailRecord], dumped: &BTreeMap<i64, Dumped>) -> BTreeMap<String, usize> {
     let mut compared: BTreeMap<String, usize> = BTreeMap::new();
     let (Some(first), Some(last)) = (told.first(), told.last()) else { panic!("nothing was told") };

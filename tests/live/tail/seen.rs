@@ -1,4 +1,4 @@
-//! What a tail has told, for tests: the log's records as they stand after truncations, and waits for what they say.
+//! Collects a tailer's events, applies truncations, and lets tests wait for a state of the log.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -10,7 +10,7 @@ use kafka_chaos::kafka::net::traffic::Traffic;
 use kafka_chaos::kafka::raft::image::{Change, Image};
 use kafka_chaos::kafka::raft::{ImageReason, Tail, TailConfig, TailEvent, TailObserver, TailRecord};
 
-/// A record with the arrival of its answer, and that of the first answer that had it committed.
+/// A record, with the arrival times of its Fetch response and of the first response that showed it as committed.
 #[derive(Clone, Debug)]
 pub(crate) struct SeenRecord {
     pub(crate) record: TailRecord,
@@ -18,7 +18,7 @@ pub(crate) struct SeenRecord {
     pub(crate) committed: Option<Moment>,
 }
 
-/// All that was told.
+/// Everything that the tailer has reported.
 #[derive(Debug, Default)]
 pub(crate) struct Seen(Mutex<SeenState>);
 
@@ -26,11 +26,11 @@ pub(crate) struct Seen(Mutex<SeenState>);
 struct SeenState {
     records: BTreeMap<i64, SeenRecord>,
     images: Vec<(ImageReason, i64, Image)>,
-    /// The image with all records that followed on it.
+    /// The latest image, with all later records applied.
     image: Image,
     followed: Vec<(Moment, Option<BrokerId>, String)>,
     truncated: Vec<(i64, u64)>,
-    /// What no tail should tell.
+    /// Events that a correct tailer never reports.
     odd: Vec<String>,
 }
 
@@ -97,32 +97,32 @@ impl Seen {
         self.0.lock().unwrap().records.values().cloned().collect()
     }
 
-    /// The image with all records that were told since.
+    /// The latest image, with all later records applied.
     pub(crate) fn image(&self) -> Image {
         self.0.lock().unwrap().image.clone()
     }
 
-    /// The images that were told: why, and with which last offset.
+    /// The reason and last offset of each reported image.
     pub(crate) fn images(&self) -> Vec<(ImageReason, i64)> {
         self.0.lock().unwrap().images.iter().map(|(why, offset, _)| (*why, *offset)).collect()
     }
 
-    /// Who was followed, in order.
+    /// The controllers that were followed, in order.
     pub(crate) fn followed(&self) -> Vec<(Moment, Option<BrokerId>, String)> {
         self.0.lock().unwrap().followed.clone()
     }
 
-    /// What was taken back: first offset, records.
+    /// The first offset and record count of each truncation.
     pub(crate) fn truncated(&self) -> Vec<(i64, u64)> {
         self.0.lock().unwrap().truncated.clone()
     }
 
-    /// Fails if something was told that no tail should tell.
+    /// Asserts that the tailer reported nothing invalid.
     pub(crate) fn assert_sound(&self) {
         assert_eq!(self.0.lock().unwrap().odd, Vec::<String>::new());
     }
 
-    /// Waits until `is_there` holds of the image, and the records that made it so are committed.
+    /// Waits until the image satisfies `is_reached` and all its records are committed.
     pub(crate) async fn until(&self, what: &str, is_there: impl Fn(&Image) -> bool) {
         self.until_state(what, |state| {
             is_there(&state.image) && state.records.last_key_value().is_none_or(|(_, last)| last.committed.is_some())
@@ -130,7 +130,7 @@ impl Seen {
         .await;
     }
 
-    /// Waits until a record is committed whose change is wanted.
+    /// Waits until a record with a matching change is committed.
     pub(crate) async fn until_change(&self, what: &str, is_wanted: impl Fn(&Change) -> bool) {
         let is_it = |seen: &SeenRecord| seen.committed.is_some() && is_wanted(&seen.record.change);
         self.until_state(what, |state| state.records.values().any(is_it)).await;

@@ -1,4 +1,4 @@
-//! A request with its header decoded, and what the broker does in return.
+//! A request with its decoded header, and the broker's reply to it.
 
 use std::time::Duration;
 
@@ -19,7 +19,7 @@ pub(crate) struct Call {
 impl Call {
     /// Reads a frame without its length prefix.
     pub(crate) fn decode(mut frame: Bytes) -> Result<Self, String> {
-        // The decoder looks at the API key and the version without checking the length.
+        // The decoder reads the API key and version without checking the length.
         if frame.len() < 4 {
             return Err(format!("a request of {} bytes", frame.len()));
         }
@@ -56,7 +56,7 @@ impl Call {
     }
 }
 
-/// What becomes of the connection after a reply.
+/// What happens to the connection after a reply.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum Then {
     #[default]

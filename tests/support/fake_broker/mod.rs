@@ -21,7 +21,7 @@ use self::call::Then;
 pub(crate) use self::call::{Call, Reply, encode, prefixed};
 pub(crate) use self::hooks::{Hooks, Reaction};
 
-/// The broker's behaviour on one connection. A closure serves where it does not have to wait.
+/// The broker's behaviour on one connection. A closure can be a handler if it does not need to await.
 pub(crate) trait Handler: Send + 'static {
     fn handle(&mut self, call: Call) -> impl Future<Output = Reply> + Send;
 }

@@ -1,4 +1,4 @@
-//! The blind test: each round injects a fault with a known cause, hides from the analysis what the steps did, and grades its answer.
+//! The blind test: each round injects a fault with a known cause, hides the steps' actions from the analysis, and grades its diagnosis.
 //!
 //! `CHAOS_TEST_SCENARIOS='a b'` selects scenarios. `CHAOS_BLIND_RECORD=1` rewrites the recordings that `tests/it/blind` replays.
 

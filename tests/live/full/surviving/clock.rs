@@ -1,4 +1,4 @@
-//! Somebody sets the machine's clock in mid-run: figures come from a clock that nobody can set, and say so.
+//! The system clock is changed during a run. Metrics use the monotonic clock, and the report warns of the jump.
 
 use std::path::Path;
 use std::process::Command;
@@ -8,7 +8,7 @@ use crate::program::{Running, left_of, run_command};
 use crate::results::facts;
 use crate::support;
 
-/// Where Debian and its like have the library that stands before the C library's clock.
+/// Paths of libfaketime on Debian-based systems.
 const LIBRARIES: [&str; 2] =
     ["/usr/lib/x86_64-linux-gnu/faketime/libfaketime.so.1", "/usr/lib/aarch64-linux-gnu/faketime/libfaketime.so.1"];
 
@@ -22,7 +22,7 @@ async fn a_clock_that_is_set_in_mid_run_changes_no_figure() {
     let (program, out) = run_command(folder.path(), &one_node("5s", ""));
     let mut misled = Command::new(program.get_program());
     misled.args(program.get_args()).env("NO_COLOR", "1").env("LD_PRELOAD", library);
-    // The wall clock alone, and set whenever the file says so.
+    // Fake only the wall clock, and reread the offset file on every call.
     misled.env("FAKETIME_TIMESTAMP_FILE", &offset).env("FAKETIME_NO_CACHE", "1").env("FAKETIME_DONT_FAKE_MONOTONIC", "1");
     let mut running = Running::of(&mut misled);
     running.wait_for("steady");

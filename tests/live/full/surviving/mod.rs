@@ -1,7 +1,7 @@
-//! What happens around the tool must not make it lie, hang or leave anything behind: a full disk, a
-//! container that somebody removes, too few open files, a clock that is set, brokers that talk nonsense.
+//! A hostile environment must not cause wrong results, a hang or leftovers: a full disk, a removed container, too few file descriptors, a
+//! clock jump, or brokers that send garbage.
 //!
-//! What becomes of a run when `chaos` itself is killed, frozen or starved is in `tools/torture`.
+//! `tools/torture` covers `chaos` itself being killed, stopped or starved of CPU.
 
 mod clock;
 mod nonsense;
@@ -11,12 +11,12 @@ use std::path::Path;
 
 use crate::results::{Results, run_json};
 
-/// The id of a run that goes on.
+/// The ID of a run in progress.
 fn run_id_in(out: &Path) -> String {
     run_json(out)["run_id"].as_str().unwrap().to_owned()
 }
 
-/// Fails unless the verdict is UNKNOWN, for a reason with these words.
+/// Asserts that the verdict is UNKNOWN, with a reason that contains `expected`.
 pub(crate) fn assert_unknown(results: &Results, words: &str) {
     assert_eq!((results.code, results.run["verdict"].as_str()), (Some(4), Some("UNKNOWN")), "{}", results.stdout);
     let reasons = results.run["reasons"].as_array().unwrap();

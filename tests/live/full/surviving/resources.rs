@@ -1,4 +1,4 @@
-//! The machine runs out of what the tool needs: space for results, open files; or somebody takes a container away.
+//! The machine runs out of disk space or file descriptors, or a container is paused or removed externally.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
@@ -11,7 +11,7 @@ use crate::program::{Running, chaos, left_of, run_command, text};
 use crate::results::{has_written, run_json};
 use crate::support;
 
-/// A small file system; gone when this is dropped.
+/// A small tmpfs, unmounted on drop.
 struct Small(PathBuf);
 
 impl Small {
@@ -69,7 +69,7 @@ async fn too_few_open_files_are_not_blamed_on_the_brokers() {
     let folder = tempfile::tempdir().unwrap();
     let plan = one_node("3s", "[audit]\nwithin = \"5s\"").replace("count = 4", "count = 60").replace("20/s", "2/s");
     let (program, out) = run_command(folder.path(), &plan);
-    // Enough for files and probes, and for some of the clients: each has a connection or two.
+    // Enough for the files and probes, but only for some of the clients, which need one or two connections each.
     let mut limited = Command::new("prlimit");
     limited.arg("--nofile=48:48").arg(program.get_program()).args(program.get_args()).env("NO_COLOR", "1");
     let mut running = Running::of(&mut limited);
@@ -78,7 +78,7 @@ async fn too_few_open_files_are_not_blamed_on_the_brokers() {
     assert_eq!(left_of(&results.run), [""; 0]);
 }
 
-/// Has the machine's engine do something to the run's only node, as somebody else might.
+/// Runs a `docker` command on the run's only node, without the run's knowledge.
 fn to_its_node(out: &Path, doing: &[&str]) {
     let done = Command::new("docker").args(doing).arg(format!("chaos-{}-1", run_id_in(out))).output().unwrap();
     assert!(done.status.success(), "{done:?}");
