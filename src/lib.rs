@@ -1,5 +1,5 @@
-//! `chaos` shows, on real Kafka brokers, what clients lose when the cluster changes under them, for how long, and in which layer
-//! the change is stuck.
+//! `chaos` runs load and faults against real Kafka brokers. It shows what clients lose when the cluster changes, for how long, and which
+//! layer delays the change.
 //!
 //! ```text
 //! plan -> cluster -> (fault || load || probe) -> record -> analyze -> report        joined by run/

@@ -1,4 +1,4 @@
-//! `chaos`: parse the command line, do what it asks, turn the outcome into an exit code. Everything else is the library's.
+//! The `chaos` binary. All logic is in the library.
 
 use std::process::ExitCode;
 

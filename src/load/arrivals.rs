@@ -1,7 +1,6 @@
-//! Due times of an open loop.
+//! Scheduled send times (due times) for open-loop load.
 //!
-//! Invariant: a due time is computed from the schedule alone. Nothing that happens to a record changes when the next one is due, and none
-//! is ever skipped.
+//! Invariant: due times depend only on the schedule. A record's outcome never shifts the next due time, and none is skipped.
 
 use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha12Rng;
@@ -12,15 +11,15 @@ use crate::ids::ProducerIndex;
 #[derive(Clone, Debug)]
 pub struct DueTimes {
     kind: Kind,
-    /// The schedule's own origin, later than the group's by the producer's place in a ramp.
+    /// The schedule's start, offset from the group's by the producer's position in a ramp.
     start_us: u64,
-    /// Counted from that origin.
+    /// Relative to `start_us`.
     next_us: u64,
 }
 
 #[derive(Clone, Debug)]
 enum Kind {
-    /// Record `i` is due at `(phase + i) / rate`, computed from `i` so that nothing accumulates.
+    /// Record `i` is due at `(phase + i) / rate`, computed from `i` so that rounding errors do not accumulate.
     Constant { rate_per_second: f64, phase: f64, index: u64 },
     /// Gaps of `-ln(u) / rate`, summed up in seconds.
     Poisson(Box<Poisson>),
@@ -54,7 +53,7 @@ impl DueTimes {
         Self { kind: Kind::Poisson(state), start_us: 0, next_us }
     }
 
-    /// The same schedule, begun so much later.
+    /// The same schedule, delayed by `start_us`.
     #[must_use]
     pub fn starting_at(self, start_us: u64) -> Self {
         Self { start_us, ..self }
@@ -66,7 +65,7 @@ impl DueTimes {
         self.start_us.saturating_add(self.next_us)
     }
 
-    /// Goes on to the record after it.
+    /// Advances to the next record.
     pub fn advance(&mut self) {
         self.next_us = match &mut self.kind {
             Kind::Constant { rate_per_second, phase, index } => {
@@ -77,12 +76,12 @@ impl DueTimes {
         };
     }
 
-    /// Goes past all records that are due at or before `at_us`; says how many they were.
+    /// Skips all records that are due at or before `at_us`, and returns their number.
     pub fn advance_past(&mut self, at_us: u64) -> u64 {
         let Some(at_us) = at_us.checked_sub(self.start_us) else { return 0 };
         let mut passed = 0;
         if let Kind::Constant { rate_per_second, phase, index } = &mut self.kind {
-            // All but the last few at once; the loop below does the rest exactly.
+            // Jump over all but the last few. The loop below counts those exactly.
             let estimate = (at_us as f64 / 1e6 * *rate_per_second - *phase) as u64;
             let target = estimate.saturating_sub(1);
             if target > *index {
@@ -183,7 +182,7 @@ mod tests {
             prop_assert!(due.windows(2).all(|pair| pair[0] <= pair[1]));
             let mean = due[due.len() - 1] as f64 / due.len() as f64 * rate / 1e6;
             prop_assert!((mean - 1.0).abs() < 0.05, "mean {}", mean);
-            // Of an exponential distribution, 1 - 1/e of all gaps are below the mean.
+            // In an exponential distribution, 1 - 1/e of the gaps are below the mean.
             let below = due.windows(2).filter(|pair| ((pair[1] - pair[0]) as f64) < 1e6 / rate).count() as f64 / due.len() as f64;
             prop_assert!((below - 0.632).abs() < 0.02, "below the mean: {}", below);
         }

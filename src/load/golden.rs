@@ -1,4 +1,5 @@
-//! Schedules, keys and values that the Java producer program must make too: its own tests read the same file (`clients/java/test/Golden`).
+//! Golden schedules, keys and values that the Java producer driver must reproduce. Its tests read the same file
+//! (`clients/java/test/Golden`).
 
 use std::fmt::Write;
 use std::num::NonZeroU32;
@@ -12,7 +13,7 @@ use crate::load::seed::{Purpose, producer_seed, producer_seed_u64};
 const GOLDEN: &str = include_str!("../../clients/java/test/golden.txt");
 const PLAN_SEED: u64 = 7;
 
-/// The first five and the ten thousandth.
+/// The first five due times and the 10,000th.
 fn times(mut times: DueTimes) -> String {
     let mut chosen = Vec::new();
     for index in 1..=10_000 {

@@ -26,7 +26,7 @@ pub(crate) struct RecordId {
     pub(crate) sequence: u64,
 }
 
-/// One producer in the runs with one seed.
+/// Identifies a producer by its group, plan seed and index.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Author {
     pub(crate) group_hash: u32,

@@ -1,9 +1,9 @@
-//! Keys of records.
+//! Generates record keys.
 
 use std::num::NonZeroU32;
 
-/// Keys `key-0` to `key-<count - 1>`, in turn: among any `count` records that a producer sends to a topic, each key occurs once. With
-/// enough keys, all partitions of a topic are used, at a steady pace. Producers of a group begin at different keys.
+/// Cycles through the keys `key-0` to `key-<count - 1>`, so each occurs once in any `count` consecutive records that a producer sends to a
+/// topic. With enough keys, all partitions are used evenly. The producers of a group start at different keys.
 #[derive(Clone, Debug)]
 pub struct Keys {
     count: NonZeroU32,
@@ -14,7 +14,7 @@ pub struct Keys {
 const PREFIX: &[u8] = b"key-";
 
 impl Keys {
-    /// Keys for one producer; `producer_seed` decides which is its first.
+    /// Keys for one producer. `producer_seed` selects the first.
     #[must_use]
     pub fn new(count: NonZeroU32, producer_seed: u64) -> Self {
         let first = u32::try_from(producer_seed % u64::from(count.get())).unwrap_or(0);
@@ -25,7 +25,7 @@ impl Keys {
     pub fn key(&mut self, round: u64) -> &[u8] {
         let count = u64::from(self.count.get());
         let mut number = (u64::from(self.first) + round % count) % count;
-        // Written backwards: cheaper than the formatting machinery, once per record.
+        // Write the digits directly, because `format!` is too slow to call for every record.
         let mut digits = [0_u8; 20];
         let mut at = digits.len();
         loop {

@@ -1,7 +1,6 @@
-//! When records are due and what they hold: functions of the plan, its seed and the files that it names.
+//! Generates the due times, keys and values of records for `engine`. The audit reads values back with `payload::parse`.
 //!
-//! Not here: clocks, sleeping, clients (`engine`). Nothing depends on the worker or the machine that runs a producer: the same plan and seed
-//! give the same due times, keys and payloads anywhere. Called by `engine`; `payload::parse` by audits of what a topic holds.
+//! They depend only on the plan, its seed and the files that it names, so they are the same on any worker or machine.
 
 pub mod arrivals;
 pub(crate) mod content;

@@ -1,6 +1,6 @@
-//! Values of records: exactly as long as the plan says, with an identity for later audits.
+//! Record values of exactly the planned size, with an identity for the audit.
 //!
-//! Layout (little endian), each field present only where it fits whole:
+//! Layout (little endian). A field is present only if it fits completely:
 //!
 //! | bytes | field |
 //! |---|---|
@@ -12,9 +12,9 @@
 //! | 28..32 | CRC-32C of all other bytes of the value |
 //! | 32.. | filler |
 //!
-//! So a value of [`FULL_HEADER`] bytes or more says everything. From [`IDENTITY`] bytes on it still tells which record of which group's
-//! producer it is, from 16 on of which producer, from 8 on whose; below 4 bytes it is filler alone. Filler is pseudo-random and differs from
-//! record to record: it does not compress.
+//! A value of at least [`FULL_HEADER`] bytes has every field. [`IDENTITY`] bytes identify the group, producer and record, 16 bytes the
+//! producer and record, and 8 bytes the producer. A value below 4 bytes is only filler. The filler is pseudo-random and differs between
+//! records, so it does not compress.
 
 use crate::ids::ProducerIndex;
 use crate::kafka::wire::log::Entry;
@@ -25,7 +25,7 @@ use crate::load::seed::group_hash;
 /// Shortest value that holds the whole header.
 pub const FULL_HEADER: usize = 32;
 
-/// Shortest value that says of which group's producer it is which record.
+/// Shortest value that identifies the group, the producer and the record.
 pub const IDENTITY: usize = GROUP_END;
 
 const MAGIC: [u8; 4] = *b"KCv2";
@@ -34,7 +34,7 @@ const SEQUENCE_END: usize = 16;
 const GROUP_END: usize = 20;
 const DUE_END: usize = 28;
 
-/// Writes the values of one producer, one after the other into the same buffer.
+/// Generates the values of one producer, reusing one buffer.
 #[derive(Clone, Debug)]
 pub struct Payload {
     producer: ProducerIndex,
@@ -70,12 +70,12 @@ impl Payload {
     }
 }
 
-/// Where the last field ends that fits into `length` bytes whole.
+/// The end of the last field that fits completely into `length` bytes.
 fn header_end(length: usize) -> usize {
     [FULL_HEADER, DUE_END, GROUP_END, SEQUENCE_END, PRODUCER_END, MAGIC.len()].into_iter().find(|end| *end <= length).unwrap_or(0)
 }
 
-/// Of all bytes of a value that holds the whole header, but the checksum's own.
+/// The checksum of a value with a full header, excluding the checksum field.
 fn checksum(value: &[u8]) -> u32 {
     crc32c::crc32c_append(crc32c::crc32c(&value[..DUE_END]), &value[FULL_HEADER..])
 }
@@ -90,7 +90,7 @@ pub(super) fn mix(mut word: u64) -> u64 {
     word ^ (word >> 31)
 }
 
-/// SplitMix64, eight bytes at a step: about 1 ns each.
+/// Fills `bytes` with SplitMix64 output, at about 1 ns per eight bytes.
 fn fill(bytes: &mut [u8], mut state: u64) {
     let mut next = || {
         state = state.wrapping_add(GOLDEN);
@@ -101,7 +101,7 @@ fn fill(bytes: &mut [u8], mut state: u64) {
     rest.iter_mut().zip(next()).for_each(|(byte, value)| *byte = value);
 }
 
-/// What a value says of its record; fields that it is too short for are `None`.
+/// The identity in a record's value. Fields that do not fit in the value are `None`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Identity {
     /// Index of the producer in its group.
@@ -112,11 +112,11 @@ pub struct Identity {
     pub group_hash: Option<u32>,
     /// Due time in microseconds since the start of `steady`.
     pub due_us: Option<i64>,
-    /// Whether the checksum is that of the value's bytes.
+    /// Whether the checksum matches.
     pub is_intact: Option<bool>,
 }
 
-/// Reads a value back. `None`: it is not one of ours, or too short to say whose it is.
+/// Parses a value. Returns `None` if `chaos` did not generate it, or if it is too short to identify the producer.
 #[must_use]
 pub fn parse(value: &[u8]) -> Option<Identity> {
     let (magic, rest) = value.split_first_chunk::<4>()?;
@@ -145,7 +145,7 @@ pub(crate) fn identity(entry: &Entry<'_>) -> Option<Identity> {
     entry.headers.get(id::ID_HEADER).map_or_else(|| parse(entry.value()), |header| id::identity(header, entry.value()))
 }
 
-/// Only the scheduled send time, which saves the checksum.
+/// Reads only the scheduled send time, without computing the checksum.
 #[cfg(feature = "librdkafka")]
 pub(crate) fn due_us<'a>(value: &[u8], headers: impl Iterator<Item = (&'a str, Option<&'a [u8]>)>) -> Option<i64> {
     match headers.filter(|(name, _)| [id::ID_HEADER, crate::kafka::wire::marks::STEP_HEADER].contains(name)).last() {
@@ -159,7 +159,7 @@ pub(crate) fn fingerprint(value: &[u8]) -> u32 {
     crc32c::crc32c(if value.starts_with(&MAGIC) { &value[..value.len().min(DUE_END)] } else { value })
 }
 
-/// A consumer group's copy of a record keeps the value. Its key is this, then `GROUP/TOPIC/PARTITION/OFFSET`.
+/// A consumer group's copy of a record keeps the value. Its key is this prefix followed by `GROUP/TOPIC/PARTITION/OFFSET`.
 pub(crate) const COPY_KEY_PREFIX: &str = "chaos-copy/";
 
 /// `GROUP/TOPIC/PARTITION` and the offset, if the key is that of a copy.
@@ -197,7 +197,7 @@ mod tests {
     #[test]
     fn any_bit_that_differs_breaks_the_checksum() {
         let good = Payload::new(45, "steady", ProducerIndex(3), 1).write(77, -5).to_vec();
-        // A magic that differs makes it nobody's.
+        // Skip the magic, without which the value is not recognised at all.
         for bit in MAGIC.len() * 8..good.len() * 8 {
             let mut value = good.clone();
             value[bit / 8] ^= 1 << (bit % 8);

@@ -4,7 +4,7 @@ use sha2::{Digest, Sha256};
 
 use crate::ids::ProducerIndex;
 
-/// What a generator is for; each has a seed of its own.
+/// The purpose of a random generator. Each has its own seed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Purpose {
     /// Gaps between records.
@@ -30,14 +30,14 @@ pub fn producer_seed(plan_seed: u64, group: &str, producer: ProducerIndex, purpo
     hash.finalize().into()
 }
 
-/// The same as one number, for generators that take one.
+/// The seed truncated to 64 bits.
 #[must_use]
 pub fn producer_seed_u64(plan_seed: u64, group: &str, producer: ProducerIndex, purpose: Purpose) -> u64 {
     let [a, b, c, d, e, f, g, h, ..] = producer_seed(plan_seed, group, producer, purpose);
     u64::from_le_bytes([a, b, c, d, e, f, g, h])
 }
 
-/// A short stand-in for a group's name (FNV-1a), so that records of groups with equal producer indexes can be told apart.
+/// The FNV-1a hash of a group's name, which distinguishes records of different groups with the same producer index.
 #[must_use]
 pub fn group_hash(group: &str) -> u32 {
     group.bytes().fold(0x811c_9dc5, |hash, byte| (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193))

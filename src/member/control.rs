@@ -27,37 +27,37 @@ pub(crate) enum ActError {
     Failed(String),
 }
 
-/// Resolves to the evidence that an act took effect.
+/// Resolves to the evidence that an action took effect.
 pub(crate) type Confirmation = BoxFuture<'static, Result<String, ActError>>;
 
 /// One group of processes.
 pub(crate) trait Members: Debug + Send + Sync {
-    /// Its `group.id`. `None`: an application has not used one.
+    /// Its `group.id`, or `None` if an application has not used one.
     fn id(&self) -> Option<String>;
 
-    /// A member's `transactional.id`. `None`: an application has not used one.
+    /// A member's `transactional.id`, or `None` if an application has not used one.
     fn transactional_id(&self, member: u32) -> Option<String>;
 
-    /// Whether the wire has shown this of an application.
+    /// Whether the proxy has seen the application use this feature.
     fn uses(&self, _: Feature) -> bool {
         false
     }
 
     fn act(self: Arc<Self>, member: u32, act: Act) -> Result<Confirmation, ActError>;
 
-    /// Records a new size without starting or stopping anything. Returns the old size and the members that are up.
+    /// Records a new size without starting or stopping anything. Returns the old size and the running members.
     fn resize(&self, size: u32) -> (u32, Vec<u32>);
 
-    /// Whether the group was seen stable after this moment and still is; if not, why.
+    /// Succeeds if the group was seen stable after `since` and still is. Otherwise returns the reason.
     fn stable_since(&self, since: Moment) -> Result<(), String>;
 }
 
-/// By the name of the group or application.
+/// The run's groups and proxies, by group or application name.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Control {
     pub(crate) groups: BTreeMap<String, Arc<dyn Members>>,
     pub(crate) proxies: BTreeMap<String, Arc<Proxy>>,
-    /// Begins the run's transactional IDs.
+    /// The prefix of the run's transactional IDs.
     pub(crate) prefix: String,
 }
 

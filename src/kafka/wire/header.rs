@@ -7,7 +7,7 @@ use rustc_hash::FxBuildHasher;
 
 use super::batch::{HEADER_BYTES, at};
 
-/// The base offset and the length, which the length does not count.
+/// The base offset and length fields, which the length excludes.
 pub(super) const PREFIX_BYTES: usize = 12;
 pub(super) const MAGIC_AT: usize = 16;
 /// The only format that is read.
@@ -18,12 +18,12 @@ pub(super) const CONTROL_BIT: i16 = 1 << 5;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct BatchHeader {
-    /// Of the whole batch.
+    /// The size of the whole batch.
     pub(crate) bytes: usize,
     pub(crate) next_offset: i64,
     /// 0 for a control batch.
     pub(crate) records: u32,
-    /// Of the first record.
+    /// The first record's timestamp.
     pub(crate) timestamp_ms: i64,
     pub(crate) fingerprint: u64,
     /// The producer ID, if the batch is part of a transaction or ends one.

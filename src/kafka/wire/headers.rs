@@ -1,10 +1,10 @@
-//! The headers of a record, in their form on the wire.
+//! Record headers in their wire format.
 
 /// The header count and the headers; empty for none. Reading ends at the first malformed one.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Headers<'a>(pub(super) &'a [u8]);
 
-/// What the released record types cannot hold.
+/// Record attributes that the public record types lack.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Extras<'a> {
     pub(crate) headers: Headers<'a>,
@@ -25,7 +25,7 @@ impl<'a> Headers<'a> {
         self.iter().filter(|(own, _)| *own == name.as_bytes()).last()?.1
     }
 
-    /// With the count, also if it is zero.
+    /// The wire format, including the count even if it is zero.
     #[inline]
     pub(crate) fn encoded(self) -> &'a [u8] {
         if self.0.is_empty() { &[0] } else { self.0 }

@@ -1,6 +1,7 @@
-//! The fields of every response that this client reads, by version, as Kafka's message definitions (4.3.0) give them.
+//! The fields of every response that this client reads, by version, from Kafka's message definitions (4.3.0).
 //!
-//! Only what the walk in `shape` needs: widths, strings, arrays. Tests generate frames from these tables and compare with the codec crate.
+//! They contain only what `shape` needs for validation: widths, strings and arrays. Tests generate frames from them and check these against
+//! the codec crate.
 
 use kafka_protocol::messages::ApiKey;
 
@@ -12,7 +13,7 @@ use crate::kafka::wire::proxy_layouts::response_layout_of;
 use crate::kafka::wire::shape::Kind::{Array, Bytes, Fixed, Name, Optional, Resource, Struct, Text};
 use crate::kafka::wire::shape::{Field, Layout, since, tagged, within};
 
-/// The layout of the response to an API; `None`: this client does not ask for it.
+/// The layout of an API's response, or `None` if neither the client nor the proxy decodes it.
 pub(super) fn layout_of(api: ApiKey) -> Option<Layout> {
     let (flexible_since, fields) = match api {
         ApiKey::ApiVersions => (3, API_VERSIONS),

@@ -1,8 +1,7 @@
-//! Reading record batches (format v2) out of a log that a broker sends, one by one and without copying.
+//! Reads record batches (format v2) from fetched log data, without copying.
 //!
-//! Nothing that a batch announces is believed before its bytes are there, and no room is made for what it announces. The controller's log has
-//! no compressed batches ([`next_batch`] refuses one); those of topics are unpacked ([`next_unpacked`]). Not here: what the records say (`raft`,
-//! `audit`), batches that this client writes (`batch`).
+//! Declared lengths are checked against the available bytes and never used for allocation. The metadata log is uncompressed, so
+//! [`next_batch`] rejects compressed batches. [`next_unpacked`] decompresses those of topics.
 
 use bytes::{Buf, Bytes};
 
@@ -12,26 +11,26 @@ use crate::kafka::wire::frame::FRAME_BYTES_MAX;
 use crate::kafka::wire::header::{CONTROL_BIT, MAGIC, MAGIC_AT, PREFIX_BYTES, TRANSACTIONAL_BIT, fingerprint, i16_at, i32_at, i64_at};
 use crate::kafka::wire::headers::{Extras, Headers, varint};
 
-/// Most bytes that may come out of one compressed batch: hundreds of times what brokers take by default (`message.max.bytes`).
+/// The limit on a decompressed batch: hundreds of times the default `message.max.bytes`.
 const UNPACKED_BYTES_MAX: usize = 256 << 20;
-/// Which of the attributes' bits name the codec.
+/// The attribute bits that identify the codec.
 const CODEC_BITS: i16 = 0b111;
-/// The timestamps are those of the append, not of the records.
+/// The batch uses `LogAppendTime` instead of the records' timestamps.
 const LOG_APPEND_TIME_BIT: i16 = 1 << 3;
 
-/// What is wrong with a log's bytes.
+/// Why log data cannot be parsed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum LogError {
-    /// A batch announces less than a header, or more than any answer can hold.
+    /// The declared length is shorter than a header or longer than the largest response.
     #[error("the batch at offset {offset} has an invalid length of {bytes} bytes")]
     Length {
         /// The batch's base offset.
         offset: i64,
-        /// What it announces.
+        /// The declared length.
         bytes: i32,
     },
-    /// Another format than v2.
+    /// The message format is not v2.
     #[error("the batch at offset {offset} has message format {magic}; only 2 is supported")]
     Magic {
         /// The batch's base offset.
@@ -39,28 +38,28 @@ pub enum LogError {
         /// Its format.
         magic: u8,
     },
-    /// Its checksum is not that of its bytes.
+    /// The checksum does not match.
     #[error("the batch at offset {offset} is corrupt: checksum mismatch")]
     Checksum {
         /// The batch's base offset.
         offset: i64,
     },
-    /// It cannot be unpacked.
+    /// Decompression failed.
     #[error("cannot decompress the batch at offset {offset} (codec {codec}): {what}")]
     Unpack {
         /// The batch's base offset.
         offset: i64,
-        /// The codec's number.
+        /// The codec ID.
         codec: i16,
-        /// Why.
+        /// The decompression error.
         what: String,
     },
-    /// It is compressed.
+    /// A metadata log batch is compressed.
     #[error("the batch at offset {offset} is compressed with codec {codec}, but metadata log batches must be uncompressed")]
     Compressed {
         /// The batch's base offset.
         offset: i64,
-        /// The codec's number.
+        /// The codec ID.
         codec: i16,
     },
     /// Its offsets or counts contradict each other.
@@ -68,27 +67,27 @@ pub enum LogError {
     Counts {
         /// The batch's base offset.
         offset: i64,
-        /// How many records it announces.
+        /// The declared record count.
         records: i32,
         /// Its last offset, as a delta.
         last_delta: i32,
     },
-    /// A record's own framing does not hold.
+    /// A record is malformed.
     #[error("a record of the batch at offset {offset} is malformed: {what}")]
     Record {
         /// The batch's base offset.
         offset: i64,
-        /// What is wrong.
+        /// A description of the problem.
         what: &'static str,
     },
 }
 
-/// One batch: its header, and its records as they came.
+/// A record batch: its header fields and its encoded records.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LogBatch {
     /// Offset of its first record.
     pub base_offset: i64,
-    /// First offset behind it.
+    /// The first offset after the batch.
     pub next_offset: i64,
     /// Epoch of the leader that wrote it.
     pub leader_epoch: i32,
@@ -98,7 +97,7 @@ pub struct LogBatch {
     pub(crate) transaction_of: Option<i64>,
     /// See [`BatchHeader`](super::header::BatchHeader).
     pub(crate) fingerprint: u64,
-    /// `Some`: the append's time, which stands for that of each record.
+    /// If set, the log append time, which replaces each record's timestamp.
     append_time_ms: Option<i64>,
     base_timestamp_ms: i64,
     record_count: i32,
@@ -112,11 +111,11 @@ pub struct LogBatch {
 pub struct LogRecord<'a> {
     /// Its offset.
     pub offset: i64,
-    /// Its timestamp, in ms since 1970.
+    /// Its timestamp in Unix milliseconds.
     pub timestamp_ms: i64,
-    /// Its key; `None`: null.
+    /// Its key, or `None` for null.
     pub key: Option<&'a [u8]>,
-    /// Its value; `None`: null.
+    /// Its value, or `None` for null.
     pub value: Option<&'a [u8]>,
 }
 
@@ -128,7 +127,7 @@ pub(crate) struct Entry<'a> {
 }
 
 impl<'a> Entry<'a> {
-    /// What it takes, beside the key and value, to write the record again.
+    /// The attributes needed, besides key and value, to write the record again.
     pub(crate) fn extras(&self) -> Extras<'a> {
         Extras { headers: self.headers, is_tombstone: self.record.value.is_none() }
     }
@@ -140,7 +139,7 @@ impl<'a> Entry<'a> {
 }
 
 impl LogRecord<'_> {
-    /// Of a control record: whether it commits its transaction. `None`: it is no transaction marker.
+    /// For a transaction marker, whether it commits. `None` for other control records.
     pub(crate) fn commits(&self) -> Option<bool> {
         // The key holds a version and the type.
         match self.key?.get(2..4)? {
@@ -151,10 +150,10 @@ impl LogRecord<'_> {
     }
 }
 
-/// Takes the next whole batch off the front of a controller's log; `None` if its end is not there yet.
+/// Removes the next complete batch from the front of metadata log data. Returns `None` if the batch is incomplete.
 ///
 /// # Errors
-/// What is wrong with it, or that it is compressed; the log cannot be read on.
+/// The batch is invalid or compressed. The rest of the data is unusable.
 pub fn next_batch(log: &mut Bytes) -> Result<Option<LogBatch>, LogError> {
     match next_packed(log)? {
         Some((batch, 0)) => Ok(Some(batch)),
@@ -163,14 +162,14 @@ pub fn next_batch(log: &mut Bytes) -> Result<Option<LogBatch>, LogError> {
     }
 }
 
-/// Takes the next whole batch off the front of any log, and unpacks it if it is compressed.
+/// Removes the next complete batch from the front of any log data, and decompresses it if necessary.
 ///
 /// # Errors
-/// What is wrong with it; the log cannot be read on.
+/// The batch is invalid. The rest of the data is unusable.
 pub fn next_unpacked(log: &mut Bytes) -> Result<Option<LogBatch>, LogError> {
     match next_packed(log)? {
         Some((mut batch, codec)) if codec != 0 => {
-            // Three bits.
+            // The codec ID has only three bits.
             let unpacked = decompress(codec as u8, &batch.records, UNPACKED_BYTES_MAX);
             let refused = |source: std::io::Error| LogError::Unpack { offset: batch.base_offset, codec, what: source.to_string() };
             batch.records = unpacked.map_err(refused)?.into();
@@ -180,7 +179,7 @@ pub fn next_unpacked(log: &mut Bytes) -> Result<Option<LogBatch>, LogError> {
     }
 }
 
-/// The same as it is, with the codec's number.
+/// Removes the next batch without decompressing it, and returns it with its codec ID.
 fn next_packed(log: &mut Bytes) -> Result<Option<(LogBatch, i16)>, LogError> {
     let Some(prefix) = log.first_chunk::<PREFIX_BYTES>() else { return Ok(None) };
     let (offset, bytes) = (i64_at(prefix, 0), i32_at(prefix, at::LENGTH));
@@ -237,7 +236,7 @@ impl LogBatch {
         self.entries().map(|entry| entry.map(|entry| entry.record))
     }
 
-    /// The same, with their headers.
+    /// Like `records`, with the headers.
     pub(crate) fn entries(&self) -> impl Iterator<Item = Result<Entry<'_>, LogError>> {
         let mut rest = &self.records[..];
         let mut left = self.record_count;
@@ -315,7 +314,7 @@ mod tests {
             producer_epoch: -1,
             timestamp_type: TimestampType::Creation,
             offset,
-            // The codec begins a new batch where sequences and offsets do not go together.
+            // The codec starts a new batch wherever sequence numbers and offsets are out of step.
             sequence: offset as i32,
             timestamp,
             key: key.map(Bytes::from),
@@ -335,7 +334,7 @@ mod tests {
         batch(&[record(40, 1_000, Some(b"key".to_vec()), b"one".to_vec()), record(41, 1_005, None, b"two".to_vec())], Compression::None)
     }
 
-    /// Puts bytes in their place and makes the checksum fit.
+    /// Overwrites bytes and recomputes the checksum.
     fn spoilt(mut bytes: BytesMut, at: usize, with: &[u8]) -> Bytes {
         bytes[at..at + with.len()].copy_from_slice(with);
         let crc = crc32c::crc32c(&bytes[at::ATTRIBUTES..]);

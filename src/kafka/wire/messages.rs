@@ -1,7 +1,6 @@
-//! A producer's requests and answers in plain types: ApiVersions and Metadata, and the answers to Produce.
+//! Encodes ApiVersions and Metadata requests, and decodes ApiVersions, Metadata and Produce responses into plain types.
 //!
-//! Keeps the codec crate's structs out of `core`. Encoding and decoding only; no decisions. Not here: Produce requests (`produce_request`),
-//! InitProducerId (`producer_id`), requests and answers of the admin side.
+//! This keeps the codec crate's structs out of `core`. See also `produce_request` and `producer_id`.
 
 use bytes::{Bytes, BytesMut};
 use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
@@ -15,22 +14,22 @@ use crate::kafka::wire::error::ErrorCode;
 use crate::kafka::wire::frame::{WireError, decode_response, encode_request};
 use crate::kafka::wire::versions::BrokerVersions;
 
-/// A broker's answer to Metadata.
+/// A decoded Metadata response.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct MetadataAnswer {
     /// Version of the response; leader epochs are trusted from 9 on.
     pub version: i16,
-    /// Error of the whole answer (version 13 and later).
+    /// The top-level error (version 13 and later).
     pub error: Option<ErrorCode>,
     /// The cluster's id.
     pub cluster_id: Option<String>,
-    /// The active controller, or a random broker where the quorum is apart.
+    /// The active controller. With a separate KRaft quorum, it is a random broker.
     pub controller: Option<BrokerId>,
     /// Brokers that are up.
     pub brokers: Vec<(BrokerId, HostPort)>,
-    /// The topics that were asked for.
+    /// The requested topics.
     pub topics: Vec<TopicAnswer>,
-    /// How long the broker asks the client to be silent, in ms.
+    /// The throttle time in milliseconds.
     pub throttle_ms: u32,
 }
 
@@ -62,9 +61,9 @@ pub struct PartitionAnswer {
     pub epoch: Option<LeaderEpoch>,
     /// All replicas.
     pub replicas: Vec<BrokerId>,
-    /// Those in sync.
+    /// The in-sync replicas.
     pub isr: Vec<BrokerId>,
-    /// Those that are down.
+    /// The offline replicas.
     pub offline: Vec<BrokerId>,
 }
 
@@ -137,18 +136,18 @@ fn codec_name(name: &TopicName) -> kafka_protocol::messages::TopicName {
     kafka_protocol::messages::TopicName(StrBytes::from_string(name.as_str().to_owned()))
 }
 
-/// A broker's answer to Produce.
+/// A decoded Produce response.
 #[derive(Debug, Default)]
 pub struct ProduceAnswer {
     /// One entry per batch.
     pub partitions: Vec<ProducePartition>,
-    /// Where the leaders named in `partitions` listen (KIP-951, version 10 and later); entries without an address are left out.
+    /// The addresses of the leaders named in `partitions` (KIP-951, version 10 and later). Entries without an address are omitted.
     pub endpoints: Vec<(BrokerId, HostPort)>,
-    /// How long the broker asks the client to be silent, in ms.
+    /// The throttle time in milliseconds.
     pub throttle_ms: u32,
 }
 
-/// The answer for one batch.
+/// The result for one batch.
 #[derive(Debug)]
 pub struct ProducePartition {
     /// The topic's name; empty from version 13 on.
@@ -159,13 +158,13 @@ pub struct ProducePartition {
     pub partition: PartitionIndex,
     /// Its error.
     pub error: Option<ErrorCode>,
-    /// The broker's words about the error.
+    /// The broker's error message.
     pub message: Option<String>,
     /// Offset of the first record.
     pub base_offset: i64,
     /// The partition's leader and its epoch as the broker knows them (KIP-951); `None` unless both are given.
     pub leader: Option<(BrokerId, LeaderEpoch)>,
-    /// Where the partition's log begins; `None` for -1.
+    /// The log start offset, or `None` for -1.
     pub log_start_offset: Option<i64>,
 }
 
@@ -206,7 +205,7 @@ fn leader_hint(leader: &LeaderIdAndEpoch) -> Option<(BrokerId, LeaderEpoch)> {
     (leader.leader_id.0 != -1 && leader.leader_epoch != -1).then_some((BrokerId(leader.leader_id.0), LeaderEpoch(leader.leader_epoch)))
 }
 
-/// Highest ApiVersions version of this client; the first question on every connection.
+/// The highest ApiVersions version that this client supports. Every connection tries it first.
 pub const API_VERSIONS_VERSION_MAX: i16 = <ApiVersionsRequest as Message>::VERSIONS.max;
 
 /// Encodes an ApiVersions request.
@@ -223,26 +222,26 @@ pub fn encode_api_versions(correlation_id: i32, client_id: &StrBytes, version: i
     encode_request(correlation_id, client_id, version, &request)
 }
 
-/// Before this version brokers held their answers back themselves (KIP-219).
+/// Before this version, brokers throttled by delaying the response (KIP-219).
 const FIRST_API_VERSIONS_THAT_THROTTLES: i16 = 2;
 
-/// What a broker said to ApiVersions.
+/// A decoded ApiVersions response.
 #[derive(Debug)]
 pub enum ApiVersionsAnswer {
-    /// What it speaks.
+    /// The request succeeded.
     Versions {
-        /// Per request.
+        /// The supported version range of each API.
         versions: BrokerVersions,
-        /// For how long it wants silence.
+        /// The throttle time in milliseconds.
         throttle_ms: u32,
     },
-    /// It does not know the version of the question: ask again with this one.
+    /// The broker does not support the request's version. Retry with this one.
     AskAgain(i16),
     /// Another error.
     Refused(ErrorCode),
 }
 
-/// Decodes an ApiVersions response. A broker that does not know the asked version answers in version 0 with error 35.
+/// Decodes an ApiVersions response. A broker that does not support the requested version responds in version 0 with UNSUPPORTED_VERSION.
 ///
 /// # Errors
 /// [`WireError::Decode`]

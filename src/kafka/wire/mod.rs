@@ -1,6 +1,6 @@
-//! Bytes of Kafka's protocol: frames, API versions, error classes, record batches.
+//! The Kafka wire protocol: frames, API versions, error codes and record batches. It does no I/O.
 //!
-//! Messages come from the `kafka-protocol` crate, and only this module and its users inside `kafka` see them. Not here: sockets, retries.
+//! Message types come from the `kafka-protocol` crate and are not visible outside `kafka`.
 
 pub mod batch;
 mod cluster_layouts;

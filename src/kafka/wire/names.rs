@@ -4,7 +4,7 @@ use kafka_protocol::messages::ApiKey;
 
 use super::error::ErrorCode;
 
-/// More than Kafka has of API keys or error codes.
+/// An upper bound on Kafka's API keys and error codes.
 const CODES_MAX: i16 = 256;
 
 /// The codec does not know this API (KIP-1071).

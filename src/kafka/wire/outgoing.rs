@@ -1,14 +1,13 @@
-//! A request on its way out: its bytes in the order in which they are written, in pieces.
+//! An encoded request as a list of buffers for vectored writes.
 //!
-//! Record batches are large and ready long before their request is put together, so a frame holds them as they are instead of copying them behind
-//! its header. Not here: what the bytes mean (`produce_request`, `frame`), or when they are written (`net::driver`).
+//! Record batches are large and complete before their request is built, so the frame references them instead of copying them.
 
 use std::collections::VecDeque;
 use std::io::IoSlice;
 
 use bytes::{Buf, Bytes, BytesMut};
 
-/// A length-prefixed request; never without bytes until it is written.
+/// A length-prefixed request. It is empty only once it has been written completely.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OutgoingFrame {
     pieces: VecDeque<Bytes>,
@@ -16,7 +15,7 @@ pub struct OutgoingFrame {
 }
 
 impl OutgoingFrame {
-    /// A frame from its pieces, empty ones left out.
+    /// Builds a frame from buffers, skipping empty ones.
     pub fn new(pieces: impl IntoIterator<Item = Bytes>) -> Self {
         let pieces: VecDeque<Bytes> = pieces.into_iter().filter(|piece| !piece.is_empty()).collect();
         let bytes = pieces.iter().map(Bytes::len).sum();
@@ -29,7 +28,7 @@ impl OutgoingFrame {
         self.bytes
     }
 
-    /// Adds its pieces to a list for a vectored write, as far as there is room. Returns how many were added.
+    /// Fills `slices` for a vectored write, as far as they suffice. Returns the number filled.
     pub fn fill<'a>(&'a self, slices: &mut [IoSlice<'a>]) -> usize {
         let mut filled = 0;
         for (slice, piece) in slices.iter_mut().zip(&self.pieces) {
@@ -39,7 +38,7 @@ impl OutgoingFrame {
         filled
     }
 
-    /// Notes that so many bytes were written, at most [`OutgoingFrame::bytes`].
+    /// Drops `written` bytes from the front, at most [`OutgoingFrame::bytes`].
     pub fn advance(&mut self, mut written: usize) {
         self.bytes -= written.min(self.bytes);
         while let Some(piece) = self.pieces.front_mut() {
@@ -52,7 +51,7 @@ impl OutgoingFrame {
         }
     }
 
-    /// All bytes that are left, in one piece.
+    /// Copies the remaining bytes into one buffer.
     #[must_use]
     pub fn to_bytes(&self) -> Bytes {
         let mut whole = BytesMut::with_capacity(self.bytes);

@@ -1,7 +1,6 @@
-//! Produce requests, versions 3 to 13, written around their record batches.
+//! Encodes Produce requests, versions 3 to 13, without copying large record batches.
 //!
-//! Written by hand because the codec crate copies every batch into the frame; here a large batch becomes a piece of it as it is. The tests read
-//! what is written with the codec crate, in every version. Not here: answers (`messages`), the batches' own bytes (`batch`).
+//! The codec crate is not used, because it copies every batch into the frame. The tests decode every version with it.
 
 use bytes::{BufMut, Bytes, BytesMut};
 use kafka_protocol::messages::{ApiKey, ProduceRequest, RequestHeader};
@@ -17,7 +16,7 @@ pub const FIRST_PRODUCE_VERSION_WITH_TOPIC_IDS: i16 = 13;
 /// From this version on lengths are compact and structures end with tagged fields (KIP-482).
 const FIRST_FLEXIBLE_VERSION: i16 = 9;
 
-/// A batch of fewer bytes is copied: cheaper than a piece of its own in the write.
+/// Smaller batches are copied, which is cheaper than a separate buffer in the write.
 const PIECE_BYTES_MIN: usize = 2_048;
 
 /// One batch of a Produce request.
@@ -25,7 +24,7 @@ const PIECE_BYTES_MIN: usize = 2_048;
 pub struct ProduceBatch<'a> {
     /// Its topic.
     pub topic: &'a TopicName,
-    /// The topic's id; all zero on the wire if unknown (the broker then answers 100).
+    /// The topic ID. If unknown, zero is sent and the broker responds with UNKNOWN_TOPIC_ID.
     pub topic_id: Option<TopicId>,
     /// Its partition.
     pub partition: PartitionIndex,
@@ -33,7 +32,7 @@ pub struct ProduceBatch<'a> {
     pub records: &'a Bytes,
 }
 
-/// Encodes a Produce request. Batches of one topic must stand together.
+/// Encodes a Produce request. Batches of the same topic must be adjacent.
 ///
 /// # Errors
 /// [`WireError::Encode`] for a version that does not exist, [`WireError::FrameLength`] for more than a frame can hold.
@@ -63,7 +62,7 @@ pub fn encode_produce(
     writer.finish()
 }
 
-/// Writes into `text`, and sets large batches between its parts.
+/// Writes fields into `text` and inserts large batches as separate pieces.
 struct Writer {
     pieces: Vec<Bytes>,
     text: BytesMut,
@@ -118,7 +117,7 @@ impl Writer {
         self.text.put_slice(name.as_bytes());
     }
 
-    /// Length of an array or of bytes; with compact lengths 0 stands for null.
+    /// Writes the length of an array or byte field. A compact length is one higher, because 0 means null.
     fn length(&mut self, length: usize) {
         if !self.is_flexible {
             return self.text.put_i32(i32::try_from(length).unwrap_or(i32::MAX));
@@ -141,7 +140,8 @@ impl Writer {
     fn finish(mut self) -> Result<OutgoingFrame, WireError> {
         let total: usize = self.pieces.iter().map(Bytes::len).sum::<usize>() + self.text.len();
         let length = i32::try_from(total - 4).map_err(|_| WireError::FrameLength(i32::MAX))?;
-        // The prefix is at the start of the first piece: header and names, never a batch. They are copied if they share a buffer with what follows.
+        // The length prefix is in the first piece, which holds the header and names but never a batch. It is copied if its buffer is
+        // shared.
         let mut first = if self.pieces.is_empty() { self.text.split() } else { BytesMut::from(self.pieces.remove(0)) };
         first[..4].copy_from_slice(&length.to_be_bytes());
         Ok(OutgoingFrame::new([first.freeze()].into_iter().chain(self.pieces).chain([self.text.freeze()])))

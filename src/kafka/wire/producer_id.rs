@@ -1,4 +1,4 @@
-//! InitProducerId (KIP-98) without transactions: the request and its answer in plain types.
+//! Encodes and decodes InitProducerId (KIP-98) for idempotent producers without transactions.
 
 use bytes::{Bytes, BytesMut};
 use kafka_protocol::messages::InitProducerIdRequest;
@@ -8,16 +8,16 @@ use crate::ids::ProducerIdAndEpoch;
 use crate::kafka::wire::error::ErrorCode;
 use crate::kafka::wire::frame::{WireError, decode_response, encode_request};
 
-/// A broker's answer to InitProducerId.
+/// A decoded InitProducerId response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ProducerIdAnswer {
-    /// What was given, or why nothing was.
+    /// The assigned producer ID and epoch, or the error.
     pub given: Result<ProducerIdAndEpoch, ErrorCode>,
-    /// How long the broker asks the client to be silent, in ms.
+    /// The throttle time in milliseconds.
     pub throttle_ms: u32,
 }
 
-/// Encodes the request of a producer without transactions, as the Java client asks: no transactional id, a timeout of 2^31-1 ms.
+/// Encodes the request as a non-transactional Java producer does: no transactional ID, and a timeout of 2^31-1 ms.
 ///
 /// # Errors
 /// [`WireError::Encode`]

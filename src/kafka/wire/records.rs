@@ -8,7 +8,7 @@ use crate::kafka::wire::batch::unpacked;
 /// A record of a closed batch.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct WrittenRecord {
-    /// Its timestamp, in ms since 1970.
+    /// Its timestamp in Unix milliseconds.
     pub timestamp_ms: i64,
     /// Its key.
     pub key: Option<Bytes>,

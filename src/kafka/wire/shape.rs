@@ -1,8 +1,7 @@
-//! Whether a request or response has the shape of its kind, looked at before it is decoded.
+//! Validates a request or response against its layout before it is decoded.
 //!
-//! The codec crate makes room for as many array elements as a count announces: thirty bytes that claim two thousand million partitions would end
-//! the process. So every frame is walked first: each count and length must be borne out by bytes that are there. A frame that passes makes the
-//! codec allocate in proportion to its size. Not here: which fields a response has (`layouts`), what they mean (`messages`).
+//! The codec crate allocates by declared array counts, so a 30-byte frame that claims two billion partitions would abort the process. Every
+//! count and length is therefore checked against the available bytes first, which keeps allocation proportional to the frame size.
 
 use std::ops::Range;
 
@@ -14,7 +13,7 @@ use crate::kafka::wire::proxy_layouts::request_layout_of;
 /// A decoded element can be a hundred times larger than its bytes. No client names this many topics and partitions in one request.
 const REQUEST_ELEMENTS_MAX: usize = 500_000;
 
-/// The fields of a response, and from which version on it is "flexible" (KIP-482: compact lengths and tagged fields).
+/// The fields of a message, and its first flexible version (KIP-482: compact lengths and tagged fields).
 #[derive(Debug)]
 pub(super) struct Layout {
     pub(super) flexible_since: i16,
@@ -26,17 +25,17 @@ pub(super) struct Layout {
 pub(super) struct Field {
     pub(super) since: i16,
     pub(super) until: i16,
-    /// `Some`: stands among the tagged fields.
+    /// Set for a tagged field.
     pub(super) tag: Option<u32>,
     pub(super) kind: Kind,
 }
 
-/// What a field holds.
+/// The type of a field.
 #[derive(Debug)]
 pub(super) enum Kind {
-    /// So many bytes.
+    /// This number of bytes.
     Fixed(usize),
-    /// A string, perhaps null.
+    /// A nullable string.
     Text,
     /// A string that names a topic, a group or a transactional ID.
     Name,
@@ -44,13 +43,13 @@ pub(super) enum Kind {
     Pattern,
     /// The type of a configuration resource, and its name.
     Resource,
-    /// Bytes, perhaps null; records too.
+    /// Nullable bytes or records.
     Bytes,
-    /// An array, perhaps null.
+    /// A nullable array.
     Array(&'static Self),
-    /// Other fields.
+    /// A nested structure.
     Struct(&'static [Field]),
-    /// Other fields behind a byte that says whether they are there.
+    /// A nullable structure, preceded by a presence byte.
     Optional(&'static [Field]),
 }
 
@@ -69,20 +68,17 @@ pub(super) const fn tagged(tag: u32, since: i16, kind: Kind) -> Field {
     Field { since, until: i16::MAX, tag: Some(tag), kind }
 }
 
-/// Looks at a response frame, header and body.
-///
-/// # Errors
-/// What is wrong with it, in words.
+/// Validates the header and body of a response frame.
 pub(super) fn check(frame: &[u8], api: ApiKey, version: i16, header_version: i16) -> Result<(), String> {
     Walker::new(frame, version, None).response(api, header_version)
 }
 
-/// The same for a request frame. Returns the length of its header.
+/// Validates a request frame and returns the length of its header.
 pub(super) fn check_request(frame: &[u8], api: ApiKey, version: i16) -> Result<usize, String> {
     Walker::new(frame, version, None).request(api)
 }
 
-/// Where a frame has a name that is neither null nor empty.
+/// The location of a name in a frame. Null and empty names are excluded.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct NameAt {
     /// The position of its length.
@@ -113,7 +109,7 @@ struct Walker<'a> {
     is_flexible: bool,
     elements_left: usize,
     frame_bytes: usize,
-    /// `None`: they are not wanted.
+    /// The names found, or `None` if they are not collected.
     names: Option<Vec<NameAt>>,
 }
 
@@ -202,7 +198,7 @@ impl<'a> Walker<'a> {
                 let [kind] = self.take()?;
                 self.value(if NAMED_RESOURCES.contains(&kind) { &Kind::Name } else { &Kind::Text })
             }
-            // Bytes are counted as an array's elements are.
+            // Bytes have the same length prefix as an array.
             Kind::Bytes => self.array(&Kind::Fixed(1)),
             Kind::Array(element) => self.array(element),
             Kind::Struct(fields) => self.fields(fields),
@@ -232,7 +228,7 @@ impl<'a> Walker<'a> {
         Ok(())
     }
 
-    /// Length of a string; `None`: null.
+    /// The length of a string, or `None` for null.
     fn text_bytes(&mut self) -> Result<Option<usize>, String> {
         if self.is_flexible {
             return Ok((self.varint()? as usize).checked_sub(1));
@@ -243,7 +239,7 @@ impl<'a> Walker<'a> {
         }
     }
 
-    /// Elements of an array; `None`: null.
+    /// The length of an array, or `None` for null.
     fn count(&mut self) -> Result<Option<usize>, String> {
         if self.is_flexible {
             return Ok((self.varint()? as usize).checked_sub(1));
@@ -274,7 +270,7 @@ impl<'a> Walker<'a> {
     }
 }
 
-/// Reads an unsigned varint byte by byte; `None`: it has more than 32 bits.
+/// Reads an unsigned varint byte by byte. Returns `None` if it exceeds 32 bits.
 pub(crate) fn varint<E>(mut next: impl FnMut() -> Result<[u8; 1], E>) -> Result<Option<u32>, E> {
     let mut value = 0_u32;
     for shift in [0, 7, 14, 21, 28] {

@@ -1,4 +1,4 @@
-//! The layouts against the codec crate: frames that are grown from the tables are read by both, to the last byte.
+//! Checks the layouts against the codec crate: both must consume every byte of frames generated from the layouts.
 
 use bytes::{BufMut, Bytes, BytesMut};
 use kafka_protocol::messages::{
@@ -19,7 +19,7 @@ use super::frame::{WireError, decode_response};
 use super::layouts::layout_of;
 use super::shape::{Field, Kind, check};
 
-/// Grows random bytes of a layout.
+/// Generates random bytes for a layout.
 struct Grower {
     bytes: BytesMut,
     random: ChaCha8Rng,
@@ -42,7 +42,7 @@ impl Grower {
                 self.varint(value.len());
                 self.bytes.put_slice(&value);
             }
-            // One that nobody knows.
+            // An unknown tag, which decoders must skip.
             self.varint(77);
             self.varint(3);
             self.bytes.put_slice(b"new");
@@ -118,7 +118,7 @@ fn grow<R: Request>(version: i16, seed: u64) -> Bytes {
     grower.bytes.freeze()
 }
 
-/// Whole, the frame is read to its end; cut anywhere, it is refused by the walk.
+/// Checks that a complete response is consumed fully, and that validation rejects every truncation.
 fn reads_alike<R: Request>(seed: u64) {
     let api = ApiKey::try_from(R::KEY).unwrap();
     for version in <R as Message>::VERSIONS.min..=<R as Message>::VERSIONS.max {

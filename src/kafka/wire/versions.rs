@@ -1,14 +1,14 @@
-//! Which versions of each API a broker speaks, and which one is used with it: the highest that both know.
+//! API version negotiation: the client uses the highest version that both sides support.
 
 use kafka_protocol::messages::ApiVersionsResponse;
 use kafka_protocol::protocol::{Message, Request};
 
-/// One broker's answer to ApiVersions, reduced to (key, lowest, highest), sorted by key.
+/// A broker's supported versions as (API key, lowest, highest), sorted by key.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct BrokerVersions(Vec<(i16, i16, i16)>);
 
 impl BrokerVersions {
-    /// Takes over what a broker listed.
+    /// Extracts the ranges from an ApiVersions response.
     #[must_use]
     pub fn from_response(response: &ApiVersionsResponse) -> Self {
         let mut ranges: Vec<_> = response.api_keys.iter().map(|api| (api.api_key, api.min_version, api.max_version)).collect();

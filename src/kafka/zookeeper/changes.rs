@@ -1,4 +1,4 @@
-//! The difference between two readings, as the changes that a metadata log would hold. Pure.
+//! Computes the difference between two metadata snapshots, as the changes that a metadata log would hold.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -7,7 +7,7 @@ use super::metadata::{Metadata, Topic, Write};
 use crate::ids::TopicName;
 use crate::kafka::raft::image::{Broker, Change, PartitionKey, PartitionStep};
 
-/// A change and its write. A deleted znode leaves no record of when it was deleted.
+/// A change and the write that caused it. A deleted znode leaves no record of its deletion.
 pub(crate) type Written = (Option<Write>, Change);
 
 /// The changes in the order of their writes. Deletions come first, because an expired session causes the elections.

@@ -17,7 +17,7 @@ use super::{Ensemble, ReadError, Status, status};
 use crate::ids::TopicName;
 use crate::kafka::raft::image::{ConfigKind, ConfigResource};
 
-/// A server that is silent for this long is given up.
+/// The client abandons a server that is silent for this long.
 const CONNECTION_TIMEOUT: Duration = Duration::from_secs(2);
 const SESSION_TIMEOUT: Duration = Duration::from_secs(10);
 /// The pause before a new session after a connection failure, and after any other error.
@@ -27,10 +27,10 @@ const IN_FLIGHT_MAX: usize = 256;
 /// Notifications that are handled together.
 const BATCH_MAX: usize = 4_096;
 
-/// What is read besides the brokers and the controller.
+/// What to read in addition to the brokers and the controller.
 #[derive(Clone, Debug)]
 pub(crate) struct Scope {
-    /// `None`: all topics.
+    /// `None` means all topics.
     pub(crate) topics: Option<BTreeSet<TopicName>>,
     /// The dynamic properties of brokers and of those topics. A secured cluster may deny them.
     pub(crate) configs: bool,
@@ -121,7 +121,7 @@ async fn read_all(client: &Client, scope: &Scope) -> Result<Metadata, ReadError>
     Ok(metadata)
 }
 
-/// The children that are in scope; `None`: the parent does not exist.
+/// The children that are in scope, or `None` if the parent does not exist.
 async fn children(client: &Client, parent: &str, scope: &Scope) -> Result<Option<Vec<Path>>, ReadError> {
     let path = |name: &String| Path::parse(&format!("{parent}/{name}")).filter(|path| scope.includes(path));
     match client.list_children(parent).await {

@@ -15,7 +15,7 @@ use crate::ids::{BrokerId, LeaderEpoch, PartitionIndex, TopicId, TopicName};
 use crate::kafka::raft::image::{Broker, ConfigResource, Image, Partition};
 use crate::kafka::raft::record::{BrokerRegistration, MetadataRecord, PartitionRecord};
 
-/// Parts of the names of properties whose values are never kept.
+/// The values of properties whose names contain one of these are never kept.
 const SECRET_NAMES: [&str; 4] = ["password", "jaas", "secret", ".key"];
 
 /// The last write to a znode.
@@ -37,7 +37,7 @@ pub(super) struct Znode {
 /// The dynamic properties of a topic or broker.
 type Config = (BTreeMap<String, String>, Write);
 
-/// One reading. Clones share the topics that have not changed.
+/// A snapshot of the cluster's znodes. Clones share unchanged topics.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Metadata {
     pub(crate) cluster_id: Option<String>,
@@ -148,7 +148,7 @@ impl Metadata {
         self.brokers.contains_key(&broker)
     }
 
-    /// Takes in a znode; `None`: it does not exist.
+    /// Applies a znode's content. `None` means that it does not exist.
     pub(super) fn set(&mut self, path: &Path, znode: Option<&Znode>) -> Result<(), ReadError> {
         self.decode(path, znode).map_err(|reason| ReadError::Malformed { path: path.to_string(), reason })
     }
@@ -206,7 +206,7 @@ impl Metadata {
         records.extend(self.brokers.values().map(|(broker, _)| broker.clone()).chain(absent).map(broker_record));
         let mut image = Image::default();
         for record in &records {
-            // These records always fit: each topic precedes its partitions.
+            // Replay cannot fail, because each topic precedes its partitions.
             let _ = image.replay(record);
         }
         image

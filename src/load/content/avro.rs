@@ -21,7 +21,7 @@ pub(super) struct Encoder {
     names: HashMap<Name, Schema>,
 }
 
-/// Where a value does not fit, as a JSON pointer, and why. It never quotes the value.
+/// Where a value violates the schema, as a JSON pointer, and why. It never quotes the value.
 struct Mismatch {
     pointer: String,
     why: String,
@@ -132,7 +132,7 @@ impl Encoder {
     }
 }
 
-/// From a number, or a number in quotes.
+/// Converts a JSON number or a numeric string.
 fn decimal(schema: &DecimalSchema, json: &Json) -> Option<Value> {
     let text = json.as_str().map_or_else(|| json.to_string(), str::to_owned);
     let (whole, fraction) = text.split_once('.').unwrap_or((&text, ""));

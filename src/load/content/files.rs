@@ -9,27 +9,27 @@ use std::sync::Arc;
 
 use super::ContentError;
 
-/// Of a template or a schema.
+/// The size limit of a template or schema.
 const TEXT_BYTES_MAX: u64 = 1 << 20;
 
-/// Of a file that is held in memory: one in UTF-16, or one that is copied to pods.
+/// The size limit of a file that is held in memory: one in UTF-16, or one that is copied to pods.
 const COPY_BYTES_MAX: u64 = 64 << 20;
 
 const UTF8_MARK: &[u8] = b"\xef\xbb\xbf";
 
-/// Where the files are.
+/// Locates the files that a plan names.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Files {
     /// Relative paths start here.
     pub(crate) directory: PathBuf,
-    /// By their path in the plan. They are used instead of the files.
+    /// In-memory copies that replace the files, by their path in the plan.
     pub(crate) copies: BTreeMap<String, Arc<[u8]>>,
 }
 
 /// The bytes of a file, without a byte order mark.
 #[derive(Clone, Debug)]
 pub(super) enum Source {
-    /// With the offset of its first byte.
+    /// A file and the offset of its first content byte.
     File(Arc<File>, u64),
     Memory(Arc<[u8]>),
 }
@@ -97,7 +97,7 @@ impl Files {
         if text.trim().is_empty() { Err(invalid("the file is empty".to_owned())) } else { Ok(text.replace("\r\n", "\n")) }
     }
 
-    /// For a worker that cannot read this machine's files.
+    /// The file's content, for a worker that cannot read this machine's files.
     pub(crate) fn copy(&self, name: &str) -> Result<Vec<u8>, ContentError> {
         let hint = "workers in pods get a copy of the file; use a smaller one, or a template";
         self.open(name)?.read_all(COPY_BYTES_MAX).map_err(|error| ContentError::new(name, error, hint))

@@ -47,7 +47,7 @@ struct Dump<T> {
     key: Option<T>,
     #[serde(deserialize_with = "Option::deserialize")]
     payload: Option<T>,
-    /// Names and values in turn.
+    /// Alternating names and values.
     #[serde(default)]
     headers: Vec<Option<T>>,
 }

@@ -1,4 +1,4 @@
-//! Records from templates and files. [`Content::load`] reads and checks the files; a [`Writer`] then makes one producer's records.
+//! Records from templates and files. [`Content::load`] reads and checks the files, and a [`Writer`] generates one producer's records.
 
 mod avro;
 mod files;
@@ -22,13 +22,13 @@ use crate::ids::ProducerIndex;
 use crate::model::template::Template;
 use crate::model::{ContentSpec, ProducerGroup, SchemaId, ValueSpec};
 
-/// The records of a template that are checked before a run. A choice of up to 100 values is almost certainly covered.
+/// The number of template records that are validated before a run. It almost certainly covers a choice of up to 100 values.
 const SAMPLES: u64 = 1_000;
 
 /// A time for samples: 2026-01-01.
 pub(crate) const SAMPLE_UNIX_MS: i64 = 1_767_225_600_000;
 
-/// What is wrong with a group's records, where, and what to do.
+/// A problem with a group's record source, with its location and a hint.
 #[derive(Debug, thiserror::Error)]
 #[error("{place}: {problem}\n  {hint}")]
 pub(crate) struct ContentError {
@@ -62,7 +62,7 @@ pub(crate) struct Content {
     spec: ContentSpec,
     values: Values,
     avro: Option<Encoder>,
-    /// Zero until a registry has been asked.
+    /// Zero until it is fetched from a schema registry, unless the plan fixes it.
     pub(crate) schema_id: u32,
 }
 
@@ -124,7 +124,7 @@ fn looks_like_json(text: &str) -> bool {
     text.trim_start().strip_prefix('{').is_some_and(|rest| rest.trim_start().starts_with('"'))
 }
 
-/// Without the position, which refers to one record and not to its file.
+/// The error message without its position, which refers to one record and not to the file.
 fn json_problem(error: &serde_json::Error) -> String {
     let text = error.to_string();
     text.split(" at line ").next().unwrap_or_default().to_owned()

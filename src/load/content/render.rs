@@ -6,7 +6,7 @@ use crate::load::id::{ID_BYTES, uuid_text};
 use crate::load::payload::{GOLDEN, mix};
 use crate::model::template::{Piece, Template};
 
-/// What the placeholders of one record stand for.
+/// The placeholder values of one record.
 pub(super) struct Values<'a> {
     pub(super) id: &'a [u8; ID_BYTES],
     pub(super) counter: u64,
@@ -39,7 +39,7 @@ impl Values<'_> {
                 Piece::Counter => put_number(out, self.counter.cast_signed(), 0),
                 Piece::Key => out.extend_from_slice(key),
                 Piece::Uuid => {
-                    // The first digit keeps it apart from every ID.
+                    // Changing the first digit ensures that it never looks like a record ID.
                     let high = self.draw() & !0xf000 | 0x4000;
                     let high = if high >> 48 == 0x9092 { high ^ 1 << 60 } else { high };
                     out.extend_from_slice(&uuid_text(high, self.draw() >> 2 | 2 << 62));

@@ -13,7 +13,7 @@ use crate::kafka::wire::marks::STEP_HEADER;
 use crate::load::id::ID_HEADER;
 use crate::model::FileFormat;
 
-/// The position of one record in so many is kept.
+/// The index holds the position of every record whose number is a multiple of this.
 const INDEX_EVERY: u64 = 1_024;
 
 /// A record as a file holds it.
@@ -116,13 +116,13 @@ impl Replay {
     }
 }
 
-/// One producer's place in the file.
+/// One producer's position in the file.
 #[derive(Debug)]
 pub(super) struct Cursor {
     part: Range<u64>,
     start: Option<Position>,
     scanner: Option<Scanner>,
-    /// The records until the end of the part.
+    /// The number of records left in the part.
     left: u64,
 }
 

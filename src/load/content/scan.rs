@@ -9,11 +9,11 @@ const RECORD_BYTES_MAX: usize = 16 << 20;
 /// Thousands of producers have one buffer each.
 const BUFFER_BYTES: usize = 8 << 10;
 
-/// Where scanning goes on.
+/// A position from which scanning can resume.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Position {
     offset: u64,
-    /// The line ends before it.
+    /// The number of line ends before it.
     lines: u64,
     state: State,
 }
@@ -142,7 +142,7 @@ impl Scanner {
         let mut nesting = Nesting::default();
         while let Some(byte) = self.peek()? {
             let ends_scalar = nesting.is_outside() && !record.is_empty() && (byte.is_ascii_whitespace() || b",]".contains(&byte));
-            // The parser names what is wrong with a string that spans lines.
+            // Leave it to the JSON parser to report a string that spans lines.
             if ends_scalar || (nesting.is_in_string && byte == b'\n') {
                 break;
             }

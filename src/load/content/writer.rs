@@ -1,4 +1,4 @@
-//! Makes the records of one producer, one after the other in the same buffers.
+//! Generates the records of one producer, reusing the same buffers.
 
 use std::ops::Deref;
 use std::sync::Arc;
@@ -57,7 +57,7 @@ impl<C: Deref<Target = Content>> Writer<C> {
         }
     }
 
-    /// Makes a record up to its encoding, and returns its value. Sequence numbers must follow each other from 0.
+    /// Generates a record without encoding it, and returns its value. Sequence numbers must be consecutive from 0.
     #[inline]
     pub(crate) fn text(&mut self, sequence: u64, unix_ms: i64) -> Result<&[u8], String> {
         let Self { record, .. } = self;
@@ -83,7 +83,7 @@ impl<C: Deref<Target = Content>> Writer<C> {
         Ok(&record.value)
     }
 
-    /// Makes a whole record. Without `due_us`, the ID header is left to the caller. The error holds no part of the record.
+    /// Generates a complete record. Without `due_us`, the caller adds the ID header. The error never quotes the record.
     #[inline]
     pub(crate) fn write(&mut self, sequence: u64, unix_ms: i64, due_us: Option<i64>) -> Result<(), String> {
         self.text(sequence, unix_ms)?;
