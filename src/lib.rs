@@ -14,15 +14,15 @@
 //! | `step` | one module per kind of step: grammar, checks, injection, confirmation, undo |
 //! | [`fault`] | schedules and runs steps, and undoes the faults that are left |
 //! | [`load`] | due times, keys and payloads (pure) |
-//! | [`audit`] | whether topics hold what clients were told, record by record |
-//! | [`engine`] | which client makes a group's load, and its figures |
+//! | [`audit`] | checks topics against the outcomes that clients reported, record by record |
+//! | [`engine`] | the clients that generate a group's load, and their metrics |
 //! | `worker` | runs clients in other processes or in Kubernetes pods |
-//! | [`probe`] | asks brokers what they believe, each for itself |
-//! | [`record`] | facts, histograms, the run's folder and files |
-//! | [`analyze`] | incremental folds over facts: outages, counts, verdict |
-//! | [`report`] | what a person reads at the end |
-//! | [`ui`] | progress while the run goes |
-//! | [`run`] | the conductor: the only one that knows all; comparisons, run by run |
+//! | [`probe`] | polls each broker for its own view of the cluster |
+//! | [`record`] | events, histograms, the run's folder and files |
+//! | [`analyze`] | incremental folds over events: outages, counts, verdict |
+//! | [`report`] | the final reports |
+//! | [`ui`] | live progress during a run |
+//! | [`run`] | orchestrates all other modules, for single runs and comparisons |
 //! | [`cli`] | one file per command |
 //! | `compat` | the released types and encodings, converted at the public entry points |
 

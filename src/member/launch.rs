@@ -47,7 +47,7 @@ pub(crate) trait Remote: Debug + Send + Sync {
     fn launch(&self, settings: &Settings, member: u32) -> io::Result<Process>;
 }
 
-/// Signals travel by name, because their numbers differ between systems. Any other name stands for SIGKILL.
+/// Signals are sent by name, because their numbers differ between systems. Any other name means SIGKILL.
 const SIGNALS: [(Signal, &str); 3] = [(Signal::TERM, "TERM"), (Signal::STOP, "STOP"), (Signal::CONT, "CONT")];
 
 pub(crate) fn signal_named(name: &str) -> Signal {
@@ -85,7 +85,7 @@ impl Launcher {
             Self::Remote(workers) => return workers.launch(settings, member),
             Self::Local(program) => {
                 let mut command = Command::new(program);
-                // Its own process group keeps the terminal's Ctrl-C from it.
+                // A separate process group shields it from the terminal's Ctrl-C.
                 command.args(["member", "--", &format!("{}/{member}", settings.group)]).process_group(0).kill_on_drop(true);
                 let spawned = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn();
                 let mut child = spawned.map_err(|error| io::Error::other(format!("{}: {error}", program.display())))?;
@@ -148,7 +148,7 @@ impl Process {
         matches!(&self.handle, Handle::Local(child) if has_changed_state(child))
     }
 
-    /// Waits for the exit code, which is 128 plus the signal for a process that one has ended.
+    /// Waits for the exit code. For a process killed by a signal, it is 128 plus the signal number.
     pub(crate) async fn exit_code(&mut self) -> Option<i64> {
         match &mut self.handle {
             Handle::Local(child) => {

@@ -1,6 +1,6 @@
 //! A consumer group member as a process: its protocol, how it is launched and signalled, and the librdkafka program itself.
 //!
-//! Not here: what its events mean (`engine::members`). The Java program is in `clients/java`.
+//! `engine::members` interprets its events. The Java program is in `clients/java`.
 
 pub(crate) mod control;
 pub(crate) mod launch;

@@ -1,4 +1,4 @@
-//! What a member is given and what it reports; `docs/reference/members.md` specifies the events.
+//! A member's settings and the events that it reports. `docs/reference/members.md` specifies the events.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -21,7 +21,7 @@ pub(crate) struct Settings {
     pub(crate) output: Option<TopicName>,
     pub(crate) transaction: Option<TransactionSpec>,
     pub(crate) consumer: BTreeMap<String, String>,
-    /// Of the client that writes to `output`.
+    /// The properties of the producer that writes to `output`.
     pub(crate) producer: BTreeMap<String, String>,
 }
 
@@ -125,7 +125,7 @@ pub(crate) struct Consumed {
     pub(crate) max_offset: i64,
     #[serde(default)]
     pub(crate) bytes: u64,
-    /// Of the first and the last record; see `payload::fingerprint`.
+    /// The fingerprints of the first and last record. See `payload::fingerprint`.
     pub(crate) fingerprints: Option<[u32; 2]>,
     /// Scheduled send times, each with the number of consecutive records that share it.
     #[serde(default)]

@@ -1,15 +1,15 @@
-//! `[[apps]]`.
+//! The `[[apps]]` section.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// A command line and its surroundings.
+/// A command line with its environment and working directory.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Program {
-    /// The program and its arguments. Empty: the image's own.
+    /// The program and its arguments. If empty, the image's default command runs.
     pub(crate) command: Vec<String>,
     pub(crate) env: BTreeMap<String, String>,
-    /// Relative to the plan. `None`: the current directory.
+    /// Relative to the plan. `None` means the current directory.
     pub(crate) directory: Option<String>,
     /// The parts of `command` and `env` that must appear in no output.
     pub(crate) secrets: Vec<String>,
@@ -27,7 +27,7 @@ pub(crate) struct ComposeService {
     pub(crate) kafka_host: String,
 }
 
-/// A program that is run as it is, and measured from the wire.
+/// An unmodified application, measured through the proxy.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct AppSpec {
     pub(crate) name: String,
@@ -40,7 +40,7 @@ pub(crate) struct AppSpec {
     pub(crate) start_within: Duration,
     /// It exits by itself when its work is done.
     pub(crate) is_job: bool,
-    /// Its silence is no stall.
+    /// Periods without writes do not count as stalls.
     pub(crate) writes_irregularly: bool,
     /// The longest extension of the run while it has not recovered.
     pub(crate) grace: Duration,
@@ -52,7 +52,7 @@ impl AppSpec {
     }
 }
 
-/// The `if` of a step: something that one of these applications must have used on the wire.
+/// The `if` condition of a step: a feature that one of these applications must have used.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Usage {
     pub(crate) apps: Vec<String>,

@@ -1,47 +1,48 @@
-//! Which fault is in force between which clients and which broker: what a series of steps comes to. Pure.
+//! Tracks the active fault on each link between clients and a broker. `check` simulates it before a run, and the proxy maintains it during
+//! one.
 //!
-//! A step without a group is about all clients of a broker, whatever was set for single groups before; a step with one is about that group
-//! alone. The last word counts. Walked by `check` before a run, and kept by the relay in one.
+//! A step without a group applies to all clients of a broker and replaces earlier per-group faults. A step with a group applies only to
+//! that group. The latest step wins.
 
 use std::collections::BTreeMap;
 
 use super::ClientFault;
 use crate::ids::BrokerId;
 
-/// All faults in force on links between clients and brokers.
+/// The active faults on the links between clients and brokers.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ClientLinks(BTreeMap<BrokerId, Page>);
 
-/// One broker's.
+/// The faults on one broker's links.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 struct Page {
     common: ClientFault,
-    /// Groups for which something else holds.
+    /// Per-group overrides of `common`.
     groups: BTreeMap<String, ClientFault>,
 }
 
 impl ClientLinks {
-    /// What holds between a broker and a client of this group (`None`: of none).
+    /// The fault between a broker and a client of this group, or a client without a group for `None`.
     #[must_use]
     pub fn fault(&self, broker: BrokerId, group: Option<&str>) -> ClientFault {
         let Some(page) = self.0.get(&broker) else { return ClientFault::None };
         group.and_then(|group| page.groups.get(group)).copied().unwrap_or(page.common)
     }
 
-    /// Whether something else holds for a group than for all clients of a broker.
+    /// Whether the group overrides the fault that applies to the broker's other clients.
     #[must_use]
     pub fn has_own(&self, broker: BrokerId, group: &str) -> bool {
         self.0.get(&broker).is_some_and(|page| page.groups.contains_key(group))
     }
 
-    /// Whether the link between a broker and all clients, or one group, is as the step would make it: then the step changes nothing.
+    /// Whether `fault` is already in effect for the group (or all clients), so that setting it would change nothing.
     #[must_use]
     pub fn is_so(&self, broker: BrokerId, group: Option<&str>, fault: ClientFault) -> bool {
         let no_groups = self.0.get(&broker).is_none_or(|page| page.groups.is_empty());
         self.fault(broker, group) == fault && (group.is_some() || no_groups)
     }
 
-    /// Puts a fault in force, or none.
+    /// Sets or clears the fault for one group or for all clients.
     pub fn set(&mut self, broker: BrokerId, group: Option<&str>, fault: ClientFault) {
         let page = self.0.entry(broker).or_default();
         match group {
@@ -51,7 +52,7 @@ impl ClientLinks {
         }
     }
 
-    /// Whether no fault is in force.
+    /// Whether no fault is active.
     #[must_use]
     pub fn is_whole(&self) -> bool {
         let is_none = |fault: &ClientFault| *fault == ClientFault::None;

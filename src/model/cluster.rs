@@ -1,4 +1,4 @@
-//! `[cluster]`, and what the plan's steps need of it.
+//! The `[cluster]` section, and what the plan's steps require of the cluster.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -10,16 +10,16 @@ use crate::ids::BrokerId;
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct ClusterConfig {
     pub(crate) kafka: String,
-    /// `None`: the default image of the version.
+    /// `None` selects the version's default image.
     pub(crate) image: Option<String>,
     pub(crate) layout: Layout,
     /// If so, the layout is `Dedicated`, and its controllers are the ZooKeeper servers.
     pub(crate) uses_zookeeper: bool,
-    /// Assigned to the brokers in turn.
+    /// Assigned to the brokers round-robin.
     pub(crate) racks: Vec<String>,
     /// Properties for every node's `server.properties`.
     pub(crate) config: BTreeMap<String, String>,
-    /// The limit of each node.
+    /// The memory limit of each node.
     pub(crate) memory_bytes: u64,
     pub(crate) heap_bytes: u64,
     pub(crate) network: NetworkMode,
@@ -30,7 +30,7 @@ pub(crate) struct ClusterConfig {
     pub(crate) links: LinkNeeds,
     /// The releases that steps install.
     pub(crate) upgrades: Vec<Release>,
-    /// Whether steps change it for good.
+    /// Whether steps change the cluster irreversibly.
     pub(crate) is_single_use: bool,
 }
 
@@ -83,7 +83,7 @@ impl ClusterConfig {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Release {
     pub(crate) kafka: String,
-    /// `None`: the default image of the version.
+    /// `None` selects the version's default image.
     pub(crate) image: Option<String>,
 }
 
@@ -99,28 +99,28 @@ pub(crate) fn supports_zookeeper(kafka: &str) -> bool {
     kafka.starts_with("3.")
 }
 
-/// A second log directory of one broker, on a disk of its own that is small enough to be filled. It lives in memory, and is empty again when the
-/// broker's container starts.
+/// A second log directory for one broker, on a separate disk that is small enough to fill. It is in memory and is emptied when the
+/// container starts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SmallDisk {
-    /// Whose.
+    /// The broker that has the disk.
     pub broker: BrokerId,
-    /// How large.
+    /// The disk's capacity.
     pub size_bytes: u64,
 }
 
-/// Most nodes of a cluster, those that join included.
+/// The maximum number of nodes in a cluster, including those that join later.
 pub const NODES_MAX: usize = 100;
 
-/// Nodes of a cluster at its start. Brokers have ids 1 to n; dedicated controllers follow, from n + 1.
+/// A cluster's initial nodes. Brokers have IDs 1 to n, and dedicated controllers follow from n + 1.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Layout {
     /// Every node is broker and controller.
     Combined {
-        /// How many.
+        /// The number of nodes.
         nodes: u16,
     },
-    /// Brokers and controllers are apart.
+    /// Brokers and controllers are separate nodes.
     Dedicated {
         /// Broker nodes.
         brokers: u16,
@@ -160,17 +160,17 @@ impl Layout {
         }
     }
 
-    /// The id of a node that comes after all of these.
+    /// The first unused node ID.
     #[must_use]
     pub fn first_free(self) -> BrokerId {
         BrokerId(1 + self.nodes().last().map_or(0, |last| last.0))
     }
 }
 
-/// How containers are joined to the host.
+/// How containers are networked with the host.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum NetworkMode {
-    /// A network of the run's own; listeners published on 127.0.0.1.
+    /// A dedicated network for the run, with listeners published on 127.0.0.1.
     Bridge,
     /// The host's network (Linux): no proxy and no address translation, for high rates.
     Host,

@@ -1,8 +1,8 @@
-//! Consumers: readers that measure for how long records are on their way.
+//! Consumers that measure end-to-end latency.
 
 use crate::ids::TopicName;
 
-/// A consumer of whole topics.
+/// A standalone consumer of whole topics. Despite the name, it is not a Kafka consumer group.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConsumerGroup {
     /// Its name, and its client id.

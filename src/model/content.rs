@@ -1,4 +1,4 @@
-//! What the records of a producer group hold, if not the default binary values.
+//! The content of a producer group's records, if it is not the default binary value.
 
 use super::template::Template;
 

@@ -1,4 +1,4 @@
-//! Arguments of steps in words, for time lines, progress lines and reports.
+//! Formats step arguments for timelines, progress lines and reports.
 
 use std::fmt;
 
@@ -46,7 +46,7 @@ impl fmt::Display for LimitChange {
 }
 
 impl Layout {
-    /// The nodes in words. In ZooKeeper mode, the layout's controllers are ZooKeeper servers.
+    /// Describes the nodes. In ZooKeeper mode, the layout's controllers are ZooKeeper servers.
     pub(crate) fn describe(self, uses_zookeeper: bool) -> String {
         match self {
             Self::Dedicated { brokers, controllers } if uses_zookeeper => {

@@ -10,7 +10,7 @@ pub(crate) struct Effects {
     pub(crate) flows: Vec<FlowSpec>,
     pub(crate) checks: Vec<CheckSpec>,
     pub(crate) helpers: Vec<HelperSpec>,
-    /// How long the applications may work on after the load. Zero if nothing verifies their results.
+    /// How long the applications may keep working after the load ends. Zero if nothing verifies their results.
     pub(crate) settle: Duration,
 }
 
@@ -39,7 +39,7 @@ pub(crate) struct FlowSpec {
     pub(crate) keeps_order: bool,
     pub(crate) input_id: IdSource,
     pub(crate) output_id: IdSource,
-    /// `None`: every application that reads `from`.
+    /// `None` means every application that reads `from`.
     pub(crate) app: Option<String>,
     /// Runs before the applications start.
     pub(crate) before: Option<Program>,

@@ -1,6 +1,6 @@
-//! Kinds of clients, by their names in plans and results.
+//! The Kafka client implementations, and their names in plans and results.
 
-/// The client that makes a group's load.
+/// The Kafka client that generates a group's load.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum EngineKind {
     /// This project's own producer.
@@ -21,7 +21,7 @@ impl EngineKind {
         Self::ALL.iter().find(|(kind, _)| *kind == self).map_or("", |(_, name)| name)
     }
 
-    /// The kind of this name.
+    /// Parses a name from a plan or result.
     #[must_use]
     pub fn of_name(name: &str) -> Option<Self> {
         Self::ALL.iter().find(|(_, known)| *known == name).map(|(kind, _)| *kind)

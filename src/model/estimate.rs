@@ -1,29 +1,29 @@
-//! How long steps take, estimated from what nodes in containers were seen to take.
+//! Estimates of step durations, based on measurements with containerised nodes.
 
 use std::ops::Add;
 use std::time::Duration;
 
 /// From the start of a container until its broker serves.
 const START: Duration = Duration::from_secs(8);
-/// The longest start that is waited for.
+/// The longest wait for a broker to start.
 const START_MOST: Duration = Duration::from_secs(60);
-/// A change of a topic, until it is observed.
+/// From a topic change until it is observed.
 const TOPIC_CHANGE: Duration = Duration::from_secs(1);
 const TOPIC_CHANGE_MOST: Duration = Duration::from_secs(30);
 
-/// A length of time that is only partly known.
+/// An estimated duration with its bounds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Estimate {
-    /// It cannot be shorter.
+    /// The lower bound.
     pub least: Duration,
-    /// What it will be about.
+    /// The typical duration.
     pub expected: Duration,
-    /// It cannot be longer: then the step fails.
+    /// The upper bound, after which the step fails.
     pub most: Duration,
 }
 
 impl Estimate {
-    /// A length that is known.
+    /// An exactly known duration.
     #[must_use]
     pub fn exactly(length: Duration) -> Self {
         Self { least: length, expected: length, most: length }
@@ -38,7 +38,7 @@ impl Estimate {
         Self { least: times(self.least), expected: times(self.expected), most: times(self.most) }
     }
 
-    /// The later of both, in each of the three respects.
+    /// The field-wise maximum of two estimates.
     #[must_use]
     pub fn max(self, other: Self) -> Self {
         Self { least: self.least.max(other.least), expected: self.expected.max(other.expected), most: self.most.max(other.most) }
@@ -56,7 +56,7 @@ impl Add for Estimate {
     }
 }
 
-/// How long an action takes: until the next step may fire, and until it is seen from outside.
+/// How long an action takes until it is acknowledged, when the next step may fire, and until its effect is observed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Length {
     pub(crate) acknowledged: Estimate,

@@ -18,7 +18,7 @@ pub(crate) struct ExistingSpec {
     pub(crate) reads_log: bool,
     /// The command-line options that select the cluster.
     pub(crate) options: Vec<String>,
-    /// Begins the names of the run's topics and groups. Empty until a run starts.
+    /// The prefix of the run's topic and group names. Empty until a run starts.
     pub(crate) prefix: String,
 }
 
@@ -99,6 +99,6 @@ impl NodeAction {
 /// `[watch]`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct WatchSpec {
-    /// `None`: until the first signal.
+    /// `None` means until the first signal.
     pub(crate) lasts: Option<Duration>,
 }

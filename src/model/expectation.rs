@@ -1,4 +1,4 @@
-//! Conditions on the figures of a run.
+//! Conditions on the metrics of a run.
 
 use std::fmt;
 
@@ -8,33 +8,34 @@ use super::{MetricId, Window};
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Expectation {
     pub(crate) metric: MetricId,
-    /// Of which group; `None`: over all groups.
+    /// The group that it applies to, or `None` for all groups.
     pub(crate) group: Option<String>,
     pub(crate) window: Window,
-    /// What happened in these windows does not count.
+    /// Windows that are excluded.
     pub(crate) except: Vec<Window>,
     pub(crate) comparison: Comparison,
-    /// With what: in the metric's unit.
+    /// The threshold, in the metric's unit.
     pub(crate) value: f64,
     /// Line in the plan, from 1.
     pub(crate) line: usize,
 }
 
-/// How an expectation reads, before a run and after it: `outage.max <= 12000 ms (steady) in baseline except the plan's step 1`.
+/// Formats an expectation, before or after a run: `outage.max <= 12000 ms (steady) in baseline except the plan's step 1`.
 ///
-/// A run numbers steps and their parts in one row, the plan its own steps alone: these are named as the plan's.
+/// A run numbers steps and their parts in one sequence, while the plan numbers only its own steps. The text says "the plan's" to avoid
+/// confusion.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ExpectationText<'a> {
-    /// The metric's name, also if this build knows none of that name.
+    /// The metric's name, even if this build does not know the metric.
     pub(crate) name: &'a str,
     pub(crate) comparison: &'a str,
     pub(crate) value: f64,
     pub(crate) metric: Option<MetricId>,
-    /// `None`: over all groups.
+    /// `None` means all groups.
     pub(crate) group: Option<&'a str>,
-    /// `None`: the metric's usual one, which is not told.
+    /// `None` means the metric's default window, which is not shown.
     pub(crate) window: Option<&'a Window>,
-    /// Windows that do not count.
+    /// Windows that are excluded.
     pub(crate) except: &'a [Window],
 }
 
@@ -72,7 +73,7 @@ fn of_plan(window: &Window) -> String {
     format!("{whose}{window}")
 }
 
-/// At most three decimals, none where they would be zero; more only where nothing would be left of the value.
+/// Formats with at most three decimals and no trailing zeros. A nonzero value that would round to zero is shown in full.
 pub(crate) fn plain(value: f64) -> String {
     let text = format!("{value:.3}");
     match text.trim_end_matches('0').trim_end_matches('.') {
@@ -81,7 +82,7 @@ pub(crate) fn plain(value: f64) -> String {
     }
 }
 
-/// Comparison of a figure with a bound.
+/// An operator that compares a metric with a threshold.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Comparison {
     /// `==`
@@ -115,7 +116,7 @@ impl Comparison {
         Self::ALL.iter().find(|(comparison, _)| *comparison == self).map_or("", |(_, sign)| sign)
     }
 
-    /// Whether `left` stands in this relation to `right`.
+    /// Evaluates the comparison of `left` with `right`.
     #[must_use]
     #[allow(clippy::float_cmp, reason = "counts are exact in f64, and a plan that says == means it")]
     pub fn holds(self, left: f64, right: f64) -> bool {

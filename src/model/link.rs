@@ -1,28 +1,28 @@
-//! Links: what a step does to the way between two nodes, or between clients and a broker.
+//! Network faults between two nodes, or between clients and a broker.
 
 use std::num::NonZeroU64;
 use std::time::Duration;
 
-/// What a plan's steps need of the links of its cluster.
+/// The network controls that a plan's steps require.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct LinkNeeds {
-    /// Nodes can be cut off from each other.
+    /// Steps can partition nodes from each other.
     pub nodes: bool,
-    /// Clients reach the brokers through the relay.
+    /// Clients reach the brokers through the proxy.
     pub clients: bool,
 }
 
-/// What is done to a link between nodes.
+/// An action on the link between two nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LinkAct {
     /// All packets are dropped.
     Cut,
-    /// They pass again.
+    /// The link is restored.
     Mend,
 }
 
 impl LinkAct {
-    /// The fault's word in plans.
+    /// The fault's name in plans.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
@@ -32,35 +32,35 @@ impl LinkAct {
     }
 }
 
-/// What is wrong with the links between clients and a broker.
+/// A fault on the links between clients and a broker.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum ClientFault {
-    /// Nothing.
+    /// No fault.
     #[default]
     None,
-    /// They are slow.
+    /// Added latency or limited bandwidth.
     Slow(Pace),
-    /// Nothing passes, and nobody is told; what is sent meanwhile waits.
+    /// No data passes and no error is signalled. Data sent meanwhile is held.
     BlackHole,
-    /// Connections are reset, those that are there and those that come.
+    /// Existing and new connections are reset.
     Reset,
-    /// Connections that are there lose the broker's side, and their clients are not told.
+    /// Existing connections are closed on the broker's side, without notifying the client.
     HalfOpen,
 }
 
-/// How slow a link is, in each direction.
+/// The latency and bandwidth of a slow link, in each direction.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Pace {
-    /// How long bytes are under way.
+    /// The added latency.
     pub delay: Duration,
-    /// By how much at most that varies, both ways; not more than the delay.
+    /// The maximum deviation from `delay`, up or down. It never exceeds `delay`.
     pub jitter: Duration,
-    /// Of all connections together; `None`: unbounded.
+    /// The bandwidth that all connections share, or `None` if unlimited.
     pub bytes_per_second: Option<NonZeroU64>,
 }
 
 impl ClientFault {
-    /// The faults that plans call by a word.
+    /// The faults that plans select by name.
     pub const NAMED: [(Self, &'static str); 4] =
         [(Self::BlackHole, "black-hole"), (Self::Reset, "reset"), (Self::HalfOpen, "half-open"), (Self::None, "none")];
 }

@@ -1,6 +1,6 @@
-//! The metrics of a run that expectations and comparisons can name.
+//! Defines the metrics that expectations and comparisons can name. `analyze::figures` computes them.
 //!
-//! Only their names and what they are; `analyze::figures` measures them. Names are an interface: plans, facts and result files hold them.
+//! The names are a stable interface: they appear in plans, events and result files.
 
 mod groups;
 mod table;
@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Window;
 
-/// A metric of a run. The table describes each.
+/// A metric of a run. `table` describes each one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum MetricId {
     Records(Fate),
@@ -46,16 +46,16 @@ pub(crate) enum MetricId {
     BrokerCpuPercent,
     BrokerCpuPercentMax,
     GeneratorLateness(Quantile),
-    /// Of consumer groups or transactions.
+    /// A consumer group or transaction metric.
     Group(GroupMetric),
 }
 
-/// What became of a record.
+/// The state or outcome of a record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Fate {
-    /// It became due.
+    /// Its scheduled send time was reached.
     Due,
-    /// It was handed to the client.
+    /// It was passed to the client.
     Sent,
     /// It was acknowledged.
     Ok,
@@ -65,83 +65,83 @@ pub enum Fate {
     Indeterminate,
 }
 
-/// What the audit found of records.
+/// The audit's classification of records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Audited {
-    /// They are there.
+    /// Present in the log.
     Found,
-    /// Acknowledged, and not there.
+    /// Acknowledged, but missing from the log.
     Lost,
     /// Copies beyond the first.
     Duplicated,
-    /// Behind one that was sent later.
+    /// Stored after a record that was sent later.
     OutOfOrder,
-    /// Certainly failed, and there all the same.
+    /// Reported as failed, but present in the log.
     FailedFound,
-    /// Indeterminate, and there.
+    /// Indeterminate, and present in the log.
     IndeterminateFound,
-    /// With a broken checksum; of no group.
+    /// The checksum is invalid. Not attributed to a group.
     Corrupt,
-    /// Of nobody in this run; of no group.
+    /// Not produced by this run. Not attributed to a group.
     Foreign,
 }
 
-/// A point of several values.
+/// A summary statistic of a small sample.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Point {
-    /// The middle one.
+    /// The median.
     Median,
-    /// The one that 99 % do not exceed.
+    /// The 99th percentile.
     P99,
-    /// The greatest.
+    /// The maximum.
     Max,
 }
 
-/// A quantile of very many values.
+/// A quantile of a large sample.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Quantile {
-    /// Half of them are not above it.
+    /// The median.
     P50,
-    /// 90 %.
+    /// The 90th percentile.
     P90,
-    /// 99 %.
+    /// The 99th percentile.
     P99,
-    /// 99.9 %.
+    /// The 99.9th percentile.
     P999,
-    /// 99.99 %.
+    /// The 99.99th percentile.
     P9999,
-    /// The greatest, exact.
+    /// The exact maximum.
     Max,
 }
 
-/// Since when a record's latency is counted.
+/// The starting point of a latency measurement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Since {
-    /// It was due: response time.
+    /// The scheduled send time, which gives response time.
     Due,
-    /// It was sent: service time.
+    /// The actual send time, which gives service time.
     Sent,
 }
 
-/// Who asks for metadata.
+/// The kind of client that sends Metadata requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Asker {
-    /// Producers.
+    /// The plan's producers.
     Producers,
-    /// Requesters.
+    /// Clients that send only Metadata requests.
     Requesters,
 }
 
-/// What is told of Metadata requests.
+/// A measure of Metadata requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Asked {
-    /// How many were sent.
+    /// The number sent.
     Total,
-    /// How many per second.
+    /// The rate per second.
     PerSecond,
-    /// Most in one second, of one group.
+    /// The most that one group sent in one second.
     PerSecondMax,
-    /// How many per second, of 1,000 clients.
+    /// The rate per second, scaled to 1,000 clients.
     PerSecondPer1000Clients,
     /// Bytes sent.
     RequestBytes,
@@ -149,26 +149,26 @@ pub enum Asked {
     ResponseBytes,
     /// Bytes received per second.
     ResponseBytesPerSecond,
-    /// From send to answer.
+    /// The time from request to response.
     RoundTrip(Quantile),
 }
 
-/// A stage of a producer's way to its first acknowledged record.
+/// A stage between a producer's creation and its first acknowledged record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Stage {
     /// The first connection is up.
     Connected,
-    /// Its ApiVersions are answered.
+    /// The first ApiVersions response has arrived.
     Ready,
-    /// The first topic is in the snapshot.
+    /// The first topic is in the metadata cache.
     Metadata,
-    /// The producer id is there.
+    /// The producer ID has been assigned.
     ProducerId,
     /// The first record is acknowledged.
     Acknowledged,
 }
 
-/// What a figure is counted in.
+/// The unit of a metric.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Unit {
     /// A plain number.
@@ -177,7 +177,7 @@ pub enum Unit {
     /// Milliseconds.
     #[serde(rename = "ms")]
     Ms,
-    /// Per cent; of CPU: of one core.
+    /// Percent. CPU usage is relative to one core.
     #[serde(rename = "%")]
     Percent,
     /// Per second.
@@ -191,33 +191,33 @@ pub enum Unit {
     BytesPerSecond,
 }
 
-/// Windows that a metric knows.
+/// The windows that a metric supports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Windows {
-    /// Every one.
+    /// All windows.
     Any,
-    /// Those of steps.
+    /// Only step windows.
     OfSteps,
     /// `baseline`, `after` and `run`.
     Phases,
-    /// `run` alone.
+    /// Only `run`.
     Run,
 }
 
-/// Whose figure a metric can be.
+/// The groups for which a metric can be computed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Groups {
-    /// Of all groups of producers, or of one.
+    /// All producer groups, or one.
     Producers,
-    /// Of all groups of requesters, or of one.
+    /// All requester groups, or one.
     Requesters,
-    /// Of all consumers, or of one.
+    /// All consumers, or one.
     Consumers,
-    /// Of no group.
+    /// The metric is not per group.
     None,
 }
 
-/// What a metric is.
+/// The definition of a metric.
 #[derive(Clone, Debug)]
 pub(crate) struct MetricRow {
     pub(crate) metric: MetricId,
@@ -253,7 +253,7 @@ impl MetricId {
 }
 
 impl Windows {
-    /// Whether it holds this one.
+    /// Whether `window` is supported.
     #[must_use]
     pub fn know(self, window: &Window) -> bool {
         match self {
@@ -264,7 +264,7 @@ impl Windows {
         }
     }
 
-    /// Whether what happened in this window can be left out of another.
+    /// Whether `window` can be excluded from another window.
     #[must_use]
     pub fn can_leave_out(self, window: &Window) -> bool {
         matches!(self, Self::Any | Self::OfSteps) && self.know(window) && *window != Window::Run
@@ -300,7 +300,7 @@ impl Unit {
 }
 
 impl Quantile {
-    /// The share of values that are not above it.
+    /// The quantile as a fraction from 0 to 1.
     #[must_use]
     pub fn share(self) -> f64 {
         match self {

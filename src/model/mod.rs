@@ -1,6 +1,6 @@
-//! The parts of a checked plan: no optional values left to guess, no spans, every name resolved.
+//! The parts of a validated plan, with defaults applied and names resolved. `plan::Scenario` combines them.
 //!
-//! `plan::Scenario` holds them together. Public types are released, and so cannot change; the others are free to.
+//! Public types are released API and cannot change.
 
 mod apps;
 mod bootstrap;
@@ -83,9 +83,9 @@ pub struct PlanSource {
 pub struct TopicSpec {
     /// Its name.
     pub name: TopicName,
-    /// How many partitions.
+    /// The partition count.
     pub partitions: u32,
-    /// Where the replicas go.
+    /// The replica placement.
     pub replication: Replication,
     /// Topic properties.
     pub config: BTreeMap<String, String>,
@@ -94,7 +94,7 @@ pub struct TopicSpec {
 /// Placement of replicas.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Replication {
-    /// Kafka places so many replicas.
+    /// Kafka places this number of replicas.
     Factor(u16),
     /// Brokers per partition, preferred leader first.
     Assignment(Vec<Vec<BrokerId>>),
@@ -114,14 +114,14 @@ impl Replication {
 /// A `[[producers]]` section.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct ProducerSpec {
-    /// What engines get. Its own `bootstrap` is `None` until a run has resolved the one below.
+    /// The settings passed to engines. Its `bootstrap` is `None` until a run resolves the list below.
     pub(crate) group: ProducerGroup,
     /// Replaces the cluster's bootstrap servers.
     pub(crate) bootstrap: Option<Vec<BootstrapServer>>,
 }
 
 impl ProducerSpec {
-    /// Java enables idempotence unless `acks` or `retries` rule it out. librdkafka does only if it is asked to.
+    /// Java enables idempotence unless `acks` or `retries` rule it out. librdkafka enables it only on request.
     pub(crate) fn is_idempotent(&self) -> bool {
         let has =
             |name: &str, values: &[&str]| self.config.get(name).is_some_and(|set| values.contains(&&*set.trim().to_ascii_lowercase()));
@@ -138,50 +138,50 @@ impl Deref for ProducerSpec {
     }
 }
 
-/// Producers alike.
+/// A group of identical producers.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ProducerGroup {
     /// The group's name; client ids are `NAME-0`, `NAME-1`, ...
     pub name: String,
-    /// How many producers, each a client of its own unless `share` says otherwise.
+    /// The number of producers. Each has its own client unless `share` is set.
     pub count: u32,
-    /// Which client makes the load.
+    /// The Kafka client that generates the load.
     pub engine: EngineKind,
-    /// So many senders use one client; `None`: each sender has its own.
+    /// The number of producers that share one client. With `None`, each has its own.
     pub share: Option<NonZeroU32>,
-    /// Each producer writes to all of them in turn.
+    /// Each producer writes to these topics round-robin.
     pub topics: Vec<TopicName>,
     /// When records are due.
     pub load: Load,
-    /// Shape of a record.
+    /// The size and keys of the records.
     pub record: RecordSpec,
     /// When the group sends.
     pub active: Active,
-    /// Its producers start one after the other, evenly over this time; zero: all at once.
+    /// The producers' starts are spread evenly over this time. With zero, all start at once.
     pub ramp: Duration,
-    /// Producer properties, by the Java producer's names; values as text.
+    /// Producer properties, under the Java producer's names.
     pub config: BTreeMap<String, String>,
-    /// Bootstrap list to give instead of the cluster's own. An entry with port 0 is a placeholder for a broker, which a run resolves.
+    /// Replaces the cluster's bootstrap servers. An entry with port 0 is a placeholder for a broker, which a run resolves.
     pub bootstrap: Option<Vec<HostPort>>,
 }
 
 /// How a producer paces its records.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Load {
-    /// Open loop: record `i` is due at a computed time, whatever became of the ones before it.
+    /// Open loop: each record is due at a computed time, regardless of the outcome of earlier ones.
     Open {
-        /// Records per second and producer, over all its topics.
+        /// Records per second per producer, across all its topics.
         rate_per_second: f64,
         /// Spacing of due times.
         arrivals: Arrivals,
     },
-    /// As fast as the client takes them.
+    /// As fast as the client accepts records.
     Max,
-    /// Send, wait for the outcome at most so long, send the next.
+    /// Closed loop: each send waits for the previous record's outcome, for at most `wait`.
     Closed {
         /// Longest wait for an outcome.
         wait: Duration,
-        /// Shortest time between two sends; zero: the next follows at once.
+        /// The minimum time between two sends. With zero, the next follows immediately.
         every: Duration,
     },
 }
@@ -195,12 +195,12 @@ pub enum Arrivals {
     Poisson,
 }
 
-/// Shape of a record.
+/// The size and keys of a group's records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RecordSpec {
     /// Bytes of the value.
     pub size_bytes: usize,
-    /// How many distinct keys; `None`: records have no key and follow the sticky partitioner.
+    /// The number of distinct keys. With `None`, records have no key and use the sticky partitioner.
     pub keys: Option<NonZeroU32>,
 }
 
@@ -209,23 +209,23 @@ pub struct RecordSpec {
 pub struct Active {
     /// First due time.
     pub from: Duration,
-    /// No record is due at or after it; `None`: until the run's end.
+    /// No record is due at or after this time. `None` means the end of the run.
     pub until: Option<Duration>,
 }
 
-/// How the topics are read back after the load.
+/// Settings of the audit, which reads the topics back after the load.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct AuditSpec {
-    /// Whether they are.
+    /// Whether the audit runs.
     pub is_on: bool,
-    /// Longest that it may take.
+    /// The audit's time limit.
     pub within: Duration,
 }
 
 /// Lengths of the phases. Steps happen between `steady` and `recovery`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Phases {
-    /// Load outside the baseline; its second numbers are negative.
+    /// Load before the baseline. Its seconds have negative numbers.
     pub warmup: Duration,
     /// The baseline.
     pub steady: Duration,

@@ -3,28 +3,28 @@
 use super::Active;
 use crate::ids::TopicName;
 
-/// Requesters alike.
+/// A group of identical requesters.
 #[derive(Clone, Debug, PartialEq)]
 pub struct RequesterGroup {
     /// The group's name; client ids are `NAME-0`, `NAME-1`, ...
     pub name: String,
-    /// How many, each with a connection of its own.
+    /// The number of requesters. Each has its own connection.
     pub count: u32,
-    /// Requests per second of each.
+    /// Requests per second per requester.
     pub rate_per_second: f64,
-    /// What they ask for.
+    /// The topics that they request.
     pub list: TopicList,
-    /// When they ask.
+    /// When they send requests.
     pub active: Active,
 }
 
 /// The topics that a Metadata request names.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum TopicList {
-    /// A null list: all topics, as admin tools and old clients ask.
+    /// A null list, which requests all topics, as admin tools and old clients do.
     All,
-    /// An empty list: brokers alone.
+    /// An empty list, which requests only the brokers.
     Nothing,
-    /// These.
+    /// The listed topics.
     Named(Vec<TopicName>),
 }

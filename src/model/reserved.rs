@@ -1,6 +1,6 @@
-//! Properties of a node that the cluster sets itself: the plan's check drops them with a note, and the cluster rejects them.
+//! Node properties that `chaos` sets itself. Plan validation drops them with a note, and the cluster rejects them.
 
-/// Properties that follow from the layout and the ports of the run; a plan that set one would break the cluster.
+/// Properties derived from the run's layout and ports. Overriding one would break the cluster.
 pub const RESERVED_PROPERTIES: [&str; 15] = [
     "node.id",
     "broker.id",

@@ -34,7 +34,7 @@ const ENDINGS: [&str; 16] = [
 /// Parts of the names of properties that hold secrets.
 const SECRETS: [&str; 6] = ["jaas.config", "password", "passphrase", "keystore.key", "client.secret", ".key.pem"];
 
-/// Whether a property of this name holds a secret, which never stands in a plan.
+/// Whether a property of this name holds a secret, which must never appear in a plan.
 pub(crate) fn holds_secret(property: &str) -> bool {
     let name = property.to_ascii_lowercase();
     SECRETS.iter().any(|part| name.contains(part))

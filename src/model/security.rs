@@ -1,31 +1,31 @@
-//! How a cluster's listeners are secured, as a plan says it. No secret is in here: a plan tells where one is found.
+//! The security settings of a cluster's listeners. They contain no secrets, because a plan specifies only where to find them.
 
 use std::path::PathBuf;
 use std::time::Duration;
 
-/// The user that nodes are to each other; no client can be it.
+/// The user that nodes authenticate to each other as. Clients cannot use it.
 pub const NODE_USER: &str = "chaos-node";
 
 /// The common name in the certificate of clients.
 pub(crate) const CLIENT_NAME: &str = "chaos";
 
-/// Security of the listeners of clients and controllers, and who all clients of the run are.
+/// The security of the client and controller listeners, and the identity of the run's clients.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SecuritySpec {
-    /// Whether connections are in TLS. Without SASL, clients show certificates.
+    /// Whether connections use TLS. Without SASL, clients authenticate with certificates.
     pub tls: bool,
-    /// The user that all clients are; `None`: there is no SASL.
+    /// The SASL user of all clients, or `None` without SASL.
     pub login: Option<Login>,
-    /// For how long the brokers' certificates are valid, from the cluster's making on; `None`: longer than any run.
+    /// How long the brokers' certificates are valid after the cluster is created. `None` means longer than any run.
     pub valid: Option<Duration>,
 }
 
-/// A user.
+/// A SASL user.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Login {
     /// Kafka's name of the mechanism.
     pub mechanism: &'static str,
-    /// Its name.
+    /// The user name.
     pub user: String,
     /// Where its password is found.
     pub password: PasswordSource,
@@ -34,7 +34,7 @@ pub struct Login {
 /// Where a password is found when the run begins.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum PasswordSource {
-    /// Nowhere: one is made up for each run.
+    /// A password is generated for each run.
     MadeUp,
     /// In this environment variable.
     Env(String),
@@ -43,7 +43,7 @@ pub enum PasswordSource {
 }
 
 impl SecuritySpec {
-    /// The clients' name in ACLs.
+    /// The clients' principal in ACLs.
     pub(crate) fn client_principal(&self) -> String {
         self.login.as_ref().map_or_else(|| format!("User:CN={CLIENT_NAME}"), |login| format!("User:{}", login.user))
     }

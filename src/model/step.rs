@@ -1,4 +1,4 @@
-//! Arguments of steps: how a node goes down, what it may use, and what is waited for.
+//! Step arguments: shutdown modes, resource limits and wait conditions.
 
 use std::time::Duration;
 
@@ -9,28 +9,28 @@ use crate::ids::{BrokerId, TopicPartition};
 pub enum Down {
     /// SIGKILL.
     Kill,
-    /// SIGTERM with so much grace.
+    /// SIGTERM, with a grace period.
     Stop {
         /// Time for a controlled shutdown.
         grace: Duration,
     },
 }
 
-/// A change of what a node may use; at least one of both is given.
+/// A change to a node's resource limits. At least one field is set.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LimitChange {
-    /// CPU time in thousandths of a core; `None`: stays as it is.
+    /// The CPU limit in thousandths of a core, or `None` if unchanged.
     pub cpu_thousandths: Option<Ceiling>,
-    /// Memory; `None`: stays as it is.
+    /// The memory limit, or `None` if unchanged.
     pub memory_bytes: Option<Ceiling>,
 }
 
-/// The most that a node may use of something.
+/// A limit on one resource of a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Ceiling {
-    /// So much.
+    /// An explicit limit.
     AtMost(u64),
-    /// What nodes are started with: every core, and the memory of `[cluster]`.
+    /// The initial limit: all cores, or the memory of `[cluster]`.
     Usual,
 }
 
@@ -39,7 +39,7 @@ pub enum Ceiling {
 pub(crate) enum Condition {
     /// Every replica of every partition is in its ISR.
     IsrFull,
-    /// The partition has a leader, or this very one.
+    /// The partition has a leader, which must be `is` if that is set.
     LeaderOf {
         partition: TopicPartition,
         is: Option<BrokerId>,
@@ -48,7 +48,7 @@ pub(crate) enum Condition {
     CaughtUp,
     Elapsed(Duration),
     ClientsRecovered,
-    /// None of these applications, which are all of the plan's, is stalled.
+    /// None of these applications is stalled. The list holds all of the plan's applications.
     AppsRecovered(Vec<String>),
     /// Every consumer group is stable, and running members own all its partitions.
     GroupsStable,

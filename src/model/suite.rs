@@ -44,7 +44,7 @@ pub(crate) fn words() -> impl Iterator<Item = &'static str> {
     SETS.iter().map(|(name, _)| *name).chain(FAULTS.iter().map(|fault| fault.name))
 }
 
-/// The faults that these words select; all if there is none.
+/// The faults that these names select, or all faults if no name is given.
 pub(crate) fn selected(words: &[String]) -> Vec<&'static Fault> {
     let selects = |word: &String, at: usize| word == FAULTS[at].name || SETS.iter().any(|(name, set)| name == word && set.contains(&at));
     (0..FAULTS.len()).filter(|at| words.is_empty() || words.iter().any(|word| selects(word, *at))).map(|at| &FAULTS[at]).collect()

@@ -25,7 +25,7 @@ pub(crate) enum Target {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Rack {
     pub(crate) name: String,
-    /// `[cluster] racks`, which are assigned to the brokers in turn.
+    /// `[cluster] racks`, which are assigned to the brokers round-robin.
     pub(crate) all: Vec<String>,
 }
 
@@ -33,7 +33,7 @@ pub(crate) struct Rack {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Coordinator {
     Group(String),
-    /// Of one client of a group.
+    /// The transaction coordinator of one client, by group and index.
     Transaction(String, u32),
 }
 

@@ -1,6 +1,6 @@
 //! The template language of record values, keys and headers. Pure.
 //!
-//! A brace that a letter follows begins a placeholder, so the braces of JSON need no escape.
+//! Only a brace followed by a letter starts a placeholder, so JSON braces need no escaping.
 
 use std::ops::Range;
 
@@ -33,7 +33,7 @@ pub(crate) struct Template(pub(crate) Vec<Piece>);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct TemplateError {
-    /// The bytes of the placeholder.
+    /// The byte range of the placeholder.
     pub(crate) place: Range<usize>,
     pub(crate) message: String,
     pub(crate) hint: &'static str,

@@ -1,18 +1,18 @@
-//! What steps do to topics that exist, and to the properties of topics and brokers.
+//! Step arguments that change existing topics, and topic or broker properties.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::Replication;
 use crate::ids::{BrokerId, PartitionIndex};
 
-/// What a topic that is made again has otherwise than before.
+/// How a recreated topic differs from the original.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Reshape {
-    /// How many partitions; `None`: as before.
+    /// The partition count, or `None` if unchanged.
     pub partitions: Option<u32>,
-    /// Where its replicas go; `None`: as many as before, and on the same brokers if the partitions stay as many too.
+    /// The replica placement. `None` keeps the replication factor, and also the assignment if the partition count is unchanged.
     pub replication: Option<Replication>,
-    /// Its properties, all of them; `None`: as before.
+    /// The complete set of properties, or `None` if unchanged.
     pub config: Option<BTreeMap<String, String>>,
 }
 
@@ -26,7 +26,7 @@ pub enum Election {
 }
 
 impl Election {
-    /// Its word in plans.
+    /// Its name in plans.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
@@ -36,22 +36,22 @@ impl Election {
     }
 }
 
-/// Where partitions go.
+/// The target replicas of a partition reassignment.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Reassignment {
     /// One partition to these brokers, preferred leader first.
     One(PartitionIndex, Vec<BrokerId>),
     /// Each partition to its brokers, by index.
     Each(Vec<Vec<BrokerId>>),
-    /// Over these brokers in turn, as many replicas as before; empty: over all that there are.
+    /// Round-robin over these brokers, or over all if the list is empty. The replication factor is unchanged.
     Over(Vec<BrokerId>),
 }
 
-/// A change of properties; not empty, and no property is in both.
+/// A non-empty change of properties. No property is both set and unset.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PropertyChange {
-    /// Properties that get a value.
+    /// Properties to set.
     pub set: BTreeMap<String, String>,
-    /// Properties that lose theirs.
+    /// Properties to remove.
     pub unset: BTreeSet<String>,
 }

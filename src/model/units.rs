@@ -1,20 +1,17 @@
-//! Durations, rates and sizes as plans write them: `"1m30s"`, `"20/s"`, `"16 KiB"`; and back into text.
-//!
-//! Pure text. Not here: where in the plan a unit stands, and whether its value makes sense there. Called by `raw` and by whoever shows
-//! a plan.
+//! Parses and formats durations, rates and sizes as plans write them: `"1m30s"`, `"20/s"`, `"16 KiB"`.
 
 use std::num::NonZeroU64;
 use std::time::Duration;
 
 use jiff::fmt::friendly::{Designator, Spacing, SpanParser, SpanPrinter};
 
-/// Longest duration that a plan may hold: longer ones are slips of the pen, and sums of a few never overflow.
+/// The longest duration in a plan. Longer ones are likely typos, and the limit keeps sums from overflowing.
 pub const DURATION_MAX: Duration = Duration::from_secs(24 * 3600);
 
 /// Highest rate of one producer, in records per second.
 pub const RATE_MAX: f64 = 1_000_000.0;
 
-/// Units of size with their bytes. The first spelling of a magnitude is the one to show.
+/// Size units with their values in bytes. The first spelling of a magnitude is used for output.
 const SIZE_UNITS: [(&str, u64); 8] = [
     ("GiB", 1 << 30),
     ("MiB", 1 << 20),
@@ -29,35 +26,35 @@ const SIZE_UNITS: [(&str, u64); 8] = [
 /// Units of rate with their lengths in seconds.
 const RATE_UNITS: [(&str, f64); 4] = [("s", 1.0), ("sec", 1.0), ("min", 60.0), ("h", 3600.0)];
 
-/// Why a text is not the unit that it should be.
+/// Why a text cannot be parsed as a duration, rate or size.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum UnitError {
-    /// No duration at all.
+    /// The text is not a duration.
     #[error("not a duration")]
     NotADuration,
     /// Longer than [`DURATION_MAX`].
     #[error("longer than 24 hours")]
     TooLong,
-    /// No rate at all.
+    /// The text is not a rate.
     #[error("not a rate")]
     NotARate,
     /// Zero, negative or above [`RATE_MAX`].
     #[error("a rate must be greater than 0 and at most 1000000/s")]
     RateOutOfRange,
-    /// No size at all.
+    /// The text is not a size.
     #[error("not a size")]
     NotASize,
-    /// No rate of bytes at all.
+    /// The text is not a byte rate.
     #[error("not a byte rate")]
     NotAByteRate,
-    /// Does not fit.
+    /// The value overflows 64 bits.
     #[error("too large")]
     TooLarge,
 }
 
 impl UnitError {
-    /// How it would be right.
+    /// Advice on how to fix the value.
     #[must_use]
     pub fn hint(&self) -> &'static str {
         match self {
@@ -74,16 +71,16 @@ impl UnitError {
 /// How often a producer sends.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Rate {
-    /// As fast as the client takes records.
+    /// As fast as the client accepts records.
     Max,
-    /// So many records per second.
+    /// This number of records per second.
     PerSecond(f64),
 }
 
 /// Reads `"1m30s"`, `"500ms"`, `"2 minutes"`.
 ///
 /// # Errors
-/// On anything else, a bare number included: its unit would be a guess.
+/// The text is not a duration or is too long. A bare number is rejected, because its unit would be a guess.
 pub fn duration(text: &str) -> Result<Duration, UnitError> {
     let duration = SpanParser::new().parse_unsigned_duration(text).map_err(|_| UnitError::NotADuration)?;
     if duration > DURATION_MAX { Err(UnitError::TooLong) } else { Ok(duration) }
@@ -92,7 +89,7 @@ pub fn duration(text: &str) -> Result<Duration, UnitError> {
 /// Reads `"20/s"`, `"0.5/s"`, `"10k/s"`, `"30/min"`, `"max"`.
 ///
 /// # Errors
-/// On anything else.
+/// The text is not a rate or is out of range.
 pub fn rate(text: &str) -> Result<Rate, UnitError> {
     if text.trim().eq_ignore_ascii_case("max") {
         return Ok(Rate::Max);
@@ -112,7 +109,7 @@ pub fn rate(text: &str) -> Result<Rate, UnitError> {
 /// Reads `"100 B"`, `"16 KiB"`, `"1MB"` into bytes.
 ///
 /// # Errors
-/// On anything else, a bare number included.
+/// The text is not a size with a unit, or is too large.
 pub fn size(text: &str) -> Result<u64, UnitError> {
     let text = text.trim();
     let digits = text.find(|c: char| !c.is_ascii_digit()).ok_or(UnitError::NotASize)?;
@@ -127,7 +124,7 @@ pub fn size(text: &str) -> Result<u64, UnitError> {
 /// Reads `"64 KiB/s"` into bytes per second.
 ///
 /// # Errors
-/// On anything else, 0 included.
+/// The text is not a byte rate, or is zero or too large.
 pub fn byte_rate(text: &str) -> Result<NonZeroU64, UnitError> {
     let (bytes, second) = text.split_once('/').ok_or(UnitError::NotAByteRate)?;
     if second.trim() != "s" {

@@ -1,10 +1,9 @@
-//! Windows of a run: the stretches of time that figures are taken over, as plans and files write them.
-//!
-//! Not here: which seconds and steps of a run lie in one (`analyze::figures`).
+//! The time windows over which metrics are computed, as plans and result files name them. `analyze::figures` maps them to a run's seconds
+//! and steps.
 
 use std::fmt;
 
-/// A stretch of a run's time.
+/// A time interval of a run.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Window {
     /// `warm-up`: before the baseline.
@@ -13,13 +12,13 @@ pub enum Window {
     Baseline,
     /// `after`: from the end of the baseline to the end of the load.
     After,
-    /// `run`: all of it.
+    /// `run`: the whole run.
     Run,
     /// `steps`: the windows of all steps.
     Steps,
-    /// `step 2`: the window of the plan's so-manieth step, in the order in which they fire, with those of its parts. From 1.
+    /// `step 2`: the window of the plan's nth step, including its parts. Steps are numbered from 1 in firing order.
     Step(u32),
-    /// `kill`: the windows of all steps, and parts of steps, of this action.
+    /// `kill`: the windows of all steps and step parts with this action.
     Action(String),
 }
 
@@ -31,7 +30,7 @@ impl Window {
     /// Names of the windows that do not depend on the plan.
     pub const NAMES: [&'static str; 5] = ["warm-up", "baseline", "after", "run", "steps"];
 
-    /// Reads what [`Display`](fmt::Display) writes; any word that names no other window is an action.
+    /// Parses the [`Display`](fmt::Display) form. Any text that names no other window is an action.
     #[must_use]
     pub fn read(text: &str) -> Self {
         let named = NAMED.iter().find(|(_, name)| *name == text).map(|(window, _)| window.clone());
@@ -39,7 +38,7 @@ impl Window {
         named.or_else(number).unwrap_or_else(|| Self::Action(text.to_owned()))
     }
 
-    /// Whether it lies at steps: all of them, one, or those of an action.
+    /// Whether it is a step window: all steps, one step, or the steps of one action.
     #[must_use]
     pub fn is_of_steps(&self) -> bool {
         matches!(self, Self::Steps | Self::Step(_) | Self::Action(_))

@@ -27,7 +27,7 @@ pub(super) struct Callbacks {
 
 #[derive(Default)]
 pub(super) struct State {
-    /// Since the poll loop last took them.
+    /// Partitions revoked since the poll loop last took this list.
     pub(super) revoked: Vec<TopicPartition>,
     /// Where a transactional member rewinds to if a partition has no committed offset.
     pub(super) first_polled: Offsets,

@@ -1,4 +1,4 @@
-//! All metrics with their names, units, windows and a line on each.
+//! The name, unit, windows and description of each metric.
 
 use super::Asker::{Producers, Requesters};
 use super::MetricId::*;
@@ -11,7 +11,7 @@ use crate::model::Window;
 #[derive(Clone, Copy)]
 struct Scope {
     windows: Windows,
-    /// The window that is meant where none is given.
+    /// The default window.
     usual: &'static Window,
     groups: Groups,
 }
@@ -36,7 +36,7 @@ fn row(metric: MetricId, name: &'static str, unit: Unit, scope: Scope, about: &'
     MetricRow { metric, name, unit, windows, window: usual.clone(), groups, about }
 }
 
-/// Points of a distribution, each with the end of its metric's name.
+/// Statistics of a distribution, each with the suffix of its metric's name.
 type Points<P> = &'static [(P, &'static str)];
 
 const MEDIAN_MAX: Points<Point> = &[(Point::Median, "median"), (Point::Max, "max")];
@@ -50,7 +50,7 @@ fn name(family: &str, member: &str) -> &'static str {
     format!("{family}.{member}").leak()
 }
 
-/// A row for each point of a distribution of times.
+/// One row for each statistic of a distribution of times.
 fn times<P: Copy>(metric: impl Fn(P) -> MetricId, family: &str, points: Points<P>, scope: Scope, about: &'static str) -> Vec<MetricRow> {
     points.iter().map(|(point, member)| row(metric(*point), name(family, member), Ms, scope, about)).collect()
 }
