@@ -149,18 +149,18 @@ pub enum EngineError {
     Config {
         /// The group's name.
         group: String,
-        /// The client's own words.
+        /// The client's error.
         source: Box<dyn std::error::Error + Send + Sync>,
     },
-    /// A thread could not be started. Not the plan's fault: the environment's (exit code 3).
+    /// A thread could not be started. An environment error (exit code 3).
     #[error("producers `{group}`: cannot start a thread: {source}")]
     Thread {
         /// The group's name.
         group: String,
-        /// The system's words.
+        /// The operating system's error.
         source: std::io::Error,
     },
-    /// This build has no such engine. Not the plan's fault: the environment's (exit code 3).
+    /// This build lacks the engine. An environment error (exit code 3).
     #[error("engine `{engine}` is not available: {hint}")]
     NotAvailable {
         /// The engine's name in plans.
@@ -168,32 +168,32 @@ pub enum EngineError {
         /// Why, and what to do.
         hint: &'static str,
     },
-    /// The image of the clients' program is not here, or from other sources. The environment's fault (exit code 3).
+    /// The Java driver's image is missing or was built from other sources. An environment error (exit code 3).
     #[error("group `{group}`: the Java driver image {image} {state}; build it with: {mend}")]
     ImageMissing {
         /// The group's name.
         group: String,
         /// The image.
         image: String,
-        /// What is wrong with it, as it reads after its name.
+        /// The problem, worded to follow the image's name.
         state: &'static str,
-        /// The command that mends it.
+        /// The command that builds it.
         mend: String,
     },
-    /// The container engine. Its fault, or the environment's (exit code 3).
+    /// The container engine failed. An environment error (exit code 3).
     #[error("producers `{group}`: {source}")]
     Container {
         /// The group's name.
         group: String,
-        /// What it said.
+        /// The container engine's error.
         source: ClusterError,
     },
-    /// The process of a group's clients has failed. The environment's fault (exit code 3).
+    /// The process of a group's clients failed. An environment error (exit code 3).
     #[error("producers `{group}`: {source}")]
     Process {
         /// The group's name.
         group: String,
-        /// How.
+        /// The cause.
         source: Box<dyn std::error::Error + Send + Sync>,
     },
     /// A consumer group was rejected or did not form.

@@ -21,7 +21,7 @@ use crate::record::fact::{GroupInfo, RunStarted};
 #[derive(Clone, Debug)]
 pub(super) struct Transactions {
     pub(super) spec: TransactionSpec,
-    /// Begins their transactional IDs.
+    /// Prefix of their transactional IDs.
     pub(super) id_prefix: String,
 }
 

@@ -1,4 +1,4 @@
-//! The one place that knows which engines this build has.
+//! The engines that this build has.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! Our own producer as a client of a group.
+//! Implements a group's `Client` trait with the native producer.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -39,7 +39,7 @@ impl Client for Producer {
     }
 }
 
-/// Makes producers over TCP, secured as the cluster is.
+/// Creates native producers with the cluster's security settings.
 #[derive(Debug)]
 pub(crate) struct MakeProducer {
     pub(crate) config: ProducerConfig,

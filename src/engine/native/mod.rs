@@ -26,7 +26,7 @@ impl NativeEngine {
 
 impl Engine for NativeEngine {
     fn check(&self, group: &ProducerGroup) -> Result<Vec<String>, EngineError> {
-        // Keys without effect are told by the plan's check, which knows what they mean.
+        // The plan's validation already warns about keys without effect.
         Self::config(group).map(|_| Vec::new())
     }
 

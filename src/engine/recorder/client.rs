@@ -1,6 +1,6 @@
-//! The observer of one client: outcomes and events become counts and facts.
+//! The observer of one client, which turns its outcomes and callbacks into counts and events.
 //!
-//! Called by the client's driver, once per batch; a batch costs two locks that hardly anyone else takes, and a few nanoseconds per record.
+//! It is called once per batch, which costs two rarely contended locks and a few nanoseconds per record.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -20,14 +20,14 @@ use crate::ids::{BrokerId, PartitionIndex, ProducerIndex, TopicName, TopicPartit
 use crate::kafka::event::{BatchDelivery, BlockedOn, ClientEvent, ClientObserver, Failure, Outcome, RecordTag};
 use crate::record::fact::{Fact, Totals};
 
-/// A record whose oldest outcome is due for longer than this is stalled.
+/// A pair is stalled when its oldest unacknowledged record has been due for longer than this.
 const STALLED: Duration = Duration::from_millis(500);
 
 /// Observes one client, for all its senders.
 #[derive(Debug)]
 pub struct ClientRecorder {
     pub(super) group: Arc<GroupRecorder>,
-    /// The client's senders are the producers from this one on; what cannot be told apart between them counts for the first.
+    /// The client's first producer. Its senders are numbered from here, and client-wide metrics are attributed to it.
     pub(super) first: ProducerIndex,
     pub(super) state: Mutex<State>,
 }
@@ -38,7 +38,7 @@ pub(super) struct State {
     senders: Box<[SenderState]>,
 }
 
-/// Partitions without service at one moment.
+/// The stalled producer-partition pairs at one moment.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Stalled {
     pub(crate) pairs: u64,
@@ -50,14 +50,14 @@ impl Stalled {
         self.merge(Self { pairs: 1, longest: since_due });
     }
 
-    /// Adds another client's.
+    /// Adds another client's counts.
     pub(crate) fn merge(&mut self, other: Self) {
         self.pairs += other.pairs;
         self.longest = self.longest.max(other.longest);
     }
 }
 
-/// A record that waits: whose, of which topic (position in the group's list) and partition, and since when it is due.
+/// A pending record: its sender, topic index, partition and due time.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Unserved {
     pub(crate) slot: usize,
@@ -67,7 +67,7 @@ pub(crate) struct Unserved {
 }
 
 impl ClientRecorder {
-    /// An observer for a client that is being made, with so many senders.
+    /// An observer for a new client with `senders` senders.
     #[must_use]
     pub fn new(group: Arc<GroupRecorder>, first: ProducerIndex, senders: u32, made_at: Moment) -> Self {
         let waits = group.closed_wait.is_some();
@@ -75,7 +75,7 @@ impl ClientRecorder {
         Self { group, first, state: Mutex::new(State { life: Life::new(made_at), senders }) }
     }
 
-    /// A record never got into the client: it certainly is not in the log.
+    /// Records a failure before the client accepted the record, which is therefore certainly not in the log.
     pub(crate) fn not_appended(&self, at: Moment, topic: usize, record: RecordTag, failure: &Failure) {
         let slot = mark::slot(record.mark);
         {
@@ -95,13 +95,13 @@ impl ClientRecorder {
         lock(&self.group.record_errors).enter(at, "failed", failure, 1);
     }
 
-    /// A record was taken back from a `send` that waited, which says nothing any more of its wait.
+    /// Records that a blocked `send` was cancelled. The client does not report that wait itself.
     pub(crate) fn taken_back(&self, at: Moment, on: BlockedOn, topic: usize, record: RecordTag, failure: &Failure) {
         self.event(at, &ClientEvent::Blocked { on, took: at.since(record.sent_at), satisfied: false });
         self.not_appended(at, topic, record, failure);
     }
 
-    /// A closed loop's sender will wait for this record's outcome; what wakes it.
+    /// Registers a closed-loop wait for this record's outcome, and returns its notifier.
     pub(crate) fn begin_wait(&self, record_mark: u64) -> Option<Arc<Notify>> {
         let mut state = lock(&self.state);
         let waiting = state.senders.get_mut(mark::slot(record_mark))?.waiting.as_mut()?;
@@ -116,7 +116,7 @@ impl ClientRecorder {
         sender.and_then(|sender| sender.waiting.as_ref()).is_some_and(|waiting| waiting.is_waiting(record_mark))
     }
 
-    /// The wait is over: unless its outcome is known by now, the record counts as indeterminate, for good.
+    /// Ends the wait. If the outcome is still unknown, the record permanently counts as indeterminate.
     pub(crate) fn give_up(&self, at: Moment, record: RecordTag) {
         {
             let mut state = lock(&self.state);
@@ -138,7 +138,7 @@ impl ClientRecorder {
         lock(&self.state).senders.get_mut(sender.slot as usize).map_or(0, |state| state.checkpoint(sender.sent()))
     }
 
-    /// Pairs whose oldest unserved record has been due for too long. `waiting` are the records that the client or its senders hold.
+    /// Pairs whose oldest unacknowledged record is overdue. `waiting` are the records that the client or its senders hold.
     pub(crate) fn stalled(&self, now: Moment, waiting: &[Unserved]) -> Stalled {
         let mut stalled = Stalled::default();
         let state = lock(&self.state);
@@ -164,19 +164,19 @@ impl ClientRecorder {
         stalled
     }
 
-    /// A foreign client has sent so many more Metadata requests for a reason, given as its position in [`figures::REASONS`](super::figures::REASONS).
+    /// Counts `more` Metadata requests of a third-party client. `reason` is an index into [`figures::REASONS`](super::figures::REASONS).
     #[cfg(feature = "librdkafka")]
     pub(crate) fn metadata_requests(&self, reason: usize, more: u64) {
         lock(&self.state).life.count_requests(reason, more, &self.group);
     }
 
-    /// A foreign client's count of Metadata requests is not to be had any more, and so neither is the group's.
+    /// Marks a third-party client's Metadata request count as unknown, and with it the group's.
     #[cfg(feature = "librdkafka")]
     pub(crate) fn metadata_requests_unknown(&self) {
         self.group.requests_unknown.store(true, std::sync::atomic::Ordering::Relaxed);
     }
 
-    /// A foreign client's cache shows another partition count.
+    /// Records a partition count change in a third-party client's cache.
     #[cfg(feature = "librdkafka")]
     pub(crate) fn partition_count(&self, at: Moment, topic: &TopicName, from: u32, to: u32) {
         let (group, topic) = (self.group.name.clone(), topic.clone());
@@ -185,8 +185,8 @@ impl ClientRecorder {
         self.group.facts.emit(at, fact);
     }
 
-    /// The client is closed and all its records have their outcomes: tells what is left. `due` and `sent` are per sender; `cached` is the
-    /// partition count of each topic in the client's snapshot, if it tells.
+    /// Returns the final events of a closed client whose records all have outcomes. `counts` holds due and sent records per sender;
+    /// `cached` is each topic's partition count in the client's metadata, if known.
     pub(crate) fn finish(&self, at: Moment, counts: &[(u64, u64)], cached: Option<&BTreeMap<String, u32>>) -> Vec<Fact> {
         let mut facts = Vec::new();
         let mut state = lock(&self.state);
@@ -245,7 +245,7 @@ impl ClientRecorder {
         }
     }
 
-    /// The outcome of records of one sender.
+    /// Records the outcome of one sender's records.
     fn settle(
         &self,
         state: &mut State,
@@ -283,7 +283,7 @@ impl ClientRecorder {
         }
     }
 
-    /// Keeps the client's word on records for the audit. It is the client's own, also of records whose sender did not wait for it.
+    /// Stores the client's outcome for the audit, also for records whose sender stopped waiting.
     fn keep(&self, outcomes: &mut Outcomes, fate: Fate, records: &[RecordTag]) {
         if !self.group.ledger.admit(records.len() as u64) {
             return;
@@ -300,7 +300,7 @@ impl ClientRecorder {
         }
     }
 
-    /// The same for a closed loop: records that were given up have been counted already, and are only noted.
+    /// `settle` for a closed loop. Abandoned records were already counted, so they are only reported as late.
     fn settle_waited(&self, sender: &mut SenderState, at: Moment, fate: Fate, outcome: &Outcome, records: &[RecordTag]) {
         let Some(waiting) = &mut sender.waiting else { return };
         let counted: Vec<RecordTag> = records.iter().filter(|record| waiting.settle(record.mark)).copied().collect();
@@ -326,8 +326,8 @@ impl ClientRecorder {
         }
     }
 
-    /// Counts records whose outcome became known then, with their latencies. Of none of them may that be before it was due and handed over; if a
-    /// client says so all the same, its times are wrong: the latency counts as 0, and the record as `early`.
+    /// Counts records that completed at `at`, with their latencies. A completion before the due or send time means that the client's
+    /// timestamps are wrong: the latency is recorded as 0, and the record as `early`.
     fn record_latencies(&self, at: Moment, fate: Fate, records: &[RecordTag]) {
         let mut early = 0;
         {
@@ -373,7 +373,7 @@ impl ClientRecorder {
         Some(Fact::DeliveredAfterChange { group, producer, topic, partition: delivery.partition, node, due_us })
     }
 
-    /// Notes on the pairs of a partition what their next outcomes will be asked for.
+    /// Records errors and leader or route changes on a partition's pairs, for use with their next outcomes.
     fn note_on_pairs(&self, state: &mut State, at: Moment, event: &ClientEvent) {
         match event {
             ClientEvent::BatchError { partition, .. } => {
@@ -386,7 +386,7 @@ impl ClientRecorder {
         }
     }
 
-    /// The next acknowledgement of a pair that was served before is the first one since a change.
+    /// Marks a partition's pairs, so that their next acknowledgement is reported as the first after a change.
     fn note_change(&self, state: &mut State, partition: &TopicPartition, route: Option<BrokerId>) {
         let Some(topic) = self.group.topic_index(&partition.topic) else { return };
         for sender in &mut state.senders {

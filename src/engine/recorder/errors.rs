@@ -1,4 +1,4 @@
-//! Errors of a group, summed up by kind: a storm of them stays a handful of facts a second.
+//! Aggregates a group's errors by kind, so that an error storm produces only a few events per second.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -8,7 +8,7 @@ use crate::kafka::event::Failure;
 use crate::record::fact::Fact;
 use crate::record::sink::FactSink;
 
-/// Records that did not end well in the present second, by outcome, kind and code.
+/// Unsuccessful records in the current second, by outcome, kind and code.
 #[derive(Debug, Default)]
 pub(crate) struct RecordErrorBook(BTreeMap<(&'static str, String, Option<i16>), Entry>);
 
@@ -21,7 +21,7 @@ struct Entry {
 }
 
 impl RecordErrorBook {
-    /// Enters `count` records.
+    /// Adds `count` records.
     pub(crate) fn enter(&mut self, at: Moment, outcome: &'static str, failure: &Failure, count: u64) {
         let key = (outcome, failure.kind.clone(), failure.code.map(|code| code.0));
         let entry = self.0.entry(key).or_insert_with(|| Entry { text: failure.text.clone(), count: 0, first: at, last: at });
@@ -30,7 +30,7 @@ impl RecordErrorBook {
         entry.last = entry.last.max(at);
     }
 
-    /// Tells what was entered, and is empty again.
+    /// Emits and clears the counts.
     pub(crate) fn tell(&mut self, group: &str, facts: &FactSink) {
         for ((outcome, kind, code), entry) in std::mem::take(&mut self.0) {
             let fact = Fact::RecordErrors {
@@ -48,7 +48,7 @@ impl RecordErrorBook {
     }
 }
 
-/// What batches' errors are summed up by.
+/// The key by which batch errors are aggregated.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct BatchErrorKey {
     pub(crate) producer: ProducerIndex,
@@ -58,12 +58,12 @@ pub(crate) struct BatchErrorKey {
     pub(crate) retried: bool,
 }
 
-/// Batches' errors of the present second: the first of a kind is told at once, for its time; the ones after it as one sum.
+/// Batch errors in the current second. The first of each kind is emitted at once to keep its timestamp; the rest are summed.
 #[derive(Debug, Default)]
 pub(crate) struct BatchErrorBook(HashMap<BatchErrorKey, (u64, Moment)>);
 
 impl BatchErrorBook {
-    /// Enters an error of a batch with so many records; says whether it is to be told at once.
+    /// Adds the error of a batch. Returns whether it is the first of its kind, which the caller must emit.
     pub(crate) fn enter(&mut self, at: Moment, key: BatchErrorKey, records: usize) -> bool {
         let mut is_first = false;
         let (sum, last) = self.0.entry(key).or_insert_with(|| {
@@ -77,7 +77,7 @@ impl BatchErrorBook {
         is_first
     }
 
-    /// Tells the sums, and is empty again.
+    /// Emits and clears the sums.
     pub(crate) fn tell(&mut self, group: &str, facts: &FactSink) {
         for (key, (records, last)) in self.0.drain().filter(|(_, (records, _))| *records > 0) {
             facts.emit(last, batch_error(group, key, records));
@@ -85,7 +85,6 @@ impl BatchErrorBook {
     }
 }
 
-/// The fact.
 pub(crate) fn batch_error(group: &str, key: BatchErrorKey, records: u64) -> Fact {
     Fact::BatchError {
         group: group.to_owned(),

@@ -1,6 +1,6 @@
-//! A group's counts and histograms since they were last taken, in one shard per core.
+//! A group's counts and histograms for the current second, in one shard per core.
 //!
-//! A client's driver locks its thread's shard once per batch, never per record; once a second all shards are swapped for empty ones.
+//! A client locks its thread's shard once per batch, never per record. Once a second, all shards are swapped for empty ones.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Mutex, MutexGuard};
@@ -32,7 +32,7 @@ impl Series {
     ];
 }
 
-/// What became of records.
+/// A record's outcome.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Fate {
     Ok,
@@ -41,7 +41,7 @@ pub(crate) enum Fate {
 }
 
 impl Fate {
-    /// Counts records of this fate.
+    /// Adds records with this outcome to `totals`.
     pub(crate) fn count(self, totals: &mut Totals, records: u64) {
         *match self {
             Self::Ok => &mut totals.ok,
@@ -51,7 +51,7 @@ impl Fate {
     }
 }
 
-/// Names of the reasons for Metadata requests, in facts.
+/// Names of the reasons for Metadata requests, as they appear in events.
 pub(crate) const REASONS: [&str; 12] = [
     "start",
     "new_topic",
@@ -67,7 +67,7 @@ pub(crate) const REASONS: [&str; 12] = [
     UNKNOWN_REASON,
 ];
 
-/// Reasons that foreign clients tell themselves, as positions in [`REASONS`].
+/// Indexes into [`REASONS`] of the reasons that third-party clients report.
 #[cfg(feature = "librdkafka")]
 pub(crate) mod reason {
     pub(crate) const AGE: usize = 2;
@@ -77,7 +77,7 @@ pub(crate) mod reason {
     pub(crate) const UNKNOWN: usize = 11;
 }
 
-/// Position of a reason in [`REASONS`], and the code behind it.
+/// A reason's index in [`REASONS`], and the error code that caused it.
 pub(crate) fn reason_index(reason: UpdateReason) -> (usize, Option<i16>) {
     match reason {
         UpdateReason::Start => (0, None),
@@ -92,7 +92,7 @@ pub(crate) fn reason_index(reason: UpdateReason) -> (usize, Option<i16>) {
     }
 }
 
-/// Counts and histograms. Histograms are made when first needed: most groups never see a failure.
+/// Counts and histograms. Histograms are allocated on first use, because most groups never see a failure.
 #[derive(Debug, Default)]
 pub(crate) struct Figures {
     /// Only the outcomes; `due` and `sent` are counted elsewhere.
@@ -112,7 +112,7 @@ impl Figures {
         self.histograms[series as usize].get_or_insert_with(Box::default)
     }
 
-    /// Both histograms of a fate: response and service.
+    /// The response and service time histograms of an outcome.
     pub(crate) fn latencies(&mut self, fate: Fate) -> (&mut LatencyHistogram, &mut LatencyHistogram) {
         let [response_ok, response_bad, service_ok, service_bad, _] = &mut self.histograms;
         let (response, service) = match fate {
@@ -122,12 +122,11 @@ impl Figures {
         (response.get_or_insert_with(Box::default), service.get_or_insert_with(Box::default))
     }
 
-    /// A partition was acknowledged.
+    /// Records that a partition has acknowledged records.
     pub(crate) fn note_partition(&mut self, partition: PartitionIndex) {
         self.partitions_used_max = self.partitions_used_max.max(u32::try_from(partition.0 + 1).unwrap_or(0));
     }
 
-    /// Adds another's figures.
     pub(crate) fn merge(&mut self, other: &Self) {
         self.totals.add(&other.totals);
         self.blocked_metadata += other.blocked_metadata;
@@ -140,13 +139,13 @@ impl Figures {
         self.metadata_response_bytes += other.metadata_response_bytes;
         for (sum, part) in self.histograms.iter_mut().zip(&other.histograms) {
             if let Some(part) = part.as_deref().filter(|part| !part.is_empty()) {
-                // Both have the bound that the type gives them, so nothing can be refused.
+                // Both histograms have the same bounds, so the merge cannot fail.
                 let _ = sum.get_or_insert_with(Box::default).merge(part);
             }
         }
     }
 
-    /// Forgets all figures, keeps the memory.
+    /// Clears all values but keeps the allocations.
     pub(crate) fn reset(&mut self) {
         let histograms = std::mem::take(&mut self.histograms);
         *self = Self { histograms, ..Self::default() };
@@ -155,7 +154,7 @@ impl Figures {
         }
     }
 
-    /// Writes them into a second's fact, those that the group's clients tell.
+    /// Copies the metrics that the group's clients support into a second's event.
     pub(crate) fn put_into(&self, second: &mut GroupSecond, tells: Tells) {
         second.counts = Totals { due: second.counts.due, sent: second.counts.sent, ..self.totals };
         second.blocked_metadata = tells.waits_for_metadata.then_some(self.blocked_metadata);
@@ -166,23 +165,23 @@ impl Figures {
         second.metadata_requests = tells.metadata_requests.then(|| by_reason(&self.metadata_requests));
         for ((_, name), histogram) in Series::ALL.iter().zip(&self.histograms) {
             if let Some(histogram) = histogram {
-                // Encoding into memory has no way to fail; a histogram that is missing all the same shows as such.
+                // Encoding into memory cannot fail. If it did, the histogram would be reported as missing.
                 let _ = second.put_histogram(name, histogram);
             }
         }
     }
 }
 
-/// Counts by reason as facts have them, without the zeros.
+/// The nonzero counts by reason name.
 pub(crate) fn by_reason(counts: &[u64; REASONS.len()]) -> std::collections::BTreeMap<String, u64> {
     REASONS.iter().zip(counts).filter(|(_, count)| **count > 0).map(|(reason, count)| ((*reason).to_owned(), *count)).collect()
 }
 
-/// Figures in one shard per core; threads are spread over them.
+/// Metrics in one shard per core. Threads are spread over the shards.
 #[derive(Debug)]
 pub(crate) struct Shards(Box<[Shard]>);
 
-/// Kept apart so that two cores don't share a cache line.
+/// Aligned so that two cores do not share a cache line.
 #[derive(Debug, Default)]
 #[repr(align(128))]
 struct Shard(Mutex<Figures>);
@@ -196,18 +195,17 @@ thread_local! {
     static THREAD: usize = NEXT_THREAD.fetch_add(1, Ordering::Relaxed);
 }
 
-/// A number of the calling thread, counted in the order of first use.
+/// The calling thread's number, assigned in order of first use.
 pub(crate) fn thread_number() -> usize {
     THREAD.with(|number| *number)
 }
 
-/// So many shards keep this machine's cores apart.
+/// One shard per core, up to `MAX_SHARDS`.
 pub(crate) fn shard_count() -> usize {
     std::thread::available_parallelism().map_or(1, std::num::NonZero::get).min(MAX_SHARDS)
 }
 
 impl Shards {
-    /// Empty ones.
     pub(crate) fn new() -> Self {
         Self((0..shard_count()).map(|_| Shard::default()).collect())
     }
@@ -217,7 +215,7 @@ impl Shards {
         lock(&self.0[thread_number() % self.0.len()].0)
     }
 
-    /// Adds all shards' figures to `sum` and leaves them empty. `spare` is empty before and after.
+    /// Adds all shards to `sum` and clears them. `spare` is empty before and after.
     pub(crate) fn take_into(&self, sum: &mut Figures, spare: &mut Figures) {
         for shard in &self.0 {
             std::mem::swap(&mut *lock(&shard.0), spare);

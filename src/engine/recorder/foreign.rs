@@ -1,4 +1,4 @@
-//! Metadata requests of a foreign client, which says when and to whom, but not why or how large.
+//! Metadata requests of a third-party client, which reports their times and nodes, but not their reasons or sizes.
 
 use crate::clock::{Moment, micros};
 use crate::engine::recorder::client::ClientRecorder;
@@ -9,7 +9,7 @@ use crate::ids::{BrokerId, ProducerIndex, UpdateVersion};
 use crate::kafka::event::MetadataOutcome;
 use crate::record::fact::{Fact, UNKNOWN_REASON};
 
-/// A Metadata request that is under way.
+/// A Metadata request in flight.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ForeignRequest {
     sent_at: Moment,
@@ -17,7 +17,7 @@ pub(crate) struct ForeignRequest {
 }
 
 impl ForeignRequest {
-    /// How it ended.
+    /// The event for its completion.
     pub(super) fn fact(
         self,
         at: Moment,
@@ -44,13 +44,13 @@ impl ForeignRequest {
 }
 
 impl ClientRecorder {
-    /// Enters a transaction of this client for the audit.
+    /// Records a transaction of this client for the audit.
     #[cfg(feature = "librdkafka")]
     pub(crate) fn transaction(&self, transaction: crate::audit::consumed::transactions::Transaction) {
         self.group.ledger.claims().transactions.enter(&self.group.name, self.first, transaction);
     }
 
-    /// The client has sent a Metadata request. One that was under way before has ended without a word of it.
+    /// Records a Metadata request. A previous one that is still in flight is reported as `unanswered`.
     pub(crate) fn foreign_request_sent(&self, at: Moment, node: BrokerId) {
         let mut state = lock(&self.state);
         let life = &mut state.life;
@@ -65,7 +65,7 @@ impl ClientRecorder {
         }
     }
 
-    /// It has ended; `update_version` is the client's afterwards, if that has changed. Nothing happens if none is under way.
+    /// Completes the request in flight, if any. `update_version` is the client's new version, if it changed.
     pub(crate) fn foreign_request_done(&self, at: Moment, outcome: MetadataOutcome, update_version: Option<UpdateVersion>) {
         let mut state = lock(&self.state);
         let life = &mut state.life;

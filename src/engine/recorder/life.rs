@@ -1,5 +1,4 @@
-//! What a client's recorder knows of the client itself: its stages until the first ack, its Metadata requests, its waits; and how events
-//! become facts.
+//! Client-wide recorder state: the stages before the first ack, Metadata requests and blocked time. Converts client callbacks to events.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -13,7 +12,6 @@ use crate::ids::{BrokerId, ProducerIndex, UpdateVersion};
 use crate::kafka::event::{BlockedOn, ClientEvent, DisconnectCause, MetadataOutcome, UpdateReason};
 use crate::record::fact::{Fact, Totals};
 
-/// A client's life so far.
 #[derive(Debug, Default)]
 pub(crate) struct Life {
     made_at: Moment,
@@ -24,18 +22,18 @@ pub(crate) struct Life {
     acknowledged: bool,
     pub(super) metadata_requests: [u64; REASONS.len()],
     request: Option<Request>,
-    /// The same of a client that says no more of it than [`ForeignRequest`] holds.
+    /// The in-flight request of a client that reports only what [`ForeignRequest`] holds.
     pub(super) foreign_request: Option<ForeignRequest>,
-    /// Reason of the request whose answer came last.
+    /// Reason of the last completed request.
     last_reason: Option<UpdateReason>,
     pub(super) update_version: UpdateVersion,
     blocked_metadata: Duration,
     blocked_memory: Duration,
-    /// Since when connections are being made that cannot be used yet.
+    /// Start times of connections that are not ready yet.
     connecting: BTreeMap<BrokerId, Moment>,
 }
 
-/// A Metadata request that is under way.
+/// A Metadata request in flight.
 #[derive(Clone, Copy, Debug)]
 struct Request {
     sent_at: Moment,
@@ -47,12 +45,11 @@ struct Request {
 }
 
 impl Life {
-    /// A client that is being made.
     pub(crate) fn new(made_at: Moment) -> Self {
         Self { made_at, ..Self::default() }
     }
 
-    /// The first acknowledgement, told once.
+    /// The event for the first acknowledgement; `None` afterwards.
     pub(crate) fn first_ack(&mut self, at: Moment, group: &GroupRecorder, producer: ProducerIndex) -> Option<Fact> {
         if std::mem::replace(&mut self.acknowledged, true) {
             return None;
@@ -69,7 +66,7 @@ impl Life {
         })
     }
 
-    /// Takes an event in; the fact that it makes, if any.
+    /// Processes a client callback, and returns the event to emit, if any.
     pub(crate) fn event(&mut self, at: Moment, event: &ClientEvent, recorder: &GroupRecorder, producer: ProducerIndex) -> Option<Fact> {
         let group = || recorder.name.clone();
         match event {
@@ -165,7 +162,7 @@ impl Life {
         }
     }
 
-    /// The Metadata request that has not been answered by the end of the run.
+    /// The event for a Metadata request that is still in flight at the end of the run.
     pub(crate) fn unanswered(&mut self, at: Moment, group: &GroupRecorder, producer: ProducerIndex) -> Option<Fact> {
         if let Some(request) = self.foreign_request.take() {
             return Some(request.fact(at, group, producer, self.update_version, "unanswered"));
@@ -175,7 +172,7 @@ impl Life {
         Some(request_fact(group, producer, request, 0, took, self.update_version, "unanswered"))
     }
 
-    /// A sender's totals; what belongs to the client is told with the first one's.
+    /// A sender's totals. Client-wide values are reported with the first sender.
     pub(crate) fn totals(
         &self,
         group: &GroupRecorder,
@@ -198,7 +195,7 @@ impl Life {
         }
     }
 
-    /// Requests that are told as counts alone.
+    /// Counts requests that have no events of their own.
     #[cfg(feature = "librdkafka")]
     pub(crate) fn count_requests(&mut self, reason: usize, more: u64, group: &GroupRecorder) {
         self.metadata_requests[reason] += more;

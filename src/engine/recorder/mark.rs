@@ -6,7 +6,7 @@ use crate::clock::Moment;
 const DUE_BITS: u32 = 44;
 const DUE_MASK: u64 = (1 << DUE_BITS) - 1;
 
-/// Most senders that one client can tell apart.
+/// Maximum number of senders per client.
 pub const MAX_SENDERS: u32 = 1 << (u64::BITS - DUE_BITS);
 
 /// A mark for the record of a client's `slot`-th sender (below [`MAX_SENDERS`]).

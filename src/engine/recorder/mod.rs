@@ -1,11 +1,10 @@
-//! A group's figures: what its clients tell, turned into facts.
+//! Collects a group's metrics from its clients and turns them into events.
 //!
-//! [`GroupRecorder`] holds what the group's clients share (counts, histograms, errors); each client has a [`ClientRecorder`], which is its
-//! observer; each sender a `SenderProgress`; `second` tells the group's figures once a second and at the end. Not here: sending (`group`),
-//! what figures mean (`analyze`).
+//! [`GroupRecorder`] holds the counts, histograms and errors that a group's clients share. Each client has a [`ClientRecorder`] as its
+//! observer, and each sender a `SenderProgress`. `second` reports the metrics once a second and at the end.
 //!
-//! Engines are the users. Whoever drives a [`Producer`](crate::kafka::net::producer::Producer) without one, as the benchmarks do, makes a
-//! group's and a client's recorder, marks records with [`mark::pack`], and reads [`GroupRecorder::take_second`].
+//! To drive a [`Producer`](crate::kafka::net::producer::Producer) without an engine, as the benchmarks do, create a group and a client
+//! recorder, mark records with [`mark::pack`], and read [`GroupRecorder::take_second`].
 
 pub(crate) mod client;
 pub(crate) mod errors;
@@ -36,19 +35,19 @@ use crate::model::{Load, ProducerGroup};
 use crate::record::fact::GroupSecond;
 use crate::record::sink::FactSink;
 
-/// Locks; a panic elsewhere does not make the figures useless.
+/// Locks a mutex and ignores poisoning, because a panic elsewhere does not invalidate the metrics.
 pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// What the recorders of one group share.
+/// State shared by the recorders of one group.
 #[derive(Debug)]
 pub struct GroupRecorder {
     pub(crate) name: String,
     pub(crate) topics: Vec<TopicName>,
     topic_indexes: HashMap<TopicName, usize>,
     pub(crate) facts: FactSink,
-    /// Where each record's outcome goes.
+    /// Receives each record's outcome.
     pub(crate) ledger: Arc<Ledger>,
     tells: Tells,
     /// A client's count of Metadata requests was lost.
@@ -61,7 +60,6 @@ pub struct GroupRecorder {
 }
 
 impl GroupRecorder {
-    /// A recorder for a group that has not sent anything.
     pub(crate) fn new(group: &ProducerGroup, facts: FactSink, ledger: Arc<Ledger>, tells: Tells) -> Self {
         Self {
             name: group.name.clone(),
@@ -81,14 +79,14 @@ impl GroupRecorder {
         }
     }
 
-    /// A recorder for a group of this project's own producers, which tell everything.
+    /// A recorder for a group of native producers, which support every metric.
     #[must_use]
     pub fn native(group: &ProducerGroup, facts: FactSink, ledger: Arc<Ledger>) -> Self {
         Self::new(group, facts, ledger, Tells::EVERYTHING)
     }
 
-    /// What the group's clients have told since this was last called: counts of outcomes, histograms, Metadata requests. What only senders know
-    /// (due, sent, in flight) stays 0. The result is called `second`.
+    /// Returns and resets the outcome counts, histograms and Metadata requests, labelled as `second`. The senders' counts (due, sent, in
+    /// flight) stay 0.
     #[must_use]
     pub fn take_second(&self, second: i64) -> GroupSecond {
         let mut told = GroupSecond { group: self.name.clone(), second, ..GroupSecond::default() };
@@ -98,90 +96,87 @@ impl GroupRecorder {
         told
     }
 
-    /// What the group's clients can tell.
+    /// The metrics that the group's clients currently support.
     pub(crate) fn tells(&self) -> Tells {
         let requests = self.tells.metadata_requests && !self.requests_unknown.load(Ordering::Relaxed);
         Tells { metadata_requests: requests, ..self.tells }
     }
 
-    /// Position of a topic in the group's list; `None`: not one of its own.
+    /// A topic's index in the group's list, if it is there.
     pub(crate) fn topic_index(&self, topic: &TopicName) -> Option<usize> {
         self.topic_indexes.get(topic).copied()
     }
 }
 
-/// A record whose `send` waits.
+/// A record whose `send` is blocked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Blocked {
     pub(crate) due: Moment,
-    /// When it was handed over, which is later for a sender that catches up.
+    /// When `send` was called, which is after `due` for a sender that is catching up.
     pub(crate) sent_at: Moment,
-    /// Position of its topic in the group's list.
+    /// The index of its topic in the group's list.
     pub(crate) topic: usize,
-    /// For what it began to wait.
+    /// What it first blocked on.
     pub(crate) on: BlockedOn,
 }
 
-/// What a sender tells while it works, read once a second. The sender alone writes.
+/// A sender's progress. Only the sender writes it, and it is read once a second.
 #[derive(Debug)]
 pub(crate) struct SenderProgress {
-    /// Which producer it is.
     pub(crate) producer: ProducerIndex,
-    /// Its client's place in the group.
+    /// Its client's index in the group.
     pub(crate) client: usize,
-    /// Its place among the client's senders.
+    /// Its index among the client's senders.
     pub(crate) slot: u32,
-    /// Records handed to the client: `send` was called, whether or not it has returned.
+    /// Calls of `send`, including one that has not returned.
     sent: AtomicU64,
-    /// Due time of the record whose `send` waits; 0: none does.
+    /// Due time of the blocked record; 0: none.
     blocked_due: AtomicU64,
-    /// When it was handed over.
+    /// When `send` was called for the blocked record.
     blocked_sent_at: AtomicU64,
-    /// Its topic, as the position in the group's list, and in the lowest bit whether it waits for memory.
+    /// The blocked record's topic index, shifted left. The lowest bit is set if it waits for memory.
     blocked_topic: AtomicU64,
 }
 
 impl SenderProgress {
-    /// Nothing sent yet.
     pub(crate) fn new(producer: ProducerIndex, client: usize, slot: u32) -> Self {
         let [sent, blocked_due, blocked_sent_at, blocked_topic] = [(); 4].map(|()| AtomicU64::new(0));
         Self { producer, client, slot, sent, blocked_due, blocked_sent_at, blocked_topic }
     }
 
-    /// A record is handed to the client. To be called before the client can tell its outcome, so that no record ends that was not sent.
+    /// Counts a send. Call it before the client can report the outcome, so that outcomes never exceed sends.
     pub(crate) fn hand_over(&self) {
         // One writer: no read-modify-write needed.
         self.sent.store(self.sent.load(Ordering::Relaxed) + 1, Ordering::Release);
     }
 
-    /// So many records were handed over, as a client in another process tells.
+    /// Sets the send count that a client in another process reports.
     pub(crate) fn set_sent(&self, records: u64) {
         self.sent.store(records, Ordering::Release);
     }
 
-    /// Records handed over so far.
     pub(crate) fn sent(&self) -> u64 {
         self.sent.load(Ordering::Acquire)
     }
 
-    /// The number of the record that was handed over last.
+    /// The sequence number of the last record sent.
     pub(crate) fn number(&self) -> u64 {
         self.sent().saturating_sub(1)
     }
 
-    /// The `send` of a record has to wait.
+    /// Records that `send` is blocked.
     pub(crate) fn block(&self, Blocked { due, sent_at, topic, on }: Blocked) {
         self.blocked_topic.store((topic as u64) << 1 | u64::from(on == BlockedOn::Memory), Ordering::Relaxed);
         self.blocked_sent_at.store(sent_at.0, Ordering::Relaxed);
         self.blocked_due.store(due.0, Ordering::Release);
     }
 
-    /// It has returned.
+    /// Records that `send` has returned.
     pub(crate) fn unblock(&self) {
         self.blocked_due.store(0, Ordering::Release);
     }
 
-    /// The record whose `send` waits.
+    /// The blocked record, if any.
     pub(crate) fn blocked(&self) -> Option<Blocked> {
         let due = self.blocked_due.load(Ordering::Acquire);
         let sent_at = Moment(self.blocked_sent_at.load(Ordering::Relaxed));

@@ -1,12 +1,11 @@
-//! Service that one producer gets on one partition: where it stopped and when it came back. Pure.
+//! Detects outages of one producer-partition pair.
 //!
-//! A stretch without service runs from the due time of the first record that was due after the last ok until the next ok. The time between
-//! two oks alone says nothing: sparse keys make gaps by themselves, and records that were due before the last ok only came late.
+//! An outage runs from the due time of the first record that was due after the last ack until the next ack. The time between two acks is
+//! not enough: sparse keys leave gaps by themselves, and records that were due before the last ack were merely late.
 //!
-//! When service comes back, the records that waited are answered one batch after the other, and not always in the order of their due times:
-//! the first delivery need not hold the record that waited longest, and may hold only records that were due before the stretch began. So a
-//! stretch stays *open* until a record that was due after its end is answered (or the run ends); till then a due time within it can only
-//! move its beginning. It is told then, with the times at which it happened.
+//! After an outage, waiting records are acknowledged batch by batch, not always in due order. The first batch need not hold the record that
+//! waited longest, and may hold only records from before the outage. An outage therefore stays *open* until a record that was due after its
+//! end completes, or the run ends. Until then, its start can still move earlier. It is then reported with its original times.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -16,28 +15,28 @@ use crate::clock::Moment;
 use crate::ids::BrokerId;
 use crate::record::fact::GAP_MIN_US;
 
-/// Shortest stretch that is told.
+/// The shortest outage that is reported.
 pub(crate) const GAP_MIN: Duration = Duration::from_micros(GAP_MIN_US.unsigned_abs());
 
-/// Open stretches that one pair may have. More of them means that records wait for longer than this many `GAP_MIN`s while others are served,
-/// which the response times show; the oldest is then told as far as it is known.
+/// Maximum open outages per pair. More means that some records wait for over this many `GAP_MIN`s while others are acknowledged, which the
+/// response times show. The oldest is then reported with what is known.
 const MAX_OPEN: usize = 256;
 
 /// Without idempotence, new records can overtake a batch that waits for its retry. This exceeds the default `retry.backoff.max.ms`.
 const RETRIED_WITHIN: Duration = Duration::from_secs(2);
 
-/// What a pair has to tell.
+/// An event of a pair.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum PairFact {
-    /// A stretch without service.
+    /// An outage.
     Gap {
         last_ok: Option<Moment>,
         first_due: Moment,
         first_error: Option<Moment>,
-        /// `None`: it has not come back.
+        /// `None`: the pair never recovered.
         first_ok: Option<Moment>,
     },
-    /// Acknowledgements without such a stretch between them.
+    /// Acknowledgements without an outage between them.
     Run(Run),
 }
 
@@ -49,32 +48,32 @@ pub(crate) struct Run {
     pub(crate) records: u64,
 }
 
-/// A producer's service on a partition.
+/// The state of one producer-partition pair.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Pair {
-    /// The present run; `records` is 0 before the first ok.
+    /// The current run; `records` is 0 before the first ack.
     run: Run,
-    /// Earliest due time after the last ok among records that did not end well since then.
+    /// Earliest due time among unsuccessful records that were due after the last ack.
     unserved: Option<Moment>,
-    /// First error of the partition since the last ok.
+    /// The partition's first error since the last ack.
     first_error: Option<Moment>,
-    /// The node that its requests go to, as far as it was told.
+    /// The node that its requests go to, if known.
     route: Option<BrokerId>,
-    /// Its leader or its route has changed since the last ok.
+    /// Its leader or route has changed since the last ack.
     is_changed: bool,
-    /// What the client said of each record, for the audit.
+    /// Each record's outcome, for the audit.
     pub(crate) outcomes: Outcomes,
-    /// Rarely used, so it costs a pointer only.
+    /// Boxed because it is rarely used.
     #[allow(clippy::box_collection, reason = "there are as many pairs as producers times partitions, and nearly all have none")]
     open: Option<Box<VecDeque<Open>>>,
 }
 
-/// A stretch that has ended and may have begun earlier than is known.
+/// An outage that has ended, but whose start may still move earlier.
 #[derive(Clone, Copy, Debug)]
 struct Open {
     /// The run before it; without records if there was none.
     before: Run,
-    /// Earliest due time within it that has been seen.
+    /// The earliest due time seen within it.
     first_due: Option<Moment>,
     first_error: Option<Moment>,
     first_ok: Moment,
@@ -90,7 +89,7 @@ impl Open {
         due < self.first_ok + RETRIED_WITHIN && self.first_error.is_some_and(|error| self.first_due.is_none_or(|first| first > error))
     }
 
-    /// Takes due times in; whether one of them lies after the stretch.
+    /// Updates the start from these due times. Returns whether one of them is after the outage.
     fn see(&mut self, dues: impl Iterator<Item = Moment>) -> bool {
         let last_ok = self.last_ok();
         let mut is_past = false;
@@ -120,28 +119,28 @@ impl Pair {
         self.is_used().then_some(self.run.last_ok)
     }
 
-    /// Due time of the oldest record since the last ok that did not end well.
+    /// Due time of the oldest unsuccessful record since the last ack.
     pub(crate) fn unserved(&self) -> Option<Moment> {
         self.unserved
     }
 
-    /// The client's cache shows another leader or epoch, or (`route`) its requests go to another node.
+    /// Records a new leader or epoch in the client's cache, or (`route`) a new destination node.
     pub(crate) fn changed(&mut self, route: Option<BrokerId>) {
         self.is_changed = self.is_used();
         self.route = route.or(self.route);
     }
 
-    /// Whether such a change has come since this was last asked: the node that requests go to, where known.
+    /// `Some` if there was a change since the last call, with the destination node if known.
     pub(crate) fn take_change(&mut self) -> Option<Option<BrokerId>> {
         std::mem::take(&mut self.is_changed).then_some(self.route)
     }
 
-    /// A batch of the partition met an error, retried or not.
+    /// Records a batch error, whether or not it is retried.
     pub(crate) fn error(&mut self, at: Moment) {
         self.first_error.get_or_insert(at);
     }
 
-    /// Records of these due times were acknowledged.
+    /// Records an acknowledgement of records with these due times.
     pub(crate) fn ok(&mut self, at: Moment, dues: impl Iterator<Item = Moment> + Clone, facts: &mut Vec<PairFact>) {
         self.see(&dues, facts);
         let last_ok = self.last_ok();
@@ -170,7 +169,7 @@ impl Pair {
         }
     }
 
-    /// Records of these due times did not end well.
+    /// Records a failed or indeterminate outcome of records with these due times.
     pub(crate) fn bad(&mut self, dues: impl Iterator<Item = Moment> + Clone, facts: &mut Vec<PairFact>) {
         self.see(&dues, facts);
         let last_ok = self.last_ok();
@@ -178,7 +177,7 @@ impl Pair {
         self.unserved = self.unserved.into_iter().chain(earliest).min();
     }
 
-    /// Service came back by other means: for records that never got as far as a partition.
+    /// Ends the outage of records that never got a partition, after an ack on any partition.
     pub(crate) fn served(&mut self, at: Moment, last_ok: Option<Moment>, facts: &mut Vec<PairFact>) {
         let first_error = self.first_error.take();
         if let Some(first_due) = self.unserved.take().filter(|due| at.since(*due) >= GAP_MIN) {
@@ -186,7 +185,7 @@ impl Pair {
         }
     }
 
-    /// The run is over: tells what is left.
+    /// Emits the remaining events at the end of the run.
     pub(crate) fn finish(&mut self, at: Moment, facts: &mut Vec<PairFact>) {
         while self.settle_oldest(facts) {}
         if self.is_used() {
@@ -206,10 +205,10 @@ impl Pair {
         }
     }
 
-    /// Shows due times to the open stretches, and settles those that are known now.
+    /// Applies due times to the open outages, and settles those that are now complete.
     fn see(&mut self, dues: &(impl Iterator<Item = Moment> + Clone), facts: &mut Vec<PairFact>) {
         let Some(open) = &mut self.open else { return };
-        // A due time after one stretch is after all stretches before it.
+        // A due time after one outage is also after all earlier ones.
         let past = open.iter_mut().map(|stretch| stretch.see(dues.clone())).take_while(|is_past| *is_past).count();
         let known = open.iter().take(past).take_while(|stretch| !dues.clone().all(|due| stretch.awaits_retry(due))).count();
         for _ in 0..known {
@@ -217,7 +216,7 @@ impl Pair {
         }
     }
 
-    /// Tells the oldest open stretch, or joins the runs around it if it was none; whether there was one.
+    /// Reports the oldest open outage, or merges the runs around it if it was too short. Returns whether one was open.
     fn settle_oldest(&mut self, facts: &mut Vec<PairFact>) -> bool {
         let Some(open) = &mut self.open else { return false };
         let Some(stretch) = open.pop_front() else {
@@ -331,7 +330,7 @@ mod tests {
                 vec![run(100, 1_005, 4)],
             ),
             ("late records of one batch each", &[Ok(300, &[0]), Ok(450, &[150]), Ok(600, &[300]), Ok(750, &[450])], 800, {
-                // Each ok comes 300 ms after its record was due: only the very first stretch had no service at all.
+                // Each ack comes 300 ms after its record was due, so only the first interval is an outage.
                 vec![gap(None, 0, None, Some(300)), run(300, 750, 4)]
             }),
             (
@@ -358,7 +357,7 @@ mod tests {
     }
 
     proptest! {
-        /// Whatever the order of deliveries: every acknowledged record is in exactly one run, runs don't overlap, gaps lie between them.
+        /// For any delivery order, every acknowledged record is in exactly one run, runs do not overlap, and gaps lie between them.
         #[test]
         fn runs_hold_every_ok_once(steps in prop::collection::vec((0_u64..400, prop::collection::vec(0_u64..600, 1..4), 0_u8..4), 1..60)) {
             let (mut pair, mut facts, mut at, mut oks) = (Pair::default(), Vec::new(), 1_000, 0);

@@ -1,7 +1,6 @@
-//! A group's figures, told once a second.
+//! Reports a group's metrics once a second.
 //!
-//! Reads in an order that keeps `due >= sent >= ok + failed + indeterminate` true in every sum of seconds: outcomes first, then what was
-//! sent, then what was due.
+//! It reads outcomes first, then sends, then due records, so that `due >= sent >= ok + failed + indeterminate` holds cumulatively.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,10 +15,10 @@ use crate::kafka::event::BlockedOn;
 use crate::load::arrivals::DueTimes;
 use crate::record::fact::{Fact, GroupSecond, Totals};
 
-/// What a client says of itself at one moment.
+/// A snapshot of one client's metrics.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ClientFigures {
-    /// Since the last full Metadata answer.
+    /// Time since the last full Metadata response.
     pub(crate) metadata_age: Option<Duration>,
     /// Partition count of each of the group's topics in its snapshot, 0 for one that is not in it; `None`: unknown.
     pub(crate) cached: Option<Vec<u32>>,
@@ -29,7 +28,7 @@ pub(crate) struct ClientFigures {
     pub(crate) waiting: Vec<Unserved>,
 }
 
-/// A client that has been made, with its place in the group.
+/// A client's snapshot, with its recorder and its index in the group.
 #[derive(Clone, Debug)]
 pub(crate) struct SeenClient {
     pub(crate) index: usize,
@@ -37,7 +36,7 @@ pub(crate) struct SeenClient {
     pub(crate) figures: ClientFigures,
 }
 
-/// How the records of a sender that are due by now are counted.
+/// How a sender's due records are counted.
 #[derive(Clone, Debug)]
 pub(crate) enum DueCount {
     /// By the schedule, whether or not they were sent.
@@ -46,13 +45,13 @@ pub(crate) enum DueCount {
     AsSent,
 }
 
-/// Tells the seconds of one group.
+/// Reports the seconds of one group.
 #[derive(Debug)]
 pub(crate) struct SecondTeller {
     group: Arc<GroupRecorder>,
     senders: Arc<[Arc<SenderProgress>]>,
     due_counts: Vec<(DueCount, u64)>,
-    /// Where the schedules begin.
+    /// The origin of the schedules.
     active_from: Moment,
     sum: Figures,
     spare: Figures,
@@ -63,7 +62,7 @@ pub(crate) struct SecondTeller {
 }
 
 impl SecondTeller {
-    /// For a group that has not begun; one count per sender.
+    /// `due_counts` has one entry per sender.
     pub(crate) fn new(
         group: Arc<GroupRecorder>,
         senders: Arc<[Arc<SenderProgress>]>,
@@ -76,12 +75,13 @@ impl SecondTeller {
         Self { group, senders, due_counts, active_from, sum, spare, told, previous: None, sent_after: None }
     }
 
-    /// Tells what happened since the last call as the figures of `second`, which ended at `at`. No record is due at or after `end`.
+    /// Reports everything since the last call as `second`, which ended at `at`. No record is due at or after `end`.
     pub(crate) fn tell(&mut self, at: Moment, second: i64, end: Moment, clock: &Clock, clients: &[SeenClient]) {
         self.tell_as_of(|| clock.now(), at, second, end, clients);
     }
 
-    /// The same, for a client in another process: `now`, asked once what was sent is known, is after all that it has told.
+    /// The same for clients in another process. `now` is called after the send counts are read, and must not precede anything they
+    /// reported.
     pub(crate) fn tell_as_of(&mut self, now: impl FnOnce() -> Moment, at: Moment, second: i64, end: Moment, clients: &[SeenClient]) {
         let mut told = GroupSecond { group: self.group.name.clone(), second, ..GroupSecond::default() };
         self.group.shards.take_into(&mut self.sum, &mut self.spare);
@@ -142,7 +142,7 @@ impl SecondTeller {
                 overdue += client.recorder.checkpoint(sender);
                 let Some(Blocked { due, topic, on, .. }) = sender.blocked() else { continue };
                 waiting.push(Unserved { slot: sender.slot as usize, topic, partition: NO_PARTITION, due });
-                // One `send` may wait for metadata first and for memory then; it tells when it is through.
+                // One `send` may wait for metadata and then for memory, and reports that only when it returns.
                 let cached = client.figures.cached.as_ref().and_then(|cached| cached.get(topic));
                 let is_memory = on == BlockedOn::Memory || cached.is_some_and(|partitions| *partitions > 0);
                 *(if is_memory { &mut on_memory } else { &mut on_metadata }) += 1;
@@ -158,7 +158,7 @@ impl SecondTeller {
     }
 }
 
-/// What all clients say; `None`: there is none yet, or one cannot tell.
+/// A value from every client; `None` if there are no clients or one lacks it.
 fn known<T>(clients: &[SeenClient], of: impl Fn(&ClientFigures) -> Option<T>) -> Option<Vec<T>> {
     if clients.is_empty() {
         return None;

@@ -1,4 +1,4 @@
-//! What a client's recorder knows of one of its senders: totals, service per partition, and the outcome that a closed loop waits for.
+//! Per-sender recorder state: totals, producer-partition pairs, and the outcome that a closed loop waits for.
 
 use std::sync::Arc;
 
@@ -17,7 +17,7 @@ pub(crate) use crate::audit::ledger::NO_PARTITION;
 #[derive(Debug, Default)]
 pub(crate) struct SenderState {
     pub(crate) totals: Totals,
-    /// By topic (position in the group's list), then by partition index plus one: place 0 is [`NO_PARTITION`]. Unused pairs are absent.
+    /// Indexed by topic, then by partition plus one: index 0 is [`NO_PARTITION`]. Unused pairs are `None`.
     pairs: Vec<Vec<Option<Box<Pair>>>>,
     pub(crate) waiting: Option<Box<Waiting>>,
     /// Records for which the client has reported an outcome.
@@ -30,21 +30,21 @@ pub(crate) struct SenderState {
 /// A closed loop's wait.
 #[derive(Debug, Default)]
 pub(crate) struct Waiting {
-    /// Mark of the record that is waited for.
+    /// Mark of the awaited record.
     for_mark: Option<u64>,
-    /// Marks of records that were given up and have no outcome yet.
+    /// Marks of abandoned records that have no outcome yet.
     given_up: Vec<u64>,
     /// Wakes the sender.
     pub(crate) outcome_known: Arc<Notify>,
 }
 
 impl SenderState {
-    /// Nothing sent yet; `waits`: in a closed loop.
+    /// `waits`: the sender runs a closed loop.
     pub(crate) fn new(waits: bool) -> Self {
         Self { waiting: waits.then(Box::default), ..Self::default() }
     }
 
-    /// The pair of a topic and partition, made if there is none yet.
+    /// The pair of a topic and partition, created on first use.
     pub(crate) fn pair(&mut self, topic: usize, partition: PartitionIndex) -> &mut Pair {
         if self.pairs.len() <= topic {
             self.pairs.resize_with(topic + 1, Vec::new);
@@ -79,7 +79,7 @@ impl SenderState {
         })
     }
 
-    /// Records of a partition were acknowledged. An ok on any partition of a topic also ends the wait of records that had got none.
+    /// Records an acknowledgement. An ack on any partition of a topic also ends the outage of records that never got a partition.
     pub(crate) fn ok(
         &mut self,
         at: Moment,
@@ -98,7 +98,7 @@ impl SenderState {
         facts.extend(own.into_iter().map(|fact| (partition, fact)));
     }
 
-    /// Records of a partition did not end well.
+    /// Records a failed or indeterminate outcome.
     pub(crate) fn bad(
         &mut self,
         topic: usize,
@@ -142,7 +142,7 @@ impl Waiting {
         self.for_mark == Some(mark)
     }
 
-    /// Gives the record up, unless its outcome is known.
+    /// Abandons the record, unless its outcome is known.
     pub(crate) fn give_up(&mut self, mark: u64) -> bool {
         let gives_up = self.is_waiting(mark);
         if gives_up {
@@ -152,7 +152,7 @@ impl Waiting {
         gives_up
     }
 
-    /// An outcome came: wakes the sender if it waits for it. Says whether the record counts now: it does not if it was given up before.
+    /// Handles an outcome and wakes the sender if it is waiting. Returns `false` if the record was abandoned, and so already counted.
     pub(crate) fn settle(&mut self, mark: u64) -> bool {
         if self.is_waiting(mark) {
             self.for_mark = None;

@@ -1,4 +1,4 @@
-//! What a group's requesters have done since it was last told.
+//! Collects the metrics of a requester group.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -9,11 +9,11 @@ use crate::kafka::admin::{AnswerCounts, RpcError};
 use crate::record::histogram::LatencyHistogram;
 use crate::record::requesters::RequesterSecond;
 
-/// The group's figures, gathered by all its requesters.
+/// The group's metrics, shared by its requesters.
 #[derive(Debug, Default)]
 pub(super) struct Gathered(Mutex<Figures>);
 
-/// Counts since the last second was told; `in_flight` and `connected` are states.
+/// Counts for the current second. `in_flight` and `connected` are gauges.
 #[derive(Debug, Default)]
 pub(super) struct Figures {
     told: RequesterSecond,
@@ -28,31 +28,31 @@ impl Gathered {
 }
 
 impl Figures {
-    /// A requester has a connection, or has lost it.
+    /// A requester has connected or disconnected.
     pub(super) fn connected(&mut self, is_connected: bool) {
         let change: fn(u64, u64) -> u64 = if is_connected { u64::saturating_add } else { u64::saturating_sub };
         self.told.connected = change(self.told.connected, 1);
     }
 
-    /// A connection could not be made.
+    /// A connection attempt failed.
     pub(super) fn not_connected(&mut self, error: &RpcError) {
         self.error(error.kind());
     }
 
-    /// A request goes out.
+    /// A request was sent.
     pub(super) fn sent(&mut self, node: BrokerId) {
         self.told.sent += 1;
         self.told.in_flight += 1;
         *self.told.by_node.entry(node.to_string()).or_default() += 1;
     }
 
-    /// Its bytes, and those of what came back.
+    /// Counts the bytes of a request and its response.
     pub(super) fn carried(&mut self, request_bytes: u64, response_bytes: u64) {
         self.told.request_bytes += request_bytes;
         self.told.response_bytes += response_bytes;
     }
 
-    /// It was answered.
+    /// A response was received.
     pub(super) fn answered(&mut self, round_trip: Duration, response: Duration, answer: &AnswerCounts) {
         self.told.in_flight -= 1;
         self.told.ok += 1;
@@ -66,14 +66,14 @@ impl Figures {
         }
     }
 
-    /// It never will be.
+    /// A request failed.
     pub(super) fn failed(&mut self, error: &RpcError) {
         self.told.in_flight -= 1;
         self.told.failed += 1;
         self.error(error.kind());
     }
 
-    /// The run ends, and what is on its way with it.
+    /// Fails the in-flight requests at the end of the run.
     pub(super) fn give_up(&mut self) {
         let left = std::mem::take(&mut self.told.in_flight);
         self.told.failed += left;
@@ -82,12 +82,12 @@ impl Figures {
         }
     }
 
-    /// All since the last time; states stay as they are.
+    /// Returns and resets the counts. The gauges keep their values.
     pub(super) fn take(&mut self) -> RequesterSecond {
         let RequesterSecond { in_flight, connected, .. } = self.told;
         let states = RequesterSecond { in_flight, connected, ..RequesterSecond::default() };
         let mut told = std::mem::replace(&mut self.told, states);
-        // Encoding into memory has no way to fail; a histogram that is missing all the same shows as such.
+        // Encoding into memory cannot fail. If it did, the histogram would be reported as missing.
         let _ = told.put_times(&self.round_trip, &self.response);
         self.round_trip.reset();
         self.response.reset();

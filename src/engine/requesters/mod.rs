@@ -1,4 +1,4 @@
-//! Requesters: clients that send nothing but Metadata requests, at times that are given. For storms.
+//! Requesters: clients that send only Metadata requests, on a schedule, to create request storms.
 //!
 //! ```text
 //! start -> a thread, for all groups: decoding megabytes must not make producers' records late
@@ -6,9 +6,9 @@
 //!            \-> second (one per group): what figures gathered, told as facts
 //! ```
 //!
-//! A requester has one request on its way at a time, as Kafka's own clients do; what becomes due meanwhile is sent right after, none is
-//! skipped. It stays with one broker until that fails it, and then goes to the next in the list, with a backoff; the first of a group begins with
-//! the first broker, the second with the second, and so on. Not here: producers' own Metadata requests (`kafka::core`), which are counted apart.
+//! Like Kafka's clients, a requester has one request in flight at a time. Requests that become due meanwhile are sent afterwards; none is
+//! skipped. It uses one broker until a failure, then backs off and moves to the next. Requester N starts with broker N in the list.
+//! Producers' own Metadata requests (`kafka::core`) are counted separately.
 
 mod figures;
 mod requester;
@@ -35,7 +35,7 @@ use crate::model::{RequesterGroup, TopicList};
 use crate::plan::Scenario;
 use crate::record::fact::{RequesterInfo, RunStarted};
 
-/// What all requesters of a group share.
+/// State shared by the requesters of a group.
 #[derive(Debug)]
 struct Shared {
     spec: RequesterGroup,

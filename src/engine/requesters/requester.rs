@@ -1,7 +1,7 @@
-//! One requester: waits until a request is due, sends it to its broker, waits for the answer.
+//! One requester: waits until a request is due, sends it to its broker, and waits for the response.
 //!
-//! A request is *late* by the generator's own fault only while the requester keeps up; what waits for an earlier answer or for a connection
-//! shows in its response time.
+//! A request counts as *late* only while the requester keeps up. Time spent waiting for an earlier response or a connection shows in its
+//! response time.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,20 +12,19 @@ use crate::ids::{BrokerId, HostPort};
 use crate::kafka::admin::MetadataRequester;
 use crate::load::arrivals::DueTimes;
 
-/// Longest wait for a connection, and for an answer: the defaults of Kafka's clients.
+/// Connect and request timeouts: the defaults of Kafka's clients.
 const CONNECT_WITHIN: Duration = Duration::from_secs(10);
 const ANSWER_WITHIN: Duration = Duration::from_secs(30);
-/// Pause after a failure: the first, and the longest after it has doubled again and again.
+/// Initial and maximum backoff after a failure.
 const BACKOFF: Duration = Duration::from_millis(50);
 const BACKOFF_MAX: Duration = Duration::from_secs(1);
 
-/// A requester at work.
 #[derive(Debug)]
 pub(super) struct Requester {
     group: Arc<Shared>,
     client_id: String,
     due_times: DueTimes,
-    /// Its place in the list of brokers.
+    /// The index of its current broker.
     broker: usize,
     connection: Option<MetadataRequester>,
     backoff: Duration,
@@ -35,11 +34,11 @@ pub(super) struct Requester {
 impl Requester {
     pub(super) fn new(group: Arc<Shared>, index: u32) -> Self {
         let (client_id, due_times) = (format!("{}-{index}", group.spec.name), group.due_times(index));
-        // Each begins with another broker, so that a group spreads over all.
+        // Each starts with a different broker, so that a group spreads over all of them.
         Self { group, client_id, due_times, broker: index as usize, connection: None, backoff: BACKOFF, is_behind: false }
     }
 
-    /// Asks until no request is due any more.
+    /// Sends requests until no more are due.
     pub(super) async fn run(mut self) {
         while let Some(due) = self.next_due().await {
             self.due_times.advance();
@@ -56,13 +55,13 @@ impl Requester {
         }
     }
 
-    /// The pause after a connection or a request that failed, each twice as long as the one before until an answer comes.
+    /// Sleeps after a failure. The backoff doubles until a response arrives.
     async fn back_off(&mut self) {
         tokio::time::sleep(self.backoff).await;
         self.backoff = (self.backoff * 2).min(BACKOFF_MAX);
     }
 
-    /// Waits until the next request is due; `None`: there is none any more.
+    /// Waits until the next request is due; `None`: there are no more.
     async fn next_due(&mut self) -> Option<Moment> {
         let due = self.group.active_from + Duration::from_micros(self.due_times.next_us());
         let active_until = self.group.spec.active.until.map(|until| self.group.context.load_start + until);
@@ -87,14 +86,14 @@ impl Requester {
         }
     }
 
-    /// Sends a request; whether it was sent, whatever became of it: one that was sent is not sent again.
+    /// Returns whether the request was sent. A sent request is never retried, whatever its outcome.
     async fn request(&mut self, due: Moment) -> bool {
         let group = Arc::clone(&self.group);
         let clock = &group.context.clock;
         if !self.is_behind {
             group.context.generator.late(&[u64::try_from(clock.now().since(due).as_micros()).unwrap_or(u64::MAX)]);
         }
-        // Until it has caught up, what is late is so because of connections and answers.
+        // Until it has caught up, delays are caused by connections and responses, not by the generator.
         self.is_behind = true;
         let Some((node, mut connection)) = self.connection().await else { return false };
         let sent_at = clock.now();
@@ -118,7 +117,7 @@ impl Requester {
         true
     }
 
-    /// The connection that it has, or a new one to its broker.
+    /// The current connection, or a new one to its broker.
     async fn connection(&mut self) -> Option<(BrokerId, MetadataRequester)> {
         let group = Arc::clone(&self.group);
         let (node, listener): &(BrokerId, HostPort) = group.brokers.get(self.broker.checked_rem(group.brokers.len())?)?;

@@ -1,4 +1,4 @@
-//! Tells what a group's requesters have done, once a second.
+//! Reports a requester group's metrics once a second.
 
 use std::sync::Arc;
 
@@ -21,13 +21,13 @@ pub(super) fn reporter(group: Arc<Shared>) -> Reporter {
         };
         told.group.clone_from(&group.spec.name);
         told.second = second;
-        // Counted after what was sent, so that no sum shows more sent than due.
+        // Count due requests after sent ones, so that the totals never show more sent than due.
         told.due = due_by(&group, group.context.clock.now().max(at), &mut due_times);
         group.context.facts.emit(at, Fact::RequesterSecond(Box::new(told)));
     })
 }
 
-/// Requests that have become due since the last time.
+/// The number of requests that have become due since the last call.
 fn due_by(group: &Shared, now: Moment, due_times: &mut [DueTimes]) -> u64 {
     let active_until = group.spec.active.until.map(|until| group.context.load_start + until);
     let end = active_until.map_or(*group.end.borrow(), |until| until.min(*group.end.borrow()));

@@ -37,7 +37,7 @@ fn the_first_ack_after_another_leader_or_route_is_told_once() {
             _ => None,
         })
         .collect();
-    // Before the first ack there was no service that could change; the second change leaves the route as it was.
+    // A change before the first ack is not reported. The last change leaves the route unchanged.
     assert_eq!(told, [(40, Some(2), 37), (70, Some(2), 67)]);
 }
 
