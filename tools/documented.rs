@@ -1,4 +1,4 @@
-//! Command lines that a document shows, taken out of it so that tests can see whether the programs take them. Shared by the tools.
+//! Extracts command lines from a document, so that tests can check that the tools accept them.
 
 /// The words of each `NAME=WORD` and `NAME='WORD WORD ...'`.
 pub(crate) fn flags(text: &str, name: &str) -> Vec<Vec<String>> {

@@ -1,23 +1,21 @@
-//! A `chaos run` as a child: looked at, and, if nobody wants it any more, interrupted, so that it removes its cluster.
-//!
-//! Shared by the tools that make runs. Not here: what is run, how long it may take, and what its files say.
+//! A `chaos run` child process that can be polled, and interrupted so that it removes its cluster. Shared by the tools.
 
 use std::io::{self, Write as _};
 use std::os::unix::process::CommandExt as _;
 use std::process::{Child, Command, ExitStatus};
 use std::time::Duration;
 
-/// How often it is looked at.
+/// The polling interval.
 pub(crate) const LOOK_EVERY: Duration = Duration::from_millis(100);
-/// Looks after the interruption: a cluster is removed within a minute.
+/// Polls after an interruption: one minute, which is enough to remove a cluster.
 const LOOKS_TO_END: u32 = 600;
 
-/// The child. Dropping it before its end interrupts it.
+/// Dropping it interrupts a child that is still running.
 #[derive(Debug)]
 pub(crate) struct Run(Child);
 
 impl Run {
-    /// Starts it in a group of its own: a terminal's Ctrl-C reaches this program alone, which passes it on once.
+    /// Starts it in its own process group, so that a terminal's Ctrl-C reaches only this program, which forwards it once.
     pub(crate) fn start(command: &mut Command) -> io::Result<Self> {
         command.process_group(0).spawn().map(Self)
     }
@@ -31,7 +29,7 @@ impl Run {
         self.0.try_wait()
     }
 
-    /// Interrupts it and waits for its end, a minute at most; then kills it: a status without a code, whose containers are left.
+    /// Interrupts it and waits for up to a minute, then kills it. After a kill the status has no exit code, and its containers remain.
     pub(crate) fn end(&mut self) -> io::Result<ExitStatus> {
         if let Some(status) = self.status()? {
             return Ok(status);
@@ -58,7 +56,7 @@ impl Drop for Run {
             Ok(status) => status.to_string(),
             Err(error) => error.to_string(),
         };
-        // Nobody is left to hand the error to.
+        // `drop` cannot return the error.
         let _ = writeln!(io::stderr(), "a run did not shut down cleanly ({problem}): `chaos clean` removes its containers");
     }
 }

@@ -1,20 +1,20 @@
-//! Which sources a measurement was made with. Shared by the tools that keep figures.
+//! Identifies the commit that a measurement used. Shared by the tools that store results.
 
 use std::process::Command;
 
-/// What a program said, if it ended well.
+/// A program's trimmed standard output, if it succeeded.
 pub(crate) fn said(program: &str, arguments: &[&str]) -> Option<String> {
     let output = Command::new(program).args(arguments).output().ok().filter(|output| output.status.success())?;
     Some(String::from_utf8_lossy(&output.stdout).trim().to_owned())
 }
 
-/// The commit of this checkout, with `+` if files of it have changed since, results aside.
+/// The commit of this checkout, with `+` if tracked files outside `results` have changed.
 pub(crate) fn commit() -> Option<String> {
     let mark = if is_changed(&[".", ":(exclude)results"])? { "+" } else { "" };
     said("git", &["rev-parse", "--short=12", "HEAD"]).map(|commit| format!("{commit}{mark}"))
 }
 
-/// Whether files at these paths have changed since the commit; `None`: git does not tell.
+/// Whether tracked files at these paths have uncommitted changes; `None` if git fails.
 pub(crate) fn is_changed(paths: &[&str]) -> Option<bool> {
     let mut arguments = vec!["status", "--porcelain", "--untracked-files=no", "--"];
     arguments.extend(paths);

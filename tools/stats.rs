@@ -1,15 +1,12 @@
-//! Medians and ranges: all that is said of several runs or producers. Shared by the tools and the benchmarks.
+//! The median and range of a sample. Shared by the tools and the benchmarks.
 
-/// What several values have in common. An infinite one is allowed: it is the greatest.
+/// Summary statistics of a sample. Values may be infinite.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) struct Spread {
-    /// The least.
     pub(crate) min: f64,
-    /// The middle one; of an even number the mean of the two.
+    /// For an even count, the mean of the two middle values.
     pub(crate) median: f64,
-    /// The greatest.
     pub(crate) max: f64,
-    /// How many.
     pub(crate) count: usize,
 }
 

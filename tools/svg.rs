@@ -1,9 +1,9 @@
-//! What pictures have in common: they stand on white and on black alike, and say in words what they show. Shared by the tools.
+//! SVG helpers for the tools' charts, which are legible on light and dark backgrounds and have alternative text.
 
-/// A grey with a contrast of 4 or more to white and to black alike.
+/// A grey with a contrast ratio of at least 4 against both white and black.
 pub(crate) const TEXT: &str = "#7d8590";
 
-/// The opening tag. `description` is for those who cannot see the picture.
+/// The opening tag. `description` is the alternative text.
 pub(crate) fn begin(width: f64, height: f64, description: &str) -> String {
     format!(
         r#"<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {width} {height}" width="{width}" height="{height}" font-family="system-ui, sans-serif" font-size="13" fill="{TEXT}" role="img" aria-label="{}">"#,
@@ -11,7 +11,7 @@ pub(crate) fn begin(width: f64, height: f64, description: &str) -> String {
     )
 }
 
-/// A text between tags or in quotes.
+/// Escapes text for element content or a double-quoted attribute.
 pub(crate) fn escaped(text: &str) -> String {
     text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
 }

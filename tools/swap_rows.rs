@@ -1,33 +1,31 @@
-//! What the benchmark `snapshot_swap` writes and the page of results reads: the file, its rows, and the names in them. Shared, so that neither
-//! side can rename what the other looks for.
+//! The CSV format that the `snapshot_swap` benchmark writes and the results page reads. Both share it so that their names cannot diverge.
 
 use serde::{Deserialize, Serialize};
 
-/// The file of the rows.
+/// The CSV file's name.
 pub(crate) const FILE: &str = "snapshot_swap.csv";
 
-/// This project's cell.
+/// This project's snapshot cell.
 pub(crate) const OURS: &str = "snapshot_cell";
-/// What the 10x of the bar is counted against.
+/// The baseline for the 10x target.
 pub(crate) const RW_LOCK: &str = "rwlock_arc";
-/// One `arc-swap` load that nobody disturbs.
+/// One uncontended `arc-swap` load.
 pub(crate) const UNIT: &str = "arc_swap_alone";
 
-/// Rows of reads under swaps.
+/// Rows that measure reads during swaps.
 pub(crate) const READS: &str = "reads";
-/// Rows of the time until all readers have read a new snapshot.
+/// Rows that measure the time until all readers have seen a new snapshot.
 pub(crate) const SEEN: &str = "seen_by_all";
-/// Rows of the time in which a reader lets go of a snapshot that nobody else holds.
+/// Rows that measure how long a reader takes to drop the last reference to a snapshot.
 pub(crate) const DROP: &str = "drop";
 
-/// Readers of the cases.
+/// The reader counts that are measured.
 pub(crate) const READERS: [usize; 4] = [1, 2, 4, MOST_READERS];
-/// The most of them.
 pub(crate) const MOST_READERS: usize = 8;
-/// The most swaps a second that any case has.
+/// The highest swap rate that is measured.
 pub(crate) const MOST_SWAPS_PER_SECOND: u32 = 10_000;
 
-/// The part of the swaps asked for that must have been made.
+/// The minimum fraction of the requested swap rate that must be achieved.
 const PART_MADE_MIN: f64 = 0.9;
 
 /// One measurement.
@@ -35,30 +33,30 @@ const PART_MADE_MIN: f64 = 0.9;
 pub(crate) struct Row {
     /// [`READS`], [`SEEN`] or [`DROP`].
     pub(crate) what: String,
-    /// How readers get at the snapshot.
+    /// The implementation through which readers get the snapshot.
     pub(crate) way: String,
-    /// Of the snapshot.
+    /// The snapshot's partition count.
     pub(crate) partitions: i32,
     pub(crate) readers: usize,
-    /// Swaps that were asked for.
+    /// The requested swap rate.
     pub(crate) swaps_per_second: u32,
     pub(crate) round: u32,
-    /// CPU time per read; `None` for other figures.
+    /// CPU time per read; `None` for other kinds of rows.
     pub(crate) cpu_ns: Option<f64>,
-    /// Wall time per read, or the figure's own time.
+    /// Wall time per read, or the measured time for other kinds of rows.
     pub(crate) wall_ns: f64,
-    /// Reads, or one of another figure.
+    /// The number of reads, or 1 for other kinds of rows.
     pub(crate) count: u64,
-    /// Swaps that were made while readers read.
+    /// The number of swaps during the reads.
     pub(crate) swaps: u64,
-    /// The same by the time that it took; `None` for other figures.
+    /// The achieved swap rate; `None` for other kinds of rows.
     pub(crate) swaps_per_second_made: Option<f64>,
-    /// The writer's time per swap; `None` without one.
+    /// The writer's time per swap; `None` without swaps.
     pub(crate) swap_ns: Option<f64>,
 }
 
 impl Row {
-    /// Whether its reads were disturbed as often as was asked for, or at least nearly: what was not is no measurement of the case.
+    /// Whether the achieved swap rate is close enough to the requested one for the row to be valid.
     pub(crate) fn has_its_swaps(&self) -> bool {
         let asked = f64::from(self.swaps_per_second);
         asked == 0.0 || self.swaps_per_second_made.is_some_and(|made| made >= asked * PART_MADE_MIN)

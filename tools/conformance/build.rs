@@ -1,4 +1,4 @@
-//! The name of what is measured: two runs belong together if it is the same.
+//! Identifies the build under measurement. Only runs of the same build are combined.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -9,11 +9,11 @@ use sha2::{Digest, Sha256};
 
 use crate::source::{is_changed, said};
 
-/// What takes part in a measurement: the program's own sources, plans, and what runs in containers.
+/// The paths that affect a measurement: the program's sources, the plans, and the contents of containers.
 const MEASURED: [&str; 6] = ["src", "clients", "images", "plans", "Cargo.toml", "Cargo.lock"];
 
-/// The version, and a digest of everything that is measured as it is committed, so that a measurement may go on with a later commit, or on
-/// another machine, as long as that stays the same; of the program's file, if it has changes that no commit holds, or there is no git.
+/// The version and a digest of the committed `MEASURED` paths, so that a measurement can resume on a later commit or another machine while
+/// they are unchanged. With uncommitted changes or without git, the digest is of the executable.
 ///
 /// # Errors
 /// The program cannot be read, or is older than one of its sources.
@@ -34,7 +34,7 @@ fn modified_at(path: &Path) -> std::io::Result<SystemTime> {
     fs::metadata(path)?.modified()
 }
 
-/// A source that is newer than this.
+/// A source file that was modified after `than`.
 fn newer_source(than: SystemTime) -> Option<PathBuf> {
     let mut left: Vec<PathBuf> = ["src", "Cargo.toml", "Cargo.lock"].map(PathBuf::from).to_vec();
     while let Some(path) = left.pop() {
@@ -47,7 +47,7 @@ fn newer_source(than: SystemTime) -> Option<PathBuf> {
     None
 }
 
-/// The contents of all of it, as git names them.
+/// The git object IDs of the `MEASURED` paths; `None` without git or with uncommitted changes.
 fn contents() -> Option<String> {
     if is_changed(&MEASURED)? {
         return None;
@@ -64,7 +64,6 @@ mod tests {
 
     #[test]
     fn contents_are_those_of_every_measured_path() {
-        // A checkout without git, or with changes, has none.
         if let Some(contents) = contents() {
             assert_eq!(contents.lines().count(), MEASURED.len());
         }

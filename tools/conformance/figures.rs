@@ -1,6 +1,4 @@
-//! What a run's folder holds, brought to a row and figures per client: each from the file that `docs/reference/output.md` describes.
-//!
-//! Not here: what figures say of a client (`judge`).
+//! Extracts a run's row and its per-client metrics from the files that `docs/reference/output.md` describes. `judge` interprets them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{BufRead, BufReader};
@@ -48,7 +46,7 @@ struct Lateness {
     p99_us: u64,
 }
 
-/// Kinds of facts that are used; all others are skipped.
+/// The event kinds that are used. All others are skipped.
 #[derive(Debug, Deserialize)]
 #[serde(tag = "fact", rename_all = "snake_case")]
 enum Fact {
@@ -96,11 +94,11 @@ struct Outage {
     group: String,
     producer: usize,
     topic: String,
-    /// -1: its records failed before they had one.
+    /// -1 if the records failed before they were assigned a partition.
     partition: i32,
     first_due_unserved_ms: Option<i64>,
     outage_ms: i64,
-    /// `false`: no ok came until the end of the run, and the outage has no length.
+    /// `false` if no record was acknowledged before the run ended, so the outage has no length.
     recovered: bool,
 }
 
@@ -114,7 +112,7 @@ struct Requests {
 /// Reads `run.json`.
 ///
 /// # Errors
-/// If it is not there or not what it should be.
+/// The file is missing or malformed.
 pub(crate) fn run_file(folder: &Path) -> anyhow::Result<RunFile> {
     let path = folder.join("run.json");
     let text = std::fs::read(&path).with_context(|| format!("cannot read {}", path.display()))?;
@@ -153,7 +151,7 @@ pub(crate) fn run_row(cell: &Cell, run: &RunFile, variant: &Variant, (build, com
     }
 }
 
-/// Why the figures cannot be trusted, even if the generator was not late. Not the verdict: an expectation that is not met is a finding.
+/// Reasons, other than generator lateness, why the metrics are unreliable. The verdict is not one: an unmet expectation is a valid result.
 fn distrust(run: &RunFile, variant: &Variant) -> Vec<String> {
     let mut reasons = Vec::new();
     if run.facts_lost > 0 {
@@ -166,10 +164,10 @@ fn distrust(run: &RunFile, variant: &Variant) -> Vec<String> {
     reasons
 }
 
-/// All figures of a run.
+/// All metrics of a run.
 ///
 /// # Errors
-/// If a file of it is not there or not what it should be.
+/// A file of the run is missing or malformed.
 pub(crate) fn figures(cell: &Cell, folder: &Path, variant: &Variant) -> anyhow::Result<Vec<FigureRow>> {
     let steps: Vec<Step> = table(&folder.join("steps.csv"))?;
     let outages: Vec<Outage> = table(&folder.join("recovery.csv"))?;
@@ -203,7 +201,7 @@ fn producers(group: &VariantGroup) -> std::ops::Range<usize> {
     0..group.count
 }
 
-/// A client that no broker has heard of has asked for nothing.
+/// Each producer's Metadata requests according to the brokers' logs. A client that is absent from them counts as 0.
 fn by_brokers(requests: &[Requests], group: &VariantGroup) -> Vec<Measured> {
     let count = |producer| {
         let client = format!("{}-{producer}", group.name);
@@ -213,14 +211,14 @@ fn by_brokers(requests: &[Requests], group: &VariantGroup) -> Vec<Measured> {
     producers(group).map(count).collect()
 }
 
-/// What producers have told of themselves.
+/// Metrics that the producers reported themselves.
 #[derive(Debug, Default)]
 struct Told {
     totals: BTreeMap<(String, usize), (Totals, Option<u64>)>,
-    /// Requests that no answer came to; only of clients that tell single requests.
+    /// Requests without a response. Only for clients that report individual requests.
     cut_off: BTreeMap<(String, usize), u64>,
     tells_requests: BTreeSet<String>,
-    /// When each Metadata request was answered, in the order of facts.
+    /// The time of each Metadata response, in event order.
     answered_us: BTreeMap<(String, usize), Vec<i64>>,
     /// When a new partition was first used.
     first_use_us: BTreeMap<(String, usize), i64>,
@@ -234,7 +232,7 @@ struct Growth {
     topic: String,
     /// Its first new partition.
     from: u32,
-    /// When it was there: seen from outside, or else acknowledged.
+    /// When the step was observed, or else acknowledged.
     since_us: i64,
 }
 
@@ -301,8 +299,8 @@ impl Told {
         }
     }
 
-    /// A producer's first use of a new partition, from the growth and from the first Metadata answer after it (or, if it was quicker than
-    /// the look from outside, from the last one before the use).
+    /// The time until a producer first used a new partition: from the step, and from the first Metadata response after it. If the producer
+    /// used it without such a response (it was faster than the probe), the last response before the use counts instead.
     fn first_use(&self, growth: &Growth, key: &(String, usize), tells_requests: bool) -> (Measured, Measured) {
         let Some(use_us) = self.first_use_us.get(key) else {
             return (Measured::Never, if tells_requests { Measured::Never } else { Measured::Unknown });
@@ -314,7 +312,7 @@ impl Told {
     }
 }
 
-/// Each outage once: at the first step that it overlaps. It is in the rows of later steps too, but they have not begun it.
+/// Keeps each outage once, under the first step that it overlaps. It also appears under later steps, which did not cause it.
 fn own_outages(mut outages: Vec<Outage>) -> Vec<Outage> {
     outages.retain(|outage| outage.step.is_some());
     outages.sort();
@@ -326,10 +324,10 @@ fn own_outages(mut outages: Vec<Outage>) -> Vec<Outage> {
     outages
 }
 
-/// The outages of one producer at one step: of each partition in use the longest, `None`: it did not end.
+/// The longest outage of each partition that one producer used at one step; `None` if it never ended.
 type Pairs<'a> = BTreeMap<(&'a str, i32), Option<i64>>;
 
-/// A producer without a row at the step has no value there: its partitions were all stalled since an earlier one, or it was idle.
+/// A producer without a row at the step has no value: it was idle, or all its partitions were still stalled from an earlier step.
 fn add_outages(outages: &[Outage], step: &Step, group: &VariantGroup, add: &mut impl FnMut(Metric, &str, Vec<Measured>)) {
     let mut by_producer: BTreeMap<usize, Pairs<'_>> = BTreeMap::new();
     for outage in outages.iter().filter(|outage| outage.step == Some(step.step) && outage.group == group.name) {
@@ -354,7 +352,7 @@ fn longest(pairs: &Pairs<'_>) -> Measured {
     longest_ms.map_or(Measured::Never, |longest_ms| Measured::Number(longest_ms as f64))
 }
 
-/// Partitions without an outage are left out: how many stall is a metric of its own.
+/// The mean over stalled partitions only. Their share is a separate metric.
 fn mean(pairs: &Pairs<'_>) -> Measured {
     let Some(all) = pairs.values().copied().collect::<Option<Vec<i64>>>() else { return Measured::Never };
     let stalled: Vec<i64> = all.into_iter().filter(|outage_ms| *outage_ms > 0).collect();

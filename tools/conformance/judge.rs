@@ -1,8 +1,9 @@
-//! Whether our client behaves as Java's does, metric by metric: within Java's own spread, outside it, or unknown.
+//! Compares the native producer with Java's, metric by metric: within the tolerance set by Java's own variation, outside it, or unknown.
+//! Pure.
 //!
-//! All producers of a run meet the same fault, so only values of the same run are compared. Numbers are judged in pairs: by the median of what
-//! ours differ from Java's by, and by what 95 % of these pairs differ by at most, so that one odd group of ours is not hidden by the others.
-//! What never happened is no number: the share of producers it never happened to is judged on its own. Pure.
+//! All producers of a run see the same fault, so only values of the same run are paired. Both the median and the 95th percentile of the
+//! native-Java differences are checked, so that a few outliers are not hidden. An event that never occurred has no value; the share of such
+//! producers is checked separately.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,7 +11,7 @@ use crate::rows::{FigureRow, Measured, Metric, RunRow, Store, cell_of};
 use crate::stats::Spread;
 use crate::variant::{CONTROL, OURS, REFERENCE};
 
-/// Metrics that ours is held against Java's by.
+/// Metrics on which the native producer is compared with Java's.
 const JUDGED: [Metric; 7] = [
     Metric::MetadataRequests,
     Metric::Failed,
@@ -20,36 +21,36 @@ const JUDGED: [Metric; 7] = [
     Metric::PartitionsStalled,
     Metric::FirstUseAfterRefresh,
 ];
-/// Metrics that are only shown: the moment of a topic's growth within a client's period of refreshes says nothing of the client.
+/// Metrics that are shown but not judged, because they depend on where in a client's refresh period the topic grew.
 const SHOWN: [Metric; 1] = [Metric::FirstUse];
 
-/// Fewest pairs on either side that tell anything: two Java producers that agree by chance would blame ours for it.
+/// Minimum number of pairs on either side. With fewer, two Java producers that agree by chance would fail the native one.
 pub(crate) const PAIRS_MIN: usize = 3;
-/// How much further than Java's pairs ours may be apart in their upper 5 %. With 1, identical clients would be outside in more than half of all
-/// comparisons: with three producers of ours among nine, one of the two most extreme is ours more often than not.
+/// How many times the tolerance the p95 of the native-Java differences may be. With 1, identical clients would fail more than half of all
+/// comparisons: with three native producers among nine, one of the two extremes is usually native.
 pub(crate) const FAR_MAX: f64 = 2.0;
 
-/// Shares that are equal may differ by what floating point rounds.
+/// Allowance for floating-point rounding when shares are compared.
 const SHARE_ROUNDING: f64 = 1e-9;
 
-/// What was found of one metric.
+/// The result for one metric.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum Verdict {
-    /// As Java.
+    /// Within the tolerance.
     Within,
-    /// Less than Java's own spread explains, in the median; or it never happens to fewer.
+    /// The median difference is below the tolerance, or fewer producers have `never`.
     Below,
-    /// More than Java's own spread explains, in the median; or it never happens to more.
+    /// The median difference is above the tolerance, or more producers have `never`.
     Above,
-    /// The median is as Java's, but too many pairs are far apart.
+    /// The median is within the tolerance, but the p95 is too high.
     Scattered,
-    /// Not measured on one side, or too seldom.
+    /// One side has too few values.
     Unknown,
-    /// Only shown.
+    /// Shown only.
     NotJudged,
 }
 
-/// What is compared.
+/// The key of a comparison.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Subject {
     /// The plan's name.
@@ -58,45 +59,42 @@ pub(crate) struct Subject {
     pub(crate) kafka: String,
     /// The plan's group.
     pub(crate) group: String,
-    /// The metric.
     pub(crate) metric: Metric,
     /// The step; empty: the whole run.
     pub(crate) step: String,
 }
 
-/// What one client's producers had to say.
+/// The number of one client's producers with each kind of value.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Said {
-    /// Producers that had a number.
+    /// Producers with a numeric value.
     pub(crate) numbers: usize,
-    /// Producers that it never happened to.
+    /// Producers for which the event never occurred.
     pub(crate) nevers: usize,
-    /// Producers of which nobody can tell.
+    /// Producers whose value is unknown.
     pub(crate) unknown: usize,
 }
 
-/// A subject with all that was measured of it.
+/// The measurements and the verdict for one subject.
 #[derive(Clone, Debug)]
 pub(crate) struct Comparison {
-    /// What.
     pub(crate) subject: Subject,
-    /// By client: over producers and runs, `never` as infinite. A client without any known value is missing.
+    /// By client, over all producers and runs, with `never` as infinity. A client without a known value is absent.
     pub(crate) clients: BTreeMap<String, Spread>,
-    /// By client: how many producers had a value, over all runs.
+    /// By client, over all runs.
     pub(crate) said: BTreeMap<String, Said>,
-    /// Ours minus Java, over all pairs of numbers of the same run.
+    /// Native minus Java, over all pairs of numbers from the same run.
     pub(crate) ours: Option<Spread>,
-    /// What 95 % of these pairs differ by at most. `None`: there are too few pairs.
+    /// The 95th percentile of their absolute differences; `None` with too few pairs.
     pub(crate) far: Option<f64>,
     /// The second Java group minus the first, likewise.
     pub(crate) control: Option<Spread>,
-    /// Java's own spread: what 95 % of pairs of Java producers differ by at most. `None`: there are too few pairs.
+    /// The 95th percentile of the absolute differences between Java producers; `None` with too few pairs.
     pub(crate) spread: Option<f64>,
-    /// What came of it.
     pub(crate) verdict: Verdict,
 }
 
-/// Everything there is to compare in usable runs, in the order of subjects.
+/// Compares all subjects of the usable runs, in subject order.
 pub(crate) fn compare(store: &Store) -> Vec<Comparison> {
     let usable: BTreeSet<_> = store.used().map(RunRow::cell).collect();
     let mut subjects: BTreeMap<Subject, Vec<&FigureRow>> = BTreeMap::new();
@@ -143,7 +141,7 @@ fn comparison(subject: Subject, rows: &[&FigureRow]) -> Comparison {
     Comparison { subject, clients, said, ours, far, control, spread, verdict }
 }
 
-/// What no client can be blamed for: one more or one less of a periodic event fits into the same time.
+/// The minimum tolerance: a periodic request can fit into the same interval once more or once less.
 fn least_spread(metric: Metric) -> f64 {
     if metric == Metric::MetadataRequests { 1.0 } else { 0.0 }
 }
@@ -160,7 +158,7 @@ fn verdict(said: &BTreeMap<String, Said>, ours: Option<Spread>, far: Option<f64>
     of_numbers(ours, far, spread)
 }
 
-/// Only what compares as it should is within: a value that is no number compares with nothing.
+/// Judges the numeric values. A non-finite input gives `Unknown`, never `Within`.
 fn of_numbers(ours: Option<Spread>, far: Option<f64>, spread: Option<f64>) -> Verdict {
     let (Some(ours), Some(far), Some(spread)) = (ours, far, spread) else { return Verdict::Unknown };
     if ![ours.median, far, spread].into_iter().all(f64::is_finite) {
@@ -177,7 +175,7 @@ fn of_numbers(ours: Option<Spread>, far: Option<f64>, spread: Option<f64>) -> Ve
     }
 }
 
-/// The share of nevers of ours and of all of Java's may differ by what those of the two Java groups differ by.
+/// The native and Java shares of `never` may differ by as much as those of the two Java groups do.
 fn of_nevers(ours: Said, java: Said, control: Said) -> Verdict {
     if ours.nevers + java.nevers + control.nevers == 0 {
         return Verdict::Within;
@@ -206,7 +204,7 @@ impl Said {
         }
     }
 
-    /// Both together.
+    /// The sum of both.
     pub(crate) fn and(self, other: Self) -> Self {
         Self { numbers: self.numbers + other.numbers, nevers: self.nevers + other.nevers, unknown: self.unknown + other.unknown }
     }
@@ -216,13 +214,13 @@ impl Said {
         self.numbers + self.nevers
     }
 
-    /// The share of nevers; `None` without values.
+    /// The share of `never`; `None` without values.
     fn share(self) -> Option<f64> {
         (self.known() > 0).then(|| self.nevers as f64 / self.known() as f64)
     }
 }
 
-/// What 95 % of the values are not above, by nearest rank: of fewer than twenty, the greatest; `None`: there are too few.
+/// The 95th percentile by nearest rank, which is the maximum for fewer than 20 values; `None` with too few values.
 fn most_of(mut values: Vec<f64>) -> Option<f64> {
     values.sort_by(f64::total_cmp);
     let rank = (values.len() * 95).div_ceil(100);
@@ -241,34 +239,34 @@ fn number(value: &Measured) -> Option<f64> {
     }
 }
 
-/// Both counts of a producer's Metadata requests in one run.
+/// The brokers' and the client's count of one producer's Metadata requests in one run.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Counts {
     /// The plan's name.
     pub(crate) plan: String,
     /// Kafka's version.
     pub(crate) kafka: String,
-    /// Which repetition.
+    /// The repetition, from 1.
     pub(crate) repeat: u32,
-    /// The client.
+    /// The client's name.
     pub(crate) client: String,
     /// The plan's group.
     pub(crate) group: String,
-    /// Its place in the group, from 0.
+    /// The producer's index in its group.
     pub(crate) producer: usize,
-    /// By the brokers' logs.
+    /// The count in the brokers' logs.
     pub(crate) brokers: f64,
-    /// By the client itself; `None`: it does not count.
+    /// The client's own count, if it has one.
     pub(crate) own: Option<f64>,
-    /// Of its own, those without an answer; `None`: it does not say.
+    /// How many of `own` got no response, if the client reports that.
     pub(crate) cut_off: Option<f64>,
-    /// Whether they agree; `None`: that cannot be said.
+    /// Whether the counts agree; `None` if that cannot be determined.
     pub(crate) agree: Option<bool>,
 }
 
-/// Each producer's counts in each usable run: one by one, for what one has too many may be what another has too few.
+/// Each producer's counts in each usable run. They are compared per producer, because errors could cancel out in a sum.
 ///
-/// They agree if they are equal, or, where nodes were taken away: brokers <= own <= brokers + cut off.
+/// The counts agree if they are equal or, in a run that takes nodes down, if brokers <= own <= brokers + cut off.
 pub(crate) fn counts(store: &Store) -> Vec<Counts> {
     store.used().flat_map(|run| counts_of(store, run)).collect()
 }

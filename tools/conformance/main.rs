@@ -1,12 +1,11 @@
-//! `make conformance`: our producer against Kafka's own and librdkafka, on real brokers, on the shipped plans.
+//! `make conformance`: compares the native producer with the Java client and librdkafka, using the shipped plans on real brokers.
 //!
 //! ```text
-//! plan -> variant (all clients in one run) -> measure (chaos run) -> figures -> rows (CSV) -> judge -> page (Markdown)
+//! plan -> variant (all clients in one run) -> measure (chaos run) -> metrics -> rows (CSV) -> judge -> page (Markdown)
 //! ```
 //!
-//! Each run is written to `runs.csv` and `figures.csv` when it ends. A run that was measured with the same build is not measured again, so
-//! an interrupted measurement goes on where it was; the pages are made anew from the two tables each time. `docs/measurements.md` explains
-//! the method. Not part of the program `chaos`.
+//! Each run is written to `runs.csv` and `figures.csv` when it ends. Runs already measured with the same build are skipped, so an
+//! interrupted measurement resumes. The pages are regenerated from the two tables each time. `docs/measurements.md` explains the method.
 
 #[cfg(test)]
 mod arguments_tests;
@@ -45,11 +44,11 @@ use crate::rows::{Cell, Store};
 use crate::stop::Stop;
 use crate::variant::{CLIENTS, Client, Variant};
 
-/// Four clients, two of them JVMs, share the machine with the brokers. All are as late as each other, and what is compared are outages of half a
-/// second and more, and counts: a tenth of that does no harm.
+/// Four clients, two of them JVMs, share the machine with the brokers and are equally late. The comparison covers counts and outages of at
+/// least half a second, so a tenth of that is harmless.
 const LATE_MS_MAX: u64 = 50;
 
-/// How often a run is made whose figures cannot be used, before the next is made.
+/// Maximum attempts at a run whose metrics are unusable.
 const ATTEMPTS: u32 = 3;
 
 /// Compares the producer of chaos with Kafka's own and librdkafka on real brokers
@@ -108,7 +107,7 @@ fn main() -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Runs whatever is not in the tables yet, one run after the other, and writes each down.
+/// Executes the runs that the tables lack, one at a time, and saves each.
 fn measure_missing(arguments: &Arguments, store: &mut Store) -> anyhow::Result<()> {
     let clients = clients(&arguments.clients)?;
     let variants = arguments.plans.iter().map(|plan| variant(plan, &clients)).collect::<anyhow::Result<Vec<Variant>>>()?;
@@ -144,7 +143,7 @@ fn measure_missing(arguments: &Arguments, store: &mut Store) -> anyhow::Result<(
     Ok(())
 }
 
-/// Every cell that was asked for.
+/// Every run that the arguments request.
 fn asked(arguments: &Arguments) -> anyhow::Result<Vec<Cell>> {
     let name = |plan: &PathBuf| -> anyhow::Result<String> {
         let text = fs::read_to_string(plan).with_context(|| format!("cannot read {}", plan.display()))?;
@@ -157,7 +156,7 @@ fn asked(arguments: &Arguments) -> anyhow::Result<Vec<Cell>> {
     Ok(cells(arguments, &named).into_iter().map(|(cell, ())| cell).collect())
 }
 
-/// Every cell: versions change slowest, so that an early end leaves whole versions.
+/// Every combination of version, repetition and plan. Versions vary slowest, so that an early stop leaves complete versions.
 fn cells<T: Copy>(arguments: &Arguments, plans: &[(String, T)]) -> Vec<(Cell, T)> {
     let mut cells = Vec::new();
     for kafka in &arguments.kafka {
@@ -188,7 +187,7 @@ fn variant(plan: &Path, clients: &[Client]) -> anyhow::Result<Variant> {
     variant::derive(&text, clients, &refusal).with_context(|| format!("{}: no variant", plan.display()))
 }
 
-/// Why the engine of a group will not have it.
+/// Why the group's engine rejects it, if it does.
 fn refusal(group: &ProducerGroup) -> Option<String> {
     let engine = registry::engine(group.engine).map_err(|error| error.to_string());
     engine.and_then(|engine| engine.check(group).map_err(|error| error.to_string())).err()

@@ -1,6 +1,4 @@
-//! One run as a child process: started, bounded in time, and left with its files.
-//!
-//! Not here: what its files say (`figures`).
+//! Executes one run as a child process with a time limit. `metrics` reads its files.
 
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
@@ -16,36 +14,35 @@ use crate::run::{LOOK_EVERY, Run};
 use crate::stop::Stop;
 use crate::variant::Variant;
 
-/// The cluster's start and end, with the brokers' logs to be read.
+/// The time to start and stop the cluster and to read the brokers' logs.
 pub(crate) const AROUND_THE_LOAD: Duration = Duration::from_secs(35);
-/// How much longer than expected a run may take before it is ended: conditions are waited for with bounds of their own.
+/// How much longer than expected a run may take before it is interrupted. Its waits have their own timeouts.
 const PATIENCE: Duration = Duration::from_secs(240);
-/// How often a run is tried that breaks down, which a busy machine may cause.
+/// Maximum attempts at a run that ends without results, which a busy machine can cause.
 const ATTEMPTS: u32 = 2;
 /// Exit codes of runs that have results: PASS, FAIL or HANG, UNKNOWN.
 const WITH_RESULTS: [i32; 3] = [0, 1, 4];
 
-/// What is said when somebody wanted the end.
+/// The error after SIGINT or SIGTERM.
 const STOPPED: &str = "stopped; completed runs are saved, and the same command resumes the measurement";
 
-/// What is run, and where.
+/// The program and directory that runs use.
 #[derive(Debug)]
 pub(crate) struct Bench<'a> {
-    /// The program `chaos`.
+    /// The `chaos` executable.
     pub(crate) program: &'a Path,
     /// Folder of all runs.
     pub(crate) work: &'a Path,
-    /// The clock.
     pub(crate) clock: &'a Clock,
-    /// Whether somebody wants the end.
+    /// Set by SIGINT or SIGTERM.
     pub(crate) stop: Stop,
 }
 
 impl Bench<'_> {
-    /// Runs a cell; the folder of its results, and its `run.json`.
+    /// Executes a run, and returns its results folder and `run.json`.
     ///
     /// # Errors
-    /// It broke down twice; the error holds the end of what it said.
+    /// Every attempt failed. The error includes the end of the last one's output.
     pub(crate) fn run(&self, cell: &Cell, variant: &Variant) -> anyhow::Result<(PathBuf, RunFile)> {
         let mut problem = String::new();
         for _ in 0..ATTEMPTS {
@@ -78,7 +75,7 @@ impl Bench<'_> {
         if !has_results {
             bail!("{status}: {}", last_lines(&said));
         }
-        // A run's brokers log tens of megabytes; what is used of them is counted in requests.csv.
+        // The brokers' logs take tens of megabytes, and requests.csv has all that is needed from them.
         if out.join("requests.csv").exists() {
             fs::remove_dir_all(out.join("logs"))?;
         } else {
@@ -88,7 +85,7 @@ impl Bench<'_> {
         Ok((out, run))
     }
 
-    /// Waits for the end. A run that takes too long, or is not wanted any more, is interrupted, which lets it remove its cluster.
+    /// Waits for the run to exit. On a timeout or a stop request it is interrupted, so that it removes its cluster.
     fn wait(&self, run: &mut Run, within: Duration) -> anyhow::Result<ExitStatus> {
         let until = self.clock.now() + within;
         while self.clock.now() < until && !self.stop.is_asked() {
@@ -104,7 +101,7 @@ impl Bench<'_> {
         Ok(ended)
     }
 
-    /// Interrupts a run and waits; what one leaves that had to be killed is cleaned up.
+    /// Interrupts a run and waits. If it had to be killed, runs `chaos clean`.
     fn end(&self, run: &mut Run) -> anyhow::Result<ExitStatus> {
         let ended = run.end()?;
         if ended.code().is_some() {
@@ -119,7 +116,7 @@ impl Bench<'_> {
     }
 }
 
-/// The end of a file, for an error.
+/// The last lines of a file, for an error message.
 fn last_lines(path: &Path) -> String {
     let text = fs::read_to_string(path).unwrap_or_default();
     let lines: Vec<&str> = text.lines().collect();

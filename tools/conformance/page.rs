@@ -1,4 +1,4 @@
-//! The pages: `README.md` with what was found, and `details.md` with every figure behind it. Pure: tables in, Markdown out.
+//! Renders the tables as Markdown: `README.md` with the findings, and `details.md` with every metric. Pure.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
@@ -12,8 +12,8 @@ use crate::rows::{Cell, Metric, RunRow, Store};
 use crate::stats::Spread;
 use crate::variant::{CLIENTS, CONTROL, OURS, REFERENCE};
 
-/// A remark by a person: why something differs. From `notes.csv`, shown where something of this plan and one of these metrics is outside; one without
-/// metrics, of the plan as a whole, stands in the overview.
+/// An explanation from `notes.csv`. It is shown where one of its metrics is outside the tolerance for its plan. A note without metrics
+/// applies to the whole plan and appears in the overview.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 pub(crate) struct Note {
     plan: String,
@@ -30,21 +30,17 @@ const COLUMNS: [(&str, &[Metric]); 4] = [
     ("first use", &[Metric::FirstUseAfterRefresh]),
 ];
 
-/// Lines of one list of exceptions; the rest is counted.
+/// Maximum length of a list of exceptions. The rest are only counted.
 const LINES_MAX: usize = 30;
 
-/// What the pages are made from.
+/// The input of the pages.
 #[derive(Debug)]
 pub(crate) struct Found<'a> {
-    /// Runs and figures.
     pub(crate) store: &'a Store,
-    /// Runs that were asked for, whether the tables hold them or not.
+    /// The requested runs, whether or not the tables have them.
     pub(crate) asked: &'a [Cell],
-    /// What was compared.
     pub(crate) comparisons: &'a [Comparison],
-    /// The counts.
     pub(crate) counts: &'a [Counts],
-    /// Remarks.
     pub(crate) notes: &'a [Note],
 }
 
@@ -121,7 +117,7 @@ impl Found<'_> {
         )
     }
 
-    /// What was asked for and is not there, or not of the newest build.
+    /// Lists the requested runs that are missing, and the runs of older builds.
     fn missing(&self) -> String {
         let mut lines: Vec<String> = self.store.missing(self.asked).into_iter().map(place).collect();
         let old = self.store.runs.iter().filter(|run| Some(run.build.as_str()) != self.store.newest_build());
@@ -209,7 +205,7 @@ impl Found<'_> {
         }
     }
 
-    /// What is to be said of a plan as a whole, and why something is outside there.
+    /// The notes on a whole plan, and those that explain its metrics outside the tolerance.
     fn notes_of(&self, plan: &str, kafka: &str) -> String {
         let explains = |note: &Note| self.comparisons_of(plan, kafka, &note.metrics).any(|comparison| is_outside(comparison.verdict));
         let here = self.notes.iter().filter(|note| note.plan == plan && (note.metrics.is_empty() || explains(note)));
@@ -348,7 +344,7 @@ fn verdict(comparison: &Comparison) -> &'static str {
     }
 }
 
-/// Of ours, then of both Java groups.
+/// How many producers had a value: native, then both Java groups.
 fn had_a_value(comparison: &Comparison) -> String {
     let of = |client: &str| comparison.said.get(client).copied().unwrap_or_default();
     let text = |said: Said| {
@@ -358,7 +354,7 @@ fn had_a_value(comparison: &Comparison) -> String {
     format!("{}; {}", text(of(OURS)), text(of(REFERENCE).and(of(CONTROL))))
 }
 
-/// How it is judged.
+/// Describes how the verdicts are decided.
 fn rule() -> String {
     format!(
         "The *tolerance* is the 95th percentile of differences between Java producers in the same run, or the maximum with fewer\n\
@@ -390,7 +386,7 @@ fn is_ever_above_zero(comparison: &Comparison) -> bool {
     comparison.clients.values().any(|range| range.max > 0.0)
 }
 
-/// Metrics with spaces between.
+/// Parses a CSV field of space-separated metrics.
 fn metrics_of_a_cell<'de, D: Deserializer<'de>>(cell: D) -> Result<Vec<Metric>, D::Error> {
     let metric = |word| Metric::deserialize(StrDeserializer::<Error>::new(word)).map_err(D::Error::custom);
     String::deserialize(cell)?.split_whitespace().map(metric).collect()

@@ -1,6 +1,5 @@
-//! What is kept of each run: `runs.csv`, a row per run, and `figures.csv`, a row per run, client, group and metric.
-//!
-//! The two files are all that the pages are made from. Not here: where figures come from (`figures`) and what they mean (`judge`).
+//! The stored results: `runs.csv` has a row per run, and `figures.csv` a row per run, client, group and metric. The pages are generated
+//! from these files.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -12,59 +11,58 @@ use kafka_chaos::record::files::replace;
 use serde::de::{DeserializeOwned, Error as _};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-/// Which run: a plan on a version of Kafka, and which repetition, from 1.
+/// Identifies a run by plan, Kafka version and repetition.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub(crate) struct Cell {
     /// The plan's name.
     pub(crate) plan: String,
     /// Kafka's version.
     pub(crate) kafka: String,
-    /// Which repetition.
+    /// The repetition, from 1.
     pub(crate) repeat: u32,
 }
 
-/// A run. Flat, because CSV is.
+/// A row of `runs.csv`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct RunRow {
     /// The plan's name.
     pub(crate) plan: String,
     /// Kafka's version.
     pub(crate) kafka: String,
-    /// Which repetition, from 1.
+    /// The repetition, from 1.
     pub(crate) repeat: u32,
     /// Start of the load, RFC 3339.
     pub(crate) started_at: String,
     /// The run's verdict.
     pub(crate) verdict: String,
-    /// Its reasons.
+    /// The verdict's reasons.
     pub(crate) reasons: String,
-    /// Why its figures cannot be trusted, lateness aside; empty: they can.
+    /// Why its metrics are unreliable, apart from lateness; empty if they are reliable.
     pub(crate) distrust: String,
-    /// How late the load generator was in the baseline: the p99, in milliseconds; empty: unknown, or there is nothing to be late for.
+    /// The load generator's p99 lateness in the baseline, in milliseconds. Empty if it is unknown or records have no due times.
     pub(crate) late_ms: Option<u64>,
-    /// How often it was run until its figures could be used.
+    /// The number of attempts.
     pub(crate) attempts: u32,
-    /// Clones of groups that a client could not make.
+    /// The groups that a client could not run, with the reasons.
     pub(crate) left_out: String,
-    /// Whether a step takes a node away: then requests may be cut off, and counts may differ by them.
+    /// Whether a step takes a node down, which can cut off requests and make the counts differ.
     pub(crate) takes_nodes_down: bool,
     /// Version, and digest of the sources of the program that ran it.
     pub(crate) build: String,
-    /// The commit that the measuring was done with.
+    /// The commit of the checkout.
     pub(crate) commit: String,
-    /// Versions of the clients that are not ours.
+    /// Versions of the other client libraries.
     pub(crate) clients: String,
-    /// Machine and its versions, in words.
+    /// A description of the machine and its software versions.
     pub(crate) machine: String,
 }
 
 impl RunRow {
-    /// Which run.
     pub(crate) fn cell(&self) -> Cell {
         Cell { plan: self.plan.clone(), kafka: self.kafka.clone(), repeat: self.repeat }
     }
 
-    /// Why its figures are not used; `None`: they are.
+    /// Why the run is excluded; `None` if it is used.
     pub(crate) fn unused(&self, late_ms_max: u64) -> Option<String> {
         if !self.distrust.is_empty() {
             return Some(self.distrust.clone());
@@ -83,13 +81,12 @@ pub(crate) struct FigureRow {
     pub(crate) plan: String,
     /// Kafka's version.
     pub(crate) kafka: String,
-    /// Which repetition, from 1.
+    /// The repetition, from 1.
     pub(crate) repeat: u32,
     /// The client's name.
     pub(crate) client: String,
     /// The plan's group.
     pub(crate) group: String,
-    /// Which metric.
     pub(crate) metric: Metric,
     /// The step, such as `1 kill 2`; empty: the whole run.
     pub(crate) step: String,
@@ -101,30 +98,30 @@ pub(crate) struct FigureRow {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Metric {
-    /// Metadata requests that brokers say they have answered.
+    /// Metadata requests according to the brokers' logs.
     MetadataRequests,
     /// Metadata requests by the client's own count.
     MetadataRequestsOwn,
-    /// Those of its own count that no answer came to.
+    /// The requests in the client's own count that got no response.
     MetadataRequestsCutOff,
     /// Records that failed.
     Failed,
-    /// Records of which nobody knows.
+    /// Records with an unknown outcome.
     Indeterminate,
     /// The longest outage of the producer's partitions, in milliseconds.
     OutageLongest,
     /// The mean over its partitions that had an outage; 0 without any.
     OutageMean,
-    /// How many of its partitions in use had an outage, in percent.
+    /// The percentage of its partitions in use that had an outage.
     PartitionsStalled,
     /// From a topic's growth to the first record acknowledged on a new partition, in milliseconds.
     FirstUse,
-    /// The same from the first Metadata answer after the growth: free of where in its period a client was when the topic grew.
+    /// The same, from the first Metadata response after the growth. This does not depend on the phase of the client's refresh period.
     FirstUseAfterRefresh,
 }
 
 impl Metric {
-    /// The word in tables.
+    /// The metric's label in tables.
     pub(crate) fn words(self) -> &'static str {
         match self {
             Self::MetadataRequests => "Metadata requests",
@@ -141,18 +138,17 @@ impl Metric {
     }
 }
 
-/// One value.
+/// One producer's value of a metric.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum Measured {
-    /// So much.
     Number(f64),
-    /// It did not happen before the run ended.
+    /// The event did not occur before the run ended.
     Never,
-    /// Nobody can tell.
+    /// The value is not available.
     Unknown,
 }
 
-/// A text is neither a finite number nor one of the two words.
+/// The text is not a finite number, `never` or `unknown`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct NoNumber;
 
@@ -198,11 +194,9 @@ impl<'de> Deserialize<'de> for Values {
 /// Both tables.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Store {
-    /// Repeat or exclude runs whose baseline p99 generator lateness exceeds this many milliseconds.
+    /// Runs are repeated or excluded if the generator's baseline p99 lateness exceeds this many milliseconds.
     pub(crate) late_ms_max: u64,
-    /// Runs.
     pub(crate) runs: Vec<RunRow>,
-    /// Figures of these runs.
     pub(crate) figures: Vec<FigureRow>,
 }
 
@@ -210,7 +204,7 @@ impl Store {
     /// Reads the tables of a folder; tables that do not exist are empty.
     ///
     /// # Errors
-    /// A table cannot be read, or holds figures of a run that it does not hold.
+    /// A table cannot be read, or `figures.csv` refers to a run that `runs.csv` lacks.
     pub(crate) fn read(folder: &Path, late_ms_max: u64) -> anyhow::Result<Self> {
         let store = Self { late_ms_max, runs: read_table(&runs_file(folder))?, figures: read_table(&figures_file(folder))? };
         let cells: BTreeSet<Cell> = store.runs.iter().map(RunRow::cell).collect();
@@ -219,12 +213,12 @@ impl Store {
         Ok(store)
     }
 
-    /// Runs whose figures are used: those of the newest build that can be trusted.
+    /// The reliable runs of the newest build.
     pub(crate) fn used(&self) -> impl Iterator<Item = &RunRow> {
         self.runs.iter().filter(|run| self.unused(run).is_none())
     }
 
-    /// Why a run's figures are not used; `None`: they are.
+    /// Why a run is excluded; `None` if it is used.
     pub(crate) fn unused(&self, run: &RunRow) -> Option<String> {
         if Some(run.build.as_str()) != self.newest_build() {
             return Some(format!("it was measured with an older build, {}", run.build));
@@ -232,18 +226,18 @@ impl Store {
         run.unused(self.late_ms_max)
     }
 
-    /// The build of the run that began last. Times are all written alike, in UTC, so that the greatest text is the latest.
+    /// The build of the latest run. All times have the same UTC format, so they sort as text.
     pub(crate) fn newest_build(&self) -> Option<&str> {
         self.runs.iter().max_by(|one, other| one.started_at.cmp(&other.started_at)).map(|run| run.build.as_str())
     }
 
-    /// What of these the tables do not hold.
+    /// The requested runs that the tables lack.
     pub(crate) fn missing<'a>(&self, asked: &'a [Cell]) -> Vec<&'a Cell> {
         let measured: BTreeSet<Cell> = self.runs.iter().map(RunRow::cell).collect();
         asked.iter().filter(|cell| !measured.contains(*cell)).collect()
     }
 
-    /// Puts a run in the place of the one of the same cell, if there was one, and keeps rows in order.
+    /// Adds a run, replacing any with the same key, and keeps the rows sorted.
     pub(crate) fn put(&mut self, run: RunRow, figures: Vec<FigureRow>) {
         let cell = run.cell();
         self.runs.retain(|row| row.cell() != cell);
@@ -264,7 +258,7 @@ impl Store {
     }
 }
 
-/// Which run a figure belongs to.
+/// The run that a row belongs to.
 pub(crate) fn cell_of(row: &FigureRow) -> Cell {
     Cell { plan: row.plan.clone(), kafka: row.kafka.clone(), repeat: row.repeat }
 }

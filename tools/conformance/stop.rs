@@ -1,4 +1,4 @@
-//! Whether somebody wants the end: SIGINT or SIGTERM, seen by a thread of its own and asked for between two looks at a child.
+//! A stop flag that a background thread sets on SIGINT or SIGTERM. It is checked between polls of a child process.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -6,15 +6,15 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use anyhow::Context as _;
 use tokio::signal::unix::{SignalKind, signal};
 
-/// A flag that is never taken back.
+/// Once set, the flag stays set.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Stop(Arc<AtomicBool>);
 
 impl Stop {
-    /// One that is asked for by the first SIGINT or SIGTERM of this process, from now on.
+    /// A flag that the next SIGINT or SIGTERM sets.
     ///
     /// # Errors
-    /// If signals cannot be listened to.
+    /// The signal handlers cannot be installed.
     pub(crate) fn on_signals() -> anyhow::Result<Self> {
         let stop = Self::default();
         let runtime = tokio::runtime::Builder::new_current_thread().enable_io().build()?;
@@ -36,12 +36,10 @@ impl Stop {
         Ok(stop)
     }
 
-    /// Asks for the end.
     pub(crate) fn ask(&self) {
         self.0.store(true, Ordering::Relaxed);
     }
 
-    /// Whether it was asked for.
     pub(crate) fn is_asked(&self) -> bool {
         self.0.load(Ordering::Relaxed)
     }

@@ -1,7 +1,6 @@
-//! A plan for one run that holds every client at once, derived from a plan with one client.
+//! Derives a plan that runs every client at once from a plan with one client. Pure.
 //!
-//! Each producer group is cloned per client, on the same topics, so that all of them meet the same fault at the same moment. Pure: text
-//! in, text out. Not here: running it (`measure`).
+//! Each producer group is cloned per client, on the same topics, so that all clients see the same fault at the same moment.
 
 use std::time::Duration;
 
@@ -16,15 +15,15 @@ use toml::{Table, Value};
 pub(crate) struct Client {
     /// Its name in tables and in the names of its groups.
     pub(crate) name: &'static str,
-    /// The plan language's word for it.
+    /// Its `engine` value in a plan.
     pub(crate) engine: &'static str,
 }
 
-/// The project's own.
+/// The native producer.
 pub(crate) const OURS: &str = "native";
-/// What ours is held against.
+/// The client that it is compared with.
 pub(crate) const REFERENCE: &str = "java";
-/// The reference a second time: how much it differs from itself.
+/// A second instance of the reference, to measure its own variation.
 pub(crate) const CONTROL: &str = "java-b";
 
 /// All clients, in the order of tables.
@@ -35,7 +34,7 @@ pub(crate) const CLIENTS: [Client; 4] = [
     Client { name: CONTROL, engine: "java" },
 ];
 
-/// Metrics that only our client can tell of itself: expected of others, they would make every verdict UNKNOWN.
+/// Metrics that only the native producer reports. Expecting them of other clients would make every verdict UNKNOWN.
 const OURS_ONLY: [&str; 3] = ["metadata-requests.by-age.per-producer", "partitions.cached.min", "partitions.cached.max"];
 
 /// A group of a variant.
@@ -45,9 +44,9 @@ pub(crate) struct VariantGroup {
     pub(crate) name: String,
     /// The client's name.
     pub(crate) client: &'static str,
-    /// The group of the plan that it is a clone of.
+    /// The original group that it is a clone of.
     pub(crate) of: String,
-    /// How many producers.
+    /// The number of producers.
     pub(crate) count: usize,
 }
 
@@ -60,25 +59,25 @@ pub(crate) struct Variant {
     pub(crate) text: String,
     /// Its groups.
     pub(crate) groups: Vec<VariantGroup>,
-    /// Clones that a client cannot make, with the reason: `librdkafka refuses steady: ...`.
+    /// The groups that a client cannot run, each with the reason.
     pub(crate) left_out: Vec<String>,
-    /// Whether records have due times, which the load generator may be late for.
+    /// Whether records have due times, so that the generator's lateness is measurable.
     pub(crate) has_due_times: bool,
-    /// Whether a step takes a node away.
+    /// Whether a step takes a node down.
     pub(crate) takes_nodes_down: bool,
-    /// The topic that the first step of the kind grows, and how many partitions it has before.
+    /// The topic of the first `add-partitions` step, and its original partition count.
     pub(crate) growth: Option<(String, u32)>,
-    /// What its load takes, from the first warm-up second to the last of the recovery.
+    /// The expected duration from the start of the warm-up to the end of the recovery.
     pub(crate) load: Duration,
 }
 
-/// Says why a client cannot make a plan's load; `None` if it can.
+/// Returns why a client cannot run a group, or `None` if it can.
 pub(crate) type Refusal<'a> = &'a dyn Fn(&ProducerGroup) -> Option<String>;
 
 /// Derives the variant of a plan for these clients.
 ///
 /// # Errors
-/// The plan is not sound, or no client can make the load of one of its groups.
+/// The plan is invalid, or no client can run one of its groups.
 pub(crate) fn derive(text: &str, clients: &[Client], refusal: Refusal<'_>) -> anyhow::Result<Variant> {
     let mut plan: Table = text.parse().context("the plan is not valid TOML")?;
     let name = plan.get("name").and_then(Value::as_str).context("the plan has no name")?.to_owned();
@@ -89,7 +88,7 @@ pub(crate) fn derive(text: &str, clients: &[Client], refusal: Refusal<'_>) -> an
     for original in &originals {
         let of = original.get("name").and_then(Value::as_str).context("a group has no name")?;
         let count = original.get("count").and_then(Value::as_integer).map_or(Ok(1), usize::try_from)?;
-        // Rounded up, so that every client has one at least; the load is at most one producer per client above the plan's.
+        // Rounds up so that every client has a producer. The total exceeds the plan's by less than one producer per client.
         let each = count.div_ceil(clients.len());
         for client in clients {
             let clone = clone_of(original, *client, of, each)?;
@@ -149,7 +148,7 @@ fn clone_of(original: &Table, client: Client, of: &str, count: usize) -> anyhow:
     Ok(clone)
 }
 
-/// Why a client refuses a group: asked with a plan that has no other group.
+/// Why a client rejects a group. It is checked in a plan without other groups.
 fn refused(plan: &Table, clone: &Table, refusal: Refusal<'_>) -> anyhow::Result<Option<String>> {
     let mut alone = plan.clone();
     alone.insert("producers".to_owned(), Value::Array(vec![Value::Table(clone.clone())]));
@@ -160,7 +159,7 @@ fn refused(plan: &Table, clone: &Table, refusal: Refusal<'_>) -> anyhow::Result<
     }
 }
 
-/// An expectation of one group becomes one of each of its clones that can be asked; of all groups, it stays.
+/// Copies each group's expectations to those of its clones that report the metric. Expectations without a group are kept.
 fn expectations(plan: &Table, groups: &[VariantGroup]) -> Vec<Value> {
     let mut all = Vec::new();
     for expectation in tables(plan, "expect") {

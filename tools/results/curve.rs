@@ -1,5 +1,5 @@
-//! A picture of times against what they cost: points with a stroke up to the worst case, on two logarithmic axes, readable on white and on
-//! black.
+//! An SVG chart of time against cost on logarithmic axes. Each point is a median with a whisker up to the maximum. It is legible on light
+//! and dark backgrounds.
 
 use std::fmt::Write;
 
@@ -12,7 +12,7 @@ const RIGHT: f64 = 24.0;
 const TOP: f64 = 56.0;
 const BOTTOM: f64 = 52.0;
 const GRID: &str = "#7d859040";
-/// Colours and shapes of series: told apart without colour too.
+/// Each series has a colour and a shape, so that it can be distinguished without colour.
 const SERIES: [(&str, Shape); 3] = [("#2f81f7", Shape::Disc), ("#d55e00", Shape::Square), ("#009e73", Shape::Triangle)];
 
 #[derive(Clone, Copy, Debug)]
@@ -22,36 +22,34 @@ enum Shape {
     Triangle,
 }
 
-/// Points of one kind.
+/// A named set of points.
 #[derive(Clone, Debug)]
 pub(crate) struct Series {
     pub(crate) name: String,
     pub(crate) points: Vec<Point>,
 }
 
-/// One setting.
+/// The result for one setting.
 #[derive(Clone, Debug)]
 pub(crate) struct Point {
-    /// Beside the point; empty: nothing.
+    /// Shown beside the point; may be empty.
     pub(crate) label: String,
     pub(crate) x: f64,
-    /// The usual case.
     pub(crate) median: f64,
-    /// The worst case.
     pub(crate) max: f64,
 }
 
-/// What a picture says besides its points.
+/// A chart's title, description and axis labels.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Words<'a> {
     pub(crate) title: &'a str,
-    /// For those who cannot see it.
+    /// Alternative text for screen readers.
     pub(crate) description: &'a str,
     pub(crate) x: &'a str,
     pub(crate) y: &'a str,
 }
 
-/// A logarithmic axis: values from `least` to `greatest` on pixels from `from` to `to`.
+/// A logarithmic axis that maps `least..=greatest` to the pixels `from..=to`.
 #[derive(Clone, Copy, Debug)]
 struct Axis {
     least: f64,
@@ -61,7 +59,7 @@ struct Axis {
 }
 
 impl Axis {
-    /// An axis that ends at whole ticks around the values. All must be above zero.
+    /// An axis that covers the positive, finite values and ends at ticks.
     fn around(values: impl Iterator<Item = f64>, from: f64, to: f64) -> Option<Self> {
         let (mut least, mut greatest) = (f64::INFINITY, 0.0_f64);
         for value in values.filter(|value| *value > 0.0 && value.is_finite()) {
@@ -95,7 +93,7 @@ fn ticks(least: f64, greatest: f64) -> Vec<f64> {
     ticks
 }
 
-/// The picture; `None` without a point.
+/// Renders the chart; `None` if there are no points.
 pub(crate) fn draw(words: Words<'_>, series: &[Series]) -> Option<String> {
     let points = || series.iter().flat_map(|series| &series.points);
     let x = Axis::around(points().map(|point| point.x), LEFT, WIDTH - RIGHT)?;

@@ -1,6 +1,6 @@
-//! The runs of a comparison, each with its settings, its findings, and what each producer asked over its life.
+//! Loads the runs of a comparison: their settings, findings, and each producer's Metadata requests.
 //!
-//! Read from the runs' facts, so that nothing rests on what a table of the comparison leaves out.
+//! It reads the runs' events, because the comparison's tables omit some of this.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -15,22 +15,21 @@ use kafka_chaos::record::fact::{Fact, RunStarted};
 use kafka_chaos::record::read::FactReader;
 use kafka_chaos::run::compare::{Manifest, RUNS, Role, RunEntry, states};
 
-/// A run.
+/// One run of a comparison.
 #[derive(Debug)]
 pub(crate) struct Run {
-    /// Its folder, by its last name.
+    /// The name of its folder.
     pub(crate) name: String,
-    /// What it was.
+    /// Its first event.
     pub(crate) started: RunStarted,
-    /// Its plan, as it was varied.
+    /// Its plan, with the variant's changes.
     pub(crate) plan: Plan,
-    /// What came of it.
     pub(crate) findings: Findings,
-    /// Its producers' lives.
+    /// One entry per producer.
     pub(crate) lives: Vec<Life>,
 }
 
-/// What one producer asked over its life.
+/// One producer's lifetime and Metadata requests.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Life {
     /// Its group.
@@ -39,12 +38,12 @@ pub(crate) struct Life {
     pub(crate) length: Duration,
     /// Its Metadata requests.
     pub(crate) requests: u64,
-    /// Those for age alone.
+    /// The periodic refreshes among them, caused by `metadata.max.age.ms`.
     pub(crate) by_age: u64,
 }
 
 impl Run {
-    /// A group's property in milliseconds, the Java producer's default if the plan does not set it.
+    /// A group's property in milliseconds, or `default_ms` if the plan does not set it.
     pub(crate) fn property_ms(&self, group: &str, key: &str, default_ms: u64) -> anyhow::Result<u64> {
         match self.group(group)?.config.get(key) {
             Some(value) => value.parse().with_context(|| format!("{}: `{key}` of `{group}` is {value}", self.name)),
@@ -62,7 +61,7 @@ impl Run {
     }
 }
 
-/// What a comparison says of itself.
+/// Reads a comparison's manifest.
 ///
 /// # Errors
 /// It cannot be read.
@@ -70,10 +69,10 @@ pub(crate) fn manifest(comparison: &Path) -> anyhow::Result<Manifest> {
     Manifest::read(comparison)?.with_context(|| format!("{} is not a comparison directory", comparison.display()))
 }
 
-/// All runs of a comparison that are in its figures, in their order: no controls, which repeat the first setting alone.
+/// The runs of a comparison in order, without the controls, which only repeat the first variant.
 ///
 /// # Errors
-/// One of them is not there or did not end, or proves nothing: without it, the figures would be no result.
+/// A run is missing, unfinished or unreliable, which would invalidate the results.
 pub(crate) fn runs(comparison: &Path) -> anyhow::Result<Vec<Run>> {
     let manifest = manifest(comparison)?;
     if !states(comparison, &manifest)?.iter().all(|state| state.is_finished()) {

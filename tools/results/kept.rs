@@ -1,6 +1,6 @@
-//! Pages kept beside the page of results that is made from the same runs: a comparison's own, and the report of one of its runs.
+//! Regenerates the HTML pages that are published with a result: the comparison's page, and the report of one run.
 //!
-//! Made anew from the runs. A comparison's has no links to them, for they are not kept.
+//! The comparison's page has no links to its runs, because they are not published.
 
 use std::fs;
 use std::path::Path;

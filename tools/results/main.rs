@@ -1,7 +1,6 @@
-//! Makes the pages of `results/` out of the folders that `chaos compare` left: small tables, pictures, and what they show.
+//! Generates the tables, charts and pages in `results/` from `chaos compare` directories. `make results` calls it.
 //!
-//! What the documentation claims of `metadata.max.age.ms` is checked here on every run, not on medians. Not part of the product, and no
-//! measurement: `make results` is its caller.
+//! It checks the documentation's claims about `metadata.max.age.ms` against every run, not against medians.
 
 #[allow(dead_code, clippy::unwrap_used, clippy::expect_used, clippy::print_stderr, reason = "it drives tests, which need more of it")]
 #[path = "../../tests/it/page/browser.rs"]

@@ -1,4 +1,4 @@
-//! `results/max-age/`: how long a change goes unseen under each `metadata.max.age.ms`, and what the age costs.
+//! `results/max-age/`: how long clients take to see a change under each `metadata.max.age.ms`, and the Metadata load that it causes.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -15,21 +15,21 @@ use crate::{kept, page, table};
 const AGE_DEFAULT_MS: u64 = 300_000;
 const REQUEST_TIMEOUT_DEFAULT_MS: u64 = 30_000;
 const AGE: &str = "metadata.max.age.ms";
-/// A refresh that is due is sent, answered and taken in within this.
+/// Allowance for a due refresh to be sent, and for its response to be received and applied.
 pub(crate) const SEEN_SLACK_MS: i64 = 250;
-/// Requests may be one more or less than whole ages fit into a life: other requests reset the age.
+/// Allowed difference between periodic refreshes and lifetime divided by age, because other requests reset the age.
 pub(crate) const REQUESTS_SLACK: u64 = 1;
 
-/// A run in which a topic grew: when its producers saw that.
+/// A run in which a topic grew, and when its producers saw the new partitions.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub(crate) struct GrowthRow {
     pub(crate) run: String,
     pub(crate) age_ms: u64,
     pub(crate) verdict: &'static str,
     pub(crate) producers: u64,
-    /// Producers that never saw it.
+    /// Producers that never saw them.
     pub(crate) never: u64,
-    /// Since the change was seen from outside; negative: a cache was first.
+    /// Measured from when the probe observed the change. Negative if a client saw it first.
     pub(crate) seen_min_ms: i64,
     pub(crate) seen_median_ms: i64,
     pub(crate) seen_max_ms: i64,
@@ -37,7 +37,7 @@ pub(crate) struct GrowthRow {
     pub(crate) requests_per_second_per_1000_clients: f64,
 }
 
-/// A run in which a leader froze: how long one group's pairs of producer and partition waited.
+/// The outages of one group's producer-partition pairs in a run whose leader was paused.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub(crate) struct PauseRow {
     pub(crate) run: String,
@@ -51,24 +51,24 @@ pub(crate) struct PauseRow {
     pub(crate) outage_p99_ms: i64,
     pub(crate) outage_max_ms: i64,
     pub(crate) bound_ms: i64,
-    /// How long the leader stayed frozen: beyond that no bound is tried.
+    /// How long the leader was paused. A longer bound is not tested by this run.
     pub(crate) frozen_ms: i64,
     pub(crate) requests_per_second_per_1000_clients: f64,
 }
 
 impl PauseRow {
-    /// Whether the leader stayed frozen for longer than the bound.
+    /// Whether the leader was paused for longer than the bound.
     pub(crate) fn tries_bound(&self) -> bool {
         self.frozen_ms > self.bound_ms
     }
 }
 
-/// What the producers of one group asked for age alone in one run.
+/// The periodic refreshes of one group's producers in one run.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub(crate) struct RequestRow {
     pub(crate) plan: String,
     pub(crate) run: String,
-    /// Whether a broker was frozen meanwhile: while a request to it is not answered, no other is sent for age, and its end resets the age.
+    /// Whether a broker was paused. A pending request to it blocks periodic refreshes, and resets the age when it ends.
     pub(crate) is_disturbed: bool,
     pub(crate) group: String,
     pub(crate) age_ms: u64,
@@ -77,24 +77,24 @@ pub(crate) struct RequestRow {
     pub(crate) life_max_ms: u64,
     pub(crate) by_age_min: u64,
     pub(crate) by_age_max: u64,
-    /// Producers that asked more or less often than once per whole age of their own lives, by more than one.
+    /// Producers whose periodic refreshes differ from lifetime divided by age by more than `REQUESTS_SLACK`.
     pub(crate) astray: usize,
 }
 
-/// All that the page is made from.
+/// The input of the page.
 #[derive(Debug)]
 pub(crate) struct MaxAge {
     pub(crate) growth: Vec<GrowthRow>,
     pub(crate) pause: Vec<PauseRow>,
     pub(crate) requests: Vec<RequestRow>,
-    /// Versions and machine, in words.
+    /// A description of the versions and the machine.
     pub(crate) about: String,
 }
 
-/// Makes the page and its tables.
+/// Writes the page and its tables.
 ///
 /// # Errors
-/// A comparison cannot be read, the page cannot be written, or what it claims does not hold.
+/// A comparison cannot be read, the page cannot be written, or a claim does not hold.
 pub(crate) fn write(growth: &Path, pause: &Path, out: &Path) -> anyhow::Result<()> {
     let [of_growth, of_pause] = [growth, pause];
     let (growth, pause) = (gather::runs(of_growth)?, gather::runs(of_pause)?);
@@ -188,13 +188,13 @@ fn request_rows(run: &Run) -> anyhow::Result<Vec<RequestRow>> {
     groups.into_iter().map(row).collect()
 }
 
-/// Whether a producer asked for age alone more or less often than its life holds whole ages, by more than one.
+/// Whether a producer's periodic refreshes differ from its lifetime divided by the age by more than `REQUESTS_SLACK`.
 fn is_astray(life: &Life, age_ms: u64) -> bool {
     let ages = life.length.as_millis() / u128::from(age_ms.max(1));
     u128::from(life.by_age).abs_diff(ages) > u128::from(REQUESTS_SLACK)
 }
 
-/// Metadata requests of any reason, per second of life, of a thousand such clients.
+/// Metadata requests for any reason, per second, scaled to 1,000 clients.
 fn requests_per_second<'a>(lives: impl Iterator<Item = &'a Life>) -> f64 {
     let (mut requests, mut seconds) = (0.0, 0.0);
     for life in lives {

@@ -1,4 +1,4 @@
-//! What the pages of results have in common: claims that are held against every run, ages and times in words, where it was measured.
+//! Shared by the result pages: claims that are checked against every run, number formats, and the description of the machine.
 
 pub(crate) mod max_age;
 pub(crate) mod roll;
@@ -10,17 +10,17 @@ use anyhow::bail;
 
 use crate::gather::Run;
 
-/// What the pages do not show.
+/// The note that control runs are excluded.
 pub(crate) const CONTROLS: &str = "\
 Control runs repeat the first variant before and after each comparison to detect drift. They are excluded from these results.";
 
-/// Something that is claimed of every run.
+/// A claim about every run, and how many cases support it.
 #[derive(Clone, Debug)]
 pub(crate) struct Claim {
     pub(crate) text: String,
     pub(crate) holds: usize,
     pub(crate) of: usize,
-    /// The worst case, in words.
+    /// A description of the worst case.
     pub(crate) worst: String,
 }
 
@@ -40,10 +40,10 @@ pub(crate) fn claims_table(claims: &[Claim]) -> String {
     text
 }
 
-/// Once the page says so, whoever made it must hear of it too.
+/// Fails if a claim does not hold, so that a contradiction on the page cannot go unnoticed.
 ///
 /// # Errors
-/// A claim is not kept, or nothing speaks for it.
+/// A claim has a counterexample, or no cases at all.
 pub(crate) fn hold_to(claims: &[Claim]) -> anyhow::Result<()> {
     let broken: Vec<String> = claims
         .iter()
@@ -59,7 +59,7 @@ pub(crate) fn hold_to(claims: &[Claim]) -> anyhow::Result<()> {
 /// Versions and machine of all runs, which must be the same.
 ///
 /// # Errors
-/// They differ: the runs belong to no common page.
+/// They differ between the runs.
 pub(crate) fn about<'r>(runs: impl Iterator<Item = &'r Run>) -> anyhow::Result<String> {
     let of = |run: &Run| {
         let version = |name: &str| run.started.versions.get(name).map_or("unknown", String::as_str).to_owned();
@@ -85,13 +85,13 @@ pub(crate) fn age(age_ms: u64) -> String {
     if age_ms.is_multiple_of(1000) { format!("{} s", age_ms / 1000) } else { format!("{age_ms} ms") }
 }
 
-/// Milliseconds with three digits that count: `0.35 s`, `9.8 s`, `30.4 s`.
+/// Formats milliseconds as seconds: `0.35 s`, `9.8 s`, `30.4 s`.
 pub(crate) fn seconds(ms: f64) -> String {
     let seconds = ms / 1000.0;
     if seconds.abs() < 1.0 { format!("{seconds:.2} s") } else { format!("{seconds:.1} s") }
 }
 
-/// A rate with three digits that count.
+/// Formats a rate, with two decimals below 10.
 pub(crate) fn rate(per_second: f64) -> String {
     if per_second < 10.0 { format!("{per_second:.2}") } else { format!("{per_second:.0}") }
 }

@@ -1,4 +1,4 @@
-//! `results/rolling-restart/`: the same roll under two ages, and what the comparison may say of them.
+//! `results/rolling-restart/`: the same rolling restart with two values of `metadata.max.age.ms`.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -16,9 +16,9 @@ use crate::gather::{self, Run};
 use crate::{kept, page, table};
 
 const AGE: &str = "metadata.max.age.ms";
-/// What the comparison concluded.
+/// The file with the comparison's conclusions.
 const COMPARISON: &str = "compare.json";
-/// Its tables, which are kept as they are.
+/// The comparison's tables, which are copied unchanged.
 const KEPT: [&str; 2] = ["compare.csv", "differences.csv"];
 
 /// One run.
@@ -27,24 +27,24 @@ pub(crate) struct RollRow {
     pub(crate) run: String,
     pub(crate) age_ms: u64,
     pub(crate) verdict: &'static str,
-    /// Pairs of producer and partition with an outage, over all steps of the roll.
+    /// Producer-partition pairs with an outage, over all steps of the roll.
     pub(crate) stalled: u64,
     pub(crate) outage_median_ms: i64,
     pub(crate) outage_max_ms: i64,
-    /// Records that failed, or of which it is unknown what became of them.
+    /// Failed and indeterminate records.
     pub(crate) failed_or_unknown: u64,
     pub(crate) metadata_requests: u64,
     /// Kills after which a record waited.
     pub(crate) kills: usize,
-    /// The longest wait after each, all together.
+    /// The sum of the longest wait after each kill.
     pub(crate) waited_ms: i64,
-    /// What of that is charged to the controller's noticing.
+    /// The part of that sum that is attributed to the controller's failure detection.
     pub(crate) detected_ms: i64,
-    /// The most of a single such wait that is charged to a client's cache: all that the age is about.
+    /// The largest part of one such wait that is attributed to the client's cache, the only layer that the age affects.
     pub(crate) client_cache_max_ms: i64,
 }
 
-/// A wait, and what of it is charged to which layer.
+/// A wait, and the parts attributed to two of its layers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Wait {
     all_ms: i64,
@@ -52,52 +52,51 @@ struct Wait {
     client_cache_ms: i64,
 }
 
-/// What is read of the comparison's own conclusions.
+/// The parts of `compare.json` that are used.
 #[derive(Clone, Debug, Deserialize)]
 pub(crate) struct Comparison {
     pub(crate) summary: Vec<String>,
     pub(crate) figures: Vec<Figure>,
 }
 
-/// A figure that was compared.
+/// A compared metric.
 #[derive(Clone, Debug, Deserialize)]
 pub(crate) struct Figure {
     pub(crate) name: Name,
-    /// Other names of the same figure.
+    /// Aliases of the metric.
     #[serde(default)]
     pub(crate) also: Vec<Name>,
     pub(crate) differences: Vec<Difference>,
 }
 
 impl Figure {
-    /// Whether it is of this metric, under any of its names.
+    /// Whether `metric` is its name or an alias.
     pub(crate) fn is_of(&self, metric: &str) -> bool {
         std::iter::once(&self.name).chain(&self.also).any(|name| name.metric == metric)
     }
 }
 
-/// Its name.
 #[derive(Clone, Debug, Deserialize)]
 pub(crate) struct Name {
     pub(crate) metric: String,
 }
 
-/// One cell against the first.
+/// One variant's difference from the first.
 #[derive(Clone, Debug, Deserialize)]
 pub(crate) struct Difference {
     pub(crate) judgement: Judgement,
 }
 
-/// What may be said of it.
+/// The statistical judgement of a difference.
 #[derive(Clone, Debug, Deserialize)]
 pub(crate) struct Judgement {
     pub(crate) is: String,
 }
 
-/// Makes the page and its tables.
+/// Writes the page and its tables.
 ///
 /// # Errors
-/// The comparison cannot be read, the page cannot be written, or what it claims does not hold.
+/// The comparison cannot be read, the page cannot be written, or a claim does not hold.
 pub(crate) fn write(compared: &Path, out: &Path) -> anyhow::Result<()> {
     let runs = gather::runs(compared)?;
     let about = page::about(runs.iter())?;
@@ -143,7 +142,7 @@ fn row(run: &Run) -> anyhow::Result<RollRow> {
     })
 }
 
-/// The longest wait after each kill, by what the layers made of it.
+/// The longest wait after each kill, divided by layer.
 fn waits_after_kills(findings: &Findings) -> Vec<Wait> {
     let is_kill = |step: u32| findings.steps.iter().any(|found| found.step == step && found.action == "kill");
     let of_kills = findings.layers.iter().filter(|layers| is_kill(layers.step));

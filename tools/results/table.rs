@@ -1,4 +1,4 @@
-//! Files of a page of results: a table as CSV, texts, and bytes.
+//! Writes the files of a result page: CSV tables, text and bytes.
 
 use std::fs;
 use std::path::Path;
@@ -6,7 +6,7 @@ use std::path::Path;
 use anyhow::Context as _;
 use serde::Serialize;
 
-/// Writes rows as a table with their fields' names above.
+/// Writes rows as CSV, with their field names as the header.
 ///
 /// # Errors
 /// It cannot be written.

@@ -1,7 +1,7 @@
-//! Does to `chaos` what `chaos` does to others: kills, stops, freezes, starves and deafens it at random moments, on a real cluster, and looks
-//! at what is left.
+//! Injects faults into `chaos` itself at random moments of a run on a real cluster, and checks its results and cleanup. The faults are
+//! signals, CPU starvation and closed output.
 //!
-//! Not part of the product: `make torture` is its caller. A few rounds of it are in `tests/live/full`.
+//! `make torture` calls it, and `tests/live/full` runs a few rounds.
 
 mod page;
 mod rounds;
@@ -57,7 +57,7 @@ fn main() -> anyhow::Result<()> {
     Ok(())
 }
 
-/// To standard output; whoever has closed it does not want it.
+/// Prints to standard output, ignoring a closed pipe.
 fn say(text: &str) {
     let _ = writeln!(std::io::stdout(), "{text}");
 }

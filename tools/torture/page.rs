@@ -1,4 +1,4 @@
-//! The page of a torture: every round as a table, in Markdown and as CSV.
+//! Writes the results of all rounds as Markdown and CSV.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -8,7 +8,7 @@ use anyhow::Context as _;
 
 use crate::rounds::Outcome;
 
-/// What the rounds were made with.
+/// The settings that the rounds used.
 #[derive(Debug)]
 pub(crate) struct About<'a> {
     pub(crate) seed: u64,
@@ -55,7 +55,7 @@ fn page(about: &About<'_>, outcomes: &[Outcome]) -> String {
     for (blow, of_blow) in blows {
         let survived = of_blow.iter().filter(|outcome| outcome.problems.is_empty()).count();
         let (codes, verdicts) = (counted(of_blow.iter().map(|one| &*one.ended)), counted(of_blow.iter().map(|one| &*one.verdict)));
-        // A string takes whatever is written.
+        // Writing to a string cannot fail.
         let _ = writeln!(text, "| {blow} | {} | {survived} | {codes} | {verdicts} |", of_blow.len());
     }
     text.push_str("\n## Every round\n\n");
@@ -67,7 +67,7 @@ fn page(about: &About<'_>, outcomes: &[Outcome]) -> String {
     text
 }
 
-/// Values with their numbers: `0 (3), 130 (2)`.
+/// Each value with its count: `0 (3), 130 (2)`.
 fn counted<'a>(values: impl Iterator<Item = &'a str>) -> String {
     let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
     values.for_each(|value| *counts.entry(value).or_default() += 1);
@@ -82,7 +82,7 @@ fn table(outcomes: &[Outcome]) -> String {
             if one.problems.is_empty() { "survived".to_owned() } else { one.problems.join("; ").replace('\n', " ").replace('|', "/") };
         let when = format!("{}, {} ms after", one.moment, one.after_ms);
         let (round, command, blow, ended) = (one.round, one.command, one.blow, &one.ended);
-        // Every reason is in the other file.
+        // The CSV file has all the reasons.
         let verdict = one
             .reasons
             .first()

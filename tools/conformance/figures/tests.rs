@@ -88,7 +88,7 @@ fn each_figure_comes_from_its_file() {
             "native OutageLongest [1 kill 2] 8000",
             "native OutageMean [1 kill 2] 8000",
             "native PartitionsStalled [1 kill 2] 50",
-            // The first partition's outage had begun before the start: it is no effect of it.
+            // The first partition's outage began before the start step, so it is not attributed to it.
             "native OutageLongest [2 start 2] 800",
             "native OutageMean [2 start 2] 800",
             "native PartitionsStalled [2 start 2] 100",

@@ -34,7 +34,7 @@ fn figure(repeat: u32, client: &str, metric: Metric, values: &str) -> FigureRow 
     }
 }
 
-/// Runs 1, 2, ... with the values of ours, Java and the second Java.
+/// Compares runs 1, 2, ... with these values for the native, Java and second Java groups.
 fn compared(runs: &[[&str; 3]]) -> Comparison {
     let mut store = Store::default();
     for (repeat, values) in (1..).zip(runs) {
@@ -51,13 +51,13 @@ fn ours_is_judged_against_what_java_differs_from_itself() {
         (&[["12", "9", "11"]], Verdict::Within),
         (&[["13", "9", "11"]], Verdict::Above),
         (&[["7", "9", "11"]], Verdict::Below),
-        // Java never differs from itself, so neither may ours.
+        // The Java producers are identical, so the tolerance is 0.
         (&[["9", "8", "8"]], Verdict::Above),
-        // Faults that last 9 s and 15 s say nothing of the client: ours is later than Java by a second in both runs.
+        // Variation between runs (9 s and 15 s) is ignored: the native producer is a second later than Java in both.
         (&[["10000 10000", "9000", "9100"], ["16000 16000", "15000", "15100"]], Verdict::Above),
-        // A third of ours is far off, which the median does not show.
+        // A third of the native producers are far off, which the median does not show.
         (&[["0 0 99", "0 0", "0 0"]], Verdict::Scattered),
-        // Of nine producers one of ours may well be an extreme.
+        // One of the native producers may well be the extreme by chance.
         (&[["10 10 13", "9 10", "10 11"]], Verdict::Within),
         (&[["10 10 14", "9 10", "10 11"]], Verdict::Scattered),
         (&[["unknown", "9", "11"]], Verdict::Unknown),
@@ -75,9 +75,9 @@ fn what_never_happens_is_judged_by_its_share_and_hides_no_number() {
         (&[["5 5", "never never", "never never"]], Verdict::Below),
         (&[["never never", "5 5", "5 5"]], Verdict::Above),
         (&[["never 5", "5 5", "5 5"]], Verdict::Above),
-        // One of Java's groups did it too.
+        // One of the Java groups has a `never` too.
         (&[["never 5", "never 5", "5 5"]], Verdict::Within),
-        // Where one producer of Java never came back, numbers are judged as ever.
+        // A Java producer that never recovered does not affect how numbers are judged.
         (&[["never 99", "never 5", "5 5"]], Verdict::Above),
         // Shares agree, but there are no pairs of numbers.
         (&[["never", "never", "never 5"]], Verdict::Unknown),
@@ -158,7 +158,7 @@ fn differences_are_told_with_javas_own() {
 
 #[test]
 fn one_odd_producer_of_java_does_not_widen_its_spread() {
-    // 15 producers of Java, one of them odd: 14 of 105 pairs are too many for 95 %; with 41 producers they are less than 5 %.
+    // One outlier among 15 Java producers is in 14 of 105 pairs, which is over 5 %. Among 41 producers it is in under 5 %.
     let java = |count: usize| format!("1000 {}", "10 ".repeat(count - 2));
     assert_eq!(compared(&[["20", &java(15), "10"]]).verdict, Verdict::Within);
     assert_eq!(compared(&[["20", &java(41), "10"]]).verdict, Verdict::Above);

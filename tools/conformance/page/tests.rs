@@ -32,7 +32,7 @@ growth,4.3.0,2,java,quick,metadata-requests,,9 9
 growth,4.3.0,2,java-b,quick,metadata-requests,,9 9
 ";
 
-/// Of the plan as a whole; of what is within; of what is outside, among others.
+/// Notes on a whole plan, on a metric within the tolerance, and on several metrics of which one is outside.
 const NOTES: &str = "\
 plan,metrics,note
 growth,,So it is.
@@ -40,7 +40,7 @@ growth,metadata-requests,No reason.
 growth,first-use first-use-after-refresh,Because.
 ";
 
-/// The tables as files in a folder, as a committed measurement has them.
+/// Loads the tables from files, as for a committed measurement.
 fn store() -> Store {
     let folder = tempfile::tempdir().unwrap();
     std::fs::write(folder.path().join("runs.csv"), RUNS).unwrap();

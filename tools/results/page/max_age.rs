@@ -18,7 +18,7 @@ pub(crate) const GROWTH_COMPARED: &str = "growth.html";
 pub(crate) const PAUSE_COMPARED: &str = "pause.html";
 const COST: &str = "Metadata requests per second per 1,000 clients";
 
-/// Writes the page and its pictures.
+/// Writes the page and its charts.
 ///
 /// # Errors
 /// A file cannot be written, or a claim does not hold.
@@ -74,7 +74,7 @@ fn pause_series(rows: &[PauseRow]) -> Vec<Series> {
         let rows: Vec<PauseRow> = rows.into_iter().cloned().collect();
         let mut points: Vec<Point> = by(&rows, |row| row.age_ms).into_iter().map(point).collect();
         if number > 0 {
-            // Groups of one age stand close together: one label is enough for them.
+            // The groups' points for one age are close together, so one label is enough.
             points.iter_mut().for_each(|point| point.label.clear());
         }
         Series { name: group, points }
@@ -118,7 +118,7 @@ fn claims(all: &MaxAge) -> Vec<Claim> {
     ]
 }
 
-/// No outage in these rows is longer than that.
+/// The claim that no outage in these rows exceeds `limit_ms`.
 fn pause_claim<'r>(text: &str, rows: impl Iterator<Item = &'r PauseRow>, most_ms: fn(&PauseRow) -> i64) -> Claim {
     let rows: Vec<&PauseRow> = rows.collect();
     let worst = rows.iter().min_by_key(|row| most_ms(row) - row.outage_max_ms);

@@ -10,7 +10,7 @@ use crate::stats::Spread;
 use crate::table;
 
 const PAGE: &str = "README.md";
-/// A request that a broken connection causes is sent, answered and taken in within this, on a busy machine.
+/// Allowance on a busy machine for the refresh that a disconnect triggers, until its response is applied.
 const CLIENT_CACHE_MAX_MS: i64 = 1_000;
 
 const HEAD: &str = "\
@@ -68,14 +68,14 @@ pub(crate) fn write(rows: &[RollRow], comparison: &Comparison, about: &str, out:
     hold_to(&claims)
 }
 
-/// How often what was judged: `no-difference-shown: 7, same-in-every-run: 2`.
+/// Counts the judgements: `no-difference-shown: 7, same-in-every-run: 2`.
 fn in_words(judgements: &[&str]) -> String {
     let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
     judgements.iter().for_each(|is| *counts.entry(is).or_default() += 1);
     counts.iter().map(|(is, count)| format!("{is}: {count}")).collect::<Vec<_>>().join(", ")
 }
 
-/// What of the longest waits is charged to which layer.
+/// A table that attributes the longest waits to layers.
 fn charges(rows: &[RollRow]) -> String {
     let mut text = "\
 The setting affects only the time until a client's cache has the new leader. This table divides the longest wait after each kill by layer.
@@ -100,7 +100,7 @@ The setting affects only the time until a client's cache has the new leader. Thi
     text
 }
 
-/// A quotient of what is not negative; of nothing, 0.
+/// The rounded quotient of non-negative numbers. A count of 0 is treated as 1.
 fn rounded(sum: i64, count: i64) -> i64 {
     (sum + count / 2) / count.max(1)
 }

@@ -1,21 +1,20 @@
-//! What is done to `chaos`, and what may come of it.
+//! The faults that are injected into `chaos`.
 
 use std::time::Duration;
 
 use super::child::Child;
 
-/// How long it stands still when it is frozen.
+/// How long a freeze lasts.
 const FROZEN: Duration = Duration::from_secs(3);
-/// How long it is starved.
+/// How long CPU starvation lasts.
 const STARVED: Duration = Duration::from_secs(4);
-/// While it is starved, it runs for so long, ...
+/// During starvation, the process runs for this long in each cycle.
 const FED: Duration = Duration::from_millis(5);
-/// ... and then stands still for so long: 5 % of its time.
+/// It is stopped for the rest of the cycle, which leaves it 5 % of the time.
 const HUNGRY: Duration = Duration::from_millis(95);
-/// Between two signals of somebody in a hurry.
+/// The delay between the two signals of `InterruptTwice`.
 const BETWEEN: Duration = Duration::from_millis(100);
 
-/// What is done to `chaos`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Blow {
     Kill,
@@ -40,7 +39,7 @@ impl Blow {
         Self::CloseErrors,
     ];
 
-    /// In words.
+    /// The label in reports.
     pub(crate) fn words(self) -> &'static str {
         match self {
             Self::Kill => "SIGKILL",
@@ -54,15 +53,15 @@ impl Blow {
         }
     }
 
-    /// Whether it asks `chaos` to end, or ends it.
+    /// Whether the fault terminates `chaos` or asks it to exit.
     pub(crate) fn ends(self) -> bool {
         matches!(self, Self::Kill | Self::Terminate | Self::Interrupt | Self::InterruptTwice)
     }
 
-    /// Strikes.
+    /// Injects the fault.
     ///
     /// # Errors
-    /// A signal could not be sent for another reason than that the child has ended.
+    /// A signal could not be sent to a child that is still running.
     pub(crate) fn strike(self, child: &mut Child) -> anyhow::Result<()> {
         match self {
             Self::Kill => child.signal("KILL"),
@@ -91,7 +90,7 @@ impl Blow {
     }
 }
 
-/// As a CPU limiter without cgroups does it: others of the machine are not slowed down for it.
+/// Alternates SIGSTOP and SIGCONT, like a CPU limiter without cgroups, so that other processes are not slowed.
 fn starve(child: &mut Child) -> anyhow::Result<()> {
     for _ in 0..STARVED.as_millis() / (FED + HUNGRY).as_millis() {
         child.signal("STOP")?;

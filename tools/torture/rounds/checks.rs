@@ -1,4 +1,4 @@
-//! What must be true after a round, whatever was done to `chaos`.
+//! The invariants that must hold after every round.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command as Program, ExitStatus, Output};
@@ -12,22 +12,21 @@ use super::draw::{Command, Moment, Trial};
 use super::folder::{Folder, read};
 use super::round::{Site, runs_of};
 
-/// A round that is over.
 #[derive(Debug)]
 pub(crate) struct Scene<'a> {
     pub(crate) trial: &'a Trial,
     pub(crate) site: &'a Site<'a>,
     pub(crate) out: &'a Path,
-    /// `None`: it had to be killed.
+    /// `None` if it did not exit and had to be killed.
     pub(crate) status: Option<ExitStatus>,
     pub(crate) pid: u32,
-    /// Bytes of each run's `facts.jsonl` that were there while it ran.
+    /// The contents of each run's `facts.jsonl` as read during the round, with the run's folder.
     pub(crate) seen: &'a [(Vec<u8>, PathBuf)],
-    /// What it has said on standard error.
+    /// Its standard error.
     pub(crate) said: &'a str,
 }
 
-/// What was found.
+/// The results of the checks.
 #[derive(Debug, Default)]
 pub(crate) struct Left {
     pub(crate) verdict: String,
@@ -37,10 +36,10 @@ pub(crate) struct Left {
     pub(crate) problems: Vec<String>,
 }
 
-/// Looks at folder, engine and foreign things, and cleans up.
+/// Checks the result folders, the container engine and the unrelated Docker resources, and cleans up.
 ///
 /// # Errors
-/// The look itself could not be taken.
+/// A check could not be performed.
 pub(crate) fn after(scene: &Scene<'_>) -> anyhow::Result<Left> {
     let mut left = Left { verdict: "none".to_owned(), ..Left::default() };
     if scene.said.contains("panicked") || scene.said.contains("internal error") {
@@ -59,7 +58,7 @@ pub(crate) fn after(scene: &Scene<'_>) -> anyhow::Result<Left> {
         }
         report(scene.site, path, &folder, &mut left.problems)?;
     }
-    // The runs of a comparison that are over by the blow have nothing to do with it.
+    // Only the last run of a comparison is affected by the fault.
     left.problems.extend(ending(scene, &read(folders.last().map_or(scene.out, PathBuf::as_path))));
     for (seen, path) in scene.seen.iter().filter(|(seen, path)| !read(path).bytes.starts_with(seen)) {
         left.problems.push(format!("{} bytes of events disappeared from {}", seen.len(), path.display()));
@@ -72,12 +71,12 @@ pub(crate) fn after(scene: &Scene<'_>) -> anyhow::Result<Left> {
     Ok(left)
 }
 
-/// What the reasons against a run begin with that was frozen or starved, perhaps for all of its short baseline.
+/// Prefixes of the UNKNOWN reasons that a frozen or starved run may have. The fault can cover its whole baseline.
 const LATE: &[&str] = &["the load generator was late:", "no record was acknowledged in the baseline"];
-/// The same for what a busy machine does to it, whoever reads its output.
+/// The same for a run that was merely on a busy machine.
 const LATE_BY_ITSELF: &[&str] = &["the load generator was late: p99"];
 
-/// What is wrong with exit code and verdict, if anything is.
+/// Describes a wrong exit code or verdict.
 fn ending(scene: &Scene<'_>, folder: &Folder) -> Option<String> {
     let code = scene.status?.code();
     let wrong = match scene.trial.blow {
@@ -97,12 +96,12 @@ fn code_of(verdict: &str) -> i32 {
     }
 }
 
-/// Whether a run may have been complete by then.
+/// Whether the run may already be complete at the trial's moment.
 fn is_late(trial: &Trial) -> bool {
     matches!(trial.moment, Moment::Drain | Moment::Audit | Moment::Report | Moment::Removal)
 }
 
-/// Whether it had ended before the blow came. A comparison has another run to go then.
+/// Whether `chaos` had exited before the fault. A comparison cannot have, because it has another run to do.
 fn is_over(trial: &Trial, code: Option<i32>, folder: &Folder) -> bool {
     trial.command != Command::Compare && is_late(trial) && code == Some(code_of(&folder.verdict))
 }
@@ -134,7 +133,7 @@ fn stopped(trial: &Trial, code: Option<i32>, folder: &Folder) -> Option<&'static
 
 fn gone_on(trial: &Trial, code: Option<i32>, folder: &Folder) -> Option<&'static str> {
     let is_unknown = folder.verdict == "UNKNOWN";
-    // A reader that goes away is no reason to doubt a run; being frozen or starved is one, and the only one.
+    // A closed output must not make a run UNKNOWN. Only generator lateness may.
     let may_be = if matches!(trial.blow, Blow::CloseOutput | Blow::CloseErrors) { LATE_BY_ITSELF } else { LATE };
     if code != Some(code_of(&folder.verdict)) || code == Some(130) {
         Some("the run should have continued")
@@ -149,19 +148,19 @@ fn gone_on(trial: &Trial, code: Option<i32>, folder: &Folder) -> Option<&'static
     }
 }
 
-/// Whether the load was late by so much that figures prove nothing.
+/// Whether the fault delays the generator enough to invalidate the metrics.
 fn must_be_unknown(blow: Blow, moment: Moment) -> bool {
     match blow {
         Blow::Freeze => {
             matches!(moment, Moment::WarmUp | Moment::Steady | Moment::Paused | Moment::CutOff | Moment::Disconnected | Moment::Recovery)
         }
-        // Later, records are late by less than an outage must last to count.
+        // In later phases, the lateness stays below the outage threshold.
         Blow::Starve => moment == Moment::Steady,
         _ => false,
     }
 }
 
-/// `chaos report` must tell the same as the run's own files, as far as those are complete.
+/// `chaos report` must reproduce the run's own files, if they are complete.
 fn report(site: &Site<'_>, path: &Path, folder: &Folder, problems: &mut Vec<String>) -> anyhow::Result<()> {
     let path = path.to_str().context("a folder's name")?;
     let told = chaos(site, &["report", "--json", path])?;
@@ -194,7 +193,7 @@ fn report(site: &Site<'_>, path: &Path, folder: &Folder, problems: &mut Vec<Stri
     Ok(())
 }
 
-/// Nothing of ours may be left after an orderly end, and nothing after `chaos clean`.
+/// Checks that no Docker resources remain after a clean exit, or after `chaos clean`.
 fn clean(scene: &Scene<'_>, left: &mut Left) -> anyhow::Result<()> {
     let before = ours(scene)?;
     left.cleaned = before.len();
@@ -213,7 +212,7 @@ fn clean(scene: &Scene<'_>, left: &mut Left) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Names of what the round's process has made and what is still there.
+/// The names of the remaining Docker resources that the round's process created.
 fn ours(scene: &Scene<'_>) -> anyhow::Result<Vec<String>> {
     let runs = scene.site.runtime.block_on(async { inventory::all(&Daemon::connect().await?).await })?;
     let of_child = runs.into_values().filter(|objects| objects.owner().is_none_or(|owner| owner.pid == scene.pid));
@@ -238,7 +237,7 @@ mod tests {
 
     use super::*;
 
-    /// What is wrong, in a round of this kind that ended so.
+    /// The problem with a round that ended like this, if any.
     fn wrong(command: Command, blow: Blow, moment: Moment, code: Option<i32>, verdict: &str, reasons: &[&str]) -> Option<&'static str> {
         let trial = Trial { number: 1, command, blow, moment, after: Duration::ZERO };
         let reasons = reasons.iter().map(|reason| (*reason).to_owned()).collect();

@@ -1,4 +1,4 @@
-//! A `chaos` that is to be hit: its lines as they come, signals to it, its end within a bound.
+//! The `chaos` process under test: streams its standard error, sends it signals, and waits for its exit with a timeout.
 
 use std::io::{BufRead as _, BufReader, PipeReader, pipe};
 use std::process::{Child as Process, Command, ExitStatus, Stdio};
@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 
-/// How often its state is asked for.
+/// The polling interval.
 const LOOK_EVERY: Duration = Duration::from_millis(20);
 
 /// A running `chaos`.
@@ -19,20 +19,20 @@ pub(crate) struct Child {
     /// Lines of standard error.
     lines: Receiver<String>,
     said: Arc<Mutex<String>>,
-    /// Standard output: a summary, which fits into the pipe, so nobody need read it.
+    /// Standard output is only a summary that fits into the pipe's buffer, so it is never read.
     output: Option<PipeReader>,
     is_deaf: Arc<AtomicBool>,
 }
 
 impl Child {
-    /// Starts it.
+    /// Spawns the command.
     ///
     /// # Errors
     /// It cannot be started.
     pub(crate) fn start(command: &mut Command) -> anyhow::Result<Self> {
         let ((output, stdout), (stderr, stderr_end)) = (pipe()?, pipe()?);
         let process = command.stdin(Stdio::null()).stdout(stdout).stderr(stderr_end).spawn().context("cannot start chaos")?;
-        // The command holds the writing ends, and a reader would never see the end.
+        // `command` still holds the pipes' write ends, which would keep the readers from seeing EOF.
         command.stdout(Stdio::null()).stderr(Stdio::null());
         let said = Arc::new(Mutex::new(String::new()));
         let is_deaf = Arc::new(AtomicBool::new(false));
@@ -45,24 +45,23 @@ impl Child {
                 if let Ok(mut said) = heard.lock() {
                     said.push_str(&text);
                 }
-                // Nobody waits for a line any more once the moment has come.
+                // Send errors do not matter: lines are only awaited until the fault's moment.
                 let _ = line.send(std::mem::take(&mut text));
             }
         });
         Ok(Self { process, lines, said, output: Some(output), is_deaf })
     }
 
-    /// Its process id.
     pub(crate) fn pid(&self) -> u32 {
         self.process.id()
     }
 
-    /// All that it has said on standard error.
+    /// Its standard error so far.
     pub(crate) fn said(&self) -> String {
         self.said.lock().map(|said| said.clone()).unwrap_or_default()
     }
 
-    /// Whether a line with this text comes before its end, within a bound.
+    /// Waits for a line that contains `part`. Returns `false` on a timeout or when standard error closes.
     pub(crate) fn comes_to(&self, part: &str, within: Duration) -> bool {
         let looks = within.as_millis() / LOOK_EVERY.as_millis();
         let mut idle = 0;
@@ -77,7 +76,7 @@ impl Child {
         false
     }
 
-    /// Sends a signal, such as `INT`; to one that has ended, none.
+    /// Sends a signal, such as `INT`, unless the process has exited.
     ///
     /// # Errors
     /// It could not be sent.
@@ -85,34 +84,34 @@ impl Child {
         if self.has_ended()? {
             return Ok(());
         }
-        // Not reaped, so the id is still its own.
+        // It has not been reaped, so its PID cannot have been reused.
         let status = Command::new("kill").args([&format!("-{name}"), &self.pid().to_string()]).status()?;
         anyhow::ensure!(status.success(), "kill -{name}: {status}");
         Ok(())
     }
 
-    /// Nobody reads its standard output any more.
+    /// Closes the read end of its standard output.
     pub(crate) fn close_output(&mut self) {
         self.output = None;
     }
 
-    /// Nobody reads its standard error any more, from its next line on.
+    /// Closes the read end of its standard error after its next line.
     pub(crate) fn close_errors(&mut self) {
         self.is_deaf.store(true, Ordering::Relaxed);
     }
 
-    /// Whether it has ended.
+    /// Whether it has exited.
     ///
     /// # Errors
-    /// The system does not tell.
+    /// Its status cannot be read.
     pub(crate) fn has_ended(&mut self) -> anyhow::Result<bool> {
         Ok(self.process.try_wait()?.is_some())
     }
 
-    /// Waits for its end; `None`: it has not come within the bound.
+    /// Waits for it to exit; `None` on a timeout.
     ///
     /// # Errors
-    /// The system does not tell.
+    /// Its status cannot be read.
     pub(crate) fn end(&mut self, within: Duration) -> anyhow::Result<Option<ExitStatus>> {
         for _ in 0..within.as_millis() / LOOK_EVERY.as_millis() {
             if let Some(status) = self.process.try_wait()? {
@@ -126,7 +125,7 @@ impl Child {
 
 impl Drop for Child {
     fn drop(&mut self) {
-        // One that hangs must not outlive the round; what it leaves, `chaos clean` removes.
+        // A hung process must not outlive the round. `chaos clean` removes its leftovers.
         if matches!(self.process.try_wait(), Ok(None)) {
             let _ = self.process.kill();
             let _ = self.process.wait();

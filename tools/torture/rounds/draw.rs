@@ -1,6 +1,6 @@
-//! What happens in each round, drawn from a seed: pure.
+//! Generates the rounds from a seed. Pure.
 //!
-//! Blows and moments come from shuffled decks, each dealt out whole before it is shuffled again, so that few rounds already hold all of both.
+//! Faults and moments are sampled without replacement and reshuffled when exhausted, so that a few rounds cover all of both.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -10,7 +10,7 @@ use rand_chacha::ChaCha8Rng;
 
 use super::blow::Blow;
 
-/// When `chaos` is hit.
+/// The stage of a run at which the fault is injected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Moment {
     Containers,
@@ -45,7 +45,7 @@ impl Moment {
         Self::Removal,
     ];
 
-    /// In words.
+    /// The label in reports.
     pub(crate) fn words(self) -> &'static str {
         match self {
             Self::Containers => "containers start",
@@ -64,7 +64,8 @@ impl Moment {
         }
     }
 
-    /// What shows that it has come. A comparison does not tell what its runs do; their facts do, within a second.
+    /// How to detect this moment. A comparison does not print its runs' progress, so their events are used, which are written within a
+    /// second.
     pub(crate) fn mark(self, command: Command) -> Mark {
         let (line, fact) = match self {
             Self::Containers if command == Command::Compare => ("cluster: ports", None),
@@ -80,7 +81,7 @@ impl Moment {
             Self::Recovery => ("recovery", Some(r#""phase":"recovery""#)),
             Self::Drain => ("drain", Some(r#""phase":"drain""#)),
             Self::Audit => ("auditing topics", Some(r#""fact":"audit_"#)),
-            // It shows in the facts alone.
+            // No progress line announces it.
             Self::Report => return Mark::Fact(r#""run_ended""#),
             Self::Removal => ("removing the cluster", None),
         };
@@ -88,28 +89,28 @@ impl Moment {
     }
 }
 
-/// What shows that a moment has come.
+/// The sign that a moment has been reached.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Mark {
-    /// A line of the progress with this text.
+    /// A progress line that contains this text.
     Line(&'static str),
-    /// A fact with this text.
+    /// An event that contains this text.
     Fact(&'static str),
 }
 
-/// What is started.
+/// The command under test.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Command {
     /// `chaos run` with one node.
     OneNode,
     /// `chaos run` with two brokers and a controller.
     ThreeNodes,
-    /// `chaos compare` with one node, two settings.
+    /// `chaos compare` with one node and two variants.
     Compare,
 }
 
 impl Command {
-    /// In words.
+    /// The label in reports.
     pub(crate) fn words(self) -> &'static str {
         match self {
             Self::OneNode => "run, 1 node",
@@ -119,28 +120,28 @@ impl Command {
     }
 }
 
-/// A round, before it is carried out.
+/// The parameters of one round.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Trial {
     pub(crate) number: u32,
     pub(crate) command: Command,
     pub(crate) blow: Blow,
     pub(crate) moment: Moment,
-    /// From the moment on.
+    /// The delay between the moment and the fault.
     pub(crate) after: Duration,
 }
 
 /// The rounds of a seed.
 pub(crate) fn trials(seed: u64, rounds: u32) -> Vec<Trial> {
     let mut random = ChaCha8Rng::seed_from_u64(seed);
-    // The worst that is known comes first: nobody is left to thaw the broker.
+    // The worst known case comes first: a kill leaves no process to unpause the broker.
     let mut blows = VecDeque::from([Blow::Kill]);
     let mut moments = VecDeque::from([Moment::Paused]);
     (1..=rounds)
         .map(|number| {
             let blow = deal(&mut blows, &Blow::ALL, &mut random);
             let moment = deal(&mut moments, &Moment::ALL, &mut random);
-            // What comes after the load takes milliseconds.
+            // The stages after the load take only milliseconds.
             let latest_ms = if matches!(moment, Moment::Audit | Moment::Report) { 20 } else { 500 };
             let after = Duration::from_millis(random.random_range(0..=latest_ms));
             Trial { number, command: command(moment, blow, &mut random), blow, moment, after }
@@ -148,12 +149,12 @@ pub(crate) fn trials(seed: u64, rounds: u32) -> Vec<Trial> {
         .collect()
 }
 
-/// A comparison goes on after what does not end it, for minutes: such rounds are runs.
+/// Comparisons get only faults that end them, because they would otherwise continue for minutes.
 fn command(moment: Moment, blow: Blow, random: &mut ChaCha8Rng) -> Command {
     let drawn = random.random_range(0..5);
     match moment {
         Moment::CutOff => Command::ThreeNodes,
-        // Its cluster is lent from run to run, and goes down after the last.
+        // A comparison shares one cluster between its runs, and removes it only after the last.
         Moment::Removal => Command::OneNode,
         _ if drawn == 0 && blow.ends() => Command::Compare,
         _ if drawn == 1 => Command::ThreeNodes,

@@ -1,34 +1,33 @@
-//! A run's folder as it was left: which of its files are whole, and what they say.
+//! Reads a run's folder after a round, and checks that its files are intact.
 
 use std::fs;
 use std::path::Path;
 
 use serde_json::Value;
 
-/// What a folder holds.
 #[derive(Debug, Default)]
 pub(crate) struct Folder {
     /// `facts.jsonl`.
     pub(crate) bytes: Vec<u8>,
-    /// Its whole lines.
+    /// The number of its complete lines.
     pub(crate) facts: usize,
-    /// Whether the last fact of a run is among them.
+    /// Whether they include the `run_ended` event.
     pub(crate) has_ended: bool,
     /// `run.json`.
     pub(crate) run: Vec<u8>,
-    /// Its verdict; `none`: there is no such file.
+    /// Its verdict, or `none` if the file is missing.
     pub(crate) verdict: String,
-    /// Why the verdict is none that passes.
+    /// The verdict's reasons.
     pub(crate) reasons: Vec<String>,
-    /// Whether `run.json` was made from all facts.
+    /// Whether `run.json` was written after the last event.
     pub(crate) is_complete: bool,
-    /// Files that were to replace others.
+    /// Leftover `.part` files of unfinished atomic writes.
     pub(crate) parts: Vec<String>,
-    /// What is broken.
+    /// Parse errors.
     pub(crate) problems: Vec<String>,
 }
 
-/// Reads a folder, which need not be there.
+/// Reads a folder, which may not exist.
 pub(crate) fn read(path: &Path) -> Folder {
     let mut folder = Folder { verdict: "none".to_owned(), ..Folder::default() };
     folder.bytes = fs::read(path.join("facts.jsonl")).unwrap_or_default();

@@ -1,15 +1,15 @@
-//! A container, a network and a volume that are not `chaos`'s: whatever becomes of a round, they stay as they are.
+//! A container, a network and a volume that do not belong to `chaos`. No round may change them.
 
 use std::process::Command;
 
 use anyhow::Context as _;
 
-/// What of the engine's answers says that nobody has touched them.
+/// The `docker inspect` fields that must stay the same.
 const CONTAINER: &str = "{{.Id}} {{.State.Status}} {{.State.Pid}} {{.State.StartedAt}} {{.RestartCount}} {{json .Config.Labels}} {{json .NetworkSettings.Networks}}";
 const NETWORK: &str = "{{.Id}} {{.Created}} {{json .Labels}} {{json .IPAM}} {{json .Containers}}";
 const VOLUME: &str = "{{.Name}} {{.CreatedAt}} {{json .Labels}}";
 
-/// Things of somebody else. Removed when they are dropped.
+/// The unrelated resources. They are removed on drop.
 #[derive(Debug)]
 pub(crate) struct Foreign {
     name: String,
@@ -17,10 +17,10 @@ pub(crate) struct Foreign {
 }
 
 impl Foreign {
-    /// Makes them. The container carries a label of ours, but not the one that says that it is ours.
+    /// Creates them. The container has one of chaos's labels, but not the one that marks ownership.
     ///
     /// # Errors
-    /// The engine refuses.
+    /// The container engine rejects a command.
     pub(crate) fn make(image: &str) -> anyhow::Result<Self> {
         let name = format!("torture-stranger-{}", std::process::id());
         let mut foreign = Self { name: name.clone(), before: String::new() };
@@ -34,10 +34,10 @@ impl Foreign {
         Ok(foreign)
     }
 
-    /// What has become of them, if anything has.
+    /// Describes how they have changed, if they have.
     ///
     /// # Errors
-    /// The engine does not answer, or one of them is gone.
+    /// The container engine does not respond, or one of them is gone.
     pub(crate) fn change(&self) -> anyhow::Result<Option<String>> {
         let now = self.inspect()?;
         Ok((now != self.before).then(|| format!("an unrelated Docker resource changed: {} became {now}", self.before)))
@@ -53,7 +53,7 @@ impl Foreign {
 
 impl Drop for Foreign {
     fn drop(&mut self) {
-        // As far as they were made.
+        // Errors are ignored, because some may not have been created.
         let _ = docker(&["rm", "-f", "-v", &self.name]);
         let _ = docker(&["network", "rm", &self.name]);
         let _ = docker(&["volume", "rm", &self.name]);

@@ -1,6 +1,6 @@
-//! Rounds: each is one `chaos` with one blow, all drawn from a seed, on real brokers.
+//! Runs the rounds on real brokers. Each injects one fault into one `chaos` process, and all are generated from a seed.
 //!
-//! Not here: arguments, and the page of results. Called by the program `torture` and by `tests/live/full`.
+//! Used by the `torture` program and by `tests/live/full`.
 
 mod blow;
 mod checks;
@@ -22,25 +22,23 @@ pub(crate) use self::round::Outcome;
 use self::foreign::Foreign;
 use self::round::Site;
 
-/// What rounds are made with.
 #[derive(Debug)]
 pub(crate) struct Setting<'a> {
-    /// The program.
+    /// The `chaos` executable.
     pub(crate) chaos: &'a Path,
     /// Kafka's version.
     pub(crate) kafka: &'a str,
-    /// How many rounds.
+    /// The number of rounds.
     pub(crate) rounds: u32,
-    /// What everything is drawn from.
     pub(crate) seed: u64,
-    /// Folder for what the rounds leave.
+    /// The directory for the rounds' results.
     pub(crate) work: &'a Path,
 }
 
-/// Carries all rounds out; each is told as it ends.
+/// Runs all rounds, and calls `report` after each.
 ///
 /// # Errors
-/// A round could not be made; what `chaos` does wrong is a problem of its outcome.
+/// A round could not be run. Misbehaviour of `chaos` is not an error, but a problem in the round's outcome.
 pub(crate) fn carry_out(setting: &Setting<'_>, tell: &mut dyn FnMut(&Outcome)) -> anyhow::Result<Vec<Outcome>> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let image = runtime.block_on(async { image::find(&Daemon::connect().await?, setting.kafka).await })?;

@@ -1,4 +1,4 @@
-//! One round: start `chaos`, wait for the moment, strike, wait for the end, look at what is left.
+//! One round: starts `chaos`, waits for the moment, injects the fault, waits for the exit, and checks the results.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command as Program, ExitStatus};
@@ -13,12 +13,12 @@ use super::folder::read;
 use super::foreign::Foreign;
 use super::tail::Tail;
 
-/// Longest wait for a moment, and for the end after a blow: far above what either takes.
+/// A generous timeout for reaching the moment, and for exiting after the fault.
 const WITHIN: Duration = Duration::from_secs(120);
-/// Pause between two looks at the facts.
+/// The interval between polls of the events.
 const LOOK_EVERY: Duration = Duration::from_millis(5);
 
-/// Where rounds happen.
+/// The environment that all rounds share.
 #[derive(Debug)]
 pub(crate) struct Site<'a> {
     pub(crate) chaos: &'a Path,
@@ -28,7 +28,7 @@ pub(crate) struct Site<'a> {
     pub(crate) foreign: &'a Foreign,
 }
 
-/// What came of a round.
+/// The result of a round.
 #[derive(Clone, Debug, Serialize)]
 pub(crate) struct Outcome {
     pub(crate) round: u32,
@@ -38,22 +38,22 @@ pub(crate) struct Outcome {
     pub(crate) after_ms: u128,
     /// The exit code, or the signal.
     pub(crate) ended: String,
-    /// What `run.json` says; `none`: there is no such file.
+    /// The verdict in `run.json`, or `none` if the file is missing.
     pub(crate) verdict: String,
-    /// Why it says so.
+    /// The verdict's reasons.
     #[serde(serialize_with = "joined")]
     pub(crate) reasons: Vec<String>,
-    /// Whole lines of `facts.jsonl`, all runs of a comparison together.
+    /// The complete lines of `facts.jsonl`, summed over the runs of a comparison.
     pub(crate) facts: usize,
-    /// Containers and networks that `chaos clean` had to remove.
+    /// The number of Docker resources that `chaos clean` had to remove.
     pub(crate) cleaned: usize,
-    /// What is not as it should be.
+    /// The violated invariants.
     #[serde(serialize_with = "joined")]
     pub(crate) problems: Vec<String>,
 }
 
 impl Outcome {
-    /// For the screen.
+    /// A one-line summary.
     pub(crate) fn line(&self) -> String {
         let what = if self.problems.is_empty() { "survived".to_owned() } else { self.problems.join("; ") };
         let (ended, verdict, facts, cleaned) = (&self.ended, &self.verdict, self.facts, self.cleaned);
@@ -66,10 +66,10 @@ fn joined<S: serde::Serializer>(texts: &[String], serializer: S) -> Result<S::Ok
     serializer.serialize_str(&texts.join("; "))
 }
 
-/// Carries a round out.
+/// Runs one round.
 ///
 /// # Errors
-/// The round itself could not be made; what `chaos` does wrong is a problem of the outcome.
+/// The round could not be run. Misbehaviour of `chaos` is not an error, but a problem in the outcome.
 pub(crate) fn carry_out(trial: &Trial, site: &Site<'_>) -> anyhow::Result<Outcome> {
     let out = site.work.join(format!("round-{}", trial.number));
     let plans = Path::new(env!("CARGO_MANIFEST_DIR")).join("tools/torture/plans");
@@ -82,7 +82,7 @@ pub(crate) fn carry_out(trial: &Trial, site: &Site<'_>) -> anyhow::Result<Outcom
     };
     program.args(["--kafka", site.kafka, "--out"]).arg(&out);
     let mut child = Child::start(&mut program)?;
-    // A comparison's folders are named as they are made: what they hold is kept at the blow.
+    // A comparison's run folders are not known in advance, so their events are read just before the fault instead.
     let tail = Tail::follow(&out.join("facts.jsonl"));
     let (mut problems, mut seen) = (Vec::new(), Vec::new());
     if comes(trial, &mut child, &tail, &out)? {
@@ -117,14 +117,14 @@ pub(crate) fn carry_out(trial: &Trial, site: &Site<'_>) -> anyhow::Result<Outcom
     })
 }
 
-/// Whether the moment comes.
+/// Waits for the trial's moment. Returns `false` if `chaos` exits or the wait times out.
 fn comes(trial: &Trial, child: &mut Child, tail: &Tail, out: &Path) -> anyhow::Result<bool> {
     let text = match trial.moment.mark(trial.command) {
         Mark::Line(text) => return Ok(child.comes_to(text, WITHIN)),
         Mark::Fact(text) => text,
     };
     for _ in 0..WITHIN.as_millis() / LOOK_EVERY.as_millis() {
-        // Of a run that is followed only the last fact is waited for.
+        // For a single run, `run_ended` is the only event that is ever awaited.
         if tail.is_complete() || is_told_in_a_comparison(text, out) {
             return Ok(true);
         }
@@ -136,7 +136,7 @@ fn comes(trial: &Trial, child: &mut Child, tail: &Tail, out: &Path) -> anyhow::R
     Ok(false)
 }
 
-/// Whether a run of a comparison has told a fact with this text.
+/// Whether any run of a comparison has recorded an event that contains this text.
 fn is_told_in_a_comparison(text: &str, out: &Path) -> bool {
     let facts = runs_of(out).into_iter().filter_map(|run| std::fs::read(run.join("facts.jsonl")).ok());
     facts.into_iter().any(|facts| facts.windows(text.len()).any(|window| window == text.as_bytes()))

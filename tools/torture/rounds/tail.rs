@@ -1,4 +1,4 @@
-//! Follows `facts.jsonl` of a run that goes on: keeps what it has seen, so that nothing of it can be lost afterwards unnoticed.
+//! Follows the `facts.jsonl` of a run in progress and keeps a copy, so that a later loss of events is detected.
 
 use std::fs::File;
 use std::io::Read as _;
@@ -8,10 +8,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
-/// How often it looks: often enough to see the last fact before the report is there.
+/// Short enough to see the last event before the report is written.
 const LOOK_EVERY: Duration = Duration::from_millis(2);
 
-/// What the last fact of a run holds.
+/// Identifies a run's last event.
 const LAST: &[u8] = b"\"run_ended\"";
 
 /// The follower's thread.
@@ -23,19 +23,19 @@ pub(crate) struct Tail {
 }
 
 impl Tail {
-    /// Follows a file, which need not be there yet.
+    /// Follows a file, which may not exist yet.
     pub(crate) fn follow(path: &Path) -> Self {
         let (ended, is_complete) = (Arc::new(AtomicBool::new(false)), Arc::new(AtomicBool::new(false)));
         let (until, told, path) = (Arc::clone(&ended), Arc::clone(&is_complete), path.to_owned());
         Self { ended, is_complete, thread: std::thread::spawn(move || read(&path, &until, &told)) }
     }
 
-    /// Whether the last fact has been seen.
+    /// Whether the last event has been seen.
     pub(crate) fn is_complete(&self) -> bool {
         self.is_complete.load(Ordering::Relaxed)
     }
 
-    /// Ends it: the bytes that were seen. `None`: its thread has panicked.
+    /// Stops following, and returns the bytes read; `None` if the thread panicked.
     pub(crate) fn seen(self) -> Option<Vec<u8>> {
         self.ended.store(true, Ordering::Relaxed);
         self.thread.join().ok()
