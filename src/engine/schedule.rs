@@ -1,6 +1,4 @@
-//! What follows from a group's plan alone, whatever client sends: who shares a client, and when records are due. Pure.
-//!
-//! Called by groups of this process (`group`) and of another one (`java`).
+//! The engine-independent schedule of a group: which producers share a client, and when records are due.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -28,13 +26,13 @@ pub(super) fn senders(group: &ProducerGroup, producers: Range<u32>) -> Arc<[Arc<
     producers.map(|index| Arc::new(SenderProgress::new(ProducerIndex(index), (index / per_client) as usize, index % per_client))).collect()
 }
 
-/// From the moment at which the group becomes active until this producer starts: its place in the group's ramp, in microseconds.
+/// This producer's start offset in the group's ramp, in microseconds.
 pub(super) fn start_us(group: &ProducerGroup, producer: ProducerIndex) -> u64 {
     let start_us = group.ramp.as_micros() * u128::from(producer.0) / u128::from(group.count.max(1));
     u64::try_from(start_us).unwrap_or(u64::MAX)
 }
 
-/// Due times of a producer, from the moment on at which the group becomes active; `None`: the load has no schedule.
+/// A producer's due times, relative to when the group becomes active; `None`: the load has no schedule.
 pub(super) fn due_times(group: &ProducerGroup, seed: u64, producer: ProducerIndex) -> Option<DueTimes> {
     let Load::Open { rate_per_second, arrivals } = group.load else { return None };
     let times = match arrivals {
@@ -44,7 +42,7 @@ pub(super) fn due_times(group: &ProducerGroup, seed: u64, producer: ProducerInde
     Some(times.starting_at(start_us(group, producer)))
 }
 
-/// How what is due is counted, per sender.
+/// Each sender's counter of due records.
 pub(super) fn due_counts(group: &ProducerGroup, seed: u64, senders: &[Arc<SenderProgress>]) -> Vec<DueCount> {
     senders.iter().map(|sender| due_times(group, seed, sender.producer).map_or(DueCount::AsSent, DueCount::Schedule)).collect()
 }

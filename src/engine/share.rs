@@ -61,7 +61,7 @@ impl Division {
         self.workers.iter().map(Share::counts).collect()
     }
 
-    /// Each worker gets a contiguous range of each group. The remainders are dealt in turn, so that small groups spread too.
+    /// Each worker gets a contiguous range of each group. Remainders are assigned round-robin, so that small groups spread too.
     pub(crate) fn of(plan: &Scenario, workers: u32) -> Result<Self, String> {
         let Scenario { groups, apps, observed, .. } = plan;
         let producers = plan.producers.iter().map(|of| (&of.name, Kind::Producers, of.engine, of.count, schedule::senders_per_client(of)));

@@ -12,7 +12,7 @@ use crate::record::fact::{Fact, RequesterSecond};
 use crate::record::histogram::LatencyHistogram;
 use crate::record::sink::{self, FactSource};
 
-/// Two brokers and what it takes to ask them.
+/// Two fake brokers and an engine context.
 struct Bench {
     state: FakeState,
     brokers: Vec<FakeBroker>,
@@ -42,7 +42,7 @@ impl Bench {
         Box::new(handle)
     }
 
-    /// Sums over all seconds, by group; states are the last ones.
+    /// Sums over all seconds, by group. Gauges have their last values.
     fn told(&mut self) -> BTreeMap<String, RequesterSecond> {
         let mut sums: BTreeMap<String, RequesterSecond> = BTreeMap::new();
         while let Some(stamped) = self.source.try_next() {
@@ -82,7 +82,7 @@ async fn every_request_that_is_due_is_sent_answered_and_counted_by_node() {
     handle.finish(Duration::from_secs(5)).await;
     let told = bench.told();
     let storm = &told["storm"];
-    // A request each 20 ms from each of the four, which begin 5 ms apart: none at the end itself.
+    // Each of the four sends every 20 ms, starting 5 ms apart. None is due exactly at the end.
     assert_eq!((storm.due, storm.sent, storm.ok, storm.failed), (80, 80, 80, 0), "{storm:?}");
     assert_eq!((storm.in_flight, storm.connected), (0, 0));
     assert_eq!(storm.by_node, BTreeMap::from([("1".to_owned(), 40), ("2".to_owned(), 40)]));
@@ -117,7 +117,7 @@ async fn what_is_not_answered_by_the_end_is_told_as_failed() {
     bench.brokers.iter().for_each(|broker| broker.freeze(true));
     let handle = bench.start(&[group("storm", 2, 100.0, TopicList::All)]);
     tokio::time::sleep(Duration::from_millis(200)).await;
-    // Frozen brokers do not even say their versions: nothing is sent, and all that is due waits.
+    // Frozen brokers do not respond to ApiVersions either, so no request is sent.
     handle.finish(Duration::from_millis(10)).await;
     let storm = bench.told().remove("storm").unwrap();
     assert!(storm.due >= 30 && storm.sent == 0, "{storm:?}");

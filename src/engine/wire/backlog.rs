@@ -1,4 +1,4 @@
-//! The offsets of one partition that an application reads: what is readable, what it has fetched and what it has committed. Pure.
+//! The readable, fetched and committed offsets of one partition that an application reads.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Range;
@@ -12,10 +12,10 @@ const END_KNOWN_FOR: Duration = Duration::from_secs(2);
 /// A reader that is this late for its next retry has moved on.
 const RETRY_MARGIN: Duration = Duration::from_secs(2);
 
-/// Ends that are remembered, one per second.
+/// Number of log end offsets kept, one per second.
 const HISTORY_MAX: usize = 128;
 
-/// Jumps that are remembered.
+/// Maximum number of forward jumps kept.
 const JUMPS_MAX: usize = 16;
 
 /// The number of offsets from one to a later one.
@@ -31,7 +31,7 @@ struct Committed {
     decides: bool,
 }
 
-/// Offsets that an instance passed in the wrong way.
+/// Offsets that an instance skipped or rewound over.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Slip {
     pub(super) at: Moment,
@@ -44,7 +44,7 @@ pub(super) struct Slip {
 struct Retry {
     offset: i64,
     at: Moment,
-    /// The time since it went back there before.
+    /// The time since its previous rewind to the same offset.
     every: Option<Duration>,
 }
 
@@ -57,7 +57,7 @@ pub(super) struct Backlog {
     pub(super) is_new: bool,
     /// Its reader subscribes to the topic. Others, such as monitors, may go to the end whenever they like.
     pub(super) is_subscribed: bool,
-    /// It has received records since its group last had no offset for it, when `auto.offset.reset` rightly decided.
+    /// It has received records since its group last had no committed offset, which is when `auto.offset.reset` legitimately applies.
     pub(super) has_position: bool,
     /// Its first fetch offset.
     start: Option<i64>,
@@ -70,7 +70,7 @@ pub(super) struct Backlog {
     commits: BTreeMap<String, Committed>,
     /// Some applications commit the offset of the last processed record instead of the next one.
     commits_exactly: bool,
-    /// Since the last commit that advanced.
+    /// The lowest fetch offset since the last commit that advanced.
     lowest_fetch: Option<i64>,
     retry: Option<Retry>,
     rewind: Option<Slip>,
@@ -112,7 +112,7 @@ impl Backlog {
         self.retry.filter(|retry| retry.every.is_some()).map(|retry| retry.offset)
     }
 
-    /// Precedes [`Self::requested`].
+    /// Call this before [`Self::requested`].
     pub(super) fn note_retry(&mut self, at: Moment, offset: i64) {
         if Some(offset) < self.position {
             let every = self.retry.filter(|retry| retry.offset == offset).map(|retry| at.since(retry.at));
@@ -151,7 +151,7 @@ impl Backlog {
         self.has_work() && then.is_some_and(|(_, end)| *end > self.progress() + 1)
     }
 
-    /// The offsets that it has got through.
+    /// The number of offsets that it has processed.
     pub(super) fn done(&self) -> u64 {
         distance(self.origin(), self.progress())
     }
@@ -175,7 +175,7 @@ impl Backlog {
     pub(super) fn requested(&mut self, at: Moment, instance: u32, offset: i64, is_new_reader: bool) {
         // The batches of old message formats are not decoded, so there only a new reader's offset can be judged.
         let owed_from = self.committed.or(self.is_new.then_some(0)).filter(|_| is_new_reader || self.delivered.is_some());
-        // Before its first commit, a member owes the records after those that it has received.
+        // Before its first commit, a member must continue after the records that it has received.
         let owed_from = owed_from.or(self.delivered.filter(|_| self.is_subscribed && self.has_position && !is_new_reader));
         let reached = owed_from.map(|from| from.max(self.position.max(self.delivered).unwrap_or(from)));
         if let Some(reached) = reached.filter(|reached| offset > *reached && self.jumps.len() < JUMPS_MAX) {
@@ -214,7 +214,7 @@ impl Backlog {
         let before = self.commits.entry(group.to_owned()).or_default().offset.replace(offset);
         self.committed = Some(offset);
         self.commits_exactly |= offset == self.data_end;
-        // An application that has gone back to read again, as from a checkpoint, rightly commits where it now is.
+        // An application that has rewound, for example to a checkpoint, legitimately commits its new position.
         let has_gone_back = self.lowest_fetch.is_some_and(|lowest| lowest <= offset);
         match before.zip(member) {
             Some((before, instance)) if offset < before && !has_gone_back && self.rewind.is_none() => {

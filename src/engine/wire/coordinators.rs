@@ -1,4 +1,4 @@
-//! The tracker's part for groups: membership, commits, and what is polled from outside. Pure.
+//! The tracker's handling of groups: membership, commits, and the witness's polls.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Reports what the wire shows for as long as a workload runs.
+//! Reports the proxy's observations for as long as a workload runs.
 
 use std::time::Duration;
 
@@ -13,7 +13,7 @@ use crate::engine::{EngineContext, EngineError, GroupHandle};
 use crate::record::fact::Fact;
 use crate::record::second::each_second;
 
-/// How often unanswered requests are checked and events are passed on.
+/// How often overdue requests are checked and events are emitted.
 const TICK: Duration = Duration::from_millis(250);
 
 /// Time for the proxy to see the connections of exited clients close.

@@ -24,7 +24,7 @@ pub(super) struct Pending {
 #[derive(Debug, Default)]
 pub(super) struct InFlight {
     pending: VecDeque<Pending>,
-    /// The requests behind an unanswered one are not reported again.
+    /// Requests queued behind an overdue one are not reported again.
     reported_until: Moment,
 }
 
@@ -33,7 +33,7 @@ impl InFlight {
         let wait = match (&call.body, ApiKey::try_from(call.api)) {
             (Body::Produce(produce), _) if produce.acks == 0 => return,
             (Body::Fetch(fetch), _) => fetch.max_wait,
-            // Of an old version, it is unknown whether and when a response is due.
+            // For an old API version, it is unknown whether and when a response is due.
             (Body::Other, Ok(ApiKey::Produce | ApiKey::Fetch)) => return,
             (Body::Member(member), Ok(ApiKey::JoinGroup)) => member.rebalance_timeout.unwrap_or_default(),
             (_, Ok(ApiKey::JoinGroup)) => rebalance_timeout.max(Duration::from_secs(60)),
@@ -43,7 +43,7 @@ impl InFlight {
         self.pending.push_back(Pending { api: call.api, correlation_id: call.correlation_id, due: call.sent_at + wait, is_data });
     }
 
-    /// The request has had its response or lost its connection. Returns it if it went unanswered for long.
+    /// The request got its response or lost its connection. Returns it if it was long overdue.
     pub(super) fn ended(&mut self, at: Moment, call: &Call) -> Option<Pending> {
         let position = self.pending.iter().position(|pending| pending.correlation_id == call.correlation_id)?;
         let unanswered = if position == 0 { self.take_unanswered(at) } else { None };
@@ -51,7 +51,7 @@ impl InFlight {
         unanswered
     }
 
-    /// Of the oldest Produce or Fetch request.
+    /// When the response to the oldest Produce or Fetch request is due.
     pub(super) fn deadline(&self) -> Option<Moment> {
         self.pending.iter().find(|pending| pending.is_data).map(|pending| pending.due)
     }

@@ -54,7 +54,7 @@ pub(super) struct Instance {
     pub(super) state: Option<ProcessState>,
     pub(super) stopping_at: Option<Moment>,
     pub(super) has_connected: bool,
-    /// Of the current second.
+    /// Counts of the current second.
     pub(super) counts: WireCounts,
     pub(super) failed_connections: BTreeMap<BrokerId, u64>,
     pub(super) version: UpdateVersion,
@@ -322,7 +322,7 @@ impl Instance {
         self.pairs.values_mut().filter(|pair| pair.writes.route == Some(node)).for_each(|pair| pair.writes.troubled(since));
     }
 
-    /// The time around an error or a change of the process says nothing about its pace.
+    /// Excludes the time around an error or a process change from its learned pace.
     pub(super) fn interrupt(&mut self, at: Moment) {
         self.troubled = Some(at);
         self.pace.interrupt(at);
@@ -375,7 +375,7 @@ impl Instance {
         gaps
     }
 
-    /// Forgets a process that is gone, and returns the records whose fate is unknown.
+    /// Forgets a process that is gone, and returns the number of records with an unknown outcome.
     pub(super) fn end(&mut self) -> u64 {
         (self.leaders, self.topics, self.joining_since, self.lost_coordinator) = Default::default();
         std::mem::take(&mut self.pairs).values().map(|pair| pair.writes.owed).sum()

@@ -149,7 +149,7 @@ impl Groups {
         has_revoked
     }
 
-    /// Where the wire shows no assignment, the instance that fetches a partition owns it. Several instances can share one: then the first does.
+    /// If the protocol shows no assignment, the instance that fetches a partition owns it. If several fetch it, the first one does.
     pub(super) fn fetches(
         &mut self,
         at: Moment,

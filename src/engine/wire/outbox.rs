@@ -1,4 +1,4 @@
-//! Events that wait to be passed on. Applications start before the run's time origin is fixed, so times are absolute until then.
+//! Events that wait to be emitted. Applications start before the run's time origin is fixed, so times are absolute until then.
 
 use crate::clock::Moment;
 use crate::ids::{ProducerIndex, TopicPartition};
@@ -6,13 +6,13 @@ use crate::record::apps::{AppEvent, AppKind, reader_of};
 use crate::record::fact::Fact;
 use crate::record::groups::GroupEvent;
 
-/// What a start-up of a minute can plausibly produce, and what the event stream takes at once.
+/// Enough for a start-up of a minute, and no more than the event stream accepts at once.
 const WAITING_MAX: usize = 50_000;
 
-/// Who is behind the proxy.
+/// The kind of client behind the proxy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::engine) enum Role {
-    /// The wire is all that is known of it.
+    /// An application, known only from its traffic.
     App,
     /// Java or librdkafka producers, which do not report their leaders and routes.
     ForeignProducers,
@@ -31,7 +31,7 @@ pub(super) struct Gap {
 }
 
 impl Gap {
-    /// One without a request or an error.
+    /// A gap without a request or an error.
     pub(super) fn silence(from: Moment, until: Option<Moment>) -> Self {
         Self { last_ok: Some(from), from, first_error: None, until }
     }
@@ -75,7 +75,7 @@ impl Outbox {
         }
     }
 
-    /// Who the stalls of reads are recorded for.
+    /// The group and producer under which read stalls are recorded.
     pub(super) fn reader(&self) -> (String, ProducerIndex) {
         (reader_of(&self.name), ProducerIndex(0))
     }
@@ -106,7 +106,7 @@ impl Outbox {
         }
     }
 
-    /// What happened before the load's start is dated to that start.
+    /// Events from before the load's start get that start as their time.
     pub(super) fn take(&mut self, load_start: Moment, steady: Moment) -> Vec<(Moment, Fact)> {
         let mut events = std::mem::take(&mut self.waiting);
         for (at, fact) in &mut events {

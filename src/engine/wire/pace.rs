@@ -17,7 +17,7 @@ use crate::record::apps::Symptom;
 /// A write this long after the last input was not caused by it.
 const UNPROMPTED_AFTER: Duration = Duration::from_secs(1);
 
-/// After so many such writes in a row, the writer does not depend on its input.
+/// After this many such writes in a row, the writer is considered independent of its input.
 const UNPROMPTED_MIN: u32 = 10;
 
 /// An application that reads can write for a moment at its start, as when it registers itself, and never again.
@@ -55,7 +55,7 @@ impl Transaction {
 #[derive(Debug, Default)]
 pub(super) struct Pace {
     pub(super) rhythm: Rhythm,
-    /// The plan says that silence means nothing.
+    /// The plan declares its writes irregular, so silence is not a stall.
     pub(super) is_irregular: bool,
     /// Where it last wrote. A stall of the whole instance is recorded there.
     pub(super) partition: Option<TopicPartition>,
@@ -119,7 +119,7 @@ impl Pace {
         Some(ended)
     }
 
-    /// Of the second that has just ended.
+    /// Records the number of lookup requests in the second that has just ended.
     pub(super) fn looked_up(&mut self, at: Moment, requests: u64) {
         let start = self.searching.as_ref().map_or(at - Duration::from_secs(1), |during| during.start);
         self.searching = (requests >= LOOKUPS_PER_SECOND).then(|| self.since.map_or(start, |since| since.max(start))..at);
@@ -206,7 +206,7 @@ impl Pace {
         self.since > Some(after) && !self.is_starting
     }
 
-    /// Returns the start of the stall that this ends. The undisturbed start-up of a process is none.
+    /// Records progress, and returns the start of the stall that it ends. An undisturbed start-up is not a stall.
     pub(super) fn advanced(&mut self, at: Moment, disturbed_at: Option<Moment>, has_backlog: bool) -> Option<Moment> {
         let stall = self.stalled_since(at).filter(|_| !self.is_starting || disturbed_at > self.since);
         let open = self.transactions.values().map(|open| open.since).min();

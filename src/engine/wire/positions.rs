@@ -1,4 +1,4 @@
-//! How far an application has got through its input, for the end of a run with flows or checks. Pure.
+//! An application's progress through its input, for the end of a run with flows or checks.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -30,7 +30,7 @@ impl Tracker {
         self.inputs().filter_map(|(name, read)| Some((name.clone(), read.backlog.end(now)?))).collect()
     }
 
-    /// Of a partition that existed when it started, it owes only the records from its first fetch offset on.
+    /// For a partition that existed when the application started, only records from its first fetch offset on are expected.
     pub(in crate::engine) fn positions(&self) -> BTreeMap<TopicPartition, Position> {
         let position = |Read { backlog, .. }: &Read| Position {
             start: if backlog.is_new { 0 } else { backlog.origin() },

@@ -16,7 +16,7 @@ use crate::record::groups::{GroupEvent, Pause};
 /// The default of `auto.commit.interval.ms`.
 const COMMIT_INTERVAL: Duration = Duration::from_secs(5);
 
-/// What the application has shown on all its partitions.
+/// The application's observed behaviour across all its partitions.
 #[derive(Debug, Default)]
 pub(super) struct Habits {
     pub(super) commits: Rhythm,
@@ -56,7 +56,7 @@ pub(super) struct Read {
     /// When its leader last had nothing to read or did not respond, and when an open transaction last hid all unread records.
     pub(super) unavailable_until: Moment,
     pub(super) blocked_until: Moment,
-    /// The last stable offset, and since when it has stood still below the high watermark.
+    /// The last stable offset, and since when it has been stuck below the high watermark.
     pub(super) blocked: Option<(i64, Moment)>,
     pub(super) high_watermark: Option<i64>,
     pub(super) sampled: (Option<i64>, Option<i64>),

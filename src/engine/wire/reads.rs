@@ -1,4 +1,4 @@
-//! The partitions that an application reads: passes what the wire and the leaders show to each, and learns the application's rhythm. Pure.
+//! The partitions that an application reads: passes the proxy's and the leaders' observations to each, and learns the application's rhythm.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -17,10 +17,10 @@ use crate::record::apps::{AppEvent, Resumed};
 use crate::record::fact::Fact;
 use crate::record::groups::{GroupEvent, Sample};
 
-/// A partition that was not requested for this long after its last response is not being read, and trouble does not concern it.
+/// A partition that was not requested for this long after its last response is not being read, so errors do not affect it.
 const IDLE_AFTER: Duration = Duration::from_secs(2);
 
-/// For this long after a commit request, the wire knows more of the offset than a poll does.
+/// For this long after a commit request, the offset seen by the proxy is more current than a poll.
 const COMMIT_SETTLES: Duration = Duration::from_secs(2);
 
 /// Without evidence, no longer commit interval is assumed.
@@ -33,7 +33,7 @@ const BLOCKED_MIN_US: i64 = 2_000_000;
 pub(super) struct Reads {
     pub(super) all: BTreeMap<TopicPartition, Read>,
     pub(super) habits: Habits,
-    /// The application owes every partition of these topics. With the partition count, once a leader has been asked.
+    /// The application must read every partition of these topics. The value is the partition count, once a leader has been polled.
     subscribed: BTreeMap<TopicName, Option<usize>>,
     /// The topics that it reads and that exist.
     inputs: BTreeSet<TopicName>,
@@ -58,7 +58,7 @@ pub(super) struct Wanted<'a> {
     pub(super) max_wait: Duration,
 }
 
-/// Who has committed.
+/// The source of a commit.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Committer {
     /// The instance, if it is a member of the group.
@@ -135,7 +135,7 @@ impl Reads {
         }
     }
 
-    /// `since` is when the service resumed: a long poll does not count. A response leaves out partitions without news.
+    /// `since` is when the service resumed: a long poll does not count. A response omits unchanged partitions.
     pub(super) fn served(
         &mut self,
         (at, since): (Moment, Moment),
@@ -188,7 +188,7 @@ impl Reads {
         if !busy.is_empty() {
             for (name, read) in self.all.iter_mut().filter(|(_, read)| read.reader.is_some_and(|reader| busy.contains(&reader))) {
                 if read.backlog.retried_offset().is_some() {
-                    // It has its turn, and keeps failing at one record.
+                    // It is not queued behind others: it keeps failing at one record.
                     continue;
                 } else if read.backlog.is_decided_by_commits() && read.backlog.unfinished() > 0 {
                     read.wait.busy(at);
@@ -227,7 +227,7 @@ impl Reads {
         }
     }
 
-    /// Marks what an instance was reading, from one broker or from all. Returns whether there was any.
+    /// Marks the partitions that an instance was reading, from one broker or from all, as disturbed. Returns whether there were any.
     pub(super) fn trouble(&mut self, instance: u32, node: Option<BrokerId>, since: Moment) -> bool {
         self.habits.disturbed_at = self.habits.disturbed_at.max(since);
         let is_hit =
@@ -338,7 +338,7 @@ impl Reads {
         }
         for (name, read) in &mut self.all {
             let Some(&Ends { high_watermark, last_stable }) = ends.get(name) else {
-                // A broker that has not yet heard of a partition does not overrule its leader.
+                // A broker that does not know a partition yet does not overrule its leader.
                 let is_asked = view.topics.iter().any(|topic| topic.name == name.topic);
                 read.is_gone = is_asked && read.backlog.end(at).is_none() && view.partition(name).is_none();
                 continue;
@@ -366,7 +366,7 @@ impl Reads {
         }
     }
 
-    /// A partition is exempt if it is someone else's work, or if the application only restores its own state from it.
+    /// A partition is exempt if a member outside the application owns it, or if the application only restores its own state from it.
     pub(super) fn tick(&mut self, now: Moment, is_exempt: impl Fn(&Self, &TopicPartition) -> bool, outbox: &mut Outbox) {
         let exempt: Vec<bool> = self.all.keys().map(|name| is_exempt(self, name)).collect();
         for ((name, read), is_exempt) in self.all.iter_mut().zip(exempt) {

@@ -27,7 +27,7 @@ const SOCKET_TIMEOUT: Duration = Duration::from_secs(60);
 /// After a timer has fired, the client must still reconnect, rejoin and fetch.
 const RESUMES_WITHIN: Duration = Duration::from_secs(5);
 
-/// A transaction that follows another closely gets this as a matter of course.
+/// A routine error for a transaction that closely follows another.
 const CONCURRENT_TRANSACTIONS: i16 = 51;
 
 const RESPONSES_MAX: usize = 6;
@@ -71,7 +71,7 @@ impl Tracker {
                 instance.report_silence(at, from, Some(at), &mut self.outbox);
             }
         }
-        // A client can ask for a missing topic for ever, and work on.
+        // A client can keep requesting a missing topic and still work.
         if errors.iter().any(|code| *code != CONCURRENT_TRANSACTIONS) && api != ApiKey::Metadata as i16 {
             instance.interrupt(at);
             self.reads.habits.disturbed_at = at;
@@ -100,7 +100,7 @@ impl Tracker {
         self.instances.values().filter(|instance| instance.is_running())
     }
 
-    /// Since when there is doubt that an instance still writes. A reader that waits for a response has its partitions to show for it.
+    /// Since when it is unproven that an instance still writes. A reader's overdue requests are judged by its partitions instead.
     fn writing_unproven(&self, instance: &Instance, now: Moment, after: Moment) -> Option<(Moment, Symptom)> {
         let stalls = instance.stalls(now).filter(|(_, from, _)| now.since(*from) >= OPEN_STALL_MIN || *from < after);
         let stalls = stalls.map(|(_, from, is_waiting)| (from, if is_waiting { Symptom::Unacknowledged } else { Symptom::Silent }));
@@ -128,7 +128,7 @@ impl Tracker {
         connections().filter_map(|connection| connection.in_flight.joins_by()).fold(by, Moment::max) + RESUMES_WITHIN
     }
 
-    /// Until when the run should go on for this application. `None`: it works, has no process, or has had its time.
+    /// Until when the run should continue for this application. `None`: it works, has no process, or its time has run out.
     pub(in crate::engine) fn awaited_until(&mut self, now: Moment, ending: Ending) -> Option<Moment> {
         if self.rules.is_acting() {
             return Some(now + RESUMES_WITHIN);
@@ -152,7 +152,7 @@ impl Tracker {
         Some(until)
     }
 
-    /// Decides which stalls never ended. One that began in the grace period counts only if it has had its own time.
+    /// Decides which stalls never ended. One that began in the grace period counts only if it has lasted a full recovery time.
     pub(in crate::engine) fn conclude(&mut self, now: Moment, ending: Ending) {
         let ending = self.rules.ending(ending, now);
         if self.recovery.extended_until > ending.planned {
@@ -243,7 +243,7 @@ impl Tracker {
         self.report_stall(now, Stall { for_us: now.micros_from(from), partitions, ..stall(symptom, Some(index)) });
     }
 
-    /// Of the responses, the errors around the start of the stall say most, and then the latest successes.
+    /// Attaches the most informative responses: errors around the start of the stall, then the latest successes.
     fn report_stall(&mut self, now: Moment, stall: Stall) {
         if self.outbox.role != super::Role::App {
             return;

@@ -1,7 +1,7 @@
 //! The records that a broker has rejected with a retriable error, until the client sends them again. Pure.
 //!
-//! Clients may rebuild their batches, so a record is known by its key and value. Errors after which the records may be in the log do not
-//! count: a producer that is not idempotent has a reason not to retry those.
+//! Clients may rebuild their batches, so a record is identified by its key and value. Errors after which the records may be in the log do
+//! not count: a producer that is not idempotent has a reason not to retry those.
 
 use rustc_hash::FxHashMap;
 

@@ -10,13 +10,13 @@ const MARGIN: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Rhythm {
-    /// It counts even if it was disturbed: a slow application may never have an undisturbed one.
+    /// The first wait. It counts even if it was disturbed: a slow application may never have an undisturbed one.
     first: Option<Duration>,
     samples: u32,
     total: Duration,
     /// The longest undisturbed wait and the second longest.
     top: [Duration; 2],
-    /// A wait that is no stall but not usual either, as while it works off a backlog.
+    /// The longest wait that was unusual but not a stall, for example while working off a backlog.
     longest_possible: Duration,
 }
 
@@ -43,13 +43,13 @@ impl Rhythm {
         self.samples >= SETTLED_AFTER
     }
 
-    /// One burst is no rhythm, and neither is one burst and one long wait.
+    /// Whether the waits are regular. A single burst is not, even with one long wait.
     pub(super) fn is_regular(&self) -> bool {
         self.is_settled() && self.total.saturating_sub(self.top[0]) >= MARGIN
     }
 
-    /// A longer wait is a stall. A wait that occurred once is a stall too, and one that recurs is the application's way of working.
-    /// `assumed` is the least interval while there are few samples.
+    /// The longest wait that is not a stall. A long wait that occurred once is a stall; one that recurs is normal for the application.
+    /// `assumed` is the minimum interval while there are few samples.
     pub(super) fn allowed(&self, assumed: Duration) -> Duration {
         let usual = match self.samples {
             // The waits for the first commit can be the rest of an interval that began before there was input.

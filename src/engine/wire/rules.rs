@@ -1,4 +1,4 @@
-//! The tracker's part for `[[rule]]`: the phase of each request, the recovery from each firing, and the trace around it. Pure.
+//! The tracker's handling of `[[rule]]`: the phase of each request, the recovery from each firing, and the trace around it.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -21,7 +21,7 @@ const LATER_START_UP: Duration = Duration::from_millis(300);
 /// Requests from this time after a fault show whether the application works again. Earlier ones were decided before it.
 const REACTS_WITHIN: Duration = Duration::from_millis(300);
 
-/// An application owes further writes after a fault if it had made this many, the last one within this time.
+/// An application must write again after a fault if it had made this many writes, the last one within this time.
 const WRITES_MIN: u32 = 3;
 const WROTE_WITHIN: Duration = Duration::from_secs(3);
 
@@ -38,10 +38,10 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(600);
 /// No client notices a shorter silence by itself, so such a fault lasts until its reset.
 const UNNOTICED: Duration = Duration::from_secs(2);
 
-/// The first and the second request of an API in a phase are points.
+/// The first and the second request of an API in a phase are reported as points where a rule can fire.
 const OCCURRENCES_MAX: u8 = 2;
 
-/// Of one process.
+/// Per-process state.
 #[derive(Debug, Default)]
 pub(super) struct Lifetime {
     first_progress: Option<Moment>,
@@ -52,12 +52,12 @@ pub(super) struct Lifetime {
 pub(super) struct Rules {
     specs: Vec<RuleSpec>,
     fired: Vec<u64>,
-    /// Whether anything here is followed.
+    /// Whether rules are tracked at all.
     pub(super) is_on: bool,
     /// The last rule that fired, and when its fault ended.
     last: Option<(usize, Moment)>,
     running_actions: u32,
-    /// It has not worked since that fault.
+    /// The application has not worked since that fault.
     is_interrupted: bool,
     owes_write: bool,
     /// The end of the last recovery.

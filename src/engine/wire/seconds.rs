@@ -1,4 +1,4 @@
-//! The tracker's counts by the second, the events that it writes only once, and the life of its processes. Pure.
+//! The tracker's per-second counts, its one-time events, and the lifecycle of its processes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -21,12 +21,12 @@ const STALLED_AFTER: Duration = Duration::from_millis(500);
 /// Injections that end within this time of a recorded one are not recorded again.
 const INJECTIONS_EVERY: Duration = Duration::from_millis(250);
 
-/// Of the events that are written once, so many distinct ones of each kind.
+/// Maximum number of distinct one-time events of each kind.
 const DISTINCT_MAX: usize = 20;
 
 #[derive(Debug, Default)]
 pub(super) struct Figures {
-    /// Of the current second, as the next four.
+    /// This field and the next four cover the current second.
     pub(super) totals: Totals,
     round_trips: LatencyHistogram,
     pub(super) metadata_round_trips: LatencyHistogram,
@@ -43,7 +43,7 @@ pub(super) struct Figures {
     /// The topics that it has written to.
     pub(super) outputs: BTreeSet<TopicName>,
     processes: usize,
-    /// As it was last recorded.
+    /// The last recorded group description.
     group: Option<GroupUse>,
 }
 
@@ -277,7 +277,7 @@ impl Tracker {
         }
     }
 
-    /// The wire has no intended send times, so there is no response time. A record is due when it is first seen.
+    /// The proxy sees no scheduled send times, so there is no response time. A record is due when it is first seen.
     fn group_second(&mut self, second: i64, [requests, request_bytes, response_bytes]: [u64; 3], stalls: &[Duration]) -> GroupSecond {
         let figures = &mut self.figures;
         let counts = Totals { due: figures.totals.sent, ..std::mem::take(&mut figures.totals) };
