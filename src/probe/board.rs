@@ -1,11 +1,11 @@
-//! What all probes share: it takes what was seen, tells what of it is news as facts, and says when to look next.
+//! The state that all probes share. It takes their observations, emits the changes as events, and schedules the next poll.
 //!
 //! ```text
-//! tail, quorum, brokers (tasks) -> board -> picture (pure: what is known, where layers differ) -> cadence (pure: how often to look)
-//!                                    \-> facts
+//! tail, quorum, brokers (tasks) -> state -> snapshot (pure: where the layers differ) -> cadence (pure: how often to poll)
+//! tail, quorum, brokers (tasks) -> state -> events
 //! ```
 //!
-//! Not here: how anybody is asked (`quorum`, `broker`, `kafka::raft`). All of it runs on the probes' own thread, but for the call of a step.
+//! Everything here runs on the probe thread, except the notifications from steps.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -27,10 +27,9 @@ use crate::record::fact::Fact;
 use crate::record::layer::BrokerShows;
 use crate::record::sink::FactSink;
 
-/// Topics that are watched although the plan does not name them.
+/// The maximum number of watched topics that the plan does not name.
 const ADOPTED_MAX: usize = 100;
 
-/// The shared state.
 #[derive(Debug)]
 pub(super) struct Board {
     pub(super) clock: Clock,
@@ -39,13 +38,12 @@ pub(super) struct Board {
     /// New topics whose names begin with this are watched too.
     pub(super) adopted_prefix: Option<String>,
     state: Mutex<State>,
-    /// Wakes all who wait for their next look.
+    /// Wakes the probes that wait for their next poll.
     pub(super) stirred: Notify,
-    /// Wakes all who wait for an answer that is overdue.
+    /// Notified when a step completes. Wakes the probes that wait for an overdue response.
     pub(super) mended: Notify,
 }
 
-/// The topics that are watched.
 #[derive(Clone, Debug)]
 pub(super) struct Watched {
     pub(super) list: Vec<TopicName>,
@@ -59,7 +57,7 @@ pub(super) struct State {
     pub(super) picture: Picture,
     /// The active controller.
     pub(super) controller: Option<BrokerId>,
-    /// When each broker was last asked, in vain or not: the moment at which the question was sent.
+    /// When the last completed request to each broker was sent, whether it succeeded or failed.
     asked: BTreeMap<BrokerId, Moment>,
 }
 
@@ -91,23 +89,23 @@ impl Board {
         }
     }
 
-    /// A step was asked for.
+    /// Called when a step starts.
     pub(super) fn step_fired(&self) {
         self.state().cadence.step_fired(self.clock.now());
         self.stirred.notify_waiters();
     }
 
-    /// A step is done.
+    /// Called when a step completes.
     pub(super) fn step_done(&self) {
         self.mended.notify_waiters();
     }
 
-    /// Whom to ask how far nodes have fetched.
+    /// The active controller, which reports how far the nodes have fetched.
     pub(super) fn controller(&self) -> Option<BrokerId> {
         self.state().controller
     }
 
-    /// Returns once another controller than this one is the active one, or none is.
+    /// Returns once `node` is no longer the active controller.
     pub(super) async fn follows_another(&self, node: BrokerId) {
         loop {
             let stirred = self.stirred.notified();
@@ -118,7 +116,7 @@ impl Board {
         }
     }
 
-    /// The active controller has answered a question that was sent at `asked_at`.
+    /// Handles the active controller's response to a request sent at `sent_at`.
     pub(super) fn quorum_answered(&self, quorum: &QuorumView, asked_at: Moment) {
         let now = self.clock.now();
         let mut state = self.state();
@@ -134,7 +132,7 @@ impl Board {
         state.compare(now);
     }
 
-    /// A broker has answered a question that was sent at `asked_at`, with what it said before. Returns whether that still was its last word.
+    /// Handles a response that repeats an earlier one. Returns false if the broker has been marked as silent since then.
     pub(super) fn broker_repeated(&self, node: BrokerId, asked_at: Moment) -> bool {
         let mut state = self.state();
         let is_last = state.picture.shown(node).is_some();
@@ -144,7 +142,7 @@ impl Board {
         is_last
     }
 
-    /// A broker has answered a question that was sent at `asked_at`. Returns whether it shows something else than before.
+    /// Handles a broker's Metadata response. Returns whether it differs from the previous one.
     pub(super) fn broker_showed(&self, node: BrokerId, view: ClusterView, asked_at: Moment) -> bool {
         let now = self.clock.now();
         let view = shown::comparable(view);
@@ -162,12 +160,12 @@ impl Board {
         true
     }
 
-    /// A broker does not answer a question that was sent at `asked_at`; whoever still waits for it says so by `is_pending`.
+    /// Marks a broker as not responding. `is_pending` means that the request is still in flight.
     pub(super) fn broker_silent(&self, node: BrokerId, why: String, asked_at: Moment, is_pending: bool) {
         let now = self.clock.now();
         let mut state = self.state();
         let last_asked = state.asked.get(&node).copied();
-        // As long as a question may yet be answered with the old state, it bounds nothing.
+        // A pending request may still return the old state, so it is no lower bound for a change.
         if !is_pending {
             state.asked.insert(node, asked_at);
         }
@@ -187,12 +185,12 @@ impl Board {
         self.facts.emit(now, Fact::BrokerShows { node, not_before_us, shows });
     }
 
-    /// Partitions that a broker is to lead and is not known to serve.
+    /// Partitions that a broker should lead but is not yet known to serve.
     pub(super) fn open_questions(&self, node: BrokerId) -> Vec<(TopicPartition, Lead)> {
         self.state().picture.open_questions(node)
     }
 
-    /// A broker has answered for these partitions.
+    /// Handles a broker's ListOffsets response for these partitions.
     pub(super) fn broker_served(
         &self,
         node: BrokerId,
@@ -217,7 +215,7 @@ impl Board {
         state.compare(now);
     }
 
-    /// Waits for the next look of one who began the last one at `began` and has just ended it; at least for `least`.
+    /// Waits until the next poll is due, and at least for `least`. The previous poll started at `began` and has just ended.
     pub(super) async fn pause(&self, began: Moment, least: Duration) {
         let ended = self.clock.now();
         loop {
@@ -234,7 +232,7 @@ impl Board {
         }
     }
 
-    /// For how long looks were fast since this was last asked, and what layers still disagreed on if they have turned slow for that.
+    /// The time spent in fast polling since the last call, and the remaining difference between layers if polling gave up on it.
     pub(super) fn take_fast(&self, now: Moment) -> (Duration, Option<String>) {
         let mut state = self.state();
         let fast = state.cadence.take_fast(now);
@@ -244,7 +242,7 @@ impl Board {
 }
 
 impl State {
-    /// Tells the cadence whether layers agree now.
+    /// Updates the cadence with whether the layers agree.
     pub(super) fn compare(&mut self, now: Moment) {
         let agrees = self.picture.difference().is_none();
         self.cadence.compared(now, agrees);

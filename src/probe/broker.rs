@@ -1,8 +1,8 @@
-//! Asks one broker, over one connection that is kept: what it shows, and whether it serves what it is to lead.
+//! Polls one broker over a persistent connection, for its metadata and for whether it serves the partitions that it should lead.
 //!
-//! Each broker has a task of its own, so that a silent one delays nobody. A question that stays unanswered is not given up for long: a
-//! broker that is paused still has its listener's queue, in which clients wait too, and each new connection would take a place there. Only a step
-//! that is done makes it asked anew at once: TCP notices late that a network is whole again.
+//! Each broker has its own task, so an unresponsive one does not delay the others. An overdue request is kept open for a long time, because
+//! each new connection to a paused broker would take a slot in the accept queue that clients also wait in. It is retried at once only when
+//! a step completes, because TCP is slow to notice that a network partition has healed.
 
 use std::collections::VecDeque;
 use std::pin::pin;
@@ -16,24 +16,24 @@ use crate::clock::Moment;
 use crate::ids::{BrokerId, HostPort};
 use crate::kafka::admin::{AdminError, Caller, End, Identity, MetadataAnswer, Traffic};
 
-/// A broker that has not answered for so long counts as silent.
+/// A broker counts as silent after this time without a response.
 const SILENT_AFTER: Duration = Duration::from_secs(1);
-/// When a question is given up, and with it its connection.
+/// The timeout after which a request and its connection are abandoned.
 const GIVE_UP_AFTER: Duration = Duration::from_secs(30);
-/// Pause after a look that failed: who refuses connections will do so for a while.
+/// The backoff after a failed poll.
 const AFTER_FAILURE: Duration = Duration::from_millis(50);
-/// Answers of a broker that are kept: one for each controller that it may name, in clusters of ordinary size.
+/// The number of cached responses: one for each controller ID that a broker may report, in a cluster of ordinary size.
 const SAID_MAX: usize = 8;
 
-/// Why a look showed nothing.
+/// Why a poll returned no result.
 enum Failed {
-    /// The broker does not answer, and why.
+    /// The broker did not respond.
     Silent(AdminError),
-    /// A step was done while an answer was overdue.
+    /// A step completed while a response was overdue.
     Overtaken,
 }
 
-/// Looks at a broker for ever.
+/// Polls a broker forever.
 pub(super) async fn watch(board: Arc<Board>, node: BrokerId, listener: HostPort, client: Identity, traffic: Traffic) {
     let mut caller = Caller::new(listener, client, GIVE_UP_AFTER, board.clock.clone(), traffic);
     let mut last_word = LastWord::default();
@@ -51,7 +51,7 @@ pub(super) async fn watch(board: Arc<Board>, node: BrokerId, listener: HostPort,
     }
 }
 
-/// Answers of a broker, as they came, that all say what it said last. There are several, because a broker names a controller at random.
+/// Raw responses that are equivalent to the broker's latest one. There are several because a broker reports a random controller ID.
 #[derive(Default)]
 struct LastWord(VecDeque<MetadataAnswer>);
 
@@ -71,7 +71,6 @@ impl LastWord {
     }
 }
 
-/// One look.
 struct Look<'a> {
     board: &'a Board,
     node: BrokerId,
@@ -80,7 +79,7 @@ struct Look<'a> {
 
 impl Look<'_> {
     /// # Errors
-    /// The broker does not answer.
+    /// If the broker does not respond.
     async fn at(&self, caller: &mut Caller, last_word: &mut LastWord) -> Result<(), Failed> {
         self.patiently(caller.connect()).await?;
         let asked_at = self.board.clock.now();
@@ -99,14 +98,14 @@ impl Look<'_> {
         let asked_at = self.board.clock.now();
         match self.patiently(caller.ends(End::HighWatermark, &in_epochs)).await {
             Ok(answers) => self.board.broker_served(self.node, &asked, &answers, asked_at),
-            // A broker that cannot be asked this is not silent for that; whether it is still there, the next look shows.
+            // A failed ListOffsets request does not make the broker silent. The next poll shows whether it is reachable.
             Err(Failed::Silent(error)) => tracing::debug!(node = %self.node, %error, "the ListOffsets probe failed"),
             Err(Failed::Overtaken) => return Err(Failed::Overtaken),
         }
         Ok(())
     }
 
-    /// Waits for an answer, and tells meanwhile if that takes long.
+    /// Waits for a response, and reports the broker as silent if it is overdue.
     async fn patiently<T>(&self, question: impl Future<Output = Result<T, AdminError>>) -> Result<T, Failed> {
         let mut question = pin!(question);
         if let Ok(answer) = timeout(SILENT_AFTER, &mut question).await {

@@ -1,59 +1,58 @@
-//! How often the layers are looked at: as often as can be while something changes, seldom otherwise. Pure.
+//! Decides how often the layers are polled: fast while something changes, slowly otherwise. Pure.
 //!
-//! A step makes the looks fast for a while, since what it does shows in no record for long. A change that was seen makes them fast until the
-//! layers agree, and a moment longer. Both end in any case: a node that stays stuck must not cost a core for hours.
+//! A step starts fast polling for a fixed time, because its effect may take long to reach the metadata log. An observed change keeps
+//! polling fast until shortly after the layers agree. Both are bounded, so that a stuck node cannot use a core for hours.
 
 use std::time::Duration;
 
 use crate::clock::Moment;
 
-/// Between the starts of two fast looks.
+/// The interval of fast polling, from start to start.
 const FAST: Duration = Duration::from_millis(10);
-/// Between the starts of two slow looks.
+/// The interval of slow polling, from start to start.
 const SLOW: Duration = Duration::from_millis(500);
-/// For how long looks are fast after a step was asked for.
+/// How long polling stays fast after a step starts.
 const AFTER_STEP: Duration = Duration::from_secs(5);
-/// For how long they stay so after the layers have agreed: what changes seldom comes alone.
+/// How long polling stays fast after the layers agree, because changes tend to come in bursts.
 const AFTER_AGREEMENT: Duration = Duration::from_millis(500);
-/// For how long the layers may disagree, without another change or step, before looks turn slow all the same.
+/// How long the layers may disagree, without another change or step, before polling slows down anyway.
 const DISAGREE_MAX: Duration = Duration::from_secs(60);
 
-/// The state.
 #[derive(Debug)]
 pub(super) struct Cadence {
-    /// Fast until then, whatever is seen.
+    /// Polling is fast until this time, whatever is observed.
     fast_until: Moment,
-    /// Until when a disagreement keeps looks fast.
+    /// A disagreement keeps polling fast until this time.
     patient_until: Moment,
     agrees: bool,
-    /// Whether it was told that patience is over.
+    /// Whether the expiry of `disagree_until` has been reported.
     told_impatience: bool,
-    /// Fast time up to `counted_to` that was not taken yet.
+    /// Time spent in fast polling up to `counted_to`, since the last `take_fast`.
     fast: Duration,
     counted_to: Moment,
 }
 
 impl Cadence {
-    /// Slow, until something happens.
+    /// Starts with slow polling.
     pub(super) fn new(now: Moment) -> Self {
         Self { fast_until: now, patient_until: now, agrees: true, told_impatience: false, fast: Duration::ZERO, counted_to: now }
     }
 
-    /// A step was asked for.
+    /// Called when a step starts.
     pub(super) fn step_fired(&mut self, now: Moment) {
         self.count(now);
         self.fast_until = self.fast_until.max(now + AFTER_STEP);
         self.stir(now);
     }
 
-    /// A layer has changed.
+    /// Called when a layer changes.
     pub(super) fn changed(&mut self, now: Moment) {
         self.count(now);
         self.agrees = false;
         self.stir(now);
     }
 
-    /// Whether the layers agree now. Where they begin to differ, something has changed.
+    /// Records whether the layers agree. A new disagreement counts as a change.
     pub(super) fn compared(&mut self, now: Moment, agrees: bool) {
         match (self.agrees, agrees) {
             (true, false) => self.changed(now),
@@ -66,20 +65,20 @@ impl Cadence {
         }
     }
 
-    /// When the next look begins after one that took from `began` to `ended`. A look takes no more than half of the time, so that big clusters
-    /// are not flooded; one that took very long has only waited.
+    /// When to start the next poll, after one that ran from `began` to `ended`. Polling takes at most half of the time, so that it does not
+    /// flood large clusters. The pause is capped, because a very slow poll was only waiting.
     pub(super) fn next_look(&self, began: Moment, ended: Moment, now: Moment) -> Moment {
         let every = if now < self.fast_end() { FAST } else { SLOW };
         (began + every).max(ended + ended.since(began).min(SLOW))
     }
 
-    /// Whether looks have just turned slow although the layers disagree; said once for each time.
+    /// Whether polling has slowed down although the layers disagree. Returns true once per occurrence.
     pub(super) fn lost_patience(&mut self, now: Moment) -> bool {
         let is_lost = !self.agrees && now >= self.fast_end();
         is_lost && !std::mem::replace(&mut self.told_impatience, true)
     }
 
-    /// For how long looks were fast since this was last asked.
+    /// The time spent in fast polling since the last call.
     pub(super) fn take_fast(&mut self, now: Moment) -> Duration {
         self.count(now);
         std::mem::take(&mut self.fast)
@@ -94,7 +93,7 @@ impl Cadence {
         if self.agrees { self.fast_until } else { self.fast_until.max(self.patient_until) }
     }
 
-    /// Counts what was fast until now, before the state changes.
+    /// Accumulates the fast polling time. Must be called before the state changes.
     fn count(&mut self, now: Moment) {
         self.fast += self.fast_end().min(now).since(self.counted_to);
         self.counted_to = now;
@@ -115,10 +114,10 @@ mod tests {
     }
     use Event::{Agree, Change, Differ, Step};
 
-    /// A name, events with their times, the end, and the spans in which looks are fast.
+    /// A name, timed events, the end time, and the expected intervals of fast polling.
     type Row<'a> = (&'a str, &'a [(u64, Event)], u64, &'a [(u64, u64)]);
 
-    /// Drives a cadence through events at given times (in ms), and says at which whole 100 ms looks are fast until the end.
+    /// Applies events at the given times (in ms), and returns the intervals of fast polling at a resolution of 100 ms.
     fn fast_times(events: &[(u64, Event)], end_ms: u64) -> Vec<(u64, u64)> {
         let clock = Clock::manual();
         let mut cadence = Cadence::new(clock.now());

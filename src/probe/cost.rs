@@ -1,16 +1,16 @@
-//! What the probes cost, second by second.
+//! Measures the probes' own overhead, per second.
 
 use std::time::Duration;
 
 use crate::kafka::admin::TrafficCounts;
 use crate::record::layer::ProbeSecond;
 
-/// CPU time of the calling thread so far; `None` where the system does not tell.
+/// The CPU time of the calling thread. `None` if the system does not report it.
 pub(super) fn thread_cpu() -> Option<Duration> {
     rustix::time::clock_gettime(rustix::time::ClockId::ThreadCPUTime).try_into().ok()
 }
 
-/// The figures of a second.
+/// The metrics of one second.
 pub(super) fn second(second: i64, carried: TrafficCounts, cpu: Option<Duration>, fast: Duration, unsettled: Option<String>) -> ProbeSecond {
     ProbeSecond {
         second,

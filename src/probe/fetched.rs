@@ -1,4 +1,5 @@
-//! How far each node has fetched the controller's log, by the active controller's word: when it passes records that were told. Pure.
+//! Tracks how far each node has fetched the metadata log, according to the active controller, and detects when it passes an emitted record.
+//! Pure.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
@@ -7,19 +8,18 @@ use crate::clock::Moment;
 use crate::ids::BrokerId;
 use crate::kafka::admin::{QuorumView, ReplicaView};
 
-/// Offsets of told records that are kept for nodes that lag behind; a node that lags further is told again once it passes these.
+/// The number of emitted offsets kept for lagging nodes. A node that lags further is reported again when it reaches them.
 const TOLD_MAX: usize = 10_000;
-/// Answers that are kept for records that are told after them: at ten milliseconds from one to the next, two thirds of a second.
+/// The number of responses kept for records that are emitted later. At a 10 ms poll interval, they cover about 640 ms.
 const SEEN_MAX: usize = 64;
-/// A node whose last fetch is so much older than the controller's present, or of which a controller has said nothing for so long, is not waited
-/// for: it is down, or cut off.
+/// A node is considered down or cut off, and is not waited for, if its last fetch is this old or the controller has not reported its offset
+/// for this long.
 const ABSENT_AFTER: Duration = Duration::from_secs(3);
 
-/// The state.
 #[derive(Debug, Default)]
 pub(super) struct Fetched {
     nodes: BTreeMap<BrokerId, Node>,
-    /// Offsets of records that were told and that some node lacks.
+    /// Offsets of emitted records that some node has not fetched yet.
     told: BTreeSet<i64>,
     last_told: Option<i64>,
 }
@@ -27,25 +27,26 @@ pub(super) struct Fetched {
 #[derive(Debug)]
 struct Node {
     log_end_offset: i64,
-    /// Up to where its passing was told: a record may be told only after the answers that hold it.
+    /// The end offset that was last reported for it. It can trail `log_end_offset`, because a record may be emitted after a response that
+    /// covers it.
     told_end: i64,
-    /// When the last questions were sent, and how far it was by their answers.
+    /// The send time of each recent request, with the node's end offset in the response.
     seen: VecDeque<(Moment, i64)>,
     is_absent: bool,
 }
 
-/// A node has passed records that were told.
+/// A node has fetched past emitted records.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Passed {
     pub(super) node: BrokerId,
     pub(super) is_voter: bool,
     pub(super) log_end_offset: i64,
-    /// When it was last asked while it had less; `None`: never.
+    /// The send time of the last request that showed it without those records, if there was one.
     pub(super) not_before: Option<Moment>,
 }
 
 impl Fetched {
-    /// A record was told, or the log was as a whole up to there.
+    /// Notes that a record, or an image up to this offset, was emitted.
     pub(super) fn told(&mut self, offset: i64) {
         self.told.insert(offset);
         if self.told.len() > TOLD_MAX {
@@ -54,7 +55,7 @@ impl Fetched {
         self.last_told = self.last_told.max(Some(offset));
     }
 
-    /// The log ends here again: records from this offset on are void.
+    /// The log was truncated: records from this offset on are discarded.
     pub(super) fn truncated(&mut self, end: i64) {
         drop(self.told.split_off(&end));
         self.last_told = self.last_told.map(|last| last.min(end - 1));
@@ -65,7 +66,7 @@ impl Fetched {
         }
     }
 
-    /// The active controller has answered a question that was sent at `asked_at`.
+    /// Handles the active controller's response to a request sent at `sent_at`.
     pub(super) fn answered(&mut self, quorum: &QuorumView, asked_at: Moment) -> Vec<Passed> {
         let present_ms = quorum.replicas().find(|replica| replica.id == quorum.leader).and_then(|leader| leader.last_fetch_ms);
         let mut passed = Vec::new();
@@ -81,8 +82,8 @@ impl Fetched {
     }
 
     fn heard_of(&mut self, replica: &ReplicaView, is_voter: bool, present_ms: Option<i64>, asked_at: Moment) -> Option<Passed> {
-        // A controller that has just become the active one knows this of nobody yet; what another has known before is still so. Of a node that
-        // is down it never will.
+        // A newly elected controller does not know any offsets yet, so the previous value is kept. It never learns the offset of a node
+        // that is down.
         let Some(log_end_offset) = replica.log_end_offset else {
             if let Some(node) = self.nodes.get_mut(&replica.id) {
                 node.is_absent |= node.seen.back().is_some_and(|(last, _)| asked_at.since(*last) >= ABSENT_AFTER);
@@ -108,7 +109,7 @@ impl Fetched {
         not_before.map(|not_before| Passed { node: replica.id, is_voter, log_end_offset, not_before })
     }
 
-    /// A node that lacks a record that was told, though it goes on fetching.
+    /// A node that is still fetching but lacks an emitted record, with its end offset.
     pub(super) fn behind(&self) -> Option<(BrokerId, i64)> {
         let last = self.last_told?;
         let behind = self.nodes.iter().find(|(_, node)| !node.is_absent && node.log_end_offset <= last);
@@ -121,7 +122,7 @@ mod tests {
     use super::*;
     use crate::ids::LeaderEpoch;
 
-    /// Id and log end (negative: unknown) of each node; node 1 leads, 1 and 2 vote, and node 9 has last fetched long ago.
+    /// Takes the ID and log end offset (negative if unknown) of each node. Node 1 leads, 1 and 2 are voters, and 9 last fetched long ago.
     fn quorum(ends: &[(i32, i64)]) -> QuorumView {
         let replica = |(id, end): &(i32, i64)| ReplicaView::sample(*id, *end, Some(if *id == 9 { 5_000 } else { 60_000 - i64::from(*id) }));
         let (voters, observers) = ends.iter().map(replica).partition(|replica| replica.id.0 <= 2);
@@ -136,7 +137,7 @@ mod tests {
         Passed { node: BrokerId(node), is_voter: node <= 2, log_end_offset, not_before: not_before.map(at) }
     }
 
-    /// The time of an answer, the ends in it, who has passed told records, and who lacks some.
+    /// The time of a response, its end offsets, the nodes that passed emitted records, and the node that lags.
     type Row<'a> = (u64, &'a [(i32, i64)], &'a [Passed], Option<i32>);
 
     #[test]
@@ -152,7 +153,7 @@ mod tests {
         let rows: [Row<'_>; 5] = [
             (20, &[(1, 103), (2, 103), (3, 99)], &[], Some(3)),
             (30, &[(1, 103), (2, 103), (3, 100)], &[passed(3, 100, Some(20))], None),
-            // Records at 105 and 107 are told before the next answer.
+            // Records 105 and 107 are emitted before the next response.
             (40, &[(1, 108), (2, 105), (3, 106)], &[passed(1, 108, Some(30)), passed(3, 106, Some(30))], Some(2)),
             (50, &[(1, 109), (2, 108), (3, 107)], &[passed(2, 108, Some(40))], Some(3)),
             (60, &[(1, 109), (2, 109), (3, 109)], &[passed(3, 109, Some(50))], None),
@@ -203,7 +204,7 @@ mod tests {
             [passed(3, 13, Some(10))],
             "asked at 20, nothing was said of it"
         );
-        // One that is down: no new controller will hear of it.
+        // A new controller never learns the offset of a node that is down.
         fetched.told(14);
         for (ms, behind) in [(40, Some((BrokerId(3), 13))), (3_029, Some((BrokerId(3), 13))), (3_030, None)] {
             fetched.answered(&quorum(&[(1, 15), (3, -1)]), at(ms));

@@ -1,6 +1,6 @@
-//! What a broker leads by its own word, and where those logs end: asked once a second by `run`, for `brokers.csv`.
+//! Queries a broker for the partitions that it reports leading, and for their end offsets. `run` calls it once a second, for `brokers.csv`.
 //!
-//! Not here: when it is asked, and what the container engine says of a node (`run`). Who is asked too late has no answer, never a zero.
+//! A value that does not arrive in time is absent, never zero.
 
 use std::time::Duration;
 
@@ -13,13 +13,13 @@ use crate::record::broker::{Led, LogEnd};
 /// A topic whose partitions' leaders are watched.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct WatchedTopic {
-    /// Its name.
+    /// The topic's name.
     pub name: TopicName,
-    /// How many of its partitions, from 0, are asked for their offsets.
+    /// The number of partitions, from 0, whose offsets are queried.
     pub probed: u32,
 }
 
-/// Asks brokers what they lead.
+/// Queries brokers for the partitions that they lead.
 #[derive(Debug)]
 pub struct BrokerProbe {
     admin: Admin,
@@ -28,18 +28,18 @@ pub struct BrokerProbe {
 }
 
 impl BrokerProbe {
-    /// A probe of these topics; a topic that does not exist yet, or no more, does no harm. `within` bounds each question; what they cost is
-    /// counted in `traffic`.
+    /// Creates a probe of these topics, which need not exist. `within` is the timeout of each request, and `traffic` counts the requests.
     #[must_use]
     pub fn new(topics: Vec<WatchedTopic>, within: Duration, security: &Security, clock: Clock, traffic: Traffic) -> Self {
-        // Only brokers that are named are asked, so there is no bootstrap list.
+        // Brokers are always addressed directly, so there is no bootstrap list.
         let admin = Admin::new(Vec::new(), security.named(CLIENT_ID), clock).with_call_timeout(within).with_traffic(traffic);
         let names = topics.iter().map(|topic| topic.name.clone()).collect();
         Self { admin, topics, names }
     }
 
-    /// What a broker leads by its own word; `None` without an answer. Three questions, one after the other: its metadata, the high
-    /// watermarks, the log ends. The ends come last, so that a log never seems to end before its high watermark.
+    /// The partitions that a broker reports leading. `None` if it does not respond.
+    ///
+    /// Requests metadata, high watermarks and log end offsets in that order, so that a log never appears to end before its high watermark.
     pub async fn led_by(&self, broker: BrokerId, listener: &HostPort) -> Option<Led> {
         let view = self.admin.metadata_of(listener, Some(&self.names)).await.ok()?;
         let mut led = self.led_in(&view, broker);
@@ -53,7 +53,7 @@ impl BrokerProbe {
         Some(led)
     }
 
-    /// What a broker leads in a view, without offsets.
+    /// The partitions that a broker leads in `view`, without offsets.
     fn led_in(&self, view: &ClusterView, broker: BrokerId) -> Led {
         let mut led = Led::default();
         for watched in &self.topics {
@@ -115,7 +115,7 @@ mod tests {
         assert_eq!((led.leaders, led.under_replicated), (4, 1));
         let ends: Vec<_> =
             led.probed.iter().map(|end| (partition_of(end).to_string(), end.replicas, end.high_watermark, end.log_end_offset)).collect();
-        // The broker knows no end of orders/2, and nobody probes more/1.
+        // The broker has no offsets for orders/2, and more/1 is not probed.
         let expected = [("orders/0", 2, Some(40), Some(45)), ("orders/2", 2, None, None), ("more/0", 1, Some(7), Some(7))];
         assert_eq!(ends, expected.map(|(partition, replicas, hw, end)| (partition.to_owned(), Some(replicas), hw, end)));
         assert!(state.lock().unwrap().asked.iter().all(|(client_id, ..)| client_id == CLIENT_ID));

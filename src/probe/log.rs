@@ -1,4 +1,4 @@
-//! What the tail of the controller's log tells, as facts: restricted to brokers and to the topics that are watched.
+//! Converts the tail of the KRaft metadata log into events, limited to brokers and watched topics.
 
 use std::collections::BTreeSet;
 
@@ -79,7 +79,7 @@ impl Board {
     }
 }
 
-/// A controller's wall-clock time as facts have it.
+/// Converts a controller's wall-clock time to microseconds since `origin`, the time base of events.
 pub(super) fn us_from(clock: &Clock, unix_ms: i64, origin: Moment) -> i64 {
     let origin_us = i64::try_from(clock.unix_time_of(origin).as_micros()).unwrap_or(i64::MAX);
     unix_ms.saturating_mul(1_000).saturating_sub(origin_us)
@@ -99,7 +99,7 @@ pub(super) fn image_of(image: &Image, watched: &BTreeSet<TopicName>) -> Controll
     }
 }
 
-/// What a record changes; nothing if that is of no interest here.
+/// The changes of a record that are relevant to the probes.
 fn changes_of(change: &Change, watched: &BTreeSet<TopicName>) -> Vec<ControllerChange> {
     let of_watched = |key: &PartitionKey| watched.contains(&key.topic);
     let told = match change {
@@ -127,7 +127,7 @@ fn changes_of(change: &Change, watched: &BTreeSet<TopicName>) -> Vec<ControllerC
             tracing::warn!(%reason, "cannot apply a metadata log record");
             Some(ControllerChange::NotTakenIn { reason: reason.clone() })
         }
-        // The rest changes nothing that a layer below would show.
+        // Other records change nothing that the layers below would show.
         _ => None,
     };
     told.into_iter().collect()
@@ -212,7 +212,7 @@ mod tests {
         TailRecord { offset, controller_epoch: LeaderEpoch(2), timestamp_ms: 0, entry: LogEntry::Metadata(MetadataRecord::NoOp), change }
     }
 
-    /// A board that watches `orders`, and what it tells.
+    /// A probe state that watches `orders`, and the receiver of its events.
     fn board() -> (Board, FactSource) {
         let clock = Clock::manual();
         let (facts, source) = sink::channel(clock.now(), 0, 64);
@@ -316,7 +316,7 @@ mod tests {
         let Some(Fact::ControllerFollowed { node: Some(BrokerId(3)), detail, .. }) = told.next() else { panic!("not followed") };
         assert_eq!(detail, "it says so");
         let Some(Fact::ControllerRecord(first)) = told.next() else { panic!("no record") };
-        // A manual clock stands at its first reading since 1970.
+        // A manual clock treats its reading as the time since 1970.
         let since_1970_us = i64::try_from(now.0).unwrap();
         assert_eq!((first.offset, first.controller_epoch, first.controller_time_us), (40, LeaderEpoch(2), -since_1970_us));
         let rest: Vec<_> = told.collect();

@@ -1,17 +1,18 @@
-//! Asks controller and brokers what they believe, each for itself, while a run goes.
+//! Polls the controller and each broker for its own view of the metadata during a run.
 //!
-//! ```text
-//! Prober (a thread) -> tail of the controller's log (kafka::raft) --\
-//!                   -> quorum: how far nodes have fetched it --------> board -> facts
-//!                   -> broker, one each: what it shows and serves --/    |
-//!                                                       cadence <- picture <- fetched, shown, serving     (pure)
-//! ```
+//! [`Prober`] runs these tasks on one thread:
 //!
-//! In ZooKeeper mode, `zookeeper` replaces the first two.
+//! - a tail of the KRaft metadata log (`kafka::raft`)
+//! - `quorum`, for how far each node has fetched that log
+//! - one `broker` task per broker, for its metadata and the partitions that it serves
 //!
-//! [`BrokerProbe`] is apart: it asks one broker what it leads and where those logs end, whenever `run` wants to know. So is [`trace`], which
-//! looks at a live cluster without a run. Every question has a bound, so that a silent node delays nobody. Not here: what the container
-//! engine says of a node (`run`), what an answer means (`analyze`).
+//! They update `state`, which emits events. `snapshot` compares the layers, and `cadence` sets the poll interval from the result.
+//!
+//! In ZooKeeper mode, `zookeeper` replaces the first two tasks.
+//!
+//! Two parts are independent of the prober: [`BrokerProbe`] queries one broker's led partitions and their offsets on demand, and [`trace`]
+//! inspects a live cluster without a run. Every request has a timeout, so an unresponsive node delays nothing else. `analyze` interprets
+//! the results.
 
 mod board;
 mod broker;
@@ -35,6 +36,6 @@ mod zookeeper;
 pub use led::{BrokerProbe, WatchedTopic};
 pub use prober::{ProbeConfig, ProbedNode, Prober, StepNudge};
 
-/// Client id of all probes: brokers' request logs tell them from producers and admin clients by it.
+/// The client ID of all probes. It distinguishes them from producers and admin clients in the brokers' request logs.
 pub const CLIENT_ID: &str = "chaos-probe";
 pub(crate) use prober::Extras;

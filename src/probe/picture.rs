@@ -1,6 +1,4 @@
-//! What is known of all layers at present, put together: who leads by whose word, and whether the layers agree. Pure.
-//!
-//! Not here: what is told as facts (those who ask tell it), and what a difference means (`analyze`).
+//! The current state of all metadata layers: the leaders that each one reports, and whether they agree. Pure.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,19 +9,18 @@ use crate::ids::{BrokerId, LeaderEpoch, PartitionIndex, TopicName, TopicPartitio
 use crate::kafka::admin::{ClusterView, PartitionView, QuorumView, TopicView};
 use crate::record::layer::{BrokerState, ControllerChange, ControllerImage, ControllerRecord, PartitionState};
 
-/// All layers.
 #[derive(Debug, Default)]
 pub(super) struct Picture {
-    /// The controller's log as the tail has read it, committed or not; `None`: nobody has told.
+    /// The metadata log as far as the tail has read it, committed or not. `None` until an image is loaded.
     image: Option<Image>,
-    /// Offsets of records that were told and are not known to be committed.
+    /// Offsets of emitted records that are not known to be committed.
     uncommitted: BTreeSet<i64>,
     fetched: Fetched,
-    /// Brokers that are asked, with what they show.
+    /// The polled brokers, with their views.
     brokers: BTreeMap<BrokerId, Broker>,
-    /// Rises with everything that may make a difference.
+    /// Incremented by every update that can affect the comparison.
     version: u64,
-    /// What differed at that version.
+    /// The cached result of the comparison, with its version.
     compared: Option<(u64, Option<String>)>,
 }
 
@@ -35,17 +32,17 @@ struct Image {
 
 #[derive(Debug, Default)]
 struct Broker {
-    /// What it shows; `None`: it does not answer.
+    /// Its latest metadata. `None` if it does not respond.
     shown: Option<ClusterView>,
-    /// Whether the controller has unfenced it since it last showed anything: clients will be sent to it.
+    /// Whether the controller has unfenced it since its last response, so that clients will be directed to it.
     is_awaited: bool,
     serving: Serving,
-    /// The version at which nothing was left to ask it.
+    /// The version at which it was known to serve all its partitions.
     content_at: Option<u64>,
 }
 
 impl Picture {
-    /// The controller's log as a whole; `is_committed`: all that is in it is.
+    /// Loads a complete image of the metadata log. `is_committed` means that all of its records are committed.
     pub(super) fn load(&mut self, image: &ControllerImage, is_committed: bool) {
         let mut loaded =
             Image { brokers: image.brokers.iter().map(|broker| (broker.broker, broker.clone())).collect(), ..Image::default() };
@@ -60,7 +57,7 @@ impl Picture {
         self.version += 1;
     }
 
-    /// A record that the tail has read.
+    /// Applies a record that the tail has read.
     pub(super) fn apply(&mut self, record: &ControllerRecord) {
         self.uncommitted.insert(record.offset);
         self.fetched.told(record.offset);
@@ -85,7 +82,7 @@ impl Picture {
         }
     }
 
-    /// The controller's log is committed up to there. Whether that covers records that were told.
+    /// Advances the high watermark of the metadata log. Returns whether that commits any emitted record.
     pub(super) fn committed(&mut self, high_watermark: i64) -> bool {
         let rest = self.uncommitted.split_off(&high_watermark);
         let covered = std::mem::replace(&mut self.uncommitted, rest);
@@ -93,33 +90,33 @@ impl Picture {
         !covered.is_empty()
     }
 
-    /// The controller's log ends here again: what was told from this offset on is void. The image follows.
+    /// The metadata log was truncated: records from this offset on are discarded. A new image follows.
     pub(super) fn truncated(&mut self, end: i64) {
         drop(self.uncommitted.split_off(&end));
         self.fetched.truncated(end);
         self.version += 1;
     }
 
-    /// The active controller has told how far nodes have fetched, asked at that moment. Those that have passed records that were told.
+    /// Applies a DescribeQuorum response. Returns the nodes that have fetched past emitted records.
     pub(super) fn quorum_answered(&mut self, quorum: &QuorumView, asked_at: Moment) -> Vec<Passed> {
-        // Ends rise all the time; that matters only as long as somebody lacks what was told.
+        // End offsets rise constantly, but cannot change the comparison while the layers agree.
         if !matches!(self.compared, Some((_, None))) {
             self.version += 1;
         }
         self.fetched.answered(quorum, asked_at)
     }
 
-    /// What a broker showed last.
+    /// A broker's latest metadata.
     pub(super) fn shown(&self, broker: BrokerId) -> Option<&ClusterView> {
         self.brokers.get(&broker)?.shown.as_ref()
     }
 
-    /// Whether a broker is known not to answer.
+    /// Whether a broker is known to be unresponsive.
     pub(super) fn is_silent(&self, broker: BrokerId) -> bool {
         self.brokers.get(&broker).is_some_and(|broker| broker.shown.is_none())
     }
 
-    /// A broker shows something else than before; `None`: nothing, it does not answer.
+    /// Replaces a broker's metadata. `None` means that it does not respond.
     pub(super) fn show(&mut self, broker: BrokerId, view: Option<ClusterView>) {
         let broker = self.brokers.entry(broker).or_default();
         if view.is_none() {
@@ -130,7 +127,7 @@ impl Picture {
         self.version += 1;
     }
 
-    /// Partitions that a broker is to lead and is not known to serve.
+    /// Partitions that a broker should lead but is not yet known to serve.
     pub(super) fn open_questions(&mut self, id: BrokerId) -> Vec<(TopicPartition, Lead)> {
         let version = self.version;
         let is_content = |broker: &Broker| broker.shown.is_none() || broker.content_at == Some(version);
@@ -144,13 +141,13 @@ impl Picture {
         unserved
     }
 
-    /// The answers of a broker for partitions that it is to lead.
+    /// A broker's ListOffsets results, for updating.
     pub(super) fn serving(&mut self, broker: BrokerId) -> &mut Serving {
         self.version += 1;
         &mut self.brokers.entry(broker).or_default().serving
     }
 
-    /// The first difference between layers, in words; `None`: all that answer agree.
+    /// Describes the first difference between layers. `None` if all that respond agree.
     pub(super) fn difference(&mut self) -> Option<&str> {
         if self.compared.as_ref().is_none_or(|(version, _)| *version != self.version) {
             self.compared = Some((self.version, self.compare()));
@@ -180,13 +177,13 @@ impl Picture {
         Some(format!("broker {id} is unfenced but not responding yet"))
     }
 
-    /// Brokers that answer and, by the controller's word, are not fenced.
+    /// Brokers that respond and that the controller has not fenced.
     fn live(&self) -> impl Iterator<Item = (BrokerId, &ClusterView)> {
         let is_live = |id: &BrokerId| self.image.as_ref().is_none_or(|image| image.brokers.get(id).is_some_and(|broker| !broker.is_fenced));
         self.brokers.iter().filter(move |(id, _)| is_live(id)).filter_map(|(id, broker)| Some((*id, broker.shown.as_ref()?)))
     }
 
-    /// Where a broker shows something else than the controller, or than another broker where the controller is not known.
+    /// The first broker that disagrees with the controller, or with another broker if the controller's state is unknown.
     fn otherwise_shown(&self) -> Option<String> {
         match &self.image {
             Some(image) => self.live().find_map(|(id, view)| {
@@ -201,7 +198,8 @@ impl Picture {
         }
     }
 
-    /// What a broker leads by the controller's word, and by its own where that is newer, and is not known to serve.
+    /// Partitions that a broker leads but is not known to serve. Leadership comes from the controller, or from the broker if its epoch is
+    /// newer.
     fn unserved(&self, id: BrokerId) -> Vec<(TopicPartition, Lead)> {
         let Some(broker) = self.brokers.get(&id) else { return Vec::new() };
         let mut leads = BTreeMap::new();
@@ -226,7 +224,7 @@ impl Picture {
     }
 }
 
-/// The epoch in which a broker says that it leads itself.
+/// The leader epoch, if the broker reports itself as the leader.
 fn own_epoch(view: &PartitionView, id: BrokerId) -> Option<LeaderEpoch> {
     view.leader_epoch.filter(|_| view.leader == Some(id))
 }
@@ -234,12 +232,12 @@ fn own_epoch(view: &PartitionView, id: BrokerId) -> Option<LeaderEpoch> {
 impl Image {
     fn put(&mut self, partition: &PartitionState) {
         let topic = self.topics.entry(partition.topic.clone()).or_default();
-        // A topic that is made anew has nothing of the one before.
+        // A recreated topic keeps none of its old partitions.
         if topic.values().next().is_some_and(|known| known.topic_id != partition.topic_id) {
             topic.clear();
         }
         let mut partition = partition.clone();
-        // As in answers that are compared with it.
+        // Sorted, like the responses that it is compared with.
         partition.isr.sort_unstable();
         topic.insert(partition.partition, partition);
     }
@@ -250,7 +248,7 @@ impl Image {
         known.is_some_and(|known| Some(known.topic_id) == topic.id && known.leader_epoch < lead.epoch)
     }
 
-    /// The first thing that a broker shows otherwise, in words.
+    /// Describes the first difference between a broker's view and this image.
     fn difference_in(&self, view: &ClusterView) -> Option<String> {
         let unfenced = self.brokers.values().filter(|broker| !broker.is_fenced).map(|broker| broker.broker);
         if !unfenced.eq(view.brokers.iter().map(|broker| broker.id)) {
@@ -269,7 +267,7 @@ impl Image {
     }
 }
 
-/// Whether a broker shows a partition as the controller has it; the ISRs of both are in order.
+/// Whether a broker's view of a partition matches the controller's. Both ISRs must be sorted.
 fn is_shown(known: &PartitionState, topic: &TopicView, view: &PartitionView) -> bool {
     topic.id == Some(known.topic_id)
         && view.leader == known.leader
@@ -314,7 +312,7 @@ mod tests {
         QuorumView { leader: ONE, leader_epoch: LeaderEpoch(1), high_watermark: 1, voters, observers: Vec::new() }
     }
 
-    /// Answers all that a broker is to be asked, with this.
+    /// Responds with `result` for every unconfirmed partition of a broker.
     fn answer(picture: &mut Picture, broker: BrokerId, said: Result<i64, ErrorCode>) -> Vec<String> {
         let asked = picture.open_questions(broker);
         let answers = asked.iter().map(|(partition, _)| (partition.clone(), said)).collect();
@@ -348,7 +346,7 @@ mod tests {
         let moved = view(&[("orders", 7, &[(2, 4), (2, 0)])]);
         picture.show(ONE, Some(moved.clone()));
         assert_eq!(picture.difference(), Some("broker 2 disagrees with the controller about orders/0"));
-        // The new leader is asked before it shows that it leads.
+        // The new leader is queried before its own metadata shows that it leads.
         assert_eq!(answer(&mut picture, TWO, Err(ErrorCode(75))), ["orders/0 in 4"]);
         picture.show(TWO, Some(moved));
         assert_eq!(picture.difference(), Some("broker 2 does not serve orders/0 in epoch 4 yet"));
@@ -371,7 +369,7 @@ mod tests {
         assert_eq!(picture.difference(), Some("broker 1 disagrees with the controller about the broker list"));
         picture.show(ONE, Some(comparable(sample::view(&[1], &[ORDERS]))));
         assert_eq!(picture.difference(), None);
-        // Back, and fenced: what it shows is old, and no client is sent to it.
+        // It is back but fenced: its metadata is stale, and no client is directed to it.
         picture.show(TWO, Some(view(&[("orders", 7, &[(1, 2), (2, 0)])])));
         assert_eq!(picture.difference(), None);
         assert_eq!(answer(&mut picture, TWO, Ok(40)), ["orders/1 in 0"], "what it said before it was silent does not hold");

@@ -1,6 +1,6 @@
-//! The thread that looks at all layers while a run goes.
+//! The thread that polls all metadata layers during a run.
 //!
-//! A thread of its own, so that looking delays no record, and its cost is known: nothing else runs there. Called by `run`.
+//! It is a dedicated thread, so that polling delays no record and its CPU cost can be measured.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -23,36 +23,36 @@ use crate::record::fact::Fact;
 use crate::record::second::each_second;
 use crate::record::sink::FactSink;
 
-/// Bound on the end. Nothing on the thread waits for long without giving way.
+/// The timeout for shutdown. Nothing on the thread blocks for long.
 const END_WITHIN: Duration = Duration::from_secs(2);
 
-/// A node that is looked at.
+/// A node to probe.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ProbedNode {
-    /// Which.
+    /// The node's ID.
     pub id: BrokerId,
-    /// Where clients ask it; `None`: it is no broker.
+    /// Its client listener. `None` if it is not a broker.
     pub client_listener: Option<HostPort>,
-    /// Where its controller is reached; `None`: it is none, or out of reach from here.
+    /// Its controller listener. `None` if it is not a controller, or is unreachable from here.
     pub controller_listener: Option<HostPort>,
 }
 
-/// What to look at. Without a controller in reach, nothing is told of the controller's log and who has fetched it: they are unknown.
+/// The targets of the probes. Without a reachable controller, the metadata log and the nodes' fetch progress are not reported.
 #[derive(Clone, Debug)]
 pub struct ProbeConfig {
-    /// The nodes.
+    /// The nodes to probe.
     pub nodes: Vec<ProbedNode>,
-    /// The topics; such as are not there yet, or no more, do no harm.
+    /// The topics to watch, which need not exist.
     pub topics: Vec<TopicName>,
-    /// How brokers' listeners are secured.
+    /// The security settings of the brokers' listeners.
     pub clients: Security,
-    /// How controllers' are.
+    /// The security settings of the controllers' listeners.
     pub controllers: Security,
-    /// Where what is seen is told.
+    /// Receives the probes' events.
     pub facts: FactSink,
 }
 
-/// What [`ProbeConfig`] cannot hold.
+/// Settings that are not part of the released [`ProbeConfig`].
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Extras {
     /// If there are servers, the controller's layers are read from them, and controller listeners are ignored.
@@ -61,7 +61,7 @@ pub(crate) struct Extras {
     pub(crate) adopted_prefix: Option<String>,
 }
 
-/// The probes, at work. Ends when it is dropped.
+/// A handle to the running probes, which stop when it is dropped.
 #[derive(Debug)]
 pub struct Prober {
     board: Arc<Board>,
@@ -70,17 +70,17 @@ pub struct Prober {
     ended: oneshot::Receiver<()>,
 }
 
-/// Tells the probes of steps, from anywhere. Does nothing once they have ended.
+/// Notifies the probes of steps, from any thread. Has no effect once they have stopped.
 #[derive(Clone, Debug)]
 pub struct StepNudge(Arc<Board>);
 
 impl StepNudge {
-    /// A step was asked for: the layers may change from now on.
+    /// Signals that a step has started, so the layers may change.
     pub fn step_fired(&self) {
         self.0.step_fired();
     }
 
-    /// A step is done: it may have mended what held an answer up, and TCP may be slow to notice. What is overdue is asked anew.
+    /// Signals that a step has completed. Overdue requests are retried, because the step may have healed a link and TCP is slow to notice.
     pub fn step_done(&self) {
         self.0.step_done();
     }
@@ -90,7 +90,7 @@ impl Prober {
     /// Starts the thread.
     ///
     /// # Errors
-    /// The system gives none.
+    /// If the thread or its runtime cannot be created.
     pub fn start(config: ProbeConfig, clock: &Clock) -> io::Result<Self> {
         Self::start_with(config, Extras::default(), clock)
     }
@@ -125,32 +125,32 @@ impl Prober {
         let until = stop.clone();
         let look = async move {
             probes.look(until).await;
-            // Nobody may be listening any more.
+            // The receiver may have been dropped.
             let _ = tx.send(());
         };
         (Self { board, traffic, stop: stop.drop_guard(), ended }, look)
     }
 
-    /// What steps are to call.
+    /// A handle through which steps notify the probes.
     #[must_use]
     pub fn nudge(&self) -> StepNudge {
         StepNudge(Arc::clone(&self.board))
     }
 
-    /// Where the requests of all probes are counted, so that others who ask under their client id count there too.
+    /// The probes' request counters, to be shared with other users of their client ID.
     #[must_use]
     pub fn traffic(&self) -> Traffic {
         self.traffic.clone()
     }
 
-    /// Ends the thread, after it has told the last, incomplete second. Nothing of it is told after that.
+    /// Stops the thread after it has reported the last, partial second. No events follow.
     pub async fn finish(self) {
         drop(self.stop);
         let _ = timeout(END_WITHIN, self.ended).await;
     }
 }
 
-/// What runs on the thread.
+/// The state of the probe thread.
 struct Probes {
     board: Arc<Board>,
     nodes: Vec<ProbedNode>,

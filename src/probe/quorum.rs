@@ -1,4 +1,4 @@
-//! Asks the active controller how far each node has fetched its log.
+//! Polls the active controller for how far each node has fetched the metadata log.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -8,10 +8,10 @@ use super::board::Board;
 use crate::ids::{BrokerId, HostPort};
 use crate::kafka::admin::{AdminError, Caller, Identity, Traffic};
 
-/// Bound of one question. The tail finds out soon whether another controller is the active one, so there is no use in waiting long.
+/// The request timeout. It is short because the tail soon detects a change of controller.
 const ANSWER_WITHIN: Duration = Duration::from_secs(1);
 
-/// Asks whichever controller is the active one, for ever.
+/// Polls whichever controller is active, forever.
 pub(super) async fn watch(board: Arc<Board>, controllers: BTreeMap<BrokerId, HostPort>, client: Identity, traffic: Traffic) {
     let mut asked: Option<(BrokerId, Caller)> = None;
     // Listeners of unknown nodes have negative IDs. They are tried in turn, since only the active controller responds.
@@ -28,7 +28,7 @@ pub(super) async fn watch(board: Arc<Board>, controllers: BTreeMap<BrokerId, Hos
                     true => asked = Some((node, caller)),
                     false => _ = unknown.next(),
                 },
-                // Its answer would be that of a controller that is so no longer.
+                // The response would come from a controller that is no longer active.
                 () = board.follows_another(node) => {}
             }
         }
@@ -45,7 +45,7 @@ async fn ask(board: &Board, node: BrokerId, caller: &mut Caller) -> bool {
     let outcome = outcome.await;
     match &outcome {
         Ok((quorum, asked_at)) => board.quorum_answered(quorum, *asked_at),
-        // Nothing is learned of any node; that there is no active controller, the tail tells.
+        // Only logged, because the tail reports a missing active controller.
         Err(error) => tracing::debug!(%node, %error, "the DescribeQuorum probe failed"),
     }
     outcome.is_ok()

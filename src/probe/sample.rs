@@ -1,17 +1,17 @@
-//! For tests: answers of brokers and states of partitions, in short.
+//! Test helpers that build broker responses and partition states.
 
 use crate::ids::{BrokerId, HostPort, LeaderEpoch, PartitionIndex};
 use crate::kafka::admin::{BrokerView, ClusterView, ErrorCode, PartitionView, TopicView};
 pub(super) use crate::kafka::raft::sample::topic_id;
 use crate::record::layer::{BrokerState, PartitionState};
 
-/// Name, number of its id (0: the topic is unknown), and leader and epoch of each partition. A leader of -1 is none.
+/// A topic's name, its ID as a number (0 for an unknown topic), and the leader (-1 for none) and epoch of each partition.
 pub(super) type TopicSample<'a> = (&'a str, u128, &'a [(i32, i32)]);
 
 /// Replicas and ISR of every partition in a sample.
 const REPLICAS: [BrokerId; 2] = [BrokerId(1), BrokerId(2)];
 
-/// A broker's answer.
+/// A broker's Metadata response.
 pub(super) fn view(brokers: &[i32], topics: &[TopicSample<'_>]) -> ClusterView {
     let broker = |id: &i32| BrokerView { id: BrokerId(*id), listener: HostPort::new("127.0.0.1", 1), rack: None, is_fenced: false };
     let mut topics: Vec<_> = topics.iter().map(|(name, id, partitions)| topic_view(name, *id, partitions)).collect();
@@ -38,7 +38,7 @@ fn topic_view(name: &str, id: u128, partitions: &[(i32, i32)]) -> TopicView {
     }
 }
 
-/// The same partitions as the controller has them.
+/// The same partitions in the controller's representation.
 pub(super) fn partitions(topics: &[TopicSample<'_>]) -> Vec<PartitionState> {
     let of = |(name, id, partitions): &TopicSample<'_>| {
         let state = |(index, (leader, epoch)): (i32, &(i32, i32))| PartitionState {
@@ -58,7 +58,7 @@ pub(super) fn partitions(topics: &[TopicSample<'_>]) -> Vec<PartitionState> {
     topics.iter().flat_map(of).collect()
 }
 
-/// Brokers as the controller has them; negative ids are fenced.
+/// Brokers in the controller's representation. A negative ID means fenced.
 pub(super) fn brokers(ids: &[i32]) -> Vec<BrokerState> {
     let state = |id: &i32| BrokerState { broker: BrokerId(id.abs()), broker_epoch: 1, is_fenced: *id < 0, in_controlled_shutdown: false };
     ids.iter().map(state).collect()

@@ -1,4 +1,4 @@
-//! Whether a leader serves: what one broker has answered to ListOffsets for partitions that it is to lead, with the leader's epoch. Pure.
+//! Tracks whether a leader serves its partitions, from its responses to ListOffsets requests that carry the leader epoch. Pure.
 
 use std::collections::BTreeMap;
 
@@ -6,17 +6,17 @@ use crate::clock::Moment;
 use crate::ids::{LeaderEpoch, TopicId, TopicPartition};
 use crate::kafka::admin::ErrorCode;
 
-/// A leadership of a partition. The epochs of a topic that is made anew under an old name begin at 0 again.
+/// One leadership term of a partition. It includes the topic ID, because the epochs of a recreated topic restart at 0.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Lead {
     pub(super) topic_id: Option<TopicId>,
     pub(super) epoch: LeaderEpoch,
 }
 
-/// What a broker says of a partition: its high watermark, or why not.
+/// A partition's high watermark, or the broker's error code.
 pub(super) type Said = Result<i64, ErrorCode>;
 
-/// One broker's answers.
+/// One broker's latest response for each partition.
 #[derive(Debug, Default)]
 pub(super) struct Serving(BTreeMap<TopicPartition, Answer>);
 
@@ -24,16 +24,16 @@ pub(super) struct Serving(BTreeMap<TopicPartition, Answer>);
 struct Answer {
     lead: Lead,
     said: Said,
-    /// When the question was sent.
+    /// When the request was sent.
     asked_at: Moment,
 }
 
-/// An answer that differs from the one before.
+/// A response that differs from the previous one.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Served {
     pub(super) partition: TopicPartition,
     pub(super) epoch: LeaderEpoch,
-    /// When it was last asked with the same epoch and answered otherwise; `None`: it was not asked with it before.
+    /// The send time of the previous request for the same leadership, if there was one.
     pub(super) not_before: Option<Moment>,
     pub(super) said: Said,
 }
@@ -44,7 +44,7 @@ impl Serving {
         self.0.get(partition).is_some_and(|answer| answer.lead == lead && answer.said.is_ok())
     }
 
-    /// The broker has answered a question that was sent at `asked_at`. A partition that the answer leaves out says nothing.
+    /// Applies the response to a request sent at `sent_at`, and returns the changes. Partitions missing from it are ignored.
     pub(super) fn answered(
         &mut self,
         asked: &[(TopicPartition, Lead)],
@@ -56,7 +56,7 @@ impl Serving {
             let Some(said) = answers.get(partition) else { continue };
             let before = self.0.insert(partition.clone(), Answer { lead: *lead, said: *said, asked_at });
             let before = before.filter(|before| before.lead == *lead);
-            // A high watermark that rises is no change.
+            // A rising high watermark is not a change.
             if before.as_ref().is_none_or(|before| before.said.err() != said.err()) {
                 let not_before = before.map(|before| before.asked_at);
                 served.push(Served { partition: partition.clone(), epoch: lead.epoch, not_before, said: *said });
@@ -65,7 +65,7 @@ impl Serving {
         served
     }
 
-    /// The broker is silent: what it said does not hold any more.
+    /// Discards the responses of a broker that has stopped responding.
     pub(super) fn forget(&mut self) {
         self.0.clear();
     }
@@ -82,7 +82,7 @@ mod tests {
     const FENCED: ErrorCode = ErrorCode(74);
     const UNKNOWN_EPOCH: ErrorCode = ErrorCode(75);
 
-    /// A name, number of the topic's id, epoch, answer; what is told: since when not; and whether it serves afterwards.
+    /// A name, topic ID, epoch and response; the expected change with its lower bound; and whether the broker then serves.
     type Row<'a> = (&'a str, u128, i32, Option<Said>, Option<Option<u64>>, bool);
 
     #[test]

@@ -1,4 +1,4 @@
-//! What a broker shows of the watched topics, and what of it has changed since its answer before. Pure.
+//! Finds the changes between two Metadata responses of a broker. Pure.
 
 use std::collections::BTreeMap;
 
@@ -6,7 +6,7 @@ use crate::ids::{BrokerId, PartitionIndex, TopicName};
 use crate::kafka::admin::{ClusterView, PartitionView, TopicView};
 use crate::record::layer::BrokerShows;
 
-/// Puts an answer in the form that answers are compared in: without what is drawn anew for each answer, or means nothing by its order.
+/// Normalises a response for comparison: drops the randomly chosen controller ID and sorts unordered lists.
 pub(super) fn comparable(mut view: ClusterView) -> ClusterView {
     view.controller = None;
     for partition in view.topics.iter_mut().flat_map(|topic| &mut topic.partitions) {
@@ -16,7 +16,7 @@ pub(super) fn comparable(mut view: ClusterView) -> ClusterView {
     view
 }
 
-/// What `now` shows that `before` did not; without a `before`, all of it. Both are [`comparable`].
+/// The parts of `now` that differ from `before`, or all of them if there is no `before`. Both must be [`comparable`].
 pub(super) fn changes(before: Option<&ClusterView>, now: &ClusterView) -> Vec<BrokerShows> {
     if before == Some(now) {
         return Vec::new();
@@ -43,7 +43,7 @@ pub(super) fn changes(before: Option<&ClusterView>, now: &ClusterView) -> Vec<Br
     changes
 }
 
-/// An answer by what it is asked for.
+/// A response, indexed for lookup.
 #[derive(Default)]
 struct Known<'a> {
     brokers: Option<Vec<BrokerId>>,
@@ -101,7 +101,7 @@ mod tests {
         comparable(sample::view(brokers, topics))
     }
 
-    /// The changes in short.
+    /// The changes as short strings.
     fn told(before: Option<&ClusterView>, now: &ClusterView) -> Vec<String> {
         let short = |shows: BrokerShows| match shows {
             BrokerShows::Brokers { brokers } => format!("brokers {brokers:?}"),

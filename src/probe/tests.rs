@@ -1,4 +1,4 @@
-//! The probes at work on brokers that are made up: what they tell, and how they ask.
+//! Tests of the probes' events and requests against fake brokers.
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use crate::record::fact::{Fact, Stamped};
 use crate::record::layer::{BrokerShows, ProbeSecond};
 use crate::record::sink::{self, FactSink, FactSource};
 
-/// Looks at `orders` over listeners that nothing secures.
+/// Watches `orders` over plaintext listeners.
 fn config(nodes: Vec<ProbedNode>, facts: FactSink) -> ProbeConfig {
     ProbeConfig { nodes, topics: vec!["orders".into()], clients: Security::plaintext(), controllers: Security::plaintext(), facts }
 }
@@ -37,7 +37,7 @@ fn node(id: i32, client_listener: Option<HostPort>) -> ProbedNode {
     ProbedNode { id: BrokerId(id), client_listener, controller_listener: None }
 }
 
-/// A fact of a layer, in short: who shows what, and whether it says since when at the latest it was otherwise.
+/// A layer event as a short string, which notes whether the event has a lower time bound.
 fn short(fact: &Fact) -> Option<String> {
     match fact {
         Fact::BrokerShows { node, not_before_us, shows } => {
@@ -67,7 +67,7 @@ fn since(not_before_us: Option<i64>) -> &'static str {
     if not_before_us.is_some() { ", not before" } else { "" }
 }
 
-/// The next facts of layers, as many as are expected, in the order of the alphabet: brokers are asked side by side.
+/// Asserts the next layer events. They are sorted, because brokers are polled concurrently.
 async fn assert_told(source: &mut FactSource, expected: &[&str]) {
     let mut told = Vec::new();
     while told.len() < expected.len() {
@@ -130,7 +130,7 @@ async fn a_broker_that_does_not_answer_keeps_its_one_question() {
     one.freeze(true);
     prober.nudge().step_fired();
     assert_told(&mut source, &["1 shows nothing, not before"]).await;
-    // Time for many more looks, if each were given up.
+    // Long enough for many more polls, if requests were abandoned.
     tokio::time::sleep(Duration::from_millis(1_500)).await;
     assert_eq!(state.lock().unwrap().connections, 1, "clients wait in the same queue");
     one.freeze(false);
@@ -141,7 +141,7 @@ async fn a_broker_that_does_not_answer_keeps_its_one_question() {
         "1 shows orders/0 led by 1 in 3, not before",
     ];
     assert_told(&mut source, &again).await;
-    // It is asked on, and a step that is done makes it be asked over a new connection.
+    // Polling continues, and a completed step causes a retry over a new connection.
     one.freeze(true);
     assert_told(&mut source, &["1 shows nothing, not before"]).await;
     prober.nudge().step_done();
@@ -168,7 +168,7 @@ async fn only_the_active_controller_is_asked_how_far_nodes_have_fetched() {
     two.freeze(true);
     follow(Some(2));
     tokio::task::yield_now().await;
-    // The question to the one before is not waited for.
+    // The request to the previous controller is not waited for.
     follow(Some(1));
     assert_told(&mut source, &["1 fetched 60", "2 fetched 60"]).await;
     task.abort();
@@ -181,7 +181,7 @@ async fn a_prober_that_is_dropped_asks_no_more() {
     let (facts, mut source) = sink(&clock);
     let nodes = vec![node(1, Some(one.host_port()))];
     drop(Prober::start(config(nodes, facts), &clock).unwrap());
-    // The stream ends when the thread has let go of its end.
+    // The stream ends when the thread drops its sender.
     let rest = async { while source.next().await.is_some() {} };
     tokio::time::timeout(Duration::from_secs(20), rest).await.unwrap();
 }

@@ -21,7 +21,7 @@ use Value::{AtLeast, Text, Word};
 
 const BOOLEAN: Value = Word(&["true", "false"]);
 
-/// In place of librdkafka's name: it equals Java's.
+/// Placeholder for a librdkafka name that equals Java's.
 const SAME: &str = "=";
 
 /// Java's name, librdkafka's name and the values. An empty name means that the engine lacks the property. Plans may use either name.

@@ -1,6 +1,5 @@
-//! `config` and `config-file`: merges them into one list of properties under their Java names.
-//!
-//! Not here: the values of client properties, which `producer_config` and `consumer_config` check in the merged list.
+//! Merges `config` and `config-file` into one list of properties under their Java names. `producer_config` and `consumer_config` check the
+//! values of client properties afterwards.
 
 use std::collections::BTreeMap;
 
@@ -55,7 +54,7 @@ impl Files {
     }
 }
 
-/// What decides whether a property applies.
+/// The inputs that decide whether a property applies.
 #[derive(Clone, Copy)]
 pub(crate) struct Context<'a> {
     pub(crate) files: &'a Files,
@@ -99,7 +98,7 @@ pub(crate) fn inline(fields: &Fields<'_>, key: &str, scope: Scope) -> Vec<Proper
     with_spellings(fields, key, scope).into_iter().map(|(property, _)| property).collect()
 }
 
-/// The same, each with its name as written.
+/// Like `inline`, but also returns each name as written.
 fn with_spellings(fields: &Fields<'_>, key: &str, scope: Scope) -> Vec<(Property, String)> {
     let mut properties: Vec<(Property, String)> = Vec::new();
     for written in fields.config(key) {
@@ -144,7 +143,7 @@ fn in_effect<'s>(name: &str, security: Option<&'s SecuritySpec>) -> Option<&'s s
     }
 }
 
-/// Why a property is left out, if it is. What a plan may not contain is left in, for the section's own check to reject.
+/// Why a property is ignored, if it is. Forbidden properties are kept, so that the section's own check rejects them.
 fn ignored(property: &Property, source: Source, scope: Scope, context: Context<'_>) -> Option<Problem> {
     let (name, span) = (property.key.as_str(), &property.key_span);
     let note = |reason: &str| Some(Problem::note(span.clone(), format!("`{name}` is ignored: {reason}")));

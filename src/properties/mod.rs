@@ -1,6 +1,6 @@
 //! The spellings of Kafka properties, and which properties a run sets itself. Pure.
 //!
-//! A plan holds each property under its Java name. Not here: merging and reporting (`merge`).
+//! A plan stores each property under its Java name.
 
 pub(crate) mod consumer_config;
 mod merge;

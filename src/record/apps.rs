@@ -99,7 +99,7 @@ pub(crate) enum AppEvent {
     },
     Resumed(Resumed),
     Audit(AppAudit),
-    /// What the wire shows of a group whose engine reports the same kind of event itself.
+    /// The proxy's version of an event that the group's engine also reports.
     Observed {
         observed: Box<Fact>,
     },
@@ -249,9 +249,9 @@ pub(crate) enum ProcessState {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Exit {
     pub(crate) instance: u32,
-    /// 128 plus the signal for a process that one has ended. `None`: it did not start, or the code is unknown.
+    /// 128 plus the signal number if a signal ended the process. `None`: it did not start, or the code is unknown.
     pub(crate) code: Option<i64>,
-    /// Whether chaos had asked for it.
+    /// Whether chaos requested the exit.
     pub(crate) is_planned: bool,
     pub(crate) last_output: Vec<String>,
 }
@@ -390,7 +390,7 @@ pub(crate) struct WireCounts {
     pub(crate) metadata_requests: u64,
     pub(crate) metadata_request_bytes: u64,
     pub(crate) metadata_response_bytes: u64,
-    /// Records, as the next two.
+    /// This and the next two fields count records.
     pub(crate) acknowledged: u64,
     pub(crate) sent_without_acks: u64,
     pub(crate) fetched: u64,

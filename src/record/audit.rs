@@ -1,4 +1,4 @@
-//! What an audit of the topics found: of partitions, of producers' records on them, of records that are not there.
+//! The results of the audit: per partition, per producer and partition, and for lost records.
 
 use serde::{Deserialize, Serialize};
 
@@ -11,25 +11,25 @@ pub struct AuditPartition {
     pub topic: TopicName,
     /// The partition.
     pub partition: PartitionIndex,
-    /// First offset that is there.
+    /// The log start offset.
     pub log_start_offset: i64,
-    /// First offset behind all that was read.
+    /// The offset after the last record that was read.
     pub end_offset: i64,
-    /// Records between both, control records not among them.
+    /// The number of data records in that range.
     pub records: u64,
-    /// Control records.
+    /// The number of control records.
     pub control_records: u64,
-    /// Offsets between both at which there is nothing: compacted away, or a gap.
+    /// Offsets in that range without a record, because of compaction or a gap.
     pub missing_offsets: u64,
-    /// Records that say of nobody in this run that they are theirs.
+    /// Records that do not identify a producer of this run.
     pub foreign: u64,
-    /// Records whose checksum is not that of their bytes.
+    /// Records with a wrong checksum.
     pub corrupt: u64,
     /// Records that are too short to have a checksum.
     pub unchecked: u64,
-    /// Epochs of the leaders that wrote what is there, with their first offsets; a bounded number of them.
+    /// The leader epochs in the log, with their first offsets. The list is bounded.
     pub epochs: Vec<EpochStart>,
-    /// Why it could not be read to its end: nothing else here is known then.
+    /// Why the partition could not be read to its end. If set, the counts and offsets are unknown.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unread: Option<String>,
 }
@@ -55,7 +55,7 @@ impl AuditPartition {
     }
 }
 
-/// Where a leader's epoch begins in a log.
+/// The start of a leader epoch in a log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EpochStart {
     /// The epoch.
@@ -64,7 +64,7 @@ pub struct EpochStart {
     pub start_offset: i64,
 }
 
-/// A producer's records on one partition: what its client said, and what is there.
+/// A producer's records on one partition: the outcomes that its client reported, compared with the log.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AuditPair {
     /// The group.
@@ -73,40 +73,40 @@ pub struct AuditPair {
     pub producer: ProducerIndex,
     /// The topic.
     pub topic: TopicName,
-    /// The partition; -1 with `found` 0: records that failed before they had one.
+    /// The partition. -1, with `found` 0, is for records that failed before they were assigned one.
     pub partition: PartitionIndex,
-    /// Records in numbers.
+    /// The record counts.
     #[serde(flatten)]
     pub counts: AuditCounts,
 }
 
-/// Records by what the client said of them and what is there. Each number but `duplicated` counts a record once, however often it is there.
+/// Record counts by reported outcome and presence in the log. Except in `duplicated`, a record counts once, even if it has copies.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AuditCounts {
-    /// The client said that they are there.
+    /// Records that the client reported as written.
     pub acknowledged: u64,
-    /// They are there, whatever the client said.
+    /// Records in the log, whatever the client reported.
     pub found: u64,
-    /// Acknowledged and not there.
+    /// Acknowledged records that are not in the log.
     pub lost: u64,
     /// Copies beyond the first.
     pub duplicated: u64,
-    /// They come behind one that was sent later.
+    /// Records that follow one that was sent later.
     pub out_of_order: u64,
-    /// The client said that they are certainly not there.
+    /// Records that the client reported as definitely not written.
     pub failed: u64,
-    /// They are all the same.
+    /// Failed records that are in the log anyway.
     pub failed_found: u64,
-    /// The client did not know.
+    /// Records whose outcome the client could not determine.
     pub indeterminate: u64,
-    /// They are there.
+    /// Indeterminate records that are in the log.
     pub indeterminate_found: u64,
-    /// There, though the client told no outcome of such a record on this partition.
+    /// Records in the log for which the client reported no outcome on this partition.
     pub untold_found: u64,
 }
 
 impl AuditCounts {
-    /// All of them, as tables have them.
+    /// All counts, in the order of the CSV columns.
     #[must_use]
     pub fn in_order(&self) -> [u64; 10] {
         [
@@ -123,7 +123,7 @@ impl AuditCounts {
         ]
     }
 
-    /// Adds another's.
+    /// Adds another set of counts.
     pub fn add(&mut self, other: &Self) {
         self.acknowledged += other.acknowledged;
         self.found += other.found;
@@ -138,7 +138,7 @@ impl AuditCounts {
     }
 }
 
-/// Consecutive records of one producer that were acknowledged on a partition and are not there.
+/// Consecutive records of one producer that were acknowledged on a partition but are not in its log.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LostRecords {
     /// The group.
@@ -149,79 +149,79 @@ pub struct LostRecords {
     pub topic: TopicName,
     /// The partition.
     pub partition: PartitionIndex,
-    /// Number of the first.
+    /// The sequence number of the first.
     pub first_sequence: u32,
-    /// Number of the last; those between that went to other partitions or did not end well are not lost.
+    /// The sequence number of the last. Records in between that went to other partitions, or were not acknowledged, are not lost.
     pub last_sequence: u32,
-    /// How many.
+    /// The number of lost records.
     pub records: u64,
-    /// Due time of the producer's last record before them that is there; `None`: there is none.
+    /// The scheduled send time of the producer's preceding record in the log, if there is one.
     pub due_after_us: Option<i64>,
-    /// Due time of its first record after them that is there; `None`: there is none.
+    /// The scheduled send time of its next record in the log, if there is one.
     pub due_before_us: Option<i64>,
     /// Where in the log they should have been.
     pub place: LostPlace,
 }
 
-/// Where in a partition's log lost records should have been, by what is there before and behind them.
+/// Where lost records belong in a partition's log, inferred from the records around them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "at", rename_all = "snake_case")]
 pub enum LostPlace {
-    /// Where another leader's epoch begins: that leader did not have them, and the others cut them off at this offset.
+    /// At the start of a leader epoch: the new leader did not have them, and the other replicas truncated to this offset.
     LeaderChange {
-        /// Epoch of what is there before them; `None`: nothing of the producer is.
+        /// The epoch of the producer's preceding record, if there is one.
         epoch_before: Option<LeaderEpoch>,
         /// The next epoch in the log.
         epoch: LeaderEpoch,
         /// Its first offset.
         start_offset: i64,
     },
-    /// Before the log's first offset: deleted, by request or by age.
+    /// Before the log start offset: deleted by request or by retention.
     BeforeStart {
-        /// That offset.
+        /// The partition's first remaining offset.
         log_start_offset: i64,
     },
-    /// Among what one leader wrote.
+    /// Within one leader epoch.
     WithinEpoch {
-        /// Its epoch.
+        /// That epoch.
         epoch: LeaderEpoch,
     },
-    /// In an epoch or a later one: of more epochs than the audit follows it does not know where they begin.
+    /// In this epoch or a later one. The log has more epochs than the audit tracks.
     SinceEpoch {
-        /// The earliest that they can have been written in.
+        /// The earliest possible epoch.
         epoch: LeaderEpoch,
     },
-    /// Behind all that the producer has there, and nothing was written in a later epoch.
+    /// After the producer's last record in the log, with no later epoch.
     AtEnd {
-        /// Epoch of what is there before them.
+        /// The epoch of that record.
         epoch: LeaderEpoch,
-        /// Where the log ends.
+        /// The log end offset.
         end_offset: i64,
     },
-    /// There is nothing of the producer, as when the topic was made anew.
+    /// The log has no record of the producer, as when the topic was recreated.
     Nowhere,
-    /// There is no such topic or partition any more.
+    /// The topic or partition no longer exists.
     NoPartition,
 }
 
-/// An audit that is over: sums over all producers.
+/// The totals of a finished audit, over all producers.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AuditEnded {
-    /// How long it took, in us.
+    /// The audit's duration, in microseconds.
     pub took_us: u64,
     /// Records read.
     pub records: u64,
     /// Bytes read.
     pub bytes: u64,
-    /// Records that producers handed to their clients.
+    /// Records that producers passed to their clients.
     pub sent: u64,
-    /// Outcomes that clients told of them.
+    /// Outcomes that the clients reported for them.
     pub outcomes: u64,
-    /// Records whose outcomes the audit's bound refused.
+    /// Records whose outcomes were dropped because of the audit's tracking limit.
     pub refused: u64,
-    /// Lost records that are counted, but not told one by one, for there were too many stretches of them.
+    /// Lost records that are counted but not listed, because there were too many ranges.
     pub lost_untold: u64,
-    /// Groups whose records are too short to say whose they are: of them nothing is known.
+    /// Groups whose records are too short to identify their producer, and so were not audited.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unidentified: Vec<String>,
 }

@@ -1,7 +1,6 @@
-//! What is seen of one node from outside in one second: by the container engine, and by the node's own word.
+//! Per-second metrics of one node, from the container engine and from the node's own responses.
 //!
-//! Totals are kept as they were read; what happened *in* a second is the difference to the one before (`files::brokers`). Whatever could
-//! not be learnt in time is `None`.
+//! Totals are stored as read, and `files::brokers` computes the differences. A value that was not available in time is `None`.
 
 use serde::{Deserialize, Serialize};
 
@@ -10,19 +9,19 @@ use crate::ids::{BrokerId, LeaderEpoch, PartitionIndex, TopicName};
 /// A node at the end of a second.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BrokerSecond {
-    /// Which second, as in [`GroupSecond`](super::fact::GroupSecond).
+    /// The second, numbered as in [`GroupSecond`](super::fact::GroupSecond).
     pub second: i64,
-    /// Which node.
+    /// The node's ID.
     pub node: BrokerId,
-    /// `running`, `paused`, `disconnected`, `exited`, `not-started` or `absent`, as the container engine says.
+    /// `running`, `paused`, `disconnected`, `exited`, `not-started` or `absent`, as the container engine reports it.
     pub state: Option<String>,
-    /// What it uses; `None` for a node that is down.
+    /// Its resource usage. `None` for a node that is down.
     pub usage: Option<Usage>,
-    /// What it leads by its own word; `None` for a node that is no broker or did not answer.
+    /// The partitions that it reports leading. `None` if it is not a broker or did not respond.
     pub led: Option<Led>,
 }
 
-/// What a node has used.
+/// A reading of a node's resource usage.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Usage {
     /// When it was read, in microseconds since the start of `steady`.
@@ -31,14 +30,14 @@ pub struct Usage {
     pub cpu_us_total: Option<u64>,
     /// Memory in use.
     pub memory_bytes: Option<u64>,
-    /// Bytes received since the cluster was made.
+    /// Bytes received since the cluster was created.
     pub rx_bytes_total: Option<u64>,
-    /// Bytes sent since the cluster was made.
+    /// Bytes sent since the cluster was created.
     pub tx_bytes_total: Option<u64>,
 }
 
 impl Usage {
-    /// CPU time used since another reading, and the time passed since, both in microseconds. `None`: one of them lacks it, the total began anew,
+    /// The CPU time and the elapsed time since an earlier reading, in microseconds. `None` if either lacks the total, the total was reset,
     /// or no time has passed.
     #[must_use]
     pub fn cpu_since(&self, before: &Self) -> Option<(u64, u64)> {
@@ -48,27 +47,27 @@ impl Usage {
     }
 }
 
-/// What a broker leads among the watched topics.
+/// The partitions of the watched topics that a broker leads.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Led {
-    /// Partitions that it leads.
+    /// The number of partitions that it leads.
     pub leaders: u64,
-    /// Those of them whose ISR is smaller than their set of replicas.
+    /// How many of those are under-replicated.
     pub under_replicated: u64,
-    /// The probed ones of them.
+    /// The offsets of those that are probed.
     pub probed: Vec<LogEnd>,
 }
 
-/// Where the log of a partition ends, as its leader says.
+/// A partition's end offsets, as its leader reports them.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LogEnd {
     /// The topic.
     pub topic: TopicName,
     /// The partition.
     pub partition: PartitionIndex,
-    /// In which epoch it leads.
+    /// The leader epoch.
     pub leader_epoch: Option<LeaderEpoch>,
-    /// How many replicas it has; `None`: not told.
+    /// The number of replicas, if it was recorded.
     #[serde(default)]
     pub replicas: Option<u32>,
     /// First offset that consumers cannot read yet.

@@ -1,4 +1,4 @@
-//! What a consumer has read in one second.
+//! Per-second metrics of consumers.
 
 use std::collections::BTreeMap;
 
@@ -6,45 +6,45 @@ use serde::{Deserialize, Serialize};
 
 use crate::record::histogram::{HistogramError, LatencyHistogram};
 
-/// A consumer, for the run's first fact.
+/// A consumer's description in the run's first event.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ConsumerInfo {
     /// Its name.
     pub name: String,
-    /// What it reads.
+    /// The topics that it reads.
     pub topics: Vec<String>,
 }
 
-/// A consumer's figures of one second: counts of this second, not sums so far, unless a field says otherwise.
+/// A consumer's metrics for one second. Counts are not cumulative, unless a field says so.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ConsumerSecond {
     /// The consumer.
     pub group: String,
-    /// Which second; 0 begins with `steady`, warm-up is negative.
+    /// The second: 0 is the start of `steady`, and warm-up is negative.
     pub second: i64,
-    /// Records that arrived.
+    /// Records received.
     pub records: u64,
-    /// Those of them that do not say when they were due, or are damaged: they have no latency.
+    /// Received records that have no latency, because they are damaged or carry no scheduled send time.
     pub undated: u64,
-    /// Bytes that came.
+    /// Bytes received.
     pub bytes: u64,
-    /// Records that could be read and were not yet, by the leaders' last word, at the end of the second; `None`: no leader has said anything.
+    /// The lag at the end of the second, from the leaders' latest responses. `None` if no leader has responded.
     pub behind: Option<u64>,
-    /// Partitions that it had no leader to read from, at the end of the second.
+    /// Partitions without a known leader at the end of the second.
     pub without_leader: u64,
-    /// What went wrong, by kind: `connect`, `disconnected`, `timed_out`, `malformed`, `refused`, `unsendable`, `LOG_TRUNCATION`,
-    /// and the numbers of error codes.
+    /// Error counts by kind: `connect`, `disconnected`, `timed_out`, `malformed`, `refused`, `unsendable`, `LOG_TRUNCATION`, or a numeric
+    /// error code.
     pub errors: BTreeMap<String, u64>,
-    /// Time from a record's due time to its arrival, in HDR's V2-deflate form as base64; unit: microseconds. Absent without records.
+    /// Latency from scheduled send time to arrival, in microseconds, as a base64 HDR V2-deflate histogram. Absent without records.
     pub end_to_end: Option<String>,
-    /// Its exact greatest value.
+    /// The exact maximum of that latency.
     pub end_to_end_max_us: u64,
     /// Values above the histogram's bound (they are recorded as the bound).
     pub out_of_range: u64,
 }
 
 impl ConsumerSecond {
-    /// Takes the histogram in; an empty one is left out.
+    /// Stores the latency histogram, unless it is empty.
     ///
     /// # Errors
     /// If it cannot be encoded.
@@ -56,10 +56,10 @@ impl ConsumerSecond {
         Ok(())
     }
 
-    /// Times from due to arrival; `None` without records.
+    /// Decodes the latency histogram. `None` without records.
     ///
     /// # Errors
-    /// If the text is no histogram.
+    /// If the stored text is not a valid histogram.
     pub fn times(&self) -> Result<Option<LatencyHistogram>, HistogramError> {
         self.end_to_end.as_ref().map(|text| LatencyHistogram::decode(text, Some(self.end_to_end_max_us))).transpose()
     }

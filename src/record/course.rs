@@ -52,7 +52,7 @@ impl RunEvent {
 #[serde(rename_all = "snake_case")]
 pub(crate) enum EndCause {
     Signal,
-    /// An `[[abort-if]]` held.
+    /// An `[[abort-if]]` condition was met.
     AbortIf,
     /// An application crashed before the end of the warm-up.
     AppStart,

@@ -13,7 +13,7 @@ pub(crate) struct FlowResult {
     pub(crate) dead_letter: Option<TopicName>,
     pub(crate) is_exactly_once: bool,
     pub(crate) keeps_order: bool,
-    /// The applications that answer for it.
+    /// The applications that are responsible for it.
     pub(crate) apps: Vec<String>,
     #[serde(flatten)]
     pub(crate) outcome: FlowOutcome,
@@ -44,7 +44,7 @@ pub(crate) struct FlowCounts {
     pub(crate) outputs: Option<u64>,
     /// Inputs with an output.
     pub(crate) delivered: Option<u64>,
-    /// Inputs without one, which the application has got past.
+    /// Inputs without an output that the application has already passed.
     pub(crate) missing: Option<u64>,
     /// Inputs with too many outputs, and those surplus outputs.
     pub(crate) duplicated: Option<u64>,
@@ -54,7 +54,7 @@ pub(crate) struct FlowCounts {
     pub(crate) out_of_order: Option<u64>,
     /// Outputs that belong to no input.
     pub(crate) without_input: Option<u64>,
-    /// Inputs without an output that still waited: lag.
+    /// Inputs without an output that were still unread: lag.
     pub(crate) unread: Option<u64>,
     /// Inputs without an output that can be either missing or lag.
     pub(crate) unconfirmed: Option<u64>,

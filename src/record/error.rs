@@ -1,4 +1,4 @@
-//! What can go wrong while a run's results are written or read.
+//! Errors in writing or reading a run's results.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -6,24 +6,24 @@ use std::path::{Path, PathBuf};
 use crate::record::format::FORMAT;
 use crate::record::histogram::HistogramError;
 
-/// A result of this module.
+/// A `Result` with `RecordError`.
 pub type Result<T> = std::result::Result<T, RecordError>;
 
 /// Why results could not be written or read.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum RecordError {
-    /// The operating system refused.
+    /// A file operation failed.
     #[error("cannot {action} {}: {source}{}", path.display(), mend(source))]
     Io {
-        /// What was tried, such as `create`.
+        /// The operation, such as `create`.
         action: &'static str,
-        /// On which path.
+        /// The affected path.
         path: PathBuf,
-        /// What it said.
+        /// The underlying error.
         source: io::Error,
     },
-    /// A file has reached its bound.
+    /// A file has reached its size limit.
     #[error(
         "{} reached the size limit of {} GiB\n  shorten the run or use fewer producers and partitions; the data recorded so far is kept",
         path.display(),
@@ -32,23 +32,23 @@ pub enum RecordError {
     TooLong {
         /// The file.
         path: PathBuf,
-        /// Its bound.
+        /// The limit, in bytes.
         bytes_max: u64,
     },
-    /// `--out` names a folder that holds something already.
+    /// `--out` names a directory that is not empty.
     #[error("{} exists and is not empty; specify a new directory for the results", path.display())]
     FolderInUse {
-        /// The folder.
+        /// The directory.
         path: PathBuf,
     },
-    /// A line of `facts.jsonl` before the last is not a fact.
+    /// A line of `facts.jsonl`, other than the last, is not a valid event.
     #[error("{} line {line}: invalid event ({source})", path.display())]
     BadFact {
         /// The file.
         path: PathBuf,
         /// The line, from 1.
         line: usize,
-        /// What the parser said.
+        /// The parser's error.
         source: serde_json::Error,
     },
     /// A value could not be written as JSON.
@@ -56,7 +56,7 @@ pub enum RecordError {
     Json {
         /// The file.
         path: PathBuf,
-        /// What the serializer said.
+        /// The serializer's error.
         source: serde_json::Error,
     },
     /// A row could not be written.
@@ -64,17 +64,17 @@ pub enum RecordError {
     Csv {
         /// The file.
         path: PathBuf,
-        /// What the writer said.
+        /// The CSV writer's error.
         source: csv::Error,
     },
-    /// A histogram inside a fact cannot be read.
+    /// A histogram in an event cannot be decoded.
     #[error("second {second} of group `{group}`: {source}")]
     Histogram {
         /// The group; empty for the generator's own.
         group: String,
         /// The second.
         second: i64,
-        /// What is wrong with it.
+        /// The decoding error.
         source: HistogramError,
     },
     /// A newer version of `chaos` wrote the file.
@@ -95,7 +95,7 @@ impl RecordError {
     }
 }
 
-/// What to do about it, where that is known.
+/// Advice to append to an error message, if there is any.
 fn mend(source: &io::Error) -> &'static str {
     match source.kind() {
         io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => {

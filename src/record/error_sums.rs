@@ -1,46 +1,46 @@
-//! What went wrong with records and batches, summed by group, kind and code. Whatever a record did not survive is data: no error of this program.
+//! Totals of record and batch errors, by group, kind and code. These errors are measurements, not failures of this program.
 
 use std::collections::BTreeMap;
 
 use crate::record::fact::{Fact, Stamped};
 
-/// The kind of batches that came back with an error and were sent again: no record failed by it.
+/// The kind for batches that were retried after an error, so that no record failed.
 const RETRIED: &str = "BatchRetried";
 
-/// What is summed together.
+/// The key by which errors are totalled.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ErrorKey {
     /// The group.
     pub group: String,
-    /// As in [`Fact::RecordErrors`]; empty: no record was lost.
+    /// As in [`Fact::RecordErrors`]. Empty for retried batches.
     pub outcome: String,
     /// The Java client's exception class, or `BatchRetried`.
     pub kind: String,
-    /// The code, where there is one.
+    /// The Kafka error code, if there is one.
     pub code: Option<i16>,
 }
 
-/// A sum.
+/// The total for one key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ErrorSum {
-    /// How many records, or batches.
+    /// The number of records, or of retried batches.
     pub count: u64,
-    /// The first of them.
+    /// The time of the first error.
     pub first_us: i64,
-    /// The last.
+    /// The time of the last error.
     pub last_us: i64,
-    /// The first one's text.
+    /// The first error's message.
     pub text: String,
 }
 
-/// All sums.
+/// The error totals of a run.
 #[derive(Clone, Debug, Default)]
 pub struct ErrorLedger {
     sums: BTreeMap<ErrorKey, ErrorSum>,
 }
 
 impl ErrorLedger {
-    /// Takes in a fact; tells whether it was about an error.
+    /// Adds an event. Returns whether it was an error.
     pub fn fold(&mut self, stamped: &Stamped) -> bool {
         match &stamped.fact {
             Fact::RecordErrors { group, outcome, kind, code, text, count, first_us, last_us } => {
@@ -58,7 +58,7 @@ impl ErrorLedger {
         true
     }
 
-    /// All sums in order.
+    /// All totals, sorted by key.
     pub fn sums(&self) -> impl ExactSizeIterator<Item = (&ErrorKey, &ErrorSum)> {
         self.sums.iter()
     }

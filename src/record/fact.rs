@@ -1,7 +1,7 @@
-//! Facts: the one append-only stream that every file, figure and picture of a run is made from.
+//! Events ("facts" in the API and file names): the append-only stream from which every file, metric and chart of a run is derived.
 //!
-//! A fact is what was seen, when, by whom; never a conclusion. Engines, steps and phases write them; `record::files` and `analyze` read
-//! them, live or from `facts.jsonl`, with the same result. Not here: how they are written (`files`) or what they mean (`analyze`).
+//! An event is an observation with its time and source, never a conclusion. `record::files` and `analyze` get the same result whether they
+//! read the stream live or from `facts.jsonl`.
 
 use std::collections::BTreeMap;
 
@@ -23,65 +23,65 @@ pub use crate::record::second::{GroupSecond, Totals};
 pub use crate::record::step::StepOutcome;
 pub use crate::record::workers::WorkerFact;
 
-/// A fact with its time and the process that saw it.
+/// An event with its time and the process that observed it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Stamped {
     /// Microseconds since the start of `steady`; negative before it.
     pub time_us: i64,
-    /// Which process: 0 for the coordinator, and workers from 1.
+    /// The process: 0 for the coordinator, and workers from 1.
     pub worker: u32,
-    /// What was seen.
+    /// The event itself.
     #[serde(flatten)]
     pub fact: Fact,
 }
 
-/// What was seen.
+/// An event of a run.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "fact", rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum Fact {
-    /// The run and its plan; always the first fact.
+    /// The run and its plan. Always the first event.
     RunStarted(Box<RunStarted>),
-    /// What the plan expects; one fact per expectation, in plan order, so that the verdict can be made again from the facts alone.
+    /// One expectation of the plan, in plan order. Recording them lets the verdict be recomputed from the events alone.
     Expected {
         /// The metric's name in plans.
         metric: String,
-        /// Of which group; `None`: over all groups.
+        /// The group. `None` means all groups.
         group: Option<String>,
-        /// Over which window; `None`: the metric's usual one.
+        /// The window. `None` means the metric's default.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         window: Option<String>,
-        /// Windows of which nothing counts.
+        /// The excluded windows.
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
         except: Vec<String>,
-        /// The comparison's sign in plans.
+        /// The comparison operator, as written in plans.
         comparison: String,
-        /// With what.
+        /// The bound that the metric is compared with.
         value: f64,
     },
     /// A phase began. `End` is the end of the load.
     PhaseStarted {
-        /// Which.
+        /// The new phase.
         phase: Phase,
     },
-    /// A step is about to be done; the time is taken just before the call.
+    /// A step is about to run. The time is taken just before the call.
     StepRequested {
         /// The step's number.
         step: StepNumber,
-        /// The step whose part it is.
+        /// The enclosing step, if this is a part of one.
         parent: Option<StepNumber>,
         /// Round of a `repeat` or position in a `rolling`, from 1.
         round: Option<u32>,
         /// Such as `kill`, `start`, `rolling`, `add-partitions`.
         action: String,
-        /// As the plan says it, such as `leader-of(orders/0)` or `orders 3 -> 6`.
+        /// The target as written in the plan, such as `leader-of(orders/0)` or `orders 3 -> 6`.
         target: String,
-        /// What the target was resolved to; empty for steps without nodes.
+        /// The nodes that the target resolved to. Empty for steps without nodes.
         nodes: Vec<BrokerId>,
-        /// Whether the node was the active controller; `None` if that could not be asked or does not apply.
+        /// Whether the node was the active controller. `None` if unknown or not applicable.
         was_controller: Option<bool>,
     },
-    /// The engine's or the admin client's call returned.
+    /// The call to the container engine or the admin client returned.
     StepAcknowledged {
         /// The step's number.
         step: StepNumber,
@@ -90,16 +90,16 @@ pub enum Fact {
     StepObserved {
         /// The step's number.
         step: StepNumber,
-        /// What was seen.
+        /// A description of the observation.
         detail: String,
     },
-    /// The step is over.
+    /// The step has finished.
     StepFinished {
         /// The step's number.
         step: StepNumber,
-        /// How.
+        /// Its result.
         outcome: StepOutcome,
-        /// In words.
+        /// A description of the result.
         detail: String,
     },
     /// A group's producers are about to start.
@@ -109,7 +109,7 @@ pub enum Fact {
         /// Configured keys that have no effect in this engine, and other remarks for the reader.
         warnings: Vec<String>,
     },
-    /// A producer's way from construction to its first acknowledged record (all in microseconds since construction).
+    /// A producer's startup milestones, up to its first acknowledged record, in microseconds since its construction.
     FirstAck {
         /// The group.
         group: String,
@@ -117,11 +117,11 @@ pub enum Fact {
         producer: ProducerIndex,
         /// The first connection is up.
         connected_us: Option<u64>,
-        /// Its ApiVersions are answered.
+        /// The ApiVersions response has arrived.
         ready_us: Option<u64>,
-        /// The first topic is in the snapshot.
+        /// The first topic is in the metadata cache.
         metadata_us: Option<u64>,
-        /// The producer id is there; `None` without idempotence, and in engines that do not tell.
+        /// The producer ID has arrived. `None` without idempotence, or if the engine does not report it.
         producer_id_us: Option<u64>,
         /// The first record is acknowledged.
         ack_us: u64,
@@ -136,38 +136,38 @@ pub enum Fact {
         topic: TopicName,
         /// The partition.
         partition: PartitionIndex,
-        /// When that record was due.
+        /// That record's scheduled send time.
         due_us: i64,
     },
-    /// A Metadata request of a producer ended (or was cut off).
+    /// A producer's Metadata request completed or was abandoned.
     MetadataRequest {
         /// The group.
         group: String,
         /// The producer.
         producer: ProducerIndex,
-        /// What made it necessary: `start`, `new_topic`, `age`, `disconnect`, `produce_error`, `metadata_error`, `no_leader`, `rebootstrap`,
-        /// `producer_id`; [`UNKNOWN_REASON`] of a client that does not say.
+        /// The trigger: `start`, `new_topic`, `age`, `disconnect`, `produce_error`, `metadata_error`, `no_leader`, `rebootstrap` or
+        /// `producer_id`. [`UNKNOWN_REASON`] if the client does not report it.
         reason: String,
         /// The error code behind `produce_error` and `metadata_error`.
         code: Option<i16>,
-        /// All topics of interest, or only new ones; `None`: the client does not tell.
+        /// Whether it covered all topics in use, or only new ones. `None` if not reported.
         full: Option<bool>,
-        /// How many topics it named; `None`: the client does not tell.
+        /// The number of topics that it named. `None` if not reported.
         topics: Option<u32>,
-        /// Bytes sent; `None`: the client does not tell.
+        /// Bytes sent. `None` if not reported.
         request_bytes: Option<u64>,
-        /// Bytes received, 0 without an answer; `None`: the client does not tell.
+        /// Bytes received, or 0 without a response. `None` if not reported.
         response_bytes: Option<u64>,
-        /// From hand-over to answer or loss.
+        /// The time from sending to the response or the failure.
         round_trip_us: u64,
-        /// Which node was asked; negative for a bootstrap address.
+        /// The node that it was sent to. Negative for a bootstrap address.
         node: BrokerId,
         /// The client's update version afterwards.
         update_version: UpdateVersion,
         /// `updated`, `empty`, `disconnected`, `timed_out`, `rebootstrap_required`, `malformed`, or `unanswered` at the end of the run.
         outcome: String,
     },
-    /// A producer's cache shows another partition count. Of a foreign client it is known when it next speaks of itself.
+    /// A topic's partition count changed in a producer's cache. For a third-party client, the change is seen at its next status report.
     PartitionCount {
         /// The group.
         group: String,
@@ -175,20 +175,20 @@ pub enum Fact {
         producer: ProducerIndex,
         /// The topic.
         topic: TopicName,
-        /// Its id in the cache; `None`: the client does not tell, or holds the topic no more.
+        /// The cached topic ID. `None` if not reported, or if the topic is no longer cached.
         topic_id: Option<TopicId>,
-        /// Before.
+        /// The previous count.
         from: u32,
-        /// Now.
+        /// The new count.
         to: u32,
-        /// Who said so; `None`: nobody, the client went back to its bootstrap list.
+        /// The node that reported it. `None` if the client rebootstrapped.
         node: Option<BrokerId>,
         /// The reason of the request that brought it, as in `metadata_request`.
         reason: Option<String>,
-        /// The client's update version; `None`: it counts none.
+        /// The client's update version, if it has one.
         update_version: Option<UpdateVersion>,
     },
-    /// A producer's cache shows another leader or epoch.
+    /// A partition's leader or epoch changed in a producer's cache.
     LeaderSeen {
         /// The group.
         group: String,
@@ -198,17 +198,18 @@ pub enum Fact {
         topic: TopicName,
         /// The partition.
         partition: PartitionIndex,
-        /// The topic's id in the cache; `None`: the client does not tell, or holds the topic no more.
+        /// The cached topic ID. `None` if not reported, or if the topic is no longer cached.
         topic_id: Option<TopicId>,
-        /// Before.
+        /// The previous leader.
         from: Option<BrokerId>,
-        /// Now.
+        /// The new leader.
         to: Option<BrokerId>,
         /// The new epoch.
         epoch: Option<LeaderEpoch>,
-        /// Who said so; with the `update_version` of the fact before it, in answer to Produce rather than to Metadata.
+        /// The node that reported it. If `update_version` is unchanged from the previous event, it came in a Produce response, not in
+        /// Metadata.
         node: Option<BrokerId>,
-        /// The client's update version; a leader named in an answer to Produce does not raise it.
+        /// The client's update version. A leader hint in a Produce response does not increment it.
         update_version: UpdateVersion,
     },
     /// A producer's requests for a partition go to another node.
@@ -221,12 +222,12 @@ pub enum Fact {
         topic: TopicName,
         /// The partition.
         partition: PartitionIndex,
-        /// Before.
+        /// The previous node.
         from: Option<BrokerId>,
-        /// Now.
+        /// The new node.
         to: BrokerId,
     },
-    /// The first record that a producer's partition got acknowledged since its cache showed another leader or its requests went another way.
+    /// A producer's first acknowledged record on a partition after its cached leader or its route changed.
     DeliveredAfterChange {
         /// The group.
         group: String,
@@ -236,31 +237,31 @@ pub enum Fact {
         topic: TopicName,
         /// The partition.
         partition: PartitionIndex,
-        /// The node that requests for it went to, by the last such fact; `None`: not known.
+        /// The node that requests went to, according to the last route change. `None` if unknown.
         node: Option<BrokerId>,
-        /// When that record was due.
+        /// That record's scheduled send time.
         due_us: i64,
     },
-    /// A producer's connection ended or could not be made.
+    /// A producer's connection was closed or could not be established.
     Disconnected {
         /// The group.
         group: String,
         /// The producer.
         producer: ProducerIndex,
-        /// From which node.
+        /// The node at the other end.
         node: BrokerId,
         /// As in `kafka::event::DisconnectCause`, in snake case.
         cause: String,
-        /// Requests that were cut off.
+        /// The number of requests that were in flight.
         in_flight: u32,
         /// Whether a Metadata request was among them.
         metadata_in_flight: bool,
-        /// For how long the client had tried to use it in vain, in us: it was not made, or its first request (ApiVersions) not answered. `None`:
-        /// it had been ready, or the client does not tell.
+        /// How long the connection had been connecting or waiting for its ApiVersions response, in microseconds. `None` if it had become
+        /// ready, or if not reported.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         not_ready_us: Option<u64>,
     },
-    /// A producer went back to its bootstrap list.
+    /// A producer fell back to its bootstrap servers.
     Rebootstrapped {
         /// The group.
         group: String,
@@ -269,7 +270,7 @@ pub enum Fact {
         /// The client's update version.
         update_version: UpdateVersion,
     },
-    /// A batch came back with an error.
+    /// A Produce response had an error for a batch.
     BatchError {
         /// The group.
         group: String,
@@ -279,17 +280,17 @@ pub enum Fact {
         topic: TopicName,
         /// The partition.
         partition: PartitionIndex,
-        /// The node that was asked.
+        /// The node that the batch was sent to.
         node: BrokerId,
-        /// The code.
+        /// The Kafka error code.
         code: i16,
-        /// Whether it is sent again.
+        /// Whether the batch is retried.
         retried: bool,
-        /// Its records.
+        /// The number of records in the batch.
         records: u32,
     },
-    /// A stretch without service on a producer's partition: from the first record that was due after the last ok until the next ok.
-    /// Only stretches of [`GAP_MIN_US`] and more are written; `analyze` decides which of them are outages.
+    /// An interval without acknowledgements on a producer's partition: from the first record scheduled after the last acknowledgement until
+    /// the next one. Only intervals of at least [`GAP_MIN_US`] are recorded; `analyze` decides which are outages.
     Gap {
         /// The group.
         group: String,
@@ -301,9 +302,9 @@ pub enum Fact {
         partition: PartitionIndex,
         /// Last acknowledgement before it; `None`: there was none.
         last_ok_us: Option<i64>,
-        /// Due time of the first record that was due after it.
+        /// The scheduled send time of the first record after that acknowledgement.
         first_due_us: i64,
-        /// The first error that a batch of the partition met since then (retried or not).
+        /// The time of the partition's first batch error since then, whether retried or not.
         first_error_us: Option<i64>,
         /// The acknowledgement that ended it; `None`: the run ended first.
         first_ok_us: Option<i64>,
@@ -322,40 +323,40 @@ pub enum Fact {
         first_ok_us: i64,
         /// Last acknowledgement.
         last_ok_us: i64,
-        /// How many records.
+        /// The number of acknowledged records.
         records: u64,
     },
-    /// Records that did not end well, of one kind, since the group's last such fact of that kind.
+    /// Record errors of one kind, since the group's previous event of that kind.
     RecordErrors {
         /// The group.
         group: String,
-        /// `failed` or `indeterminate`; `late_ok`, `late_failed`, `late_indeterminate`: of a record that its sender had given up before;
-        /// `early`: its time lies before the record was due or handed over, which its latency (0) does not show.
+        /// `failed` or `indeterminate`. `late_ok`, `late_failed` and `late_indeterminate` are outcomes that arrived after the sender had
+        /// stopped waiting. `early` is an outcome dated before the record was scheduled or sent, whose latency is recorded as 0.
         outcome: String,
         /// The Java client's exception class.
         kind: String,
-        /// The code, where there is one.
+        /// The Kafka error code, if there is one.
         code: Option<i16>,
-        /// The first text.
+        /// The first error's message.
         text: String,
-        /// How many.
+        /// The number of records.
         count: u64,
-        /// The first of them.
+        /// The time of the first error.
         first_us: i64,
-        /// The last of them.
+        /// The time of the last error.
         last_us: i64,
     },
-    /// A group's figures of one second.
+    /// A producer group's metrics for one second.
     Second(Box<GroupSecond>),
-    /// A requester group's figures of one second.
+    /// A requester group's metrics for one second.
     RequesterSecond(Box<RequesterSecond>),
-    /// A consumer's figures of one second.
+    /// A consumer's metrics for one second.
     ConsumerSecond(Box<ConsumerSecond>),
     /// An observation of a consumer group or of transactions.
     ConsumerGroup(Box<GroupFact>),
     /// An observation of an application.
     App(Box<AppFact>),
-    /// A producer's counts over its whole life, told when it ends.
+    /// A producer's lifetime totals, emitted when it ends.
     ProducerTotals {
         /// The group.
         group: String,
@@ -363,8 +364,8 @@ pub enum Fact {
         producer: ProducerIndex,
         /// Its record counts.
         totals: Totals,
-        /// Its Metadata requests by reason, cut-off ones included; under [`UNKNOWN_REASON`] those whose reason it does not tell. `None`: it
-        /// does not even tell how many.
+        /// Its Metadata requests by reason, including abandoned ones. Those without a reported reason are under [`UNKNOWN_REASON`]. `None`
+        /// if the client reports no count.
         metadata_requests: Option<BTreeMap<String, u64>>,
         /// Time that its sends waited for metadata; `None`: unknown.
         blocked_metadata_us: Option<u64>,
@@ -375,104 +376,103 @@ pub enum Fact {
     },
     /// The load generator's own health in one second.
     Generator(Box<GeneratorSecond>),
-    /// What the process of a group's foreign clients has used.
+    /// The resource usage of the process that runs a group's third-party clients.
     ClientProcess(Box<ClientProcess>),
-    /// What was seen of one node in one second.
+    /// One node's metrics for one second.
     Broker(Box<BrokerSecond>),
-    /// The controller's log as it stood when the tail had read it for the first time, or anew after a snapshot.
+    /// The state of the metadata log after the tail's first read, or after it loaded a snapshot.
     ControllerImage(Box<ControllerImage>),
-    /// A record of the controller's log has arrived at the tail. It need not be committed yet.
+    /// The tail received a metadata log record, which may not be committed yet.
     ControllerRecord(Box<ControllerRecord>),
-    /// The tail has learned that the controller's log is committed further; told when that covers records that were told.
+    /// The high watermark of the metadata log advanced past recorded records.
     ControllerCommitted {
         /// First offset that is not committed.
         high_watermark: i64,
-        /// The last answer before, with a lower one.
+        /// The time of the last response with a lower high watermark.
         not_before_us: Option<i64>,
     },
-    /// Records of the controller's log that were told are no part of it any more: a new active controller does not have them. The image
-    /// follows, as it is without them.
+    /// Recorded metadata log records were truncated, because a new active controller does not have them. An image without them follows.
     ControllerTruncated {
-        /// First offset that is gone.
+        /// The first truncated offset.
         end_offset: i64,
-        /// How many records are gone, those of other topics too.
+        /// The number of truncated records, including those of other topics.
         records: u64,
     },
-    /// The tail reads from another active controller, or from none.
+    /// The tail switched to another active controller, or lost it.
     ControllerFollowed {
-        /// Which; `None`: no controller says that it is the active one.
+        /// The controller. `None` if no controller reports being active.
         node: Option<BrokerId>,
         /// Its epoch.
         epoch: Option<LeaderEpoch>,
-        /// What was heard, in words.
+        /// A description of the evidence.
         detail: String,
     },
-    /// A node has fetched the controller's log further, by the active controller's word; told when that covers records that were told.
+    /// A node has fetched past recorded metadata log records, according to the active controller.
     NodeFetched {
-        /// Which node.
+        /// The node that fetched.
         node: BrokerId,
-        /// Whether it votes.
+        /// Whether it is a voter.
         is_voter: bool,
-        /// First offset that it does not have.
+        /// Its log end offset.
         log_end_offset: i64,
-        /// When it was last asked while it had less: the moment at which that question was sent. `None`: it was not asked before.
+        /// The send time of the last request that showed it without those records, if there was one.
         not_before_us: Option<i64>,
     },
-    /// A broker's own answer to Metadata has changed.
+    /// A broker's Metadata response has changed.
     BrokerShows {
-        /// Which broker.
+        /// The broker that was polled.
         node: BrokerId,
-        /// When it was last asked with the old answer, or in vain: the moment at which that question was sent. `None`: it was not asked before.
+        /// The send time of the previous request, which returned the old state or failed. `None` if this is the first.
         not_before_us: Option<i64>,
-        /// What it shows now.
+        /// The part of its metadata that changed.
         shows: BrokerShows,
     },
-    /// A broker's answer to ListOffsets for a partition that it leads, with the leader's epoch, has changed.
+    /// A leader's ListOffsets result has changed, for a request that carries the leader epoch.
     Servable {
-        /// Which broker.
+        /// The broker that was polled.
         node: BrokerId,
         /// The topic.
         topic: TopicName,
         /// The partition.
         partition: PartitionIndex,
-        /// The epoch that it was asked with.
+        /// The leader epoch in the request.
         leader_epoch: LeaderEpoch,
-        /// When it was last asked with this epoch and the old answer: the moment at which that question was sent. `None`: it was not asked
-        /// with it before.
+        /// The send time of the previous request with this epoch, if there was one.
         not_before_us: Option<i64>,
         /// The error code, such as 6 (NOT_LEADER_OR_FOLLOWER) or 74 (FENCED_LEADER_EPOCH); `None`: it serves.
         error: Option<i16>,
         /// First offset that consumers cannot read yet.
         high_watermark: Option<i64>,
     },
-    /// What looking at the layers has cost in one second.
+    /// The probes' overhead in one second.
     ProbeSecond(Box<ProbeSecond>),
-    /// Connections of clients that the relay could not take or pass on, since this process had no more files to open: not the brokers' doing.
+    /// The proxy could not accept or forward client connections, because this process ran out of file descriptors. The brokers are not at
+    /// fault.
     RelayRefused {
-        /// How many.
+        /// The number of connections.
         connections: u64,
     },
     /// A partition, as the audit read it.
     AuditPartition(Box<AuditPartition>),
-    /// A producer's records on a partition: what its client said, and what the audit found.
+    /// A producer's records on a partition: the reported outcomes, and what the audit found.
     AuditPair(Box<AuditPair>),
-    /// Records that were acknowledged and are not there.
+    /// Acknowledged records that are not in the log.
     LostRecords(Box<LostRecords>),
-    /// There was no audit, and why.
+    /// The audit was skipped.
     AuditSkipped {
-        /// Why.
+        /// The reason.
         why: String,
     },
-    /// The audit is over.
+    /// The audit has finished.
     AuditEnded(Box<AuditEnded>),
-    /// Facts that did not fit into the stream's bound.
+    /// Events were dropped because the stream was full.
     FactsLost {
-        /// How many.
+        /// The number of dropped events.
         count: u64,
     },
-    /// The load is over and every record's outcome is known or given up.
+    /// The load has ended, and every record has an outcome or has been abandoned.
     RunEnded {
-        /// Whether it was interrupted, and by what.
+        /// The cause, if the run was interrupted.
         interrupted: Option<String>,
     },
     /// An observation of a worker process.
@@ -481,8 +481,8 @@ pub enum Fact {
     Run(Box<RunFact>),
 }
 
-/// Stands for the reason of a Metadata request that a client counts without saying why it was sent.
+/// The reason of a Metadata request whose client does not report one.
 pub const UNKNOWN_REASON: &str = "unknown";
 
-/// Shortest stretch without service that is written as a [`Fact::Gap`].
+/// The shortest interval without acknowledgements that is recorded as a [`Fact::Gap`].
 pub const GAP_MIN_US: i64 = 100_000;

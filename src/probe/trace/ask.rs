@@ -1,4 +1,4 @@
-//! The questions, one by one, each within its bound.
+//! The individual requests of a trace, each with its own timeout. `round` and `tracer` choose their targets.
 //!
 //! Not here: who is asked (`round`, `tracer`), what an answer means.
 
@@ -20,16 +20,16 @@ use crate::kafka::admin::{Admin, AdminError, ClusterDescription, ClusterView, El
 use crate::kafka::raft::image::Image;
 use crate::probe::CLIENT_ID;
 
-/// Questions on the way at the same time; those that a controller answers apart from the others, since brokers may hold them back.
+/// The limit on concurrent requests. DescribeQuorum has a separate limit, because brokers may hold it back.
 const QUESTIONS_MAX: usize = 32;
 /// Longer than any round, so that only [`Bounds`] end a request.
 const CALL_TIMEOUT: Duration = Duration::from_secs(3_600);
 
-/// What one address answers to the questions for its view, and to the one for the quorum.
+/// An address's responses to Metadata and DescribeCluster, and to DescribeQuorum.
 pub(super) type ViewAnswer = (HostPort, Heard<ClusterView>, Heard<ClusterDescription>);
 pub(super) type QuorumAnswer = (HostPort, Heard<QuorumView>);
 
-/// What questions need.
+/// Sends the requests of a trace.
 #[derive(Debug)]
 pub(super) struct Asker {
     admin: Admin,
@@ -39,22 +39,22 @@ pub(super) struct Asker {
     quorum_permits: Semaphore,
 }
 
-/// The bounds of one round.
+/// The deadlines and timeouts of one round.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Bounds {
-    /// Until when brokers are not asked yet, so that the controllers' log is read before.
+    /// Brokers are not queried until the metadata log has been read, or until this time.
     pub(super) log_before: Moment,
-    /// Of one question.
+    /// The timeout of one request.
     pub(super) question: Duration,
-    /// When questions for views end.
+    /// The deadline for Metadata and DescribeCluster requests.
     pub(super) views: Moment,
-    /// Of the question for the quorum that is asked again.
+    /// The timeout of the repeated DescribeQuorum request.
     pub(super) again: Duration,
-    /// Of one question for the quorum through a broker, which holds it back while it knows no active controller.
+    /// The timeout of DescribeQuorum through a broker, which holds the request while it knows no active controller.
     pub(super) forwarding: Duration,
-    /// When these end.
+    /// The deadline for those DescribeQuorum requests.
     pub(super) quorum: Moment,
-    /// When all ends.
+    /// The deadline of the round.
     pub(super) whole: Moment,
 }
 
@@ -79,7 +79,7 @@ impl Asker {
         Self { admin, clock, scope, permits: Semaphore::new(QUESTIONS_MAX), quorum_permits: Semaphore::new(QUESTIONS_MAX) }
     }
 
-    /// One of the questions that brokers answer by themselves: within its own bound once it may be asked, and not beyond `until`.
+    /// Sends a request that a broker handles itself. `bound` starts once a permit is free, and `until` is the overall deadline.
     async fn hear<T>(&self, bound: Duration, until: Moment, question: impl Future<Output = Result<T, AdminError>>) -> Heard<T> {
         self.hear_with(&self.permits, bound, until, question).await
     }
@@ -114,7 +114,7 @@ impl Asker {
         Ok(view)
     }
 
-    /// A broker's Metadata, then, if it answers, its DescribeCluster.
+    /// A broker's Metadata and, if that succeeds, its DescribeCluster.
     pub(super) async fn view(&self, address: HostPort, log: Option<&Image>, bounds: Bounds) -> ViewAnswer {
         let view = self.hear(bounds.question, bounds.views, self.metadata(&address, log)).await;
         let cluster = match &view {
@@ -129,7 +129,7 @@ impl Asker {
         (address, told)
     }
 
-    /// Asks leaders what they serve; those that were silent before are not asked again.
+    /// Checks which partitions each leader serves. Leaders that did not respond to Metadata are skipped.
     pub(super) async fn served(
         &self,
         sighting: &Sighting,
@@ -154,7 +154,7 @@ impl Asker {
         served
     }
 
-    /// The controllers' log as it stands; where it is not read to its end yet, that is waited for.
+    /// The current metadata log. Waits if it has not been read to its end yet.
     pub(super) async fn log(&self, reader: Option<&LogReader>, until: Moment) -> Heard<ControllerLog> {
         match reader {
             Some(reader) => reader.current(&self.clock, until).await,
@@ -162,7 +162,7 @@ impl Asker {
         }
     }
 
-    /// Asks one broker who else may lead.
+    /// Queries one broker for the eligible leader replicas.
     pub(super) async fn eligible(
         &self,
         sighting: &Sighting,
@@ -176,7 +176,7 @@ impl Asker {
     }
 }
 
-/// The address of a broker that answers and that most others list: one that is cut off would tell old things.
+/// The address of the responding broker that most others list. An isolated broker would return stale metadata.
 pub(super) fn trusted(sighting: &Sighting) -> Option<&HostPort> {
     let roll = Roll::of(sighting);
     let most_listed = roll.nodes().iter().filter(|node| node.is_heard()).max_by_key(|node| node.listed_by.len());

@@ -1,6 +1,6 @@
-//! What is different between two sightings: for people who watch.
+//! The differences between two observations, for watch mode. Pure.
 //!
-//! Only states, no figures that always move (offsets, ages). What several brokers show alike is one change. Pure.
+//! Only state changes count, not values that always move (offsets, ages). A change that several brokers report is listed once.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -16,42 +16,42 @@ use crate::digits::counted;
 use crate::ids::{BrokerId, HostPort, TopicPartition};
 use crate::kafka::admin::{ErrorCode, PartitionView, TopicView};
 
-/// Changes of topics and partitions that are told one by one; a broker that dies may change thousands.
+/// The maximum number of topic and partition changes listed individually. One broker failure can cause thousands.
 const TOLD_MAX: usize = 50;
 
-/// What a change is about.
+/// The subject of a change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Subject {
     /// The active controller.
     Quorum,
-    /// A node: whether it answers, is fenced, fetches.
+    /// A node: whether it responds, is fenced or fetches.
     Node,
-    /// Which brokers are listed.
+    /// The broker list.
     Brokers,
     /// A topic as a whole.
     Topic,
-    /// A partition.
+    /// A partition's leader, epoch or replicas.
     Partition,
-    /// Whether a leader serves.
+    /// Whether a leader serves a partition.
     Served,
-    /// What it all comes to.
+    /// The overall diagnosis.
     Diagnosis,
 }
 
-/// Something that is different now.
+/// One difference from the previous observation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Change {
-    /// What it is about.
+    /// What changed.
     pub about: Subject,
-    /// Who shows it; empty where that makes no difference.
+    /// The brokers that report it. Empty if the source is irrelevant.
     pub shown_by: Vec<Speaker>,
-    /// It in words, without who shows it.
+    /// A description, without the reporting brokers.
     pub text: String,
 }
 
 impl Change {
-    /// The line that people read.
+    /// The change as a line of output.
     #[must_use]
     pub fn line(&self) -> String {
         if self.shown_by.is_empty() {
@@ -62,7 +62,7 @@ impl Change {
     }
 }
 
-/// What changed from one sighting to the next.
+/// The changes from one observation to the next.
 #[must_use]
 pub fn changes(before: (&Sighting, &Diagnosis), after: (&Sighting, &Diagnosis)) -> Vec<Change> {
     let (diagnosed_before, diagnosed) = (before.1, after.1);
@@ -90,7 +90,7 @@ fn quorum(before: &Sighting, after: &Sighting) -> Option<String> {
     joined(&parts)
 }
 
-/// Parts with a comma between; `None` if there are none.
+/// Joins the parts with commas. `None` if there are none.
 fn joined(parts: &[Option<String>]) -> Option<String> {
     let parts: Vec<&str> = parts.iter().flatten().map(String::as_str).collect();
     (!parts.is_empty()).then(|| parts.join(", "))
@@ -125,7 +125,7 @@ fn following(state: Option<Following>) -> &'static str {
     }
 }
 
-/// What brokers show differently, those that show it alike together.
+/// Changes in the brokers' metadata, grouped by the brokers that report the same change.
 fn shown(before: &Sighting, after: &Sighting, roll: &Roll<'_>) -> Vec<Change> {
     let views_before: BTreeMap<&HostPort, &View> = before.views().collect();
     let mut by_text: BTreeMap<(Subject, String), BTreeSet<Speaker>> = BTreeMap::new();
@@ -184,7 +184,7 @@ fn of_topic(before: &TopicView, after: &TopicView) -> Vec<(Subject, String)> {
     whole.into_iter().chain(after.partitions.iter().filter_map(of_partition)).collect()
 }
 
-/// Partitions that leaders refuse, or serve again.
+/// Partitions that their leaders have started to reject, or serve again.
 fn served(before: &Sighting, after: &Sighting) -> Vec<String> {
     let (was, is) = (refused(before), refused(after));
     let newly = is.iter().filter(|(partition, refusal)| was.get(*partition) != Some(*refusal));

@@ -1,6 +1,6 @@
-//! What a sighting means: which layer is stuck, where, why, and what to look at next.
+//! The result of `diagnose`: which layer is stuck, where, why, and what to check next.
 //!
-//! The words of a finding are for people; programs read its cause, nodes and partitions. Made by `diagnose`.
+//! A finding's text is for people. Programs should use its cause, nodes and partitions.
 
 use serde::Serialize;
 
@@ -14,75 +14,75 @@ use crate::record::layer::Layer;
 pub enum NoLeader {
     /// Every replica is down.
     AllReplicasDown,
-    /// Nobody is in sync, and nobody else may lead.
+    /// The ISR is empty, and there are no eligible leader replicas.
     IsrEmpty,
-    /// Nobody is in sync; who else may lead is not known.
+    /// The ISR is empty, and the eligible leader replicas are unknown.
     IsrEmptyElrUnknown,
-    /// All in-sync replicas are down; others live, but may lack what is committed.
+    /// All in-sync replicas are down. Others are running, but may lack committed records.
     IsrDown,
-    /// Somebody could lead; the election has not come.
+    /// An eligible replica is running, but has not been elected.
     NotElected,
 }
 
-/// What is wrong. Declared in the order in which they are told: what explains others comes first.
+/// The cause of a finding. Variants are in reporting order: root causes come first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Cause {
-    /// No address answers as a broker.
+    /// No address responds as a broker.
     NobodyAnswers,
     /// The addresses lead to different clusters.
     TwoClusters,
-    /// Nobody who answers and can tell knows an active controller, neither brokers nor controllers.
+    /// No responding broker or controller knows an active controller.
     NoActiveController,
     /// The active controller has lost the majority of the voters.
     NoMajority,
-    /// Neither a broker nor the controllers' log knows the topic that was asked for.
+    /// Neither the brokers nor the metadata log have the requested topic.
     UnknownTopic,
-    /// The topic that was asked for has no such partition.
+    /// The requested topic has no such partition.
     UnknownPartition,
-    /// Clients are sent to a broker that does not answer, and that does not fetch the controller's log either.
+    /// Clients are directed to a broker that neither responds nor fetches the metadata log.
     Undetected,
-    /// Clients are sent to a broker that does not answer here, although it fetches the controller's log.
+    /// Clients are directed to a broker that fetches the metadata log but does not respond to this host.
     OutOfReachFromHere,
-    /// A broker answers, but does not fetch the controller's log any more.
+    /// A broker responds, but no longer fetches the metadata log.
     NotFetching,
-    /// A broker fetches the controller's log, but has been behind for long.
+    /// A broker fetches the metadata log, but has lagged for a long time.
     Lagging,
-    /// A broker's own requests reach no active controller; those of others do, or nobody can tell.
+    /// A broker cannot forward requests to an active controller, and other brokers can or their state is unknown.
     ControllerOutOfReach,
     /// A partition has no leader.
     NoLeader(NoLeader),
-    /// The leader has no listener of the name through which clients came.
+    /// The leader does not advertise the listener that the request arrived on.
     ListenerNotFound,
     /// The leader's disk has failed.
     StorageError,
-    /// The controllers' log has something newer than any broker shows.
+    /// The metadata log has a newer state than any broker reports.
     BrokersBehind,
-    /// Brokers show different things.
+    /// Brokers report different metadata.
     BrokersDisagree,
-    /// The broker that is shown as leader says that it is not.
+    /// The broker that the metadata names as leader responds that it is not.
     NotLeader,
-    /// The leader is in a newer epoch than brokers show.
+    /// The leader is in a newer epoch than brokers report.
     FencedEpoch,
-    /// The leader is in an older epoch than brokers show.
+    /// The leader is in an older epoch than brokers report.
     UnknownEpoch,
-    /// The new leader does not know yet what is committed.
+    /// The new leader's high watermark has not caught up yet.
     NotYetServed,
-    /// The leader refuses with another code.
+    /// The leader returns another error code.
     Unserved(ErrorCode),
-    /// A broker answers, but the controller has fenced it.
+    /// A broker responds, but the controller has fenced it.
     Fenced,
-    /// A broker is down, and the cluster has moved on.
+    /// A broker is down, and the cluster has detected it.
     Down,
-    /// A controller does not follow the active one; a majority does.
+    /// A voter does not fetch from the active controller, but a majority does.
     VoterDown,
     /// Replicas are not in sync.
     OutOfSync,
-    /// An address that was given does not answer, and no broker calls it its own.
+    /// A bootstrap address does not respond, and no broker advertises it.
     BootstrapSilent,
 }
 
 impl Cause {
-    /// The layer that is stuck; `None`: none is, the cluster has done what it can.
+    /// The layer that is stuck. `None` if the cluster has done all that it can.
     #[must_use]
     pub fn layer(self) -> Option<Layer> {
         match self {
@@ -99,7 +99,7 @@ impl Cause {
         }
     }
 
-    /// Its name, for programs.
+    /// A stable, machine-readable name.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
@@ -136,7 +136,7 @@ impl Cause {
         }
     }
 
-    /// Whether a change that is just passing looks the same, so that a second look tells more.
+    /// Whether a change in progress can cause this, so that another round may give a different result.
     #[must_use]
     pub fn may_pass(self) -> bool {
         matches!(
@@ -158,30 +158,30 @@ impl Cause {
     }
 }
 
-/// Something that is wrong, and where.
+/// A problem and its location.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Finding {
-    /// What.
+    /// The kind of problem.
     pub cause: Cause,
-    /// Nodes that it is about, by id.
+    /// The affected nodes, sorted by ID.
     pub nodes: Vec<BrokerId>,
-    /// The first partitions that it is about.
+    /// The first few affected partitions.
     pub partitions: Vec<TopicPartition>,
-    /// How many it is about in all.
+    /// The total number of affected partitions.
     pub partition_count: usize,
-    /// The cause in a sentence.
+    /// A description of the problem.
     pub sentence: String,
-    /// What to look at next.
+    /// Advice on what to check next.
     pub next: String,
 }
 
 impl Finding {
-    /// About no node or partition in particular.
+    /// A finding that concerns no particular node or partition.
     pub(super) fn new(cause: Cause, sentence: String, next: &str) -> Self {
         Self { cause, nodes: Vec::new(), partitions: Vec::new(), partition_count: 0, sentence, next: next.to_owned() }
     }
 
-    /// Whether it is the same trouble at the same place; how long it lasts, and so the words, may differ.
+    /// Whether both have the same cause, nodes and partitions. The text is ignored, because it can contain durations.
     #[must_use]
     pub fn is_same(&self, other: &Self) -> bool {
         let place = |finding: &Self| (finding.cause, finding.partition_count);
@@ -189,7 +189,7 @@ impl Finding {
     }
 }
 
-/// What it all comes to.
+/// The overall result of a diagnosis.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Outcome {
@@ -197,41 +197,41 @@ pub enum Outcome {
     Healthy,
     /// Something is stuck, differs or is unhealthy.
     Stuck,
-    /// No broker could be asked.
+    /// No broker responded.
     Unreachable,
-    /// Nothing wrong was seen, but too much could not be asked.
+    /// No problem was found, but required checks could not be made.
     Unknown,
 }
 
-/// What a sighting means.
+/// The interpretation of an observation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Diagnosis {
-    /// What it comes to.
+    /// The overall result.
     pub outcome: Outcome,
-    /// It in a sentence: the first finding's, if there is one.
+    /// A summary: the first finding's sentence, if there is one.
     pub sentence: String,
-    /// What to look at next.
+    /// Advice on what to check next.
     pub next: String,
-    /// All that is wrong; what explains others comes first.
+    /// All problems, root causes first.
     pub findings: Vec<Finding>,
-    /// What could not be asked, in words.
+    /// Descriptions of the checks that could not be made.
     pub unknown: Vec<String>,
 }
 
 impl Diagnosis {
-    /// The layer that is stuck: the first finding's; `None`: none is, or it is unknown.
+    /// The first finding's layer. `None` if no layer is stuck, or it is unknown.
     #[must_use]
     pub fn layer(&self) -> Option<Layer> {
         self.findings.first()?.cause.layer()
     }
 
-    /// Whether a second look may tell more.
+    /// Whether any finding may be transient.
     #[must_use]
     pub fn may_pass(&self) -> bool {
         self.findings.iter().any(|finding| finding.cause.may_pass())
     }
 
-    /// Whether both say the same, the time that has passed aside.
+    /// Whether both have the same outcome and findings, ignoring durations.
     #[must_use]
     pub fn is_same(&self, other: &Self) -> bool {
         self.outcome == other.outcome

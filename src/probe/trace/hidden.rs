@@ -1,6 +1,6 @@
 //! Detects topics that ACLs hide. Metadata for all topics omits them silently, but reports an error for a topic requested by name.
 //!
-//! Pure. Called by `ask`.
+//! Pure.
 
 use std::collections::HashSet;
 

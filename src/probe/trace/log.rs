@@ -1,7 +1,6 @@
-//! What the controllers' log itself says, where a controller's listener was given: layer 0 and 1, before any broker has them.
+//! Reads the KRaft metadata log directly from a controller listener, which shows layers 0 and 1 independently of the brokers.
 //!
-//! A tail reads the log once, and keeps the image up to date between the rounds of a watch. Not here: how a log is read (`kafka::raft`), and
-//! what a difference to the brokers' answers means (`diagnose`).
+//! The log is read once, and a tail keeps the image current between the rounds of a watch.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -19,21 +18,20 @@ use crate::kafka::raft::record::MetadataRecord;
 use crate::kafka::raft::{ImageReason, LogEntry, Tail, TailConfig, TailEvent, TailObserver};
 use crate::probe::CLIENT_ID;
 
-/// Reads the log of the active controller, as long as it is kept.
+/// Tails the active controller's log until it is dropped.
 #[derive(Debug)]
 pub(super) struct LogReader {
     _tail: Tail,
     held: watch::Receiver<Held>,
 }
 
-/// What is known of the log.
 #[derive(Clone, Debug, Default)]
 struct Held {
-    /// As far as it is committed: brokers apply no more of it.
+    /// The committed part of the log, which is all that brokers apply.
     log: Option<ControllerLog>,
-    /// What has come after that, by offset; as many as the tail lets wait.
+    /// Uncommitted records, in offset order. The tail bounds their number.
     pending: VecDeque<(i64, MetadataRecord)>,
-    /// Why it is not kept up to date; `None`: it is.
+    /// Why the log is no longer being followed. `None` if it is.
     lost: Option<String>,
 }
 
@@ -47,7 +45,7 @@ impl Held {
         let Some(log) = &mut self.log else { return };
         let committed = self.pending.partition_point(|(offset, _)| *offset < high_watermark);
         for (_, record) in self.pending.drain(..committed) {
-            // A record that does not fit changes nothing here, as it changes nothing on a broker.
+            // A record that cannot be applied is ignored, as it is on a broker.
             let _ = Arc::make_mut(&mut log.image).replay(&record);
         }
         log.offset = log.offset.max(high_watermark - 1);
@@ -55,24 +53,23 @@ impl Held {
 
     fn truncate(&mut self, to_offset: i64) {
         self.pending.retain(|(offset, _)| *offset < to_offset);
-        // Where what was committed is gone, an image follows once the log has been read anew.
+        // If committed records were truncated, a new image follows once the log has been reread.
         self.log.take_if(|log| log.offset >= to_offset);
     }
 }
 
 impl LogReader {
-    /// Begins to read.
     pub(super) fn start(controllers: Vec<HostPort>, security: &Security, clock: Clock) -> Self {
         let (tell, held) = watch::channel(Held::default());
         let config = TailConfig { controllers, client: security.named(CLIENT_ID), tells_history: false };
         Self { _tail: Tail::start(config, clock, Traffic::default(), Arc::new(Keeper(tell))), held }
     }
 
-    /// The log as it stands; waits for the first reading, at most so long.
+    /// The current log. Waits for the initial read, at most until `until`.
     pub(super) async fn current(&self, clock: &Clock, until: Moment) -> Heard<ControllerLog> {
         let mut held = self.held.clone();
         let began = clock.now();
-        // An error would mean that the tail has ended, which it does not before it is dropped.
+        // The channel cannot close, because the tail runs until it is dropped.
         let _ = timeout_at(clock.instant_of(until), held.wait_for(|held| held.current().is_some())).await;
         let held = held.borrow();
         held.current().ok_or_else(|| not_read(&held, until.since(began)))
@@ -86,14 +83,14 @@ fn not_read(held: &Held, waited: Duration) -> Unheard {
     }
 }
 
-/// Keeps the image.
+/// Applies the tail's events to the image.
 #[derive(Debug)]
 struct Keeper(watch::Sender<Held>);
 
 impl TailObserver for Keeper {
     fn event(&self, _at: Moment, event: &TailEvent<'_>) {
         match event {
-            // It holds what is not committed, too; what is committed stays as it is held here.
+            // This image includes uncommitted records. The committed state kept here is still valid.
             TailEvent::Image { why: ImageReason::Truncated, .. } => {}
             TailEvent::Image { image, offset, controller, .. } => self.0.send_modify(|held| {
                 let log = ControllerLog { image: Arc::new((*image).clone()), offset: *offset, controller: *controller, pending: 0 };
@@ -140,7 +137,7 @@ mod tests {
         TailEvent::Committed { high_watermark, not_before: None }
     }
 
-    /// A log that is read to offset 7, without a topic.
+    /// A log that has been read to offset 7 and has no topics.
     fn read() -> (Keeper, watch::Receiver<Held>, Moment) {
         let (tell, held) = watch::channel(Held::default());
         let (keeper, at) = (Keeper(tell), Clock::real().now());
@@ -181,14 +178,14 @@ mod tests {
         assert_eq!(pending(), 2);
         keeper.event(at, &committed(9));
         assert_eq!((names(&held), pending()), (vec!["orders".to_owned()], 1));
-        // A new active controller does not have the second.
+        // A new active controller does not have the second record.
         keeper.event(at, &TailEvent::Truncated { to_offset: 9, records: 1 });
         let uncommitted = Image::default();
         keeper.event(at, &TailEvent::Image { image: &uncommitted, offset: 8, controller: BrokerId(1), why: ImageReason::Truncated });
         keeper.event(at, &TailEvent::Record(&topic(9, "returns")));
         keeper.event(at, &committed(10));
         assert_eq!((names(&held), pending()), (vec!["orders".to_owned(), "returns".to_owned()], 0));
-        // Not even what was committed is there any more: nothing is said before it has been read anew.
+        // Committed records are truncated too, so there is no result until the log has been reread.
         keeper.event(at, &TailEvent::Truncated { to_offset: 5, records: 5 });
         assert_eq!(held.borrow().current(), None);
     }

@@ -1,8 +1,7 @@
-//! Where a live cluster is stuck: one round of questions to every layer ([`Tracer`]), what was heard ([`Sighting`]), and what it means
-//! ([`diagnose`]).
+//! Finds where a live cluster is stuck. [`Tracer`] queries every layer in one round, [`Sighting`] is the resulting observation, and
+//! [`diagnose`] interprets it.
 //!
-//! Only asking touches the network; all else is a function of what was heard. Not here: facts of a run (the other probes), and how it is
-//! printed (`cli`, the only caller).
+//! Only the queries use the network. Everything else is a pure function of the observation.
 
 mod ask;
 mod changes;

@@ -1,6 +1,6 @@
-//! A sighting and its meaning as rows: what is printed, as a table or as JSON.
+//! An observation and its diagnosis as rows, for output as a table or as JSON.
 //!
-//! The field names are an interface (docs/trace.md). Knows nothing of columns or colours.
+//! The field names are a public interface (docs/trace.md).
 
 use std::collections::BTreeMap;
 
@@ -16,56 +16,56 @@ use crate::ids::{BrokerId, HostPort, TopicName};
 use crate::kafka::admin::{ErrorCode, PartitionView, QuorumView};
 use crate::record::layer::Layer;
 
-/// Partitions that are shown; those beyond are counted.
+/// The maximum number of partitions shown. The rest are only counted.
 const PARTITIONS_MAX: usize = 200;
 
-/// All that is shown of one sighting.
+/// A cluster snapshot: the complete output for one observation.
 #[derive(Clone, Debug, Serialize)]
 pub struct Picture {
     /// When the round ended, in milliseconds since 1970.
     pub time_ms: u64,
-    /// How long it took.
+    /// The duration of the round.
     pub took_ms: u64,
-    /// What it comes to.
+    /// The overall result.
     pub outcome: Outcome,
     /// The layer that is stuck.
     pub layer: Option<Layer>,
-    /// It in a sentence.
+    /// A summary of the diagnosis.
     pub sentence: String,
-    /// What to look at next.
+    /// Advice on what to check next.
     pub next: String,
-    /// All that is wrong; what explains others comes first.
+    /// All problems, root causes first.
     pub findings: Vec<FindingRow>,
-    /// What could not be asked.
+    /// The checks that could not be made.
     pub unknown: Vec<String>,
-    /// The cluster's id.
+    /// The cluster ID.
     pub cluster_id: Option<String>,
     /// The metadata quorum; `None`: unknown.
     pub quorum: Option<QuorumRow>,
-    /// Offset of the last record of the controllers' log that was read; `None`: it was not read.
+    /// The offset of the last metadata log record that was read. `None` if the log was not read.
     pub controller_log_offset: Option<i64>,
-    /// Nodes, by id.
+    /// The nodes, sorted by ID.
     pub nodes: Vec<NodeRow>,
-    /// Addresses that were given and that no broker calls its own.
+    /// Bootstrap addresses that no broker advertises.
     pub addresses: Vec<AddressRow>,
-    /// Controllers' listeners that were given.
+    /// The specified controller listeners.
     pub controllers: Vec<ControllerRow>,
-    /// The topic that was asked for; `None`: all.
+    /// The requested topic. `None` means all topics.
     pub topic: Option<TopicName>,
-    /// Topics that were looked at.
+    /// The number of topics examined.
     pub topics: usize,
-    /// Partitions that were looked at.
+    /// The number of partitions examined.
     pub partitions_seen: usize,
-    /// Of these, those that differ or are not as they should be.
+    /// The number of those that are inconsistent or unhealthy.
     pub partitions_notable: usize,
-    /// The partitions that are shown: all of the topic that was asked for, else the notable ones; those that are not served, or differ, first.
+    /// All partitions of the requested topic. Without one, the notable partitions, with unavailable or inconsistent ones first.
     pub partitions: Vec<PartitionRow>,
-    /// How many more there would be to show.
+    /// The number of partitions omitted because of the limit.
     pub partitions_left_out: usize,
 }
 
 impl Picture {
-    /// The rows of a sighting.
+    /// Builds the rows for an observation.
     #[must_use]
     pub fn of(sighting: &Sighting, diagnosis: &Diagnosis) -> Self {
         let roll = Roll::of(sighting);
@@ -99,13 +99,13 @@ impl Picture {
     }
 }
 
-/// What is shown of the partitions.
+/// The partition rows and counts.
 #[derive(Default)]
 struct Shown {
     topics: usize,
     seen: usize,
     notable: usize,
-    /// Rows that stand first, and the others.
+    /// The urgent rows, then the others.
     rows: [Vec<PartitionRow>; 2],
     left_out: usize,
     leads: BTreeMap<BrokerId, usize>,
@@ -138,7 +138,7 @@ impl Shown {
         shown
     }
 
-    /// The rows, and how many there would be more.
+    /// The rows, and the number omitted.
     fn rows(self) -> (Vec<PartitionRow>, usize) {
         let mut rows: Vec<PartitionRow> = self.rows.into_iter().flatten().collect();
         let beyond = rows.len().saturating_sub(PARTITIONS_MAX);

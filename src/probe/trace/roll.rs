@@ -1,7 +1,5 @@
-//! Who is in the cluster, and how each node is by all that was heard of it.
-//!
-//! Joins what the voices say of each node: its address, who lists it, whether it is fenced, how far it has read the controller's log. Pure;
-//! no judgement on the cluster as a whole (`diagnose`).
+//! Merges all responses into the state of each node: its address, which brokers list it, whether it is fenced, and how far it has fetched
+//! the metadata log. Pure.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::fmt;
@@ -14,20 +12,20 @@ use crate::ids::{BrokerId, HostPort};
 use crate::kafka::admin::{BrokerView, ErrorCode, QuorumView, ReplicaView};
 use crate::kafka::raft::image::Broker;
 
-/// A node that has not fetched the controller's log for so long has stopped: one that is well does so at least every half second.
+/// A node has stopped if it has not fetched the metadata log for this long. A healthy node fetches at least every 500 ms.
 pub(super) const FETCH_AGE_MS_MAX: i64 = 3_000;
 /// A node that has fetched within this time was alive a moment ago.
 pub(super) const FETCH_AGE_MS_ALIVE: i64 = 1_500;
-/// A node that fetches and still has not caught up for so long does not keep up.
+/// A node is lagging if it fetches but has not caught up for this long.
 pub(super) const CAUGHT_UP_AGE_MS_MAX: i64 = 10_000;
 
-/// Who says something.
+/// The source of a response.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 #[serde(untagged)]
 pub enum Speaker {
     /// A broker at its own listener.
     Node(BrokerId),
-    /// An address that no broker calls its own, such as a load balancer's.
+    /// An address that no broker advertises, such as a load balancer's.
     Address(Arc<str>),
 }
 
@@ -40,69 +38,68 @@ impl fmt::Display for Speaker {
     }
 }
 
-/// What a node does in the metadata quorum.
+/// A node's role in the metadata quorum.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Role {
-    /// It leads.
+    /// The active controller.
     Active,
-    /// It votes.
+    /// A standby controller.
     Voter,
-    /// It only reads.
+    /// Fetches the log without voting.
     Observer,
 }
 
-/// How a node follows the controllers' log.
+/// How closely a node follows the metadata log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Following {
-    /// It fetches, and has had all of it a moment ago.
+    /// It fetches, and was recently caught up.
     Close,
-    /// It fetches, and has not had all of it for long.
+    /// It fetches, but has not been caught up for a long time.
     Behind,
     /// It does not fetch.
     Not,
 }
 
-/// How far a node has read the controller's log, by the active controller's word and clock.
+/// How far a node has fetched the metadata log, according to the active controller and its clock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct LogCopy {
-    /// First offset that it does not have; `None`: the controller does not know.
+    /// Its log end offset, if the controller knows it.
     pub(super) offset: Option<i64>,
-    /// Records that the active controller has and it has not.
+    /// The number of records that it lags behind the active controller.
     pub(super) behind: Option<i64>,
     /// Time since its last fetch; `None`: it has not fetched from this controller.
     pub(super) fetched_ms_ago: Option<i64>,
-    /// Time since it last had all; `None`: it never had, as far as this controller knows.
+    /// Time since it was last caught up. `None` if this controller has never seen it caught up.
     pub(super) caught_up_ms_ago: Option<i64>,
 }
 
-/// A node by all that was heard of it.
+/// A node's state, merged from all responses.
 #[derive(Clone, Debug)]
 pub(super) struct Node<'a> {
-    /// Its id.
     pub(super) id: BrokerId,
-    /// Its own listener for clients; `None`: nobody tells one.
+    /// Its advertised client listener, if any broker reports one.
     pub(super) address: Option<&'a HostPort>,
-    /// Its own answers; `None`: it was not asked.
+    /// Its own responses. `None` if it was not queried.
     pub(super) voice: Option<&'a Voice>,
-    /// Who lists it to clients, itself included.
+    /// The sources that list it in Metadata, including itself.
     pub(super) listed_by: Vec<Speaker>,
-    /// Who answered and does not.
+    /// The sources that responded without listing it.
     pub(super) left_out_by: Vec<Speaker>,
-    /// Whether it is fenced, by the controllers' log or else the word of most others; `None`: nobody can tell.
+    /// Whether it is fenced, according to the metadata log or else to most other brokers. `None` if unknown.
     pub(super) is_fenced: Option<bool>,
-    /// Its registration in the controllers' log; `None`: it has none, or the log was not read.
+    /// Its registration in the metadata log. `None` if it has none, or the log was not read.
     pub(super) registration: Option<&'a Broker>,
     /// Whether some partition has a replica there.
     pub(super) is_replica: bool,
-    /// What it does in the quorum; `None`: unknown, or nothing.
+    /// Its role in the quorum. `None` if it has none, or the role is unknown.
     pub(super) role: Option<Role>,
-    /// How far it has read the controller's log; `None`: unknown, or the active controller does not know it.
+    /// Its progress in the metadata log. `None` if the quorum is unknown, or the active controller does not list the node.
     pub(super) log: Option<LogCopy>,
 }
 
 impl Node<'_> {
-    /// Whether it answers Metadata.
+    /// Whether it responds to Metadata.
     pub(super) fn is_heard(&self) -> bool {
         self.voice.is_some_and(|voice| voice.view.is_ok())
     }
@@ -112,7 +109,7 @@ impl Node<'_> {
         self.address.is_some() || self.is_replica || self.registration.is_some()
     }
 
-    /// Whether clients are sent to it: somebody else lists it; or it does itself, where nobody else answers.
+    /// Whether clients are directed to it: another source lists it, or it lists itself and no other source responds.
     pub(super) fn is_listed(&self) -> bool {
         let is_other = |speaker: &&Speaker| **speaker != Speaker::Node(self.id);
         match self.listed_by.iter().chain(&self.left_out_by).any(|speaker| is_other(&speaker)) {
@@ -121,7 +118,7 @@ impl Node<'_> {
         }
     }
 
-    /// How it follows the controllers' log; `None`: the quorum's state is unknown.
+    /// How it follows the metadata log. `None` if the quorum's state is unknown.
     pub(super) fn follows(&self, is_quorum_known: bool) -> Option<Following> {
         let Some(log) = self.log else { return is_quorum_known.then_some(Following::Not) };
         let is_recent = log.fetched_ms_ago.is_some_and(|age| age <= FETCH_AGE_MS_MAX);
@@ -133,21 +130,21 @@ impl Node<'_> {
         })
     }
 
-    /// Whether it was alive a moment ago, by its fetches.
+    /// Whether it has fetched very recently.
     pub(super) fn was_alive(&self) -> bool {
         self.log.and_then(|log| log.fetched_ms_ago).is_some_and(|age| age <= FETCH_AGE_MS_ALIVE)
     }
 
-    /// Whether requests that it forwards reach an active controller; `None`: it cannot be told.
+    /// Whether requests that it forwards reach an active controller. `None` if unknown.
     pub(super) fn reaches_controller(&self) -> Option<bool> {
         let voice = self.voice.filter(|voice| voice.view.is_ok())?;
         match &voice.quorum {
             Ok(_) => Some(true),
             Err(unheard) => match unheard.why {
-                // A broker without a controller waits or returns an error. A closed connection may be a gateway's doing.
+                // A broker without a controller waits or returns an error. A closed connection may be caused by a gateway.
                 Silence::Silent => Some(false),
                 Silence::Refused(code) if is_without_controller(code) => Some(false),
-                // Brokers ask the controller who may be told.
+                // The controller authorizes forwarded requests, so a denial shows that it was reached.
                 Silence::Denied => Some(true),
                 _ => None,
             },
@@ -155,7 +152,7 @@ impl Node<'_> {
     }
 }
 
-/// All nodes that anybody knows, by id.
+/// All known nodes, sorted by ID.
 #[derive(Clone, Debug)]
 pub(super) struct Roll<'a> {
     nodes: Vec<Node<'a>>,
@@ -163,7 +160,6 @@ pub(super) struct Roll<'a> {
 }
 
 impl<'a> Roll<'a> {
-    /// The nodes of a sighting.
     pub(super) fn of(sighting: &'a Sighting) -> Self {
         let addresses = addresses(sighting);
         let owners: HashMap<&HostPort, BrokerId> =
@@ -176,7 +172,7 @@ impl<'a> Roll<'a> {
         let replicas = replicas(sighting);
         let quorum = sighting.quorum();
         let in_quorum = quorum.iter().flat_map(|quorum| quorum.replicas()).map(|replica| replica.id);
-        // Before Kafka 4.0 brokers tell of none that is fenced: if it has no replica, only the controllers know it.
+        // Before Kafka 4.0, brokers do not report fenced brokers. One without replicas is known only to the controllers.
         let registered = sighting.log.iter().flat_map(|log| log.image.brokers().keys().copied());
         let known = addresses.keys().chain(&replicas).copied();
         let ids: BTreeSet<BrokerId> = known.chain(in_quorum).chain(registered).collect();
@@ -189,28 +185,26 @@ impl<'a> Roll<'a> {
         Self { nodes: ids.into_iter().map(node).collect(), speakers }
     }
 
-    /// All of them.
     pub(super) fn nodes(&self) -> &[Node<'a>] {
         &self.nodes
     }
 
-    /// One of them.
     pub(super) fn node(&self, id: BrokerId) -> Option<&Node<'a>> {
         self.nodes.iter().find(|node| node.id == id)
     }
 
-    /// Who speaks at an address.
+    /// The broker that advertises an address, or else the address itself.
     pub(super) fn speaker(&self, address: &HostPort) -> Speaker {
         self.speakers.get(address).cloned().unwrap_or_else(|| Speaker::Address(Arc::from(address.to_string())))
     }
 
-    /// Whether no broker calls an address its own.
+    /// Whether no broker advertises this address.
     pub(super) fn is_nobodys(&self, address: &HostPort) -> bool {
         matches!(self.speaker(address), Speaker::Address(_))
     }
 }
 
-/// Addresses of each broker, by anybody's word.
+/// The addresses that any response reports for each broker.
 fn addresses(sighting: &Sighting) -> BTreeMap<BrokerId, Vec<&HostPort>> {
     let mut addresses: BTreeMap<BrokerId, Vec<&HostPort>> = BTreeMap::new();
     for voice in &sighting.voices {
@@ -226,14 +220,14 @@ fn addresses(sighting: &Sighting) -> BTreeMap<BrokerId, Vec<&HostPort>> {
     addresses
 }
 
-/// Brokers that some partition has a replica on.
+/// The brokers that host at least one replica.
 fn replicas(sighting: &Sighting) -> HashSet<BrokerId> {
     let mut seen = HashSet::new();
     let topics = sighting.views().flat_map(|(_, view)| &view.topics).filter(|topic| seen.insert(Arc::as_ptr(topic)));
     topics.flat_map(|topic| &topic.partitions).flat_map(|partition| partition.replicas.iter().copied()).collect()
 }
 
-/// A node by the voices' word, without the quorum's.
+/// A node's state from the brokers' responses, without quorum information.
 fn heard_of<'a>(sighting: &'a Sighting, speakers: &HashMap<&HostPort, Speaker>, id: BrokerId, addresses: &[&'a HostPort]) -> Node<'a> {
     let own = |voice: &&Voice| addresses.contains(&&voice.address);
     let voice = sighting.voices.iter().filter(own).max_by_key(|voice| voice.view.is_ok());
@@ -263,7 +257,7 @@ fn heard_of<'a>(sighting: &'a Sighting, speakers: &HashMap<&HostPort, Speaker>, 
     }
 }
 
-/// The word of most others; its own where nobody else can tell.
+/// The majority view of the other brokers, or the node's own if no other reports it.
 fn is_fenced(sighting: &Sighting, id: BrokerId, addresses: &[&HostPort]) -> Option<bool> {
     let tell = sighting.voices.iter().filter_map(|voice| {
         let cluster = voice.cluster.as_ref().ok().filter(|cluster| cluster.includes_fenced)?;
@@ -308,7 +302,7 @@ pub(super) fn fetched_ms_ago(quorum: &QuorumView, id: BrokerId) -> Option<i64> {
     copy_of(quorum, quorum.voters.iter().find(|voter| voter.id == id)?).fetched_ms_ago
 }
 
-/// Whether most voters read the active controller's log, so that it can commit; `None`: their fetches are unknown.
+/// Whether a majority of voters fetch from the active controller, so that it can commit. `None` if their fetch times are unknown.
 pub(super) fn has_majority(quorum: &QuorumView) -> Option<bool> {
     fetched_ms_ago(quorum, quorum.leader)?;
     let is_fetching = |voter: &&ReplicaView| fetched_ms_ago(quorum, voter.id).is_some_and(|age| age <= FETCH_AGE_MS_MAX);
@@ -317,7 +311,7 @@ pub(super) fn has_majority(quorum: &QuorumView) -> Option<bool> {
 
 /// Whether a code means that the broker knows of no active controller to forward to.
 pub(super) fn is_without_controller(code: ErrorCode) -> bool {
-    // REQUEST_TIMED_OUT, BROKER_NOT_AVAILABLE, NOT_CONTROLLER, NOT_LEADER_OR_FOLLOWER, NETWORK_EXCEPTION, and -1, which a broker makes of a
-    // forwarding that failed.
+    // REQUEST_TIMED_OUT, BROKER_NOT_AVAILABLE, NOT_CONTROLLER, NOT_LEADER_OR_FOLLOWER, NETWORK_EXCEPTION, and -1, which a broker returns
+    // when forwarding fails.
     matches!(code.0, -1 | 6 | 7 | 8 | 13 | 41)
 }

@@ -1,4 +1,4 @@
-//! One round of questions while it goes: who was asked, who is to be asked because somebody named them, what came back.
+//! A round of requests in progress. It queries the bootstrap addresses, and then every broker that a response names.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem;
@@ -14,10 +14,9 @@ use crate::ids::HostPort;
 use crate::kafka::admin::{ClusterDescription, ClusterView, QuorumView};
 use crate::kafka::raft::image::Image;
 
-/// Addresses that are asked in one round.
+/// The maximum number of addresses queried in one round.
 pub(super) const ADDRESSES_MAX: usize = 100;
 
-/// One round while it goes.
 pub(super) struct Round<'a> {
     asker: &'a Asker,
     /// The metadata log as it was before the round.
@@ -46,7 +45,7 @@ impl<'a> Round<'a> {
         }
     }
 
-    /// Asks those that were not asked yet.
+    /// Queries the addresses that have not been queried yet.
     pub(super) fn ask_all(&mut self, addresses: impl IntoIterator<Item = HostPort>) {
         for address in addresses {
             if self.asked.contains(&address) {
@@ -62,7 +61,7 @@ impl<'a> Round<'a> {
         }
     }
 
-    /// Takes views in until none is on its way, and asks whomever they name.
+    /// Collects Metadata responses until none is in flight, and queries the brokers that they name.
     pub(super) async fn hear_views(&mut self, topics: &mut SharedTopics) {
         while !self.views.is_empty() {
             tokio::select! {
@@ -75,7 +74,8 @@ impl<'a> Round<'a> {
         }
     }
 
-    /// Where a node was silent, asks for the quorum anew: whether it has fetched since tells a dead node from one that only we cannot reach.
+    /// Repeats DescribeQuorum if a node timed out. Whether it has fetched since then distinguishes a dead node from one that only this host
+    /// cannot reach.
     pub(super) fn ask_again_behind(&mut self, sighting: &Sighting) {
         let is_silent = |voice: &Voice| matches!(&voice.view, Err(unheard) if unheard.why == Silence::Silent);
         if sighting.voices.iter().any(is_silent)
@@ -91,14 +91,14 @@ impl<'a> Round<'a> {
         }
     }
 
-    /// Of two answers the later; but an answer is not given up for none.
+    /// Keeps the later of two results, except that a failure never replaces a response.
     fn hear_quorum(&mut self, address: HostPort, told: Heard<QuorumView>) {
         if told.is_ok() || !self.told.contains_key(&address) {
             self.told.insert(address, told);
         }
     }
 
-    /// What is heard so far.
+    /// The observation so far.
     pub(super) fn sighting(&mut self, bootstrap: &[HostPort]) -> Sighting {
         let not_yet = || Unheard::not_asked("not queried yet");
         let heard = mem::take(&mut self.heard).into_iter();
@@ -120,7 +120,7 @@ impl<'a> Round<'a> {
         }
     }
 
-    /// Adds what was told of the quorum, once all is told.
+    /// Adds the DescribeQuorum responses, once all have arrived.
     pub(super) fn add_quorums(&mut self, sighting: &mut Sighting) {
         for voice in &mut sighting.voices {
             if let Some(told) = self.told.remove(&voice.address) {
@@ -130,7 +130,7 @@ impl<'a> Round<'a> {
     }
 }
 
-/// Addresses that an answer names.
+/// The addresses that a broker's responses name.
 fn named(view: Option<&ClusterView>, cluster: Option<&ClusterDescription>) -> Vec<HostPort> {
     let shown = view.into_iter().flat_map(|view| &view.brokers);
     let registered = cluster.into_iter().flat_map(|cluster| &cluster.brokers);

@@ -1,6 +1,4 @@
-//! The rows of a [`Picture`](super::Picture): one finding, node, address, partition each.
-//!
-//! Plain values; the field names are an interface (docs/trace.md). Made by `picture`.
+//! The row types of a [`Picture`](super::Picture). The field names are a public interface (docs/trace.md).
 
 use serde::Serialize;
 
@@ -8,22 +6,22 @@ use super::roll::{Role, Speaker};
 use crate::ids::{BrokerId, PartitionIndex, TopicId, TopicName};
 use crate::record::layer::Layer;
 
-/// Something that is wrong.
+/// One problem of the diagnosis.
 #[derive(Clone, Debug, Serialize)]
 pub struct FindingRow {
-    /// What, for programs.
+    /// The machine-readable name of the cause.
     pub cause: &'static str,
-    /// The layer that is stuck by it.
+    /// The layer that is stuck.
     pub layer: Option<Layer>,
-    /// Nodes that it is about.
+    /// The affected nodes.
     pub nodes: Vec<BrokerId>,
-    /// The first partitions that it is about.
+    /// The first few affected partitions.
     pub partitions: Vec<String>,
-    /// How many in all.
+    /// The total number of affected partitions.
     pub partition_count: usize,
-    /// It in a sentence.
+    /// A description of the problem.
     pub sentence: String,
-    /// What to look at next.
+    /// Advice on what to check next.
     pub next: String,
 }
 
@@ -36,135 +34,135 @@ pub struct QuorumRow {
     pub leader_epoch: i32,
     /// First offset that is not committed.
     pub high_watermark: i64,
-    /// Who votes.
+    /// The IDs of the voters.
     pub voters: Vec<BrokerId>,
 }
 
-/// A node.
+/// The state of one node.
 #[derive(Clone, Debug, Serialize)]
 pub struct NodeRow {
-    /// Its id.
+    /// The node's ID.
     pub node: BrokerId,
     /// Whether it is a broker, or was one, and not only a controller.
     pub is_broker: bool,
     /// Its listener for clients.
     pub address: Option<String>,
-    /// Whether it answers Metadata; `None`: it was not asked.
+    /// Whether it responds to Metadata. `None` if it was not queried.
     pub answers: Option<bool>,
-    /// Why it does not.
+    /// Why it does not respond.
     pub why: Option<String>,
-    /// The same in a word or two.
+    /// That reason in a word or two.
     pub why_short: Option<String>,
-    /// Who lists it to clients.
+    /// The sources that list it in Metadata.
     pub listed_by: Vec<Speaker>,
-    /// How many could.
+    /// The number of sources that responded.
     pub listed_of: usize,
     /// Whether it is fenced.
     pub fenced: Option<bool>,
-    /// Whether it has asked to stop, by the controllers' log; `None`: unknown.
+    /// Whether it is in controlled shutdown, according to the metadata log. `None` if unknown.
     pub stopping: Option<bool>,
-    /// Its registration's epoch, by the controllers' log; `None`: unknown.
+    /// Its broker epoch in the metadata log. `None` if unknown.
     pub broker_epoch: Option<i64>,
-    /// What it does in the quorum.
+    /// Its role in the quorum.
     pub role: Option<Role>,
-    /// First offset of the controller's log that it does not have.
+    /// Its end offset in the metadata log.
     pub log_end_offset: Option<i64>,
-    /// Records that it is behind the active controller.
+    /// The number of records that it lags behind the active controller.
     pub behind: Option<i64>,
     /// Time since its last fetch.
     pub fetched_ms_ago: Option<i64>,
-    /// Time since it had all.
+    /// Time since it was last caught up.
     pub caught_up_ms_ago: Option<i64>,
     /// Whether its own requests reach the active controller.
     pub reaches_controller: Option<bool>,
-    /// Topics that it shows.
+    /// The number of topics that it reports.
     pub topics: Option<usize>,
-    /// Partitions that it shows.
+    /// The number of partitions that it reports.
     pub partitions: Option<usize>,
-    /// Partitions that it leads by the newest answers.
+    /// The number of partitions that it leads, according to the newest metadata.
     pub leads: usize,
-    /// Whether a finding is about it.
+    /// Whether a finding names it.
     pub is_marked: bool,
 }
 
-/// An address that is not one of a known broker's.
+/// An address that no known broker advertises.
 #[derive(Clone, Debug, Serialize)]
 pub struct AddressRow {
-    /// The address.
+    /// The address, as `host:port`.
     pub address: String,
-    /// Whether it answers Metadata.
+    /// Whether it responds to Metadata.
     pub answers: bool,
-    /// Why not.
+    /// Why it does not respond.
     pub why: Option<String>,
 }
 
-/// A controller's own listener.
+/// A directly queried controller listener.
 #[derive(Clone, Debug, Serialize)]
 pub struct ControllerRow {
     /// Its address.
     pub address: String,
-    /// Whether it is the active controller, by its own word; `None`: it did not say.
+    /// Whether it reports being the active controller. `None` if the request failed otherwise.
     pub active: Option<bool>,
-    /// Why it did not say.
+    /// Why the request failed.
     pub why: Option<String>,
 }
 
-/// A partition.
+/// The state of one partition.
 #[derive(Clone, Debug, Serialize)]
 pub struct PartitionRow {
     /// Its topic.
     pub topic: TopicName,
     /// Its index.
     pub partition: PartitionIndex,
-    /// What is shown of it; the newest first, more than one if brokers differ.
+    /// The states that brokers report, newest first. There are several if brokers disagree.
     pub versions: Vec<VersionRow>,
-    /// The same by the controllers' log; `None`: it is not there, or the log was not read.
+    /// Its state in the metadata log. `None` if it is absent, or the log was not read.
     pub logged: Option<LoggedRow>,
     /// Eligible leader replicas; `None`: unknown.
     pub elr: Option<Vec<BrokerId>>,
-    /// The last known eligible ones; `None`: unknown.
+    /// The last known eligible leader replicas; `None`: unknown.
     pub last_known_elr: Option<Vec<BrokerId>>,
-    /// First offset that consumers cannot read, by the leader's own word; `None`: not served, or unknown.
+    /// The high watermark that the leader reports. `None` if the partition is not served, or unknown.
     pub high_watermark: Option<i64>,
-    /// The code with which the leader refuses it.
+    /// The error code that the leader returns.
     pub refused: Option<i16>,
-    /// Its name.
+    /// The name of that error.
     pub refused_name: Option<String>,
-    /// Whether it differs or is not as it should be.
+    /// Whether it is inconsistent or unhealthy.
     pub is_marked: bool,
 }
 
-/// A partition as the controllers' log has it.
+/// A partition's state in the metadata log.
 #[derive(Clone, Debug, Serialize)]
 pub struct LoggedRow {
-    /// The topic's id.
+    /// The topic ID.
     pub topic_id: TopicId,
-    /// Who leads it; `None`: nobody.
+    /// The leader, if there is one.
     pub leader: Option<BrokerId>,
-    /// Its epoch.
+    /// The leader epoch.
     pub leader_epoch: i32,
-    /// Rises with each change.
+    /// The partition epoch, which increases with each change.
     pub partition_epoch: i32,
     /// Its replicas, preferred leader first.
     pub replicas: Vec<BrokerId>,
     /// In-sync replicas.
     pub isr: Vec<BrokerId>,
-    /// Whether brokers show something older.
+    /// Whether brokers report an older state.
     pub is_newer: bool,
 }
 
-/// A partition as some brokers show it.
+/// A partition's state as some brokers report it.
 #[derive(Clone, Debug, Serialize)]
 pub struct VersionRow {
-    /// Who.
+    /// The sources that report this state.
     pub shown_by: Vec<Speaker>,
-    /// Whether they know it.
+    /// Whether they know the partition.
     pub known: bool,
-    /// The topic's id.
+    /// The topic ID.
     pub topic_id: Option<TopicId>,
-    /// Who leads it; `None`: nobody.
+    /// The leader, if there is one.
     pub leader: Option<BrokerId>,
-    /// Its epoch.
+    /// The leader epoch.
     pub leader_epoch: Option<i32>,
     /// Its replicas, preferred leader first.
     pub replicas: Vec<BrokerId>,
@@ -172,6 +170,6 @@ pub struct VersionRow {
     pub isr: Vec<BrokerId>,
     /// Replicas that are down.
     pub offline: Vec<BrokerId>,
-    /// The error code that is shown with it.
+    /// The partition's error code in the Metadata response.
     pub error: Option<i16>,
 }

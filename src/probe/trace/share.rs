@@ -1,4 +1,4 @@
-//! Keeps equal topics once, so that a view costs little more than what is different in it.
+//! Deduplicates topic metadata, so that each additional view costs little more memory than its differences.
 
 use std::collections::HashMap;
 use std::mem;
@@ -8,7 +8,7 @@ use super::sighting::View;
 use crate::ids::TopicName;
 use crate::kafka::admin::{ClusterView, TopicView};
 
-/// Topics that several answers show alike, kept once; those of the round before, too.
+/// The distinct topic states of this round and the previous one.
 #[derive(Debug, Default)]
 pub(super) struct SharedTopics {
     before: HashMap<TopicName, Vec<Arc<TopicView>>>,
@@ -16,7 +16,7 @@ pub(super) struct SharedTopics {
 }
 
 impl SharedTopics {
-    /// The answer, with topics that are known already put in place of equal ones.
+    /// Converts a response, replacing each topic with a shared copy if an equal one is known.
     pub(super) fn share(&mut self, view: ClusterView) -> View {
         let topics = view.topics.into_iter().map(|topic| self.one(topic)).collect();
         View { cluster_id: view.cluster_id, brokers: view.brokers, topics }
@@ -33,7 +33,7 @@ impl SharedTopics {
         shared
     }
 
-    /// What is known from now on is what this round has shown.
+    /// Forgets the topics that this round did not see.
     pub(super) fn end_round(&mut self) {
         self.before = mem::take(&mut self.now);
     }

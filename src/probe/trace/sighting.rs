@@ -1,6 +1,5 @@
-//! What was heard of a cluster in one round of questions: plain values, without a judgement.
-//!
-//! Every question has its own answer, or the reason why there is none. Made by `ask`; read by everything else here.
+//! An observation: the uninterpreted results of one round of requests to a cluster. Each request has a response or the reason for its
+//! failure.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -11,13 +10,13 @@ use crate::ids::{BrokerId, HostPort, PartitionIndex, TopicId, TopicName, TopicPa
 use crate::kafka::admin::{AdminError, BrokerView, ClusterDescription, EligibleReplicas, ErrorCode, QuorumView, RpcError, TopicView};
 use crate::kafka::raft::image::{Image, Partition};
 
-/// An answer, or why there is none.
+/// A response, or the reason that there is none.
 pub type Heard<T> = Result<T, Unheard>;
 
-/// A leader's answer to whether it serves each partition: where it ends for consumers, or why it is refused.
+/// A leader's ListOffsets result for each partition: the high watermark or an error code.
 pub type Served = BTreeMap<TopicPartition, Result<i64, ErrorCode>>;
 
-/// What is looked at.
+/// The topics and partitions to examine.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Scope {
     /// Only this topic; `None`: all.
@@ -26,103 +25,103 @@ pub struct Scope {
     pub partition: Option<PartitionIndex>,
 }
 
-/// One round of questions, all asked at about the same time.
+/// An observation: the results of one round of concurrent requests.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Sighting {
-    /// What was asked for.
+    /// The requested topic and partition.
     pub scope: Scope,
     /// When the round ended, since 1970.
     pub ended_at: Duration,
-    /// How long it took.
+    /// The duration of the round.
     pub took: Duration,
-    /// The addresses that were given to begin with.
+    /// The bootstrap addresses.
     pub bootstrap: Vec<HostPort>,
-    /// Everybody who was asked as a broker, by address.
+    /// The responses of every address that was queried as a broker, sorted by address.
     pub voices: Vec<Voice>,
-    /// Controllers' listeners that were given, and what each says of the quorum.
+    /// The specified controller listeners, each with its DescribeQuorum result.
     pub controllers: Vec<(HostPort, Heard<QuorumView>)>,
-    /// What the controllers' log itself says; not asked where no controller's listener was given.
+    /// The metadata log. It is read only if a controller listener was specified.
     pub log: Heard<ControllerLog>,
-    /// The same as it was before any broker was asked; `None`: it was not read by then.
+    /// The metadata log before any broker was queried. `None` if it had not been read by then.
     pub log_before: Option<Arc<Image>>,
-    /// What each leader says of the partitions that it is shown to lead.
+    /// Each leader's ListOffsets results for the partitions that the metadata assigns to it.
     pub served: BTreeMap<BrokerId, Heard<Served>>,
-    /// Eligible leader replicas of partitions that were worth the question.
+    /// The eligible leader replicas of the partitions that needed them.
     pub eligible: Heard<BTreeMap<TopicPartition, EligibleReplicas>>,
-    /// Topics that were worth it, too, and that were left out, since so many are not asked for at once.
+    /// The number of topics whose eligible leader replicas were not queried because of the limit.
     pub topics_left_out: usize,
-    /// Brokers that were left out, since so many are not asked at once.
+    /// The number of brokers that were not queried because of the limit.
     pub brokers_left_out: usize,
-    /// Partitions whose leader was not asked about them, since so many are not asked for at once.
+    /// The number of partitions whose leader was not queried because of the limit.
     pub partitions_left_out: usize,
 }
 
-/// What the controllers' log says in all, as far as it is committed.
+/// The committed state of the KRaft metadata log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ControllerLog {
-    /// The cluster by its records.
+    /// The cluster's metadata after replaying the records.
     pub image: Arc<Image>,
-    /// Offset of the last record that is in it.
+    /// The offset of the last record in the image.
     pub offset: i64,
     /// The active controller that it was read from.
     pub controller: BrokerId,
-    /// Records that have come after it, and of which it is not known yet whether they are committed. Brokers may know.
+    /// The number of later records not yet known to be committed. Brokers may already have applied them.
     pub pending: usize,
 }
 
-/// What one address answers.
+/// The responses from one address.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Voice {
-    /// Whom.
+    /// The queried address.
     pub address: HostPort,
     /// Its own Metadata.
     pub view: Heard<View>,
     /// Its own DescribeCluster.
     pub cluster: Heard<ClusterDescription>,
-    /// What the active controller says of the quorum, asked through it.
+    /// The active controller's DescribeQuorum response, forwarded through this address.
     pub quorum: Heard<QuorumView>,
 }
 
 /// One broker's own Metadata.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct View {
-    /// The cluster's id.
+    /// The cluster ID.
     pub cluster_id: Option<String>,
-    /// Brokers that it shows to clients, by id.
+    /// The brokers that it lists to clients, sorted by ID.
     pub brokers: Vec<BrokerView>,
-    /// Topics that it knows, or was asked for, by name. Equal ones are shared between brokers and rounds.
+    /// The known or requested topics, sorted by name. Equal ones are shared between brokers and rounds.
     pub topics: Vec<Arc<TopicView>>,
 }
 
-/// Why a question has no answer.
+/// Why a request has no usable response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Unheard {
-    /// The kind of reason.
+    /// The kind of failure.
     pub why: Silence,
-    /// In words.
+    /// A description of the failure.
     pub detail: String,
 }
 
-/// Kinds of reasons for no answer.
+/// The kinds of request failure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Silence {
-    /// It was not asked.
+    /// The request was not sent.
     NotAsked,
-    /// Nothing came in time.
+    /// The request timed out.
     Silent,
     /// No connection: refused, no route, or a name that does not resolve.
     Unreachable,
-    /// TLS or SASL failed: one side refused the other.
+    /// The TLS or SASL handshake failed.
     Insecure,
-    /// It took the connection and closed it.
+    /// The peer accepted the connection and closed it.
     Closed,
-    /// It does not know the question.
+    /// The peer does not support the request.
     Unsupported,
-    /// It may not tell us.
+    /// Authorization or authentication failed.
     Denied,
-    /// It answered with an error.
+    /// The response has an error code.
     Refused(ErrorCode),
-    /// What it sent is no answer.
+    /// The response could not be decoded.
     Malformed,
 }
 
@@ -130,13 +129,13 @@ pub enum Silence {
 const DENIALS: [i16; 4] = [29, 30, 31, 58];
 
 impl Unheard {
-    /// Nobody was asked, and why not.
+    /// A request that was skipped, with the reason.
     #[must_use]
     pub fn not_asked(detail: &str) -> Self {
         Self { why: Silence::NotAsked, detail: detail.to_owned() }
     }
 
-    /// Nothing came within the bound.
+    /// A request that timed out.
     #[must_use]
     pub fn silent(within: Duration) -> Self {
         Self { why: Silence::Silent, detail: format!("no response within {:.1} s", within.as_secs_f64()) }
@@ -157,7 +156,7 @@ impl Unheard {
         }
     }
 
-    /// What an address that does not answer is like, in a word or two.
+    /// The failure in a word or two, as it appears in JSON.
     #[must_use]
     pub fn word(&self) -> String {
         match self.why {
@@ -199,40 +198,40 @@ impl From<AdminError> for Unheard {
 }
 
 impl Sighting {
-    /// What the voices that answered say, with their addresses.
+    /// The successful Metadata responses, with their addresses.
     pub fn views(&self) -> impl Iterator<Item = (&HostPort, &View)> {
         self.voices.iter().filter_map(|voice| Some((&voice.address, voice.view.as_ref().ok()?)))
     }
 
-    /// The latest word on the quorum, from whomever it came; `None`: nobody had one.
+    /// The most recent DescribeQuorum response from any source.
     #[must_use]
     pub fn quorum(&self) -> Option<&QuorumView> {
         let told = self.voices.iter().map(|voice| &voice.quorum).chain(self.controllers.iter().map(|(_, told)| told));
         told.filter_map(|told| told.as_ref().ok()).max_by_key(|view| (view.leader_epoch, view.leader_time_ms()))
     }
 
-    /// A partition by the controllers' log; `None`: it is not there, or the log was not read.
+    /// A partition's state in the metadata log. `None` if it is absent, or the log was not read.
     #[must_use]
     pub fn logged(&self, partition: &TopicPartition) -> Option<(TopicId, &Partition)> {
         logged_in(&self.log.as_ref().ok()?.image, partition)
     }
 
-    /// The same before any broker was asked.
+    /// A partition's state in the metadata log before any broker was queried.
     #[must_use]
     pub fn logged_before(&self, partition: &TopicPartition) -> Option<(TopicId, &Partition)> {
         logged_in(self.log_before.as_ref()?, partition)
     }
 
-    /// A partition by the log if it was so all the while that brokers were asked: only then is a broker that shows something else behind.
+    /// A partition's state in the log, if it did not change while brokers were queried. Only then is a broker that differs behind.
     #[must_use]
     pub fn logged_throughout(&self, partition: &TopicPartition) -> Option<(TopicId, &Partition)> {
-        // A broker that shows what is pending here is not behind but ahead.
+        // A broker that has applied a pending record is ahead, not behind.
         self.log.as_ref().ok().filter(|log| log.pending == 0)?;
         let logged = self.logged(partition)?;
         (self.logged_before(partition) == Some(logged)).then_some(logged)
     }
 
-    /// Who else may lead a partition: by a broker's word, or by the controllers' log; `None`: unknown.
+    /// A partition's eligible leader replicas, from a broker or else from the metadata log. `None` if unknown.
     #[must_use]
     pub fn eligible(&self, partition: &TopicPartition) -> Option<EligibleReplicas> {
         let told = self.eligible.as_ref().ok().and_then(|eligible| eligible.get(partition).cloned());
@@ -241,7 +240,7 @@ impl Sighting {
         told.or_else(|| self.logged(partition).map(logged))
     }
 
-    /// What a leader says of a partition; `None`: it was not asked, or did not answer.
+    /// A leader's ListOffsets result for a partition. `None` if it was not queried, or did not respond.
     #[must_use]
     pub fn served(&self, leader: BrokerId, partition: &TopicPartition) -> Option<Result<i64, ErrorCode>> {
         self.served.get(&leader)?.as_ref().ok()?.get(partition).copied()

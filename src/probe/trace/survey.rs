@@ -1,7 +1,6 @@
-//! What the voices say of each partition, side by side.
+//! Compares what the brokers report for each partition. Equal responses form one [`Version`]. Pure.
 //!
-//! Equal answers are one [`Version`]. Pure; goes over all partitions without keeping them, so that a large cluster costs no more memory than
-//! its answers.
+//! Partitions are iterated, not collected, so a large cluster needs little memory beyond the responses.
 
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet, HashSet};
@@ -13,38 +12,37 @@ use super::sighting::Sighting;
 use crate::ids::{BrokerId, PartitionIndex, TopicId, TopicName, TopicPartition};
 use crate::kafka::admin::{ErrorCode, InEpoch, PartitionView, TopicView};
 
-/// A partition as some voices show it.
+/// A partition's state as some sources report it.
 #[derive(Clone, Debug)]
 pub(super) struct Version<'a> {
-    /// Who shows it so.
+    /// The sources that report this state.
     pub(super) speakers: Rc<[Speaker]>,
-    /// The topic's id there; `None`: not told, or the partition is not known there.
+    /// The topic ID. `None` if they do not report one, or do not know the partition.
     pub(super) topic_id: Option<TopicId>,
     /// The partition; `None`: they do not know it.
     pub(super) view: Option<&'a PartitionView>,
 }
 
-/// A partition as all voices show it.
+/// All reported states of a partition.
 #[derive(Clone, Debug)]
 pub(super) struct Surveyed<'a> {
-    /// Which.
     pub(super) partition: TopicPartition,
-    /// What is shown; the newest first. Never empty.
+    /// Newest first. Never empty.
     pub(super) versions: Vec<Version<'a>>,
 }
 
 impl<'a> Surveyed<'a> {
-    /// What the newest version shows; `None`: nobody who answered knows it, only the controllers' log.
+    /// The newest state. `None` if only the metadata log has the partition.
     pub(super) fn newest(&self) -> Option<&'a PartitionView> {
         self.versions.first()?.view
     }
 
-    /// Whether the voices disagree.
+    /// Whether the sources disagree.
     pub(super) fn differs(&self) -> bool {
         self.versions.len() > 1
     }
 
-    /// Whether the controllers' log has something newer than any broker shows: committed before they were asked, and not changed since.
+    /// Whether the metadata log has a newer state than any broker, committed before they were queried and unchanged since.
     pub(super) fn is_behind_log(&self, sighting: &Sighting) -> bool {
         let (Some(shown), Some((id, logged))) = (self.versions.first(), sighting.logged_throughout(&self.partition)) else { return false };
         let Some(view) = shown.view else { return true };
@@ -58,15 +56,15 @@ impl<'a> Surveyed<'a> {
         }
     }
 
-    /// Whether it differs, or is not served.
+    /// Whether it is inconsistent or unavailable.
     pub(super) fn is_urgent(&self, sighting: &Sighting) -> bool {
         let Some(view) = self.newest() else { return true };
         let is_refused = |leader| sighting.served(leader, &self.partition).is_some_and(|served| served.is_err());
         self.differs() || view.error.is_some() || view.leader.is_none_or(is_refused) || self.is_behind_log(sighting)
     }
 
-    /// Replicas that should be in sync and are not. Those that a reassignment adds, by the controllers' log before or after, are still on their
-    /// way.
+    /// Replicas that should be in the ISR but are not. Online replicas that a reassignment adds, in either reading of the metadata log, are
+    /// still catching up and do not count.
     pub(super) fn missing(&self, sighting: &Sighting) -> Vec<BrokerId> {
         let Some(view) = self.newest().filter(|view| !view.is_full()) else { return vec![] };
         let readings = [sighting.logged(&self.partition), sighting.logged_before(&self.partition)];
@@ -75,30 +73,30 @@ impl<'a> Surveyed<'a> {
         view.replicas.iter().copied().filter(|replica| !view.isr.contains(replica) && is_expected(replica)).collect()
     }
 
-    /// Whether a reassignment of it goes on, by the controllers' log.
+    /// Whether the metadata log shows a reassignment in progress.
     pub(super) fn is_reassigned(&self, sighting: &Sighting) -> bool {
         sighting.logged(&self.partition).is_some_and(|(_, logged)| !(logged.adding.is_empty() && logged.removing.is_empty()))
     }
 
-    /// Whether it differs, or is not as it should be.
+    /// Whether it is inconsistent, unavailable or under-replicated.
     pub(super) fn is_notable(&self, sighting: &Sighting) -> bool {
         self.is_urgent(sighting) || !self.missing(sighting).is_empty()
     }
 }
 
-/// One topic, and who shows it so.
+/// One state of a topic, with the sources that report it.
 struct Group<'a> {
     topic: Option<&'a TopicView>,
     speakers: Rc<[Speaker]>,
 }
 
-/// Every partition in the sighting's scope that a broker or the controllers' log knows, by topic and index.
+/// Every partition in scope that a broker or the metadata log knows, by topic and index.
 pub(super) fn partitions<'a>(sighting: &'a Sighting, roll: &Roll<'_>) -> impl Iterator<Item = Surveyed<'a>> {
     let (speakers, topics) = by_topic(sighting, roll);
     topics.into_iter().flat_map(move |(name, shown)| of_topic(sighting, name, &grouped(&speakers, &shown)))
 }
 
-/// Who leads what, in which epoch, by the newest versions.
+/// Each leader's partitions and epochs, according to the newest versions.
 pub(super) fn led(sighting: &Sighting, roll: &Roll<'_>) -> BTreeMap<BrokerId, Vec<InEpoch>> {
     let mut led: BTreeMap<BrokerId, Vec<InEpoch>> = BTreeMap::new();
     for surveyed in partitions(sighting, roll) {
@@ -109,7 +107,7 @@ pub(super) fn led(sighting: &Sighting, roll: &Roll<'_>) -> BTreeMap<BrokerId, Ve
     led
 }
 
-/// Topics in scope that the controllers' log has, without those that a broker may not tell us of or refuses: of these its silence says nothing.
+/// The topics in scope that the metadata log has. Those that a broker denies or rejects are excluded, because their absence proves nothing.
 fn logged_topics(sighting: &Sighting) -> impl Iterator<Item = &TopicName> {
     let refused: HashSet<&TopicName> = sighting
         .views()
@@ -122,7 +120,7 @@ fn logged_topics(sighting: &Sighting) -> impl Iterator<Item = &TopicName> {
     names.filter(is_asked).filter(move |name| !refused.contains(name))
 }
 
-/// What each voice shows of a topic, by its place among the voices.
+/// Each source's view of a topic, with the source's index.
 type Shown<'a> = Vec<(usize, &'a Arc<TopicView>)>;
 
 fn by_topic<'a>(sighting: &'a Sighting, roll: &Roll<'_>) -> (Vec<Speaker>, BTreeMap<&'a TopicName, Shown<'a>>) {
@@ -142,7 +140,7 @@ fn by_topic<'a>(sighting: &'a Sighting, roll: &Roll<'_>) -> (Vec<Speaker>, BTree
     (speakers, topics)
 }
 
-/// Joins voices that show the topic alike; those that do not show it make a group, too.
+/// Groups the sources that report the same state of a topic. Those that lack the topic form a group too.
 fn grouped<'a>(speakers: &[Speaker], shown: &Shown<'a>) -> Vec<Group<'a>> {
     let mut alike: Vec<(Option<&Arc<TopicView>>, Vec<usize>)> = Vec::new();
     for (place, topic) in shown {
@@ -171,7 +169,7 @@ fn of_topic<'a>(sighting: &Sighting, name: &TopicName, groups: &[Group<'a>]) -> 
     indexes.into_iter().map(surveyed).collect()
 }
 
-/// Partitions that the controllers' log has and had before brokers were asked, and that are not shown.
+/// Partitions that no broker reports, although they were in the metadata log throughout the round.
 fn only_logged(sighting: &Sighting, name: &TopicName, shown: &BTreeSet<PartitionIndex>) -> Vec<PartitionIndex> {
     let logged = sighting.log.as_ref().ok().and_then(|log| log.image.topic(name));
     let missing = logged.into_iter().flat_map(|(_, topic)| topic.partitions.keys().copied()).filter(|index| !shown.contains(index));
@@ -196,7 +194,7 @@ fn versions<'a>(partition: PartitionIndex, groups: &[Group<'a>]) -> Vec<Version<
     versions
 }
 
-/// A higher epoch is newer; of a topic that was made anew the epochs begin anew, too, so that there the many are believed.
+/// Sorts by leader epoch. The epochs of a recreated topic restart, so if topic IDs differ the majority comes first.
 fn newest_first(mut versions: Vec<Version<'_>>) -> Vec<Version<'_>> {
     let ids: BTreeSet<Option<TopicId>> = versions.iter().filter(|version| version.view.is_some()).map(|version| version.topic_id).collect();
     let is_one_topic = ids.len() < 2;
@@ -212,7 +210,7 @@ pub(super) fn hidden_topics(sighting: &Sighting) -> usize {
     counts.max().filter(|_| sighting.scope.topic.is_none()).unwrap_or(0)
 }
 
-/// The error code that every voice gives for the topic that was asked for; `None`: somebody knows it, or none was asked for.
+/// The error code for the requested topic, if every source returns one. `None` if no topic was requested.
 pub(super) fn topic_refusal(sighting: &Sighting) -> Option<ErrorCode> {
     let name = sighting.scope.topic.as_ref()?;
     let mut codes = sighting.views().map(|(_, view)| view.topics.iter().find(|topic| topic.name == *name).and_then(|topic| topic.error));

@@ -1,7 +1,6 @@
-//! Asks every layer once: all nodes at the same time, each question with a bound of its own, the whole within what is given.
+//! Queries every layer once: all nodes concurrently, with a timeout per request and a deadline for the round.
 //!
-//! A thin shell: whom to ask next follows from the answers (`round`, `roll`, `survey`); what they mean is `diagnose`'s. Nothing is tried
-//! twice: who is silent is told as silent.
+//! Responses determine which nodes are queried next. A request that times out is reported, not retried.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -22,29 +21,29 @@ use crate::ids::{BrokerId, HostPort, TopicName};
 use crate::kafka::admin::{InEpoch, Security};
 use crate::kafka::zookeeper::Ensemble;
 
-/// Partitions that one leader is asked about.
+/// The maximum number of partitions queried per leader.
 const SERVED_MAX: usize = 10_000;
-/// Topics whose eligible leader replicas are asked for.
+/// The maximum number of topics whose eligible leader replicas are queried.
 const ELIGIBLE_TOPICS_MAX: usize = 100;
 
-/// Looks at one cluster, as often as it is told to. Keeps connections, and remembers whom it has found.
+/// Observes one cluster on demand. It keeps its connections and the discovered brokers between rounds.
 #[derive(Debug)]
 pub struct Tracer {
     asker: Asker,
     bootstrap: Vec<HostPort>,
     controllers: Vec<HostPort>,
-    /// How all listeners are secured.
+    /// The security settings of all listeners.
     security: Security,
-    /// Addresses that earlier rounds have found: the bootstrap list may be dead by now.
+    /// Addresses that earlier rounds discovered, in case the bootstrap servers have failed since.
     known: BTreeSet<HostPort>,
     topics: SharedTopics,
-    /// Reads the controllers' log, from the first round on; `None`: no controller's listener was given.
+    /// Reads the metadata log from the first round on. `None` if no controller listener was given.
     log: Option<LogReader>,
     zookeeper: Option<Reader>,
 }
 
 impl Tracer {
-    /// A tracer that begins with these brokers, and asks these controllers' listeners besides; all are secured alike.
+    /// Creates a tracer from bootstrap brokers and optional controller listeners, which share one security configuration.
     #[must_use]
     pub fn new(bootstrap: Vec<HostPort>, controllers: Vec<HostPort>, scope: Scope, security: Security, clock: Clock) -> Self {
         let asker = Asker::new(scope, &security, clock);
@@ -71,12 +70,12 @@ impl Tracer {
         self.security.prefetch_token().await;
     }
 
-    /// One round; ends within the time given, whoever is silent.
+    /// Runs one round, which ends in time even if nodes do not respond.
     pub async fn look(&mut self, within: Duration) -> Sighting {
         self.observe(within).await.sighting
     }
 
-    /// The same, with the znodes.
+    /// Runs one round, including the znodes.
     pub(crate) async fn observe(&mut self, within: Duration) -> Observation {
         let Self { asker, bootstrap, controllers, security, known, topics, log, zookeeper } = self;
         let read_znodes = async |until| Some(zookeeper.as_ref()?.current(&asker.clock, until).await);
@@ -85,7 +84,7 @@ impl Tracer {
         if log.is_none() && !controllers.is_empty() {
             *log = Some(LogReader::start(controllers.clone(), security, asker.clock.clone()));
         }
-        // First: read later, it may have what was committed after a broker has answered, and that broker would be called behind.
+        // Read first, because a later reading could include commits made after a broker responded, which would make it look stale.
         let log_before = asker.log(log.as_ref(), bounds.log_before).await.ok().map(|log| log.image);
         let before = read_znodes(bounds.log_before).await.and_then(Result::ok);
         let log_before = log_before.or_else(|| before.as_ref().map(|metadata| Arc::new(metadata.image())));
@@ -102,7 +101,7 @@ impl Tracer {
         let (worth, topics_left_out) = if zookeeper.is_some() { (Vec::new(), 0) } else { topics_worth(&sighting) };
         let (served, eligible, ()) =
             tokio::join!(asker.served(&sighting, questions, bounds), asker.eligible(&sighting, &worth, bounds), round.hear_quorums());
-        // Last: a log that was read before a broker has answered may be the older of the two.
+        // Read again last, because the first reading may be older than a broker's response.
         let log = asker.log(log.as_ref(), bounds.quorum).await;
         let znodes = zookeeper.as_ref().zip(read_znodes(bounds.quorum).await);
         let znodes = znodes.map(|(reader, after)| Znodes { ensemble: reader.ensemble.clone(), before, after });
@@ -126,7 +125,7 @@ impl Tracer {
     }
 }
 
-/// What each leader is asked, and how many partitions nobody is asked about.
+/// The partitions to query on each leader, and the number skipped because of the limit.
 fn questions(sighting: &Sighting) -> (BTreeMap<BrokerId, Vec<InEpoch>>, usize) {
     let mut questions = survey::led(sighting, &Roll::of(sighting));
     let mut left_out = 0;
@@ -137,8 +136,8 @@ fn questions(sighting: &Sighting) -> (BTreeMap<BrokerId, Vec<InEpoch>>, usize) {
     (questions, left_out)
 }
 
-/// Topics whose eligible leader replicas are worth a question: the one asked for, or the first of those with a notable partition; and how many
-/// more there are.
+/// The topics whose eligible leader replicas are needed: the requested one, or those with a notable partition. Also returns the number
+/// skipped because of the limit.
 fn topics_worth(sighting: &Sighting) -> (Vec<TopicName>, usize) {
     let roll = Roll::of(sighting);
     let notable = survey::partitions(sighting, &roll).filter(|surveyed| sighting.scope.topic.is_some() || surveyed.is_notable(sighting));

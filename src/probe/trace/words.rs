@@ -1,4 +1,4 @@
-//! Nodes, partitions and ages as a sentence has them.
+//! Formats nodes, partitions and ages for messages.
 
 use std::fmt::Display;
 
@@ -38,17 +38,17 @@ pub(super) fn age(ms: i64) -> String {
     }
 }
 
-/// An offset or a count that may be negative on the wire only.
+/// Formats an offset or a count, which is signed only because the protocol's type is.
 pub(super) fn number(value: i64) -> String {
     u64::try_from(value).map_or_else(|_| value.to_string(), grouped)
 }
 
-/// `1,2,3`; `none` of nobody.
+/// `1,2,3`, or `none` for an empty list.
 pub(super) fn ids(nodes: &[BrokerId]) -> String {
     if nodes.is_empty() { "none".to_owned() } else { joined(nodes, ",") }
 }
 
-/// What one version of a partition has that another has not: `leader 1 in epoch 5`, `ISR 1,2`.
+/// The parts in which one version of a partition differs from another: `leader 1 in epoch 5`, `ISR 1,2`.
 pub(super) fn version(this: &Version<'_>, other: &Version<'_>) -> String {
     let Some(view) = this.view else { return "no such partition".to_owned() };
     let leader = view.leader.map_or_else(|| "no leader".to_owned(), |leader| format!("leader {leader}"));

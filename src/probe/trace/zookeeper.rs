@@ -1,6 +1,6 @@
 //! A trace of a cluster in ZooKeeper mode: the znodes take the place of the metadata log.
 //!
-//! The public [`Sighting`] and [`Picture`] cannot gain fields, so [`Observation`] and [`Report`] hold what has no place in them.
+//! The public [`Sighting`] and [`Picture`] cannot gain fields, so [`Observation`] and [`Report`] wrap them with the ZooKeeper data.
 
 use std::sync::Arc;
 
@@ -20,7 +20,7 @@ use crate::kafka::zookeeper::{self, Ensemble, Metadata, ReadError};
 
 pub(super) type Reading = Result<Arc<Metadata>, Unusable>;
 
-/// Why the znodes say nothing about the cluster.
+/// Why the znodes cannot be used.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum Unusable {
     #[error(transparent)]
@@ -81,7 +81,7 @@ pub(crate) struct Observation {
     znodes: Option<Znodes>,
 }
 
-/// What is printed.
+/// The output of a trace.
 #[derive(Clone, Debug, Serialize)]
 pub(crate) struct Report {
     #[serde(flatten)]
@@ -101,7 +101,7 @@ pub(crate) struct ZooKeeperRow {
 }
 
 impl Observation {
-    /// Makes the znodes the sighting's log, unless they describe another cluster or a former state of this one.
+    /// Uses the znodes as the metadata log, unless they describe another cluster or a former state of this one.
     pub(super) fn new(mut sighting: Sighting, mut znodes: Option<Znodes>) -> Self {
         if let Some(Znodes { before, after, .. }) = &mut znodes {
             let id = after.as_ref().ok().and_then(|metadata| metadata.cluster_id.clone());

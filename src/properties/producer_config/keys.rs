@@ -1,12 +1,12 @@
-//! Every property of the Java producer 4.3, with the values that it takes and what this version does with it.
+//! Every property of the Java producer, with its valid values and the native producer's support for it.
 //!
-//! Names, types and bounds are those of Java's `ProducerConfig` 4.3.0, in the order of the alphabet. Data only.
+//! Names, types and bounds are those of `ProducerConfig` in Kafka 4.3.0.
 
 use super::Setting;
 use super::Support::{Honoured, NotYet, Refused};
 use super::Value::{Number, Text, Truth, Whole, WholeOr, Word};
 
-/// What holds a secret.
+/// The support level of properties that hold a secret.
 pub(super) const SECRET: super::Support = Refused("secrets are not allowed in plans; use `[cluster.security]`");
 
 const INT_MIN: i64 = i32::MIN as i64;

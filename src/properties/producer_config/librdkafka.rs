@@ -1,14 +1,14 @@
-//! What librdkafka calls the Java producer's properties, in which units, and which of them it has no counterpart for.
+//! Maps the Java producer's properties to librdkafka's names and units. Pure.
 //!
-//! Bounds are those of librdkafka 2.12.1's `CONFIGURATION.md`. Pure; known whether or not librdkafka is built in, so that a plan is
-//! checked alike everywhere. `docs/clients.md` shows the table, a test holds both equal.
+//! Bounds are those of librdkafka 2.12.1's `CONFIGURATION.md`. The table is compiled in even without librdkafka, so that every build checks
+//! a plan the same way. A test keeps it equal to the one in `docs/clients.md`.
 
 use std::collections::BTreeMap;
 
 use super::{Finding, about_key, librdkafka_names};
 use crate::grammar::problem::Severity;
 
-/// Properties that the engine sets whatever a plan says, with the reason; a plan's own come on top of librdkafka's defaults.
+/// Properties that the engine always sets, with the reason. All others are librdkafka's defaults unless the plan sets them.
 pub const ALWAYS: [(&str, &str, &str); 4] = [
     ("partitioner", "murmur2_random", "maps keys to the same partitions as the Java producer"),
     ("statistics.interval.ms", "1000", "provides initial partition counts and queue sizes once per second"),
@@ -16,30 +16,30 @@ pub const ALWAYS: [(&str, &str, &str); 4] = [
     ("delivery.report.only.error", "false", "reports the outcome of every record"),
 ];
 
-/// How a value is carried over.
+/// How a value is converted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Carry {
-    /// A whole number within librdkafka's bounds, unchanged.
+    /// An integer within librdkafka's bounds, unchanged.
     Whole(i64, i64),
     /// Bytes become KiB, rounded up.
     Kibibytes(i64),
-    /// Java's -1, the system's default, is 0 there; then as a whole number from 0 to this.
+    /// Java's -1 (the system default) becomes 0. Other values must be from 0 to this maximum.
     MinusOneIsZero(i64),
     /// One of these words, in lower case.
     Words(&'static [&'static str]),
-    /// Nothing to set: it does what this value says, and cannot do otherwise.
+    /// librdkafka has no such setting, and always behaves as this value specifies.
     Only(&'static str),
-    /// Not librdkafka's: the engine itself does it.
+    /// Implemented by the engine instead of librdkafka.
     ByEngine,
 }
 
-/// One row.
+/// The mapping of one Java property.
 #[derive(Clone, Copy, Debug)]
 struct Row {
     java: &'static str,
-    /// Its names there, each of which gets the value.
+    /// librdkafka's names, each of which gets the value.
     theirs: &'static [&'static str],
-    /// Set along with it.
+    /// Additional properties that are set with it.
     with: &'static [(&'static str, &'static str)],
     carry: Carry,
     remark: &'static str,
@@ -52,7 +52,7 @@ const fn row(java: &'static str, theirs: &'static [&'static str], carry: Carry, 
 const INT_MAX: i64 = i32::MAX as i64;
 const HOUR_MS: i64 = 3_600_000;
 
-/// The table, in the order of the alphabet.
+/// Sorted by Java name.
 const ROWS: &[Row] = &[
     row("acks", &["acks"], Carry::Words(&["all", "-1", "0", "1"]), ""),
     row("batch.size", &["batch.size"], Carry::Whole(1, INT_MAX), "per partition; librdkafka also applies `batch.num.messages` (10,000)"),
@@ -116,7 +116,7 @@ const ROWS: &[Row] = &[
     ),
 ];
 
-/// A group's properties in librdkafka's names and units; those without a counterpart are left out, as the check of plans refuses them.
+/// A group's properties in librdkafka's names and units. Those without an equivalent are omitted; the plan check rejects them.
 #[must_use]
 pub fn translate(config: &BTreeMap<String, String>) -> Vec<(String, String)> {
     let mut theirs = Vec::new();
@@ -134,7 +134,7 @@ pub fn translate(config: &BTreeMap<String, String>) -> Vec<(String, String)> {
     theirs
 }
 
-/// The table as it is shown: the Java producer's name, librdkafka's, values that it takes, a remark.
+/// The documented table: Java name, librdkafka name, accepted values and a remark.
 #[must_use]
 pub fn table() -> Vec<[String; 4]> {
     let shown = |row: &Row| {
@@ -149,7 +149,7 @@ pub fn table() -> Vec<[String; 4]> {
     ROWS.iter().map(shown).collect()
 }
 
-/// What to say about a property whose value is right for Java: librdkafka may have no counterpart for it, or other bounds.
+/// Checks that librdkafka supports a property and value that are valid in Java.
 pub(super) fn examine(key: &str, value: &str) -> Option<Finding> {
     let Some(row) = find(key) else { return unavailable(key) };
     let Err(takes) = carry(row, value) else { return None };
@@ -168,7 +168,7 @@ fn find(key: &str) -> Option<&'static Row> {
     ROWS.binary_search_by(|row| row.java.cmp(key)).ok().and_then(|index| ROWS.get(index))
 }
 
-/// The value in librdkafka's form, or what it takes instead.
+/// The value in librdkafka's form, or else a description of the accepted values.
 fn carry(row: &Row, value: &str) -> Result<String, String> {
     let value = value.trim();
     let number = value.parse::<i64>().ok();

@@ -1,7 +1,6 @@
-//! Producer properties by the Java producer's own names: which exist, which values they take, and which of them this version honours.
+//! Validates producer properties under their Java names: which exist, which values they accept, and which are supported. Pure.
 //!
-//! Pure; knows no TOML. `check` puts its findings under a caret; the client converts what passed here into numbers without a second
-//! set of messages.
+//! The plan check reports the findings, so the clients can convert the values without error messages of their own.
 
 mod keys;
 pub mod librdkafka;
@@ -16,79 +15,79 @@ use crate::grammar::problem::{Severity, nearest};
 use crate::model::EngineKind;
 use crate::model::secret::holds_secret;
 
-/// What this version does with a property.
+/// The level of support for a property.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Support {
-    /// The native producer does what Java's does.
+    /// The native producer behaves like the Java producer.
     Honoured,
-    /// A property of Java's that the native producer does not follow yet.
+    /// A Java property that the native producer ignores.
     NotYet {
-        /// The value that says what the native producer does anyway; a plan that gives it needs no warning.
+        /// The value that matches the native producer's behaviour. Setting it causes no warning.
         like: Option<&'static str>,
     },
-    /// The plan says this in another place, or the load decides it; the text says where.
+    /// It cannot be set as a property. The text explains what to use instead.
     Refused(&'static str),
-    /// No producer knows it.
+    /// Not a property of the Java producer.
     Unknown,
 }
 
-/// Which values a property takes.
+/// The values that a property accepts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Value {
-    /// A whole number.
+    /// An integer within bounds.
     Whole {
-        /// Lowest.
+        /// The minimum, inclusive.
         min: i64,
-        /// Highest.
+        /// The maximum, inclusive.
         max: i64,
     },
-    /// One number, or a whole number within bounds.
+    /// An integer within bounds, or one special value.
     WholeOr {
-        /// The number that is allowed besides.
+        /// The special value.
         also: i64,
-        /// Lowest.
+        /// The minimum, inclusive.
         min: i64,
-        /// Highest.
+        /// The maximum, inclusive.
         max: i64,
     },
-    /// A number.
+    /// A floating-point number.
     Number,
     /// `true` or `false`.
     Truth,
-    /// One of these.
+    /// One of a fixed set of strings.
     Word {
-        /// The words.
+        /// The accepted strings.
         words: &'static [&'static str],
-        /// Whether case does not matter.
+        /// Whether they are case-insensitive.
         any_case: bool,
     },
-    /// Anything.
+    /// Any string.
     Text,
 }
 
-/// A property.
+/// The definition of a producer property.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Setting {
     /// Its name.
     pub name: &'static str,
-    /// Its values.
+    /// The values that it accepts.
     pub value: Value,
-    /// What this version does with it.
+    /// Its level of support.
     pub support: Support,
 }
 
-/// Something to say about one property of a group.
+/// A problem with one property of a group.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Finding {
-    /// Which property.
+    /// The property's name.
     pub key: String,
     /// Whether the caret belongs under the value rather than under the name.
     pub about_value: bool,
-    /// How bad it is.
+    /// Whether it is an error or a warning.
     pub severity: Severity,
-    /// What is wrong.
+    /// A description of the problem.
     pub message: String,
-    /// What to do.
+    /// Advice on how to fix it.
     pub hint: String,
 }
 
@@ -104,13 +103,13 @@ pub fn setting(name: &str) -> Option<&'static Setting> {
     keys::SETTINGS.binary_search_by(|setting| setting.name.cmp(name)).ok().and_then(|index| keys::SETTINGS.get(index))
 }
 
-/// What this version does with a property of this name.
+/// The level of support for the property with this name.
 #[must_use]
 pub fn classify(name: &str) -> Support {
     setting(name).map_or(Support::Unknown, |setting| setting.support)
 }
 
-/// Everything to say about a group's properties when this client is to follow them: each by itself, then those that must fit each other.
+/// Checks a group's properties for this engine: each one alone, then their combinations.
 #[must_use]
 pub fn examine(config: &BTreeMap<String, String>, engine: EngineKind) -> Vec<Finding> {
     let mut findings: Vec<Finding> = config.iter().filter_map(|(key, value)| examine_one(key, value, engine)).collect();
@@ -222,12 +221,12 @@ fn wrong_value(setting: &Setting, value: &str, client: &str) -> Option<Finding> 
     Some(about_value(setting.name, Severity::Error, message, hint))
 }
 
-/// A whole number of the plan, if it is there and one.
+/// A property's value, if it is set and is an integer.
 fn number(config: &BTreeMap<String, String>, key: &str) -> Option<i64> {
     config.get(key)?.trim().parse().ok()
 }
 
-/// Java refuses this too, if `delivery.timeout.ms` is given; left out, it grows by itself.
+/// Java rejects this too if `delivery.timeout.ms` is set explicitly. Otherwise it raises the default.
 fn delivery_timeout_too_short(config: &BTreeMap<String, String>) -> Option<Finding> {
     let delivery = number(config, "delivery.timeout.ms")?;
     let linger = number(config, "linger.ms").unwrap_or(5);
@@ -238,7 +237,7 @@ fn delivery_timeout_too_short(config: &BTreeMap<String, String>) -> Option<Findi
     (delivery >= 0 && delivery < least).then(|| about_value("delivery.timeout.ms", Severity::Error, message, hint))
 }
 
-/// Java refuses what idempotence cannot live with, if it is asked for; too many requests in flight even if it is on by default alone.
+/// As in Java, `acks` and `retries` conflict only with explicit idempotence, but the in-flight limit also applies by default.
 fn unfit_for_idempotence(config: &BTreeMap<String, String>, engine: EngineKind) -> Vec<Finding> {
     let said = config.get("enable.idempotence").map(|said| said.trim().to_ascii_lowercase());
     let (asked, off) = (said.as_deref() == Some("true"), said.as_deref() == Some("false"));
@@ -270,7 +269,7 @@ fn zstd_not_built_in(config: &BTreeMap<String, String>, engine: EngineKind) -> O
     is_missing.then(|| about_value("compression.type", Severity::Error, message.to_owned(), hint.to_owned()))
 }
 
-/// A first delay above its own ceiling: Java warns, and uses the ceiling.
+/// An initial delay above its maximum. Java warns, and uses the maximum.
 fn never_reached(config: &BTreeMap<String, String>, first: &str, ceiling: &str) -> Option<Finding> {
     let (low, high) = (number(config, first)?, number(config, ceiling)?);
     let message = format!("`{first}` = {low} exceeds `{ceiling}` = {high}, so the maximum applies from the first attempt");

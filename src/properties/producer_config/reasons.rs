@@ -1,6 +1,6 @@
-//! Why the native producer does not follow some of Java's properties.
+//! Why the native producer ignores some Java properties.
 
-/// Why a property of Java's has no effect on the native producer: the end of a sentence that begins with its name.
+/// Why the native producer ignores a Java property, as a phrase that follows "the native producer".
 #[must_use]
 pub fn reason(name: &str) -> &'static str {
     match name {

@@ -120,7 +120,7 @@ pub(crate) fn unavailable(scope: Scope, name: &str, kafka: &str) -> Option<(Stri
         _ if !releases.is_empty() => format!("it exists in Kafka {}", releases.join(",").replace(',', " and ")),
         Some(near) => format!("did you mean `{near}`?"),
         None if rows(other, name).next().is_some() => format!("it is a {} property", if noun == "topic" { "broker" } else { "topic" }),
-        // It may have been added since. The run asks the broker.
+        // It may have been added in a later release. The run checks it against the broker.
         None if is_newer => return None,
         None => "check the name".to_owned(),
     };

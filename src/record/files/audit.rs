@@ -1,4 +1,5 @@
-//! `audit.csv`, `audit-partitions.csv` and `lost.csv`: what the topics held, against what clients were told. Only of a run that was audited.
+//! `audit.csv`, `audit-partitions.csv` and `lost.csv`: the topics' contents compared with the clients' outcomes. Written only for audited
+//! runs.
 
 use super::{cell, millis};
 use crate::record::audit::{AuditPair, AuditPartition, EpochStart, LostPlace, LostRecords};
@@ -7,7 +8,7 @@ use crate::record::audit::{AuditPair, AuditPartition, EpochStart, LostPlace, Los
 pub const AUDIT: &str = "audit.csv";
 /// Name of the table of partitions.
 pub const AUDIT_PARTITIONS: &str = "audit-partitions.csv";
-/// Name of the table of lost records; only of a run that lost some.
+/// Name of the table of lost records, which exists only if records were lost.
 pub const LOST: &str = "lost.csv";
 
 pub(super) const PAIR_COLUMNS: &str = "group,producer,topic,partition,acknowledged,found,lost,duplicated,out_of_order,failed,failed_found,\

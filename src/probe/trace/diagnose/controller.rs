@@ -9,9 +9,9 @@ use crate::probe::trace::roll::{FETCH_AGE_MS_MAX, Following, Node, fetched_ms_ag
 use crate::probe::trace::sighting::{Silence, Unheard, Voice};
 use crate::probe::trace::words::{brokers, controllers};
 
-/// Controllers that are believed without a broker: one alone is mostly one of several, and another of them active.
+/// The number of controllers that must be given to conclude without a broker. A single one is probably a standby.
 const CONTROLLERS_MIN: usize = 2;
-/// What still goes on without a controller, and what does not.
+/// The consequences of having no controller.
 const NOTHING_CHANGES: &str =
     "Running leaders keep serving clients, but leader elections, topic changes and broker membership changes are blocked";
 
@@ -29,37 +29,37 @@ fn is_stale(quorum: &QuorumView, id: BrokerId) -> bool {
     fetched_ms_ago(quorum, id).is_none_or(|age| age > FETCH_AGE_MS_MAX)
 }
 
-/// Controllers that answered, asked directly, that they are not the active one.
+/// The number of directly queried controllers that responded that they are not active.
 fn refusals(case: &Case<'_>) -> usize {
     let is_refusal = |unheard: &Unheard| matches!(unheard.why, Silence::Refused(code) if is_without_controller(code));
     case.sighting.controllers.iter().filter(|(_, told)| told.as_ref().is_err_and(is_refusal)).count()
 }
 
-/// Whether there is no active controller. One broker that reaches none may be cut off, and a controller that is not the active one does not know
-/// whether another is: so all brokers that answer must agree, or one of them and a controller, or all of several controllers.
+/// Whether there is no active controller. One broker that reaches none may be isolated, and a standby controller does not know whether
+/// another is active. So it takes all responding brokers, or one broker and one controller, or all of several controllers.
 pub(super) fn is_none_active(case: &Case<'_>) -> bool {
     let told = told(case);
     let is_doubted = told.contains(&None) && refusals(case) == 0;
     !is_some_active(case) && ((told.contains(&Some(false)) && !is_doubted) || is_refused_by_all(case))
 }
 
-/// Whether several controllers were given, and each answered that it is not the active one.
+/// Whether several controllers were given, and each responded that it is not active.
 fn is_refused_by_all(case: &Case<'_>) -> bool {
     let given = case.sighting.controllers.len();
     given >= CONTROLLERS_MIN && refusals(case) == given
 }
 
-/// Whether somebody reaches an active controller.
+/// Whether any request reached an active controller.
 pub(super) fn is_some_active(case: &Case<'_>) -> bool {
     case.quorum.is_some() || told(case).contains(&Some(true))
 }
 
-/// Whether each broker that answers, and was asked for the quorum, reaches an active controller.
+/// For each responding broker that was sent DescribeQuorum, whether it reaches an active controller.
 fn told(case: &Case<'_>) -> Vec<Option<bool>> {
     case.roll.nodes().iter().filter(|node| was_asked(node)).map(Node::reaches_controller).collect()
 }
 
-/// Whether it answers, and was asked for the quorum.
+/// Whether a broker responds and was sent DescribeQuorum.
 fn was_asked(node: &Node<'_>) -> bool {
     let is_not_asked = |voice: &Voice| matches!(&voice.quorum, Err(unheard) if unheard.why == Silence::NotAsked);
     node.is_heard() && !node.voice.is_some_and(is_not_asked)

@@ -1,7 +1,7 @@
-//! From what was heard to what is stuck. Pure: a function of the sighting.
+//! Derives a diagnosis from an observation. Pure.
 //!
-//! Each kind of trouble is looked for by itself (`reach`, `controller`, `nodes`, `partitions`); the order of [`Cause`] decides which of them is
-//! told first. Nothing is concluded from a question that has no answer but that it has none.
+//! Each submodule checks one kind of problem, and the order of [`Cause`] decides which is reported first. A missing response is never taken
+//! as evidence of anything else.
 
 mod controller;
 mod nodes;
@@ -19,7 +19,7 @@ use crate::digits::counted;
 use crate::ids::BrokerId;
 use crate::kafka::admin::{ErrorCode, QuorumView};
 
-/// What rules look at.
+/// The input of the checks.
 struct Case<'a> {
     sighting: &'a Sighting,
     roll: Roll<'a>,
@@ -35,18 +35,18 @@ impl Case<'_> {
     }
 }
 
-/// What the partitions come to, besides findings.
+/// Partition statistics that are collected along with the findings.
 #[derive(Debug, Default)]
 struct Counts {
     topics: usize,
     partitions: usize,
-    /// Partitions with a leader that answers, which said nothing of them.
+    /// Partitions that were missing from their leader's response.
     untold: usize,
-    /// Partitions that are being reassigned, by the controllers' log.
+    /// Partitions that are being reassigned, according to the metadata log.
     reassigned: usize,
 }
 
-/// What a sighting means.
+/// Diagnoses an observation.
 #[must_use]
 pub fn diagnose(sighting: &Sighting) -> Diagnosis {
     diagnose_with(sighting, None)
@@ -108,7 +108,7 @@ fn how_to_check(case: &Case<'_>) -> String {
     if advice.is_empty() { "Retry with a longer --timeout, or narrow the query with --topic.".to_owned() } else { advice.join(" ") }
 }
 
-/// The layers that cannot be seen from here.
+/// Advice about the client's layers, which a trace cannot see.
 const LOOK_AT_THE_CLIENT: &str = "If a client still fails, run this command on the client's host, where broker addresses may be blocked \
      or resolve differently. The client's metadata may be stale: it is refreshed after metadata.max.age.ms (default 5 minutes) or \
      an error response, so wait or restart the client. Then check its bootstrap.servers, security settings and topic name, and look \
@@ -134,7 +134,7 @@ fn agreement(case: &Case<'_>, counts: &Counts) -> String {
     format!("Metadata is consistent on {who}{controller}, and {served}{reassigned}.{remark}")
 }
 
-/// Why nothing is known of the quorum, though brokers answer.
+/// Why the quorum's state is unknown although brokers respond.
 fn unknown_quorum(case: &Case<'_>) -> Option<String> {
     let mut heard = case.sighting.voices.iter().filter(|voice| voice.view.is_ok()).peekable();
     heard.peek()?;
@@ -142,7 +142,7 @@ fn unknown_quorum(case: &Case<'_>) -> Option<String> {
     Some(format!("the metadata quorum ({})", why.map_or_else(|| "not queried".to_owned(), ToString::to_string)))
 }
 
-/// What could not be asked: what a clean bill of health needs, and the rest.
+/// The checks that could not be made: first those that a healthy outcome requires, then the rest.
 fn unknown(case: &Case<'_>, counts: &Counts) -> (Vec<String>, Vec<String>) {
     let sighting = case.sighting;
     let (mut deciding, mut besides) = (Vec::new(), Vec::new());
@@ -193,7 +193,7 @@ fn unknown(case: &Case<'_>, counts: &Counts) -> (Vec<String>, Vec<String>) {
     {
         besides.push(format!("eligible leader replicas ({unheard})"));
     }
-    // The controllers' log tells them as well.
+    // The metadata log also contains the eligible leader replicas.
     if sighting.topics_left_out > 0 && sighting.log.is_err() {
         let topics = counted(sighting.topics_left_out, "topic");
         besides.push(format!("eligible leader replicas of {topics} (query limit exceeded)"));

@@ -1,4 +1,4 @@
-//! How each broker is: whether it answers, whether clients are sent to it, whether it follows the controller's log.
+//! Checks each broker: whether it responds, whether clients are directed to it, and whether it follows the metadata log.
 
 use super::Case;
 use super::controller::{is_none_active, is_some_active};
@@ -10,10 +10,10 @@ use crate::probe::trace::sighting::Silence;
 use crate::probe::trace::survey::hidden_topics;
 use crate::probe::trace::words::{age, brokers, number};
 
-/// Brokers that a sentence describes one by one.
+/// The maximum number of brokers described individually in a sentence.
 const DESCRIBED_MAX: usize = 4;
 
-/// Causes that are about nodes, and what their sentences say.
+/// The causes that concern nodes.
 const CAUSES: [Cause; 7] = [
     Cause::Undetected,
     Cause::OutOfReachFromHere,
@@ -43,14 +43,15 @@ fn cause_of(case: &Case<'_>, node: &Node<'_>) -> Option<Cause> {
     let following = node.follows(case.quorum.is_some());
     let is_in_service = node.is_listed() && node.is_fenced != Some(true);
     match (node.is_heard(), is_in_service) {
-        // Nobody has tried: that is unknown, not silence. Only if nobody tells its address it is fenced, unless the log says otherwise.
+        // A broker that was not queried is unknown, not silent. If no broker reports its address it is fenced, unless the log says
+        // otherwise.
         (false, _) if !was_asked(node) && (node.address.is_some() || node.is_fenced == Some(false)) => None,
         (false, true) if node.was_alive() => Some(Cause::OutOfReachFromHere),
         (false, true) => Some(Cause::Undetected),
         (false, false) => (!is_retired(case, node)).then_some(Cause::Down),
         (true, _) if following == Some(Following::Not) => Some(Cause::NotFetching),
         (true, _) if following == Some(Following::Behind) => Some(Cause::Lagging),
-        // Who is not listed is fenced, unless the controllers' log says otherwise: then a broker's cache is behind.
+        // An unlisted broker is fenced. If the metadata log says otherwise, some broker's cache is stale instead.
         (true, false) if node.is_fenced != Some(false) => Some(Cause::Fenced),
         (true, false) => None,
         (true, true) if node.reaches_controller() == Some(false) && !is_none_active(case) => Some(Cause::ControllerOutOfReach),
@@ -68,7 +69,7 @@ pub(super) fn is_retired(case: &Case<'_>, node: &Node<'_>) -> bool {
         && hidden_topics(case.sighting) == 0
 }
 
-/// Brokers in service that no broker tells of, so that nobody could ask them.
+/// Unfenced brokers whose address no broker reports, so they could not be queried.
 pub(super) fn only_logged(case: &Case<'_>) -> Vec<BrokerId> {
     let is_only_logged = |node: &&Node<'_>| node.address.is_none() && node.is_fenced == Some(false);
     case.roll.nodes().iter().filter(is_only_logged).map(|node| node.id).collect()
@@ -142,7 +143,7 @@ fn finding(case: &Case<'_>, cause: Cause, nodes: &[&Node<'_>]) -> Finding {
                  {who} and the active controller."
             ),
         ),
-        // Before Kafka 4.0 nobody tells the address of a broker that is fenced, so that it cannot be asked.
+        // Before Kafka 4.0, the address of a fenced broker is not reported, so it cannot be queried.
         _ if nodes.iter().any(|node| node.address.is_none()) => (
             format!("{subject} {is} either down or running but fenced{details}; the cluster is operating without {it}."),
             format!("Start {who} if stopped. Otherwise, check the broker log for lost or rejected heartbeats."),
@@ -169,7 +170,7 @@ fn out_of_reach_next(case: &Case<'_>, who: &str) -> String {
     }
 }
 
-/// What the first of them are like, in brackets.
+/// Details of the first few nodes, in parentheses.
 fn described(cause: Cause, nodes: &[&Node<'_>], is_quorum_known: bool) -> String {
     let is_one = nodes.len() == 1;
     let described: Vec<String> = nodes

@@ -1,6 +1,6 @@
-//! How each partition is: known, alike everywhere, led, served, in sync.
+//! Checks that each partition is known, consistent across brokers, led, served and in sync.
 //!
-//! Partitions with the same trouble make one finding; its sentence takes the first of them as the example.
+//! Partitions with the same problem form one finding, which uses the first as its example.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,15 +12,15 @@ use crate::probe::trace::roll::Speaker;
 use crate::probe::trace::survey::{self, Surveyed, Version};
 use crate::probe::trace::words::{self, brokers, ids, partitions};
 
-/// Partitions that a finding names.
+/// The maximum number of partitions named in a finding.
 const NAMED_MAX: usize = 5;
 
-/// Partitions with the same trouble.
+/// Partitions with the same problem.
 struct Trouble {
     first: Vec<TopicPartition>,
     count: usize,
     nodes: BTreeSet<BrokerId>,
-    /// The first of them, in words that go on after its name.
+    /// Describes the first partition, as a phrase that follows its name.
     example: String,
 }
 
@@ -124,7 +124,7 @@ fn replicas(view: &PartitionView, eligible: Option<&EligibleReplicas>) -> String
     format!("replicas {}, offline {}, ISR {}, eligible {elr}", ids(&view.replicas), ids(&view.offline), ids(&view.isr))
 }
 
-/// The newest version against the next.
+/// Contrasts the newest version with the next one.
 fn disagreement(surveyed: &Surveyed<'_>) -> String {
     let [newest, other, ..] = surveyed.versions.as_slice() else { return String::new() };
     let shows = |speakers: &[Speaker]| format!("{} {}", brokers(speakers), if speakers.len() == 1 { "reports" } else { "report" });
@@ -132,7 +132,7 @@ fn disagreement(surveyed: &Surveyed<'_>) -> String {
     format!("{} {here}; {} {there}", shows(&newest.speakers), shows(&other.speakers))
 }
 
-/// The controllers' log against what brokers show.
+/// Contrasts the metadata log with the brokers' view.
 fn behind_log(case: &Case<'_>, surveyed: &Surveyed<'_>) -> String {
     let (Some(shown), Some((id, logged))) = (surveyed.versions.first(), case.sighting.logged(&surveyed.partition)) else {
         return String::new();
@@ -155,7 +155,7 @@ const BEHIND_NEXT: &str = "Retry in a second, because brokers apply metadata sho
      nodes' metadata log offsets. If they lag, check the controllers and connectivity to them; otherwise check the broker logs for \
      metadata loader errors.";
 
-/// Where all agree on partitions, they may still list different brokers.
+/// Brokers that agree on all partitions may still report different broker lists.
 fn different_lists(case: &Case<'_>) -> Option<Finding> {
     let mut lists: BTreeMap<Vec<BrokerId>, Vec<Speaker>> = BTreeMap::new();
     for (address, view) in case.sighting.views() {
@@ -176,14 +176,14 @@ const DISAGREE_NEXT: &str = "Retry in a second, because a change may still be pr
      offset of the broker that reports the older state. If it has caught up, check its log for metadata loader errors and restart \
      it.";
 
-/// Nobody knows the topic or the partition that was asked for.
+/// Reports a requested topic or partition that no broker knows.
 fn unknown_name(case: &Case<'_>, counts: &Counts) -> Option<Finding> {
     let topic = case.sighting.scope.topic.as_ref()?;
     let heard: Vec<BrokerId> = case.roll.nodes().iter().filter(|node| node.is_heard()).map(|node| node.id).collect();
     let who = if heard.is_empty() { "any responding broker".to_owned() } else { brokers(&heard) };
     let (cause, sentence, next) = match survey::topic_refusal(case.sighting) {
         Some(ErrorCode::TOPIC_AUTHORIZATION_FAILED) => return None,
-        // The controllers' log knows it: brokers are behind.
+        // The metadata log has the topic, so the brokers are behind.
         Some(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION) if counts.partitions > 0 => return None,
         Some(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION) => (
             Cause::UnknownTopic,
@@ -256,7 +256,7 @@ fn finding(case: &Case<'_>, cause: Cause, trouble: Trouble) -> Finding {
     Finding { cause, nodes, partitions: first, partition_count: count, sentence, next }
 }
 
-/// Without the controllers' log, replicas that a reassignment adds look like those that have fallen behind.
+/// Without the metadata log, replicas that a reassignment adds look like those that have fallen behind.
 fn out_of_sync_next(who: &str, is_log_read: bool) -> String {
     let perhaps = if is_log_read { "" } else { " A reassignment may also be adding these replicas; use --controller to find out." };
     format!(

@@ -1,4 +1,4 @@
-//! Whether anybody could be asked, and whether it is one cluster.
+//! Checks that some broker is reachable, and that all addresses belong to one cluster.
 
 use std::collections::BTreeMap;
 
@@ -8,7 +8,7 @@ use crate::ids::HostPort;
 use crate::probe::trace::diagnosis::{Cause, Finding};
 use crate::probe::trace::sighting::{Silence, Unheard, Voice};
 
-/// Addresses that a sentence names.
+/// The maximum number of addresses named in a sentence.
 const NAMED_MAX: usize = 6;
 
 pub(super) fn findings(case: &Case<'_>) -> Vec<Finding> {
@@ -40,7 +40,7 @@ fn nobody(case: &Case<'_>) -> Finding {
     Finding::new(Cause::NobodyAnswers, format!("{who} as a broker: {}.{detail}", reasons(voices)), next)
 }
 
-/// Ids of clusters, and who says so.
+/// Reports addresses with different cluster IDs.
 fn two_clusters(case: &Case<'_>) -> Option<Finding> {
     let mut clusters: BTreeMap<&str, Vec<&HostPort>> = BTreeMap::new();
     for (address, view) in case.sighting.views() {
@@ -58,7 +58,7 @@ fn two_clusters(case: &Case<'_>) -> Option<Finding> {
     })
 }
 
-/// Addresses that were given, and that no broker calls its own.
+/// Reports bootstrap addresses that do not respond and that no broker advertises.
 fn bootstrap_silent(case: &Case<'_>) -> Option<Finding> {
     let given = |voice: &&Voice| case.sighting.bootstrap.contains(&voice.address) && voice.view.is_err();
     let silent: Vec<Voice> =
@@ -73,7 +73,7 @@ fn bootstrap_silent(case: &Case<'_>) -> Option<Finding> {
     })
 }
 
-/// `host:1 (no connection), host:2 (silent)`.
+/// Formats addresses as `host:1 (connection failed), host:2 (timed out)`.
 fn reasons(voices: &[Voice]) -> String {
     let reason =
         |voice: &Voice| format!("{} ({})", voice.address, voice.view.as_ref().map_or_else(Unheard::summary, |_| "responds".to_owned()));

@@ -1,4 +1,4 @@
-//! Causes that are about nodes and addresses, each by a sighting of its own; and what comes of several.
+//! Tests of the causes that concern nodes and addresses, alone and combined.
 
 use super::world::*;
 use super::{check, diagnosed};
@@ -170,7 +170,7 @@ fn what_could_not_be_asked_is_unknown_and_not_well() {
         assert_eq!((diagnosis.outcome, diagnosis.findings.len()), (Outcome::Unknown, 0), "{name}: {diagnosis:#?}");
         assert!(diagnosis.sentence.contains(words) && diagnosis.unknown[0].contains(words), "{name}: {diagnosis:#?}");
     }
-    // Beyond the bound nobody has asked it, whether or not it is fenced.
+    // A broker beyond the query limit is unknown, whether or not it is fenced.
     let fenced = diagnosed(|s| {
         fence(s, &[1, 2, 3], 3);
         (0..3).for_each(|index| edit(s, &[1, 2, 3], index, |p| p.leader = Some(BrokerId(1))));
@@ -185,7 +185,7 @@ fn what_could_not_be_asked_is_unknown_and_not_well() {
         s.topics_left_out = 7;
     });
     assert_eq!(bound.unknown, ["eligible leader replicas of 7 topics (query limit exceeded)"]);
-    // What besides is unknown does not spoil a clean bill of health.
+    // Skipping optional checks still allows a healthy outcome.
     let diagnosis = diagnosed(|s| {
         s.voices.iter_mut().for_each(|voice| voice.cluster.as_mut().unwrap().includes_fenced = false);
         s.eligible = Err(Unheard { why: Silence::Unsupported, detail: "too old".into() });

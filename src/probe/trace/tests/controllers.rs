@@ -1,4 +1,4 @@
-//! Causes that are about controllers: whether there is an active one, and what those say that may not know.
+//! Tests of the causes that concern controllers, including inconclusive responses.
 
 use super::world::*;
 use super::{check, diagnosed};

@@ -1,11 +1,11 @@
-//! What is told to somebody who watches.
+//! Tests of the changes that watch mode reports.
 
 use super::world::*;
 use crate::ids::{BrokerId, LeaderEpoch};
 use crate::probe::trace::sighting::{Sighting, Silence};
 use crate::probe::trace::{Change, changes, diagnose};
 
-/// Lines from a healthy cluster to this one, without what it all comes to.
+/// The change lines from a healthy cluster to this one, without the overall diagnosis.
 fn lines(spoil: impl Fn(&mut Sighting)) -> Vec<String> {
     let (before, mut after) = (healthy(), healthy());
     spoil(&mut after);

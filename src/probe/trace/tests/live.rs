@@ -1,4 +1,4 @@
-//! Asking brokers on loopback listeners: some answer, some are silent, some are gone.
+//! Tests against fake brokers on loopback that respond, hang or are stopped.
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -52,7 +52,7 @@ async fn the_silent_the_gone_and_the_half_open_delay_nobody() {
     two.freeze(true);
     let gone = three.host_port();
     three.stop().await;
-    // Takes connections into its backlog and never reads.
+    // Accepts connections into its backlog and never reads.
     let half_open = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let half_open = HostPort::new("127.0.0.1", half_open.local_addr().unwrap().port());
     let sighting = look(vec![half_open.clone(), one.host_port()]).await;
@@ -112,7 +112,7 @@ async fn later_rounds_know_whom_earlier_ones_have_found() {
 #[tokio::test(start_paused = true)]
 async fn what_is_committed_once_brokers_are_asked_was_not_in_the_log_before() {
     let (state, [one, two, _three]) = cluster().await;
-    // So the log has been read long before all brokers were heard.
+    // The frozen broker makes the round last long after the log has been read.
     two.freeze(true);
     let mut committed = Quorum::led();
     committed.commit_topic("orders");

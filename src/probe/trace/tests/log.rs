@@ -1,4 +1,4 @@
-//! What the controllers' log adds to the brokers' answers, and what it does not.
+//! Tests of what the metadata log adds to the brokers' responses.
 
 use super::world::*;
 use super::{check, diagnosed};
@@ -96,7 +96,7 @@ fn what_the_controllers_log_has_and_no_broker_shows() {
             "orders/0 and 2 other partitions: for orders/0, the log has topic id 00000000-0000-0000-0000-000000000007",
         ),
     ]);
-    // As the log has it, though in another order; and a log that was read before the brokers were asked.
+    // Neither a different ISR order nor a log that is older than the brokers' view is a problem.
     for spoil in [
         |s: &mut Sighting| logged(s, |p| p.isr = ids(&[3, 1, 2])),
         |s: &mut Sighting| logged(s, |p| (p.leader, p.leader_epoch) = (BrokerId(2), 3)),
@@ -107,7 +107,7 @@ fn what_the_controllers_log_has_and_no_broker_shows() {
 
 #[test]
 fn a_log_with_records_that_may_be_committed_puts_nobody_behind() {
-    // Brokers may have heard first that a change is committed: another ISR in the same epoch, or a topic that is gone.
+    // Brokers may learn of a commit first, such as a new ISR in the same epoch or a deleted topic.
     let shrunk = |s: &mut Sighting| edit(s, &[1, 2, 3], 0, |p| p.isr = ids(&[1, 2]));
     let gone = |s: &mut Sighting| [1, 2, 3].into_iter().for_each(|id| view_of(s, id).topics.clear());
     for change in [&shrunk as &dyn Fn(&mut Sighting), &gone] {
@@ -125,7 +125,7 @@ fn a_log_with_records_that_may_be_committed_puts_nobody_behind() {
 
 #[test]
 fn what_has_changed_in_the_controllers_log_while_brokers_were_asked_puts_nobody_behind() {
-    // An election, and an ISR that is another in the same epoch: of such two nobody can tell the older.
+    // An election, and an ISR change within one epoch, whose order cannot be determined.
     for spoil in [
         |s: &mut Sighting| logged(s, |p| (p.leader, p.leader_epoch, p.isr) = (BrokerId(2), 5, ids(&[2, 3]))),
         |s: &mut Sighting| logged(s, |p| p.isr = ids(&[1, 2])),
@@ -147,7 +147,7 @@ fn what_has_changed_in_the_controllers_log_while_brokers_were_asked_puts_nobody_
 
 #[test]
 fn a_fenced_broker_without_replicas_is_known_from_the_controllers_log() {
-    // Before Kafka 4.0 nobody else tells of it.
+    // Before Kafka 4.0, no broker reports it.
     let spare = |s: &mut Sighting| {
         forget(s, &[1, 2, 3], 3);
         s.voices.pop();

@@ -1,4 +1,4 @@
-//! A cluster that is spoilt in one way, and what must be said of it: what is told first, in which layer, of which nodes, in which words.
+//! Each test injects one fault into a healthy observation, and checks the first finding's cause, layer, nodes and text.
 
 mod causes;
 mod controllers;
@@ -15,7 +15,7 @@ use super::sighting::Sighting;
 use super::{Diagnosis, diagnose};
 use world::{healthy, ids};
 
-/// A case: its name, how the cluster is spoilt, what is told first, of which nodes, and words that must be in the sentence.
+/// A case: its name, the fault, and the expected cause, nodes and substring of the first finding.
 type Row = (&'static str, fn(&mut Sighting), Cause, &'static [i32], &'static str);
 
 fn diagnosed(spoil: impl Fn(&mut Sighting)) -> Diagnosis {

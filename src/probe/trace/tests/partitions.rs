@@ -1,4 +1,4 @@
-//! Causes that are about partitions, each by a sighting of its own.
+//! Tests of the causes that concern partitions.
 
 use super::world::*;
 use super::{check, diagnosed};

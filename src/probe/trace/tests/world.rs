@@ -1,4 +1,4 @@
-//! A healthy cluster as it is heard, and ways to spoil it.
+//! An observation of a healthy cluster, and helpers that inject faults into it.
 //!
 //! Three combined nodes at `b1:9092` to `b3:9092`; the topic `orders` with three replicas and three partitions, partition N led by node N + 1 in epoch 4.
 //! The active controller is node 1 in epoch 7, its log ends at 500.
@@ -93,7 +93,7 @@ fn voice(sighting: &mut Sighting, id: i32) -> &mut Voice {
     sighting.voices.iter_mut().find(|voice| voice.address == address(id)).unwrap()
 }
 
-/// Nobody hears from these.
+/// Makes these nodes time out.
 pub(crate) fn silence(sighting: &mut Sighting, nodes: &[i32]) {
     for id in nodes {
         let voice = voice(sighting, *id);
@@ -106,19 +106,19 @@ pub(crate) fn silence(sighting: &mut Sighting, nodes: &[i32]) {
     }
 }
 
-/// What a broker shows.
+/// A broker's Metadata.
 pub(crate) fn view_of(sighting: &mut Sighting, id: i32) -> &mut View {
     voice(sighting, id).view.as_mut().unwrap()
 }
 
-/// Changes a partition of `orders` as these show it.
+/// Changes a partition of `orders` in these brokers' Metadata.
 pub(crate) fn edit(sighting: &mut Sighting, shown_by: &[i32], index: usize, change: impl Fn(&mut PartitionView)) {
     for id in shown_by {
         change(&mut Arc::make_mut(&mut view_of(sighting, *id).topics[0]).partitions[index]);
     }
 }
 
-/// The active controller has fenced a node: these no longer list it, and say so.
+/// Fences a node: these brokers no longer list it, and report it as fenced.
 pub(crate) fn fence(sighting: &mut Sighting, by: &[i32], node: i32) {
     for id in by {
         let voice = voice(sighting, *id);
@@ -128,7 +128,7 @@ pub(crate) fn fence(sighting: &mut Sighting, by: &[i32], node: i32) {
     }
 }
 
-/// The same on brokers that do not tell of fenced ones (before 4.0).
+/// Fences a node as before Kafka 4.0, where brokers do not report fenced ones.
 pub(crate) fn forget(sighting: &mut Sighting, by: &[i32], node: i32) {
     for id in by {
         let voice = voice(sighting, *id);
@@ -140,12 +140,12 @@ pub(crate) fn forget(sighting: &mut Sighting, by: &[i32], node: i32) {
     }
 }
 
-/// Changes what the active controller says, through whomever.
+/// Changes every DescribeQuorum response.
 pub(crate) fn edit_quorum(sighting: &mut Sighting, change: impl Fn(&mut QuorumView)) {
     sighting.voices.iter_mut().filter_map(|voice| voice.quorum.as_mut().ok()).for_each(change);
 }
 
-/// A voter last fetched so long ago.
+/// Sets the age of a voter's last fetch.
 pub(crate) fn last_fetch(sighting: &mut Sighting, node: i32, ms_ago: i64) {
     edit_quorum(sighting, |quorum| {
         for voter in quorum.voters.iter_mut().filter(|voter| voter.id == BrokerId(node)) {
@@ -155,14 +155,14 @@ pub(crate) fn last_fetch(sighting: &mut Sighting, node: i32, ms_ago: i64) {
     });
 }
 
-/// What brokers answer to the question for the quorum.
+/// Makes DescribeQuorum fail on these brokers.
 pub(crate) fn no_quorum(sighting: &mut Sighting, nodes: &[i32], why: Silence) {
     for id in nodes {
         voice(sighting, *id).quorum = Err(unheard(why));
     }
 }
 
-/// A leader refuses a partition.
+/// Makes a leader return an error for a partition.
 pub(crate) fn refuse(sighting: &mut Sighting, leader: i32, index: i32, code: i16) {
     let served: &mut Heard<Served> = sighting.served.get_mut(&BrokerId(leader)).unwrap();
     served.as_mut().unwrap().insert(orders(index), Err(ErrorCode(code)));
@@ -173,7 +173,7 @@ pub(crate) fn eligible(sighting: &mut Sighting, index: i32, elr: &[i32]) {
     sighting.eligible = Ok(BTreeMap::from([(orders(index), replicas)]));
 }
 
-/// One topic is asked for, and brokers answer with an error.
+/// Limits the scope to one topic, for which brokers return `error` if it is given.
 pub(crate) fn ask_for(sighting: &mut Sighting, name: &str, error: Option<ErrorCode>) {
     sighting.scope.topic = Some(name.into());
     for id in [1, 2, 3] {
@@ -184,7 +184,7 @@ pub(crate) fn ask_for(sighting: &mut Sighting, name: &str, error: Option<ErrorCo
     }
 }
 
-/// An address besides those of the brokers.
+/// Adds a bootstrap address that belongs to no broker.
 pub(crate) fn stranger(sighting: &mut Sighting, view: Heard<View>) {
     let address = HostPort::new("lb", 9092);
     let unheard = || unheard(Silence::NotAsked);
@@ -192,15 +192,15 @@ pub(crate) fn stranger(sighting: &mut Sighting, view: Heard<View>) {
     sighting.voices.push(Voice { address, view, cluster: Err(unheard()), quorum: Err(unheard()) });
 }
 
-/// The controllers' log, before and after, as it fits to the healthy cluster, with node 3 fenced in it if others do not list it, and `orders/0`
-/// changed.
+/// Sets both readings of the metadata log to match the healthy cluster, with `change` applied to `orders/0`. Node 3 is fenced if no broker
+/// lists it.
 pub(crate) fn logged(sighting: &mut Sighting, change: impl Fn(&mut PartitionRecord)) {
     let image = image(sighting, change);
     sighting.log_before = Some(Arc::clone(&image));
     sighting.log = Ok(ControllerLog { image, offset: 499, controller: BrokerId(1), pending: 0 });
 }
 
-/// The controllers' log was like this before brokers were asked.
+/// Sets the metadata log as it was before the brokers were queried.
 pub(crate) fn logged_before(sighting: &mut Sighting, change: impl Fn(&mut PartitionRecord)) {
     sighting.log_before = Some(image(sighting, change));
 }
@@ -225,7 +225,7 @@ fn image(sighting: &Sighting, change: impl Fn(&mut PartitionRecord)) -> Arc<Imag
     Arc::new(image)
 }
 
-/// The controllers' log has another broker, too.
+/// Registers another broker in the metadata log.
 pub(crate) fn logged_broker(sighting: &mut Sighting, id: i32, is_fenced: bool) {
     let log = sighting.log.as_mut().unwrap();
     Arc::make_mut(&mut log.image).replay(&MetadataRecord::RegisterBroker(registration(id, is_fenced))).unwrap();
