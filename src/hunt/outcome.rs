@@ -64,7 +64,7 @@ impl Kind {
 
     /// A busy machine cannot cause it.
     pub(super) fn is_damage(self) -> bool {
-        matches!(self, Self::Crash | Self::Loss | Self::Skipped | Self::BrokenGuarantee | Self::CheckFailed)
+        matches!(self, Self::Crash | Self::Loss | Self::Skipped)
     }
 
     /// What a correct client may do after an error that is fatal by design.

@@ -234,7 +234,9 @@ fn what_happens_once_or_also_without_a_fault_is_neither_a_finding_nor_a_pass() {
     let once = hunt(&|trial, _| (trial.number == 2).then_some(Kind::Loss));
     assert_eq!((once.verdict, once.findings.len(), once.unconfirmed.len()), (Verdict::Unknown, 0, 1));
 
-    for (kind, verdict) in [(Kind::Loss, Verdict::Fail), (Kind::ClientBug, Verdict::Unknown)] {
+    // A run without a fault has only the short wait, after which a slow application can still owe outputs.
+    let unknown = [Kind::ClientBug, Kind::BrokenGuarantee, Kind::CheckFailed].map(|kind| (kind, Verdict::Unknown));
+    for (kind, verdict) in [(Kind::Loss, Verdict::Fail)].into_iter().chain(unknown) {
         let always = hunt_with(TEN_MINUTES, |trial| {
             let (outcome, took) = simulate(trial, &|_, _| None);
             (Outcome { symptoms: Vec::from_iter((trial.purpose != Purpose::Clean).then(|| symptom(kind))), ..outcome }, took)
