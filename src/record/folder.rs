@@ -1,4 +1,4 @@
-//! The folder of one run: found or made, never shared with another run.
+//! The results directory of one run, which is never shared with another.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -8,20 +8,20 @@ use jiff::Timestamp;
 
 use crate::record::error::{RecordError, Result};
 
-/// How many runs of one plan may begin in the same second.
+/// The maximum number of runs of one plan that can start in the same second.
 const SAME_SECOND_MAX: u32 = 100;
 
-/// A run's folder, which exists and was empty when it was taken.
+/// A run's directory, which exists and was empty when the run claimed it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RunFolder {
     path: PathBuf,
 }
 
 impl RunFolder {
-    /// Makes `ROOT/<UTC time>-<plan>`.
+    /// Creates `ROOT/<UTC time>-<plan>`.
     ///
     /// # Errors
-    /// If the folder cannot be made.
+    /// If the directory cannot be created.
     pub fn create(root: &Path, started_at: SystemTime, plan: &str) -> Result<Self> {
         fs::create_dir_all(root).map_err(RecordError::io("create", root))?;
         let name = folder_name(started_at, plan);
@@ -36,10 +36,10 @@ impl RunFolder {
         Err(RecordError::FolderInUse { path: root.join(name) })
     }
 
-    /// Takes exactly this folder (`--out DIR`), which must be empty or not exist.
+    /// Uses exactly this directory (`--out DIR`), which must be empty or not exist.
     ///
     /// # Errors
-    /// If it holds something, or cannot be read or made.
+    /// If it is not empty, or cannot be read or created.
     pub fn exactly(path: &Path) -> Result<Self> {
         fs::create_dir_all(path).map_err(RecordError::io("create", path))?;
         let mut entries = fs::read_dir(path).map_err(RecordError::io("read", path))?;
@@ -49,7 +49,7 @@ impl RunFolder {
         Ok(Self { path: path.to_path_buf() })
     }
 
-    /// Where it is.
+    /// The directory's path.
     #[must_use]
     pub fn path(&self) -> &Path {
         &self.path
@@ -62,7 +62,7 @@ impl RunFolder {
     }
 }
 
-/// Sorts by time, and is a plain name on every file system.
+/// A name that sorts by time and is valid on every file system.
 fn folder_name(started_at: SystemTime, plan: &str) -> String {
     let time = Timestamp::try_from(started_at).unwrap_or(Timestamp::UNIX_EPOCH);
     let plan: String = plan.chars().map(|c| if c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.') { c } else { '-' }).collect();

@@ -1,6 +1,6 @@
 //! The events of consumer groups and transactions.
 //!
-//! A *member* is a position in a group, and a *process* is one life of a member, numbered from 0 in the order of their starts.
+//! A *member* is a position in a group, and a *process* is one incarnation of a member, numbered from 0 in start order.
 
 use serde::{Deserialize, Serialize};
 
@@ -70,7 +70,7 @@ pub(crate) enum GroupEvent {
     PartitionAdded {
         partition: TopicPartition,
     },
-    /// Of a partition that was added during the run.
+    /// The first record was consumed from a partition that was added during the run.
     FirstConsumed {
         partition: TopicPartition,
     },
@@ -102,7 +102,7 @@ pub(crate) enum ProcessState {
     Exited,
 }
 
-/// Something that a member did and the plan did not ask for.
+/// An unplanned failure of a member.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct MemberFailure {
     pub(crate) member: u32,
@@ -198,7 +198,7 @@ pub(crate) enum AnomalyKind {
     AbortedSeen,
 }
 
-/// Records that the audit objects to. Offsets between the first and the last may be transaction markers.
+/// Records that the audit flagged. Offsets between the first and the last may be transaction markers.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Anomaly {
     pub(crate) kind: AnomalyKind,
@@ -233,7 +233,7 @@ pub(crate) struct TransactionCounts {
     pub(crate) aborted: u64,
     pub(crate) indeterminate: u64,
     pub(crate) longest_ms: u64,
-    /// Only of producers, and only after a complete audit.
+    /// Known only for producers, after a complete audit.
     pub(crate) not_atomic: Option<u64>,
 }
 

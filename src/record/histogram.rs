@@ -1,7 +1,7 @@
-//! Latencies of one kind: an HDR histogram in microseconds with three significant digits and an exact maximum.
+//! A latency histogram: HDR, in microseconds, with three significant digits and an exact maximum.
 //!
-//! Its bound (600 s) lies far above `delivery.timeout.ms`, so that nothing real is cut; what is cut all the same is recorded as the bound
-//! and counted. Not a time series: a new histogram, or [`LatencyHistogram::reset`], begins each interval.
+//! The upper bound (600 s) is far above `delivery.timeout.ms`. A larger value is recorded as the bound and counted. Each interval needs a
+//! new histogram or a [`LatencyHistogram::reset`].
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -10,25 +10,25 @@ use hdrhistogram::serialization::{DeserializeError, Deserializer, Serializer, V2
 
 use crate::record::fact::{GeneratorSecond, GroupSecond};
 
-/// Greatest value that is kept as it is.
+/// The largest value that is recorded without clamping.
 pub const BOUND_US: u64 = 600_000_000;
 
 const SIGNIFICANT_DIGITS: u8 = 3;
 
-/// Why a histogram could not be written as text or read from it.
+/// Why a histogram could not be encoded or decoded.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum HistogramError {
-    /// The serializer refused.
+    /// Serialization failed.
     #[error("histogram cannot be encoded: {0}")]
     Encode(#[from] V2DeflateSerializeError),
-    /// Not base64.
+    /// The text is not base64.
     #[error("histogram is not base64: {0}")]
     Base64(#[from] base64::DecodeError),
-    /// Not HDR's V2 form, or with counters that do not fit.
+    /// The data is not in HDR's V2 format, or its counters overflow.
     #[error("histogram cannot be decoded: {0}")]
     Decode(#[from] DeserializeError),
-    /// Its bound differs from ours.
+    /// Its upper bound is not `BOUND_US`.
     #[error("histogram upper bound is not {BOUND_US} us")]
     Bound,
 }
@@ -37,7 +37,7 @@ pub enum HistogramError {
 #[derive(Clone, Debug)]
 pub struct LatencyHistogram {
     counts: Histogram<u32>,
-    /// The histogram itself rounds to three digits.
+    /// Stored separately, because the histogram rounds to three digits.
     max_us: u64,
     out_of_range: u64,
 }
@@ -77,19 +77,19 @@ impl LatencyHistogram {
         self.max_us = self.max_us.max(value_us);
     }
 
-    /// How many values it holds.
+    /// The number of recorded values.
     #[must_use]
     pub fn count(&self) -> u64 {
         self.counts.len()
     }
 
-    /// Whether it holds none.
+    /// Whether no value has been recorded.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.counts.is_empty()
     }
 
-    /// The greatest value, exact even above the bound; 0 without any.
+    /// The exact maximum, even above the bound. 0 if the histogram is empty.
     #[must_use]
     pub fn max_us(&self) -> u64 {
         self.max_us
@@ -101,27 +101,27 @@ impl LatencyHistogram {
         self.out_of_range
     }
 
-    /// The value below or at which the share `quantile` (0 to 1) of all values lies; `None` without values.
+    /// The value at `quantile` (0 to 1). `None` if the histogram is empty.
     #[must_use]
     pub fn quantile_us(&self, quantile: f64) -> Option<u64> {
         // A bucket's upper end may lie above the greatest value.
         (!self.is_empty()).then(|| self.counts.value_at_quantile(quantile).min(self.max_us))
     }
 
-    /// Its values, ascending, each with its count; to three digits, never above the exact ones.
+    /// The recorded values with their counts, in ascending order, rounded down to three digits.
     pub fn values(&self) -> impl Iterator<Item = (u64, u64)> {
         self.counts.iter_recorded().map(|step| (self.counts.lowest_equivalent(step.value_iterated_to()), step.count_since_last_iteration()))
     }
 
-    /// Adds another one's values.
+    /// Adds the values of another histogram.
     ///
     /// # Errors
-    /// If the other was decoded from text with another bound.
+    /// If the other histogram has values above the bound.
     pub fn merge(&mut self, other: &Self) -> Result<(), HistogramError> {
         if other.counts.max() > self.counts.highest_equivalent(BOUND_US) {
             return Err(HistogramError::Bound);
         }
-        // Of thousands of counters a second uses few: adding these is much less work than adding all.
+        // One second uses few of the thousands of counters, so adding only those is much cheaper.
         for value in other.counts.iter_recorded() {
             self.counts.saturating_record_n(value.value_iterated_to(), value.count_at_value());
         }
@@ -130,24 +130,24 @@ impl LatencyHistogram {
         Ok(())
     }
 
-    /// Forgets all values, keeps the memory.
+    /// Removes all values and keeps the allocation.
     pub fn reset(&mut self) {
         self.counts.reset();
         self.max_us = 0;
         self.out_of_range = 0;
     }
 
-    /// The histogram in HDR's V2-deflate form, as base64: what interval logs hold.
+    /// Encodes the histogram as base64 in HDR's V2-deflate format, as interval logs store it.
     ///
     /// # Errors
-    /// If the serializer refuses, which it has no known reason to.
+    /// If serialization fails, which is not expected.
     pub fn encode(&self) -> Result<String, HistogramError> {
         let mut bytes = Vec::new();
         V2DeflateSerializer::new().serialize(&self.counts, &mut bytes)?;
         Ok(STANDARD.encode(bytes))
     }
 
-    /// Reads what [`Self::encode`] wrote. The exact maximum travels beside it; without one, the histogram's own is taken.
+    /// Decodes the output of [`Self::encode`]. The exact maximum is stored separately; without it, the rounded one is used.
     ///
     /// # Errors
     /// If the text is not such a histogram.

@@ -1,9 +1,9 @@
-//! What each layer of the cluster was seen to hold: the controller's log, each node's copy of it, each broker's own answers, each leader's
+//! Observations of the cluster's metadata layers: the KRaft metadata log, each node's copy of it, each broker's metadata, and each leader's
 //! readiness to serve.
 //!
-//! Parts of facts, as plain values: who saw them and when stands with the fact. Told by `probe`; the clients' own layers (cache, route,
-//! delivery) are facts of their engines. Times are in microseconds since the start of `steady`, on this program's clock unless a field says
-//! otherwise. What was never asked, or not answered, is absent; it is never 0.
+//! `probe` emits these values inside events, which carry the source and time. The engines report the client layers (cache, route,
+//! delivery). Times are in microseconds since the start of `steady`, on this program's clock unless a field says otherwise. A value that
+//! was not obtained is absent, never 0.
 
 use std::collections::BTreeMap;
 
@@ -11,22 +11,22 @@ use serde::{Deserialize, Serialize};
 
 use crate::ids::{BrokerId, LeaderEpoch, PartitionIndex, TopicId, TopicName};
 
-/// A link of the way from a change to the first record that is acknowledged after it. In the order in which they depend on each other, as far
-/// as there is one: a node may have fetched a record before it is committed, and a leader may serve before a client knows of it.
+/// A stage on the path from a change to the first record acknowledged after it. Variants are roughly in dependency order: a node may fetch
+/// a record before it is committed, and a leader may serve before clients know of it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Layer {
-    /// The controller has noticed, and made a record of it.
+    /// The controller has detected the change and written a record.
     Detected,
-    /// The record is committed: a majority of the controllers has it. Not so while there is no active controller.
+    /// A majority of the controllers has the record. This requires an active controller.
     Committed,
     /// A node has fetched the record.
     Fetched,
-    /// A broker's own answers show it.
+    /// A broker's Metadata responses show the change.
     BrokerCache,
     /// The new leader accepts requests in its epoch.
     Servable,
-    /// A producer's cache shows it.
+    /// A producer's metadata cache shows the change.
     ClientCache,
     /// A producer's requests reach the new leader.
     Route,
@@ -51,36 +51,36 @@ impl Layer {
     }
 }
 
-/// A record of the controller's log.
+/// A record of the metadata log.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ControllerRecord {
     /// Its offset.
     pub offset: i64,
     /// Epoch of the active controller that wrote it.
     pub controller_epoch: LeaderEpoch,
-    /// When the active controller made its batch: by the controller's clock, to the millisecond, and before it waited to be written
-    /// (`controller.quorum.append.linger.ms`).
+    /// When the active controller created its batch, by the controller's clock and to the millisecond. This precedes the wait for
+    /// `controller.quorum.append.linger.ms`.
     pub controller_time_us: i64,
-    /// What it says.
+    /// The change that it makes.
     #[serde(flatten)]
     pub change: ControllerChange,
 }
 
-/// What a record of the controller's log changes.
+/// The change that a metadata log record makes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "change", rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum ControllerChange {
     /// A broker has registered, for the first time or again: it is fenced until it has caught up.
     BrokerRegistered(BrokerState),
-    /// A broker is fenced, unfenced, or about to stop.
+    /// A broker was fenced or unfenced, or entered controlled shutdown.
     BrokerChanged(BrokerState),
-    /// A broker is no part of the cluster any more.
+    /// A broker was removed from the cluster.
     BrokerUnregistered {
-        /// Which.
+        /// The broker's ID.
         broker: BrokerId,
     },
-    /// A topic was made; its partitions follow.
+    /// A topic was created. Its partitions follow.
     TopicMade {
         /// Its name.
         topic: TopicName,
@@ -94,7 +94,7 @@ pub enum ControllerChange {
         /// Its id.
         topic_id: TopicId,
     },
-    /// A partition was made (also: a topic grew).
+    /// A partition was created, with its topic or later.
     PartitionMade(PartitionState),
     /// A partition's leader, ISR or replicas have changed.
     PartitionChanged(PartitionState),
@@ -102,46 +102,46 @@ pub enum ControllerChange {
     Config {
         /// `topic` or `broker`.
         kind: String,
-        /// Which; empty: the default of all brokers.
+        /// The topic's name or the broker's ID. Empty for the cluster-wide broker default.
         name: String,
         /// The property.
         key: String,
         /// Its value; `None`: removed.
         value: Option<String>,
     },
-    /// A feature has another level.
+    /// A feature's level has changed.
     FeatureLevel {
-        /// Which, such as `metadata.version`.
+        /// The feature, such as `metadata.version`.
         feature: String,
         /// Its level.
         level: i16,
     },
     /// A controller has become the active one (the first record of its epoch).
     ControllerElected {
-        /// Which.
+        /// The new active controller.
         node: BrokerId,
     },
-    /// What the record changes is not known: it cannot be read, or does not fit what was read before.
+    /// The record could not be decoded, or is inconsistent with earlier records.
     NotTakenIn {
-        /// Why, in words.
+        /// A description of the error.
         reason: String,
     },
 }
 
-/// A broker as the controller's log has it after a change.
+/// A broker's state in the metadata log.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BrokerState {
-    /// Which.
+    /// The broker's ID.
     pub broker: BrokerId,
-    /// Rises with each registration.
+    /// Increases with each registration.
     pub broker_epoch: i64,
-    /// A fenced broker leads nothing and is not shown to clients.
+    /// A fenced broker leads no partitions and is not listed to clients.
     pub is_fenced: bool,
-    /// It has asked to stop: its leaderships are being moved away.
+    /// It has requested a controlled shutdown, and its leaderships are being moved away.
     pub in_controlled_shutdown: bool,
 }
 
-/// A partition as the controller's log has it after a change.
+/// A partition's state in the metadata log.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PartitionState {
     /// The topic.
@@ -152,24 +152,24 @@ pub struct PartitionState {
     pub partition: PartitionIndex,
     /// Its leader; `None`: it has none.
     pub leader: Option<BrokerId>,
-    /// Rises by one at each election.
+    /// Incremented by each election.
     pub leader_epoch: LeaderEpoch,
-    /// Rises by one at each change.
+    /// Incremented by each change.
     pub partition_epoch: i32,
     /// Its replicas, preferred leader first.
     pub replicas: Vec<BrokerId>,
     /// In-sync replicas.
     pub isr: Vec<BrokerId>,
-    /// Eligible leader replicas (KIP-966): not in sync, but with all that is committed.
+    /// Eligible leader replicas (KIP-966): not in the ISR, but known to have all committed records.
     pub elr: Vec<BrokerId>,
     /// Its leader was elected although it may lack committed records, and has not recovered from that yet.
     pub is_unclean: bool,
 }
 
-/// The controller's log as a whole at one offset, restricted to the topics that are watched; what changes later comes as records.
+/// The state of the metadata log at one offset, limited to the watched topics. Later changes follow as records.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ControllerImage {
-    /// Offset of the last record that is in it.
+    /// The offset of the last record in the image.
     pub offset: i64,
     /// The active controller that it was read from.
     pub controller: Option<BrokerId>,
@@ -179,20 +179,20 @@ pub struct ControllerImage {
     pub partitions: Vec<PartitionState>,
 }
 
-/// Part of a broker's own answer to Metadata that differs from its answer before. All parts are told of its first answer, and of the first
-/// after it showed nothing. Sets of brokers are in the order of ids.
+/// A part of a broker's Metadata response that differs from its previous one. All parts are emitted for its first response, and for the
+/// first after a failure. Broker lists are sorted by ID.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "shows", rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum BrokerShows {
-    /// Nothing: it does not answer.
+    /// The broker does not respond.
     Nothing {
-        /// Why, in words.
+        /// A description of the failure.
         why: String,
     },
-    /// Brokers that it lists to clients (fenced ones are not).
+    /// The brokers that it lists to clients, which excludes fenced ones.
     Brokers {
-        /// By id.
+        /// Their IDs, sorted.
         brokers: Vec<BrokerId>,
     },
     /// A watched topic as a whole.
@@ -227,22 +227,21 @@ pub enum BrokerShows {
     },
 }
 
-/// What looking at the layers has cost in one second.
+/// The probes' overhead in one second.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ProbeSecond {
-    /// Which second, as in [`GroupSecond`](super::fact::GroupSecond).
+    /// The second, numbered as in [`GroupSecond`](super::fact::GroupSecond).
     pub second: i64,
-    /// Requests by Kafka's name of them, such as `Metadata`.
+    /// Request counts by API name, such as `Metadata`.
     pub requests: BTreeMap<String, u64>,
     /// Bytes sent.
     pub request_bytes: u64,
     /// Bytes received.
     pub response_bytes: u64,
-    /// CPU time of the probes' own thread; `None`: the system does not tell.
+    /// CPU time of the probe thread. `None` if the system does not report it.
     pub cpu_us: Option<u64>,
-    /// For how much of the second they looked as often as they can, because something changed.
+    /// The time spent in fast polling, which a change triggers.
     pub fast_ms: u64,
-    /// What the layers still disagreed on, in words, when the probes gave up looking as often as they can in this second; `None`: they did not
-    /// have to give up.
+    /// The difference that remained between layers, if fast polling timed out in this second.
     pub unsettled: Option<String>,
 }

@@ -1,11 +1,11 @@
-//! What a run leaves: facts, histograms, the run's folder, and the files that follow from facts alone.
+//! The output of a run: events, histograms, the results directory, and the files that are derived directly from events.
 //!
 //! ```text
 //! engines, steps, phases -> FactSink -> FactSource -> Files   (run/ drives it; one tick a second)
 //!                                          \-> analyze
 //! ```
 //!
-//! Not here: what the facts mean (`analyze`), and when the files that need that meaning are written (`report`).
+//! `analyze` interprets the events, and `report` writes the files that depend on that analysis.
 
 pub(crate) mod apps;
 pub mod audit;

@@ -14,7 +14,7 @@ pub enum Phase {
     Steps,
     /// After the last step.
     Recovery,
-    /// No record is due any more; outstanding ones are waited for.
+    /// No more records are scheduled, and the run waits for outstanding ones.
     Drain,
     /// The end of the load.
     End,

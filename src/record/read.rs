@@ -1,4 +1,4 @@
-//! Reads `facts.jsonl` back, also one whose writer was killed in the middle of its last line.
+//! Reads `facts.jsonl`, tolerating a last line that a killed writer left incomplete.
 
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, Read};
@@ -36,7 +36,7 @@ pub(super) fn open_events(folder: &Path) -> Result<(PathBuf, BufReader<Text>)> {
     Ok((path, BufReader::new(if gzip { Text::Gzip(Box::new(AssertUnwindSafe(MultiGzDecoder::new(file)))) } else { Text::Plain(file) })))
 }
 
-/// The facts of a run, one at a time, in the order in which they were written.
+/// Iterates over the events of a run, in the order in which they were written.
 #[derive(Debug)]
 pub struct FactReader {
     path: PathBuf,
@@ -46,7 +46,7 @@ pub struct FactReader {
 }
 
 impl FactReader {
-    /// Opens the facts of a run's folder.
+    /// Opens the event stream in a run's directory.
     ///
     /// # Errors
     /// If there is no such file, or the run has a newer format.
@@ -56,7 +56,7 @@ impl FactReader {
         Ok(Self { path, lines, line: 0, cut: false })
     }
 
-    /// Whether the last line was cut off; known once the facts are read.
+    /// Whether the last line was incomplete. Valid once all events have been read.
     #[must_use]
     pub fn was_cut(&self) -> bool {
         self.cut

@@ -1,4 +1,4 @@
-//! What a group of requesters did in one second: Metadata requests that are no producer's.
+//! Per-second metrics of requester groups, which send only Metadata requests.
 
 use std::collections::BTreeMap;
 
@@ -6,63 +6,63 @@ use serde::{Deserialize, Serialize};
 
 use crate::record::histogram::{HistogramError, LatencyHistogram};
 
-/// A group of requesters, for the run's first fact.
+/// A requester group's description in the run's first event.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RequesterInfo {
     /// Its name.
     pub name: String,
-    /// How many requesters.
+    /// The number of requesters.
     pub requesters: u32,
-    /// What they ask for: `all`, `none`, or how many topics by name.
+    /// The requested topics: `all`, `none`, or the number of named topics.
     pub list: String,
 }
 
-/// A group's figures of one second: counts of this second, not sums so far, unless a field says otherwise.
+/// A group's metrics for one second. Counts are not cumulative, unless a field says so.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RequesterSecond {
     /// The group.
     pub group: String,
-    /// Which second; 0 begins with `steady`, warm-up is negative.
+    /// The second: 0 is the start of `steady`, and warm-up is negative.
     pub second: i64,
-    /// Requests that became due.
+    /// Requests that were scheduled.
     pub due: u64,
     /// Requests that were sent.
     pub sent: u64,
-    /// Requests that were answered, with or without error codes in the answer.
+    /// Requests that got a response, with or without error codes.
     pub ok: u64,
-    /// Requests that were sent and will never be answered.
+    /// Requests that were sent and failed without a response.
     pub failed: u64,
-    /// Requests on their way, at the end of the second.
+    /// Requests in flight at the end of the second.
     pub in_flight: u64,
     /// Requesters that have a connection, at the end of the second.
     pub connected: u64,
-    /// Bytes of what was sent.
+    /// Bytes sent.
     pub request_bytes: u64,
-    /// Bytes of the answers that came.
+    /// Bytes received.
     pub response_bytes: u64,
-    /// Most topics in an answer that came; `None` without answers.
+    /// The largest number of topics in a response. `None` without responses.
     #[serde(default)]
     pub topics_max: Option<u32>,
-    /// Most partitions in an answer that came.
+    /// The largest number of partitions in a response.
     #[serde(default)]
     pub partitions_max: Option<u32>,
-    /// Requests that were sent, by the node that was asked.
+    /// Requests sent, by destination node.
     pub by_node: BTreeMap<String, u64>,
-    /// What went wrong, by kind: `connect` (attempts that failed), `disconnected`, `timed_out`, `malformed`, `unanswered` (at the end of the run), other
-    /// words of the client, and the numbers of error codes, counted once per answer.
+    /// Error counts by kind: `connect` (failed attempts), `disconnected`, `timed_out`, `malformed`, `unanswered` (at the end of the run),
+    /// another client error, or a numeric error code, counted once per response.
     pub errors: BTreeMap<String, u64>,
-    /// Time from send to answer, in HDR's V2-deflate form as base64; unit: microseconds. Absent without answers.
+    /// Latency from send to response, in microseconds, as a base64 HDR V2-deflate histogram. Absent without responses.
     pub round_trip: Option<String>,
-    /// Its exact greatest value.
+    /// The exact maximum of `round_trip`.
     pub round_trip_max_us: u64,
-    /// Time from the due time to the answer: what waited for an earlier answer or a connection shows here.
+    /// Latency from the scheduled time to the response. It includes waiting for an earlier response or for a connection.
     pub response: Option<String>,
-    /// Its exact greatest value.
+    /// The exact maximum of `response`.
     pub response_max_us: u64,
 }
 
 impl RequesterSecond {
-    /// Takes both histograms in; empty ones are left out.
+    /// Stores both histograms, omitting empty ones.
     ///
     /// # Errors
     /// If one cannot be encoded.
@@ -76,18 +76,18 @@ impl RequesterSecond {
         Ok(())
     }
 
-    /// Times from send to answer; `None` without answers.
+    /// The latencies from send to response. `None` without responses.
     ///
     /// # Errors
-    /// If the text is no histogram.
+    /// If the stored text is not a valid histogram.
     pub fn round_trips(&self) -> Result<Option<LatencyHistogram>, HistogramError> {
         self.round_trip.as_ref().map(|text| LatencyHistogram::decode(text, Some(self.round_trip_max_us))).transpose()
     }
 
-    /// Times from due to answer; `None` without answers.
+    /// The latencies from the scheduled time to the response. `None` without responses.
     ///
     /// # Errors
-    /// If the text is no histogram.
+    /// If the stored text is not a valid histogram.
     pub fn responses(&self) -> Result<Option<LatencyHistogram>, HistogramError> {
         self.response.as_ref().map(|text| LatencyHistogram::decode(text, Some(self.response_max_us))).transpose()
     }

@@ -1,4 +1,4 @@
-//! What a run was: the content of its first fact.
+//! The description of a run, which is its first event.
 
 use std::collections::BTreeMap;
 use std::num::NonZeroU32;
@@ -11,7 +11,7 @@ use crate::record::requesters::RequesterInfo;
 /// The entry of [`RunStarted::versions`] that an existing cluster has instead of `kafka`: its ID.
 pub(crate) const EXISTING_CLUSTER: &str = "cluster";
 
-/// What a run was, so that its facts explain themselves.
+/// Describes a run, so that its event stream is self-contained.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct RunStarted {
     /// The run's id; also in the containers' labels.
@@ -24,11 +24,11 @@ pub struct RunStarted {
     pub plan_sha256: String,
     /// The file it came from.
     pub plan_path: String,
-    /// The seed in force.
+    /// The seed that was used.
     pub seed: u64,
     /// Wall-clock time of the start of `steady`, RFC 3339 in UTC.
     pub steady_at: String,
-    /// Versions: `chaos`, `kafka`, `image`, `docker`, `kernel`, and of foreign engines such as `librdkafka`.
+    /// Versions of `chaos`, `kafka`, `image`, `docker`, `kernel`, and third-party engines such as `librdkafka`.
     pub versions: BTreeMap<String, String>,
     /// Machine: `cores`, `memory_bytes`, `cpu`.
     pub machine: BTreeMap<String, String>,
@@ -42,7 +42,7 @@ pub struct RunStarted {
     /// Consumers in plan order.
     #[serde(default)]
     pub consumers: Vec<ConsumerInfo>,
-    /// Problems that did not stop the run, for the reader.
+    /// Warnings that did not stop the run.
     pub warnings: Vec<String>,
 }
 
@@ -60,22 +60,22 @@ impl RunStarted {
     }
 }
 
-/// A group's identity.
+/// A producer group's description.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GroupInfo {
     /// Its name.
     pub name: String,
-    /// The client that makes its load.
+    /// The client implementation.
     pub engine: String,
-    /// How many producers.
+    /// The number of producers.
     pub producers: u32,
-    /// How many of them send through one client, the last client's perhaps fewer; `None`: each has its own.
+    /// The number of producers per client; the last client may have fewer. `None` if each has its own.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub share: Option<NonZeroU32>,
 }
 
 impl GroupInfo {
-    /// How many clients its producers send through.
+    /// The number of clients that its producers send through.
     #[must_use]
     pub fn clients(&self) -> u32 {
         self.share.map_or(self.producers, |share| self.producers.div_ceil(share.get()))

@@ -1,4 +1,4 @@
-//! `brokers.csv`: what is seen of each node from outside, one row per second and node.
+//! `brokers.csv`: node metrics, one row per second and node.
 
 use std::collections::BTreeMap;
 
@@ -19,7 +19,7 @@ impl BrokerRows {
     pub(super) fn row(&mut self, seen: &BrokerSecond) -> [String; 13] {
         let usage = seen.usage.unwrap_or_default();
         let before = self.last.insert(seen.node, (seen.second, usage));
-        // A difference over a longer time would not be that of this second.
+        // Differences are valid only between consecutive seconds.
         let before = before.filter(|(second, _)| second + 1 == seen.second).map(|(_, usage)| usage).unwrap_or_default();
         let led = seen.led.as_ref();
         [
@@ -40,7 +40,7 @@ impl BrokerRows {
     }
 }
 
-/// By how much a total rose; `None` if it fell, because then it began anew.
+/// The increase of a total. `None` if it decreased, which means that it was reset.
 fn rise(before: Option<u64>, now: Option<u64>) -> Option<u64> {
     now?.checked_sub(before?)
 }
@@ -52,13 +52,13 @@ fn cpu_percent(before: &Usage, now: &Usage) -> Option<String> {
     Some(format!("{}.{}", tenths / 10, tenths % 10))
 }
 
-/// Over all probed partitions; `None` if one of them is unknown.
+/// The sum over all probed partitions. `None` if any value is unknown.
 fn sum(led: &Led, of: impl Fn(&LogEnd) -> Option<i64>) -> Option<i64> {
     led.probed.iter().map(of).sum()
 }
 
-/// What is written and not yet committed, over all probed partitions with followers; `None` if one of them is unknown, or there is none: a
-/// record that has no follower to wait for is committed as it is written, and a lag of 0 would say that followers keep up.
+/// The number of uncommitted records in the probed partitions that have followers. `None` if any is unknown, or if there are no such
+/// partitions: without followers, a lag of 0 would wrongly suggest that replication keeps up.
 fn uncommitted(led: &Led) -> Option<i64> {
     let mut followed = led.probed.iter().filter(|end| end.replicas != Some(1)).peekable();
     followed.peek()?;
@@ -85,7 +85,7 @@ mod tests {
             (4_000_000, 11_000_000, Some("0.0")),
             (4_100_500, 12_000_000, Some("5.0")),
             (4_101_000, 12_000_000, Some("5.1")),
-            // The node was started anew.
+            // The node was restarted.
             (900_000, 11_000_000, None),
             (4_100_000, 10_000_000, None),
         ];

@@ -1,4 +1,4 @@
-//! `consumers.csv`: what each consumer has read, one row per second. Only of a run that has consumers.
+//! `consumers.csv`: consumer metrics, one row per second and consumer. Written only if the run has consumers.
 
 use super::cell;
 use super::requesters::{listed, times};

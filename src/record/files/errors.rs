@@ -1,4 +1,4 @@
-//! `errors.csv`: what went wrong with records and batches.
+//! `errors.csv`: totals of record and batch errors.
 
 use super::{cell, millis};
 use crate::record::error_sums::{ErrorKey, ErrorSum};

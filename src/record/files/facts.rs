@@ -1,4 +1,4 @@
-//! `facts.jsonl`: the stream itself, from which everything else can be made again.
+//! `facts.jsonl`: the event stream, from which all other files can be regenerated.
 
 use std::fs::File;
 use std::io::{self, BufWriter, Write};
@@ -11,7 +11,7 @@ use crate::record::error::{RecordError, Result};
 use crate::record::fact::{Fact, Stamped};
 use crate::record::format::FORMAT;
 
-/// Longest file: days of an ordinary run, and what a machine can still read again.
+/// The size limit: days of an ordinary run, and still small enough to read back.
 const BYTES_MAX: u64 = 16 << 30;
 
 /// A line of the file. Only `run_started`, the first, names the format.
@@ -50,9 +50,9 @@ impl Write for Destination {
 pub(super) struct FactsFile {
     path: PathBuf,
     writer: BufWriter<Destination>,
-    /// The present line.
+    /// A reusable buffer for the current line.
     line: Vec<u8>,
-    /// Bytes that still fit.
+    /// Bytes left before the size limit.
     room: u64,
 }
 

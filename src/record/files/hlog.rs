@@ -1,7 +1,7 @@
 //! `latency.hlog`: an HDR interval log, readable by the standard HDR tools.
 //!
-//! A histogram inside a fact is already in the log's own form, so a line is a copy of it. Times count from the log's base time, which is
-//! the start of the load rounded down to a second of the run: the format has no negative times. Values are microseconds.
+//! Events already hold histograms in the log's encoding, so lines copy them. The format has no negative times, so times are relative to a
+//! base time: the start of the load, rounded down to a whole second of the run. Values are microseconds.
 
 use std::fs::File;
 use std::io::{BufWriter, Write};
@@ -21,11 +21,11 @@ const LEGEND: &str = "\"StartTimestamp\",\"Interval_Length\",\"Interval_Max\",\"
 /// One line of the log.
 #[derive(Debug)]
 pub struct Interval<'a> {
-    /// Whose series, with `/` between its parts.
+    /// The series name, with `/` between its parts.
     pub tag: &'a str,
-    /// When it began, in seconds since the start of `steady`.
+    /// The start, in seconds since the start of `steady`.
     pub start_s: f64,
-    /// How long it was.
+    /// The length, in seconds.
     pub length_s: f64,
     /// Its values.
     pub histogram: &'a LatencyHistogram,
@@ -50,7 +50,7 @@ impl IntervalLog {
         Ok(log)
     }
 
-    /// Writes the times that all others count from; the run's first fact brings them.
+    /// Writes the base time, which comes from the run's first event.
     pub(super) fn begin(&mut self, run: &RunStarted) -> Result<()> {
         let base_us = -(-run.phases_us[0].max(0)).div_euclid(SECOND_US) * SECOND_US;
         self.base_s = seconds(base_us);

@@ -1,4 +1,4 @@
-//! From a fact about a layer to the cells of `layers.csv`.
+//! Converts layer events to the cells of `layers.csv`.
 
 use super::{cell, millis};
 use crate::digits::joined;
@@ -6,7 +6,7 @@ use crate::ids::{BrokerId, LeaderEpoch, PartitionIndex, ProducerIndex, StepNumbe
 use crate::record::fact::{Fact, Stamped};
 use crate::record::layer::{BrokerShows, BrokerState, ControllerChange, ControllerImage, ControllerRecord, Layer, PartitionState};
 
-/// Who sees the layer.
+/// The source of a layer's observations.
 fn source(layer: Layer) -> &'static str {
     match layer {
         Layer::Detected | Layer::Committed => "controller_log",
@@ -17,7 +17,7 @@ fn source(layer: Layer) -> &'static str {
     }
 }
 
-/// One sighting; what does not apply, or was not told, is `None`.
+/// One observation. A field is `None` if it does not apply or was not reported.
 #[derive(Debug)]
 pub(super) struct Row<'a> {
     pub(super) time_us: i64,
@@ -64,7 +64,7 @@ impl<'a> Row<'a> {
         }
     }
 
-    /// A sighting by a producer.
+    /// An observation by a producer.
     fn of_client(time_us: i64, layer: Layer, group: &'a str, producer: ProducerIndex, topic: &'a TopicName) -> Self {
         Self { group, producer: Some(producer), topic: Some(topic), ..Self::new(time_us, layer) }
     }
@@ -127,7 +127,7 @@ impl<'a> Row<'a> {
     }
 }
 
-/// Gives each row of a fact to `take`; none for facts that are not about layers.
+/// Passes each row of an event to `take`. Events that are not about layers have none.
 pub(super) fn rows_of<'a>(stamped: &'a Stamped, mut take: impl FnMut(&Row<'a>)) {
     let time_us = stamped.time_us;
     match &stamped.fact {
@@ -231,7 +231,7 @@ fn broker_words(state: &BrokerState) -> String {
     format!("{state_words}, broker epoch {}", state.broker_epoch)
 }
 
-/// What no column has.
+/// Details that have no column of their own.
 fn remarks(state: &PartitionState) -> &'static str {
     match (state.leader, state.is_unclean) {
         (None, _) => ", without a leader",

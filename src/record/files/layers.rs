@@ -1,6 +1,4 @@
-//! `layers.csv`: what each layer was seen to hold, one row per sighting, in the order in which it was told.
-//!
-//! The cells are those of the facts; nothing is concluded here (`analyze` does). Up to a bound per layer and second.
+//! `layers.csv`: one row per observation of a metadata layer, in event order, up to a limit per layer and second.
 
 use super::layer_cells::{Row, rows_of};
 use super::metadata::RowBudget;
@@ -11,7 +9,7 @@ use crate::record::fact::{Fact, Stamped};
 pub(super) const COLUMNS: &str = "step,time_ms,not_before_ms,controller_time_ms,layer,source,node,group,producer,topic,topic_id,partition,\
 partition_count,offset,leader,leader_epoch,partition_epoch,isr,elr,what";
 
-/// Decides which sightings get a row, and of which step it is; the same facts in the same order give the same rows.
+/// Selects the observations that get a row, and assigns each to a step. The result depends only on the events and their order.
 #[derive(Debug, Default)]
 pub struct LayerRows {
     /// Steps without parts that change something, with the time of their request.
@@ -21,7 +19,7 @@ pub struct LayerRows {
 }
 
 impl LayerRows {
-    /// The rows of a fact.
+    /// The rows for an event.
     pub fn of(&mut self, stamped: &Stamped) -> Vec<[String; 20]> {
         if let (Some(effect), Fact::StepRequested { step, parent, .. }) = (self.declarations.effect(&stamped.fact), &stamped.fact) {
             self.requested(stamped.time_us, *step, *parent, effect);
@@ -35,13 +33,13 @@ impl LayerRows {
         cells
     }
 
-    /// How many sightings have no row, because too many came in one second.
+    /// The number of observations omitted because of the per-second limit.
     #[must_use]
     pub fn left_out(&self) -> u64 {
         self.budget.left_out()
     }
 
-    /// A step whose part fires does nothing by itself; waiting changes nothing.
+    /// A step is replaced by its parts once one of them starts. Waits are ignored.
     fn requested(&mut self, time_us: i64, step: StepNumber, parent: Option<StepNumber>, effect: Effect) {
         self.steps.retain(|(_, known)| Some(*known) != parent);
         if effect != Effect::Wait {

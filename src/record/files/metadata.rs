@@ -1,4 +1,4 @@
-//! `metadata.csv`: one row per Metadata request of a producer, up to a bound per second.
+//! `metadata.csv`: one row per Metadata request of a producer, up to a limit per second.
 
 use std::collections::BTreeMap;
 
@@ -8,14 +8,14 @@ use crate::record::fact::{Fact, Stamped};
 pub(super) const COLUMNS: &str =
     "time_ms,worker,group,producer,reason,full,topics,request_bytes,response_bytes,round_trip_us,node,update_version,outcome";
 
-/// Rows per group and second; what comes on top is in `seconds.csv` as a count and in `facts.jsonl` in full. The same bound holds per layer in
-/// `layers.csv`.
+/// The row limit per group and second. Further requests are counted in `seconds.csv` and recorded in full in `facts.jsonl`. The same limit
+/// applies per layer in `layers.csv`.
 pub const ROWS_PER_SECOND_MAX: u32 = 1_000;
 
-/// Decides which requests (or sightings of a layer) get a row; the same facts in the same order give the same rows.
+/// Limits the rows for requests or layer observations. The result depends only on the events and their order.
 #[derive(Debug, Default)]
 pub struct RowBudget {
-    /// The second that each group (or layer) is in, and its rows in it.
+    /// The current second and its row count, per group or layer.
     seen: BTreeMap<String, (i64, u32)>,
     left_out: u64,
 }
@@ -42,7 +42,7 @@ impl RowBudget {
         admitted
     }
 
-    /// How many have no row.
+    /// The number of rows omitted.
     #[must_use]
     pub fn left_out(&self) -> u64 {
         self.left_out

@@ -1,7 +1,7 @@
-//! The files of a run that follow from its facts alone, one module per file.
+//! Writes the files of a run that are derived directly from its events, one module per file.
 //!
-//! Appended files grow a line at a time; small tables are replaced whole by a rename. Both are on disk after each [`Files::tick`], so that
-//! a killed run leaves valid files. Columns are an interface: `docs/reference/output.md` explains each, a test holds them to the letter.
+//! Most files are appended to, and small tables are replaced by a rename. Both are written out by each [`Files::tick`], so that a killed
+//! run leaves valid files. The columns are a public interface, documented in `docs/reference/output.md` and fixed by a test.
 
 mod append;
 mod audit;
@@ -35,23 +35,23 @@ use crate::record::fact::{Fact, Stamped};
 use crate::record::folder::RunFolder;
 use crate::record::step::StepLedger;
 
-/// Name of the stream of facts.
+/// Name of the event stream.
 pub const FACTS: &str = "facts.jsonl";
 /// Its name with `event-compression = "gzip"`.
 pub(crate) const FACTS_GZIP: &str = "facts.jsonl.gz";
-/// Name of the table of seconds.
+/// Name of the table of per-second producer metrics.
 pub const SECONDS: &str = "seconds.csv";
 /// Name of the table of steps.
 pub const STEPS: &str = "steps.csv";
 /// Name of the table of Metadata requests.
 pub const METADATA: &str = "metadata.csv";
-/// Name of the table of what each layer was seen to hold.
+/// Name of the table of layer observations.
 pub const LAYERS: &str = "layers.csv";
 /// Name of the table of nodes.
 pub const BROKERS: &str = "brokers.csv";
-/// Name of the table of requesters' seconds; only of a run that has requesters.
+/// Name of the table of per-second requester metrics, which exists only if the run has requesters.
 pub const REQUESTERS: &str = "requesters.csv";
-/// Name of the table of consumers' seconds; only of a run that has consumers.
+/// Name of the table of per-second consumer metrics, which exists only if the run has consumers.
 pub const CONSUMERS: &str = "consumers.csv";
 /// Name of the table of errors.
 pub const ERRORS: &str = "errors.csv";
@@ -59,10 +59,10 @@ pub const ERRORS: &str = "errors.csv";
 pub const RECOVERY: &str = "recovery.csv";
 /// Name of the HDR interval log.
 pub const LATENCY: &str = "latency.hlog";
-/// Name of the run's summary for programs.
+/// Name of the run's machine-readable summary.
 pub const RUN: &str = "run.json";
 
-/// Writes facts to the files that need nothing else.
+/// Writes events to the files that need no analysis.
 #[derive(Debug)]
 pub struct Files {
     facts: facts::FactsFile,
@@ -86,10 +86,10 @@ pub struct Files {
 }
 
 impl Files {
-    /// Makes all files, with their headers.
+    /// Creates the files, with their headers.
     ///
     /// # Errors
-    /// If one cannot be made.
+    /// If a file cannot be created.
     pub fn create(folder: &RunFolder) -> Result<Self> {
         Self::with_compression(folder, false)
     }
@@ -117,10 +117,10 @@ impl Files {
         })
     }
 
-    /// Writes a fact to every file that it belongs to.
+    /// Writes an event to every file that it belongs in.
     ///
     /// # Errors
-    /// If a file cannot be written, or a histogram in the fact cannot be read.
+    /// If a file cannot be written, or a histogram in the event cannot be decoded.
     pub fn write(&mut self, stamped: &Stamped) -> Result<()> {
         self.facts.write(stamped)?;
         self.steps.has_changed |= self.step_ledger.fold(stamped);
@@ -143,7 +143,7 @@ impl Files {
         }
     }
 
-    /// Brings everything to disk; once a second, and at the end.
+    /// Flushes all files. Called once a second, and at the end.
     ///
     /// # Errors
     /// If a file cannot be written.
@@ -171,13 +171,13 @@ impl Files {
         self.latency.write(interval)
     }
 
-    /// How many Metadata requests have no row of their own, because too many came in one second.
+    /// The number of Metadata requests omitted because of the per-second row limit.
     #[must_use]
     pub fn metadata_rows_left_out(&self) -> u64 {
         self.metadata_budget.left_out()
     }
 
-    /// The same of sightings of layers.
+    /// The number of layer observations omitted because of the per-second row limit.
     #[must_use]
     pub fn layer_rows_left_out(&self) -> u64 {
         self.layer_rows.left_out()
@@ -189,7 +189,7 @@ pub(crate) fn millis(time_us: i64) -> i64 {
     (time_us + 500).div_euclid(1000)
 }
 
-/// A cell: the value, or nothing.
+/// A CSV cell, which is empty for `None`.
 pub(crate) fn cell<T: ToString>(value: Option<T>) -> String {
     value.map_or_else(String::new, |value| value.to_string())
 }

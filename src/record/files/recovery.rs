@@ -1,4 +1,4 @@
-//! `recovery.csv`: stretches without service, by step, producer and partition. The rows come from `analyze`; here they become cells.
+//! `recovery.csv`: outages by step, producer and partition, as computed by `analyze`.
 
 use std::path::Path;
 
@@ -13,7 +13,7 @@ pub(super) const COLUMNS: &str =
 /// What a step did to one producer's partition. Times in microseconds since the start of `steady`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RecoveryRow {
-    /// The step; `None`: no step was near.
+    /// The step. `None` if no step was close in time.
     pub step: Option<StepNumber>,
     /// The load-generating process.
     pub worker: u32,
@@ -25,17 +25,17 @@ pub struct RecoveryRow {
     pub topic: TopicName,
     /// The partition.
     pub partition: PartitionIndex,
-    /// Last acknowledgement before the stretch.
+    /// The last acknowledgement before the outage.
     pub last_ok_us: Option<i64>,
-    /// Due time of the first record that was due after it; `None` where there was no outage.
+    /// The scheduled send time of the first record after it. `None` if there was no outage.
     pub first_due_us: Option<i64>,
-    /// First error that a batch met in the stretch.
+    /// The first batch error during the outage.
     pub first_error_us: Option<i64>,
     /// The acknowledgement that ended it.
     pub first_ok_us: Option<i64>,
-    /// How long it was (so far, if it did not end); 0: no outage.
+    /// The outage's duration, up to the end of the data if it did not end. 0 means no outage.
     pub outage_us: i64,
-    /// Whether service came back.
+    /// Whether acknowledgements resumed.
     pub recovered: bool,
 }
 

@@ -1,11 +1,11 @@
-//! Files that are replaced whole: readers see the old one or the new one, never half of either.
+//! Files that are replaced atomically, so that readers never see a partial one.
 
 use std::fs;
 use std::path::{Path, PathBuf};
 
 use crate::record::error::{RecordError, Result};
 
-/// Replaces a file's content by writing another beside it and renaming that.
+/// Replaces a file by writing a temporary file next to it and renaming that.
 ///
 /// # Errors
 /// If the folder cannot be written to.
@@ -17,7 +17,7 @@ pub fn replace(path: &Path, content: &[u8]) -> Result<()> {
     fs::rename(&part, path).map_err(RecordError::io("replace", path))
 }
 
-/// The same for a table.
+/// Replaces a CSV file.
 pub(crate) fn replace_table<C: AsRef<[u8]>, R: IntoIterator<Item = C>>(
     path: &Path,
     columns: &str,

@@ -1,4 +1,4 @@
-//! `requesters.csv`: what each group of requesters did, one row per second. Only of a run that has requesters.
+//! `requesters.csv`: requester metrics, one row per second and group. Written only if the run has requesters.
 
 use std::collections::BTreeMap;
 
@@ -31,7 +31,7 @@ pub(super) fn row(worker: u32, second: &RequesterSecond) -> Result<Vec<String>> 
     Ok(row)
 }
 
-/// Median, p99 and maximum; empty cells without answers.
+/// Median, p99 and maximum. The cells are empty without responses.
 pub(super) fn times(histogram: Option<&LatencyHistogram>) -> [String; 3] {
     let quantile = |share| cell(histogram.and_then(|histogram| histogram.quantile_us(share)));
     [quantile(0.5), quantile(0.99), cell(histogram.map(LatencyHistogram::max_us))]

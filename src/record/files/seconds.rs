@@ -1,4 +1,4 @@
-//! `seconds.csv`: a group's figures, one row per second.
+//! `seconds.csv`: producer metrics, one row per second and group.
 
 use super::cell;
 use super::requesters::times;
@@ -18,7 +18,7 @@ pub(super) fn row(worker: u32, second: &GroupSecond) -> Result<Vec<String>> {
     Ok(row)
 }
 
-/// Empty cells where the group's client cannot tell.
+/// A value is `None` if the group's client does not report it.
 fn counts(second: &GroupSecond) -> [Option<u64>; 20] {
     let [all, age, error, disconnect, other] = requests(second);
     [
@@ -45,7 +45,7 @@ fn counts(second: &GroupSecond) -> [Option<u64>; 20] {
     ]
 }
 
-/// All Metadata requests, and those for age, an error, a disconnect and other reasons: unknown as soon as one request has an unknown reason.
+/// Metadata requests: the total, then by reason (age, error, disconnect, other). The breakdown is unknown if any request's reason is.
 fn requests(second: &GroupSecond) -> [Option<u64>; 5] {
     let Some(reasons) = &second.metadata_requests else { return [None; 5] };
     let by = |names: &[&str]| names.iter().filter_map(|name| reasons.get(*name)).sum::<u64>();

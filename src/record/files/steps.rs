@@ -1,4 +1,4 @@
-//! `steps.csv`: one row per step that really ran.
+//! `steps.csv`: one row per executed step.
 
 use super::{cell, millis};
 use crate::record::fact::StepOutcome;

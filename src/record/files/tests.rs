@@ -1,4 +1,4 @@
-//! What other programs rely on: names, columns, formats.
+//! Tests of the file names, columns and formats that other programs rely on.
 
 use std::fs;
 
@@ -40,7 +40,7 @@ fn sample() -> Sample {
         .end(20_000)
 }
 
-/// A second of a client that tells no more of itself than, at best, how many Metadata requests it sent.
+/// A second of a client that reports at most its number of Metadata requests.
 fn counts_alone(second: &GroupSecond, requests: Option<u64>) -> GroupSecond {
     GroupSecond {
         group: second.group.clone(),
@@ -122,7 +122,7 @@ pub(super) fn written_on_first_row(columns: &'static str, stream: &Sample, row: 
     fs::read_to_string(&path).unwrap()
 }
 
-/// Writes a stream as a run would, and gives each file's text.
+/// Writes a stream as a run would, and returns each file's text.
 fn written(stream: &Sample) -> (tempfile::TempDir, BTreeTexts) {
     let root = tempfile::tempdir().unwrap();
     let folder = RunFolder::exactly(root.path()).unwrap();
